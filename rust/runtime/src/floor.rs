@@ -6,6 +6,7 @@
 use std::time::Instant;
 
 use aurora_control::retention;
+use aurora_page::Lsn;
 use aurora_proto::{Manifest, Volume};
 use aurora_redo::History;
 
@@ -19,13 +20,23 @@ use crate::room::{FOR_CHOSEN, Rooms};
 pub(crate) struct Short {
     /// The window will not reach as far back as it should.
     window: bool,
-    /// Log was given up that the backup does not have.
-    backup: bool,
+    /// Up to where log was given up that the backup did not have, when that was told last.
+    gap_to: Lsn,
     /// Bytes that were history, and since when they are none.
     given_up: Option<(u64, Instant)>,
 }
 
 impl Short {
+    /// Notes that log up to `floor` was given up while the backup has what is up to `covered`; true where a gap begins with that. One
+    /// gap lasts until the backup has something behind it.
+    fn begins_gap(&mut self, floor: Lsn, covered: Lsn) -> bool {
+        let begins = self.gap_to <= covered && covered < floor;
+        if begins {
+            self.gap_to = floor;
+        }
+        begins
+    }
+
     /// What of that is not collected yet, at this pace.
     fn uncollected(&self, bytes_per_s: u64) -> u64 {
         self.given_up.map_or(0, |(bytes, since)| {
@@ -86,11 +97,10 @@ impl Shared {
         short.given_up = Some((uncollected + rooms.given_up(floor), Instant::now()));
         let is_gap = waits.is_some_and(|waits| floor > waits);
         // Not one from before, when the cluster was open without its backup.
-        if is_gap && kept > waits && self.backups.is_read() && !short.backup {
+        let covered = self.backups.covered().filter(|_| is_gap && kept > waits);
+        if covered.is_some_and(|covered| short.begins_gap(floor, covered)) {
             self.tell_gap();
-            short.backup = true;
         }
-        short.backup &= is_gap;
         Ok(())
     }
 
@@ -149,5 +159,22 @@ impl Shared {
                       restored once the next base is there, and what was committed meanwhile as far as that has it";
         let events = &self.instances.events;
         events.note("backup has a gap", &options.url, Some(detail.into()), None);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// A gap was taken to be over as soon as a base had begun. While the store was away each base failed, and the same gap was told
+    /// again.
+    #[test]
+    fn a_gap_lasts_until_the_backup_has_something_behind_it() {
+        let mut short = Short::default();
+        assert!(!short.begins_gap(Lsn(10), Lsn(10)), "nothing is missing");
+        assert!(short.begins_gap(Lsn(20), Lsn(10)));
+        assert!(!short.begins_gap(Lsn(30), Lsn(10)));
+        assert!(!short.begins_gap(Lsn(35), Lsn(40)), "a base has come");
+        assert!(short.begins_gap(Lsn(50), Lsn(40)));
     }
 }

@@ -207,9 +207,10 @@ impl Backups {
             .unwrap_or(Lsn::NONE)
     }
 
-    /// Whether it is known what the backup has.
-    pub(crate) fn is_read(&self) -> bool {
-        self.progress.look(|reached| reached.manifest > 0)
+    /// The last LSN of what the backup has, once that is known.
+    pub(crate) fn covered(&self) -> Option<Lsn> {
+        self.progress
+            .look(|reached| (reached.manifest > 0).then_some(reached.covered))
     }
 
     pub(crate) fn wake(&self) {
