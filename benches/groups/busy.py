@@ -9,11 +9,10 @@ from contextlib import ExitStack, contextmanager
 from typing import TYPE_CHECKING
 
 import aurora_engine as au
-from benches.groups.load import KEY, lineitem
-from benches.groups.scan import QUERIES
 from benches.measure import Sample, fresh, interleave, median, paired_ratio
 from benches.ours import Ours
 from benches.report import Budget, Row
+from benches.tpch import KEYS, generate, pricing
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -78,15 +77,15 @@ def looping(step: Callable[[], object]) -> Iterator[None]:
 
 def run(context: Context) -> Iterator[Row]:
     """Take turns between quiet and busy slots; say how much was compacted meanwhile."""
-    data = lineitem(context.folder, context.scale * SHARE)
+    data = generate("lineitem", context.folder, context.scale * SHARE)
     ours = Ours(context.folder / "ours", cache_bytes=512 << 20)
     db, dice = ours.db, random.Random(1)
     try:
-        lines = db.create_table("lines", data, key=KEY)
+        lines = db.create_table("lines", data, key=KEYS["lineitem"])
         db.load(lines, data, show_progress=False)
         wide = db.create_table("wide", Wide)
         db.load(wide, (Wide(i, f"text {i}", i / 3) for i in range(WIDE_ROWS)), show_progress=False)
-        commit, pricing = ours.committer(0, 1), QUERIES[1][3]
+        commit = ours.committer(0, 1)
 
         def churn() -> None:
             began = time.perf_counter()

@@ -4,8 +4,6 @@ from __future__ import annotations
 
 import random
 import shutil
-import subprocess
-import sys
 import time
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -16,29 +14,21 @@ import aurora_engine as au
 from benches.measure import median
 from benches.peers.load_peers import duckdb_load, sqlite_load
 from benches.report import Budget, Row
+from benches.tpch import KEYS, generate
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
     from benches.groups import Context
 
-KEY = ("l_orderkey", "l_linenumber")
 SQLITE_ROWS = 500_000
-
-
-def lineitem(folder: Path, scale: float) -> pl.DataFrame:
-    """Make TPC-H's lineitem and read it, in the order of its key."""
-    tool = Path(sys.executable).with_name("tpchgen-cli")
-    command = [str(tool), "parquet", "-s", str(scale), "--tables", "lineitem", "--output-dir", str(folder)]
-    subprocess.run(command, check=True, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
-    return pl.read_parquet(folder / "lineitem.parquet").sort(KEY)
 
 
 def ours(folder: Path, data: pl.DataFrame) -> float:
     """Load into a new cluster of six copies on disk; return seconds."""
     shutil.rmtree(folder, ignore_errors=True)
     with au.open(folder) as db:
-        table = db.create_table("lineitem", data, key=KEY)
+        table = db.create_table("lineitem", data, key=KEYS["lineitem"])
         begin = time.perf_counter()
         rows = db.load(table, data, show_progress=False)
         took = time.perf_counter() - begin
@@ -49,7 +39,7 @@ def ours(folder: Path, data: pl.DataFrame) -> float:
 
 def run(context: Context) -> Iterator[Row]:
     """Load the same rows with each engine in turn; the first round is a warm-up of the disk."""
-    data = lineitem(context.folder, context.scale)
+    data = generate("lineitem", context.folder, context.scale)
     shuffled = data.sample(fraction=1.0, shuffle=True, seed=1)
     some = data.head(SQLITE_ROWS)
     loads: dict[str, tuple[int, Callable[[], float]]] = {

@@ -10,10 +10,9 @@ import os
 from typing import TYPE_CHECKING
 
 import aurora_engine as au
-from benches.groups.load import KEY, lineitem
-from benches.groups.scan import QUERIES
 from benches.measure import interleave, median, paired_ratio, run_threads
 from benches.report import Row
+from benches.tpch import KEYS, generate, pricing
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -28,7 +27,7 @@ SLOT_S = 2.0
 
 def _scanner(db: au.Cluster, name: str, expected: object) -> Callable[[int], None]:
     """Return what one thread calls: a query at one replica, whose answer must be the writer's."""
-    table, pricing, endpoint = db.table("lines"), QUERIES[1][3], db.instance(name)
+    table, endpoint = db.table("lines"), db.instance(name)
 
     def step(_n: int) -> None:
         with endpoint.view() as view:
@@ -40,11 +39,11 @@ def _scanner(db: au.Cluster, name: str, expected: object) -> Callable[[int], Non
 
 def run(context: Context) -> Iterator[Row]:
     """Compare them in turns."""
-    data = lineitem(context.folder, context.scale * SHARE)
+    data = generate("lineitem", context.folder, context.scale * SHARE)
     with au.open(context.folder / "ours", cache_bytes=512 << 20, replicas=max(REPLICAS)) as db:
-        lines = db.create_table("lines", data, key=KEY)
+        lines = db.create_table("lines", data, key=KEYS["lineitem"])
         db.load(lines, data, show_progress=False)
-        expected = QUERIES[1][3](db.scan(lines)).to_dicts()
+        expected = pricing(db.scan(lines)).to_dicts()
         steps = [_scanner(db, name, expected) for name in db.instances[1:]]
         seconds = max(context.seconds, SLOT_S)
         slots = {count: (lambda count=count: run_threads(steps[:count], seconds)) for count in REPLICAS}
