@@ -1,6 +1,6 @@
 //! A filter as conditions that must all be true, each in the form that can be tested fastest.
 
-use crate::expr::{Comparison, Datum, Kind, Node, Pattern, Typed, pow10};
+use crate::expr::{Comparison, Datum, Kernel, Kind, Node, Pattern, Typed, pow10};
 use crate::number_set::NumberSet;
 use crate::semi::BoundSemi;
 
@@ -20,6 +20,8 @@ pub(crate) enum Test {
     Matches {
         column: usize,
         pattern: Pattern,
+        /// The search, not negated.
+        condition: Typed,
         negated: bool,
     },
     /// Something of one column alone.
@@ -126,7 +128,6 @@ fn can_fail(typed: &Typed) -> bool {
         Node::Cast(of, None)
         | Node::Not(of)
         | Node::IsNull(of)
-        | Node::Matches(of, _)
         | Node::Rewrite(of, _)
         | Node::In { value: of, .. } => can_fail(of),
         Node::Compare(_, left, right) | Node::And(left, right) | Node::Or(left, right) => {
@@ -137,6 +138,7 @@ fn can_fail(typed: &Typed) -> bool {
             of.any(can_fail) || otherwise.as_deref().is_some_and(can_fail)
         }
         Node::Coalesce(of) => of.iter().any(can_fail),
+        Node::Kernel(kernel, of) => kernel.can_fail() || of.iter().any(can_fail),
         Node::Call(function, of) => function.can_fail() || of.iter().any(can_fail),
     }
 }
@@ -212,13 +214,14 @@ fn matches(condition: &Typed) -> Option<Test> {
         Node::Not(of) => (&**of, true),
         _ => (condition, false),
     };
-    let Node::Matches(of, pattern) = &condition.node else {
+    let Node::Kernel(Kernel::Matches(pattern), of) = &condition.node else {
         return None;
     };
-    match (of.kind, &of.node) {
+    match (of[0].kind, &of[0].node) {
         (Kind::Text, Node::Column(column)) => Some(Test::Matches {
             column: *column,
             pattern: pattern.clone(),
+            condition: condition.clone(),
             negated,
         }),
         _ => None,

@@ -70,15 +70,8 @@ fn split_exponent(text: &str) -> Result<(&str, i64), DecimalError> {
 
 /// The text of an unscaled integer, with exactly `scale` digits after the point.
 pub fn format_decimal(unscaled: i128, scale: u8) -> String {
-    let digits = unscaled.unsigned_abs().to_string();
-    let sign = if unscaled < 0 { "-" } else { "" };
-    let scale = usize::from(scale);
-    if scale == 0 {
-        return format!("{sign}{digits}");
-    }
-    let padded = format!("{digits:0>width$}", width = scale + 1);
-    let (whole, fraction) = padded.split_at(padded.len() - scale);
-    format!("{sign}{whole}.{fraction}")
+    let digits = unscaled.to_string();
+    arrow_data::decimal::format_decimal_str(&digits, digits.len(), scale as i8)
 }
 
 #[cfg(test)]

@@ -6,7 +6,7 @@ use memchr::memmem::Finder;
 
 use crate::conditions::Test;
 use crate::error::{ReadLong, ScanError};
-use crate::expr::{Comparison, Datum, Kind, Node, Pattern, Typed};
+use crate::expr::{Comparison, Datum, Kind, Node, Typed};
 use crate::kernels;
 use crate::on_row::on_row;
 use crate::vector::Rows;
@@ -134,131 +134,67 @@ impl Test {
             Test::Matches {
                 column,
                 pattern,
+                condition,
                 negated,
             } => {
                 let Some(place) = places[*column] else {
                     mask.fill(0);
                     return Ok(());
                 };
+                let mut search = |mask: &mut [u8]| {
+                    keep_with_needles(page, place, pattern.needles(), mask);
+                    by_column(condition, Some(place), page, places, mask, &mut *long)
+                };
                 if !negated {
-                    return by_pattern(page, place, pattern, mask, long);
+                    return search(mask);
                 }
                 clear_nulls(&page.column(place), mask);
                 let mut found = mask.to_vec();
-                by_pattern(page, place, pattern, &mut found, long)?;
+                search(&mut found)?;
                 for (place, found) in mask.iter_mut().zip(found) {
                     *place &= found ^ 1;
                 }
                 Ok(())
             }
             Test::Single { column, condition } => {
-                if let Some(place) = places[*column] {
-                    let view = page.column(place);
-                    if by_dictionary(&view, page, places, condition, mask, &mut *long)? {
-                        return Ok(());
-                    }
-                }
-                if by_vectors(condition, page, places, mask)? {
-                    return Ok(());
-                }
-                by_row(condition, page, places, mask, long)
+                by_column(condition, places[*column], page, places, mask, long)
             }
             Test::Semi(semi) => semi.apply(page, places, mask, long),
-            Test::General(condition) => {
-                if by_vectors(condition, page, places, mask)? {
-                    return Ok(());
-                }
-                by_row(condition, page, places, mask, long)
-            }
+            Test::General(condition) => by_rows(condition, page, places, mask, long),
         }
     }
 }
 
-/// Evaluates a comparison of computed numbers for all selected rows together; false if it is none, or has to be looked at row
-/// by row.
-fn by_vectors(
-    condition: &Typed,
-    page: &PageView<'_>,
-    places: &[Option<usize>],
-    mask: &mut [u8],
-) -> Result<bool, ScanError> {
-    let Node::Compare(comparison, left, right) = &condition.node else {
-        return Ok(false);
+/// Takes texts out of the mask that lack one of some runs of bytes, so that they need not be decoded.
+fn keep_with_needles(page: &PageView<'_>, place: usize, needles: &[Finder<'_>], mask: &mut [u8]) {
+    let Some((longest, others)) = needles.split_first() else {
+        return;
     };
-    let mut positions = Vec::new();
-    kernels::positions_of(mask, &mut positions);
-    let rows = Rows {
-        page,
-        places,
-        positions: &positions,
-        known: &[],
-    };
-    let Some(passes) = rows.compare(*comparison, left, right)? else {
-        return Ok(false);
-    };
-    if passes.len() == mask.len() {
-        mask.copy_from_slice(&passes);
-        return Ok(true);
-    }
-    for (at, passes) in positions.iter().zip(passes) {
-        mask[usize::from(*at)] = passes;
-    }
-    Ok(true)
-}
-
-/// Keeps positions whose text matches a pattern; of a dictionary, each entry in use is looked at once.
-fn by_pattern(
-    page: &PageView<'_>,
-    place: usize,
-    pattern: &Pattern,
-    mask: &mut [u8],
-    long: ReadLong<'_>,
-) -> Result<(), ScanError> {
-    let view = page.column(place);
-    let dictionary = view.sealed.as_ref().and_then(|sealed| match sealed.data {
-        SealedData::VarDictionary { codes, len, .. } => Some((codes, len)),
-        _ => None,
-    });
-    if let Some(sealed) = &view.sealed
-        && let Some(needle) = pattern.needle()
+    if let PageView::Leaf(leaf) = page
+        && let Some(texts) = leaf.var_column(place)
     {
-        keep_with_needle(sealed, needle, mask);
-    }
-    let plain = match page {
-        PageView::Leaf(leaf) => leaf.var_column(place),
-        PageView::Sealed(_) | PageView::Run(_) => None,
-    };
-    let mut known: Vec<Option<bool>> = vec![None; dictionary.map_or(0, |(_, len)| len)];
-    for (at, place_of) in mask
-        .iter_mut()
-        .enumerate()
-        .filter(|(_, place)| **place != 0)
-    {
-        let code = dictionary.map(|(codes, _)| codes.get(at) as usize);
-        let cell = match (&view.sealed, &plain) {
-            (Some(sealed), _) => sealed.var_value(at),
-            (None, Some(plain)) => plain.get(at as u16),
-            (None, None) => VarCell::Null,
-        };
-        let passes = match cell {
-            VarCell::Bytes(text) => match code.and_then(|code| known.get_mut(code)) {
-                Some(known) => *known.get_or_insert_with(|| pattern.matches(text)),
-                None => pattern.matches(text),
-            },
-            VarCell::Overflow(reference) => {
-                let bytes = long(reference).map_err(ScanError::Long)?;
-                pattern.matches(&bytes)
+        for (at, keep) in mask.iter_mut().enumerate().filter(|(_, keep)| **keep != 0) {
+            if let VarCell::Bytes(text) = texts.get(at as u16) {
+                *keep = u8::from(has_all(text, needles));
             }
-            VarCell::Null => false,
-        };
-        *place_of = u8::from(passes);
+        }
+    } else if let Some(sealed) = page.column(place).sealed {
+        keep_sealed_with_needles(&sealed, longest, others, mask);
     }
-    Ok(())
 }
 
-/// Takes texts out of the mask that do not have some bytes in them. The texts of a sealed leaf lie one after the other, so
-/// that all of them are searched as one; a dictionary is left as it is.
-fn keep_with_needle(sealed: &SealedColumn<'_>, needle: &Finder<'_>, mask: &mut [u8]) {
+fn has_all(text: &[u8], needles: &[Finder<'_>]) -> bool {
+    needles.iter().all(|needle| needle.find(text).is_some())
+}
+
+/// The texts of a sealed leaf lie one after the other, so that all of them are searched as one for the first needle; a dictionary
+/// is left as it is.
+fn keep_sealed_with_needles(
+    sealed: &SealedColumn<'_>,
+    needle: &Finder<'_>,
+    others: &[Finder<'_>],
+    mask: &mut [u8],
+) {
     let SealedData::Var { offsets, bytes } = sealed.data else {
         return;
     };
@@ -274,6 +210,10 @@ fn keep_with_needle(sealed: &SealedColumn<'_>, needle: &Finder<'_>, mask: &mut [
             return;
         };
         if found + needle.needle().len() <= end {
+            let text = bytes
+                .get(offsets.get(row) as usize..end)
+                .unwrap_or_default();
+            mask[row] &= u8::from(sealed.is_overflow(row) || has_all(text, others));
             row += 1;
             at = end;
         } else {
@@ -391,62 +331,100 @@ fn text_may_pass(condition: &Typed, column: &ColumnView<'_>) -> bool {
     }
 }
 
-/// Evaluates a condition once per entry of the column's dictionary; false if it has none that helps.
-fn by_dictionary(
-    view: &ColumnView<'_>,
+/// Evaluates a condition on one column: of a dictionary once per entry in use, on the first row that has it.
+fn by_column(
+    condition: &Typed,
+    place: Option<usize>,
     page: &PageView<'_>,
     places: &[Option<usize>],
-    condition: &Typed,
     mask: &mut [u8],
     long: ReadLong<'_>,
-) -> Result<bool, ScanError> {
-    let Some(sealed) = &view.sealed else {
-        return Ok(false);
+) -> Result<(), ScanError> {
+    let Some(sealed) = place.and_then(|place| page.column(place).sealed) else {
+        return by_rows(condition, page, places, mask, long);
     };
-    let (codes, len) = match sealed.data {
-        SealedData::Dictionary { codes, len, .. }
-        | SealedData::VarDictionary { codes, len, .. } => (codes, len),
-        SealedData::Packed { .. } | SealedData::Var { .. } => return Ok(false),
+    let (SealedData::Dictionary { codes, len, .. } | SealedData::VarDictionary { codes, len, .. }) =
+        sealed.data
+    else {
+        return by_rows(condition, page, places, mask, long);
     };
-    // 0 not yet known, 1 passes, 2 does not.
-    let mut known = vec![0u8; len + 1];
-    for (at, place) in mask.iter_mut().enumerate() {
-        if *place == 0 {
-            continue;
-        }
-        let code = if sealed.is_null(at) {
-            len
-        } else {
-            codes.get(at) as usize
-        };
-        let Some(answer) = known.get_mut(code) else {
-            continue;
-        };
-        if *answer == 0 {
-            let passes = on_row(condition, page, places, at, &mut *long, |condition, row| {
-                condition.test(row)
-            })?;
-            *answer = if passes == Some(true) { 1 } else { 2 };
-        }
-        *place = u8::from(*answer == 1);
+    // Null comes after the entries, and so does a code that only damage makes.
+    let code = |at: usize| match sealed.is_null(at) {
+        true => len,
+        false => (codes.get(at) as usize).min(len),
+    };
+    let mut seen = vec![false; len + 1];
+    let firsts: Vec<u16> = (0..mask.len())
+        .filter(|at| mask[*at] != 0 && !std::mem::replace(&mut seen[code(*at)], true))
+        .take(len + usize::from(sealed.nulls.is_some()))
+        .map(|at| at as u16)
+        .collect();
+    let passes = passing(condition, &Rows::new(page, places, &firsts), long)?;
+    let mut answers = vec![0; len + 1];
+    for (at, passes) in firsts.iter().zip(passes) {
+        answers[code(usize::from(*at))] = passes;
     }
-    Ok(true)
+    if codes.width() == 1 && sealed.nulls.is_none() {
+        let rows = mask.iter_mut().zip(codes.bytes());
+        rows.for_each(|(keep, code)| *keep &= answers[usize::from(*code).min(len)]);
+    } else {
+        let rows = mask.iter_mut().enumerate().filter(|(_, keep)| **keep != 0);
+        rows.for_each(|(at, keep)| *keep = answers[code(at)]);
+    }
+    Ok(())
 }
 
-fn by_row(
+/// Evaluates a condition on all rows that are left.
+fn by_rows(
     condition: &Typed,
     page: &PageView<'_>,
     places: &[Option<usize>],
     mask: &mut [u8],
     long: ReadLong<'_>,
 ) -> Result<(), ScanError> {
-    for (at, place) in mask.iter_mut().enumerate() {
-        if *place != 0 {
-            let passes = on_row(condition, page, places, at, &mut *long, |condition, row| {
-                condition.test(row)
-            })?;
-            *place = u8::from(passes == Some(true));
-        }
+    if !mask.contains(&1) {
+        return Ok(());
+    }
+    let mut positions = Vec::new();
+    kernels::positions_of(mask, &mut positions);
+    let passes = passing(condition, &Rows::new(page, places, &positions), long)?;
+    if passes.len() == mask.len() {
+        mask.copy_from_slice(&passes);
+        return Ok(());
+    }
+    for (at, passes) in positions.iter().zip(passes) {
+        mask[usize::from(*at)] = passes;
     }
     Ok(())
+}
+
+/// One byte per row, 1 where the condition is true.
+fn passing(
+    condition: &Typed,
+    rows: &Rows<'_, '_>,
+    long: ReadLong<'_>,
+) -> Result<Vec<u8>, ScanError> {
+    if let Node::Compare(comparison, left, right) = &condition.node
+        && let Some(passes) = rows.compare(*comparison, left, right)?
+    {
+        return Ok(passes);
+    }
+    let results = rows.run_kernels([condition]);
+    let mut passes = Vec::with_capacity(rows.positions.len());
+    for at in rows.positions.iter().map(|at| usize::from(*at)) {
+        let known = results.at(at);
+        let truth = match known(condition) {
+            Some(Datum::Bool(truth)) => Some(truth),
+            _ => on_row(
+                condition,
+                rows.page,
+                rows.places,
+                at,
+                &mut *long,
+                |of, row| of.test_with(row, &known),
+            )?,
+        };
+        passes.push(u8::from(truth == Some(true)));
+    }
+    Ok(passes)
 }

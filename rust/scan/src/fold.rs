@@ -12,10 +12,11 @@ use aurora_page::{DataType, LeafRef, PatchedLeaf, Schema, SealedRef, Value, Valu
 
 use crate::conditions::{Test, tests};
 use crate::error::{ReadLong, ScanError};
-use crate::expr::{BoundExpr, Datum, Kind, Typed};
+use crate::expr::{BoundExpr, Datum, Kind, Known, Typed};
 use crate::group::{Groups, value_of};
 use crate::having::{CountRange, holds};
 use crate::kernels;
+use crate::long_tail::KernelResults;
 use crate::on_row::on_values;
 use crate::plan::BoundPlan;
 use crate::run::LeafRun;
@@ -255,10 +256,28 @@ impl Job {
         row: &dyn Fn(usize) -> ValueRef<'r>,
         long: ReadLong<'_>,
     ) -> Result<Vec<Value>, ScanError> {
+        self.project_with(row, &|_| None, long)
+    }
+
+    /// Runs the kernels of what rows give, on some ranks of a page of the plan's schema.
+    pub(crate) fn run_kernels(&self, page: &PageView<'_>, ranks: &[Range<usize>]) -> KernelResults {
+        let mut positions = Vec::new();
+        kernels::positions_of(&live(page, Some(ranks)), &mut positions);
+        let keys = self.plan.keys.iter().map(BoundExpr::root);
+        Rows::new(page, &self.own_places, &positions).run_kernels(keys)
+    }
+
+    /// What a row gives on whose page the kernels have run.
+    pub(crate) fn project_with<'r>(
+        &self,
+        row: &dyn Fn(usize) -> ValueRef<'r>,
+        known: &Known<'_>,
+        long: ReadLong<'_>,
+    ) -> Result<Vec<Value>, ScanError> {
         let keys = self.plan.keys.iter().zip(&self.types);
         keys.map(|(key, data_type)| {
             let datum = on_values(key.root(), row, &mut *long, |typed, row| {
-                typed.evaluate(row).map(Datum::into_owned)
+                typed.evaluate_with(row, known).map(Datum::into_owned)
             });
             let value = datum.and_then(|datum| value_of(datum, *data_type));
             value.map_err(|error| error.of(key.expr()))
@@ -553,20 +572,17 @@ impl Partial {
         }
         let mut positions = Vec::new();
         kernels::positions_of(&mask, &mut positions);
-        let rows = Rows {
-            page,
-            places: &places,
-            positions: &positions,
-            known: &[],
-        };
+        let rows = Rows::new(page, &places, &positions);
         if job.plan.groups {
             self.fold_groups(&job, &rows, long)?;
         } else {
             let mut wanted = self.before_bar(&job, &rows)?.unwrap_or(positions);
+            let keys = job.plan.keys.iter().map(BoundExpr::root);
+            let results = Rows::new(page, &places, &wanted).run_kernels(keys);
             in_key_order(page, &mut wanted);
             for at in &wanted {
                 let row = |column: usize| page.value(usize::from(*at), places[column]);
-                let row = job.project(&row, &mut *long)?;
+                let row = job.project_with(&row, &results.at(usize::from(*at)), &mut *long)?;
                 self.keep(&job, row);
             }
         }

@@ -36,12 +36,7 @@ impl Partial {
             return Ok(false);
         }
         let positions: Vec<u16> = (0..).take(mask.len()).collect();
-        let rows = Rows {
-            page,
-            places,
-            positions: &positions,
-            known: &[],
-        };
+        let rows = Rows::new(page, places, &positions);
         let groups = if job.plan().keys.is_empty() {
             let of = |passes: &u8| if *passes == 0 { NOT_COUNTED } else { 0 };
             Some(mask.iter().map(of).collect())

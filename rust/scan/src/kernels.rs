@@ -96,13 +96,6 @@ for_each_processor! {
         }
     }
 
-    /// Adds one to each count whose value has come as far as the step.
-    fn count_reached(counts: &mut [i64], values: &[i64], step: i64) {
-        for (count, value) in counts.iter_mut().zip(values) {
-            *count += i64::from(*value >= step);
-        }
-    }
-
     /// What the values of one group add up to, wrapping.
     fn sum_of_group(values: &[i64], of: &[u32], group: u32) -> i64 {
         let own = |(value, of): (&i64, &u32)| if *of == group { *value } else { 0 };
@@ -341,8 +334,6 @@ mod tests {
             narrowed!(narrow_8, values, start as i64);
             // SAFETY: the features were asked for above.
             prop_assert_eq!(portable::ends_of(&values), unsafe { avx2::ends_of(&values) });
-            let counts = vec![0i64; others.len()];
-            twins!(count_reached, counts, &others, start as i64);
             widened!(widen_1, one, start as i64);
             widened!(widen_2, two, start as i64);
             widened!(widen_4, four, start as i64);

@@ -8,15 +8,12 @@
 //! unpacking, on dictionaries once per entry; sums of integers and decimals exact, of floats too, rounded once; so one answer
 //! comes back for any order of pages and any number of parts.
 //!
-//! With the feature `arrow`: schemas both ways ([`to_arrow_schema`], [`from_arrow_schema`]), record batches out of
+//! For Arrow there are schemas both ways ([`to_arrow_schema`], [`from_arrow_schema`]), record batches out of
 //! leaves and rows ([`BatchBuilder`]), keys and encoded rows out of record batches ([`BatchRows`]). Nothing here does
 //! I/O: pages, rows and the values of overflow chains are handed in. Needs only `aurora-page`.
 
-#[cfg(feature = "arrow")]
 mod arrow_column;
-#[cfg(feature = "arrow")]
 pub mod arrow_schema;
-#[cfg(feature = "arrow")]
 mod column_builder;
 mod conditions;
 pub mod decimal;
@@ -26,16 +23,15 @@ mod filter;
 mod float_sum;
 mod fold;
 mod fold_most;
-#[cfg(feature = "arrow")]
 mod from_arrow;
 mod group;
 mod having;
 mod json;
 mod kernels;
+mod long_tail;
 mod number_index;
 mod number_set;
 mod on_row;
-#[cfg(feature = "arrow")]
 mod page_rows;
 mod plan;
 mod prefetch;
@@ -44,15 +40,12 @@ mod run;
 mod semi;
 mod spill;
 mod state;
-#[cfg(feature = "arrow")]
 mod to_arrow;
-#[cfg(feature = "arrow")]
 mod unpack;
 mod vector;
 mod view;
 mod zones;
 
-#[cfg(feature = "arrow")]
 pub use crate::arrow_schema::{
     ArrowSchemaError, TIMESTAMP_ZONE, from_arrow_field, from_arrow_schema, to_arrow_field,
     to_arrow_schema, to_arrow_type,
@@ -60,16 +53,13 @@ pub use crate::arrow_schema::{
 pub use error::{ReadLong, ScanError};
 pub use expr::{Aggregate, AggregateFunction, Interpolation, Share};
 pub use fold::{Counters, Job, Partial, RowOrder, sort_rows};
-#[cfg(feature = "arrow")]
 pub use from_arrow::{BatchRows, EncodedRow, FromArrowError, each_row};
-#[cfg(feature = "arrow")]
 pub use page_rows::{PageReader, PageRows, PageRowsError};
 pub use plan::{BoundPlan, Output, Plan};
 pub use prefetch::prefetch;
 pub use run::LeafRun;
 pub use semi::{KeySet, KeySetBuilder, SemiJoin, join_key};
 pub use spill::{decode_row, encode_row, sort_key};
-#[cfg(feature = "arrow")]
 pub use to_arrow::{AppendError, BatchBuilder, ReadOverflow, ToArrowError};
 pub use view::{LeafView, PageView};
 pub use zones::ZoneMap;

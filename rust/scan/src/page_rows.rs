@@ -11,6 +11,7 @@ use aurora_page::{OverflowRef, Schema, Value};
 
 use crate::error::ScanError;
 use crate::fold::{Job, page_row};
+use crate::long_tail::KernelResults;
 use crate::to_arrow::{AppendError, BatchBuilder, ToArrowError};
 use crate::view::PageView;
 
@@ -30,6 +31,8 @@ pub struct PageRows {
     runs: Vec<Range<usize>>,
     /// The page is of the present schema.
     is_present: bool,
+    /// Of the columns that are computed.
+    results: KernelResults,
 }
 
 impl PageRows {
@@ -118,8 +121,16 @@ impl PageReader {
                 runs
             }
         };
-        let runs = runs.into_iter().filter(|run| !run.is_empty()).collect();
-        Ok(PageRows { runs, is_present })
+        let runs: Vec<_> = runs.into_iter().filter(|run| !run.is_empty()).collect();
+        let results = match &self.job {
+            Some(job) if is_present && self.columns.is_none() => job.run_kernels(page, &runs),
+            _ => KernelResults::default(),
+        };
+        Ok(PageRows {
+            runs,
+            is_present,
+            results,
+        })
     }
 
     /// Appends what fits of the rows that are still to come.
@@ -143,7 +154,12 @@ impl PageReader {
                     builder.append_leaf(leaf, run.clone(), &mut *fetch)?
                 }
                 (false, _) | (true, PageView::Run(_)) => {
-                    let row = self.row(page, (run.start, rows.is_present), &mut *fetch)?;
+                    let row = self.row(
+                        page,
+                        (run.start, rows.is_present),
+                        &rows.results,
+                        &mut *fetch,
+                    )?;
                     let row: Vec<_> = row.iter().map(Value::as_ref).collect();
                     usize::from(builder.append_row(&row, &mut *fetch)?)
                 }
@@ -164,12 +180,14 @@ impl PageReader {
         &self,
         page: &PageView<'_>,
         (rank, is_present): (usize, bool),
+        results: &KernelResults,
         fetch: Fetch<'_, E>,
     ) -> Result<Vec<Value>, ScanError> {
         let position = page.position(rank);
         let mut long = |reference| fetch(reference).map_err(|error| error.to_string());
         if is_present && let Some(job) = &self.job {
-            return job.project(&|column| page.value(position, Some(column)), &mut long);
+            let row = |column| page.value(position, Some(column));
+            return job.project_with(&row, &results.at(position), &mut long);
         }
         let values = page_row(&self.schema, page, position)?;
         match (&self.columns, &self.job) {

@@ -426,12 +426,7 @@ impl BoundSemi {
     ) -> Result<(), ScanError> {
         let selected = (0u16..).zip(&*mask).filter(|(_, place)| **place != 0);
         let positions: Vec<u16> = selected.map(|(at, _)| at).collect();
-        let rows = Rows {
-            page,
-            places,
-            positions: &positions,
-            known: &[],
-        };
+        let rows = Rows::new(page, places, &positions);
         let mut vectors = Vec::with_capacity(self.on.len());
         for on in &self.on {
             vectors.push(rows.evaluate(on.root(), &mut *long)?);

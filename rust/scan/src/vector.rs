@@ -3,10 +3,7 @@
 use aurora_page::{DATE_DAYS, DataType, TIMESTAMP_US};
 
 use crate::error::{ReadLong, ScanError};
-use crate::expr::{
-    Arithmetic, Comparison, DAY_US, Datum, EvalError, Every, Function, Kind, Node, Typed,
-    date_number, date_number_bounds, days_of, pow10,
-};
+use crate::expr::{Arithmetic, Comparison, Datum, EvalError, Every, Kind, Node, Typed, pow10};
 use crate::filter::number_zone;
 use crate::kernels;
 use crate::on_row::on_row;
@@ -38,7 +35,7 @@ pub(crate) struct Vector {
     pub(crate) nulls: Option<Vec<bool>>,
 }
 
-/// The page and its selected positions.
+/// The page and its selected positions, which ascend.
 #[derive(Clone, Copy)]
 pub(crate) struct Rows<'a, 'p> {
     pub(crate) page: &'a PageView<'p>,
@@ -51,7 +48,21 @@ pub(crate) struct Rows<'a, 'p> {
 /// Floats, and which of them are null.
 type Floats = (Vec<f64>, Option<Vec<bool>>);
 
-impl Rows<'_, '_> {
+impl<'a, 'p> Rows<'a, 'p> {
+    /// Rows on which nothing was evaluated yet.
+    pub(crate) fn new(
+        page: &'a PageView<'p>,
+        places: &'a [Option<usize>],
+        positions: &'a [u16],
+    ) -> Self {
+        Rows {
+            page,
+            places,
+            positions,
+            known: &[],
+        }
+    }
+
     /// The values of an expression.
     pub(crate) fn evaluate(&self, typed: &Typed, long: ReadLong<'_>) -> Result<Vector, ScanError> {
         if let Some(vector) = self.fast(typed)? {
@@ -131,10 +142,10 @@ impl Rows<'_, '_> {
                 };
                 Ok(exact(Arithmetic::Sub, a, b))
             }
-            Node::Call(function, of) => match &of[..] {
-                [of] if matches!(of.kind, Kind::Date | Kind::Time | Kind::Timestamp { .. }) => {
+            Node::Kernel(kernel, of) => match &of[..] {
+                [of] if of.kind != Kind::Text && typed.kind != Kind::Text => {
                     let vector = self.fast(of)?;
-                    Ok(vector.and_then(|vector| date_parts(*function, of.kind, vector)))
+                    Ok(vector.and_then(|vector| self.kernel_vector(kernel, of.kind, vector)))
                 }
                 _ => Ok(None),
             },
@@ -303,15 +314,17 @@ impl Rows<'_, '_> {
     }
 
     fn slow(&self, typed: &Typed, long: ReadLong<'_>) -> Result<Vector, ScanError> {
+        let results = self.run_kernels([typed]);
         let mut data = Vec::with_capacity(self.positions.len());
         for at in self.positions {
+            let known = results.at(usize::from(*at));
             data.push(on_row(
                 typed,
                 self.page,
                 self.places,
                 usize::from(*at),
                 &mut *long,
-                |typed, row| typed.evaluate(row).map(Datum::into_owned),
+                |typed, row| typed.evaluate_with(row, &known).map(Datum::into_owned),
             )?);
         }
         Ok(Vector::of(typed.kind, data))
@@ -400,23 +413,6 @@ fn compare_constant(comparison: Comparison, values: &[i64], constant: i128, mask
     kernels::within_numbers(mask, values, start, span, u8::from(negated));
 }
 
-/// Most years of a page that are told by when each begins.
-const YEARS_FEW: i64 = 16;
-
-/// The years of days that lie from the year `least` to `most`; `None` if these are not few, or beyond what has dates.
-fn years(days: &[i64], least: i64, most: i64) -> Option<Vec<i64>> {
-    if most - least >= YEARS_FEW {
-        return None;
-    }
-    let begins = (least + 1..=most).map(|year| days_of(year, 1, 1));
-    let begins: Vec<i64> = begins.collect::<Option<_>>()?;
-    let mut years = vec![least; days.len()];
-    for begin in begins {
-        kernels::count_reached(&mut years, days, begin);
-    }
-    Some(years)
-}
-
 /// Numbers with their bounds, if these too have 64 bits.
 fn numbers(values: Values) -> Option<(Vec<i64>, i64, i64)> {
     match values {
@@ -425,46 +421,6 @@ fn numbers(values: Values) -> Option<(Vec<i64>, i64, i64)> {
         }
         _ => None,
     }
-}
-
-/// Parts of dates, times and moments; `None` where rows have to be evaluated one by one.
-fn date_parts(function: Function, of: Kind, vector: Vector) -> Option<Vector> {
-    let (mut values, low, high) = numbers(vector.values)?;
-    let per_day = match of {
-        Kind::Date => 1,
-        Kind::Time | Kind::Timestamp { .. } => DAY_US,
-        _ => return None,
-    };
-    let (first, last) = (low.div_euclid(per_day), high.div_euclid(per_day));
-    // Only days that there can be: what results of arithmetic may claim beyond them is left to the other way.
-    if first < i64::from(i32::MIN) || last > i64::from(i32::MAX) {
-        return None;
-    }
-    let (least, most) = date_number_bounds(function, first, last)?;
-    for value in &mut values {
-        // What a null row holds may lie anywhere.
-        *value = (*value).clamp(low, high);
-        if per_day != 1 {
-            *value = function.side_of(*value);
-        }
-    }
-    let few = (function == Function::Year).then(|| years(&values, least, most));
-    match few.flatten() {
-        Some(years) => values = years,
-        None => {
-            for value in &mut values {
-                *value = date_number(function, *value);
-            }
-        }
-    }
-    Some(Vector {
-        values: Values::Small {
-            values,
-            low: least.into(),
-            high: most.into(),
-        },
-        nulls: vector.nulls,
-    })
 }
 
 /// Dates or moments as the beginnings of their spans; `None` where rows have to be evaluated one by one.

@@ -4,12 +4,11 @@
 #[path = "../../page/tests/typed/mod.rs"]
 mod typed;
 
-#[cfg(feature = "arrow")]
 mod batches;
 mod damaged_sealed;
 mod expr;
 mod fold;
-#[cfg(feature = "arrow")]
 mod from_arrow;
+mod long_tail;
 mod runs;
 mod shortcuts;

@@ -40,7 +40,7 @@ fn schema() -> Schema {
 }
 
 /// A leaf of rows with ascending keys.
-fn leaf_of(schema: &Schema, id: u64, rows: &[Vec<Value>]) -> Page {
+pub(crate) fn leaf_of(schema: &Schema, id: u64, rows: &[Vec<Value>]) -> Page {
     let mut page = Page::empty(PageId(id), PAGE_BYTES);
     let capacity = leaf_capacity(schema, PAGE_BYTES, 40).unwrap().min(300);
     format_leaf(&mut page, ObjectId(1), &leaf_layout(schema, capacity)).unwrap();

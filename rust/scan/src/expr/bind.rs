@@ -7,9 +7,11 @@ use aurora_page::{Column, DataType, Schema};
 use super::aggregate::{Aggregate, is_same};
 use super::bound::{BoundExpr, Node, Typed};
 use super::cast;
+use super::cast_kernel::has_kernel;
 use super::datum::{Datum, Kind};
 use super::error::ExprError;
 use super::function::Function;
+use super::kernel::Kernel;
 use super::number::POW10_MAX;
 use super::prepare::{self, counted};
 use super::{Arithmetic, ColumnName, Comparison, DEPTH_MAX, Expr, Literal};
@@ -50,7 +52,7 @@ impl Expr {
         }
         let data_type = match &root.node {
             Node::Column(index) => Some(binder.data_type(*index)),
-            Node::Cast(_, Some(to)) => Some(*to),
+            Node::Cast(_, Some(to)) | Node::Kernel(Kernel::Cast(to), _) => Some(*to),
             _ => root.kind.data_type(),
         };
         let mut read = binder.read;
@@ -268,7 +270,10 @@ impl Binder<'_> {
         use Arithmetic::{Add, Div, FloorDiv, Mod, Mul, Sub};
         let kind = match (operator, a, b) {
             (Add, Kind::Text, Kind::Text | Kind::Null) | (Add, Kind::Null, Kind::Text) => {
-                Kind::Text
+                return Ok(Typed {
+                    kind: Kind::Text,
+                    node: Node::Kernel(Kernel::Concat, vec![left, right]),
+                });
             }
             (Sub, Kind::Date, Kind::Date) => Kind::Int,
             (Add | Sub, Kind::Date, Kind::Int) | (Add, Kind::Int, Kind::Date) => Kind::Date,
@@ -428,10 +433,11 @@ impl Binder<'_> {
             let expected = format!("a value that can be made {to}");
             return Err(types(expr, &expected, of.kind.to_string()));
         }
-        Ok(Typed {
-            kind,
-            node: Node::Cast(Box::new(of), Some(to)),
-        })
+        let node = match has_kernel(of.kind, kind) {
+            true => Node::Kernel(Kernel::Cast(to), vec![of]),
+            false => Node::Cast(Box::new(of), Some(to)),
+        };
+        Ok(Typed { kind, node })
     }
 
     fn call(

@@ -6,7 +6,7 @@ use super::datum::{Datum, Kind};
 use super::error::ExprError;
 use super::every::Every;
 use super::function::Function;
-use super::pattern::Pattern;
+use super::kernel::Kernel;
 use super::text::Rewrite;
 use super::{Arithmetic, Comparison, Expr};
 
@@ -55,17 +55,17 @@ pub enum Node {
     Case(Vec<(Typed, Typed)>, Option<Box<Typed>>),
     /// The first that is not null.
     Coalesce(Vec<Typed>),
-    /// The value as this node's kind, within the type if one was named.
+    /// The value as this node's kind, within the type if one was named, where no kernel does that.
     Cast(Box<Typed>, Option<DataType>),
     /// Rounded to this node's scale; a float to so many digits.
     Round(Box<Typed>, u8),
-    /// Whether a text has what a constant says.
-    Matches(Box<Typed>, Pattern),
+    /// What is computed on Arrow arrays.
+    Kernel(Kernel, Vec<Typed>),
     /// The beginning of the span that a date or moment lies in.
     Truncate(Box<Typed>, Every),
     /// What a text becomes by a regular expression.
     Rewrite(Box<Typed>, Rewrite),
-    /// A function.
+    /// A function that has no kernel.
     Call(Function, Vec<Typed>),
 }
 
@@ -79,7 +79,6 @@ impl Typed {
             | Node::IsNull(of)
             | Node::Cast(of, _)
             | Node::Round(of, _)
-            | Node::Matches(of, _)
             | Node::Truncate(of, _)
             | Node::Rewrite(of, _)
             | Node::In { value: of, .. } => visit(of),
@@ -99,7 +98,9 @@ impl Typed {
                     visit(otherwise);
                 }
             }
-            Node::Coalesce(of) | Node::Call(_, of) => of.iter().for_each(visit),
+            Node::Coalesce(of) | Node::Call(_, of) | Node::Kernel(_, of) => {
+                of.iter().for_each(visit)
+            }
         }
     }
 }

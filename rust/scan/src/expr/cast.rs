@@ -1,15 +1,14 @@
-//! Values as other types.
+//! Values as other types, where Arrow's cast is missing or means something else, and values made wider to meet others.
 
-use std::borrow::Cow;
 use std::fmt::{Debug, Display};
 
 use aurora_page::DataType;
 
-use super::civil::{DAY_US, format_date, format_time, format_timestamp, parse_date};
+use super::calendar::{DAY_US, format_time, format_timestamp};
 use super::datum::{Datum, Kind};
 use super::error::EvalError;
 use super::number::{nearest_float, pow10_float, rescale, round_half_even};
-use crate::decimal::{format_decimal, parse_decimal};
+use crate::decimal::parse_decimal;
 use crate::json::check_json;
 
 /// Whether some value of one kind can become one of another.
@@ -36,39 +35,24 @@ pub(super) fn cast<'a>(
 ) -> Result<Datum<'a>, EvalError> {
     let cast = match (value, to) {
         (Datum::Null, _) => return Ok(Datum::Null),
-        (Datum::Exact(v), Kind::Int | Kind::Decimal { .. }) => exact_to_exact(v, from, to)?,
+        (Datum::Exact(v), Kind::Decimal { .. }) => exact_to_exact(v, from, to)?,
         (Datum::Exact(v), Kind::Float) => Datum::Float(nearest_float(v, from.scale().unwrap_or(0))),
-        (Datum::Bool(v), Kind::Int | Kind::Decimal { .. }) => {
-            Datum::Exact(rescale(v.into(), to.scale().unwrap_or(0))?)
-        }
-        (Datum::Bool(v), Kind::Float) => Datum::Float(f64::from(u8::from(v))),
-        (Datum::Float(v), Kind::Int | Kind::Decimal { .. }) => float_to_exact(v, to)?,
+        (Datum::Bool(v), Kind::Decimal { scale }) => Datum::Exact(rescale(v.into(), scale)?),
+        (Datum::Float(v), Kind::Decimal { scale }) => float_to_decimal(v, scale)?,
         (Datum::Text(v), Kind::Int | Kind::Decimal { .. }) => {
             let scale = to.scale().unwrap_or(0);
             let parsed = parse_decimal(v.trim(), 38, scale);
             Datum::Exact(parsed.map_err(|_| unreadable(&v, to))?)
         }
-        (Datum::Text(v), Kind::Float) => {
-            Datum::Float(v.trim().parse().map_err(|_| unreadable(&v, to))?)
-        }
-        (Datum::Text(v), Kind::Date) => {
-            Datum::Date(parse_date(v.trim()).ok_or_else(|| unreadable(&v, to))?)
-        }
-        (Datum::Text(v), Kind::Bytes) => Datum::Bytes(match v {
-            Cow::Borrowed(v) => Cow::Borrowed(v.as_bytes()),
-            Cow::Owned(v) => Cow::Owned(v.into_bytes()),
-        }),
         (Datum::Text(v), Kind::Json) if from == Kind::Text => {
             let not_json = |got| EvalError::out_of_range("a text of JSON", got);
             check_json(&v).map_err(not_json)?;
             Datum::Text(v)
         }
-        (Datum::Timestamp(v), Kind::Date) => Datum::Date(v.div_euclid(DAY_US) as i32),
-        (Datum::Timestamp(v), Kind::Time) => Datum::Time(v.rem_euclid(DAY_US)),
         (Datum::Date(v), Kind::Timestamp { .. }) => {
             Datum::timestamp(i128::from(v) * i128::from(DAY_US))?
         }
-        (value, Kind::Text) => Datum::Text(text_of(value, from)),
+        (value, Kind::Text) => text_of(value, from),
         (value, _) => value,
     };
     match limit {
@@ -81,50 +65,34 @@ fn exact_to_exact(v: i128, from: Kind, to: Kind) -> Result<Datum<'static>, EvalE
     let (have, want) = (from.scale().unwrap_or(0), to.scale().unwrap_or(0));
     Ok(Datum::Exact(if have <= want {
         rescale(v, want - have)?
-    } else if to == Kind::Int {
-        // As Polars does, and as Python's int().
-        v / super::number::pow10(have).unwrap_or(i128::MAX)
     } else {
         round_half_even(v, have - want)
     }))
 }
 
-fn float_to_exact(v: f64, to: Kind) -> Result<Datum<'static>, EvalError> {
-    let scaled = match to.scale() {
-        Some(scale) if to != Kind::Int => (v * pow10_float(scale)).round_ties_even(),
-        _ => v.trunc(),
-    };
+fn float_to_decimal(v: f64, scale: u8) -> Result<Datum<'static>, EvalError> {
+    let scaled = (v * pow10_float(scale)).round_ties_even();
     // 2^126: far beyond what any exact type holds, and within 128 bits.
     if scaled.abs() < 8.5e37 {
         Ok(Datum::Exact(scaled as i128))
     } else {
         Err(EvalError::out_of_range(
-            format!("a float that can be made {to}"),
+            "a float that can be made decimal",
             format!("{v:?}"),
         ))
     }
 }
 
-fn text_of(value: Datum<'_>, from: Kind) -> Cow<'_, str> {
-    Cow::Owned(match value {
-        Datum::Text(v) => return v,
-        Datum::Null => String::new(),
-        Datum::Bool(v) => v.to_string(),
-        Datum::Exact(v) => format_decimal(v, from.scale().unwrap_or(0)),
-        Datum::Float(v) => text_of_float(v),
-        Datum::Date(v) => format_date(v.into()),
-        Datum::Time(v) => format_time(v),
-        Datum::Timestamp(v) => {
-            let zone = if from == (Kind::Timestamp { zoned: true }) {
-                "+00:00"
-            } else {
-                ""
-            };
-            format_timestamp(v) + zone
-        }
-        Datum::Bytes(v) => String::from_utf8_lossy(&v).into_owned(),
-        Datum::Uuid(v) => format_uuid(v),
-    })
+fn text_of(value: Datum<'_>, from: Kind) -> Datum<'_> {
+    let text = match (value, from) {
+        (Datum::Float(v), _) => text_of_float(v),
+        (Datum::Time(v), _) => format_time(v),
+        (Datum::Timestamp(v), Kind::Timestamp { zoned: true }) => format_timestamp(v) + "+00:00",
+        (Datum::Timestamp(v), _) => format_timestamp(v),
+        (Datum::Uuid(v), _) => format_uuid(v),
+        (text, _) => return text,
+    };
+    Datum::Text(text.into())
 }
 
 /// The shortest text of a float, as Polars writes it: `1.0`, `1e+20`, `0.00001`, `1e-6`.
@@ -163,7 +131,7 @@ fn check(value: Datum<'_>, limit: DataType) -> Result<Datum<'_>, EvalError> {
     }
 }
 
-fn unreadable(text: &str, to: Kind) -> EvalError {
+pub(super) fn unreadable(text: &str, to: Kind) -> EvalError {
     const SHOWN: usize = 40;
     let shown: String = text.chars().take(SHOWN).collect();
     EvalError::out_of_range(format!("a text of a {to}"), format!("{shown:?}"))

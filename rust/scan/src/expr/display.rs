@@ -2,8 +2,8 @@
 
 use std::fmt::{self, Display, Formatter};
 
+use super::calendar::{DAY_US, format_date, format_time, format_timestamp};
 use super::cast::format_uuid;
-use super::civil::{DAY_US, format_date, format_time, format_timestamp};
 use super::{Arithmetic, ColumnName, Comparison, Expr, Literal};
 use crate::decimal::format_decimal;
 

@@ -1,6 +1,5 @@
 //! Evaluation on one row. The kernels on columns are held against it in the tests.
 
-use std::borrow::Cow;
 use std::cmp::Ordering;
 
 use aurora_page::{Column, DataType, TIME_US_END, Value, ValueRef};
@@ -11,10 +10,14 @@ use super::cast::{cast, text_of_float};
 use super::compare::compare_exact;
 use super::datum::{Datum, Kind};
 use super::error::EvalError;
+use super::kernel::Kernel;
 use super::number::{exact, float, pow10_float, round_half_even};
 
 /// Gives the value of a column by its index.
 pub type Row<'f, 'r> = dyn Fn(usize) -> ValueRef<'r> + 'f;
+
+/// Gives the value of a kernel's node if it was computed already, together with those of other rows.
+pub(crate) type Known<'f> = dyn Fn(&Typed) -> Option<Datum<'static>> + 'f;
 
 impl BoundExpr {
     /// The value for a row of the schema that the expression was bound to.
@@ -96,6 +99,15 @@ fn stored_digits(v: i128, have: u8, want: u8, to: DataType) -> Result<i128, Eval
 impl Typed {
     /// See [`BoundExpr::evaluate`].
     pub fn evaluate<'r>(&self, row: &Row<'_, 'r>) -> Result<Datum<'r>, EvalError> {
+        self.evaluate_with(row, &|_| None)
+    }
+
+    /// The same where kernels have run on the row's page.
+    pub(crate) fn evaluate_with<'r>(
+        &self,
+        row: &Row<'_, 'r>,
+        known: &Known<'_>,
+    ) -> Result<Datum<'r>, EvalError> {
         match &self.node {
             Node::Column(index) => {
                 let value = Datum::load(row(*index), *index)?;
@@ -111,9 +123,8 @@ impl Typed {
             | Node::Compare(..)
             | Node::And(..)
             | Node::Or(..)
-            | Node::Matches(..)
-            | Node::In { .. } => Ok(self.test(row)?.map_or(Datum::Null, Datum::Bool)),
-            Node::Negate(of) => match of.evaluate(row)? {
+            | Node::In { .. } => Ok(self.test_with(row, known)?.map_or(Datum::Null, Datum::Bool)),
+            Node::Negate(of) => match of.evaluate_with(row, known)? {
                 Datum::Exact(v) => v
                     .checked_neg()
                     .map(Datum::Exact)
@@ -122,36 +133,39 @@ impl Typed {
                 other => null_or_wrong("number", &other),
             },
             Node::Arithmetic(operator, left, right) => {
-                let (a, b) = (left.evaluate(row)?, right.evaluate(row)?);
+                let (a, b) = (
+                    left.evaluate_with(row, known)?,
+                    right.evaluate_with(row, known)?,
+                );
                 arithmetic(*operator, (a, left.kind), (b, right.kind))
             }
             Node::Case(branches, otherwise) => {
                 for (condition, value) in branches {
-                    if condition.test(row)? == Some(true) {
-                        return value.evaluate(row);
+                    if condition.test_with(row, known)? == Some(true) {
+                        return value.evaluate_with(row, known);
                     }
                 }
                 otherwise
                     .as_ref()
-                    .map_or(Ok(Datum::Null), |value| value.evaluate(row))
+                    .map_or(Ok(Datum::Null), |value| value.evaluate_with(row, known))
             }
             Node::Coalesce(of) => {
                 for value in of {
-                    let value = value.evaluate(row)?;
+                    let value = value.evaluate_with(row, known)?;
                     if !value.is_null() {
                         return Ok(value);
                     }
                 }
                 Ok(Datum::Null)
             }
-            Node::Cast(of, limit) => match of.evaluate(row)? {
+            Node::Cast(of, limit) => match of.evaluate_with(row, known)? {
                 // Among floats of 32 bits fewer digits tell it from its neighbours.
                 Datum::Float(v) if self.kind == Kind::Text && of.is_float32(row) => {
                     Ok(Datum::Text(text_of_float(v as f32).into()))
                 }
                 value => cast(value, of.kind, self.kind, *limit),
             },
-            Node::Round(of, places) => Ok(match of.evaluate(row)? {
+            Node::Round(of, places) => Ok(match of.evaluate_with(row, known)? {
                 Datum::Exact(v) => {
                     let have = of.kind.scale().unwrap_or(0);
                     Datum::Exact(round_half_even(v, have.saturating_sub(*places)))
@@ -163,26 +177,22 @@ impl Typed {
                 }
                 other => other,
             }),
-            Node::Truncate(of, every) => Ok(match of.evaluate(row)? {
+            Node::Truncate(of, every) => Ok(match of.evaluate_with(row, known)? {
                 Datum::Date(days) => Datum::date(every.floor_days(days.into()).into())?,
                 Datum::Timestamp(us) => Datum::timestamp(every.floor_us(us).into())?,
                 other => return null_or_wrong("date or timestamp", &other),
             }),
-            Node::Rewrite(of, rewrite) => match of.evaluate(row)? {
+            Node::Rewrite(of, rewrite) => match of.evaluate_with(row, known)? {
                 Datum::Text(text) => Ok(rewrite.apply(text).map_or(Datum::Null, Datum::Text)),
                 other => null_or_wrong("text", &other),
             },
-            Node::Call(function, arguments) => {
-                let mut values = Vec::with_capacity(arguments.len());
-                for argument in arguments {
-                    match argument.evaluate(row)? {
-                        Datum::Null => return Ok(Datum::Null),
-                        value => values.push(value),
-                    }
-                }
-                let scale = arguments[0].kind.scale().unwrap_or(0);
-                function.call(&values, scale)
-            }
+            Node::Call(function, of) => call(of, row, known, |values| {
+                function.call(values, of[0].kind.scale().unwrap_or(0))
+            }),
+            Node::Kernel(kernel, of) => match known(self) {
+                Some(value) => Ok(value),
+                None => call(of, row, known, |values| kernel.on_row(of, values)),
+            },
         }
     }
 
@@ -190,6 +200,7 @@ impl Typed {
     fn is_float32(&self, row: &Row<'_, '_>) -> bool {
         match &self.node {
             Node::Column(index) => matches!(row(*index), ValueRef::Float32(_)),
+            Node::Kernel(Kernel::Cast(to), _) => *to == DataType::Float32,
             Node::Cast(_, limit) => *limit == Some(DataType::Float32),
             _ => false,
         }
@@ -197,41 +208,49 @@ impl Typed {
 
     /// See [`BoundExpr::test`].
     pub fn test(&self, row: &Row<'_, '_>) -> Result<Option<bool>, EvalError> {
+        self.test_with(row, &|_| None)
+    }
+
+    /// The same where kernels have run on the row's page.
+    pub(crate) fn test_with(
+        &self,
+        row: &Row<'_, '_>,
+        known: &Known<'_>,
+    ) -> Result<Option<bool>, EvalError> {
         match &self.node {
-            Node::Not(of) => Ok(of.test(row)?.map(|v| !v)),
+            Node::Not(of) => Ok(of.test_with(row, known)?.map(|v| !v)),
             // That there is a value can be told without fetching it.
-            Node::IsNull(of) => match of.evaluate(row) {
+            Node::IsNull(of) => match of.evaluate_with(row, known) {
                 Err(EvalError::LongValue { column, .. }) if of.node == Node::Column(column) => {
                     Ok(Some(false))
                 }
                 value => Ok(Some(value?.is_null())),
             },
-            Node::And(left, right) => Ok(match left.test(row)? {
+            Node::And(left, right) => Ok(match left.test_with(row, known)? {
                 Some(false) => Some(false),
-                Some(true) => right.test(row)?,
-                None => right.test(row)?.filter(|v| !v),
+                Some(true) => right.test_with(row, known)?,
+                None => right.test_with(row, known)?.filter(|v| !v),
             }),
-            Node::Or(left, right) => Ok(match left.test(row)? {
+            Node::Or(left, right) => Ok(match left.test_with(row, known)? {
                 Some(true) => Some(true),
-                Some(false) => right.test(row)?,
-                None => right.test(row)?.filter(|v| *v),
+                Some(false) => right.test_with(row, known)?,
+                None => right.test_with(row, known)?.filter(|v| *v),
             }),
             Node::Compare(comparison, left, right) => {
-                let (a, b) = (left.evaluate(row)?, right.evaluate(row)?);
+                let (a, b) = (
+                    left.evaluate_with(row, known)?,
+                    right.evaluate_with(row, known)?,
+                );
                 let order = order((&a, left.kind), (&b, right.kind));
                 Ok(order.map(|order| comparison.holds(order)))
             }
-            Node::Matches(of, pattern) => match of.evaluate(row)? {
-                Datum::Text(text) => Ok(Some(pattern.matches(text.as_bytes()))),
-                other => null_or_wrong("text", &other).map(|_| None),
-            },
             Node::In {
                 value,
                 list,
                 has_null,
                 is_empty,
             } => {
-                let value = value.evaluate(row)?;
+                let value = value.evaluate_with(row, known)?;
                 if value.is_null() {
                     // Nothing is in an empty list, not even what is unknown.
                     return Ok(is_empty.then_some(false));
@@ -239,13 +258,30 @@ impl Typed {
                 let found = list.binary_search_by(|item| item.order(&value)).is_ok();
                 Ok((found || !has_null).then_some(found))
             }
-            _ => match self.evaluate(row)? {
+            _ => match self.evaluate_with(row, known)? {
                 Datum::Null => Ok(None),
                 Datum::Bool(v) => Ok(Some(v)),
                 other => null_or_wrong("bool", &other).map(|_| None),
             },
         }
     }
+}
+
+/// A function of arguments, which are evaluated until one is null.
+fn call<'r>(
+    arguments: &[Typed],
+    row: &Row<'_, 'r>,
+    known: &Known<'_>,
+    function: impl FnOnce(&[Datum<'r>]) -> Result<Datum<'r>, EvalError>,
+) -> Result<Datum<'r>, EvalError> {
+    let mut values = Vec::with_capacity(arguments.len());
+    for argument in arguments {
+        match argument.evaluate_with(row, known)? {
+            Datum::Null => return Ok(Datum::Null),
+            value => values.push(value),
+        }
+    }
+    function(&values)
 }
 
 impl Kind {
@@ -291,7 +327,6 @@ fn arithmetic<'a>(
             Datum::Exact(exact(operator, (a, scales.0), (b, scales.1))?)
         }
         (Datum::Float(a), Datum::Float(b)) => Datum::Float(float(operator, a, b)?),
-        (Datum::Text(a), Datum::Text(b)) => Datum::Text(Cow::Owned(a.into_owned() + &b)),
         (Datum::Date(a), Datum::Date(b)) => Datum::Exact(i128::from(a) - i128::from(b)),
         (Datum::Date(days), Datum::Exact(by)) | (Datum::Exact(by), Datum::Date(days)) => {
             Datum::date(by.saturating_mul(sign).saturating_add(days.into()))?

@@ -1,6 +1,9 @@
 //! Spans of the calendar and the clock that moments are cut down to: `1mo`, `15m`.
 
-use super::civil::{DAY_US, civil, days_of};
+use arrow_arith::temporal::DatePart;
+use arrow_array::types::Date32Type;
+
+use super::calendar::{DAY_US, part_of_day};
 
 /// A span such as `15m`, as Polars writes them: moments are cut down to its last beginning.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -18,6 +21,17 @@ pub enum Every {
 
 /// The first Monday of 1970: weeks begin on Mondays.
 const MONDAY_US: i64 = 4 * DAY_US;
+
+/// The first day of the span of months that a day lies in.
+fn floor_months(days: i64, span: i64) -> Option<i32> {
+    let day = i32::try_from(days).ok()?;
+    let part = |part| part_of_day(part)(day);
+    let months = (part(DatePart::Year) - 1970) * 12 + part(DatePart::Month) - 1;
+    match months.rem_euclid(span) {
+        0 => day.checked_sub(part(DatePart::Day) as i32 - 1),
+        since => Date32Type::add_year_months_opt(0, (months - since) as i32),
+    }
+}
 
 impl Every {
     /// The span of a text: a number and `y`, `q`, `mo`, `w`, `d`, `h`, `m`, `s`, `ms` or `us`. `None` if it is none, or is longer than
@@ -62,13 +76,7 @@ impl Every {
     /// The last beginning up to a day. A day beyond the calendar's years stays as it is: nothing that is stored lies there.
     pub(crate) fn floor_days(self, days: i64) -> i64 {
         match self {
-            Every::Months(span) => {
-                let (year, month, _) = civil(days);
-                let months = (year - 1970) * 12 + month - 1;
-                let first = months - months.rem_euclid(span);
-                let (year, month) = (1970 + first.div_euclid(12), first.rem_euclid(12) + 1);
-                days_of(year, month, 1).unwrap_or(days)
-            }
+            Every::Months(span) => floor_months(days, span).map_or(days, i64::from),
             Every::Us { span, first } => {
                 let (span, first) = (span / DAY_US, first / DAY_US);
                 days.saturating_sub((days - first).rem_euclid(span))

@@ -2,11 +2,9 @@
 
 use std::borrow::Cow;
 
-use super::civil::{DAY_US, civil};
 use super::datum::{Datum, Kind};
 use super::error::EvalError;
 use super::number::pow10;
-use super::pattern::is_like_once;
 use super::text::{slice, strip};
 
 /// A function of its arguments; null if one of them is. Codes are never reused.
@@ -340,7 +338,7 @@ impl Function {
         matches!(self, Function::Abs | Function::Ceil | Function::Pow)
     }
 
-    /// Its value; no argument is null. An exact number that comes first has so many digits after the point.
+    /// Its value, where it has no [kernel](super::Kernel); no argument is null. An exact number that comes first has so many digits after the point.
     pub(super) fn call<'a>(
         self,
         arguments: &[Datum<'a>],
@@ -389,18 +387,8 @@ impl Function {
             (Function::Pow, [Datum::Float(a), Datum::Float(b)]) => Datum::Float(libm::pow(*a, *b)),
             (Function::Pow, [Datum::Exact(a), Datum::Exact(b)]) => Datum::Exact(power(*a, *b)?),
             (Function::IsNan, [v]) => Datum::Bool(matches!(v, Datum::Float(v) if v.is_nan())),
-            (Function::LengthBytes, [Datum::Text(v)]) => Datum::Exact(v.len() as i128),
             (Function::Length, [Datum::Text(v)]) => Datum::Exact(v.chars().count() as i128),
             (Function::Length, [Datum::Bytes(v)]) => Datum::Exact(v.len() as i128),
-            (function, [Datum::Text(a), Datum::Text(b)]) => Datum::Bool(match function {
-                Function::StartsWith => a.starts_with(&**b),
-                Function::EndsWith => a.ends_with(&**b),
-                Function::Contains => a.contains(&**b),
-                _ => is_like_once(function, a, b),
-            }),
-            (function, [Datum::Date(days)]) => function.part((*days).into()),
-            (function, [Datum::Time(us)]) => function.part(*us),
-            (function, [Datum::Timestamp(us)]) => function.part(function.side_of(*us)),
             _ => {
                 return Err(EvalError::WrongKind {
                     expected: "value of the bound type",
@@ -408,27 +396,6 @@ impl Function {
                 });
             }
         })
-    }
-
-    /// The date of a moment, or its time of day: what this function gives a part of.
-    pub(crate) fn side_of(self, us: i64) -> i64 {
-        match self {
-            Function::Hour
-            | Function::Minute
-            | Function::Second
-            | Function::Millisecond
-            | Function::Microsecond
-            | Function::Time => us.rem_euclid(DAY_US),
-            _ => us.div_euclid(DAY_US),
-        }
-    }
-
-    fn part(self, of: i64) -> Datum<'static> {
-        match self {
-            Function::Date => Datum::Date(of as i32),
-            Function::Time => Datum::Time(of),
-            _ => Datum::Exact(date_number(self, of).into()),
-        }
     }
 }
 
@@ -450,61 +417,4 @@ fn power(base: i128, exponent: i128) -> Result<i128, EvalError> {
         EvalError::out_of_range(expected, exponent.to_string())
     })?;
     base.checked_pow(exponent).ok_or_else(EvalError::digits)
-}
-
-/// A part of a date, which is given as days since 1970-01-01, or of a time, as microseconds since midnight.
-pub(crate) fn date_number(function: Function, of: i64) -> i64 {
-    match function {
-        Function::Date | Function::Time => of,
-        Function::Year => civil(of).0,
-        Function::Quarter => (civil(of).1 - 1) / 3 + 1,
-        Function::Month => civil(of).1,
-        Function::Day => civil(of).2,
-        Function::Hour => of / 3_600_000_000,
-        Function::Minute => of / 60_000_000 % 60,
-        Function::Second => of / 1_000_000 % 60,
-        Function::Millisecond => of / 1_000 % 1_000,
-        Function::Microsecond => of % 1_000_000,
-        Function::OrdinalDay => of - new_year(civil(of).0) + 1,
-        Function::IsoYear => civil(thursday(of)).0,
-        Function::Week => {
-            let thursday = thursday(of);
-            (thursday - new_year(civil(thursday).0)) / 7 + 1
-        }
-        // 1970-01-01 was a Thursday.
-        _ => (of + 3).rem_euclid(7) + 1,
-    }
-}
-
-/// The first day of a year, of any that days of 32 bits lie in.
-fn new_year(year: i64) -> i64 {
-    let before = year - 1;
-    let leap_days = before.div_euclid(4) - before.div_euclid(100) + before.div_euclid(400);
-    365 * before + leap_days - 719_162
-}
-
-/// The Thursday of a day's week: the year that it lies in is that of the week.
-fn thursday(days: i64) -> i64 {
-    days - (days + 3).rem_euclid(7) + 3
-}
-
-/// Between what the part lies, of dates from `low` to `high`; `None` of a function that gives no part of a date or time.
-pub(crate) fn date_number_bounds(function: Function, low: i64, high: i64) -> Option<(i64, i64)> {
-    Some(match function {
-        Function::Date | Function::Year | Function::IsoYear => {
-            (date_number(function, low), date_number(function, high))
-        }
-        Function::Month => (1, 12),
-        Function::Day => (1, 31),
-        Function::Weekday => (1, 7),
-        Function::Quarter => (1, 4),
-        Function::Hour => (0, 23),
-        Function::Minute | Function::Second => (0, 59),
-        Function::OrdinalDay => (1, 366),
-        Function::Week => (1, 53),
-        Function::Millisecond => (0, 999),
-        Function::Microsecond => (0, 999_999),
-        Function::Time => (0, DAY_US - 1),
-        _ => return None,
-    })
 }

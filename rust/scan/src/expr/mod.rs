@@ -21,10 +21,12 @@
 //! - AND, OR, CASE and COALESCE evaluate from left to right, and what they do not need cannot fail.
 
 mod aggregate;
+mod array;
 mod bind;
 mod bound;
+mod calendar;
 mod cast;
-mod civil;
+mod cast_kernel;
 mod codec;
 mod compare;
 mod datum;
@@ -33,6 +35,7 @@ mod error;
 mod eval;
 mod every;
 mod function;
+mod kernel;
 mod number;
 mod pattern;
 mod prepare;
@@ -43,17 +46,18 @@ use std::sync::Arc;
 use aurora_page::{DataType, Schema};
 
 pub use aggregate::{Aggregate, AggregateFunction, Interpolation, Share};
+pub(crate) use array::{array_of, datum_at};
 pub use bound::{BoundExpr, Node, Typed};
+pub use calendar::{format_date, format_time, format_timestamp};
 pub use cast::format_uuid;
-pub(crate) use civil::{DAY_US, days_of};
-pub use civil::{format_date, format_time, format_timestamp};
 pub use codec::{CodecError, EXPR_FORMAT};
 pub use compare::{compare_exact, compare_floats};
 pub use datum::{Datum, Kind};
 pub use error::{EvalError, ExprError};
+pub(crate) use eval::Known;
 pub use every::Every;
 pub use function::Function;
-pub(crate) use function::{date_number, date_number_bounds};
+pub use kernel::Kernel;
 pub use number::{POW10_MAX, pow10, round_half_even};
 pub(crate) use number::{nearest_float, pow10_float};
 pub use pattern::Pattern;

@@ -1,12 +1,15 @@
-//! What texts are searched for: by LIKE and ILIKE, for their beginning, their end or any part, by a regular expression. A constant
-//! is prepared once, when its expression is bound; the crates `memchr` and `regex` do the searching.
+//! What texts are searched for: by LIKE and ILIKE, for their beginning, their end or any part, by a regular expression.
 //!
-//! Arrow's kernels stand on the same crates, but prepare a pattern each time they are called: for the few hundred rows of a page that takes
-//! many times as long as the search, and a condition on single rows would pay it for each. Their ILIKE also takes more letters
-//! for equal than lower case does: ς and σ.
+//! Arrow's kernels do the searching, unless they would make a regular expression of a constant. They compile it at each call and cannot
+//! be given a compiled one, so that is done here, once, when the expression is bound.
 
+use std::borrow::Cow;
+use std::cmp::Reverse;
 use std::sync::Arc;
 
+use arrow_array::{BooleanArray, Datum, LargeStringArray, Scalar};
+use arrow_schema::ArrowError;
+use arrow_string::like::{contains, ends_with, like, starts_with};
 use memchr::memmem::Finder;
 use regex::{Regex, RegexBuilder};
 
@@ -14,6 +17,11 @@ use super::function::Function;
 
 /// Bytes that a regular expression may take once it is compiled: `\\w{1000}{1000}` is refused, and does not eat the memory.
 const REGEX_BYTES_MAX: usize = 4 << 20;
+/// The same for a pattern of LIKE, which only grows with its length.
+const LIKE_BYTES_MAX: usize = 64 << 20;
+
+/// The characters that do not stand for themselves in a pattern of LIKE.
+const SPECIAL: [char; 3] = ['%', '_', '\\'];
 
 /// What many texts are searched for.
 #[derive(Clone, Debug)]
@@ -24,27 +32,13 @@ struct Prepared {
     function: Function,
     source: String,
     search: Search,
+    needles: Vec<Finder<'static>>,
 }
 
 #[derive(Debug)]
 enum Search {
-    /// Parts with any run of characters between them.
-    Parts(Box<Parts>),
-    /// In time linear in the text, whatever the expression.
+    Kernel(Scalar<LargeStringArray>),
     Regex(Regex),
-    /// A pattern of LIKE that is too long to be compiled.
-    Stepwise(String),
-}
-
-#[derive(Debug)]
-struct Parts {
-    first: String,
-    /// What is looked for one after the other; nothing of it is empty.
-    middle: Vec<Finder<'static>>,
-    /// `None` if the first is all.
-    last: Option<String>,
-    /// The longest of all of them, unless all are empty.
-    needle: Option<Finder<'static>>,
 }
 
 impl PartialEq for Pattern {
@@ -63,86 +57,88 @@ impl Pattern {
         let wanted = lower.as_deref().unwrap_or(source);
         let search = match function {
             Function::Matches => Search::Regex(compiled(wanted)?),
-            Function::StartsWith => Search::parts(&[wanted, ""]),
-            Function::EndsWith => Search::parts(&["", wanted]),
-            Function::Contains => Search::parts(&["", wanted, ""]),
-            _ if wanted.contains(['_', '\\']) => match compiled(&regex_of(wanted)) {
-                Ok(regex) => Search::Regex(regex),
-                Err(_) => Search::Stepwise(wanted.to_owned()),
-            },
-            _ => Search::parts(&wanted.split('%').collect::<Vec<_>>()),
+            Function::Like | Function::Ilike if needs_regex(wanted) => {
+                Search::Regex(compiled_within(&regex_of(wanted), LIKE_BYTES_MAX)?)
+            }
+            _ => Search::Kernel(LargeStringArray::new_scalar(wanted)),
         };
         Ok(Pattern(Arc::new(Prepared {
             function,
             source: source.to_owned(),
             search,
+            needles: needles(function, source),
         })))
     }
 
-    /// What every text that matches has in it, the longest such run of bytes; `None` if none is known.
-    pub(crate) fn needle(&self) -> Option<&Finder<'static>> {
+    /// Runs of bytes that every text that matches has in it, the longest first.
+    pub(crate) fn needles(&self) -> &[Finder<'static>] {
+        &self.0.needles
+    }
+
+    /// Which texts match.
+    pub(super) fn matches(&self, texts: &LargeStringArray) -> Result<BooleanArray, ArrowError> {
+        let texts = &*folded(self.0.function, texts);
         match &self.0.search {
-            Search::Parts(parts) if self.0.function != Function::Ilike => parts.needle.as_ref(),
-            _ => None,
-        }
-    }
-
-    /// Whether a text matches. The bytes are UTF-8, or nothing but a damaged page has them.
-    pub(crate) fn matches(&self, text: &[u8]) -> bool {
-        let lower = (self.0.function == Function::Ilike).then(|| small(str_of(text)));
-        let text = lower.as_ref().map_or(text, |lower| lower.as_bytes());
-        match &self.0.search {
-            Search::Parts(parts) => parts.matches(text),
-            Search::Regex(regex) => regex.is_match(str_of(text)),
-            Search::Stepwise(pattern) => is_like(str_of(text), pattern),
-        }
-    }
-}
-
-impl Search {
-    fn parts(parts: &[&str]) -> Search {
-        let finder = |part: &&str| Finder::new(*part).into_owned();
-        let (first, rest) = parts.split_first().unwrap_or((&"", &[]));
-        let (last, middle) = match rest.split_last() {
-            Some((last, middle)) => (Some((*last).to_owned()), middle),
-            None => (None, rest),
-        };
-        let longest = parts.iter().max_by_key(|part| part.len());
-        Search::Parts(Box::new(Parts {
-            first: (*first).to_owned(),
-            middle: middle
-                .iter()
-                .filter(|part| !part.is_empty())
-                .map(finder)
-                .collect(),
-            last,
-            needle: longest.filter(|part| !part.is_empty()).map(finder),
-        }))
-    }
-}
-
-impl Parts {
-    /// By bytes: UTF-8 finds the same places as characters do.
-    fn matches(&self, text: &[u8]) -> bool {
-        let Some(last) = &self.last else {
-            return text == self.first.as_bytes();
-        };
-        let rest = text.strip_prefix(self.first.as_bytes());
-        let Some(mut rest) = rest.and_then(|rest| rest.strip_suffix(last.as_bytes())) else {
-            return false;
-        };
-        for part in &self.middle {
-            match part.find(rest) {
-                Some(at) => rest = &rest[at + part.needle().len()..],
-                None => return false,
+            Search::Kernel(pattern) => by_kernel(self.0.function, texts, pattern),
+            Search::Regex(regex) => {
+                Ok(BooleanArray::from_unary(texts, |text| regex.is_match(text)))
             }
         }
-        true
     }
+}
+
+/// Which texts match the pattern of their own row.
+pub(super) fn search(
+    function: Function,
+    texts: &LargeStringArray,
+    patterns: &LargeStringArray,
+) -> Result<BooleanArray, ArrowError> {
+    by_kernel(
+        function,
+        &folded(function, texts),
+        &*folded(function, patterns),
+    )
+}
+
+fn by_kernel(
+    function: Function,
+    texts: &LargeStringArray,
+    patterns: &dyn Datum,
+) -> Result<BooleanArray, ArrowError> {
+    match function {
+        Function::StartsWith => starts_with(texts, patterns),
+        Function::EndsWith => ends_with(texts, patterns),
+        Function::Contains => contains(texts, patterns),
+        _ => like(texts, patterns),
+    }
+}
+
+/// Whether Arrow makes a regular expression of a pattern of LIKE.
+fn needs_regex(like: &str) -> bool {
+    let rest = like.strip_prefix('%').unwrap_or(like);
+    rest.strip_suffix('%').unwrap_or(rest).contains(SPECIAL)
+}
+
+fn needles(function: Function, source: &str) -> Vec<Finder<'static>> {
+    let mut parts = match function {
+        Function::Ilike | Function::Matches => Vec::new(),
+        Function::Like => source.split(SPECIAL).collect(),
+        _ => vec![source],
+    };
+    parts.retain(|part| !part.is_empty());
+    parts.sort_by_key(|part| Reverse(part.len()));
+    parts
+        .iter()
+        .map(|part| Finder::new(part).into_owned())
+        .collect()
 }
 
 pub(super) fn compiled(regex: &str) -> Result<Regex, String> {
-    let compiled = RegexBuilder::new(regex).size_limit(REGEX_BYTES_MAX).build();
+    compiled_within(regex, REGEX_BYTES_MAX)
+}
+
+fn compiled_within(regex: &str, bytes_max: usize) -> Result<Regex, String> {
+    let compiled = RegexBuilder::new(regex).size_limit(bytes_max).build();
     compiled.map_err(|error| match error {
         regex::Error::CompiledTooBig(bytes) => format!("one of more than {bytes} bytes, compiled"),
         // Several lines: the expression, a mark below what is wrong, and then what is.
@@ -173,67 +169,12 @@ fn regex_of(like: &str) -> String {
     regex + "$"
 }
 
-/// LIKE with a pattern that comes from the row: to prepare it would take many times as long.
-pub(super) fn is_like_once(function: Function, text: &str, pattern: &str) -> bool {
+/// ILIKE is LIKE in lower case. Arrow's own takes more letters for equal: ς and σ.
+fn folded(function: Function, texts: &LargeStringArray) -> Cow<'_, LargeStringArray> {
     match function {
-        Function::Ilike => is_like(&small(text), &small(pattern)),
-        _ => is_like(text, pattern),
+        Function::Ilike => Cow::Owned(texts.iter().map(|text| text.map(small)).collect()),
+        _ => Cow::Borrowed(texts),
     }
-}
-
-fn is_like(text: &str, pattern: &str) -> bool {
-    let (mut text_at, mut pattern_at) = (0, 0);
-    // Where to go on when what follows the last `%` does not match: one character later.
-    let mut retry: Option<(usize, usize)> = None;
-    loop {
-        let wanted = wanted_at(pattern, pattern_at);
-        let found = text[text_at..].chars().next();
-        match (wanted, found) {
-            (Some((Wanted::Any, next)), _) => {
-                retry = Some((text_at, next));
-                pattern_at = next;
-            }
-            (None, None) => return true,
-            (Some((Wanted::One, next)), Some(c)) => {
-                (text_at, pattern_at) = (text_at + c.len_utf8(), next);
-            }
-            (Some((Wanted::Char(wanted), next)), Some(c)) if wanted == c => {
-                (text_at, pattern_at) = (text_at + c.len_utf8(), next);
-            }
-            _ => {
-                let Some((from, after)) = retry else {
-                    return false;
-                };
-                let Some(c) = text[from..].chars().next() else {
-                    return false;
-                };
-                retry = Some((from + c.len_utf8(), after));
-                (text_at, pattern_at) = (from + c.len_utf8(), after);
-            }
-        }
-    }
-}
-
-enum Wanted {
-    Any,
-    One,
-    Char(char),
-}
-
-/// What the pattern wants at a place, and where it goes on.
-fn wanted_at(pattern: &str, at: usize) -> Option<(Wanted, usize)> {
-    let mut chars = pattern[at..].chars();
-    let first = chars.next()?;
-    let next = at + first.len_utf8();
-    Some(match first {
-        '%' => (Wanted::Any, next),
-        '_' => (Wanted::One, next),
-        '\\' => match chars.next() {
-            Some(escaped) => (Wanted::Char(escaped), next + escaped.len_utf8()),
-            None => (Wanted::Char('\\'), next),
-        },
-        other => (Wanted::Char(other), next),
-    })
 }
 
 /// Each character in lower case by itself: as many as before, and none that depends on its neighbours.
@@ -245,13 +186,14 @@ fn small(text: &str) -> String {
     text.chars().map(lower).collect()
 }
 
-fn str_of(text: &[u8]) -> &str {
-    std::str::from_utf8(text).unwrap_or("\u{FFFD}")
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    fn is_like(text: &str, pattern: &str) -> bool {
+        let like = Pattern::new(Function::Like, pattern).unwrap();
+        like.matches(&vec![text].into()).unwrap().value(0)
+    }
 
     #[test]
     fn patterns() {
@@ -285,23 +227,19 @@ mod tests {
             ("a.b", "_.b", true),
             ("acb", "_.b", false),
         ] {
-            let like = Pattern::new(Function::Like, pattern).unwrap();
             assert_eq!(
-                like.matches(text.as_bytes()),
+                is_like(text, pattern),
                 expected,
                 "{text:?} LIKE {pattern:?}"
             );
-            assert_eq!(is_like(text, pattern), expected);
         }
-        // Its regular expression would take more than is allowed.
-        let long = "_".repeat(20_000);
-        let like = Pattern::new(Function::Like, &long).unwrap();
-        assert!(like.matches("漢".repeat(20_000).as_bytes()) && !like.matches(b"a"));
+        // It takes more than a regular expression may.
+        assert!(is_like(&"漢".repeat(20_000), &"_".repeat(20_000)));
     }
 
-    /// All short texts of two letters: parts are searched for as the regular expression would be that stands for them.
+    /// All short patterns on all short texts; and no text that matches lacks a needle.
     #[test]
-    fn parts_are_found_as_by_a_regular_expression() {
+    fn constants_find_what_patterns_of_rows_find() {
         let words = |letters: &str, most| {
             let mut words = vec![String::new()];
             let mut from = 0;
@@ -318,24 +256,18 @@ mod tests {
             }
             words
         };
-        let texts = words("ab", 4);
-        for pattern in words("ab%", 4) {
+        let texts = words("a.%\\", 3);
+        let array = LargeStringArray::from_iter_values(&texts);
+        for pattern in words("a.%_\\", 4) {
             let like = Pattern::new(Function::Like, &pattern).unwrap();
-            assert!(matches!(like.0.search, Search::Parts(_)));
-            let regex = compiled(&regex_of(&pattern)).unwrap();
-            for text in &texts {
-                let expected = regex.is_match(text);
-                assert_eq!(is_like(text, &pattern), expected);
-                assert_eq!(
-                    like.matches(text.as_bytes()),
-                    expected,
-                    "{text:?} LIKE {pattern:?}"
-                );
+            let patterns = vec![pattern.as_str(); texts.len()].into();
+            let expected = search(Function::Like, &array, &patterns).unwrap();
+            assert_eq!(like.matches(&array).unwrap(), expected, "{pattern:?}");
+            for text in expected.values().set_indices().map(|at| &texts[at]) {
+                let is_in = |needle: &Finder<'_>| needle.find(text.as_bytes()).is_some();
                 assert!(
-                    !expected
-                        || like
-                            .needle()
-                            .is_none_or(|needle| needle.find(text.as_bytes()).is_some())
+                    like.needles().iter().all(is_in),
+                    "{text:?} LIKE {pattern:?}"
                 );
             }
         }

@@ -2,11 +2,12 @@
 
 use super::bind::types;
 use super::bound::{Node, Typed};
-use super::civil::DAY_US;
+use super::calendar::DAY_US;
 use super::datum::{Datum, Kind};
 use super::error::ExprError;
 use super::every::Every;
 use super::function::Function;
+use super::kernel::Kernel;
 use super::pattern::Pattern;
 use super::text::Rewrite;
 use super::{Arithmetic, Expr};
@@ -55,8 +56,12 @@ pub(super) fn call(
                 Function::Matches => regex(why),
                 _ => types(expr, "a pattern", why),
             })?;
-            Node::Matches(first(&mut arguments), pattern)
+            Node::Kernel(Kernel::Matches(pattern), vec![arguments.swap_remove(0)])
         }
+        (Function::Slice, constants) => match slice(constants) {
+            Some(kernel) => Node::Kernel(kernel, vec![arguments.swap_remove(0)]),
+            None => Node::Call(function, arguments),
+        },
         (
             Function::Matches
             | Function::Replace
@@ -68,9 +73,24 @@ pub(super) fn call(
             let expected = "a pattern, span or replacement that is a constant";
             return Err(types(expr, expected, "another value".into()));
         }
-        _ => Node::Call(function, arguments),
+        _ => match Kernel::of(function) {
+            Some(kernel) => Node::Kernel(kernel, arguments),
+            None => Node::Call(function, arguments),
+        },
     };
     Ok(node)
+}
+
+/// Arrow's kernel takes constants, and moves a slice that begins before its text, where Polars cuts it.
+fn slice(constants: &[Option<&Datum<'_>>]) -> Option<Kernel> {
+    let (offset, length) = match constants {
+        [Some(Datum::Exact(offset))] => (offset, None),
+        [Some(Datum::Exact(offset @ 0..)), Some(Datum::Exact(length))] => {
+            (offset, Some(u64::try_from(*length).ok()?))
+        }
+        _ => return None,
+    };
+    Some(Kernel::Slice(i64::try_from(*offset).ok()?, length))
 }
 
 fn first(arguments: &mut Vec<Typed>) -> Box<Typed> {

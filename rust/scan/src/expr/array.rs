@@ -1,0 +1,82 @@
+//! Values as the Arrow arrays that [kernels](super::Kernel) take, and back.
+
+use std::borrow::Cow;
+use std::sync::Arc;
+
+use arrow_array::builder::LargeStringBuilder;
+use arrow_array::cast::AsArray;
+use arrow_array::types::{
+    Date32Type, Float64Type, Int64Type, Time64MicrosecondType, TimestampMicrosecondType,
+};
+use arrow_array::{
+    Array, ArrayRef, BooleanArray, Date32Array, Decimal128Array, Float64Array, NullArray,
+    Time64MicrosecondArray, TimestampMicrosecondArray,
+};
+use arrow_schema::DataType as Arrow;
+
+use super::datum::{Datum, Kind};
+
+/// Once the texts of an array have so many bytes, the others are left null, for their rows to compute: a long constant, or an entry of a
+/// dictionary, is copied for each row.
+const TEXT_BYTES_MAX: usize = 1 << 20;
+
+/// Bytes to make room for at first, for each text.
+const TEXT_BYTES_EXPECTED: usize = 32;
+
+/// Digits that 128 bits may have. It is one more than a column has, and Arrow cuts a number's text to the digits of its type.
+const EXACT_DIGITS: u8 = 39;
+
+/// Values of a kind as an array; nothing but nulls of a kind that no kernel takes.
+pub(crate) fn array_of<'a>(kind: Kind, data: impl ExactSizeIterator<Item = Datum<'a>>) -> ArrayRef {
+    macro_rules! collect {
+        ($variant:ident, $array:ty) => {
+            <$array>::from_iter(data.map(|datum| match datum {
+                Datum::$variant(value) => Some(value),
+                _ => None,
+            }))
+        };
+    }
+    match kind {
+        Kind::Bool => Arc::new(collect!(Bool, BooleanArray)),
+        Kind::Int | Kind::Decimal { .. } => {
+            let exact = Arrow::Decimal128(EXACT_DIGITS, kind.scale().unwrap_or(0) as i8);
+            Arc::new(collect!(Exact, Decimal128Array).with_data_type(exact))
+        }
+        Kind::Float => Arc::new(collect!(Float, Float64Array)),
+        Kind::Date => Arc::new(collect!(Date, Date32Array)),
+        Kind::Time => Arc::new(collect!(Time, Time64MicrosecondArray)),
+        Kind::Timestamp { .. } => Arc::new(collect!(Timestamp, TimestampMicrosecondArray)),
+        Kind::Text => {
+            let mut texts =
+                LargeStringBuilder::with_capacity(data.len(), data.len() * TEXT_BYTES_EXPECTED);
+            for datum in data {
+                match datum {
+                    Datum::Text(text) if texts.values_slice().len() < TEXT_BYTES_MAX => {
+                        texts.append_value(text)
+                    }
+                    _ => texts.append_null(),
+                }
+            }
+            Arc::new(texts.finish())
+        }
+        _ => Arc::new(NullArray::new(data.len())),
+    }
+}
+
+/// One value of what a kernel gave; `None` if it gave none.
+pub(crate) fn datum_at(array: &dyn Array, at: usize) -> Option<Datum<'static>> {
+    Some(match array.data_type() {
+        _ if array.is_null(at) => return None,
+        Arrow::Boolean => Datum::Bool(array.as_boolean().value(at)),
+        Arrow::Int64 => Datum::Exact(array.as_primitive::<Int64Type>().value(at).into()),
+        Arrow::Float64 => Datum::Float(array.as_primitive::<Float64Type>().value(at)),
+        Arrow::Date32 => Datum::Date(array.as_primitive::<Date32Type>().value(at)),
+        Arrow::Time64(_) => Datum::Time(array.as_primitive::<Time64MicrosecondType>().value(at)),
+        Arrow::Timestamp(..) => {
+            Datum::Timestamp(array.as_primitive::<TimestampMicrosecondType>().value(at))
+        }
+        Arrow::LargeUtf8 => Datum::Text(Cow::Owned(array.as_string::<i64>().value(at).into())),
+        Arrow::LargeBinary => Datum::Bytes(Cow::Owned(array.as_binary::<i64>().value(at).into())),
+        _ => return None,
+    })
+}

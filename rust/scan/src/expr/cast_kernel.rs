@@ -1,0 +1,102 @@
+//! The casts that are Arrow's.
+
+use std::borrow::Cow;
+use std::sync::Arc;
+
+use arrow_array::cast::AsArray;
+use arrow_array::types::Date32Type;
+use arrow_array::{ArrayRef, LargeStringArray};
+use arrow_cast::cast;
+use arrow_cast::parse::Parser;
+use arrow_schema::{ArrowError, DataType as Arrow};
+use aurora_page::{DATE_DAYS, DataType};
+
+use super::calendar::DAY_US;
+use super::cast::unreadable;
+use super::datum::{Datum, Kind};
+use super::error::EvalError;
+use crate::arrow_schema::to_arrow_type;
+use crate::decimal::format_decimal;
+
+/// Whether Arrow's cast means what ours does.
+pub(super) fn has_kernel(from: Kind, to: Kind) -> bool {
+    use Kind::{Bool, Bytes, Date, Decimal, Float, Int, Text, Time, Timestamp};
+    matches!(
+        (from, to),
+        (Bool | Int | Decimal { .. } | Float, Int)
+            | (Bool | Int | Float | Text, Float)
+            | (Bool | Int | Decimal { .. } | Date, Text)
+            | (Text, Date | Bytes)
+            | (Timestamp { .. }, Date | Time)
+    )
+}
+
+/// Values as another type; null where it does not hold them.
+pub(super) fn cast_array(of: &ArrayRef, to: DataType) -> Result<ArrayRef, ArrowError> {
+    let narrow = to_arrow_type(to);
+    match Kind::of(to) {
+        Kind::Int => cast(&cast(of, &narrow)?, &Arrow::Int64),
+        Kind::Float => {
+            let wide = cast(&respelled(of, |text| Some(text.into())), &Arrow::Float64)?;
+            cast(&cast(&wide, &narrow)?, &Arrow::Float64)
+        }
+        Kind::Date => Ok(readable(&cast(&respelled(of, iso_date), &narrow)?)),
+        Kind::Text => cast(of, &Arrow::LargeUtf8),
+        Kind::Bytes => cast(of, &Arrow::LargeBinary),
+        _ => cast(of, &narrow),
+    }
+}
+
+/// Texts without white space at their ends and as Arrow reads them; other values stay as they are.
+fn respelled(of: &ArrayRef, spell: fn(&str) -> Option<Cow<'_, str>>) -> ArrayRef {
+    let Some(texts) = of.as_string_opt::<i64>() else {
+        return of.clone();
+    };
+    Arc::new(LargeStringArray::from_iter(
+        texts.iter().map(|text| spell(text?.trim())),
+    ))
+}
+
+/// Three numbers with hyphens between them, with the digits of ISO 8601. Nothing else is a date, though Arrow would read it.
+fn iso_date(text: &str) -> Option<Cow<'_, str>> {
+    let mut parts = text.splitn(3, '-');
+    let mut number = || {
+        parts
+            .next()
+            .filter(|part| !part.starts_with('+'))?
+            .parse::<u32>()
+            .ok()
+    };
+    let (year, month, day) = (number()?, number()?, number()?);
+    Some(match text.as_bytes() {
+        [_, _, _, _, b'-', _, _, b'-', _, _] => text.into(),
+        _ => format!("+{year:04}-{month:02}-{day:02}").into(),
+    })
+}
+
+/// Only the dates that readers have.
+fn readable(dates: &ArrayRef) -> ArrayRef {
+    let dates = dates.as_primitive::<Date32Type>();
+    Arc::new(dates.unary_opt::<_, Date32Type>(|day| DATE_DAYS.contains(&day).then_some(day)))
+}
+
+/// Why the kernel made nothing of a value.
+pub(super) fn refusal(value: &Datum<'_>, from: Kind, to: DataType) -> EvalError {
+    let beyond = match value {
+        Datum::Exact(v) if from == Kind::Int => Datum::Exact(*v).into_value(to).err(),
+        Datum::Date(days) => Datum::date((*days).into()).err(),
+        Datum::Timestamp(us) => Datum::date(us.div_euclid(DAY_US).into()).err(),
+        Datum::Text(text) if to == DataType::Date => {
+            let days = iso_date(text.trim()).and_then(|text| Date32Type::parse(&text));
+            days.and_then(|days| Datum::date(days.into()).err())
+        }
+        _ => None,
+    };
+    let unfit = |got| EvalError::out_of_range(format!("a result that fits {to}"), got);
+    beyond.unwrap_or_else(|| match value {
+        Datum::Text(text) => unreadable(text, Kind::of(to)),
+        Datum::Exact(v) => unfit(format_decimal(*v, from.scale().unwrap_or(0))),
+        Datum::Float(v) => unfit(format!("{v:?}")),
+        other => unfit(format!("{other:?}")),
+    })
+}

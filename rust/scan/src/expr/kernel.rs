@@ -1,0 +1,134 @@
+//! The long tail of expressions, as functions of Arrow arrays. A scan gives them columns, and a single row arrays of one value.
+
+use std::iter::once;
+use std::sync::Arc;
+
+use arrow_arith::temporal::{DatePart, date_part};
+use arrow_array::cast::AsArray;
+use arrow_array::{ArrayRef, NullArray};
+use arrow_schema::{ArrowError, DataType as Arrow};
+use arrow_string::concat_elements::concat_elements_dyn;
+use arrow_string::substring::substring_by_char;
+use aurora_page::DataType;
+use smallvec::SmallVec;
+
+use super::array::{array_of, datum_at};
+use super::bound::Typed;
+use super::datum::Datum;
+use super::error::EvalError;
+use super::function::Function;
+use super::pattern::{Pattern, search};
+use super::{calendar, cast_kernel};
+
+/// What is computed on arrays; null where an argument is.
+#[derive(Clone, PartialEq, Debug)]
+pub enum Kernel {
+    /// Whether a text has what a constant says.
+    Matches(Pattern),
+    /// Whether a text has what another of its row says.
+    Search(Function),
+    /// Two texts joined.
+    Concat,
+    /// Bytes of a text.
+    LengthBytes,
+    /// Characters from an offset on, so many or all.
+    Slice(i64, Option<u64>),
+    /// The date of a moment.
+    Date,
+    /// Its time of day.
+    Time,
+    /// A part of the date.
+    DatePart(DatePart),
+    /// A part of the time of day.
+    TimePart(DatePart),
+    /// The value as another type.
+    Cast(DataType),
+}
+
+impl Kernel {
+    /// The kernel that a function has whatever its arguments are.
+    pub(super) fn of(function: Function) -> Option<Kernel> {
+        Some(match function {
+            Function::LengthBytes => Kernel::LengthBytes,
+            Function::Date => Kernel::Date,
+            Function::Time => Kernel::Time,
+            Function::Year => Kernel::DatePart(DatePart::Year),
+            Function::IsoYear => Kernel::DatePart(DatePart::YearISO),
+            Function::Quarter => Kernel::DatePart(DatePart::Quarter),
+            Function::Month => Kernel::DatePart(DatePart::Month),
+            Function::Week => Kernel::DatePart(DatePart::WeekISO),
+            Function::Day => Kernel::DatePart(DatePart::Day),
+            Function::OrdinalDay => Kernel::DatePart(DatePart::DayOfYear),
+            Function::Weekday => Kernel::DatePart(DatePart::DayOfWeekMonday1),
+            Function::Hour => Kernel::TimePart(DatePart::Hour),
+            Function::Minute => Kernel::TimePart(DatePart::Minute),
+            Function::Second => Kernel::TimePart(DatePart::Second),
+            Function::Millisecond => Kernel::TimePart(DatePart::Millisecond),
+            Function::Microsecond => Kernel::TimePart(DatePart::Microsecond),
+            _ if function.is_search() => Kernel::Search(function),
+            _ => return None,
+        })
+    }
+
+    /// Whether there are arguments for which it has no value.
+    pub(crate) fn can_fail(&self) -> bool {
+        matches!(
+            self,
+            Kernel::Cast(_) | Kernel::Search(Function::Like | Function::Ilike)
+        )
+    }
+
+    /// The values for many rows. It never fails, as nobody may need the row that would make it: what has no value is null, and so is
+    /// all if Arrow refuses the arrays.
+    pub(crate) fn on_columns(&self, arguments: &[ArrayRef]) -> ArrayRef {
+        let has_values = arguments
+            .iter()
+            .all(|of| of.logical_null_count() < of.len());
+        let values = has_values.then(|| self.apply(arguments).ok()).flatten();
+        values.unwrap_or_else(|| Arc::new(NullArray::new(arguments[0].len())))
+    }
+
+    /// The value for one row, of the values of its arguments, none of which is null.
+    pub(super) fn on_row(
+        &self,
+        arguments: &[Typed],
+        values: &[Datum<'_>],
+    ) -> Result<Datum<'static>, EvalError> {
+        let array = |(of, value): (&Typed, &Datum<'_>)| array_of(of.kind, once(value.borrowed()));
+        let arrays: SmallVec<[ArrayRef; 2]> = arguments.iter().zip(values).map(array).collect();
+        datum_at(&*self.on_columns(&arrays), 0).ok_or_else(|| match (self, values) {
+            (Kernel::Cast(to), [value]) => cast_kernel::refusal(value, arguments[0].kind, *to),
+            (Kernel::Search(_), [Datum::Text(_), Datum::Text(pattern)]) => {
+                let got = format!("one of {} bytes", pattern.len());
+                EvalError::out_of_range("a pattern short enough to be compiled", got)
+            }
+            _ => EvalError::WrongKind {
+                expected: "value of the bound type",
+                got: "value of another type",
+            },
+        })
+    }
+
+    /// Integers and floats come out with 64 bits, texts and bytes with offsets of as many.
+    fn apply(&self, arguments: &[ArrayRef]) -> Result<ArrayRef, ArrowError> {
+        let of = &arguments[0];
+        Ok(match self {
+            Kernel::Matches(pattern) => Arc::new(pattern.matches(of.as_string())?),
+            Kernel::Search(function) => {
+                Arc::new(search(*function, of.as_string(), arguments[1].as_string())?)
+            }
+            Kernel::Concat => concat_elements_dyn(of, &arguments[1])?,
+            Kernel::LengthBytes => arrow_string::length::length(of)?,
+            Kernel::Slice(offset, length) => {
+                Arc::new(substring_by_char(of.as_string::<i64>(), *offset, *length)?)
+            }
+            Kernel::Date => calendar::dates(of),
+            Kernel::Time => calendar::times(of),
+            Kernel::DatePart(part) => calendar::date_parts(of, *part),
+            Kernel::TimePart(part) => {
+                arrow_cast::cast(&date_part(&calendar::times(of), *part)?, &Arrow::Int64)?
+            }
+            Kernel::Cast(to) => cast_kernel::cast_array(of, *to)?,
+        })
+    }
+}
