@@ -21,7 +21,7 @@ use crate::error::{Attempt, EngineError, Stop};
 use crate::extents::Run;
 use crate::index::{Index, IndexSpec};
 use crate::overflow::{Chains, read_chain, spill};
-use crate::sync::RwLock;
+use crate::sync::{self, RwLock};
 use crate::table::{DropMark, FIRST_USER_OBJECT, RESERVED_PREFIX, Table, tables_column};
 use crate::txn::{Commit, Txn};
 
@@ -376,7 +376,10 @@ impl<V: Volume> Engine<V> {
         let found = self.table(&sought.name, at)?;
         match found.filter(|found| found.id == sought.id) {
             Some(found) if self.note_live(&found) => Ok(self.newest_known(found)),
-            _ => Err(gone(table, at).into()),
+            _ => match self.successor(sought) {
+                Some(newer) => self.head_table(&newer),
+                None => Err(gone(table, at).into()),
+            },
         }
     }
 
@@ -385,8 +388,18 @@ impl<V: Volume> Engine<V> {
         let at = self.published();
         match self.table(name, at)? {
             Some(found) if self.note_live(&found) => Ok(self.newest_known(found)),
+            Some(found) if self.successor(&found).is_some() => self.head_table(&found),
             _ => Err(unknown_table(name, at).into()),
         }
+    }
+
+    /// What has become of a table that the catalogue does not have. Without the commit lock it may have been emptied or renamed since the
+    /// names were asked; they know of that before it is published.
+    fn successor(&self, table: &Table) -> Option<Arc<Table>> {
+        if sync::planted("a table that was just emptied is taken for gone") {
+            return None;
+        }
+        self.names.read().first_after(table).cloned()
     }
 
     /// The same under the commit lock.
@@ -497,15 +510,19 @@ impl<V: Volume> Engine<V> {
                 same_definition(&head, table)?;
                 Ok(head)
             }
-            _ => Err(gone(table, at).into()),
+            _ => match self.successor(table) {
+                Some(newer) => Err(schema_changed(table, newer.since).into()),
+                None => Err(gone(table, at).into()),
+            },
         }
     }
 
-    /// Notes that the catalogue has the table, unless it was dropped since that was read. What is known of a newer
+    /// Notes that the catalogue has the table, unless it was dropped or emptied since that was read. What is known of a newer
     /// definition stays.
     pub(crate) fn note_live(&self, table: &Arc<Table>) -> bool {
         let mut names = self.names.write();
-        let live = !names.dropped.contains(&table.id);
+        let live = names.has_tree(table)
+            || sync::planted("a table that was just emptied is taken for live");
         if live {
             let head = names.live.entry(table.id).or_insert_with(|| table.clone());
             if head.version < table.version {

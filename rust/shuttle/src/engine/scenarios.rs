@@ -29,6 +29,14 @@ pub(crate) const SCENARIOS: &[Scenario] = &[
         run: read_points,
         mistakes: &["a read point is chosen before the lock"],
     },
+    Scenario {
+        name: "a load and a write beside a truncation",
+        run: truncation,
+        mistakes: &[
+            "a table that was just emptied is taken for gone",
+            "a table that was just emptied is taken for live",
+        ],
+    },
 ];
 
 const ACCOUNTS: i64 = 3;
@@ -136,6 +144,39 @@ impl Bank {
         }
         Ok(sum)
     }
+}
+
+/// A table was emptied between two looks of a load, which then said `UnknownTable`, and was not run again. In another order the load
+/// put the table's old number back among the live ones, and went on with a tree whose pages were given back.
+fn truncation() {
+    let bank = Bank::open();
+    bank.db.volume.set_instant(true);
+    if one_in(2) {
+        // As after an opening: only the catalogue knows of the table.
+        *bank.db.engine.names.write() = Default::default();
+    }
+    let load = |bank: &Bank| {
+        let begun = bank.run(|engine| engine.begin_load_over(&bank.table, bank.db.now()));
+        begun.map(|mut load| bank.db.engine.load_abort(&mut load))
+    };
+    let beside = |work: fn(&Bank) -> Result<(), EngineError>| {
+        let bank = bank.clone();
+        thread::spawn(move || match work(&bank) {
+            Ok(()) | Err(EngineError::SchemaChanged { .. }) => {}
+            Err(error) => panic!("{error}"),
+        })
+    };
+    let threads = [beside(load), beside(|bank| bank.transfer(0, 1))];
+    let emptied = bank.run(|engine| engine.truncate_table("t", bank.db.now()));
+    emptied.expect("emptied");
+    for thread in threads {
+        thread.join().expect("a thread's failure ends the run");
+    }
+    let late = load(&bank);
+    assert!(
+        matches!(late, Err(EngineError::SchemaChanged { .. })),
+        "{late:?}"
+    );
 }
 
 /// Money moves, and none is lost or made: at every read point, whatever the cache has.
