@@ -471,7 +471,7 @@ def test_a_copy_of_the_home_directory_is_refused_once_the_cluster_went_on(tmp_pa
     with au.open(tmp_path / "db") as db:
         db.insert_many(db.table("entries", Entry), [Entry(n) for n in range(1, 1_000)])
     for _ in range(2):
-        with pytest.raises(ex.Corrupt, match="open the one that was closed last"):
+        with pytest.raises(ex.Corrupt, match="open the one that was used last"):
             au.open(tmp_path / "copy")
     with au.open(tmp_path / "db") as db:
         assert db.scan(db.table("entries")).count() == 1_000

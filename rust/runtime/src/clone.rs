@@ -262,6 +262,7 @@ pub(crate) fn clone_manifest(
         config,
         created_us: parent.created_us,
     });
+    crate::home::note_new(&mut manifest, &site.dir);
     // Blobs that a clone begins with are of earlier epochs than its own.
     manifest.epoch = parent.epoch + 1;
     // The parent may be a clone of a moment below the floor of its own nodes.

@@ -33,7 +33,7 @@ pub(crate) fn check(manifest: &Manifest, vdl: Lsn) -> Result<(), Error> {
         Some(closed) if vdl < closed => Err(Error::Corrupt {
             detail: format!(
                 "the cluster was closed at LSN {closed}, and here is everything up to {vdl} only: this is a copy or an older state of its \
-                 directory; open the one that was closed last"
+                 directory; open the one that was used last"
             ),
         }),
         _ => Ok(()),

@@ -799,6 +799,7 @@ impl Shared {
             return Ok(());
         };
         closed::note(&mut next, self.volume.vdl());
+        self.note_log_end(&mut next);
         match kept.and_then(|()| meta.advance(next)) {
             Ok(()) => {}
             // With so many directories gone every write has been refused already, and why is known.

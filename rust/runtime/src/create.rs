@@ -13,6 +13,7 @@ use rustix::rand::{GetRandomFlags, getrandom};
 use crate::Error;
 use crate::clock::wall_us;
 use crate::device::Device;
+use crate::home;
 use crate::layout;
 use crate::membership;
 use crate::metastore::DirMetaStore;
@@ -154,7 +155,7 @@ fn first_manifest(site: &Site, options: &OpenOptions) -> Result<Manifest, Error>
     if let Some(window) = options.window {
         config.insert(WINDOW_KEY.into(), window.as_micros().to_string());
     }
-    let manifest = Manifest::create(NewCluster {
+    let mut manifest = Manifest::create(NewCluster {
         cluster: ClusterId(u128::from(random_u64()?) << 64 | u128::from(random_u64()?)),
         origin: VolumeId(random_u64()?.max(1)),
         region: options
@@ -168,6 +169,7 @@ fn first_manifest(site: &Site, options: &OpenOptions) -> Result<Manifest, Error>
         config,
         created_us: wall_us(),
     });
+    home::note_new(&mut manifest, &site.dir);
     let manifest = match options.tails {
         Some(true) => manifest.with_tails(),
         _ => manifest,

@@ -31,7 +31,7 @@ pub enum Error {
     /// Another process owns the directory.
     #[error("{} is already open in {}", path.display(), owner(*pid))]
     AlreadyOpen {
-        /// The cluster's directory.
+        /// The cluster's directory, or that of a node outside it.
         path: PathBuf,
         /// The owner, when its lock file says.
         pid: Option<u32>,

@@ -71,6 +71,7 @@ mod flush;
 mod gather;
 mod geometry;
 mod growth;
+mod home;
 mod hydrate;
 mod ingest;
 mod instance;

@@ -4,6 +4,8 @@
 //! in a file nobody has locked means nothing. The file must stay while the cluster is open: whoever removes it lets a second
 //! owner in, so an owner looks at its name before it acknowledges anything, and stops when it is gone.
 //!
+//! A copy of the directory has a lock file of its own, so the directories of nodes that lie outside it are locked too.
+//!
 //! A lock belongs to the open file, which a forked child shares and would keep after its parent has died: [`release_in_fork`]
 //! closes the child's end.
 
@@ -14,8 +16,10 @@ use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicI32, Ordering};
 
+use parking_lot::Mutex;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::fs::{FlockOperation, flock};
+use rustix::io::Errno;
 use rustix::process::{Pid, PidfdFlags, Signal, kill_process, pidfd_open};
 
 use crate::Error;
@@ -32,11 +36,21 @@ const TAKEOVER_WAIT: Timespec = Timespec {
 /// The held lock; dropping it gives the directory free.
 #[derive(Debug)]
 pub struct DirectoryLock {
-    /// Closing the file releases the lock.
-    file: File,
+    /// Directories of nodes outside the cluster's. Released first: whoever gets the lock file finds them free.
+    nodes: Mutex<Vec<Held>>,
+    file: Held,
+    /// Exclusive for an owner, shared for a reader.
+    mode: FlockOperation,
     /// Its name, from the root.
     path: PathBuf,
 }
+
+/// A locked file that forks know of; closing it releases the lock.
+#[derive(Debug)]
+struct Held(File);
+
+/// Nodes that are locked, at most: two who open a cluster need only meet at one.
+const NODES_MAX: usize = 6;
 
 /// Descriptors of the locks that this process holds; -1 where there is none.
 static HELD: [AtomicI32; HELD_MAX] = [const { AtomicI32::new(NONE) }; HELD_MAX];
@@ -57,8 +71,8 @@ pub fn release_in_fork() {
     }
 }
 
-impl DirectoryLock {
-    fn hold(file: File, dir: &Path) -> DirectoryLock {
+impl Held {
+    fn new(file: File) -> Held {
         let fd = file.as_raw_fd();
         let free = |place: &&AtomicI32| {
             place
@@ -66,10 +80,50 @@ impl DirectoryLock {
                 .is_ok()
         };
         let _ = HELD.iter().find(free);
+        Held(file)
+    }
+
+    /// Whether this is the file that has the name now.
+    fn is_at(&self, path: &Path) -> bool {
+        let (ours, there) = (self.0.metadata(), metadata(path));
+        ours.is_ok_and(|ours| there.is_ok_and(|there| place(&there) == place(&ours)))
+    }
+}
+
+impl DirectoryLock {
+    fn hold(file: File, dir: &Path, mode: FlockOperation) -> DirectoryLock {
         DirectoryLock {
-            file,
+            nodes: Mutex::default(),
+            file: Held::new(file),
+            mode,
             path: dir.join(LOCK_FILE),
         }
+    }
+
+    /// Locks those of the nodes' directories that lie outside the cluster's, and releases any others. One that is lost, or whose file
+    /// system cannot lock a directory, is left out.
+    ///
+    /// # Errors
+    /// [`Error::AlreadyOpen`] with a node that somebody else holds.
+    pub(crate) fn cover(&self, nodes: impl Iterator<Item = PathBuf>) -> Result<(), Error> {
+        let home = self.path.parent().unwrap_or(Path::new("/"));
+        let dirs = nodes.filter_map(|dir| dir.canonicalize().ok());
+        let outside = dirs.filter(|dir| !dir.starts_with(home) && dir.is_dir());
+        let outside: Vec<PathBuf> = outside.take(NODES_MAX).collect();
+        let mut held = self.nodes.lock();
+        held.retain(|lock| outside.iter().any(|dir| lock.is_at(dir)));
+        for path in outside {
+            if !held.iter().any(|lock| lock.is_at(&path))
+                && let Ok(dir) = File::open(&path)
+            {
+                match flock(&dir, self.mode) {
+                    Ok(()) => held.push(Held::new(dir)),
+                    Err(Errno::WOULDBLOCK) => return Err(Error::AlreadyOpen { path, pid: None }),
+                    Err(_) => {}
+                }
+            }
+        }
+        Ok(())
     }
 
     /// The lock file.
@@ -79,8 +133,7 @@ impl DirectoryLock {
 
     /// Whether the lock file is still where it was: where the directory was moved away, somebody else can own what is there now.
     pub fn is_held(&self) -> bool {
-        let (ours, there) = (self.file.metadata(), metadata(&self.path));
-        ours.is_ok_and(|ours| there.is_ok_and(|there| place(&there) == place(&ours)))
+        self.file.is_at(&self.path)
     }
 
     /// Takes the directory, or says who holds it.
@@ -103,7 +156,8 @@ impl DirectoryLock {
             }
             _ => Error::io(&path, source),
         })?;
-        if flock(&file, FlockOperation::NonBlockingLockExclusive).is_err() {
+        let mode = FlockOperation::NonBlockingLockExclusive;
+        if flock(&file, mode).is_err() {
             let pid = owner(&mut file);
             if !takeover || pid == Some(std::process::id()) {
                 return Err(Error::AlreadyOpen {
@@ -114,7 +168,7 @@ impl DirectoryLock {
             end_owner(&file, dir, pid)?;
         }
         write_owner(&mut file).map_err(|source| Error::io(&path, source))?;
-        Ok(DirectoryLock::hold(file, dir))
+        Ok(DirectoryLock::hold(file, dir, mode))
     }
 
     /// Shares the directory with other readers, and keeps owners away meanwhile. Writes nothing.
@@ -126,19 +180,20 @@ impl DirectoryLock {
         let Ok(mut file) = File::open(dir.join(LOCK_FILE)) else {
             return Ok(None);
         };
-        if flock(&file, FlockOperation::NonBlockingLockShared).is_err() {
+        let mode = FlockOperation::NonBlockingLockShared;
+        if flock(&file, mode).is_err() {
             return Err(Error::AlreadyOpen {
                 path: dir.to_path_buf(),
                 pid: owner(&mut file),
             });
         }
-        Ok(Some(DirectoryLock::hold(file, dir)))
+        Ok(Some(DirectoryLock::hold(file, dir, mode)))
     }
 }
 
-impl Drop for DirectoryLock {
+impl Drop for Held {
     fn drop(&mut self) {
-        let fd = self.file.as_raw_fd();
+        let fd = self.0.as_raw_fd();
         let ours = |place: &&AtomicI32| {
             place
                 .compare_exchange(fd, NONE, Ordering::Relaxed, Ordering::Relaxed)

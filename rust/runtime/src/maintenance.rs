@@ -311,7 +311,12 @@ impl Shared {
             Err(error) => self.maintenance.note(error),
         };
         self.volume
-            .flush(device, &tell, || self.forget_left(device))
+            .flush(device, &tell, || self.forget_left(device))?;
+        // The flush has happened, and the older mark stays true.
+        if let Err(error) = self.renew_mark() {
+            self.maintenance.note(error);
+        }
+        Ok(())
     }
 
     /// With the log goes what a lost node had nowhere else. Its directory may be there again at the next opening, and a way forward in

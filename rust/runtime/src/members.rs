@@ -109,6 +109,8 @@ impl EmbeddedVolume {
             return;
         };
         let nodes = self.nodes();
+        // Nodes come and go. Whoever holds one that is new is refused at the others.
+        let _ = lock.cover(nodes.iter().map(|node| node.dir.clone()));
         let identities = nodes.iter().map(|node| node.dir.join(IDENTITY_FILE));
         let files = identities.chain([lock.path().to_path_buf()]);
         let home = lock.path().parent().unwrap_or(Path::new("/"));

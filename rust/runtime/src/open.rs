@@ -15,6 +15,7 @@ use crate::backup::filling::{self, FillDisk, Filling};
 use crate::create::create;
 use crate::device::Device;
 use crate::faults::disk::{DiskFaults, FaultDisk};
+use crate::home;
 use crate::layout::{self, LogPlace};
 use crate::lock::DirectoryLock;
 use crate::making::MakingDisk;
@@ -268,6 +269,7 @@ pub(crate) fn clear_unfinished(site: &Site) -> Result<(), Error> {
 /// Opens a cluster that exists, with whatever of it is left.
 fn open_existing(mut site: Site, known: Manifest, options: &OpenOptions) -> Result<Opened, Error> {
     check_against(&known, options)?;
+    refuse_copy(&site, &known, options.read_only)?;
     let (meta, manifest) = newest(&site, known, options.read_only)?;
     if !options.read_only {
         unfinished::unmark(&*site.disk, &site.dir)
@@ -280,6 +282,24 @@ fn open_existing(mut site: Site, known: Manifest, options: &OpenOptions) -> Resu
         logs.push(open_log(&site, &manifest, place)?);
     }
     recover::recover(site, meta, manifest, logs, options.read_only)
+}
+
+/// Keeps a copy of the cluster's directory away from the nodes that it shares with the original. Writes nothing.
+fn refuse_copy(site: &Site, known: &Manifest, read_only: bool) -> Result<(), Error> {
+    if !home::is_spread(&site.dir, known) {
+        return Ok(());
+    }
+    let peek = || newest(site, known.clone(), true).map(|(_, manifest)| manifest);
+    if let Some(lock) = &site.lock {
+        let nodes = peek()?.nodes;
+        lock.cover(nodes.iter().map(|info| layout::node_dir(&site.dir, info)))?;
+    }
+    match read_only {
+        // A reader loses nothing, and a copy may be all that is left.
+        true => Ok(()),
+        // Read again: until the nodes were locked, another owner may have written.
+        false => home::check(site, &peek()?),
+    }
 }
 
 /// The newest manifest, from the places that it names itself: nodes come and go, and the one that was found may be older than that.

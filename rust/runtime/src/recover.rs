@@ -15,9 +15,11 @@ use aurora_redo::History;
 use aurora_store::{Disk, LogEntry, NodeIdentity, NodeStore, StoreError, Ticket};
 
 use crate::Error;
+use crate::backup::lineage;
 use crate::closed;
 use crate::create::make_log;
 use crate::device::Device;
+use crate::home;
 use crate::hydrate::{Hydration, by_pages};
 use crate::layout;
 use crate::membership::groups_of;
@@ -58,7 +60,8 @@ pub(crate) fn recover(
         }
         Opening::Refuse { .. } => return Err(too_few(&manifest, ids(&found))),
     };
-    let recovering = manifest.recovering();
+    let mut recovering = manifest.recovering();
+    home::note_recovering(&mut recovering, &site.dir, &logs);
     meta.cas(manifest.version, &recovering)?;
     let (nodes, replace, mut failed) = all_nodes(&site, &recovering, found, replace);
     let devices = make_devices(&site, &recovering, logs, &replace)?;
@@ -103,6 +106,8 @@ pub(crate) fn recover(
         detail: error.to_string(),
     })?;
     closed::forget(&mut opened);
+    home::note_opened(&mut opened, &site.dir, &devices, ids(&nodes));
+    lineage::note_end(&mut opened, &manifest, plan.vdl());
     meta.cas(recovering.version, &opened)?;
     install(&opened, &nodes, &devices)?;
     let writer = plan.writer_start(&opened, BYTES_IN_FLIGHT_MAX);

@@ -11,9 +11,12 @@ mod versions;
 
 mod backtrack;
 mod backup;
+mod backup_away;
+mod backup_put_back;
 mod backup_random;
 mod clone;
 mod clone_below_floor;
+mod copied_home;
 mod crash_in_doubt;
 mod damage;
 mod devices;

@@ -12,7 +12,7 @@ use aurora_redo::BlobId;
 use aurora_store::{BlockCheck, Sealed, SealedFile, StoreError};
 
 use super::format::{BackupManifest, BaseEntry, LAYER, ObjectEntry, PART};
-use super::objects::{Failed, at, put_once, there};
+use super::objects::{Failed, at, check_arrived, put_once, there};
 use super::pack::{CHUNK_BYTES, Key, Packed, Packer};
 use super::place::{ObjectPlace, PlaceError, PlaceFault};
 use super::ranges::known_as;
@@ -242,6 +242,7 @@ impl Uploader<'_> {
         let shared = self.shared.clone();
         let upload = Upload {
             place: self.place.clone(),
+            url: self.options.url.clone(),
             key: self.options.key().cloned(),
             stop: stop.clone(),
             bytes_per_s: self.options.bytes_per_s,
@@ -280,6 +281,7 @@ fn mark(layer: &SealedFile, node: &Node) -> Result<u32, Error> {
 /// What the thread of a base works with.
 struct Upload {
     place: Arc<dyn ObjectPlace>,
+    url: String,
     key: Option<Key>,
     stop: Arc<AtomicBool>,
     bytes_per_s: u64,
@@ -317,6 +319,7 @@ impl Upload {
             };
             objects.insert(item.name, object);
         }
+        check_arrived(&*self.place, &self.url, objects.iter())?;
         Ok(objects)
     }
 

@@ -13,6 +13,7 @@ mod copy;
 mod download;
 pub(crate) mod filling;
 mod format;
+pub(crate) mod lineage;
 mod objects;
 mod pack;
 mod place;

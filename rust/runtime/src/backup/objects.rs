@@ -9,7 +9,7 @@ use super::format::{
     manifest_number,
 };
 use super::pack::{self, FORMAT, Packed, TAIL_BYTES, Tail, unpack};
-use super::place::{ObjectPlace, PlaceError, PlaceFault};
+use super::place::{ObjectPlace, PlaceError, PlaceFault, directory};
 use crate::Error;
 use crate::clock::wall_us;
 
@@ -171,6 +171,40 @@ pub(super) fn there(
         raw: tail.raw,
         sha256: tail.sha256,
     }))
+}
+
+/// Fails where all of the backup is gone: a directory that is not mounted any more takes files all the same, and nobody would find them.
+pub(super) fn check_present(place: &dyn ObjectPlace) -> Result<(), Failed> {
+    if place.size(FORMAT_NAME).map_err(at(FORMAT_NAME))?.is_some() {
+        return Ok(());
+    }
+    let detail = "it was there: bring it back, or open the cluster again to begin another backup";
+    Err(at(FORMAT_NAME)(PlaceError::new(
+        PlaceFault::NoPlace,
+        detail,
+    )))
+}
+
+/// Checks that what was uploaded is in the backup, before a manifest names it: what a directory took while it was away is not. A bucket
+/// that is away takes nothing, and is not asked.
+pub(super) fn check_arrived<'a>(
+    place: &dyn ObjectPlace,
+    url: &str,
+    uploaded: impl Iterator<Item = (&'a String, &'a ObjectEntry)>,
+) -> Result<(), Failed> {
+    let mut uploaded = uploaded.peekable();
+    if uploaded.peek().is_none() || directory(url).is_none() {
+        return Ok(());
+    }
+    // First: as long as it is away, they are found in what has its place.
+    check_present(place)?;
+    for (name, entry) in uploaded {
+        if there(place, name, entry.raw)?.as_ref() != Some(entry) {
+            let detail = "expected what was just uploaded, got nothing or something else: the directory may have been away";
+            return Err(at(name)(PlaceError::new(PlaceFault::NotFound, detail)));
+        }
+    }
+    Ok(())
 }
 
 /// Uploads an object that others may be uploading at this moment, and says which of them is there.

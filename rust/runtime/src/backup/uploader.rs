@@ -15,11 +15,13 @@ use super::format::{
     BackupManifest, CHANGES_MAX, EraEntry, FORMAT_NAME, MANIFESTS, Restorable, SnapshotEntry,
     VolumeFacts, is_object_name, manifest_name, manifest_number,
 };
+use super::lineage;
 use super::objects::{
-    Failed, at, begin, check_format, format_object, newest, read_format, read_manifest,
+    Failed, at, begin, check_arrived, check_format, check_present, format_object, newest,
+    read_format, read_manifest,
 };
 use super::pack::pack;
-use super::place::{ObjectPlace, PlaceError, PlaceFault};
+use super::place::{ObjectPlace, PlaceFault};
 use super::{BackupOptions, Said, State};
 use crate::clock::{aged_us, wall_us};
 use crate::cluster::Shared;
@@ -62,6 +64,8 @@ pub(super) struct Uploader<'a> {
     /// The last round did not go well.
     failed: bool,
     swept: bool,
+    /// The cluster's manifest names this owner as a writer of the backup.
+    registered: bool,
     /// The newest commit up to an LSN of a History, as the last range said.
     pub(super) newest: Option<Newest>,
     /// Objects that no manifest names any more.
@@ -180,6 +184,7 @@ impl<'a> Uploader<'a> {
             written: None,
             failed: false,
             swept: false,
+            registered: false,
             newest: None,
             doomed: Doomed::default(),
             begun: Instant::now(),
@@ -200,6 +205,7 @@ impl<'a> Uploader<'a> {
                 (empty.clone(), empty)
             }
         };
+        lineage::check(&moment.manifest, &known)?;
         if known.epoch > moment.manifest.epoch {
             return Err(Failed::Refused(format!(
                 "manifest {} is of epoch {}, this owner has {}: another one has the cluster open",
@@ -222,8 +228,31 @@ impl<'a> Uploader<'a> {
         done
     }
 
+    /// The cluster knows of a writer before the backup does, so that no crash leaves it with a backup that it takes for another's.
+    fn register(&mut self) -> Result<(), Failed> {
+        if !self.registered {
+            let id = random_u64()?;
+            self.shared
+                .edit(|manifest| Ok(lineage::with_writer(manifest, &self.known, id)))?;
+            self.registered = true;
+        }
+        Ok(())
+    }
+
+    /// Checks the ranges that are new in a manifest, and their blobs. A base checks its objects itself, on its own thread.
+    fn check_ranges(&self, next: &BackupManifest) -> Result<(), Failed> {
+        let names = next
+            .log
+            .iter()
+            .flat_map(|log| log.blobs.iter().chain([&log.object]));
+        let new = names.filter(|name| !self.known.objects.contains_key(*name));
+        let new = new.filter_map(|name| next.objects.get_key_value(name));
+        check_arrived(&*self.place, &self.options.url, new)
+    }
+
     fn round(&mut self) -> Result<(), Failed> {
         self.shared.volume.check()?;
+        self.register()?;
         let begun = Instant::now();
         // Before the moment: nothing is committed up to this time that has a later number.
         let (looked_us, numbered) = (wall_us(), self.shared.volume.numbered());
@@ -437,6 +466,7 @@ impl<'a> Uploader<'a> {
         written_us: i64,
         moment: &Moment,
     ) -> Result<Option<u64>, Failed> {
+        self.check_ranges(&next)?;
         let lost_whole = self.whole.number != 0 && self.has_lost_whole()?;
         next.number = self.known.number + 1;
         next.nonce = format!("{:016x}", random_u64()?);
@@ -478,22 +508,14 @@ impl<'a> Uploader<'a> {
     /// Whether the manifest is gone that the next one would be a change of.
     ///
     /// # Errors
-    /// All of the backup is gone: a directory that is not mounted any more takes files all the same, and nobody would find them.
+    /// All of the backup is gone.
     fn has_lost_whole(&self) -> Result<bool, Failed> {
-        let is_there = |name: &str| self.place.size(name).map(|size| size.is_some());
         let whole = manifest_name(self.whole.number);
-        if is_there(&whole).map_err(at(&whole))? {
+        if self.place.size(&whole).map_err(at(&whole))?.is_some() {
             return Ok(false);
         }
-        if is_there(FORMAT_NAME).map_err(at(FORMAT_NAME))? {
-            return Ok(true);
-        }
-        Err(at(FORMAT_NAME)(PlaceError {
-            what: PlaceFault::NoPlace,
-            detail:
-                "it was there: bring it back, or open the cluster again to begin another backup"
-                    .into(),
-        }))
+        check_present(&*self.place)?;
+        Ok(true)
     }
 
     /// Manifests before the last one that is whole are read by nobody who begins now. One that is whole is left for whoever has begun.

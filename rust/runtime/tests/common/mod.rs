@@ -253,3 +253,18 @@ pub fn remove_dir(path: impl AsRef<std::path::Path>) {
     }
     panic!("{} does not get empty", path.as_ref().display());
 }
+
+/// Copies a directory as it is on a disk, in the place of whatever is at `to`. What goes meanwhile is left out.
+pub fn copy_dir(from: &std::path::Path, to: &std::path::Path) {
+    let _ = std::fs::remove_dir_all(to);
+    std::fs::create_dir_all(to).unwrap();
+    for entry in std::fs::read_dir(from).unwrap() {
+        let entry = entry.unwrap();
+        let (from, to) = (entry.path(), to.join(entry.file_name()));
+        if from.is_dir() {
+            copy_dir(&from, &to);
+        } else if let Err(error) = std::fs::copy(from, to) {
+            assert_eq!(error.kind(), std::io::ErrorKind::NotFound);
+        }
+    }
+}

@@ -12,6 +12,10 @@ pub(crate) mod lock {
             true
         }
 
+        pub(crate) fn cover(&self, _nodes: impl Iterator) -> Result<(), crate::Error> {
+            Ok(())
+        }
+
         pub(crate) fn path(&self) -> &std::path::Path {
             std::path::Path::new(LOCK_FILE)
         }
