@@ -12,7 +12,7 @@
 //! A child at position `p` holds the keys from separator `p - 1` (included) up to separator `p` (left out). Level 1 is above
 //! the leaves.
 
-use std::cmp::Ordering;
+use std::hint::select_unpredictable;
 
 use crate::bytes_at::{array_at, put, put_u16, put_u32, put_u64, slice_at, u16_at, u32_at, u64_at};
 use crate::error::PageError;
@@ -87,21 +87,23 @@ impl<'a> InnerRef<'a> {
     /// Position and page of the child that holds a key.
     #[inline]
     pub fn child_for(&self, key: &[u8]) -> (usize, PageId) {
-        let (mut low, mut high) = (0, self.len);
         // Most separators differ in their first bytes, which are compared as one number.
         let target = number_at(key, 0, key.len());
-        while low < high {
-            let middle = low.midpoint(high);
-            let (offset, len) = self.place(middle);
-            let is_left = match number_at(self.bytes, offset, len).cmp(&target) {
-                Ordering::Equal => self.key(middle) <= key,
-                order => order.is_lt(),
-            };
-            if is_left {
-                low = middle + 1
+        let is_left = |pos: usize| {
+            let (offset, len) = self.place(pos);
+            let first = number_at(self.bytes, offset, len);
+            if first == target {
+                self.key(pos) <= key
             } else {
-                high = middle
+                first < target
             }
+        };
+        let (mut low, mut children) = (0, self.len + 1);
+        while children > 1 {
+            let half = children / 2;
+            // No branch: the processor would guess half of them wrong.
+            low = select_unpredictable(is_left(low + half - 1), low + half, low);
+            children -= half;
         }
         (low, self.child(low))
     }

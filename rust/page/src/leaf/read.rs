@@ -172,6 +172,7 @@ impl<'a> LeafRef<'a> {
     }
 
     /// The raw form of a value that is not null.
+    #[inline]
     pub(crate) fn cell(&self, slot: usize, column: usize) -> Cell<'a> {
         let descriptor = self.descriptor(column);
         if descriptor.is_null(self.bytes, slot) {
