@@ -171,6 +171,34 @@ impl ColumnBuilder {
         Ok(count)
     }
 
+    /// Appends single rows of a sealed leaf, and gives how many were taken.
+    pub(crate) fn append_picked<E>(
+        &mut self,
+        column: &SealedColumn<'_>,
+        ranks: &[u16],
+        cut: Cut,
+        overflow: ReadOverflow<'_, E>,
+    ) -> Result<usize, AppendError<E>> {
+        self.start();
+        let each = ranks.iter().map(|rank| usize::from(*rank));
+        let values = each.clone().map(|rank| column.fixed_bits(rank));
+        match &mut self.values {
+            Values::Var { .. } => {
+                return self.append_vars(each.map(|rank| column.var_value(rank)), cut, overflow);
+            }
+            Values::Bool(bits) => values.for_each(|value| bits.append(value & 0xFF != 0)),
+            Values::Fixed { width, bytes } => match width {
+                1 => values.for_each(|value| bytes.push(value as u8)),
+                2 => values.for_each(|value| bytes.push(value as u16)),
+                4 => values.for_each(|value| bytes.push(value as u32)),
+                8 => values.for_each(|value| bytes.push(value as u64)),
+                _ => values.for_each(|value| bytes.push(value as i128)),
+            },
+        }
+        append_nulls(&mut self.nulls, column.nulls, ranks);
+        Ok(ranks.len())
+    }
+
     /// Appends a value on its own, and gives 1 if it was taken; `None` is none that the row has.
     pub(crate) fn append_value<E>(
         &mut self,

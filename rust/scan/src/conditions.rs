@@ -24,6 +24,8 @@ pub(crate) enum Test {
         condition: Typed,
         negated: bool,
     },
+    /// A column is null, or is not if `negated`.
+    Null { column: usize, negated: bool },
     /// Something of one column alone.
     Single { column: usize, condition: Typed },
     /// The row has a match among the keys of something else, or none.
@@ -44,7 +46,7 @@ pub(crate) fn tests(filter: impl IntoIterator<Item = Typed>, semi: &[BoundSemi])
     // written, so that a condition before one of them protects it.
     tests.sort_by_key(|test| match test {
         Test::Single { condition, .. } | Test::General(condition) if can_fail(condition) => 7,
-        Test::Range { .. } => 0,
+        Test::Range { .. } | Test::Null { .. } => 0,
         Test::Member { .. } => 1,
         Test::Semi(semi) if semi.is_fast() => 2,
         Test::Single { .. } => 3,
@@ -92,6 +94,7 @@ fn flatten(condition: Typed, out: &mut Vec<Test>) {
         return;
     }
     if let Some(test) = range(&condition)
+        .or_else(|| null(&condition))
         .or_else(|| member(&condition))
         .or_else(|| matches(&condition))
     {
@@ -208,12 +211,29 @@ fn member(condition: &Typed) -> Option<Test> {
     })
 }
 
+/// A question that the bitmap of a column's nulls answers.
+fn null(condition: &Typed) -> Option<Test> {
+    let (condition, negated) = without_not(condition);
+    let Node::IsNull(of) = &condition.node else {
+        return None;
+    };
+    match of.node {
+        Node::Column(column) => Some(Test::Null { column, negated }),
+        _ => None,
+    }
+}
+
+/// What a condition denies, if it is a NOT, and whether it is.
+fn without_not(condition: &Typed) -> (&Typed, bool) {
+    match &condition.node {
+        Node::Not(of) => (of, true),
+        _ => (condition, false),
+    }
+}
+
 /// A text column that is searched for a constant.
 fn matches(condition: &Typed) -> Option<Test> {
-    let (condition, negated) = match &condition.node {
-        Node::Not(of) => (&**of, true),
-        _ => (condition, false),
-    };
+    let (condition, negated) = without_not(condition);
     let Node::Kernel(Kernel::Matches(pattern), of) = &condition.node else {
         return None;
     };

@@ -8,6 +8,7 @@ use crate::conditions::Test;
 use crate::error::{ReadLong, ScanError};
 use crate::expr::{Comparison, Datum, Kind, Node, Typed};
 use crate::kernels;
+use crate::number_set::NumberSet;
 use crate::on_row::on_row;
 use crate::vector::Rows;
 use crate::view::{ColumnView, Lanes, PageView, extend};
@@ -48,6 +49,7 @@ impl Test {
             Test::Range { column, .. }
             | Test::Member { column, .. }
             | Test::Matches { column, .. }
+            | Test::Null { column, .. }
             | Test::Single { column, .. } => Some(*column),
             Test::Semi(semi) => semi.column(),
             Test::General(_) => None,
@@ -77,7 +79,7 @@ impl Test {
             Test::Matches { .. } => !empty,
             Test::Single { condition, .. } => text_may_pass(condition, column),
             Test::Semi(semi) => semi.may_pass(column),
-            Test::General(_) => true,
+            Test::Null { .. } | Test::General(_) => true,
         }
     }
 
@@ -112,23 +114,7 @@ impl Test {
                     mask.fill(0);
                     return Ok(());
                 };
-                let view = page.column(place);
-                clear_nulls(&view, mask);
-                if let Some(lanes) = view.lanes {
-                    if has_small_numbers(&view) {
-                        let mut values = Vec::with_capacity(mask.len());
-                        lanes.append_first(mask.len(), &mut values);
-                        numbers.keep(&values, mask);
-                        return Ok(());
-                    }
-                    for (at, place) in mask
-                        .iter_mut()
-                        .enumerate()
-                        .filter(|(_, place)| **place != 0)
-                    {
-                        *place = u8::from(numbers.contains(lanes.get(at)));
-                    }
-                }
+                keep_members(&page.column(place), numbers, mask);
                 Ok(())
             }
             Test::Matches {
@@ -153,6 +139,15 @@ impl Test {
                 search(&mut found)?;
                 for (place, found) in mask.iter_mut().zip(found) {
                     *place &= found ^ 1;
+                }
+                Ok(())
+            }
+            Test::Null { column, negated } => {
+                match places[*column].map(|place| page.column(place).nulls) {
+                    Some(Some(nulls)) => keep_bits(nulls, !negated, mask),
+                    // A page has no nulls in a column without a bitmap, and nothing else in one that it lacks.
+                    lacks if lacks.is_none() == *negated => mask.fill(0),
+                    _ => {}
                 }
                 Ok(())
             }
@@ -226,14 +221,45 @@ fn keep_sealed_with_needles(
     }
 }
 
+/// Keeps positions whose number is one of a set.
+pub(crate) fn keep_members(view: &ColumnView<'_>, numbers: &NumberSet, mask: &mut [u8]) {
+    clear_nulls(view, mask);
+    let Some(lanes) = view.lanes else { return };
+    if has_small_numbers(view) {
+        let mut values = Vec::with_capacity(mask.len());
+        lanes.append_first(mask.len(), &mut values);
+        return numbers.keep(&values, mask);
+    }
+    for (at, place) in mask
+        .iter_mut()
+        .enumerate()
+        .filter(|(_, place)| **place != 0)
+    {
+        *place = u8::from(numbers.contains(lanes.get(at)));
+    }
+}
+
 fn clear_nulls(view: &ColumnView<'_>, mask: &mut [u8]) {
-    let Some(nulls) = view.nulls else { return };
-    for (eight, bits) in mask.chunks_mut(8).zip(nulls) {
-        if *bits != 0 {
-            for (at, place) in eight.iter_mut().enumerate() {
-                *place &= !(bits >> at) & 1;
-            }
-        }
+    if let Some(nulls) = view.nulls {
+        keep_bits(nulls, false, mask);
+    }
+}
+
+/// Keeps positions whose bit is as wanted, eight at a time.
+fn keep_bits(bits: &[u8], wanted: bool, mask: &mut [u8]) {
+    // Each byte gets all eight bits and keeps its own; the sum carries that one into the byte's highest.
+    let spread = |bits: u8| {
+        let bits = u64::from(if wanted { bits } else { !bits });
+        let own = (bits * 0x0101_0101_0101_0101) & 0x8040_2010_0804_0201;
+        (own + 0x7F7F_7F7F_7F7F_7F7F) >> 7 & 0x0101_0101_0101_0101
+    };
+    let (eights, rest) = mask.as_chunks_mut::<8>();
+    let last = spread(bits.get(eights.len()).copied().unwrap_or(0)).to_le_bytes();
+    rest.iter_mut()
+        .zip(last)
+        .for_each(|(place, keep)| *place &= keep);
+    for (eight, bits) in eights.iter_mut().zip(bits) {
+        *eight = (u64::from_le_bytes(*eight) & spread(*bits)).to_le_bytes();
     }
 }
 

@@ -12,7 +12,7 @@ use aurora_page::{DataType, LeafRef, PatchedLeaf, Schema, SealedRef, Value, Valu
 
 use crate::conditions::{Test, tests};
 use crate::error::{ReadLong, ScanError};
-use crate::expr::{BoundExpr, Datum, Kind, Known, Typed};
+use crate::expr::{BoundExpr, Comparison, Datum, Kind, Known, Typed};
 use crate::group::{Groups, value_of};
 use crate::having::{CountRange, holds};
 use crate::kernels;
@@ -20,10 +20,14 @@ use crate::long_tail::KernelResults;
 use crate::on_row::on_values;
 use crate::plan::BoundPlan;
 use crate::run::LeafRun;
+use crate::semi::number_of;
 use crate::state::{PageGroups, State, StateKind};
-use crate::vector::{Rows, Vector};
+use crate::vector::{Rows, Values, Vector, compare_constant};
 use crate::view::PageView;
 use crate::zones::ZoneMap;
+
+/// Rows that are made between two looks for a bar.
+const ROWS_FOR_BAR: usize = 256;
 
 /// In what order the rows of a result are wanted, and how many of them.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -217,9 +221,14 @@ impl Job {
         let Some(mask) = mask else {
             return Ok(Vec::new());
         };
-        Ok(ranks
-            .filter(|rank| mask[page.position(*rank)] != 0)
-            .collect())
+        if let PageView::Leaf(_) = page {
+            return Ok(ranks
+                .filter(|rank| mask[page.position(*rank)] != 0)
+                .collect());
+        }
+        let mut positions = Vec::new();
+        kernels::positions_of(&mask, &mut positions);
+        Ok(positions.into_iter().map(usize::from).collect())
     }
 
     /// Whether a row passes.
@@ -336,6 +345,18 @@ impl Job {
         first..leaves.rfind(may_pass).unwrap_or(first) + 1
     }
 
+    /// Whether the zones of a page say that none of its rows passes.
+    pub fn skips(&self, page: &PageView<'_>) -> bool {
+        matches!(self.places(page), Ok(Some(places)) if self.zones_refuse(page, &places))
+    }
+
+    fn zones_refuse(&self, page: &PageView<'_>, places: &[Option<usize>]) -> bool {
+        self.tests.iter().any(|test| {
+            let place = test.column().and_then(|column| places[column]);
+            place.is_some_and(|place| !test.may_pass(&page.column(place)))
+        })
+    }
+
     /// One byte per position, 1 where a row passes; `None` if the zones say that none does.
     fn mask(
         &self,
@@ -344,13 +365,8 @@ impl Job {
         ranks: Option<&[Range<usize>]>,
         long: ReadLong<'_>,
     ) -> Result<Option<Vec<u8>>, ScanError> {
-        for test in &self.tests {
-            let Some(place) = test.column().and_then(|column| places[column]) else {
-                continue;
-            };
-            if !test.may_pass(&page.column(place)) {
-                return Ok(None);
-            }
+        if self.zones_refuse(page, places) {
+            return Ok(None);
         }
         let mut mask = live(page, ranks);
         for test in &self.tests {
@@ -572,21 +588,37 @@ impl Partial {
         }
         let mut positions = Vec::new();
         kernels::positions_of(&mask, &mut positions);
-        let rows = Rows::new(page, &places, &positions);
         if job.plan.groups {
-            self.fold_groups(&job, &rows, long)?;
-        } else {
-            let mut wanted = self.before_bar(&job, &rows)?.unwrap_or(positions);
-            let keys = job.plan.keys.iter().map(BoundExpr::root);
-            let results = Rows::new(page, &places, &wanted).run_kernels(keys);
-            in_key_order(page, &mut wanted);
-            for at in &wanted {
-                let row = |column: usize| page.value(usize::from(*at), places[column]);
-                let row = job.project_with(&row, &results.at(usize::from(*at)), &mut *long)?;
-                self.keep(&job, row);
-            }
+            self.fold_groups(&job, &Rows::new(page, &places, &positions), long)?;
+            return self.check_memory(&job);
+        }
+        // Until there is a bar, every row is made: the first few set one for the rest.
+        let sets_bar = job.first_rows().is_some() && self.bar.is_none();
+        for some in positions.chunks(if sets_bar { ROWS_FOR_BAR } else { usize::MAX }) {
+            self.fold_rows(&job, &Rows::new(page, &places, some), &mut *long)?;
         }
         self.check_memory(&job)
+    }
+
+    fn fold_rows(
+        &mut self,
+        job: &Job,
+        rows: &Rows<'_, '_>,
+        long: ReadLong<'_>,
+    ) -> Result<(), ScanError> {
+        let Rows { page, places, .. } = *rows;
+        let mut wanted = self
+            .before_bar(job, rows)?
+            .unwrap_or_else(|| rows.positions.to_vec());
+        let keys = job.plan.keys.iter().map(BoundExpr::root);
+        let results = Rows::new(page, places, &wanted).run_kernels(keys);
+        in_key_order(page, &mut wanted);
+        for at in &wanted {
+            let row = |column: usize| page.value(usize::from(*at), places[column]);
+            let row = job.project_with(&row, &results.at(usize::from(*at)), &mut *long)?;
+            self.keep(job, row);
+        }
+        Ok(())
     }
 
     fn fold_groups(
@@ -691,7 +723,7 @@ impl Partial {
         self.row_bytes += row.iter().map(value_bytes).sum::<usize>();
         self.rows.push(row);
         if let Some((by, limit)) = job.first_rows()
-            && self.rows.len() > limit.saturating_mul(2).saturating_add(1024)
+            && self.rows.len() > limit.saturating_mul(2).saturating_add(64)
         {
             self.cut(by, limit);
         }
@@ -709,6 +741,21 @@ impl Partial {
         let (Some(vector), Ok(bar)) = (rows.fast(key.root())?, Datum::load(bar.as_ref(), 0)) else {
             return Ok(None);
         };
+        if let (Values::Small { values, .. }, None, Some(bar)) =
+            (&vector.values, &vector.nulls, number_of(&bar))
+        {
+            let (mut mask, mut kept) = (vec![1; values.len()], Vec::new());
+            let reaches = if *descending {
+                Comparison::Ge
+            } else {
+                Comparison::Le
+            };
+            compare_constant(reaches, values, bar, &mut mask);
+            kernels::positions_of(&mask, &mut kept);
+            kept.iter_mut()
+                .for_each(|at| *at = rows.positions[usize::from(*at)]);
+            return Ok(Some(kept));
+        }
         let behind = if *descending {
             Ordering::Less
         } else {

@@ -46,6 +46,15 @@ fn has_avx2() -> bool {
     has!("avx2") && has!("bmi1") && has!("bmi2") && has!("lzcnt") && has!("popcnt")
 }
 
+/// A bit for each byte of a mask of zeros and ones. The product moves the lowest bits of eight bytes into the highest byte.
+#[inline(always)]
+fn bits_of(mask: &[u8; 64]) -> u64 {
+    let eights = mask.as_chunks::<8>().0.iter().rev();
+    eights.fold(0, |bits, eight| {
+        bits << 8 | u64::from_le_bytes(*eight).wrapping_mul(0x0102_0408_1020_4080) >> 56
+    })
+}
+
 for_each_processor! {
     /// Takes what is not within `start..=start + span` out of the mask; with `flip` 1, what is.
     fn within_1(mask: &mut [u8], lanes: &[[u8; 1]], start: u8, span: u8, flip: u8) {
@@ -109,7 +118,10 @@ for_each_processor! {
 
     /// How many ones a mask of zeros and ones has.
     fn count_ones(mask: &[u8]) -> usize {
-        mask.iter().map(|place| u32::from(*place)).sum::<u32>() as usize
+        // So few are added up in bytes, 32 at once.
+        let (some, rest) = mask.as_chunks::<128>();
+        let count = |some: &[u8]| usize::from(some.iter().fold(0, |sum: u8, place| sum.wrapping_add(*place)));
+        some.iter().map(|some| count(some)).sum::<usize>() + count(rest)
     }
 
     /// Appends a digit, at most `last`, to each number.
@@ -129,30 +141,24 @@ for_each_processor! {
     /// The places of a mask of zeros and ones that hold a one.
     fn positions_of(mask: &[u8], out: &mut Vec<u16>) {
         out.clear();
-        out.resize(mask.len(), 0);
-        let mut len = 0;
-        let (eights, rest) = mask.as_chunks::<8>();
-        // Every place is written, and only those that count stay: a mask is not worth guessing, but for eight that are alike.
-        let mut put = |first: u16, mask: &[u8], are_all: bool| {
-            if are_all && let Some(places) = out.get_mut(len..len + 8) {
-                places.iter_mut().zip(first..).for_each(|(place, at)| *place = at);
-                len += 8;
-                return;
+        out.reserve(mask.len());
+        let (words, rest) = mask.as_chunks::<64>();
+        for (index, word) in words.iter().enumerate() {
+            let first = (index * 64) as u16;
+            let mut bits = super::bits_of(word);
+            if bits == u64::MAX {
+                out.extend((0..64).map(|at| first + at));
+                continue;
             }
-            for (at, selected) in (first..).zip(mask) {
-                if let Some(place) = out.get_mut(len) {
-                    *place = at;
-                }
-                len += usize::from(*selected);
-            }
-        };
-        for (first, eight) in (0..).step_by(8).zip(eights) {
-            if u64::from_ne_bytes(*eight) != 0 {
-                put(first, eight, *eight == [1; 8]);
-            }
+            // The processor has to guess once for 64 rows: how many of them there are.
+            out.extend((0..bits.count_ones()).map(|_| {
+                let at = bits.trailing_zeros() as u16;
+                bits &= bits - 1;
+                first + at
+            }));
         }
-        put((mask.len() - rest.len()) as u16, rest, false);
-        out.truncate(len);
+        let last = (words.len() * 64..).zip(rest).filter(|(_, selected)| **selected != 0);
+        out.extend(last.map(|(at, _)| at as u16));
     }
 
     /// `base` and each unsigned lane of one byte.

@@ -28,6 +28,7 @@ mod group;
 mod having;
 mod json;
 mod kernels;
+mod key_bounds;
 mod long_tail;
 mod number_index;
 mod number_set;

@@ -2,18 +2,20 @@
 
 use rustc_hash::FxHashSet;
 
-/// Most bits that a set may take: they stay in the processor's cache.
+/// Bits that any set may take: they stay in the processor's cache.
 const BITS_MAX: i128 = 1 << 20;
+/// A larger one may take what a hash table would.
+const BITS_PER_NUMBER_MAX: i128 = 256;
 
-/// Numbers that a condition lists.
-#[derive(Clone, Debug)]
+/// Numbers that a condition lists, or that a join looks for.
+#[derive(Clone, PartialEq, Debug)]
 pub(crate) struct NumberSet {
     /// Ascending, each once.
     sorted: Vec<i128>,
     members: Members,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, PartialEq, Debug)]
 enum Members {
     /// A bit for each number from the lowest to the highest.
     Bits {
@@ -32,7 +34,9 @@ impl NumberSet {
             _ => None,
         };
         let members = match (numbers.first(), span) {
-            (Some(low), Some(span)) if span < BITS_MAX => {
+            (Some(low), Some(span))
+                if span < BITS_MAX.max(numbers.len() as i128 * BITS_PER_NUMBER_MAX) =>
+            {
                 let mut bits = vec![0u64; span as usize / 64 + 1];
                 for number in &numbers {
                     let at = (number - low) as usize;

@@ -10,10 +10,13 @@ use std::sync::Arc;
 use aurora_page::{OverflowRef, Schema, Value};
 
 use crate::error::ScanError;
-use crate::fold::{Job, page_row};
+use crate::fold::{Counters, Job, page_row};
 use crate::long_tail::KernelResults;
 use crate::to_arrow::{AppendError, BatchBuilder, ToArrowError};
 use crate::view::PageView;
+
+/// Fewer rows are not worth setting up the copy of a column for.
+const RUN_ROWS_MIN: usize = 16;
 
 /// What is read of the pages of a table.
 pub struct PageReader {
@@ -39,6 +42,27 @@ impl PageRows {
     /// Whether all were taken.
     pub fn is_done(&self) -> bool {
         self.runs.is_empty()
+    }
+
+    fn len(&self) -> usize {
+        self.runs.iter().map(Range::len).sum()
+    }
+
+    /// The positions of the rows, where there are so few in a row that they are better picked one by one.
+    fn scattered(&self, page: &PageView<'_>) -> Option<Vec<u16>> {
+        let ranks = self.runs.iter().rev().cloned().flatten();
+        (self.len() < self.runs.len() * RUN_ROWS_MIN)
+            .then(|| ranks.map(|rank| page.position(rank) as u16).collect())
+    }
+
+    /// So many were taken.
+    fn advance(&mut self, mut taken: usize) {
+        while let Some(run) = self.runs.pop_if(|run| run.len() <= taken) {
+            taken -= run.len();
+        }
+        if let Some(run) = self.runs.last_mut() {
+            run.start += taken;
+        }
     }
 }
 
@@ -133,6 +157,18 @@ impl PageReader {
         })
     }
 
+    /// Counts a page of which [`begin`](Self::begin) has given these rows.
+    pub fn count(&self, page: &PageView<'_>, rows: &PageRows, counters: &mut Counters) {
+        counters.pages += 1;
+        counters.pages_sealed += u64::from(matches!(page, PageView::Sealed(_)));
+        if rows.is_done() && self.job.as_ref().is_some_and(|job| job.skips(page)) {
+            counters.pages_skipped += 1;
+            return;
+        }
+        counters.rows_scanned += page.rows() as u64;
+        counters.rows_passed += rows.len() as u64;
+    }
+
     /// Appends what fits of the rows that are still to come.
     ///
     /// # Errors
@@ -145,14 +181,16 @@ impl PageReader {
         fetch: Fetch<'_, E>,
     ) -> Result<(), PageRowsError<E>> {
         let is_copied = rows.is_present && self.columns.is_some();
-        while let Some(run) = rows.runs.last_mut() {
+        while let Some(run) = rows.runs.last() {
             let taken = match (is_copied, page) {
-                (true, PageView::Sealed(leaf)) => {
-                    builder.append_sealed(leaf, run.clone(), &mut *fetch)?
-                }
-                (true, PageView::Leaf(leaf)) => {
-                    builder.append_leaf(leaf, run.clone(), &mut *fetch)?
-                }
+                (true, PageView::Sealed(leaf)) => match rows.scattered(page) {
+                    Some(ranks) => builder.append_picked(leaf, &ranks, &mut *fetch)?,
+                    None => builder.append_sealed(leaf, run.clone(), &mut *fetch)?,
+                },
+                (true, PageView::Leaf(leaf)) => match rows.scattered(page) {
+                    Some(slots) => builder.append_slots(leaf, &slots, &mut *fetch)?,
+                    None => builder.append_leaf(leaf, run.clone(), &mut *fetch)?,
+                },
                 (false, _) | (true, PageView::Run(_)) => {
                     let row = self.row(
                         page,
@@ -167,10 +205,7 @@ impl PageReader {
             if taken == 0 {
                 return Ok(());
             }
-            run.start += taken;
-            if run.start >= run.end {
-                rows.runs.pop();
-            }
+            rows.advance(taken);
         }
         Ok(())
     }

@@ -26,10 +26,14 @@ pub fn prefetch<T>(at: *const T) {
     let _ = at;
 }
 
+pub(crate) fn prefetch_all(bytes: &[u8]) {
+    bytes
+        .chunks(LINE_BYTES)
+        .for_each(|line| prefetch(line.as_ptr()));
+}
+
 fn prefetch_bytes(bytes: &[u8]) {
-    for line in bytes.chunks(LINE_BYTES).take(LINES_MAX) {
-        prefetch(line.as_ptr());
-    }
+    prefetch_all(&bytes[..bytes.len().min(LINES_MAX * LINE_BYTES)]);
 }
 
 impl Job {

@@ -15,6 +15,8 @@ use smallvec::SmallVec;
 
 use crate::error::{ReadLong, ScanError};
 use crate::expr::{BoundExpr, Datum, Expr, ExprError, Kind, Node, pow10};
+use crate::filter::keep_members;
+use crate::number_set::NumberSet;
 use crate::on_row::on_values;
 use crate::vector::{Rows, Values};
 use crate::view::{ColumnView, Lanes, PageView};
@@ -77,8 +79,8 @@ enum Keys {
 pub struct KeySet {
     kinds: Vec<Kind>,
     keys: Keys,
-    /// The numbers in their order, for zone maps.
-    sorted: Vec<i128>,
+    /// Keys that are numbers, as pages are held against them. Beside a Bloom filter only the least and the largest, for zone maps.
+    numbers: NumberSet,
     bloom: Option<Bloom>,
     bytes: usize,
 }
@@ -165,7 +167,7 @@ impl KeySetBuilder {
         let mut set = KeySet {
             kinds: self.parts.iter().map(|(_, to)| *to).collect(),
             keys: self.keys,
-            sorted: Vec::new(),
+            numbers: NumberSet::new(Vec::new()),
             bloom: None,
             bytes: self.bytes,
         };
@@ -174,13 +176,13 @@ impl KeySetBuilder {
                 .iter()
                 .map(|number| i128::from(*number))
                 .chain(wide.iter().copied());
-            set.sorted = all.collect();
-            set.sorted.sort_unstable();
-            if self.bytes > pushed_max {
-                // The ends are enough then.
-                let ends = [set.sorted.first().copied(), set.sorted.last().copied()];
-                set.sorted = ends.into_iter().flatten().collect();
-            }
+            set.numbers = NumberSet::new(match self.bytes > pushed_max {
+                true => [all.clone().min(), all.max()]
+                    .into_iter()
+                    .flatten()
+                    .collect(),
+                false => all.collect(),
+            });
         }
         if self.bytes > pushed_max {
             let mut bloom = Bloom::new(set.len());
@@ -233,11 +235,9 @@ impl KeySet {
     /// Whether the set has a number between these.
     fn meets(&self, min: i128, max: i128) -> bool {
         if self.bloom.is_some() {
-            return matches!(self.sorted[..], [first, .., last] if first <= max && min <= last)
-                || matches!(self.sorted[..], [only] if (min..=max).contains(&only));
+            return self.numbers.has_any(i128::MIN, max) && self.numbers.has_any(min, i128::MAX);
         }
-        let at = self.sorted.partition_point(|number| *number < min);
-        self.sorted.get(at).is_some_and(|number| *number <= max)
+        self.numbers.has_any(min, max)
     }
 
     #[inline]
@@ -367,6 +367,12 @@ impl BoundSemi {
                 None => mask
                     .iter_mut()
                     .for_each(|place| *place &= u8::from(self.anti)),
+                Some(view) if view.lanes.is_some() && !self.keys.is_filter() => {
+                    let before = self.anti.then(|| mask.to_vec());
+                    keep_members(&view, &self.keys.numbers, mask);
+                    let places = mask.iter_mut().zip(before.iter().flatten());
+                    places.for_each(|(found, before)| *found ^= before);
+                }
                 Some(ColumnView {
                     lanes: Some(lanes),
                     nulls,
@@ -475,7 +481,7 @@ fn is_number(kind: Kind) -> bool {
 }
 
 /// What lanes hold for a value.
-fn number_of(datum: &Datum<'_>) -> Option<i128> {
+pub(crate) fn number_of(datum: &Datum<'_>) -> Option<i128> {
     Some(match datum {
         Datum::Bool(v) => (*v).into(),
         Datum::Exact(v) => *v,

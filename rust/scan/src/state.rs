@@ -23,6 +23,7 @@ pub(crate) const NOT_COUNTED: u32 = FEW as u32 - 1;
 /// The groups of a page's rows.
 pub(crate) struct PageGroups<'a> {
     of: &'a [u32],
+    groups: usize,
     /// Of few groups, how many rows of the page each has.
     rows: Option<[u32; FEW]>,
 }
@@ -31,7 +32,7 @@ impl<'a> PageGroups<'a> {
     /// `groups` is how many there are in all.
     pub(crate) fn new(of: &'a [u32], groups: usize) -> PageGroups<'a> {
         let rows = (groups <= FEW && of.len() > groups).then(|| count_groups(of, groups));
-        PageGroups { of, rows }
+        PageGroups { of, groups, rows }
     }
 }
 
@@ -209,6 +210,17 @@ impl State {
         groups: Option<&PageGroups<'_>>,
         rows: usize,
     ) -> Result<(), ScanError> {
+        // No aggregate counts a null, and without them numbers go through the kernels.
+        if let Some((numbers, there)) = vector.without_nulls() {
+            let pick = |groups: &PageGroups<'_>| {
+                there.iter().map(|at| groups.of[usize::from(*at)]).collect()
+            };
+            let of: Option<Vec<u32>> = groups.map(pick);
+            let groups = groups
+                .zip(of.as_ref())
+                .map(|(all, of)| PageGroups::new(of, all.groups));
+            return self.add(&numbers, (kind, data_type), groups.as_ref(), there.len());
+        }
         let group_of = |index: usize| groups.map_or(0, |groups| groups.of[index] as usize);
         match self {
             State::Count(counts) if vector.nulls.is_none() => match groups {
@@ -628,6 +640,7 @@ fn add_exact(
             Some(PageGroups {
                 of,
                 rows: Some(own),
+                ..
             }),
         ) if stays_small((*low, *high), rows) => {
             let page = sum_groups(values, of, sums.len());

@@ -14,6 +14,7 @@ use thiserror::Error;
 
 use crate::arrow_schema::to_arrow_field;
 use crate::column_builder::{ColumnBuilder, Cut};
+use crate::prefetch::prefetch_all;
 
 /// Bytes of varying length that one column of a batch may have; any single value is far smaller.
 const VAR_BYTES_MAX: usize = 1 << 30;
@@ -210,6 +211,22 @@ impl BatchBuilder {
         })
     }
 
+    /// Appends single rows of a sealed leaf, which the caller knows to be of the table's schema. Gives how many were taken.
+    pub(crate) fn append_picked<E>(
+        &mut self,
+        leaf: &SealedRef<'_>,
+        ranks: &[u16],
+        overflow: ReadOverflow<'_, E>,
+    ) -> Result<usize, AppendError<E>> {
+        if 2 * self.columns.len() > leaf.column_count() {
+            // Each value lies on a line of its own, and would be waited for by itself.
+            prefetch_all(leaf.body());
+        }
+        self.append(ranks.len(), |column, taken, cut| {
+            column.append_picked(&leaf.column(column.index), &ranks[..taken], cut, overflow)
+        })
+    }
+
     /// Appends one row with a value for every column of the table. Gives whether it was taken.
     pub fn append_row<E>(
         &mut self,
@@ -283,9 +300,11 @@ impl BatchBuilder {
                 }
             }
         }
-        self.columns
-            .iter_mut()
-            .for_each(|column| column.truncate(start + taken));
+        if taken < count {
+            self.columns
+                .iter_mut()
+                .for_each(|column| column.truncate(start + taken));
+        }
         self.rows = start + taken;
         match failed {
             Some(error) => Err(error),

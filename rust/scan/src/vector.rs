@@ -332,6 +332,29 @@ impl<'a, 'p> Rows<'a, 'p> {
 }
 
 impl Vector {
+    /// Of numbers of 64 bits with nulls among them: the others, and where they are.
+    pub(crate) fn without_nulls(&self) -> Option<(Vector, Vec<u16>)> {
+        let (Values::Small { values, low, high }, Some(nulls)) = (&self.values, &self.nulls) else {
+            return None;
+        };
+        let mask: Vec<u8> = nulls.iter().map(|null| u8::from(!null)).collect();
+        let mut there = Vec::new();
+        kernels::positions_of(&mask, &mut there);
+        let values = there.iter().map(|at| values[usize::from(*at)]).collect();
+        let values = Values::Small {
+            values,
+            low: *low,
+            high: *high,
+        };
+        Some((
+            Vector {
+                values,
+                nulls: None,
+            },
+            there,
+        ))
+    }
+
     /// Values that were made one by one.
     pub(crate) fn of(kind: Kind, data: Vec<Datum<'static>>) -> Vector {
         let nulls = data
@@ -392,7 +415,12 @@ fn compare_pairs(comparison: Comparison, a: &[i64], b: &[i64], mask: &mut [u8]) 
 }
 
 /// A comparison with a constant as a range of numbers.
-fn compare_constant(comparison: Comparison, values: &[i64], constant: i128, mask: &mut [u8]) {
+pub(crate) fn compare_constant(
+    comparison: Comparison,
+    values: &[i64],
+    constant: i128,
+    mask: &mut [u8],
+) {
     let (min, max) = (i128::from(i64::MIN), i128::from(i64::MAX));
     let (low, high, negated) = match comparison {
         Comparison::Eq => (constant, constant, false),
