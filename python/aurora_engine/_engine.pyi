@@ -4,7 +4,7 @@
 import datetime as dt
 import os
 import uuid
-from collections.abc import Awaitable, Callable, Generator, Iterable, Sequence
+from collections.abc import Awaitable, Callable, Generator, Iterable, Iterator, Sequence
 from decimal import Decimal
 from types import TracebackType
 from typing import Any, ClassVar, Generic, Literal, Self, TypeAlias, TypeVar, final, overload
@@ -576,6 +576,8 @@ class Scan(Generic[_R_co]):
         """
     def to_dicts(self) -> list[dict[str, Any]]:
         """The result as dictionaries."""
+    def batches(self) -> Iterator[Any]:
+        """The result as ``pyarrow.RecordBatch``, one after the other: it may be larger than memory."""
     def partitions(self, n: int) -> Partitions:
         """The rows in at most ``n`` parts of about one size, each a range of the key, that other processes can read.
 
@@ -745,6 +747,8 @@ class Transaction:
         are locked in the order of the key, not of an index.
         """
 
+    def set_parallel_query(self, mode: Literal["off", "auto", "force"] | None) -> None:
+        """Says where its queries run unless they say otherwise; with ``None``, as the cluster is set."""
     def scan(
         self,
         table: Table[_R] | Index[_R],
@@ -1038,6 +1042,8 @@ class View:
     ) -> RowIterator[Any]:
         """The rows with ``lo <= key < hi`` in the order of the key, or all whose key begins with ``prefix``."""
 
+    def set_parallel_query(self, mode: Literal["off", "auto", "force"] | None) -> None:
+        """Says where its queries run unless they say otherwise; with ``None``, as the cluster is set."""
     def scan(
         self,
         table: Table[_R] | Index[_R],

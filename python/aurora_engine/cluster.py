@@ -876,7 +876,8 @@ class Cluster(Indexing, Definitions):
             name: A name that no instance has; ``instance-N`` if none is given.
             tier: Its promotion tier: at a failover 0 comes first, 15 last.
             instance_class: ``small``, ``medium``, ``large`` (a cache as large as ``cache_bytes``), ``xlarge`` (twice
-                that), up to ``16xlarge``. Of equal tiers the larger class is promoted.
+                that), up to ``24xlarge``; or one of Amazon's, such as ``db.t3.small``, whose family also says whether
+                it runs parallel query. Of equal tiers the larger class is promoted.
             region: Where it is to be; a replica lives in its cluster's region.
             exist_ok: An instance that has the name already, from an earlier opening, is as good, as it is.
 
@@ -888,9 +889,9 @@ class Cluster(Indexing, Definitions):
             raise _refused("tier", f"0 to {TIER_MAX}", repr(tier))
         if exist_ok and name in self.instances:
             return name
-        # The classes of Amazon are known by their size: db.r6g.large is large.
-        size = instance(instance_class).name.rsplit(".", 1)[1] if instance_class.startswith("db.") else instance_class
-        return self._add_replica(name, tier, size, region).name
+        if instance_class.startswith("db."):
+            instance(instance_class)
+        return self._add_replica(name, tier, instance_class, region).name
 
     def add_node(self, az: str, path: str | os.PathLike[str]) -> NodeStatus:
         """Adds a storage node while the cluster is open.

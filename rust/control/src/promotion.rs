@@ -12,13 +12,18 @@ use aurora_page::Lsn;
 pub const TIER_MAX: u8 = 15;
 
 /// The classes of instances, smallest first.
-pub const CLASSES: [&str; 8] = [
-    "small", "medium", "large", "xlarge", "2xlarge", "4xlarge", "8xlarge", "16xlarge",
+pub const CLASSES: [&str; 10] = [
+    "small", "medium", "large", "xlarge", "2xlarge", "4xlarge", "8xlarge", "12xlarge", "16xlarge",
+    "24xlarge",
 ];
 
-/// The rank of a class, by which ties between equal tiers are broken.
+/// The rank of a class, by which ties between equal tiers are broken. Amazon's classes go by their size: `db.r6g.large` is `large`.
 pub fn class_rank(class: &str) -> Option<u8> {
-    let rank = CLASSES.iter().position(|name| *name == class)?;
+    let named = class
+        .strip_prefix("db.")
+        .and_then(|name| name.split_once('.'));
+    let size = named.map_or(class, |(_family, size)| size);
+    let rank = CLASSES.iter().position(|name| *name == size)?;
     u8::try_from(rank).ok()
 }
 

@@ -284,6 +284,11 @@ impl Cursor {
         })
     }
 
+    /// Whether the transaction has changed rows of the range.
+    pub fn has_own_changes(&self) -> bool {
+        !self.own.is_empty()
+    }
+
     /// Most rows that are still to come.
     pub fn rows_left(&self) -> usize {
         self.left

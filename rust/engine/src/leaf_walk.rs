@@ -92,6 +92,11 @@ impl LeafWalk {
         Ok(Some(found.leaves))
     }
 
+    /// Whether there are no more leaves.
+    pub fn is_done(&self) -> bool {
+        self.done
+    }
+
     /// The keys that the range begins with and ends before.
     pub fn range(&self) -> (Option<&KeyBuf>, Option<&KeyBuf>) {
         (self.low.as_ref(), self.high.as_ref())
@@ -172,6 +177,11 @@ impl<V: Volume> Engine<V> {
     /// A page as of a read point, whatever it holds.
     pub fn page_at(&self, page: PageId, at: Lsn) -> Attempt<Arc<Page>> {
         self.pool.at(page, at, self.volume.vdl())
+    }
+
+    /// Whether a page is in memory as of a read point. Asking does not count as a hit or a miss.
+    pub fn is_resident(&self, page: PageId, at: Lsn) -> bool {
+        self.pool.has(page, at)
     }
 
     /// A page as of a read point, if it is in memory.

@@ -12,9 +12,10 @@ use parking_lot::Mutex;
 use pyo3::prelude::*;
 use pyo3::types::PyDict;
 
-use crate::db::{Db, interruptible, signalled};
+use crate::db::{Db, interruptible};
 use crate::errors::invalid_option;
 use crate::failure::raise;
+use crate::signals::signalled;
 use crate::to_py::timestamp_to_py;
 
 const TIME: DataType = DataType::Timestamp { zoned: true };

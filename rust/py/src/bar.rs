@@ -5,6 +5,8 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 use pyo3::prelude::*;
 
+use crate::attach::attached;
+
 /// How often it is told.
 const TELL_EVERY: Duration = Duration::from_millis(100);
 
@@ -45,13 +47,19 @@ impl Bar {
         *told = Instant::now();
         drop(told);
         // A bar that cannot be drawn is no reason to fail.
-        Python::attach(|py| drop(drawn.call1(py, (done, of))));
+        attached(|py| drop(drawn.call1(py, (done, of))));
     }
+}
 
-    /// Ends it.
-    pub fn close(&self, py: Python<'_>) {
-        if let Some(drawn) = &self.drawn {
-            drop(drawn.call_method0(py, "close"));
+impl Drop for Bar {
+    fn drop(&mut self) {
+        if let Some(drawn) = self.drawn.take() {
+            attached(|py| {
+                // A stream may be let go of while an exception is on its way.
+                let raised = PyErr::take(py);
+                drop(drawn.call_method0(py, "close"));
+                raised.into_iter().for_each(|raised| raised.restore(py));
+            });
         }
     }
 }

@@ -2,13 +2,10 @@
 
 use aurora_engine::{Block, Cursor, IndexCursor, LeafWalk};
 use aurora_page::Lsn;
-use aurora_runtime::Error;
+use aurora_runtime::{Error, NotChosen};
 
 use crate::fork::ForkSafe;
 use crate::txn::Core;
-
-/// Fewer rows than this are read a leaf at a time.
-pub const ROWS_FAR: usize = 16 << 10;
 
 enum Source {
     Table(Cursor),
@@ -34,11 +31,13 @@ impl BlockSource {
         BlockSource { source, at }
     }
 
-    /// The leaves of a range that is read to its end, or far: where that is all that there is to know of the rows.
-    pub fn leaf_walk(&self) -> Option<LeafWalk> {
+    /// The leaves of the range, for the storage nodes; or why there is more to know of its rows than they have.
+    pub fn leaf_walk(&self) -> Result<LeafWalk, NotChosen> {
         match &*self.source {
-            Source::Table(cursor) if cursor.rows_left() >= ROWS_FAR => cursor.leaf_walk(),
-            Source::Table(_) | Source::Index(_) => None,
+            Source::Index(_) => Err(NotChosen::RangeScan),
+            Source::Table(cursor) if cursor.is_reverse() => Err(NotChosen::RangeScan),
+            Source::Table(cursor) if cursor.has_own_changes() => Err(NotChosen::OwnChanges),
+            Source::Table(cursor) => cursor.leaf_walk().ok_or(NotChosen::Serializable),
         }
     }
 

@@ -13,8 +13,9 @@ use pyo3::prelude::*;
 use pyo3::types::{PyDict, PyList, PyType};
 
 use crate::backup;
+use crate::choice::{mode_name, parse_mode};
 use crate::commit::PyCommit;
-use crate::db::{Db, Engine, interruptible, signalled};
+use crate::db::{Db, Engine, interruptible};
 use crate::errors::{Raise, describe, invalid_option, is_a};
 use crate::failure::raise;
 use crate::from_py::datetime_us;
@@ -23,10 +24,10 @@ use crate::index::{Extras, IndexGet, PyIndex, table_of};
 use crate::instance::Instance;
 use crate::ops::{Get, GetMany, Operation, listed};
 use crate::pytypes::types;
-use crate::query::PqMode;
 use crate::range::RangeArgs;
 use crate::scan::Scan;
 use crate::schema::PySchema;
+use crate::signals::signalled;
 use crate::table::PyTable;
 use crate::transaction::Transaction;
 use crate::txn::{Core, WRITE_QUORUM};
@@ -340,7 +341,7 @@ impl Cluster {
         show_progress: Option<bool>,
     ) -> PyResult<Scan> {
         let mode = parallel_query
-            .map(|mode| PqMode::parse(py, mode))
+            .map(|mode| parse_mode(py, mode))
             .transpose()?;
         let at = match at {
             Some(at) => Some(moment_of(&self.db, at)?),
@@ -560,13 +561,13 @@ impl Cluster {
         instance_class: Option<String>,
     ) -> PyResult<()> {
         self.db
-            .set_parallel_query(PqMode::parse(py, mode)?, instance_class);
+            .set_parallel_query(parse_mode(py, mode)?, instance_class);
         Ok(())
     }
 
     fn _parallel_query(&self) -> (&'static str, Option<String>) {
         let (mode, class) = self.db.parallel_query();
-        (mode.name(), class)
+        (mode_name(mode), class)
     }
 
     /// Counters of parallel query, by the names that Aurora gives them.
@@ -579,6 +580,7 @@ impl Cluster {
             ("request_failed".to_owned(), status.failed),
             ("request_in_progress".to_owned(), status.in_progress),
             ("pages_pushed_down".to_owned(), status.pages_pushed_down),
+            ("bytes_returned".to_owned(), status.bytes_returned),
             ("scan_cache_bytes".to_owned(), status.cache_bytes),
             ("request_not_chosen".to_owned(), not_chosen.values().sum()),
         ]);

@@ -7,14 +7,14 @@ use std::time::Duration;
 
 use aurora_engine::{Attempt, Commit, LockWait, Stop};
 use aurora_page::Lsn;
-use aurora_runtime::{Cluster, EmbeddedVolume, Error, Instance};
+use aurora_runtime::{Cluster, EmbeddedVolume, Error, Instance, NotChosen, PqMode};
 use parking_lot::Mutex;
 use pyo3::prelude::*;
 
 use crate::errors::Raise;
 use crate::failure::raise;
 use crate::fork::ForkSafe;
-use crate::query::{Choice, PqMode};
+use crate::signals::signalled;
 
 /// The engine of an embedded cluster.
 pub type Engine = aurora_engine::Engine<EmbeddedVolume>;
@@ -71,16 +71,14 @@ impl Db {
         (queries.mode, queries.class) = (mode, class);
     }
 
-    /// Counts where a query runs.
-    pub fn count_choice(&self, choice: &Choice) {
-        if !choice.pushed {
-            *self
-                .queries
-                .lock()
-                .not_chosen
-                .entry(choice.reason)
-                .or_default() += 1;
-        }
+    /// Counts a query that runs at the head.
+    pub fn count_not_chosen(&self, why: &NotChosen) {
+        *self
+            .queries
+            .lock()
+            .not_chosen
+            .entry(why.counter())
+            .or_default() += 1;
     }
 
     /// How often queries were not run on the storage nodes, by reason.
@@ -281,15 +279,4 @@ pub fn interruptible<T: Send>(
         (Err(_), Some(signal)) => Err(signal),
         (Err(error), None) => Err(raise(py, error)),
     }
-}
-
-/// Runs the handlers of signals that have arrived; true, with the exception kept, when one raised.
-pub fn signalled(pending: &Mutex<Option<PyErr>>) -> bool {
-    Python::attach(|py| match py.check_signals() {
-        Ok(()) => false,
-        Err(error) => {
-            *pending.lock() = Some(error);
-            true
-        }
-    })
 }

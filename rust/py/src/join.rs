@@ -15,6 +15,7 @@ use pyo3::prelude::*;
 use pyo3::types::PyString;
 use pyo3_arrow::input::AnyArray;
 
+use crate::answer::Pending;
 use crate::errors::{Raise, describe, invalid_option};
 use crate::expr::{Expr, raise_expr};
 use crate::query::{Query, raise_scan};
@@ -243,9 +244,9 @@ impl Join {
             Other::Keys(keys) => return Ok(self.with_keys(keys.clone())),
             Other::Scan(scan, columns) => (scan, columns),
         };
-        let (_, mut done) = scan.rows(py)?;
+        let mut answer = scan.answer(py, Pending::default())?;
         let mut builder = KeySetBuilder::new(self.kinds.clone(), memory);
-        while let Some(rows) = done.rows.next_attached(py)? {
+        while let Some(rows) = answer.next_rows(py)? {
             let added = py.detach(|| {
                 rows.iter().try_for_each(|row| {
                     builder.add(columns.iter().map(|column| row[*column].as_ref()))

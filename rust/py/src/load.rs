@@ -12,10 +12,11 @@ use pyo3::intern;
 use pyo3::prelude::*;
 use pyo3_arrow::PyRecordBatchReader;
 
-use crate::db::{Db, signalled};
+use crate::db::Db;
 use crate::errors::{Raise, at_row, describe, in_table, invalid_option, with_detail};
 use crate::failure::{raise, raise_engine, raise_key};
 use crate::input::row_values;
+use crate::signals::signalled;
 use crate::table::PyTable;
 
 /// How often progress is reported.

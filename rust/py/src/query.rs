@@ -1,11 +1,11 @@
-//! What was asked of a scan, step by step, as one plan; and where it is run.
+//! What was asked of a scan, step by step, as one plan, and how one whose result is collected is run.
 
+use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::sync::Arc;
 
-use aurora_engine::Txn;
 use aurora_page::{LeafRef, OverflowRef, Schema};
-use aurora_runtime::{Cluster, Error, Scanned, Spill, spill_share};
+use aurora_runtime::{Cluster, Error, PqMode, ScanReport, Scanned, Spill, spill_share};
 use aurora_scan::expr::{BoundExpr, ColumnName, Expr as Tree, ExprError};
 use aurora_scan::{Aggregate, Counters, Job, Output, Partial, Plan, RowOrder, ScanError, SemiJoin};
 use pyo3::prelude::*;
@@ -22,41 +22,8 @@ use crate::txn::Core;
 
 /// Bytes that groups, kept rows and keys of joins of one query may take if nothing else is asked for.
 const MEMORY_BYTES: usize = 1 << 30;
-/// A table of fewer extents is scanned faster at the head, as long as nobody insists.
-const EXTENTS_MIN: u64 = 2;
 /// Rows of a record batch of results.
 pub const BATCH_ROWS: usize = 64 << 10;
-
-/// Whether the storage nodes run queries.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-pub enum PqMode {
-    Off,
-    #[default]
-    Auto,
-    Force,
-}
-
-impl PqMode {
-    pub fn parse(py: Python<'_>, text: &str) -> PyResult<PqMode> {
-        match text {
-            "off" => Ok(PqMode::Off),
-            "auto" => Ok(PqMode::Auto),
-            "force" => Ok(PqMode::Force),
-            other => {
-                let expected = "\"off\", \"auto\" or \"force\"";
-                Err(invalid_option(py, "parallel_query", expected, other))
-            }
-        }
-    }
-
-    pub fn name(self) -> &'static str {
-        match self {
-            PqMode::Off => "off",
-            PqMode::Auto => "auto",
-            PqMode::Force => "force",
-        }
-    }
-}
 
 /// What was asked for; expressions read the table's columns, `having` keys and aggregates of groups, `sort` the result's columns.
 #[derive(Clone, Default)]
@@ -110,14 +77,6 @@ pub struct Prepared {
     /// Conditions on groups.
     pub having: Vec<BoundExpr>,
     pub limit: Option<usize>,
-}
-
-/// Where a query runs, and why there.
-pub struct Choice {
-    pub pushed: bool,
-    pub why: String,
-    /// The end of the name of the counter of those that are not pushed.
-    pub reason: &'static str,
 }
 
 impl Query {
@@ -252,7 +211,7 @@ impl Query {
     }
 
     /// What is computed where the rows are, for columns and conditions.
-    fn aggregates(&self) -> Vec<Arc<Aggregate>> {
+    pub fn aggregates(&self) -> Vec<Arc<Aggregate>> {
         let columns = self.groups.iter().flat_map(|groups| &groups.columns);
         Aggregate::all_in(columns.map(|(_, expr)| expr).chain(&self.having))
     }
@@ -327,177 +286,32 @@ impl Query {
             limit: self.limit,
         }))
     }
-
-    /// What the query is, as lines of text; `read` is whether its joins were read.
-    pub fn describe(&self, (prepared, read): (&Prepared, bool), schema: &Schema, out: &mut String) {
-        let plan = prepared.job.plan();
-        let names: Vec<&str> = plan
-            .columns()
-            .iter()
-            .map(|column| schema.columns()[*column].name.as_str())
-            .collect();
-        let _ = writeln!(
-            out,
-            "  columns: {} of {}: {}",
-            names.len(),
-            schema.columns().len(),
-            if names.is_empty() {
-                "none".into()
-            } else {
-                names.join(", ")
-            }
-        );
-        for condition in &self.filter {
-            let _ = writeln!(out, "  filter: {condition}");
-        }
-        for (index, join) in self.joins.iter().enumerate() {
-            let read = prepared.joins.get(index).filter(|_| read);
-            let _ = writeln!(out, "  {}", join.describe(read));
-        }
-        match &self.groups {
-            Some(groups) => {
-                if !groups.keys.is_empty() {
-                    let _ = writeln!(out, "  group by: {}", named(&groups.keys));
-                }
-                let aggregates = self.aggregates();
-                if !aggregates.is_empty() {
-                    let aggregates: Vec<String> =
-                        aggregates.iter().map(ToString::to_string).collect();
-                    let _ = writeln!(out, "  aggregates: {}", aggregates.join(", "));
-                }
-                let _ = writeln!(out, "  select (at the head): {}", named(&groups.columns));
-            }
-            None => {
-                if let Some(columns) = &self.columns {
-                    let _ = writeln!(out, "  select: {}", named(columns));
-                }
-            }
-        }
-        for condition in &self.having {
-            let _ = writeln!(out, "  having (at the head): {condition}");
-        }
-        if !self.sort.is_empty() {
-            let by: Vec<String> = self
-                .sort
-                .iter()
-                .map(|(name, down)| format!("{name}{}", if *down { " descending" } else { "" }))
-                .collect();
-            let _ = writeln!(out, "  sort: {}", by.join(", "));
-        }
-        if let Some(limit) = self.limit {
-            let _ = writeln!(out, "  limit: {limit}");
-        }
-    }
-
-    /// Expressions that are more than a column.
-    pub fn expressions(&self) -> usize {
-        let computed = |expr: &Tree| !matches!(expr, Tree::Column(_));
-        let columns = self
-            .columns
-            .iter()
-            .flatten()
-            .filter(|(_, expr)| computed(expr));
-        let keys = self.groups.iter().flat_map(|groups| &groups.keys);
-        let keys = keys.filter(|(_, expr)| computed(expr));
-        let aggregates = self.aggregates();
-        let aggregates = aggregates.iter();
-        let aggregates = aggregates.filter(|one| one.of.as_ref().is_some_and(computed));
-        columns.count() + keys.count() + aggregates.count()
-    }
 }
 
-fn named<T: std::fmt::Display>(of: &[(String, T)]) -> String {
-    let one = |(name, expr): &(String, T)| {
-        let text = expr.to_string();
-        if text == *name {
-            text
-        } else {
-            format!("{name} = {text}")
-        }
-    };
-    of.iter().map(one).collect::<Vec<_>>().join(", ")
-}
-
-/// Says where a query runs. `whole` is whether it covers the whole table.
-pub fn choose(
-    py: Python<'_>,
-    (mode, class): (PqMode, Option<&str>),
-    (query, whole): (&Query, bool),
-    changed: bool,
-    extents: u64,
-) -> PyResult<Choice> {
-    let head = |reason, why: &str| Choice {
-        pushed: false,
-        why: why.to_owned(),
-        reason,
-    };
-    let too_small =
-        class.filter(|class| class.starts_with("db.t2.") || class.starts_with("db.t3."));
-    if mode == PqMode::Force
-        && let Some(class) = too_small
-    {
-        let message = format!(
-            "parallel_query=\"force\": expected an instance class that allows parallel query, such as db.r6g.large, got {class}"
-        );
-        return Err(Raise::new(py, "ParallelQueryRefused", message)
-            .with("instance_class", class)
-            .err());
-    }
-    Ok(match (mode, too_small) {
-        (PqMode::Off, _) => head("off", "parallel_query is \"off\""),
-        (_, Some(class)) => head(
-            "instance_class",
-            &format!("instance class {class} does not allow it"),
-        ),
-        _ if changed => head(
-            "own_changes",
-            "the transaction has changes of its own, which only the head has",
-        ),
-        _ if !whole => head("range_scan", "a range of keys is found by the tree"),
-        _ if !query.is_collected() => head(
-            "rows_in_order",
-            "rows are given in the order of the key, as they are read",
-        ),
-        (PqMode::Auto, _) if extents < EXTENTS_MIN => head(
-            "small_table",
-            &format!("the table is small ({extents} extents)"),
-        ),
-        (PqMode::Auto, _) => Choice {
-            pushed: true,
-            why: format!("{extents} extents"),
-            reason: "",
-        },
-        (PqMode::Force, _) => Choice {
-            pushed: true,
-            why: "parallel_query is \"force\"".into(),
-            reason: "",
-        },
-    })
-}
-
-/// Runs a query whose result is collected on the storage nodes.
+/// Runs a query whose result is collected on the storage nodes. The source keeps its read point open.
 pub fn collect_pushed(
     py: Python<'_>,
     core: &Arc<Core>,
-    table: &PyTable,
+    (table, extents): (&PyTable, Option<&BTreeSet<u64>>),
+    source: &BlockSource,
     (prepared, bar): (&Arc<Prepared>, &Bar),
 ) -> PyResult<Done> {
     let cluster = core.db.cluster(py)?;
-    let at = core.step(py, |_, _, txn: &mut Txn| Ok(txn.snapshot()))?;
+    let at = source.at();
     let tell = |done, of| bar.tell(done, of);
     let done = interruptible(py, |interrupt| {
-        let scanned = cluster.scan(&table.table, &prepared.job, at, (interrupt, &tell))?;
+        let scanned = cluster.scan(
+            (&table.table, extents),
+            &prepared.job,
+            at,
+            (interrupt, &tell),
+        )?;
         let (scanned, report) = match scanned {
             Ok(scanned) => scanned,
             Err(error) => return Ok(Err(error)),
         };
         let rows = ResultRows::new(cluster, prepared, scanned, interrupt)?;
-        Ok(rows.map(|rows| Done {
-            rows,
-            counters: report.counters,
-            spilled: report.spilled,
-            report: Some(report),
-        }))
+        Ok(rows.map(|rows| Done { rows, report }))
     })?;
     done.map_err(|error| raise_scan(py, error))
 }
@@ -518,12 +332,12 @@ pub fn collect_here(
         };
         let spilled = !matches!(scanned, Scanned::Whole(_));
         let rows = ResultRows::new(cluster, prepared, scanned, interrupt)?;
-        Ok(rows.map(|rows| Done {
-            rows,
+        let report = ScanReport {
             counters,
             spilled,
-            report: None,
-        }))
+            ..ScanReport::default()
+        };
+        Ok(rows.map(|rows| Done { rows, report }))
     })?;
     done.map_err(|error| raise_scan(py, error))
 }
@@ -538,15 +352,7 @@ fn fold_at_head(
     let share = spill_share(job, 1);
     let mut spill: Option<Spill> = None;
     let mut partial = Partial::new(job.clone());
-    // Rows in the order of the key: no more are read than are wanted.
-    let enough = match (job.order(), job.plan().is_grouped()) {
-        (None, false) => prepared.limit.unwrap_or(usize::MAX),
-        _ => usize::MAX,
-    };
-    let mut given = 0;
-    while given + partial.rows_kept() < enough
-        && let Some(block) = source.next(core, interrupt)?
-    {
+    while let Some(block) = source.next(core, interrupt)? {
         if interrupt() {
             return Err(Error::Interrupted);
         }
@@ -581,7 +387,6 @@ fn fold_at_head(
             return Ok(Err(error));
         }
         if partial.is_over(share) {
-            given += partial.rows_kept();
             spill
                 .get_or_insert_with(|| cluster.spill(job))
                 .take(&mut partial)?;

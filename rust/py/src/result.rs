@@ -5,15 +5,13 @@ use std::sync::Arc;
 use arrow_array::RecordBatch;
 use arrow_schema::ArrowError;
 use aurora_page::{KeyBuf, Value};
-use aurora_runtime::{Cluster, Error, RowsInOrder, Scanned, SpilledGroups};
-use aurora_scan::{
-    BatchBuilder, Counters, Partial, RowOrder, ScanError, decode_row, encode_row, sort_key,
-};
+use aurora_runtime::{Cluster, Error, RowsInOrder, ScanReport, Scanned, SpilledGroups};
+use aurora_scan::{BatchBuilder, Partial, RowOrder, ScanError, decode_row, encode_row, sort_key};
 use pyo3::prelude::*;
 
-use crate::attach::attached;
 use crate::db::interruptible;
 use crate::query::{BATCH_ROWS, Prepared, raise_scan};
+use crate::scan_batches::external;
 
 /// Rows that are read back from files at one time.
 const ROWS_AT_ONCE: usize = 8 << 10;
@@ -109,21 +107,17 @@ impl ResultRows {
         next.map_err(|error| raise_scan(py, error))
     }
 
-    /// How many are left.
-    pub fn count(mut self, py: Python<'_>) -> PyResult<u64> {
-        let mut count = 0;
-        while let Some(rows) = self.next_attached(py)? {
-            count += rows.len() as u64;
-        }
-        Ok(count)
-    }
-
-    /// As record batches.
-    pub fn into_batches(self) -> ResultBatches {
-        ResultBatches {
-            rows: self,
-            made: Vec::new().into_iter(),
-        }
+    /// The same as record batches.
+    pub fn next_batches(
+        &mut self,
+        interrupt: &dyn Fn() -> bool,
+    ) -> Result<Option<Vec<RecordBatch>>, ArrowError> {
+        let rows = self
+            .next_rows(interrupt)
+            .map_err(external)?
+            .map_err(external)?;
+        let batches = rows.map(|rows| self.prepared.batches(&rows)).transpose();
+        batches.map_err(|error| ArrowError::ExternalError(error.into()))
     }
 }
 
@@ -177,48 +171,8 @@ impl Prepared {
     }
 }
 
-/// Record batches, made as they are wanted; needs no interpreter but to look for signals.
-pub struct ResultBatches {
-    rows: ResultRows,
-    made: std::vec::IntoIter<RecordBatch>,
-}
-
-/// Why there is no next batch.
-#[derive(Debug, thiserror::Error)]
-#[error("{0}")]
-struct NoBatch(String);
-
-impl ResultBatches {
-    fn next_batch(&mut self) -> Result<Option<RecordBatch>, ArrowError> {
-        let external = |error: String| ArrowError::ExternalError(Box::new(NoBatch(error)));
-        loop {
-            if let Some(batch) = self.made.next() {
-                return Ok(Some(batch));
-            }
-            let interrupt = || attached(|py| py.check_signals().is_err());
-            let rows = self.rows.next_rows(&interrupt);
-            let rows = rows.map_err(|error| external(error.to_string()))?;
-            let Some(rows) = rows.map_err(|error| external(error.to_string()))? else {
-                return Ok(None);
-            };
-            let made = self.rows.prepared.batches(&rows).map_err(external)?;
-            self.made = made.into_iter();
-        }
-    }
-}
-
-impl Iterator for ResultBatches {
-    type Item = Result<RecordBatch, ArrowError>;
-
-    fn next(&mut self) -> Option<Self::Item> {
-        self.next_batch().transpose()
-    }
-}
-
 /// A result, and how it was come by.
 pub struct Done {
     pub rows: ResultRows,
-    pub counters: Counters,
-    pub report: Option<aurora_runtime::ScanReport>,
-    pub spilled: bool,
+    pub report: ScanReport,
 }

@@ -1,38 +1,31 @@
 //! A scan of a table: its rows in the order of the key, or what a query makes of them; to iterate over, or as Arrow.
 
-use std::fmt::Write as _;
 use std::sync::Arc;
 
-use arrow_array::{ArrayRef, RecordBatch, StructArray};
-use arrow_schema::{ArrowError, Field, SchemaRef};
+use arrow_array::{ArrayRef, StructArray};
+use arrow_schema::Field;
 use aurora_engine::{RangeSpec, Txn};
+use aurora_runtime::{NotChosen, PqMode};
 use aurora_scan::expr::Expr as Tree;
-use aurora_scan::{Aggregate, AggregateFunction, BatchBuilder};
+use aurora_scan::{Aggregate, AggregateFunction};
 use pyo3::intern;
 use pyo3::prelude::*;
 use pyo3::types::{PyCapsule, PyDict, PyList, PyString, PyTuple};
 use pyo3_arrow::ffi::ArrayIterator;
 
-use crate::bar::Bar;
-use crate::blocks::BlockSource;
-use crate::db::interruptible;
-use crate::errors::{Raise, describe, invalid_option};
+use crate::answer::{AnswerIterator, Pending};
+use crate::errors::{describe, invalid_option};
 use crate::expr::{Expr, raise_expr};
 use crate::filter::Filter;
 use crate::group_by::GroupBy;
 use crate::index::Order;
 use crate::join::{Join, JoinArgs};
-use crate::query::{Choice, Groups, PqMode, Prepared, Query, choose, collect_here, collect_pushed};
+use crate::query::{Groups, Prepared, Query};
 use crate::range::{RangeArgs, RowIterator};
-use crate::result::Done;
-use crate::scan_batches::{BatchReader, Pending};
 use crate::schema::PySchema;
 use crate::table::PyTable;
-use crate::to_py::to_py;
 use crate::txn::Core;
 
-/// Rows of a record batch: enough for the consumer's loops to run hot, little enough to stay in its cache.
-const BATCH_ROWS: usize = 64 << 10;
 /// The least that a query may be given to work with: some pages' groups.
 const MEMORY_BYTES_MIN: usize = 64 << 10;
 
@@ -152,23 +145,9 @@ impl Scan {
     }
 
     /// The plan with everything that it needs read.
-    fn ready(&self, py: Python<'_>) -> PyResult<Arc<Prepared>> {
+    pub fn ready(&self, py: Python<'_>) -> PyResult<Arc<Prepared>> {
         let joins = self.query.read_joins(py)?;
         self.query.prepare_with(py, self.schema(), joins)
-    }
-
-    /// All rows of the result. Those that come in the order of the key are collected like any others.
-    pub fn rows(&self, py: Python<'_>) -> PyResult<(Arc<Prepared>, Done)> {
-        if self.query.is_collected() {
-            return self.run(py);
-        }
-        let prepared = self.ready(py)?;
-        let mut spec = self.spec.clone();
-        if !self.query.drops_rows() {
-            spec.limit = self.query.limit;
-        }
-        let done = self.collect(py, &spec, &prepared, false)?;
-        Ok((prepared, done))
     }
 
     pub(crate) fn with(&self, py: Python<'_>, query: Query) -> Scan {
@@ -232,33 +211,6 @@ impl Scan {
         Ok(())
     }
 
-    fn choice(&self, py: Python<'_>) -> PyResult<Choice> {
-        let table = &self.table.get().table;
-        let (at, changed) = self.core.step(py, |_, _, txn: &mut Txn| {
-            Ok((txn.snapshot(), txn.changes() > 0))
-        })?;
-        let cluster = self.core.db.cluster(py)?;
-        let extents = interruptible(py, |interrupt| cluster.extents(table, at, interrupt))?;
-        let (mode, class) = self.core.db.parallel_query();
-        let mode = self.query.mode.unwrap_or(mode);
-        let whole = self.spec == RangeSpec::default() && matches!(self.order, Order::Key);
-        choose(
-            py,
-            (mode, class.as_deref()),
-            (&self.query, whole),
-            changed,
-            extents,
-        )
-    }
-
-    fn run(&self, py: Python<'_>) -> PyResult<(Arc<Prepared>, Done)> {
-        let prepared = self.ready(py)?;
-        let choice = self.choice(py)?;
-        self.core.db.count_choice(&choice);
-        let done = self.collect(py, &self.spec, &prepared, choice.pushed)?;
-        Ok((prepared, done))
-    }
-
     fn named_exprs(
         &self,
         py: Python<'_>,
@@ -320,14 +272,20 @@ fn too_late(py: Python<'_>, step: &str, later: &str) -> PyErr {
 impl Scan {
     fn __iter__<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyAny>> {
         if !self.query.has_whole_rows() {
-            return Ok(self.to_dicts(py)?.try_iter()?.into_any());
+            self.begin(py)?;
+            let dicts = AnswerIterator::dicts(self.answer(py, Pending::default())?);
+            return Ok(Bound::new(py, dicts)?.into_any());
         }
+        let (_, refused) = self.setting(py)?;
+        self.core
+            .db
+            .count_not_chosen(&refused.unwrap_or(NotChosen::RowObjects));
         let conditions = self.query.filter.iter().cloned();
         let condition = conditions.reduce(|all, one| Tree::And(all.into(), one.into()));
         let filter = condition
             .map(|condition| Filter::bind(py, self.table.get(), &condition))
             .transpose()?;
-        let mut spec = self.spec.clone();
+        let mut spec = self.range_for(&self.query.prepare(py, self.schema())?.job);
         spec.limit = self.query.limit;
         let rows = RowIterator::of(
             self.core.clone(),
@@ -511,14 +469,8 @@ impl Scan {
         requested_schema: Option<Bound<'py, PyCapsule>>,
     ) -> PyResult<Bound<'py, PyCapsule>> {
         self.begin(py)?;
-        let (schema, batches): (SchemaRef, Batches) = if self.query.is_collected() {
-            let (prepared, done) = self.run(py)?;
-            let schema = Arc::new(aurora_scan::to_arrow_schema(prepared.job.plan().output()));
-            (schema, Box::new(done.rows.into_batches()))
-        } else {
-            let reader = self.reader(py)?;
-            (reader.schema.clone(), Box::new(reader))
-        };
+        let batches = self.answer(py, self.pending.clone())?;
+        let schema = aurora_scan::to_arrow_schema(&batches.schema);
         let field = Arc::new(Field::new_struct("", schema.fields().clone(), false));
         let arrays =
             batches.map(|batch| batch.map(|batch| Arc::new(StructArray::from(batch)) as ArrayRef));
@@ -539,7 +491,10 @@ impl Scan {
             // Nothing else of them is computed.
             groups.keep_keys();
             query.sort.clear();
-            return self.with(py, query).run(py)?.1.rows.count(py);
+            return self
+                .with(py, query)
+                .answer(py, Pending::default())?
+                .count_rows(py);
         }
         query.columns = None;
         query.sort = Vec::new();
@@ -550,8 +505,8 @@ impl Scan {
         };
         let rows = vec![("rows".into(), Tree::Aggregate(Arc::new(rows)))];
         query.groups = Some(Groups::new(Vec::new(), rows));
-        let (_, mut done) = self.with(py, query).run(py)?;
-        let rows = done.rows.next_attached(py)?.unwrap_or_default();
+        let mut answer = self.with(py, query).answer(py, Pending::default())?;
+        let rows = answer.next_rows(py)?.unwrap_or_default();
         match rows.first().and_then(|row| row.first()) {
             Some(aurora_page::Value::Int(rows)) => Ok((*rows as u64).min(limit)),
             _ => Ok(0),
@@ -593,18 +548,19 @@ impl Scan {
     fn to_dicts<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyList>> {
         self.begin(py)?;
         let out = PyList::empty(py);
-        let (prepared, mut done) = self.rows(py)?;
-        let columns = prepared.job.plan().output().columns();
-        while let Some(rows) = done.rows.next_attached(py)? {
-            for row in &rows {
-                let dict = PyDict::new(py);
-                for (column, value) in columns.iter().zip(row) {
-                    dict.set_item(&column.name, to_py(py, value.as_ref(), column.data_type)?)?;
-                }
-                out.append(dict)?;
-            }
+        let mut answer = self.answer(py, Pending::default())?;
+        while let Some(rows) = answer.next_rows(py)? {
+            rows.iter()
+                .try_for_each(|row| out.append(answer.dict(py, row)?))?;
         }
         Ok(out)
+    }
+
+    /// The result as record batches of pyarrow, read as they are wanted.
+    fn batches(&self, py: Python<'_>) -> PyResult<AnswerIterator> {
+        self.begin(py)?;
+        self.answer(py, Pending::default())
+            .map(AnswerIterator::batches)
     }
 
     /// What the query does and where, as a text; with `analyze` it is run, and the text says what that took.
@@ -613,85 +569,7 @@ impl Scan {
         if analyze {
             self.begin(py)?;
         }
-        let prepared = match analyze {
-            true => self.ready(py)?,
-            false => self.query.prepare(py, self.schema())?,
-        };
-        let choice = self.choice(py)?;
-        let table = self.table.get();
-        let at = self
-            .core
-            .step(py, |_, _, txn: &mut Txn| Ok(txn.snapshot()))?;
-        let by = match &self.order {
-            Order::Key => String::new(),
-            Order::Index(index) => format!(", by index {:?}", index.name()),
-        };
-        let mut out = format!("scan of table {:?}{by} at LSN {}\n", table.table.name, at.0);
-        if choice.pushed {
-            let _ = writeln!(
-                out,
-                "  Using parallel query ({} columns, {} filters, {} exprs; 0 extra): {}",
-                prepared.job.plan().columns().len(),
-                self.query.filter.len() + self.query.joins.len(),
-                self.query.expressions(),
-                choice.why
-            );
-        } else {
-            let _ = writeln!(out, "  Not using parallel query: {}", choice.why);
-        }
-        self.query
-            .describe((&prepared, analyze), self.schema(), &mut out);
-        if analyze {
-            let done = self.collect(py, &self.spec, &prepared, choice.pushed)?;
-            let (counters, report) = (done.counters, done.report);
-            let spilled = done.spilled;
-            let returned = done.rows.count(py)?;
-            let _ = writeln!(
-                out,
-                "  pages: {} scanned ({} sealed, {} sealed with patches, {} plain), {} skipped by zone maps",
-                counters.pages,
-                counters.pages_sealed,
-                counters.pages_patched,
-                counters.pages - counters.pages_sealed - counters.pages_patched,
-                counters.pages_skipped
-            );
-            let _ = writeln!(
-                out,
-                "  rows: {} scanned, {} passed the filter, {} returned",
-                counters.rows_scanned, counters.rows_passed, returned
-            );
-            if spilled {
-                let (what, done) = match self.query.groups {
-                    Some(_) => ("groups", "merged"),
-                    None => ("rows", "sorted"),
-                };
-                let _ = writeln!(
-                    out,
-                    "  {what}: more than fit in {} bytes, {done} through files at the head",
-                    self.query.memory_bytes()
-                );
-            }
-            if let Some(report) = report {
-                let _ = writeln!(
-                    out,
-                    "  {} extents on {} threads in {} us; {} pages from the scan cache, {} from another copy, {} bytes scanned",
-                    report.extents,
-                    report.threads,
-                    report.took_us,
-                    report.pages_cached,
-                    report.pages_elsewhere,
-                    report.bytes_scanned
-                );
-                for node in report.nodes {
-                    let _ = writeln!(
-                        out,
-                        "  node {}: {} pages in {} us",
-                        node.node, node.pages, node.took_us
-                    );
-                }
-            }
-        }
-        Ok(out)
+        self.explanation(py, analyze)
     }
 
     fn __repr__(&self) -> String {
@@ -716,78 +594,6 @@ impl Scan {
         slf.get().pending.lock().take();
         let made = slf.py().import(module)?.call_method1(class, (slf,));
         made.map_err(|error| slf.get().pending.lock().take().unwrap_or(error))
-    }
-
-    /// What gives the rows of a range, in its order.
-    fn source(&self, py: Python<'_>, spec: RangeSpec) -> PyResult<BlockSource> {
-        let (core, table) = (&self.core, &self.table.get().table);
-        core.step(py, |_, engine, txn: &mut Txn| {
-            Ok(match &self.order {
-                Order::Key => {
-                    BlockSource::table(engine.range(txn, table, spec.clone())?, txn.snapshot())
-                }
-                Order::Index(index) => {
-                    let index = engine.index_as(txn, table, index)?;
-                    let cursor = engine.index_range(txn, table, &index, spec.clone())?;
-                    BlockSource::index(cursor, txn.snapshot())
-                }
-            })
-        })
-    }
-
-    fn collect(
-        &self,
-        py: Python<'_>,
-        spec: &RangeSpec,
-        prepared: &Arc<Prepared>,
-        pushed: bool,
-    ) -> PyResult<Done> {
-        let table = self.table.get();
-        let bar = Bar::new(
-            py,
-            &format!("scan {}", table.table.name),
-            self.query.progress,
-        )?;
-        let done = if pushed {
-            collect_pushed(py, &self.core, table, (prepared, &bar))
-        } else {
-            let source = self.source(py, spec.clone())?;
-            collect_here(py, &self.core, source, (prepared, &bar))
-        };
-        bar.close(py);
-        done
-    }
-}
-
-type Batches = Box<dyn Iterator<Item = Result<RecordBatch, ArrowError>> + Send>;
-
-impl Scan {
-    fn reader(&self, py: Python<'_>) -> PyResult<BatchReader> {
-        let table = &self.table.get().table;
-        let internal = |error: aurora_scan::ToArrowError| {
-            Raise::new(py, "InternalError", error.to_string()).err()
-        };
-        let plain = self.query.is_plain();
-        let prepared = if plain { None } else { Some(self.ready(py)?) };
-        let schema = prepared
-            .as_ref()
-            .map_or(&table.schema, |prepared| prepared.job.plan().output());
-        let builder = BatchBuilder::new(schema, None, BATCH_ROWS).map_err(internal)?;
-        let mut spec = self.spec.clone();
-        if !self.query.drops_rows() {
-            spec.limit = self.query.limit;
-        }
-        let source = self.source(py, spec)?;
-        let arrow = Arc::new(aurora_scan::to_arrow_schema(schema));
-        let job = prepared.map(|prepared| prepared.job.clone());
-        let limit = self.query.limit;
-        Ok(BatchReader::new(
-            self.core.clone(),
-            source,
-            (arrow, builder),
-            job,
-            (limit, self.pending.clone()),
-        ))
     }
 }
 

@@ -1,26 +1,18 @@
-//! The rows of a scan as record batches, read a block at a time.
+//! The rows of a scan as record batches in the order of the key: from the storage nodes, or read here a block at a time.
 
 use std::sync::Arc;
 
 use arrow_array::RecordBatch;
-use arrow_schema::{ArrowError, SchemaRef};
+use arrow_schema::ArrowError;
 use aurora_engine::{Block, LeafWalk};
 use aurora_page::{LeafRef, OverflowRef};
-use aurora_runtime::{Error, OrderedError, OrderedScan};
-use aurora_scan::{AppendError, BatchBuilder, Job, PageView, ScanError};
+use aurora_runtime::{Error, OrderedError, OrderedScan, ScanReport};
+use aurora_scan::{AppendError, BatchBuilder, Job, PageView};
 
-use parking_lot::Mutex;
-use pyo3::PyErr;
-
-use crate::attach::attached;
-use crate::blocks::{BlockSource, ROWS_FAR};
-use crate::failure::raise;
+use crate::bar::Bar;
+use crate::blocks::BlockSource;
 use crate::fork::ForkSafe;
-use crate::query::raise_scan;
 use crate::txn::Core;
-
-/// What ended the reading of a stream: the exception of a signal's handler, or the one that an error is.
-pub type Pending = Arc<Mutex<Option<PyErr>>>;
 
 /// A block of which some rows are already in a batch.
 struct Part {
@@ -33,7 +25,6 @@ struct Part {
 /// Reads record batches; needs no interpreter but to look for signals.
 pub struct BatchReader {
     core: Arc<Core>,
-    pub schema: SchemaRef,
     source: BlockSource,
     builder: BatchBuilder,
     /// Filter and projection, if the rows are not wanted as they are.
@@ -41,80 +32,70 @@ pub struct BatchReader {
     /// Rows that are still wanted.
     left: usize,
     part: Option<Part>,
-    /// Batches that are made ahead, once it is known that there are enough rows for that.
-    ordered: Ordered,
-    pending: Pending,
+    /// Where the storage nodes make the batches.
+    pushed: Option<ForkSafe<Option<OrderedScan>>>,
+    bar: Option<Bar>,
     done: bool,
-}
-
-enum Ordered {
-    /// Nothing was read yet.
-    Unknown,
-    /// The rows are read a block at a time.
-    No,
-    Yes(Box<ForkSafe<OrderedScan>>),
+    /// What it took, once it is done.
+    pub report: ScanReport,
 }
 
 impl BatchReader {
     /// Reads what the source gives through filter and projection if there is a job, at most `limit` rows.
     pub fn new(
         core: Arc<Core>,
-        source: BlockSource,
-        (schema, builder): (SchemaRef, BatchBuilder),
-        job: Option<Arc<Job>>,
-        (limit, pending): (Option<usize>, Pending),
+        (source, pushed): (BlockSource, Option<OrderedScan>),
+        builder: BatchBuilder,
+        (job, limit): (Option<Arc<Job>>, Option<usize>),
+        bar: Bar,
     ) -> BatchReader {
         BatchReader {
             core,
-            schema,
             source,
             builder,
             job,
             left: limit.unwrap_or(usize::MAX),
             part: None,
-            ordered: Ordered::Unknown,
-            pending,
+            pushed: pushed.map(|scan| ForkSafe::new(Some(scan))),
+            bar: Some(bar),
             done: false,
+            report: ScanReport::default(),
         }
     }
 
-    /// Finds out how the rows are read.
-    fn begin(&mut self, interrupt: &dyn Fn() -> bool) -> Result<(), Error> {
-        self.ordered = Ordered::No;
-        let Some(walk) = self
-            .source
-            .leaf_walk()
-            .filter(|_| self.left >= ROWS_FAR && !self.done)
-        else {
-            return Ok(());
-        };
-        let cluster = self.core.db.cluster_unattached().ok_or(Error::Closed)?;
-        let core = &self.core;
-        let mut step =
-            |walk: &mut LeafWalk| core.run_unattached(interrupt, |engine| walk.next_leaves(engine));
-        let scan = cluster.ordered_scan(walk, self.job.clone(), &mut step, interrupt)?;
-        if let Some(scan) = scan {
-            self.ordered = Ordered::Yes(Box::new(ForkSafe::new(scan)));
-        }
-        Ok(())
-    }
-
-    /// The next of the batches that are made ahead.
-    fn next_ordered(
+    /// The next rows; `None` at the end. After an error it is not to be asked again.
+    pub fn next_batch(
         &mut self,
         interrupt: &dyn Fn() -> bool,
     ) -> Result<Option<RecordBatch>, ArrowError> {
-        let (Ordered::Yes(scan), false) = (&mut self.ordered, self.done) else {
-            return Ok(None);
+        let next = match self.pushed {
+            Some(_) => self.next_pushed(interrupt),
+            None => self.next_here(interrupt),
         };
+        if self.done || next.is_err() {
+            (self.pushed, self.bar) = (None, None);
+        }
+        next
+    }
+
+    fn next_pushed(
+        &mut self,
+        interrupt: &dyn Fn() -> bool,
+    ) -> Result<Option<RecordBatch>, ArrowError> {
         // A fork has none of the helpers.
         if self.core.db.cluster_unattached().is_none() {
             return Err(external(Error::Closed));
         }
-        let core = &self.core;
+        let Some(place) = self.pushed.as_mut().map(ForkSafe::get_mut) else {
+            return Ok(None);
+        };
+        let (core, bar) = (&self.core, &self.bar);
         let mut step =
             |walk: &mut LeafWalk| core.run_unattached(interrupt, |engine| walk.next_leaves(engine));
-        let next = scan.get_mut().next_batch(&mut step, interrupt);
+        let tell = |rows| bar.iter().for_each(|bar| bar.tell(rows, 0));
+        let next = place.as_mut().map_or(Ok(None), |scan| {
+            scan.next_batch(&mut step, (interrupt, &tell))
+        });
         let batch = next.map_err(|error| match error {
             OrderedError::Cluster(error) => external(error),
             OrderedError::Scan(error) => external(error),
@@ -122,35 +103,35 @@ impl BatchReader {
         })?;
         let batch = batch.map(|batch| batch.slice(0, batch.num_rows().min(self.left)));
         self.left -= batch.as_ref().map_or(0, RecordBatch::num_rows);
-        if batch.is_none() || self.left == 0 {
-            self.done = true;
-            // Whoever waits for the end of its helpers does so now, and not when the stream is dropped.
-            self.ordered = Ordered::No;
+        self.done = batch.is_none() || self.left == 0;
+        if let Some(scan) = place.take_if(|_| self.done) {
+            self.report = scan.finish();
         }
         Ok(batch)
     }
 
     fn next_block(&mut self, interrupt: &dyn Fn() -> bool) -> Result<Option<Block>, Error> {
-        self.source.next(&self.core, interrupt)
+        if interrupt() {
+            return Err(Error::Interrupted);
+        }
+        let counters = &mut self.report.counters;
+        self.bar
+            .iter()
+            .for_each(|bar| bar.tell(counters.rows_scanned, 0));
+        Ok(self.source.next(&self.core, interrupt)?.inspect(|block| {
+            counters.pages += 1;
+            counters.rows_scanned += block.len() as u64;
+        }))
     }
 
-    fn next_batch(&mut self) -> Result<Option<RecordBatch>, ArrowError> {
-        let pending = self.pending.clone();
-        let interrupt = || {
-            attached(|py| py.check_signals())
-                .map_err(|error| *pending.lock() = Some(error))
-                .is_err()
-        };
-        if matches!(self.ordered, Ordered::Unknown) {
-            self.begin(&interrupt).map_err(external)?;
-        }
-        if matches!(self.ordered, Ordered::Yes(_)) {
-            return self.next_ordered(&interrupt);
-        }
+    fn next_here(
+        &mut self,
+        interrupt: &dyn Fn() -> bool,
+    ) -> Result<Option<RecordBatch>, ArrowError> {
         while !self.done && !self.builder.is_full() {
             let part = match self.part.take() {
                 Some(part) => part,
-                None => match self.next_block(&interrupt).map_err(external)? {
+                None => match self.next_block(interrupt).map_err(external)? {
                     Some(block) => Part {
                         block,
                         passing: None,
@@ -163,9 +144,9 @@ impl BatchReader {
                 },
             };
             self.part = if let Some(job) = self.job.clone() {
-                self.append_query(part, &job, &interrupt)?
+                self.append_query(part, &job, interrupt)?
             } else {
-                self.append(part, &interrupt)?
+                self.append(part, interrupt)?
             };
             if self.left == 0 {
                 self.done = true;
@@ -174,6 +155,7 @@ impl BatchReader {
         if self.builder.is_empty() {
             return Ok(None);
         }
+        self.report.counters.rows_passed += self.builder.len() as u64;
         self.builder.finish().map(Some).map_err(external)
     }
 
@@ -309,7 +291,7 @@ fn stopped(stop: aurora_engine::Stop) -> ArrowError {
     external(StoppedRows(format!("{stop:?}")))
 }
 
-fn external(error: impl std::error::Error + Send + Sync + 'static) -> ArrowError {
+pub fn external(error: impl std::error::Error + Send + Sync + 'static) -> ArrowError {
     ArrowError::ExternalError(Box::new(error))
 }
 
@@ -317,37 +299,5 @@ fn append_error(error: AppendError<Error>) -> ArrowError {
     match error {
         AppendError::Rows(error) => external(error),
         AppendError::Overflow(error) => external(error),
-    }
-}
-
-impl Iterator for BatchReader {
-    type Item = Result<RecordBatch, ArrowError>;
-
-    fn next(&mut self) -> Option<Self::Item> {
-        let next = self.next_batch();
-        next.map_err(|error| self.keep(error)).transpose()
-    }
-}
-
-impl BatchReader {
-    /// Keeps what an error is in Python: whoever reads the stream passes on its text alone.
-    fn keep(&self, error: ArrowError) -> ArrowError {
-        let ArrowError::ExternalError(error) = error else {
-            return error;
-        };
-        let text = error.to_string();
-        attached(|py| {
-            let raised = match error.downcast::<Error>() {
-                // What a handler raised is kept already.
-                Ok(error) if matches!(*error, Error::Interrupted) => return,
-                Ok(error) => raise(py, *error),
-                Err(error) => match error.downcast::<ScanError>() {
-                    Ok(error) => raise_scan(py, *error),
-                    Err(_) => return,
-                },
-            };
-            self.pending.lock().get_or_insert(raised);
-        });
-        ArrowError::ExternalError(text.into())
     }
 }

@@ -10,6 +10,7 @@ use pyo3::prelude::*;
 use pyo3::sync::PyOnceLock;
 use pyo3::types::{PyDict, PyList, PyTuple};
 
+use crate::choice::parse_mode;
 use crate::commit::PyCommit;
 use crate::errors::Raise;
 use crate::expr::Expr;
@@ -17,7 +18,6 @@ use crate::index::{GetBy, get_for_update_of};
 use crate::key_range::{Bound as KeyBound, KeyRange};
 use crate::many::WriteMany;
 use crate::ops::{Delete, GetMany, Insert, Operation, Update, Upsert};
-use crate::query::PqMode;
 use crate::range::{RangeArgs, RowIterator};
 use crate::savepoint::{self, Savepoint};
 use crate::scan::Scan;
@@ -273,6 +273,12 @@ impl Transaction {
         isolation_name(self.core.options.isolation)
     }
 
+    /// Says where its queries run unless they say otherwise.
+    fn set_parallel_query(&self, py: Python<'_>, mode: Option<&str>) -> PyResult<()> {
+        *self.core.parallel_query.lock() = mode.map(|mode| parse_mode(py, mode)).transpose()?;
+        Ok(())
+    }
+
     /// The rows of a table or of a range of its keys as the transaction sees them, its own changes among them.
     #[expect(
         clippy::too_many_arguments,
@@ -291,14 +297,9 @@ impl Transaction {
         memory_bytes: Option<usize>,
         show_progress: Option<bool>,
     ) -> PyResult<Scan> {
-        let asked = parallel_query
-            .map(|mode| PqMode::parse(py, mode))
+        let mode = parallel_query
+            .map(|mode| parse_mode(py, mode))
             .transpose()?;
-        // What storage nodes read is not noted for the check at the commit.
-        let mode = match self.core.options.isolation {
-            Isolation::Serializable => Some(PqMode::Off),
-            _ => asked,
-        };
         let args = RangeArgs {
             lo,
             hi,

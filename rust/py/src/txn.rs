@@ -5,7 +5,7 @@ use std::sync::{Arc, OnceLock};
 
 use aurora_engine::{Attempt, EngineError, LockWait, Mode, Stop, Txn};
 use aurora_page::Lsn;
-use aurora_runtime::{Cluster, Connection, Error, Instance};
+use aurora_runtime::{Cluster, Connection, Error, Instance, PqMode};
 use parking_lot::{Mutex, MutexGuard};
 use pyo3::prelude::*;
 
@@ -32,6 +32,8 @@ pub struct Core {
     pub db: Arc<Db>,
     pub token: Option<String>,
     pub options: Options,
+    /// Where its queries run unless they say otherwise; as the cluster is set, if none.
+    pub parallel_query: Mutex<Option<PqMode>>,
     state: Mutex<State>,
     committed: OnceLock<PyCommit>,
     /// The instance through whose endpoint it was begun; the writer, whoever that is, if none.
@@ -132,6 +134,7 @@ impl Core {
             db,
             token,
             options,
+            parallel_query: Mutex::new(None),
             state: Mutex::new(State::New),
             committed: OnceLock::new(),
             via,
@@ -164,7 +167,7 @@ impl Core {
     }
 
     /// The instance at which its operations run.
-    fn instance(&self, cluster: &Cluster) -> Arc<Instance> {
+    pub fn instance(&self, cluster: &Cluster) -> Arc<Instance> {
         match &self.via {
             Some(via) if self.stays.load(Ordering::Acquire) => via.instance().clone(),
             _ => cluster.engine(),

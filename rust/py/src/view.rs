@@ -7,11 +7,11 @@ use aurora_runtime::Connection;
 use pyo3::prelude::*;
 use pyo3::types::{PyList, PyTuple};
 
+use crate::choice::parse_mode;
 use crate::db::Db;
 use crate::definition::row_class;
 use crate::index::GetBy;
 use crate::ops::GetMany;
-use crate::query::PqMode;
 use crate::range::{RangeArgs, RowIterator};
 use crate::scan::Scan;
 use crate::schema::PySchema;
@@ -137,6 +137,12 @@ impl View {
         )
     }
 
+    /// Says where its queries run unless they say otherwise.
+    fn set_parallel_query(&self, py: Python<'_>, mode: Option<&str>) -> PyResult<()> {
+        *self.core.parallel_query.lock() = mode.map(|mode| parse_mode(py, mode)).transpose()?;
+        Ok(())
+    }
+
     /// The rows of a range, as rows or as an Arrow stream.
     #[expect(
         clippy::too_many_arguments,
@@ -156,7 +162,7 @@ impl View {
         show_progress: Option<bool>,
     ) -> PyResult<Scan> {
         let mode = parallel_query
-            .map(|mode| PqMode::parse(py, mode))
+            .map(|mode| parse_mode(py, mode))
             .transpose()?;
         let args = RangeArgs {
             lo,

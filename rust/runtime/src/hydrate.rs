@@ -10,28 +10,41 @@ use aurora_store::{Export, LogEntry, StoreError, Ticket};
 use parking_lot::MutexGuard;
 
 use crate::Error;
-use crate::blobs::{Uncopied, copy_blob};
+use crate::blobs::{Uncopied, copy_blob_in_turn};
+use crate::courtesy::give_way;
 use crate::device::Device;
 use crate::node::Node;
+use crate::side_by_side::side_by_side;
 
 /// Bytes of records or pages moved at a time.
 const CHUNK_BYTES: u64 = 8 << 20;
+/// Peers that each give a blob at one time.
+const PEERS_MAX: usize = 3;
 /// A tail counts as having what so many full copies have; until then it would be one of too few.
 const FULL_MIN: usize = 2;
 /// Pages of a chunk that are compared with a peer's: all of them, unless they are nearly empty.
 const COMPARED_MAX: usize = 4096;
 
 /// How far a hydration is.
-#[derive(Clone, Copy)]
+#[derive(Clone)]
 pub(crate) struct Progress {
     next: Next,
     /// Bytes moved.
     pub(crate) bytes: u64,
 }
 
-#[derive(Clone, Copy)]
+impl Progress {
+    /// Whether its next step writes nothing but layers and blobs, as several may at once.
+    pub(crate) fn moves_pages(&self) -> bool {
+        matches!(self.next, Next::Page(_) | Next::Blobs(..))
+    }
+}
+
+#[derive(Clone)]
 enum Next {
     Page(PageId),
+    /// The chunk from this page on refers to these, which may be gigabytes: they come first, a few with each step.
+    Blobs(PageId, Vec<BlobId>),
     /// The receiver is a tail, which takes no pages.
     GivenUp,
     After(Lsn),
@@ -88,7 +101,14 @@ impl Hydration<'_> {
     /// As of [`Hydration::run`].
     pub(crate) fn step(&self, job: &Job, progress: &mut Progress) -> Result<Option<Ack>, Error> {
         let (next, bytes) = match progress.next {
-            Next::Page(page) => self.copy_pages(job.pg, page)?,
+            Next::Page(page) => self.copy_pages(job.pg, page, 0)?,
+            Next::Blobs(page, ref blobs) if blobs.is_empty() => {
+                self.copy_pages(job.pg, page, usize::MAX)?
+            }
+            Next::Blobs(page, ref blobs) => {
+                let (now, later) = blobs.split_at(blobs.len().min(PEERS_MAX));
+                (Next::Blobs(page, later.to_vec()), self.gather_blobs(now)?)
+            }
             Next::GivenUp => self.give_up(job)?,
             Next::After(after) => self.copy_records(job, after)?,
             Next::Complete => return self.end(job).map(Some),
@@ -210,8 +230,8 @@ impl Hydration<'_> {
         Ok((Next::Complete, 0))
     }
 
-    /// One chunk of a group's pages, from one page on.
-    fn copy_pages(&self, pg: PgId, page: PageId) -> Result<(Next, u64), Error> {
+    /// One chunk of a group's pages, from one page on, unless more than so many of its blobs are missing.
+    fn copy_pages(&self, pg: PgId, page: PageId, missing_max: usize) -> Result<(Next, u64), Error> {
         let last = PageId((u64::from(pg.0) + 1) * self.segment_pages - 1);
         let range: RangeInclusive<PageId> = page..=last;
         // Asked before: all of it is in what the peer gives then.
@@ -220,8 +240,17 @@ impl Hydration<'_> {
             .from
             .store
             .export_needed(range, CHUNK_BYTES, &self.histories)?;
-        let blobs = self.copy_blobs(export.blobs.iter().copied())?;
+        let missing = export.blobs.iter().copied();
+        let missing: Vec<BlobId> = missing
+            .filter(|blob| !self.to.store.has_blob(*blob))
+            .collect();
+        if missing.len() > missing_max {
+            return Ok((Next::Blobs(page, missing), 0));
+        }
+        let blobs = self.copy_blobs(missing.into_iter())?;
+        let writing = self.device.repair_turn.lock();
         let bytes = self.to.store.import(&export)?;
+        drop(writing);
         if !self.fenced {
             self.compare(pg, &export, at)?;
         }
@@ -242,9 +271,14 @@ impl Hydration<'_> {
         let other = peers.find(|node| node.id() != self.from.id());
         let peer = other.map_or(self.from, |node| &**node);
         let history = self.history(pg)?;
+        export
+            .blobs
+            .iter()
+            .try_for_each(|blob| self.compare_blob(*blob))?;
         // Pages with hardly anything on them are many to a chunk: some of those, evenly.
         let every = export.chains.len().div_ceil(COMPARED_MAX).max(1);
         for chain in export.chains.iter().step_by(every) {
+            give_way();
             let page = chain.page;
             let ours = self.to.store.materialise(page, at, &history);
             let theirs = peer.store.materialise(page, at, &history);
@@ -263,6 +297,24 @@ impl Hydration<'_> {
             }
         }
         Ok(())
+    }
+
+    /// A blob may have come from any peer, so all that have it must have the same.
+    fn compare_blob(&self, blob: BlobId) -> Result<(), Error> {
+        let (ours, _) = self.to.store.blob_digest(blob)?;
+        let differs = |peer: &&Node| {
+            peer.store
+                .blob_digest(blob)
+                .is_ok_and(|(theirs, _)| theirs != ours)
+        };
+        match self.peers_with(blob).into_iter().find(differs) {
+            None => Ok(()),
+            Some(peer) => Err(unexpected(format!(
+                "blob {blob} is another one at {} than at {}",
+                self.to.id(),
+                peer.id()
+            ))),
+        }
     }
 
     /// The History of the copy that is filled.
@@ -343,12 +395,42 @@ impl Hydration<'_> {
             .map_err(refused)
     }
 
+    /// Brings some blobs at once, each from another peer. What one cannot give is asked for again with the pages that refer to it.
+    fn gather_blobs(&self, blobs: &[BlobId]) -> Result<u64, Error> {
+        let from = |(turn, blob): (usize, &BlobId)| {
+            Some((self.peers_with(*blob).into_iter().cycle().nth(turn)?, *blob))
+        };
+        let asked: Vec<(&Node, BlobId)> = blobs.iter().enumerate().filter_map(from).collect();
+        let copied = side_by_side("aurora-copy", &asked, |(peer, blob)| {
+            match self.copy_blob(peer, *blob) {
+                Err(Uncopied::Giver(_)) => Ok(0),
+                copied => copied.map_err(Uncopied::into_error),
+            }
+        });
+        Ok(copied.into_iter().sum::<Result<u64, StoreError>>()?)
+    }
+
+    fn peers_with(&self, blob: BlobId) -> Vec<&Node> {
+        let has =
+            |node: &&Node| node.id() != self.to.id() && node.answers() && node.store.has_blob(blob);
+        self.nodes.iter().map(|node| &**node).filter(has).collect()
+    }
+
+    fn copy_blob(&self, from: &Node, blob: BlobId) -> Result<u64, Uncopied> {
+        copy_blob_in_turn(
+            (&from.store, &self.to.store),
+            blob,
+            self.epoch,
+            &self.device.repair_turn,
+        )
+    }
+
     /// No SCL passes a reference without its blob.
     fn copy_blobs(&self, blobs: impl Iterator<Item = BlobId>) -> Result<u64, Error> {
         let mut bytes = 0;
         for blob in blobs {
             if !self.to.store.has_blob(blob) {
-                let copied = copy_blob(&self.from.store, &self.to.store, blob, self.epoch);
+                let copied = self.copy_blob(self.from, blob);
                 bytes += copied.map_err(Uncopied::into_error)?;
             }
         }

@@ -26,7 +26,7 @@ pub struct InstanceSpec {
     pub name: String,
     /// Its promotion tier, from 0, which is first, to 15.
     pub tier: u8,
-    /// Its class, one of [`aurora_control::CLASSES`]: the larger, the larger its cache.
+    /// Its class, one of [`aurora_control::CLASSES`] or one of Amazon's, such as `db.r6g.large`: the larger, the larger its cache.
     pub class: String,
 }
 

@@ -30,7 +30,7 @@ use crate::waiters::{Parker, Waiters};
 
 /// Most replicas of a cluster.
 pub const REPLICAS_MAX: usize = 15;
-/// The class whose cache is what the cluster was opened with; each step doubles or halves it.
+/// The class whose cache is what the cluster was opened with.
 pub const CLASS_DEFAULT: &str = "large";
 /// The tier of an instance unless the caller says otherwise.
 pub const TIER_DEFAULT: u8 = 1;
@@ -232,12 +232,9 @@ fn refused(option: &'static str, expected: String, got: impl ToString) -> Error 
 
 /// The cache of an instance of a class, where the default class has `usual_bytes`.
 pub(crate) fn cache_bytes(class: &str, usual_bytes: u64) -> u64 {
-    let rank = i32::from(class_rank(class).unwrap_or(0));
-    let usual = i32::from(class_rank(CLASS_DEFAULT).unwrap_or(0));
-    match rank - usual {
-        up @ 0.. => usual_bytes.saturating_mul(1 << up),
-        down => usual_bytes >> -down,
-    }
+    const QUARTERS: [u64; CLASSES.len()] = [1, 2, 4, 8, 16, 32, 64, 96, 128, 192];
+    let rank = usize::from(class_rank(class).unwrap_or(0));
+    usual_bytes.saturating_mul(QUARTERS[rank]) / 4
 }
 
 impl Shared {

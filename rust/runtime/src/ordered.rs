@@ -10,20 +10,25 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Instant;
 
 use arrow_array::RecordBatch;
 use aurora_engine::{LeafPlace, LeafWalk, OverflowReader};
 use aurora_page::{KeyBuf, LeafRef, Lsn, OverflowRef, Page, PageKind};
 use aurora_redo::History;
-use aurora_scan::{BatchBuilder, Job, PageReader, PageRows, PageRowsError, PageView};
+use aurora_scan::{BatchBuilder, Counters, Job, PageReader, PageRows, PageRowsError, PageView};
 use aurora_scan::{ScanError, ToArrowError};
 use aurora_store::ScanPage;
 use parking_lot::Mutex;
 
 use crate::Error;
 use crate::cluster::{Cluster, Shared};
+use crate::courtesy::give_way;
 use crate::ordered_pages::LeafPages;
 use crate::parts::Parts;
+use crate::scan_reads::micros;
+use crate::scan_report::{PqRequest, ScanReport};
+use crate::scan_runs::leaf_bytes;
 
 /// Rows of a batch: enough for the consumer's loops to run hot.
 const BATCH_ROWS: usize = 64 << 10;
@@ -34,8 +39,6 @@ const VAR_BYTES_MAX: usize = 32 << 20;
 /// Leaves of the first parts, of which nothing is known, and of any.
 const LEAVES_FIRST: usize = 16;
 const LEAVES_MAX: usize = 2048;
-/// A range of fewer leaves is read by the calling thread alone.
-const LEAVES_MIN: usize = 8;
 /// Most threads of one stream.
 const THREADS_MAX: usize = 16;
 
@@ -72,6 +75,15 @@ pub(crate) enum Held {
     Pooled(Arc<Page>),
 }
 
+impl Held {
+    fn bytes(&self) -> usize {
+        match self {
+            Held::Scanned(page) => leaf_bytes(page),
+            Held::Pooled(page) => page.bytes().len(),
+        }
+    }
+}
+
 /// Leaves of which a batch is made, and how far that has come.
 struct Part {
     leaves: VecDeque<LeafPlace>,
@@ -86,6 +98,8 @@ struct Made {
     /// What did not fit into the batch.
     rest: Option<Part>,
     leaves: usize,
+    counters: Counters,
+    bytes_scanned: u64,
 }
 
 /// What a batch is made with.
@@ -111,25 +125,26 @@ pub struct OrderedScan {
     /// Of the part that comes next: what did not fit into its batch.
     rest: Option<Part>,
     threads: usize,
+    work: Arc<Work>,
+    request: PqRequest,
+    /// Of the parts that were given out.
+    report: ScanReport,
+    began: Instant,
 }
 
 impl Cluster {
-    /// Begins to read the rows along a walk, with filter and projection if there is a job. `None` if there are so few leaves that
-    /// a cursor reads them as fast.
+    /// Begins to read the rows along a walk, with filter and projection if there is a job.
     ///
     /// # Errors
     /// As [`Cluster::run`].
     pub fn ordered_scan(
         &self,
-        mut walk: LeafWalk,
+        walk: LeafWalk,
         job: Option<Arc<Job>>,
-        step: Walk<'_>,
         interrupt: &dyn Fn() -> bool,
-    ) -> Result<Option<OrderedScan>, Error> {
+    ) -> Result<OrderedScan, Error> {
         self.check_open()?;
-        let Some(leaves) = step(&mut walk)?.filter(|leaves| leaves.len() >= LEAVES_MIN) else {
-            return Ok(None);
-        };
+        let request = PqRequest::begin(self.shared());
         let shared = self.shared().clone();
         let at = walk.at();
         shared.volume.wait(at, interrupt)?;
@@ -138,7 +153,7 @@ impl Cluster {
         let (low, high) = (low.cloned(), high.cloned());
         let table = walk.table().clone();
         let cores = std::thread::available_parallelism().map_or(1, usize::from);
-        let work = Work {
+        let work = Arc::new(Work {
             pages: LeafPages::new(shared.clone(), table.clone(), history, at),
             reader: PageReader::new(&table.schema, job),
             shared,
@@ -147,28 +162,32 @@ impl Cluster {
             high,
             at,
             builders: Mutex::default(),
-        };
-        Ok(Some(OrderedScan {
+        });
+        Ok(OrderedScan {
+            work: work.clone(),
+            request,
+            report: ScanReport::default(),
+            began: Instant::now(),
             parts: Parts::new(move |part, gone| work.make(part, gone)),
             walk,
-            leaves: leaves.into(),
+            leaves: VecDeque::new(),
             walked: false,
             part_leaves: LEAVES_FIRST,
             rest: None,
             threads: cores.min(THREADS_MAX),
-        }))
+        })
     }
 }
 
 impl OrderedScan {
-    /// The next rows; `None` at the end.
+    /// The next rows; `None` at the end. `tell` hears how many rows were scanned so far.
     ///
     /// # Errors
     /// Of the cluster, [`Error::Interrupted`] among them; of rows.
     pub fn next_batch(
         &mut self,
         step: Walk<'_>,
-        interrupt: &dyn Fn() -> bool,
+        (interrupt, tell): (&dyn Fn() -> bool, &dyn Fn(u64)),
     ) -> Result<Option<RecordBatch>, OrderedError> {
         loop {
             if interrupt() {
@@ -186,11 +205,41 @@ impl OrderedScan {
                 }
             };
             self.learn(&made);
+            self.count(&made);
+            tell(self.report.counters.rows_scanned);
             self.rest = made.rest;
             if made.batch.is_some() {
                 return Ok(made.batch);
             }
         }
+    }
+
+    /// Ends it, once all rows that are wanted have come; how it went.
+    pub fn finish(self) -> ScanReport {
+        drop(self.parts);
+        let reads = &self.work.pages.reads;
+        let (nodes, pages_elsewhere) = (reads.by_node(), reads.pages_elsewhere());
+        let read = pages_elsewhere + nodes.iter().map(|node| node.pages).sum::<u64>();
+        let report = ScanReport {
+            at: reads.at,
+            pages_cached: self.report.counters.pages.saturating_sub(read),
+            pages_elsewhere,
+            threads: self.threads as u64,
+            nodes,
+            took_us: micros(self.began.elapsed()),
+            ..self.report
+        };
+        self.request.executed(&report);
+        report
+    }
+
+    fn count(&mut self, made: &Made) {
+        let columns = made.batch.iter().flat_map(RecordBatch::columns);
+        let bytes = columns.filter_map(|column| column.to_data().get_slice_memory_size().ok());
+        self.report.parts += 1;
+        self.report.counters.add(&made.counters);
+        self.report.bytes_scanned += made.bytes_scanned;
+        self.report.bytes_returned += bytes.sum::<usize>() as u64;
     }
 
     /// Sees to it that there are parts for everybody.
@@ -239,7 +288,7 @@ impl Work {
                 .builder(BATCH_ROWS)?
                 .with_var_bytes_max(VAR_BYTES_MAX),
         };
-        let mut extent = None;
+        let (mut extent, mut counters, mut bytes_scanned) = (None, Counters::default(), 0);
         while !builder.is_full() {
             let (held, mut rows) = match part.open.take() {
                 Some(open) => open,
@@ -254,7 +303,13 @@ impl Work {
                         return Err(Error::Interrupted.into());
                     }
                     let held = self.pages.get(place, &part.leaves, &mut extent)?;
-                    let rows = self.with_page(&held, |page| Ok(self.begin_page(page, place)?))?;
+                    let rows = self.with_page(&held, |page| {
+                        let rows = self.begin_page(page, place)?;
+                        self.reader.count(page, &rows, &mut counters);
+                        Ok(rows)
+                    })?;
+                    bytes_scanned += held.bytes() as u64;
+                    give_way();
                     (held, rows)
                 }
             };
@@ -281,6 +336,8 @@ impl Work {
             batch,
             rest: (left > 0).then_some(part),
             leaves,
+            counters,
+            bytes_scanned,
         })
     }
 

@@ -25,7 +25,7 @@ use crate::scan_reads::{ScanReads, Turn};
 pub(crate) struct LeafPages {
     shared: Arc<Shared>,
     table: Arc<Table>,
-    reads: ScanReads,
+    pub(crate) reads: ScanReads,
     /// The scan's number in the cache.
     number: u64,
     /// Extent maps that were looked at.

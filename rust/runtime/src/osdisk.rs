@@ -5,15 +5,14 @@ use std::io;
 use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::Path;
 use std::sync::Arc;
-use std::thread;
 
 use aurora_store::{Disk, DiskFile, OpenMode};
 use rustix::fs::{AtFlags, StatxFlags, statx};
 
+use crate::courtesy::give_way;
 use crate::direct::Direct;
 
-/// Who writes so much at once, and does not wait for it to be durable, is in the background and has worked for a millisecond or so. Then it is
-/// the turn of a commit that waits for a core: left to the scheduler it would wait five times as long.
+/// Who writes so much at once, and does not wait for it to be durable, is in the background.
 const MUCH_BYTES: usize = 128 << 10;
 
 /// Files of the operating system, by absolute path.
@@ -99,7 +98,7 @@ impl DiskFile for OsFile {
     fn write_all_at(&self, buf: &[u8], offset: u64) -> io::Result<()> {
         self.file.write_all_at(buf, offset)?;
         if buf.len() >= MUCH_BYTES {
-            thread::yield_now();
+            give_way();
         }
         Ok(())
     }

@@ -451,7 +451,7 @@ impl Shared {
 
     /// Adds repairs to those that are to be done. Only the background changes their list, and the caller does its work.
     pub(crate) fn queue(&self, jobs: Vec<Job>) {
-        let mut repairs: Vec<Repair> = self.maintenance.jobs.lock().iter().copied().collect();
+        let mut repairs: Vec<Repair> = self.maintenance.jobs.lock().iter().cloned().collect();
         repairs.extend(jobs.into_iter().map(Repair::new));
         by_need(&mut repairs, |repair| self.healthy_copies(repair.job.pg));
         *self.maintenance.jobs.lock() = repairs.into();

@@ -1,10 +1,9 @@
-//! Filling copies that a recovery left behind: a chunk at a time, so that the rest of the background has its turn, and from another
-//! copy where one cannot give what it has.
+//! Filling copies that a recovery left behind: several side by side, a chunk of each at a time, so that the rest of the background has its
+//! turn, and from another copy where one cannot give what it has.
 
-use std::collections::VecDeque;
 use std::time::{Duration, Instant};
 
-use aurora_proto::{Job, NodeId, Volume};
+use aurora_proto::{Job, NodeId, NodeSet, Volume};
 
 use crate::Error;
 use crate::cluster::Shared;
@@ -13,13 +12,26 @@ use crate::maintenance::TICK;
 use crate::node::Node;
 use crate::rebuild::failure;
 use crate::recover;
+use crate::side_by_side::side_by_side;
 
 /// A job that failed waits this long, twice as long each time, up to [`BACK_OFF_MAX`].
 const BACK_OFF: Duration = Duration::from_millis(200);
 const BACK_OFF_MAX: Duration = Duration::from_secs(30);
 
+/// Copies that get a chunk at one time.
+const AT_ONCE_MAX: usize = 4;
+
+/// What a step leaves of a repair.
+enum Outcome {
+    /// It is done, or not wanted any more.
+    Over,
+    GoesOn(Repair),
+    /// It waits, behind the others.
+    Failed(Repair, Error),
+}
+
 /// A job and how far it is.
-#[derive(Clone, Copy)]
+#[derive(Clone)]
 pub(crate) struct Repair {
     pub(crate) job: Job,
     progress: Option<Progress>,
@@ -40,6 +52,15 @@ impl Repair {
 
     fn is_ready(&self, now: Instant) -> bool {
         self.after.is_none_or(|after| after <= now)
+    }
+
+    /// Whether its next step may go beside those of other copies. One that ends a repair writes the states of all copies of its node,
+    /// and one of records its log.
+    fn moves_pages(&self, tails: NodeSet) -> bool {
+        match &self.progress {
+            Some(progress) => progress.moves_pages(),
+            None => by_pages(&self.job, tails) && !tails.contains(self.job.to),
+        }
     }
 
     /// Goes on with the next of these sources.
@@ -73,17 +94,19 @@ impl Shared {
         let begun = Instant::now();
         let mut moved = 0;
         while moved < budget && begun.elapsed() < TICK && !self.is_closed() {
-            let ready = self
-                .maintenance
-                .jobs
-                .lock()
-                .iter()
-                .position(|repair| repair.is_ready(begun));
-            let Some(index) = ready else { break };
-            match self.repair_step(index) {
-                Ok(bytes) => moved += bytes,
-                Err(error) => self.maintenance.note(error),
+            let next = next_steps(
+                self.maintenance.jobs.lock().iter(),
+                begun,
+                self.volume.tails(),
+            );
+            if next.is_empty() {
+                break;
             }
+            let (bytes, failed) = self.repair_steps(&next);
+            moved += bytes;
+            failed
+                .into_iter()
+                .for_each(|error| self.maintenance.note(error));
         }
         moved
     }
@@ -96,11 +119,12 @@ impl Shared {
             .iter_mut()
             .for_each(|repair| repair.failures = 0);
         let attempts = self.volume.nodes().len() as u32;
-        while !self.maintenance.jobs.lock().is_empty() {
+        let first = || self.maintenance.jobs.lock().front().cloned();
+        while let Some(repair) = first() {
             if self.is_closed() {
                 return Err(Error::Closed);
             }
-            if let Err(error) = self.repair_step(0)
+            if let (_, Some(error)) = self.repair_steps(&[(0, repair)])
                 && self
                     .maintenance
                     .jobs
@@ -115,108 +139,118 @@ impl Shared {
         Ok(())
     }
 
-    /// Moves one chunk of a job; gives its bytes. A job that is done is off the list, one that failed is at its end. The caller
-    /// does the background's work, so nobody else changes the list.
-    fn repair_step(&self, index: usize) -> Result<u64, Error> {
-        let Some(mut repair) = self.maintenance.jobs.lock().get(index).copied() else {
-            return Ok(0);
-        };
-        let job = repair.job;
-        let volume = &self.volume;
-        let Some(to) = volume
-            .node(job.to)
-            .filter(|node| node.has_log() && node.holds(job.pg))
+    /// Takes a step of each of these repairs, which stand at these ascending places of the list; gives the bytes moved, and a failure.
+    /// The caller does the background's work, so nobody else changes the list.
+    fn repair_steps(&self, repairs: &[(usize, Repair)]) -> (u64, Option<Error>) {
+        let stepped = side_by_side("aurora-repair", repairs, |(_, repair)| {
+            self.repair_step(repair.clone())
+        });
+        let (mut jobs, mut moved, mut failed) = (self.maintenance.jobs.lock(), 0, None);
+        for ((index, _), (outcome, bytes)) in repairs.iter().zip(stepped).rev() {
+            moved += bytes;
+            if jobs.remove(*index).is_none() {
+                continue;
+            }
+            match outcome {
+                Outcome::Over => {}
+                Outcome::GoesOn(repair) => jobs.insert(*index, repair),
+                Outcome::Failed(repair, error) => {
+                    jobs.push_back(repair);
+                    failed = Some(error);
+                }
+            }
+        }
+        (moved, failed)
+    }
+
+    /// Moves one chunk of a job; gives its bytes.
+    fn repair_step(&self, repair: Repair) -> (Outcome, u64) {
+        let Job { to, pg, .. } = repair.job;
+        let Some(to) = self
+            .volume
+            .node(to)
+            .filter(|node| node.has_log() && node.holds(pg))
         else {
             // A node that was lost since is made anew, and then filled from the beginning; or the group went to another one.
-            self.maintenance.jobs.lock().remove(index);
-            return Ok(0);
+            return (Outcome::Over, 0);
+        };
+        match self.revise(repair, &to) {
+            Outcome::GoesOn(repair) => self.move_chunk(repair, &to),
+            other => (other, 0),
+        }
+    }
+
+    /// A repair as it has to be after what has happened since its last step.
+    fn revise(&self, mut repair: Repair, to: &Node) -> Outcome {
+        let (job, volume) = (repair.job, &self.volume);
+        let waits = |mut repair: Repair, why| {
+            repair.failed(&[], Instant::now());
+            Outcome::Failed(repair, failure(&to.dir, why))
         };
         if !to.acknowledges() {
             // A fault that was injected ends; then it goes on from where it was.
-            let mut jobs = self.maintenance.jobs.lock();
-            repair.failed(&[], Instant::now());
-            jobs.remove(index);
-            jobs.push_back(repair);
-            return Err(failure(&to.dir, "an injected fault keeps it away"));
+            return waits(repair, "an injected fault keeps it away");
         }
-        let is_kept = self.volume.is_tail(job.from);
+        let is_kept = volume.is_tail(job.from);
         if !by_pages(&job, volume.tails()) && job.after < self.floor() && !is_kept {
             if volume.is_tail(job.to) {
                 // It takes no pages: gossip finds who still has the records.
-                self.maintenance.jobs.lock().remove(index);
-                return Ok(0);
+                return Outcome::Over;
             }
             // The records may have been collected since: it gets the pages, from the beginning.
-            repair.job.pages = true;
-            repair.progress = None;
-            put(&mut self.maintenance.jobs.lock(), index, repair);
-            return Ok(0);
+            (repair.job.pages, repair.progress) = (true, None);
         }
         if job.pages && volume.is_tail(job.to) {
             // Whoever has made the job may have counted on a full copy that is not filled yet.
-            repair.job.upto = job.upto.min(self.passed_by(&to, job.pg));
+            repair.job.upto = job.upto.min(self.passed_by(to, job.pg));
             if repair.job.upto <= job.after {
-                self.maintenance.jobs.lock().remove(index);
-                return Ok(0);
+                return Outcome::Over;
             }
         }
-        let job = repair.job;
-        let sources = self.sources(&job);
+        let sources = self.sources(&repair.job);
+        if sources.is_empty() {
+            return waits(repair, "no other copy has all of what it lacks");
+        }
         if !sources.contains(&job.from) {
             // It has been made anew since, or was behind: what it has would pass for everything.
-            if sources.is_empty() {
-                let mut jobs = self.maintenance.jobs.lock();
-                repair.failed(&[], Instant::now());
-                jobs.remove(index);
-                jobs.push_back(repair);
-                return Err(failure(&to.dir, "no other copy has all of what it lacks"));
-            }
             repair.turn(&sources);
         }
-        let job = repair.job;
+        Outcome::GoesOn(repair)
+    }
+
+    fn move_chunk(&self, mut repair: Repair, to: &Node) -> (Outcome, u64) {
+        let (job, volume) = (repair.job, &self.volume);
         let (nodes, devices) = (volume.nodes(), volume.devices());
         let hydration = {
             let meta = self.meta.lock();
             recover::hydration(&meta.manifest, &nodes, &devices, &job, volume.vdl(), false)
         };
         let stepped = hydration.and_then(|hydration| {
-            let mut progress = repair.progress.unwrap_or_else(|| hydration.begin(&job));
+            let progress = repair.progress.get_or_insert_with(|| hydration.begin(&job));
             let before = progress.bytes;
-            let ack = hydration.step(&job, &mut progress)?;
-            Ok((ack, progress, progress.bytes - before))
+            Ok((hydration.step(&job, progress)?, progress.bytes - before))
         });
-        let mut jobs = self.maintenance.jobs.lock();
         match stepped {
-            Ok((Some(ack), _, bytes)) => {
-                jobs.remove(index);
-                drop(jobs);
-                self.rebuilds.moved(job.to, bytes);
-                volume.acknowledge_one(&to, ack);
-                Ok(bytes)
+            Ok((Some(ack), bytes)) => {
+                volume.acknowledge_one(to, ack);
+                (Outcome::Over, bytes)
             }
-            Ok((None, progress, bytes)) => {
-                repair.progress = Some(progress);
-                drop(jobs);
+            Ok((None, bytes)) => {
                 self.rebuilds.moved(job.to, bytes);
                 // Of several that have everything, each gives a part.
                 if repair.failures == 0 {
                     repair.turn(&self.sources(&job));
                 }
-                put(&mut self.maintenance.jobs.lock(), index, repair);
-                Ok(bytes)
+                (Outcome::GoesOn(repair), bytes)
             }
             Err(error) => {
-                // For a receiver without room, another source is no better.
-                let elsewhere = !matches!(error, Error::DiskFull { .. });
-                let sources = if elsewhere {
-                    self.sources(&job)
-                } else {
-                    Vec::new()
+                let sources = match error {
+                    // For a receiver without room, another source is no better.
+                    Error::DiskFull { .. } => Vec::new(),
+                    _ => self.sources(&job),
                 };
                 repair.failed(&sources, Instant::now());
-                jobs.remove(index);
-                jobs.push_back(repair);
-                Err(error)
+                (Outcome::Failed(repair, error), 0)
             }
         }
     }
@@ -238,10 +272,26 @@ impl Shared {
     }
 }
 
-fn put(jobs: &mut VecDeque<Repair>, index: usize, repair: Repair) {
-    if let Some(place) = jobs.get_mut(index) {
-        *place = repair;
+/// The repairs whose steps come next, with their places in the list: the first that are ready, as far as they can go side by side.
+fn next_steps<'r>(
+    repairs: impl Iterator<Item = &'r Repair>,
+    now: Instant,
+    tails: NodeSet,
+) -> Vec<(usize, Repair)> {
+    let mut next: Vec<(usize, Repair)> = Vec::new();
+    let ready = repairs
+        .enumerate()
+        .filter(|(_, repair)| repair.is_ready(now));
+    for (index, repair) in ready.take(AT_ONCE_MAX) {
+        let goes_beside = |(_, other): &(usize, Repair)| {
+            let is_same = (other.job.to, other.job.pg) == (repair.job.to, repair.job.pg);
+            !is_same && other.moves_pages(tails) && repair.moves_pages(tails)
+        };
+        if next.iter().all(goes_beside) {
+            next.push((index, repair.clone()));
+        }
     }
+    next
 }
 
 #[cfg(test)]
@@ -250,6 +300,34 @@ mod tests {
     use aurora_redo::PgId;
 
     use super::*;
+
+    #[test]
+    fn the_first_copies_get_their_pages_side_by_side_and_records_alone() {
+        let repair = |pg, pages| {
+            Repair::new(Job {
+                pg: PgId(pg),
+                from: NodeId(5),
+                to: NodeId(0),
+                after: Lsn(1),
+                upto: Lsn(9),
+                pages,
+            })
+        };
+        let places = |repairs: &[Repair]| -> Vec<usize> {
+            let next = next_steps(repairs.iter(), Instant::now(), NodeSet::EMPTY);
+            next.iter().map(|(place, _)| *place).collect()
+        };
+        assert_eq!(
+            places(&[0, 1, 2, 3, 4].map(|pg| repair(pg, true))),
+            [0, 1, 2, 3]
+        );
+        assert_eq!(places(&[0, 0, 1].map(|pg| repair(pg, true))), [0, 2]);
+        assert_eq!(places(&[repair(0, false), repair(1, true)]), [0]);
+        assert_eq!(
+            places(&[repair(0, true), repair(1, false), repair(2, true)]),
+            [0, 2]
+        );
+    }
 
     #[test]
     fn what_failed_waits_longer_each_time_and_asks_another_source() {

@@ -7,91 +7,30 @@
 //! A part is folded only when all of its pages are there, so that nothing of it counts twice when a node fails in the middle.
 //! Parts are small, the threads few; between parts they look whether the scan was cancelled.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Instant;
 
 use aurora_engine::{OverflowReader, Table};
 use aurora_page::{ExtentRef, ExtentState, LeafRef, Lsn, OverflowRef, Page, PageId};
 use aurora_proto::Volume;
 use aurora_redo::PgId;
-use aurora_scan::{Counters, Job, Partial, ReadLong, ScanError, prefetch};
+use aurora_scan::{Job, Partial, ReadLong, ScanError, prefetch};
 use aurora_store::ScanPage;
 use parking_lot::Mutex;
 
 use crate::Error;
 use crate::cluster::{Cluster, Shared};
+use crate::courtesy::give_way;
 use crate::scan_cache::{CachedExtent, ScanPoint};
 use crate::scan_reads::{ScanReads, Turn, micros};
+use crate::scan_report::{NodeReport, PqRequest, ScanReport};
 use crate::scan_runs::CachedRun;
 use crate::scan_spill::{Scanned, Spill, spill_share};
 
 /// Most threads of one scan.
 const THREADS_MAX: usize = 16;
-
-/// What one storage node did for a scan.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub struct NodeReport {
-    /// Its place, such as `az1/node1`.
-    pub node: String,
-    /// Pages that it scanned.
-    pub pages: u64,
-    /// Time that it took, all threads together.
-    pub took_us: u64,
-}
-
-/// How a scan went.
-#[derive(Clone, PartialEq, Eq, Default, Debug)]
-pub struct ScanReport {
-    /// The read point.
-    pub at: Lsn,
-    /// Extents that were scanned.
-    pub extents: u64,
-    /// Pages that were kept from an earlier scan.
-    pub pages_cached: u64,
-    /// Pages that came from another copy, because the node whose turn it was could not give them.
-    pub pages_elsewhere: u64,
-    /// Bytes of the pages that were scanned, as they lie in memory.
-    pub bytes_scanned: u64,
-    /// Threads that worked.
-    pub threads: u64,
-    /// What was done to the pages.
-    pub counters: Counters,
-    /// Whether there were more groups, or rows to be sorted, than fit in memory.
-    pub spilled: bool,
-    /// What each node did.
-    pub nodes: Vec<NodeReport>,
-    /// Time from the first page to the merged result.
-    pub took_us: u64,
-}
-
-/// How often scans were pushed down, and how often not, under the names that Aurora gives its counters.
-#[derive(Default)]
-pub(crate) struct PqCounters {
-    attempted: AtomicU64,
-    executed: AtomicU64,
-    failed: AtomicU64,
-    in_progress: AtomicU64,
-    pages: AtomicU64,
-}
-
-/// Counters of parallel query since the cluster was opened.
-#[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
-pub struct PqStatus {
-    /// Scans that were begun on the storage nodes.
-    pub attempted: u64,
-    /// Those that gave a result.
-    pub executed: u64,
-    /// Those that failed or were cancelled.
-    pub failed: u64,
-    /// Those at work now.
-    pub in_progress: u64,
-    /// Pages scanned there.
-    pub pages_pushed_down: u64,
-    /// Bytes of leaves kept for the next scan.
-    pub cache_bytes: u64,
-}
 
 /// One extent to be scanned.
 struct Part {
@@ -106,8 +45,9 @@ struct Part {
 struct Worker {
     partial: Partial,
     cached: u64,
-    elsewhere: u64,
     bytes: u64,
+    /// Bytes of partial results that it gave to the head on the way.
+    given: u64,
     /// Pages and microseconds by node.
     nodes: Vec<(u64, u64)>,
 }
@@ -148,52 +88,28 @@ impl From<ScanError> for Failed {
 
 impl Cluster {
     /// Runs a plan on the storage nodes over everything that a table holds at `at`, which an open transaction or view keeps
-    /// readable. Waits until `at` is durable first. `tell` hears, in the calling thread, how many parts of how many were begun.
+    /// readable; over some of its extents, where only those have rows that may pass. Waits until `at` is durable first.
+    /// `tell` hears, in the calling thread, how many parts of how many were begun.
     ///
     /// # Errors
     /// Of the cluster outside, [`Error::Interrupted`] among them; of rows that the plan has no result for inside.
     pub fn scan(
         &self,
-        table: &Arc<Table>,
+        (table, extents): (&Arc<Table>, Option<&BTreeSet<u64>>),
         job: &Arc<Job>,
         at: Lsn,
         (interrupt, tell): (&dyn Fn() -> bool, &(dyn Fn(u64, u64) + Sync)),
     ) -> Result<Result<(Scanned, ScanReport), ScanError>, Error> {
         self.check_open()?;
-        let counters = &self.shared().pq;
-        counters.attempted.fetch_add(1, Ordering::Relaxed);
-        counters.in_progress.fetch_add(1, Ordering::Relaxed);
-        let result = self.scan_parts(table, job, at, (interrupt, tell));
-        counters.in_progress.fetch_sub(1, Ordering::Relaxed);
-        match &result {
-            Ok((_, report)) => {
-                counters.executed.fetch_add(1, Ordering::Relaxed);
-                counters
-                    .pages
-                    .fetch_add(report.counters.pages, Ordering::Relaxed);
-            }
-            Err(_) => {
-                counters.failed.fetch_add(1, Ordering::Relaxed);
-            }
+        let request = PqRequest::begin(self.shared());
+        let result = self.scan_parts((table, extents), job, at, (interrupt, tell));
+        if let Ok((_, report)) = &result {
+            request.executed(report);
         }
         match result {
             Ok(done) => Ok(Ok(done)),
             Err(Failed::Scan(error)) => Ok(Err(error)),
             Err(Failed::Cluster(error)) => Err(error),
-        }
-    }
-
-    /// Counters of parallel query.
-    pub fn pq_status(&self) -> PqStatus {
-        let shared = self.shared();
-        let count = |counter: &AtomicU64| counter.load(Ordering::Relaxed);
-        PqStatus {
-            attempted: count(&shared.pq.attempted),
-            executed: count(&shared.pq.executed),
-            failed: count(&shared.pq.failed),
-            in_progress: count(&shared.pq.in_progress),
-            pages_pushed_down: count(&shared.pq.pages),
-            cache_bytes: shared.scans.bytes() as u64,
         }
     }
 
@@ -227,7 +143,7 @@ impl Cluster {
 
     fn scan_parts(
         &self,
-        table: &Arc<Table>,
+        (table, extents): (&Arc<Table>, Option<&BTreeSet<u64>>),
         job: &Arc<Job>,
         at: Lsn,
         (interrupt, tell): (&dyn Fn() -> bool, &(dyn Fn(u64, u64) + Sync)),
@@ -250,7 +166,8 @@ impl Cluster {
             spill: Mutex::new(None),
             tell,
         };
-        let extents = runs.iter().flat_map(|run| run.first..run.first + run.count);
+        let all = runs.iter().flat_map(|run| run.first..run.first + run.count);
+        let extents = all.filter(|extent| extents.is_none_or(|wanted| wanted.contains(extent)));
         let parts = used_pages(shared, table, at, extents)?.into_iter();
         let mut holders = BTreeMap::new();
         scan.parts = parts
@@ -274,8 +191,9 @@ impl Cluster {
         }
         let mut report = ScanReport {
             at,
-            extents: scan.parts.len() as u64,
+            parts: scan.parts.len() as u64,
             threads: threads as u64,
+            pages_elsewhere: scan.reads.pages_elsewhere(),
             ..ScanReport::default()
         };
         let mut total = Partial::new(job.clone());
@@ -285,12 +203,12 @@ impl Cluster {
         let mut nodes = vec![(0, 0); all.len()];
         for mut worker in workers {
             report.counters.add(&worker.partial.counters);
+            report.bytes_returned += worker.given + worker.partial.bytes() as u64;
             match &mut spill {
                 Some(spill) => spill.take(&mut worker.partial)?,
                 None => total.merge(worker.partial)?,
             }
             report.pages_cached += worker.cached;
-            report.pages_elsewhere += worker.elsewhere;
             report.bytes_scanned += worker.bytes;
             for ((pages, took), (more, us)) in nodes.iter_mut().zip(worker.nodes) {
                 *pages += more;
@@ -383,8 +301,8 @@ impl Scan<'_> {
         let mut worker = Worker {
             partial: Partial::new(self.job.clone()),
             cached: 0,
-            elsewhere: 0,
             bytes: 0,
+            given: 0,
             nodes: vec![(0, 0); self.reads.nodes.len()],
         };
         while !self.stop.load(Ordering::Acquire) {
@@ -393,8 +311,6 @@ impl Scan<'_> {
                 break;
             };
             tell(index as u64, self.parts.len() as u64);
-            // A part takes about a millisecond. Left to the scheduler, a commit that has become durable waits for a core five times as long.
-            std::thread::yield_now();
             let done = if interrupt() {
                 Err(Failed::Cluster(Error::Interrupted))
             } else if self.shared.is_closed() {
@@ -438,6 +354,7 @@ impl Scan<'_> {
             cache.make_columns(part.extent, &extent, self.job);
             let is_own = |run: &&Arc<CachedRun>| run.table == self.table.id;
             for run in extent.runs().iter().filter(is_own) {
+                give_way();
                 worker.bytes += run.bytes as u64;
                 match run.serving(self.job) {
                     Some(run) => worker.partial.fold_run(run, &mut long)?,
@@ -446,6 +363,7 @@ impl Scan<'_> {
             }
         }
         if worker.partial.is_over(self.share) {
+            worker.given += worker.partial.bytes() as u64;
             let mut spill = self.spill.lock();
             let spill = spill.get_or_insert_with(|| Spill::new(self.shared, self.job));
             spill.take(&mut worker.partial)?;
@@ -525,11 +443,8 @@ impl Scan<'_> {
         let extent = cache.renew(wanted, kept.as_ref(), &point, |missing| {
             read = missing.len() as u64;
             let pages = self.reads.pages(missing, turn, &goes_on)?;
-            for found in &pages {
-                match found.from {
-                    Some(node) => worker.nodes[node].0 += 1,
-                    None => worker.elsewhere += 1,
-                }
+            for node in pages.iter().filter_map(|found| found.from) {
+                worker.nodes[node].0 += 1;
             }
             Ok(pages.into_iter().map(|found| found.page).collect())
         })?;

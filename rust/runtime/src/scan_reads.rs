@@ -14,6 +14,7 @@ use crate::cluster::Shared;
 use crate::fetch::Fetcher;
 use crate::node::Node;
 use crate::scan_helpers::{Batch, ScanHelpers};
+use crate::scan_report::NodeReport;
 use crate::volume::EmbeddedVolume;
 
 /// A page that took longer, and so many times as long as at the fastest other node, makes its node a slow one.
@@ -49,6 +50,7 @@ pub(crate) struct ScanReads {
     helpers: Arc<ScanHelpers>,
     pub(crate) nodes: Arc<[Arc<Node>]>,
     paces: Vec<Pace>,
+    pages_elsewhere: AtomicU64,
     pub(crate) history: Arc<History>,
     pub(crate) at: Lsn,
 }
@@ -61,6 +63,7 @@ impl ScanReads {
             fetcher: shared.fetcher.clone(),
             helpers: shared.scan_helpers.clone(),
             paces: nodes.iter().map(|_| Pace::default()).collect(),
+            pages_elsewhere: AtomicU64::new(0),
             nodes,
             history,
             at,
@@ -135,6 +138,22 @@ impl ScanReads {
         self.elsewhere(page)
     }
 
+    /// What each node has read so far.
+    pub(crate) fn by_node(&self) -> Vec<NodeReport> {
+        let report = |(node, pace): (&Arc<Node>, &Pace)| NodeReport {
+            node: node.info.path.clone(),
+            pages: pace.pages.load(Ordering::Relaxed),
+            took_us: pace.took_us.load(Ordering::Relaxed),
+        };
+        let all = self.nodes.iter().zip(&self.paces).map(report);
+        all.filter(|node| node.pages > 0).collect()
+    }
+
+    /// Pages that the node whose turn it was could not give.
+    pub(crate) fn pages_elsewhere(&self) -> u64 {
+        self.pages_elsewhere.load(Ordering::Relaxed)
+    }
+
     /// The node, if it can be asked for a page.
     fn able(&self, place: usize, page: PageId) -> Option<&Arc<Node>> {
         let pg = PgId(self.volume.geometry().segment_of(page) as u32);
@@ -146,6 +165,7 @@ impl ScanReads {
     /// From any node that has it, by the rules of every other read.
     fn elsewhere(&self, page: PageId) -> Result<NodePage, Error> {
         let page = self.fetcher.page(&self.volume, page, self.at)?;
+        self.pages_elsewhere.fetch_add(1, Ordering::Relaxed);
         Ok(NodePage {
             page: Arc::new(ScanPage::Plain(page)),
             from: None,

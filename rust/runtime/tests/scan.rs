@@ -108,7 +108,9 @@ fn scan(
     job: &Arc<Job>,
     tell: &(dyn Fn(u64, u64) + Sync),
 ) -> Result<(Vec<String>, ScanReport), Error> {
-    let (scanned, report) = cluster.scan(table, job, *at, (&never, tell))?.unwrap();
+    let (scanned, report) = cluster
+        .scan((table, None), job, *at, (&never, tell))?
+        .unwrap();
     let partials = match scanned {
         Scanned::Whole(partial) => vec![*partial],
         Scanned::Rows(_) => panic!("groups, or rows in no order"),
@@ -131,7 +133,7 @@ fn nodes_that_die_in_the_middle_cost_nothing_and_nothing_counts_twice() {
     let loaded = loaded(&dir);
     let job = by_remainder(&loaded.1);
     let (expected, report) = scan(&loaded, &job, &quiet).unwrap();
-    assert!(report.extents >= 8, "{report:?}");
+    assert!(report.parts >= 8, "{report:?}");
     assert_eq!(report.pages_elsewhere, 0, "{report:?}");
     assert_eq!(report.nodes.len(), 6, "all copies work: {report:?}");
     assert_eq!(report.counters.rows_scanned, ROWS as u64);
@@ -216,14 +218,14 @@ fn a_scan_that_is_interrupted_or_fails_stops_everywhere() {
         asked.store(true, Ordering::Relaxed);
     };
     let interrupt = || asked.load(Ordering::Relaxed);
-    let stopped = cluster.scan(table, &job, *at, (&interrupt, &tell));
+    let stopped = cluster.scan((table, None), &job, *at, (&interrupt, &tell));
     assert!(matches!(stopped, Err(Error::Interrupted)));
     assert_eq!(begun.load(Ordering::Relaxed), 1, "no part after that");
     // A row that has no value: 1 / 0 in the middle of the table.
     let below = Expr::column("id").arithmetic(Arithmetic::Sub, Expr::int(ROWS / 2));
     let key = Expr::int(1).arithmetic(Arithmetic::FloorDiv, below);
     let failing = self::job(table, key, MEMORY);
-    let failed = cluster.scan(table, &failing, *at, (&never, &quiet));
+    let failed = cluster.scan((table, None), &failing, *at, (&never, &quiet));
     assert!(matches!(failed, Ok(Err(ScanError::Eval { .. }))));
     let status = cluster.pq_status();
     assert_eq!((status.attempted, status.failed), (2, 2), "{status:?}");
@@ -242,7 +244,7 @@ fn a_scan_whose_cluster_is_closed_meanwhile_says_so() {
     let loaded = loaded(&dir);
     let (cluster, table, at) = &loaded;
     let close = |_: u64, _: u64| cluster.close().unwrap();
-    let closed = cluster.scan(table, &by_remainder(table), *at, (&never, &close));
+    let closed = cluster.scan((table, None), &by_remainder(table), *at, (&never, &close));
     assert!(matches!(closed, Err(Error::Closed)));
 }
 
@@ -284,7 +286,9 @@ fn one_group_that_is_larger_than_memory_is_refused() {
         },
     };
     let job = Arc::new(Job::new(plan.bind(&table.schema).unwrap(), None, 1 << 20));
-    let scanned = cluster.scan(&table, &job, at, (&never, &quiet)).unwrap();
+    let scanned = cluster
+        .scan((&table, None), &job, at, (&never, &quiet))
+        .unwrap();
     let (Scanned::Groups(mut groups), _) = scanned.unwrap() else {
         panic!("18 MB of values in 1 MiB");
     };
@@ -313,7 +317,9 @@ fn sorted_rows_beyond_memory_go_through_files_and_come_back_in_their_order() {
             let by = vec![(0, true), (1, false)];
             let plan = plan.bind(&table.schema).unwrap();
             let job = Arc::new(Job::new(plan, Some(RowOrder { by, limit }), memory));
-            let scanned = cluster.scan(&table, &job, at, (&never, &quiet)).unwrap();
+            let scanned = cluster
+                .scan((&table, None), &job, at, (&never, &quiet))
+                .unwrap();
             (scanned.unwrap(), job)
         };
         let ((Scanned::Whole(partial), _), _) = sorted(MEMORY) else {

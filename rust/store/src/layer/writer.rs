@@ -23,7 +23,7 @@ const IMAGES_PER_BLOCK: usize = 128;
 const COMMITS_PER_BLOCK: usize = 4096;
 const BUFFER_BYTES: usize = 256 << 10;
 /// What is written goes to the disk in steps of this size: a commit that comes meanwhile waits for the whole of one.
-pub(crate) const SYNC_BYTES: u64 = 1 << 20;
+pub(crate) const SYNC_BYTES: u64 = 256 << 10;
 const TEMP: &str = "new-";
 const NAME: &str = "layer-";
 
