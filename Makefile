@@ -32,6 +32,7 @@ KIND ?=
 MINUTES ?= 1
 INPUTS ?= 10000000
 ORDERS ?= 20000
+CASES ?= 5000
 
 RUST_SOURCES := $(shell find rust -name '*.rs' -o -name Cargo.toml) Cargo.toml Cargo.lock
 PROBE := benches/peers/probe
@@ -64,6 +65,11 @@ test-rust: $(VENV)/.dev ## Rust tests of the workspace
 .PHONY: test-python
 test-python: engine-for-tests ## Python tests and the examples; PYTEST_ARGS="-k name"
 	$(PY) -m pytest --numprocesses=2 --dist=loadfile $(PYTEST_ARGS)
+
+.PHONY: test-scans
+test-scans: engine-for-tests ## CASES=n new random tables and queries against DuckDB and pyarrow; SEED=n draws the same again
+	SCAN_CASES=$(CASES) $(PY) -m pytest tests/test_scan_differential.py --numprocesses=2 \
+		--timeout=0 -o faulthandler_timeout=0 $(if $(SEED),--hypothesis-seed=$(SEED)) $(PYTEST_ARGS)
 
 .PHONY: sim
 sim: ## The simulator and the fuzz targets: their tests, then SEEDS=n worlds from 0, or the one SEED=n; KIND=name

@@ -1,0 +1,113 @@
+"""Random aggregates, each for the engine, DuckDB and pyarrow."""
+
+from __future__ import annotations
+
+import math
+from collections import Counter
+from collections.abc import Callable
+from dataclasses import dataclass
+from fractions import Fraction
+from typing import Any
+
+import pyarrow as pa
+import pyarrow.compute as pc
+from hypothesis import strategies as st
+
+import aurora_engine as au
+
+from .expressions import FLOAT, INT, TO_FLOAT, expressions
+from .terms import EXACT_LIMIT, Term
+
+
+@dataclass(frozen=True, eq=False)
+class Aggregate:
+    of: Term
+    ours: Any
+    sql: str
+    arrow: tuple[str, Any] | Callable[[pa.Array], float | None]
+    """A kernel for groups with its options; or, where there is none, a function of one group's floats."""
+    type: pa.DataType
+    bound: float = math.inf
+    tolerance: dict[str, float] | None = None
+    """Arguments of ``math.isclose``, for a sketch, or where the oracles round at every row."""
+
+    @property
+    def likely(self) -> list[Any]:
+        """Values worth comparing it with."""
+        return [*(self.of.likely if self.of.type == self.type else []), *([1, 2, 10, 100] if self.type == INT else [])]
+
+
+def exact_sum(floats: list[float | None]) -> float | None:
+    """The sum rounded once. The oracles' own depend on the order of the rows, so they hand their groups to this."""
+    present = [value for value in floats or [] if value is not None]
+    if not present:
+        return None
+    if not all(map(math.isfinite, present)):
+        return sum(value for value in present if not math.isfinite(value))
+    total = sum(Fraction(value) * count for value, count in Counter(present).items())
+    try:
+        return float(total)
+    except OverflowError:
+        return math.inf if total > 0 else -math.inf
+
+
+def largest_float(floats: pa.Array) -> float | None:
+    """pyarrow passes over NaN, which for DuckDB and the engine comes after infinity."""
+    return math.nan if pc.any(pc.is_nan(floats)).as_py() else pc.max(floats).as_py()
+
+
+def counts(of: Term, rows: int, *, is_column: bool) -> list[Aggregate]:
+    found = [
+        Aggregate(of, au.count(), "count(*)", ("count", pc.CountOptions("all")), INT, rows),
+        Aggregate(of, of.ours.count(), f"count({of.sql})", ("count", None), INT, rows),
+    ]
+    # Different integers are kept as int64, which a computed one may not fit.
+    if of.kind != "int" or of.bound < 2**63 or is_column:
+        distinct = f"count(distinct {of.sql})", ("count_distinct", None), INT, rows
+        found.append(Aggregate(of, of.ours.n_unique(), *distinct))
+        found.append(Aggregate(of, of.ours.approx_n_unique(), *distinct, tolerance={"rel_tol": 0.1}))
+    return found
+
+
+def extremes(of: Term) -> list[Aggregate]:
+    largest = largest_float if of.kind == "float" else ("max", None)
+    return [
+        Aggregate(of, of.ours.min(), f"min({of.sql})", ("min", None), of.type, of.bound),
+        Aggregate(of, of.ours.max(), f"max({of.sql})", largest, of.type, of.bound),
+    ]
+
+
+def sums(of: Term, rows: int) -> list[Aggregate]:
+    if of.kind == "float":
+        return [Aggregate(of, of.ours.sum(), f"exact_sum(list({of.sql}))", lambda a: exact_sum(a.to_pylist()), FLOAT)]
+    if of.bound * rows >= EXACT_LIMIT:
+        return []
+    result = INT if of.kind == "int" else pa.decimal128(38, of.scale)
+    return [Aggregate(of, of.ours.sum(), f"sum({of.sql})", ("sum", None), result, of.bound * rows)]
+
+
+def statistics(of: Term, rows: int) -> list[Aggregate]:
+    """Only of finite numbers whose sums and squares the oracles can hold."""
+    if of.bound * rows >= (EXACT_LIMIT if of.is_exact else 1e150):
+        return []
+    floats, size, sample = TO_FLOAT(of) if of.is_exact else of, of.bound / 10**of.scale, pc.VarianceOptions(ddof=1)
+
+    def one(ours: Any, sql: str, arrow: Any, unit: float = size) -> Aggregate:
+        return Aggregate(floats, ours, sql.format(floats.sql), arrow, FLOAT, tolerance={"abs_tol": 1e-11 * unit})
+
+    return [
+        one(of.ours.mean(), "avg({})", ("mean", None)),
+        one(of.ours.var(), "var_samp({})", ("variance", sample), size**2),
+        one(of.ours.std(), "stddev_samp({})", ("stddev", sample)),
+        one(of.ours.median(), "median({})", lambda a: pc.quantile(a, 0.5)[0].as_py()),
+        one(of.ours.quantile(0.3, "linear"), "quantile_cont({}, 0.3)", lambda a: pc.quantile(a, 0.3)[0].as_py()),
+    ]
+
+
+@st.composite
+def aggregates(draw: st.DrawFn, columns: list[Term], rows: int) -> Aggregate:
+    """An aggregate over at most so many rows."""
+    of = draw(expressions(columns))
+    families = [sums(of, rows), sums(of, rows), statistics(of, rows), extremes(of)]
+    families.append(counts(of, rows, is_column=of in columns))
+    return draw(st.sampled_from(draw(st.sampled_from([family for family in families if family]))))
