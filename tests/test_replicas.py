@@ -129,6 +129,52 @@ def test_a_reader_that_is_kept_never_goes_back(db: au.Cluster, readings: au.Tabl
     assert reader.get_many(readings, [1, 2]) == [Reading(1, -1), None]
 
 
+@pytest.mark.parametrize("writes", [False, True])
+def test_a_session_remembers_its_transactions(db: au.Cluster, readings: au.Table[Reading], writes: bool) -> None:
+    """What a transaction had seen or written was forgotten, and the next view went back in time."""
+    session = db.endpoints.create("moving", static=["instance-1"], kind="ANY")
+    with db.faults.replica_failure("instance-2"):
+        if not writes:
+            put(db, readings, 1, 1)
+        with session.transaction(read_only=not writes) as tx:
+            if writes:
+                tx.insert(readings, Reading(1, 1))
+        db.endpoints.create("moving", static=["instance-2"], exist_ok=True)
+        with pytest.raises(ex.ReplicaLag):
+            session.view(timeout=0)
+    assert session.get(readings, 1) == Reading(1, 1)
+
+
+def test_a_transaction_waits_for_what_its_session_has_seen(
+    db: au.Cluster, readings: au.Table[Reading], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """It began at once at a replica that was behind."""
+    behind, ahead = db._instance("instance-2"), db._instance("instance-3")
+    db.instance("instance-2").get(readings, 1, after=put(db, readings, 1, 1))
+    behind._pause(True)
+
+    class CatchesUpWhenWaitedFor:
+        lsn, transaction = behind.lsn, behind.transaction
+
+        def view(self, *, after: int) -> au.View:
+            behind._pause(False)
+            return behind.view(after=after)
+
+    session, picks = db.reader, iter([ahead, CatchesUpWhenWaitedFor()])
+    monkeypatch.setattr(type(session), "pick", lambda _: next(picks))
+    assert session.get(readings, 1, after=put(db, readings, 1, 2)) == Reading(1, 2)
+    with session.transaction() as tx:
+        assert tx.get(readings, 1) == Reading(1, 2)
+
+
+def test_a_session_goes_back_with_a_backtrack(db: au.Cluster, readings: au.Table[Reading]) -> None:
+    """It asked for an LSN that was no more, and raised `OutsideWindow` until the next commit."""
+    session, first = db.reader, put(db, readings, 1, 1)
+    assert session.get(readings, 1, after=put(db, readings, 1, 2)) == Reading(1, 2)
+    db.backtrack(first)
+    assert session.get(readings, 1) == Reading(1, 1)
+
+
 def test_scans_and_views_at_times_run_at_replicas(db: au.Cluster, readings: au.Table[Reading]) -> None:
     first = [put(db, readings, key, 0) for key in range(300)][-1]
     for key in range(300):

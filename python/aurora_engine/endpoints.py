@@ -16,6 +16,7 @@ Custom endpoints belong to the cluster, as its instances do: they are there afte
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from threading import Lock
 from typing import TYPE_CHECKING, Any, Literal, TypeVar
@@ -57,12 +58,13 @@ def failover_of(raw: tuple[str, str, float]) -> Failover:
 class Endpoint:
     """Read-only work at one of some instances. One that you keep is a session: what it shows never goes back."""
 
-    __slots__ = ("_cluster", "_names", "_seen", "name")
+    __slots__ = ("_cluster", "_names", "_seeing", "_seen", "name")
 
     def __init__(self, cluster: Cluster, name: str, names: Callable[[], list[str] | None]) -> None:
         self._cluster = cluster
         self._names = names
         self._seen = 0
+        self._seeing = Lock()
         self.name = name
 
     def pick(self) -> _engine.Instance:
@@ -93,12 +95,31 @@ class Endpoint:
                     return instance.view(at=at, after=after, timeout_s=timeout)
                 wanted = after.lsn if isinstance(after, _engine.Commit) else after
                 if wanted is None or isinstance(wanted, int):  # Anything else is refused below, with what was expected.
-                    wanted = max(wanted or 0, self._seen)
+                    wanted = max(wanted or 0, self._owed(instance))
                 view = instance.view(after=wanted or None, timeout_s=timeout)
             except InstanceGone:
                 continue  # It was removed while it was waited for: another one answers.
-            self._seen = max(self._seen, view.lsn)
+            self._saw(view.lsn)
             return view
+
+    def _saw(self, lsn: int) -> None:
+        with self._seeing:
+            self._seen = max(self._seen, lsn)
+
+    def _owed(self, instance: _engine.Instance) -> int:
+        """The LSN that an instance has yet to reach before it answers this session, or 0."""
+        seen = min(self._seen, self._cluster.vdl)  # What a backtrack has taken back, nobody will show again.
+        return seen if instance.lsn < seen else 0
+
+    def _caught_up(self) -> _engine.Instance:
+        """An instance that shows all that this session has seen."""
+        while True:
+            instance = self.pick()
+            owed = self._owed(instance)
+            if not owed:
+                return instance
+            with suppress(InstanceGone), instance.view(after=owed):
+                return instance
 
     def get(self, table: _engine.Table[R], key: Any, *, after: _engine.Commit | int | None = None) -> R | None:
         """The row of a key, or ``None``."""
@@ -112,13 +133,25 @@ class Endpoint:
         with self.view(after=after) as view:
             return view.get_many(table, keys)
 
-    def transaction(self, *, read_only: bool = True, token: str | None = None) -> _engine.Transaction:
-        """A transaction at one of the instances. A replica takes only ``read_only`` ones.
+    @contextmanager
+    def transaction(self, *, read_only: bool = True, token: str | None = None) -> Iterator[_engine.Transaction]:
+        """A transaction at one of the instances, for a ``with`` statement. A replica takes only ``read_only`` ones.
+
+        Entering it waits until the instance shows what this session has seen or written.
 
         Raises:
             ReadOnlyInstance: when it is entered, not ``read_only``, at a replica; it names the writer.
         """
-        return self.pick().transaction(read_only=read_only, token=token)
+        # The writer has everything, and a replica need not catch up in order to refuse.
+        instance = self._caught_up() if read_only else self.pick()
+        transaction = instance.transaction(read_only=read_only, token=token)
+        try:
+            with transaction:
+                self._saw(instance.lsn)
+                yield transaction
+        finally:
+            if transaction.committed is not None:
+                self._saw(transaction.committed.lsn)
 
     def __repr__(self) -> str:
         return f"<{type(self).__name__} {self.name} of {self._cluster!r}>"
