@@ -86,7 +86,7 @@ def main(seconds: float = 3.0) -> None:
         marks = {}
         time.sleep(seconds / 4)
         marks["the writer crashes"] = time.monotonic() - begin
-        db._instance(db.instances[0])._crash()  # noqa: SLF001 - there is no polite way to do this
+        db.faults.crash_writer()
         time.sleep(seconds / 4)
         marks["planned failover"] = time.monotonic() - begin
         db.failover()

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import datetime as dt
 import threading
 import time
 from functools import partial
@@ -9,6 +10,7 @@ from itertools import pairwise
 from typing import TYPE_CHECKING
 
 import aurora_engine as au
+from aurora_engine.exceptions import CommitUnknown
 from benches.measure import median
 from benches.report import Budget, Row
 
@@ -22,6 +24,8 @@ THREADS = 4
 ROWS = 2_000
 SETTLE_S = 0.25
 MS = 1e3
+DETECTION = dt.timedelta(milliseconds=10)
+"""The shortest there is: the volume recovers while a crash is being detected, so a long one would hide that work."""
 
 
 class Cell(au.Row, key="id"):
@@ -43,7 +47,7 @@ def _load(db: au.Cluster, table: au.Table[Cell], during: Callable[[], None]) -> 
             try:
                 with db.transaction() as tx:
                     tx.update(table, n % ROWS, value=n)
-            except au.Retryable:
+            except (au.Retryable, CommitUnknown):
                 retried[thread] += 1
                 continue
             except BaseException as error:  # noqa: BLE001 - raised again below
@@ -72,7 +76,7 @@ def _gap_ms(times: list[float]) -> float:
 def _volume(path: Path, groups: int) -> tuple[au.Cluster, au.Table[Cell]]:
     """A volume of so many protection groups and more, with two replicas that have read every row."""
     small = 1 << 20
-    db = au.open(path, replicas=2, segment_bytes=small if groups > 1 else None)
+    db = au.open(path, replicas=2, detection=DETECTION, segment_bytes=small if groups > 1 else None)
     table = db.create_table("cells", Cell)
     with db.transaction() as tx:
         for n in range(ROWS):
@@ -108,8 +112,32 @@ def _fail_over(db: au.Cluster, force: bool, inside: list[float]) -> None:
     inside.append(db.failover(force=force).gap_s)
 
 
+def _crash(db: au.Cluster) -> None:
+    """Crash the writer, and wait until the next one is there: a gap that has no end would not be seen."""
+    db.faults.crash_writer()
+    with db.transaction():
+        pass
+
+
+def _crash_gap_ms(db: au.Cluster, table: au.Table[Cell]) -> float:
+    """Return the longest gap around a crash of the writer, with the time to detect it."""
+    return _gap_ms(_load(db, table, partial(_crash, db))[0])
+
+
+def _crashes(db: au.Cluster, table: au.Table[Cell], groups: int, limit: float, rounds: int) -> Row:
+    """Measure crashes: commits in flight are cut off, and the volume goes on in a new epoch."""
+    gaps, detection = [_crash_gap_ms(db, table) for _ in range(rounds)], DETECTION.total_seconds() * MS
+    recoveries = [(event.took_s or 0) * MS for event in db.events() if event.what == "writer crashed"]
+    what = f"writer crash, {groups} group{'s' if groups > 1 else ''}: longest gap between commits, after detection"
+    note = (
+        f"{median(gaps):.1f} ms with the {detection:.0f} ms of detection, worst {max(gaps):.1f} ms;"
+        f" the new epoch took {median(recoveries):.1f} ms, beside the detection"
+    )
+    return Row("failover", what, median(gaps) - detection, "ms", budget=Budget("<=", limit, "ours"), note=note)
+
+
 def run(context: Context) -> Iterator[Row]:
-    """Planned, forced, and none at all for comparison, at 1 and at 100 protection groups."""
+    """Planned, forced, after a crash, and none at all for comparison, at 1 and at 100 protection groups."""
     for groups, limit in ((1, 20.0), (100, 100.0)):
         db, table = _volume(context.folder / str(groups), groups)
         try:
@@ -127,6 +155,9 @@ def run(context: Context) -> Iterator[Row]:
                     f" {max(gaps):.1f} ms; {retried} transactions were tried again; {db.status().segments} groups"
                 )
                 yield Row("failover", what, median(gaps), "ms", budget=Budget("<=", limit, "ours"), note=note)
+            yield _crashes(db, table, groups, limit, context.rounds)
+            for name in db.instances[1:]:  # Those that crashed began again with empty caches.
+                db.instance(name).get_many(table, range(ROWS), after=db.vdl)
             db.failover()
             warm = _first_reads_ms(db, table)
             while len(db.instances) > 1:

@@ -4,8 +4,9 @@
 
 Six servers, a primary and five that follow it. A commit waits until three of the five have it on disk, so that it is on
 four of six, as ours is. When the primary is killed, the script promotes the standby that has most at once and has the
-others follow it: nobody has to find out first, as with our forced failover. Clients ask libpq for the server that
-takes writes. All servers are private and lie on one disk, as our six nodes do.
+others follow it: nobody has to find out first. Our writer crashes, and its gap includes the 10 ms in which that is
+detected. Clients ask libpq for the server that takes writes.
+All servers are private and lie on one disk, as our six nodes do.
 """
 
 from __future__ import annotations
@@ -21,7 +22,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import aurora_engine as au
-from benches.groups.failover import Cell, _fail_over, _gap_ms, _load
+from benches.groups.failover import DETECTION, Cell, _crash_gap_ms
 from benches.groups.replica_lag import ROWS, _commits
 from benches.measure import median
 from benches.peers.sysbench import Missing, Postgres, program
@@ -222,8 +223,8 @@ class Replicated(Postgres):
 
 
 def ours(folder: Path, rate: int, seconds: float, rounds: int) -> tuple[tuple[float, float, float], list[float]]:
-    """Measure the same of ours with five replicas: lag as `status()` says it, and gaps of forced failovers."""
-    with au.open(folder, replicas=STANDBYS) as db:
+    """Measure the same of ours with five replicas: lag as `status()` says it, and gaps when the writer crashes."""
+    with au.open(folder, replicas=STANDBYS, detection=DETECTION) as db:
         table = db.create_table("cells", Cell)
         db.load(table, (Cell(n, 0) for n in range(ROWS)), show_progress=False)
         for name in db.instances[1:]:
@@ -231,7 +232,7 @@ def ours(folder: Path, rate: int, seconds: float, rounds: int) -> tuple[tuple[fl
         reached = asyncio.run(_commits(db, table, rate, seconds))
         status = db.status().instances[1:]
         lag = max(s.shown_ms_p50 for s in status), max(s.shown_ms_p99 for s in status), reached
-        gaps = [_gap_ms(_load(db, table, lambda: _fail_over(db, True, []))[0]) for _ in range(rounds)]
+        gaps = [_crash_gap_ms(db, table) for _ in range(rounds)]
         return lag, gaps
 
 
@@ -269,7 +270,7 @@ def main(arguments: Sequence[str] | None = None) -> None:
     for name, ((p50, p99, reached), gaps) in found.items():
         print(
             f"{name:14} replica shows a commit after {p50:.2f} ms, p99 {p99:.2f} ms, at {reached:,.0f} commits/s;"
-            f" forced failover: longest gap {median(gaps):.1f} ms, worst {max(gaps):.1f} ms"
+            f" the writer dies: longest gap {median(gaps):.1f} ms, worst {max(gaps):.1f} ms"
         )
 
 
