@@ -25,5 +25,5 @@ pub use cover::covers;
 pub use geometry::{Geometry, geometry};
 pub use placement::{Move, Placement, PlacementError, rebalance, rebalance_volume};
 pub use promotion::{CLASSES, Candidate, Detector, TIER_MAX, choose, class_rank};
-pub use repair::{Opening, Policy, Seen, Step, by_need, opening, renewals, repair_steps};
+pub use repair::{Opening, Policy, Seen, by_need, opening, renewals};
 pub use retention::{Roots, collection_floor, forget_before_us};

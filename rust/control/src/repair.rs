@@ -1,10 +1,9 @@
 //! What to do about lost nodes.
 //!
 //! At opening nothing runs, so lost members are replaced in one step under the recovery's fence. While running,
-//! members are replaced one step at a time and writes never wait [14].
+//! they are made anew in their places, and writes never wait [14]. Which copies go to other nodes, [`crate::placement`] says.
 
 use aurora_proto::{Manifest, Membership, NodeId, NodeInfo, NodeSet, Replacement};
-use aurora_redo::PgId;
 
 /// What was found where a node should be.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -128,92 +127,6 @@ pub fn renewals(manifest: &Manifest, lost: &[(NodeId, Seen)]) -> Vec<Replacement
         ))
     };
     manifest.nodes.iter().filter(there).map(anew).collect()
-}
-
-/// One step of a repair by another node while the cluster runs. Membership steps are made by CAS, in the order that
-/// `aurora_proto::membership` describes.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub enum Step {
-    /// Let the spare join beside the lost member.
-    Begin {
-        /// The group.
-        pg: PgId,
-        /// The lost member.
-        from: NodeId,
-        /// The spare.
-        to: NodeId,
-    },
-    /// Fill the spare from the others.
-    Hydrate {
-        /// The group.
-        pg: PgId,
-        /// The spare.
-        to: NodeId,
-    },
-    /// The spare has everything: the lost member goes.
-    Complete {
-        /// The group.
-        pg: PgId,
-        /// The lost member.
-        from: NodeId,
-        /// The spare.
-        to: NodeId,
-    },
-    /// The lost member came back before the spare was complete: the spare goes.
-    Revert {
-        /// The group.
-        pg: PgId,
-        /// The member that came back.
-        from: NodeId,
-        /// The spare.
-        to: NodeId,
-    },
-}
-
-/// The next steps, at most one per group: `living` nodes answer, `spares` stand in for lost ones in the same zone, and
-/// `complete(pg, node)` says whether a copy has everything.
-pub fn repair_steps(
-    manifest: &Manifest,
-    living: NodeSet,
-    spares: &[(NodeId, NodeId)],
-    complete: impl Fn(PgId, NodeId) -> bool,
-) -> Vec<Step> {
-    let groups = manifest
-        .pgs
-        .iter()
-        .enumerate()
-        .map(|(index, members)| (PgId(index as u32), members));
-    groups
-        .filter_map(|(pg, members)| step(pg, members, living, spares, &complete))
-        .collect()
-}
-
-fn step(
-    pg: PgId,
-    members: &Membership,
-    living: NodeSet,
-    spares: &[(NodeId, NodeId)],
-    complete: &impl Fn(PgId, NodeId) -> bool,
-) -> Option<Step> {
-    let mut hydrate = None;
-    for (from, to) in members.moves() {
-        if complete(pg, to) && living.contains(to) {
-            return Some(Step::Complete { pg, from, to });
-        }
-        if living.contains(from) && complete(pg, from) {
-            return Some(Step::Revert { pg, from, to });
-        }
-        if living.contains(to) {
-            hydrate = Some(Step::Hydrate { pg, to });
-        }
-    }
-    let lost = members.nodes().difference(living);
-    let begin = spares.iter().find(|(from, to)| {
-        lost.contains(*from) && living.contains(*to) && members.begin_replace(*from, *to).is_ok()
-    });
-    begin
-        .map(|&(from, to)| Step::Begin { pg, from, to })
-        .or(hydrate)
 }
 
 /// Puts repairs into the order in which they are done: those of the groups with the fewest healthy copies first, and of equals those
@@ -364,37 +277,6 @@ mod tests {
         let mut moving = m.clone();
         moving.pgs[0] = m.pgs[0].begin_replace(NodeId(5), NodeId(6)).unwrap();
         assert_eq!(renewed(&moving, &[at(4, 3)]), [], "one thing at a time");
-    }
-
-    #[test]
-    fn a_repair_goes_step_by_step() {
-        let mut m = manifest();
-        let spares = [(NodeId(5), NodeId(6))];
-        let (pg, from, to) = (PgId(0), NodeId(5), NodeId(6));
-        let living = nodes(&[0, 1, 2, 3, 4, 6]);
-        let steps = |m: &Manifest, living, done: &[u16]| {
-            repair_steps(m, living, &spares, |_, node| done.contains(&node.0))
-        };
-        assert_eq!(steps(&m, living.with(from), &[]), []);
-        assert_eq!(steps(&m, living, &[]), [Step::Begin { pg, from, to }]);
-        assert_eq!(steps(&m, living.without(to), &[]), [], "a spare must live");
-        m.pgs[0] = m.pgs[0].begin_replace(from, to).unwrap();
-        assert_eq!(steps(&m, living, &[0, 1]), [Step::Hydrate { pg, to }]);
-        assert_eq!(
-            steps(&m, living, &[0, 6]),
-            [Step::Complete { pg, from, to }]
-        );
-        assert_eq!(
-            steps(&m, living.with(from), &[5]),
-            [Step::Revert { pg, from, to }]
-        );
-        assert_eq!(
-            steps(&m, living.with(from), &[]),
-            [Step::Hydrate { pg, to }],
-            "back, but behind"
-        );
-        m.pgs[0] = m.pgs[0].complete(from, to).unwrap();
-        assert_eq!(steps(&m, living, &[]), []);
     }
 
     #[test]
