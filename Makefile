@@ -79,6 +79,7 @@ sim: ## The simulator and the fuzz targets: their tests, then SEEDS=n worlds fro
 .PHONY: sim-scale
 sim-scale: ## What volumes of 13,107 groups on 6, 60 and 1,000 nodes cost, as tables
 	cargo run --locked --release -p aurora-sim -- --scale
+	cargo test --locked --release -p aurora-runtime --lib the_status_of_the_largest_volume -- --nocapture
 
 .PHONY: sim-mutations
 sim-mutations: ## Each planted mistake until the simulator catches it, as a table

@@ -37,6 +37,34 @@ def test_metrics_have_auroras_names_and_units() -> None:
             assert open_now.values["instance-1"] == 1
 
 
+def figures(db: au.Cluster) -> dict[str, float]:
+    return {metric.name: metric.values[""] for metric in db.metrics() if metric.label is None}
+
+
+def test_commits_reads_writes_and_history_are_counted() -> None:
+    with au.open(memory=True) as db:
+        readings = db.create_table("readings", Reading)
+        before = figures(db)
+        for key in range(20):
+            with db.transaction() as tx:
+                tx.insert(readings, Reading(key, key))
+        db.failover(force=True)  # The next writer has nothing in its cache.
+        db.get(readings, 1)
+        after = figures(db)
+        for name in ("VolumeWriteIOPs", "BacktrackChangeRecordsCreationRate", "BacktrackChangeRecordsStored"):
+            assert after[name] >= before[name] + 20, name
+        assert after["VolumeReadIOPs"] > before["VolumeReadIOPs"]
+        assert min(after["CommitLatency"], after["CommitThroughput"], after["BacktrackWindowActual"]) > 0
+        assert after["BacktrackWindowAlert"] == after["aurora_engine_repairs_pending"] == 0
+        assert db.parallel_query_counters().items() <= after.items()
+
+
+def test_the_bytes_left_heed_the_limit_of_the_volume() -> None:
+    """They were counted from 128 TiB, also where the volume was about to be full."""
+    with au.open(memory=True, segment_bytes=16 << 20, volume_bytes_max=70 << 20) as db:
+        assert figures(db)["AuroraVolumeBytesLeftTotal"] == (4 - db.status().segments) * (16 << 20)
+
+
 def test_the_endpoint_serves_them_as_text() -> None:
     pytest.importorskip("prometheus_client")
     db = au.open(memory=True, replicas=1)

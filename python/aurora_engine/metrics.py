@@ -1,7 +1,7 @@
 """Metrics under the names that Aurora's users know, in one registry, and a Prometheus endpoint that is off by default.
 
-A metric is read when it is asked for; nothing is counted beside what ``Cluster.status()`` knows. Names that begin with
-``aurora_engine_`` are this library's own.
+A metric is read when it is asked for, and reading changes none. Rates are of Aurora's periods, the last minute or the
+last five, or of the time since the opening where that is shorter. Names with ``aurora_engine_`` are this library's own.
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from threading import Thread
 from typing import TYPE_CHECKING, Any, Self
 
-from aurora_engine.exceptions import InvalidOption
+from aurora_engine.exceptions import AuroraError, InvalidOption
 
 if TYPE_CHECKING:
     from wsgiref.simple_server import WSGIServer
@@ -21,7 +21,8 @@ if TYPE_CHECKING:
 
 INSTANCE = "DBInstanceIdentifier"
 """The label that names an instance."""
-_VOLUME_BYTES_MAX = 128 << 40
+_MINUTE_S = 60
+_PQ_GAUGES = ("Aurora_pq_request_in_progress", "Aurora_pq_scan_cache_bytes")
 
 
 @dataclass(frozen=True, slots=True)
@@ -45,7 +46,7 @@ def metrics_of(cluster: Cluster) -> list[Metric]:
     status, events = cluster.status(), Counter(event.what for event in cluster.events())
     replicas = [instance for instance in status.instances if instance.role == "replica"]
     lags = {instance.name: instance.lag_ms for instance in replicas}
-    used = max((node.bytes for node in status.nodes), default=0) + status.log_bytes
+    left = max(0, status.volume_bytes_max - status.segments * status.segment_bytes)
 
     def one(name: str, text: str, value: float, *, total: bool = False) -> Metric:
         return Metric(name, text, None, {"": value}, total)
@@ -62,8 +63,9 @@ def metrics_of(cluster: Cluster) -> list[Metric]:
             "DatabaseConnections", "Views and transactions open through the instance's endpoints", INSTANCE,
             {instance.name: float(instance.connections) for instance in status.instances},
         ),
-        one("VolumeBytesUsed", "Bytes of one copy: the largest node's layers, and the log", float(used)),
-        one("AuroraVolumeBytesLeftTotal", "Bytes that the volume may grow", float(max(0, _VOLUME_BYTES_MAX - used))),
+        one("VolumeBytesUsed", "Bytes stored for one copy of the volume", float(status.used_bytes)),
+        one("AuroraVolumeBytesLeftTotal", "Bytes that the volume may grow", float(left)),
+        one("BacktrackChangeRecordsStored", "Log records that a backtrack can take back", float(status.change_records)),
         Metric(
             "aurora_engine_replica_rejoins", "How often a replica was too far behind and dropped its cache", INSTANCE,
             {instance.name: float(instance.rejoins) for instance in replicas}, total=True,
@@ -80,8 +82,40 @@ def metrics_of(cluster: Cluster) -> list[Metric]:
             "aurora_engine_repaired_records", "Records given to copies that lacked them",
             float(status.background.repaired_records), total=True,
         ),
+        one("aurora_engine_repairs_pending", "Copies to be filled yet", float(status.background.repairs_pending)),
+        one("aurora_engine_moves_pending", "Copies to go to another node yet", float(status.background.moves_pending)),
+        one(
+            "aurora_engine_nodes_silent", "Storage nodes whose disks do not answer",
+            float(sum(node.state == "silent" for node in status.nodes)),
+        ),
+        *(one(*figure) for figure in (*_rates(cluster), *_backtrack_window(cluster))),
+        *(
+            one(name, "Parallel query: see parallel_query_counters()", float(count), total=name not in _PQ_GAUGES)
+            for name, count in cluster.parallel_query_counters().items()
+        ),
     ]  # fmt: skip
     return [metric for metric in found if metric.values]
+
+
+def _rates(cluster: Cluster) -> Iterator[tuple[str, str, float]]:
+    """Name, help and value of what is counted over a period."""
+    minute, five = cluster._activity(_MINUTE_S), cluster._activity(5 * _MINUTE_S)  # noqa: SLF001 - for this module
+    latency_ms = minute["commit_us"] / max(minute["commits"], 1) / 1000
+    yield "CommitLatency", "Mean time until a commit was durable in the last minute, ms", latency_ms
+    yield "CommitThroughput", "Commits a second in the last minute", minute["commits"] / minute["seconds"]
+    yield "VolumeReadIOPs", "Pages fetched from storage in the last 5 minutes", five["reads"]
+    yield "VolumeWriteIOPs", "Batches of log records sent to storage in the last 5 minutes", five["writes"]
+    yield "BacktrackChangeRecordsCreationRate", "Log records made in the last 5 minutes", five["records"]
+
+
+def _backtrack_window(cluster: Cluster) -> Iterator[tuple[str, str, float]]:
+    """The same of the window. It is read from storage: when that fails, the other metrics are needed all the more."""
+    try:
+        window = cluster.backtrack_window
+    except AuroraError:
+        return
+    yield "BacktrackWindowActual", "How far back the cluster can go, minutes", window.actual.total_seconds() / _MINUTE_S
+    yield "BacktrackWindowAlert", "1 while there is no room for the whole window", float(window.allowed < window.target)
 
 
 class _Collector:

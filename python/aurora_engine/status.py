@@ -24,7 +24,7 @@ class NodeStatus:
     device: int
     """The device it lies on: nodes of one device fail together."""
     state: str
-    """``healthy``, ``repairing``, ``lost``, or ``unreachable`` while an injected fault keeps it away."""
+    """``healthy``, ``repairing``, ``lost``, ``silent`` while its disk hangs, ``unreachable`` by an injected fault."""
     tail: bool
     """Whether it keeps the end of the log and no pages; see ``tails`` of ``open``."""
     bytes: int
@@ -175,6 +175,12 @@ class Status:
     """How many devices the copies really lie on."""
     fault_domains: str
     """What that means, in a sentence."""
+    used_bytes: int
+    """Bytes of one copy of the volume: layers, blobs, and records that are not yet in layers."""
+    volume_bytes_max: int
+    """The size that the volume may grow to, in whole segments."""
+    change_records: int
+    """Log records that a backtrack can take back."""
     log_bytes: int
     """Bytes of the hot logs that are not yet in layers."""
     cache: CacheStatus

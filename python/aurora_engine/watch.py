@@ -18,7 +18,7 @@ from aurora_engine.status import size
 
 EVENTS_SHOWN = 12
 """How many of the latest events are drawn."""
-_COLOURS = {"healthy": "green", "repairing": "yellow", "unreachable": "magenta", "lost": "red"}
+_COLOURS = {"healthy": "green", "repairing": "yellow", "unreachable": "magenta", "silent": "red", "lost": "red"}
 _ROLES = {"writer": "bold", "crashed": "red", "fenced": "red"}
 
 

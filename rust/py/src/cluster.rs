@@ -588,6 +588,19 @@ impl Cluster {
         Ok(counters)
     }
 
+    /// What the volume has done in about so many of the latest seconds.
+    fn _activity(&self, py: Python<'_>, seconds: u64) -> PyResult<BTreeMap<&'static str, f64>> {
+        let activity = self.db.cluster(py)?.activity(Duration::from_secs(seconds));
+        Ok(BTreeMap::from([
+            ("seconds", activity.period.as_secs_f64()),
+            ("commits", activity.commits as f64),
+            ("commit_us", activity.commit_us as f64),
+            ("records", activity.records as f64),
+            ("writes", activity.writes as f64),
+            ("reads", activity.reads as f64),
+        ]))
+    }
+
     fn _add_replica(
         &self,
         py: Python<'_>,

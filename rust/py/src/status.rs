@@ -23,6 +23,9 @@ pub fn status_dict<'py>(py: Python<'py>, status: &Status) -> PyResult<Bound<'py,
     out.set_item("copies", copies(py, &status.copies)?)?;
     out.set_item("devices", status.devices)?;
     out.set_item("fault_domains", status.fault_domains())?;
+    out.set_item("used_bytes", status.used_bytes)?;
+    out.set_item("volume_bytes_max", status.volume_bytes_max)?;
+    out.set_item("change_records", status.change_records)?;
     out.set_item("log_bytes", status.log_bytes)?;
     out.set_item("cache", cache(py, &status.cache)?)?;
     out.set_item("instances", instances(py, status)?)?;
@@ -73,6 +76,7 @@ fn state_name(state: NodeState) -> &'static str {
     match state {
         NodeState::Healthy => "healthy",
         NodeState::Repairing => "repairing",
+        NodeState::Silent => "silent",
         NodeState::Lost => "lost",
         NodeState::Unreachable => "unreachable",
     }

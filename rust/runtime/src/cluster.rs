@@ -41,6 +41,7 @@ use crate::roster::Roster;
 use crate::scan::PqCounters;
 use crate::scan_cache::ScanCache;
 use crate::scan_helpers::ScanHelpers;
+use crate::silence::Silences;
 use crate::threads;
 use crate::volume::{EmbeddedVolume, Failure};
 use crate::warm::Warm;
@@ -73,6 +74,7 @@ pub(crate) struct Shared {
     pub(crate) maintenance: Maintenance,
     /// Nodes that are lost, and what is done about them.
     pub(crate) rebuilds: Rebuilds,
+    pub(crate) silences: Silences,
     pub(crate) rearranging: Rearranging,
     pub(crate) backups: Backups,
     /// What of a restore is still to come, or was when the cluster was opened.
@@ -222,6 +224,7 @@ impl Cluster {
             read_only: opened.read_only,
             maintenance: Maintenance::new(opened.jobs),
             rebuilds: Rebuilds::default(),
+            silences: Silences::default(),
             rearranging: Rearranging::default(),
             backups: Backups::default(),
             filling: site.filling,
@@ -246,6 +249,8 @@ impl Cluster {
             let events = &shared.instances.events;
             events.note("instances not read", writer.name(), unread, None);
         }
+        // Before any thread calls a disk that is not watched yet.
+        shared.listen_to_nodes(Duration::ZERO);
         let threads = Mutex::new(threads::start(&shared)?);
         let lock = site.lock.map(Arc::new);
         if let Some(lock) = &lock {
@@ -739,6 +744,7 @@ impl Handle {
             // A thread that panicked has been reported on standard error; closing goes on.
             let _ = thread.join();
         }
+        self.shared.stop_listening();
         // Whoever is in the middle of a write, a repair or a change of the manifest ends it; whoever comes later finds the cluster closed.
         // Only then may another owner come.
         self.shared.work.end();

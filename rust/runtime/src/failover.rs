@@ -320,7 +320,7 @@ impl Shared {
         done
     }
 
-    /// Looks after the instances until the cluster is closed.
+    /// Looks after the instances, and listens to the nodes, until the cluster is closed.
     pub(crate) fn control(self: &Arc<Self>) {
         let detection = self.options.detection;
         let look_every = (detection / LOOKS).clamp(Duration::from_millis(1), LOOK_EVERY_MAX);
@@ -337,6 +337,9 @@ impl Shared {
             if pause_us > 0 {
                 detector.excuse(pause_us);
             }
+            let listened_us = now_us - last_us - pause_us.max(0);
+            self.listen_to_nodes(Duration::from_micros(listened_us.unsigned_abs()));
+            self.volume.meter.sample(self.volume.meter.age());
             last_us = now_us;
             self.crash_if_due();
             self.look_after(&mut detector, now_us);

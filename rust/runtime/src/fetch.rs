@@ -60,6 +60,7 @@ impl Fetcher {
                 Ok(found) => {
                     let took_us = u64::try_from(asked.elapsed().as_micros()).unwrap_or(u64::MAX);
                     self.router.lock().on_reply(id, took_us);
+                    volume.meter.read();
                     for (node, error) in failures {
                         if matches!(
                             error,

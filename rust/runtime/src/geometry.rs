@@ -21,7 +21,7 @@ impl Shared {
         if self.volume.failure().is_some() {
             return Ok(());
         }
-        let away = self.rebuilds.away_for(self.options.narrow_after);
+        let away = self.away_for(self.options.narrow_after);
         // Held to the end: the volume does not grow, and nobody else changes the manifest.
         let mut meta = self.meta.lock();
         let manifest = &meta.manifest;

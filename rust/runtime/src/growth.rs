@@ -73,7 +73,8 @@ impl Shared {
         })
     }
 
-    fn segment_bytes(&self) -> u64 {
+    /// Bytes of a segment.
+    pub(crate) fn segment_bytes(&self) -> u64 {
         let geometry = self.volume.geometry();
         geometry.segment_pages * geometry.page_bytes as u64
     }

@@ -37,6 +37,8 @@
 //! | `membership`, `rearrange` | which nodes hold a group, where there are more than six; copies that go from one to another |
 //! | `nodes` | nodes that are added, drained and removed |
 //! | `geometry` | three of four while a zone is away for long |
+//! | `silence`, `watched`, `watchdog` | nodes whose disks hang: found, and waited for by nobody |
+//! | `meter` | commits, reads and writes, counted for metrics |
 //! | `metastore`, `lock`, `layout` | the manifest in seven places, one owner, where things lie |
 //!
 //! Locks, in the order in which they may be taken: the manifest; the lead; a device's `io`; then one of: the writer, a node's copies,
@@ -88,6 +90,7 @@ mod members;
 mod membership;
 mod mend;
 mod metastore;
+mod meter;
 mod node;
 mod nodes;
 mod open;
@@ -114,6 +117,7 @@ mod scan_runs;
 mod scan_spill;
 mod scan_split;
 mod shelf;
+mod silence;
 mod smallfile;
 mod sort;
 mod status;
@@ -128,6 +132,8 @@ mod unfinished;
 mod volume;
 mod waiters;
 mod warm;
+mod watchdog;
+mod watched;
 
 pub use aurora_control::{CLASSES, Candidate};
 pub use backtrack::{Backtracked, SnapshotInfo, Target, WINDOW_MAX, Window};
@@ -148,6 +154,7 @@ pub use instances::{Choose, REPLICAS_MAX, ReplicaSpec};
 pub use load::BulkLoad;
 pub use lock::release_in_fork;
 pub use lockwait::LOCK_TIMEOUT_DEFAULT;
+pub use meter::Activity;
 pub use options::{NodePlacement, OpenOptions};
 pub use ordered::{OrderedError, OrderedScan, Walk};
 pub use osdisk::OsDisk;

@@ -281,6 +281,9 @@ impl Shared {
         let soon = self.maintenance.flush_soon.swap(false, Ordering::Relaxed);
         for device in self.volume.devices().iter() {
             // A disk that stands still must not hold up what is done for the others.
+            if device.nodes().iter().any(|id| self.is_hung(id)) {
+                continue;
+            }
             if let Err(error) = device.io_unless_stalled().map(drop) {
                 self.maintenance.note(error);
                 continue;
@@ -348,7 +351,8 @@ impl Shared {
     /// Compacts and collects each node within its share of the budget.
     pub(crate) fn rewrite(&self, budget: u64) {
         let roots = self.roots();
-        let full = self.full();
+        let mut full = self.full();
+        full.retain(|node| !node.gate.is_hung());
         let share = budget / full.len().max(1) as u64;
         let images = SharedImages::new(&roots);
         for node in full {
@@ -370,7 +374,8 @@ impl Shared {
     }
 
     fn scrub(&self, budget: u64, turn: &mut Turn) {
-        let nodes = self.living();
+        let mut nodes = self.living();
+        nodes.retain(|node| !node.gate.is_hung());
         let Some(node) = nodes.get(turn.scrub_next % nodes.len().max(1)) else {
             return;
         };

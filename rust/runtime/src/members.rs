@@ -90,7 +90,9 @@ impl EmbeddedVolume {
     }
 
     fn way_back(&self) -> &'static str {
-        if self.nodes().iter().any(|node| node.gate.is_on()) {
+        if self.nodes().iter().any(|node| node.gate.is_hung()) {
+            "the disks of some nodes are silent: those are back when they answer"
+        } else if self.nodes().iter().any(|node| node.gate.is_on()) {
             "injected faults keep nodes away, which are back when those end"
         } else {
             "open the cluster again to rebuild lost directories from the copies that are left, or bring the directories back first"

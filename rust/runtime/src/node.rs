@@ -92,7 +92,7 @@ impl Node {
         self.lost.load(Ordering::Acquire)
     }
 
-    /// True while the node takes part in commits: it is there, so is its log, and no injected fault keeps it away.
+    /// True while the node takes part in commits: it is there, so is its log, and neither a hung disk nor an injected fault keeps it away.
     pub(crate) fn acknowledges(&self) -> bool {
         self.has_log() && !self.gate.is_closed()
     }

@@ -99,6 +99,11 @@ impl Cluster {
                 format!("{node}, which has copies of {copies} groups"),
             ));
         }
+        if shared.is_hung(id) {
+            // Its log cannot be closed in the middle of a write.
+            let got = format!("{node}, which is silent");
+            return Err(refused("node", "one whose disk answers, or is gone", got));
+        }
         let draining = meta.manifest.draining();
         check_left(&meta.manifest, id, draining.with(id))?;
         shared.remove_node(&mut meta, id)
@@ -115,7 +120,7 @@ impl Cluster {
 }
 
 /// Each zone keeps as many nodes that are not to go as it has copies of a group: two, or one of each kind.
-fn check_left(manifest: &Manifest, id: NodeId, leaving: NodeSet) -> Result<(), Error> {
+pub(crate) fn check_left(manifest: &Manifest, id: NodeId, leaving: NodeSet) -> Result<(), Error> {
     let zone = manifest.node(id).map(|info| &info.az);
     let tails = manifest.tails();
     let (needed, expected) = match tails.is_empty() {

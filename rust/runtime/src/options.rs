@@ -25,6 +25,8 @@ pub const DETECTION_DEFAULT: Duration = Duration::from_secs(1);
 pub const DETECTION_MIN: Duration = Duration::from_millis(10);
 /// What is lost together, a zone with its directories, is then found lost together, and what was only moved about may be back.
 pub const REBUILD_AFTER_DEFAULT: Duration = Duration::from_secs(1);
+/// A disk that is only busy has answered by then.
+pub const SILENT_AFTER_DEFAULT: Duration = Duration::from_secs(10);
 /// A node that could be made anew in its place has been by then.
 pub const REPLACE_AFTER_DEFAULT: Duration = Duration::from_secs(60);
 /// A zone that is away for so long may be away for hours, in which one node more may be lost.
@@ -78,9 +80,11 @@ pub struct OpenOptions {
     pub detection: Duration,
     /// A node that is lost while the cluster is open is made anew after so long; with [`Duration::MAX`] when it is opened again.
     pub rebuild_after: Duration,
-    /// What a node had that has been lost for so long is made anew on others of its zone, where there are more than two.
+    /// A node on a disk of its own is silent when a call has not returned for so long: nobody waits for it until that does.
+    pub silent_after: Duration,
+    /// What a node had that has been lost or silent for so long is made anew on others of its zone, where there are more than two.
     pub replace_after: Duration,
-    /// When all nodes of a zone have been lost for so long, writes need three of the other four, until they are whole again.
+    /// When all nodes of a zone have been lost or silent for so long, writes need three of the other four, until they are whole again.
     pub narrow_after: Duration,
     /// The volume is not to become larger than this.
     pub volume_bytes_max: u64,
@@ -113,6 +117,7 @@ impl OpenOptions {
             replicas: 0,
             detection: DETECTION_DEFAULT,
             rebuild_after: REBUILD_AFTER_DEFAULT,
+            silent_after: SILENT_AFTER_DEFAULT,
             replace_after: REPLACE_AFTER_DEFAULT,
             narrow_after: NARROW_AFTER_DEFAULT,
             volume_bytes_max: VOLUME_BYTES_MAX,

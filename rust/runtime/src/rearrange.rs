@@ -1,5 +1,5 @@
 //! Copies go from node to node while the cluster is open: a node that was added gets its share, one that is to go loses what it has, and what
-//! a lost node had is made anew on others of its zone when its own place cannot be used.
+//! a lost or silent node had is made anew on others of its zone when its own place cannot be used.
 //!
 //! ```text
 //!   begin      the newcomer has an empty copy, and the quorums of both memberships are needed; what is durable has met both; CAS [4]
@@ -18,6 +18,7 @@ use parking_lot::Mutex;
 
 use crate::Error;
 use crate::cluster::Shared;
+use crate::silence::without_spare;
 
 /// Groups of which a copy moves at a time: each has a source and a receiver that have other work too.
 const MOVING_MAX: usize = 8;
@@ -35,6 +36,8 @@ struct State {
     /// Whether a manifest with the steps was written is not known: both quorums are needed until one is.
     in_doubt: bool,
     planned: VecDeque<Move>,
+    /// Who was away for long when they were planned.
+    away: NodeSet,
     /// For these the loads were found to be even.
     even: Option<Facts>,
 }
@@ -164,14 +167,14 @@ impl Shared {
     fn next_steps(&self, manifest: &Manifest, state: &mut State) -> Result<Vec<Step>, Error> {
         let groups = (0..).map(PgId).zip(&manifest.pgs);
         let moving: Vec<_> = groups.filter(|(_, pg)| !pg.settled()).collect();
+        let away = self.away_for(self.options.replace_after);
         let ends = moving
             .iter()
-            .filter_map(|(pg, members)| self.end_of(*pg, members));
+            .filter_map(|(pg, members)| self.end_of(*pg, members, away));
         let ends: Vec<Step> = ends.collect();
         if !ends.is_empty() {
             return Ok(ends);
         }
-        let away = self.rebuilds.away_for(self.options.replace_after);
         // Who was lost just now is made anew first, which takes groups that stand still.
         let is_waited_for = !self.volume.gone().difference(away).is_empty();
         if moving.len() >= MOVING_MAX || is_waited_for || !manifest.out().is_empty() {
@@ -191,12 +194,12 @@ impl Shared {
     }
 
     /// How a move under way ends, if it can by now.
-    fn end_of(&self, pg: PgId, members: &Membership) -> Option<Step> {
+    fn end_of(&self, pg: PgId, members: &Membership, away: NodeSet) -> Option<Step> {
         let is_there = |id| self.volume.node(id).is_some_and(|node| node.has_log());
         members.moves().find_map(|(from, to)| {
             let (next, leaves) = if self.has_all(pg, to) {
                 (members.complete(from, to), from)
-            } else if !is_there(to) && is_there(from) {
+            } else if (!is_there(to) || away.contains(to)) && is_there(from) {
                 (members.revert(from, to), to)
             } else {
                 return None;
@@ -213,6 +216,10 @@ impl Shared {
 
     /// Finds what is to move, unless it is known that nothing is.
     fn plan(&self, manifest: &Manifest, away: NodeSet, state: &mut State) {
+        if std::mem::replace(&mut state.away, away) != away {
+            // Who is back keeps what has not begun to move.
+            state.planned.clear();
+        }
         if !state.planned.is_empty() {
             return;
         }
@@ -223,7 +230,8 @@ impl Shared {
         };
         let draining = manifest.draining();
         // A zone without enough others waits for its nodes.
-        let leaving = [draining.union(away), draining].into_iter();
+        let replaced = away.difference(without_spare(manifest, away));
+        let leaving = [draining.union(replaced), draining].into_iter();
         for leaving in leaving {
             if state.even.as_ref() == Some(&facts(leaving)) {
                 return;

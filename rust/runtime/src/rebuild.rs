@@ -138,7 +138,7 @@ impl Rebuilds {
     }
 
     /// Nodes that have been lost for so long.
-    pub(crate) fn away_for(&self, long: Duration) -> NodeSet {
+    pub(crate) fn lost_for(&self, long: Duration) -> NodeSet {
         let known = self.0.lock();
         let away = known.iter().filter(|(_, known)| {
             matches!(known.stage, Stage::Lost) && known.since.elapsed() >= long

@@ -1,15 +1,20 @@
 //! What a cluster reports about itself.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
+use aurora_control::placement::COPIES_PER_ZONE;
 use aurora_engine::Role;
 use aurora_page::Lsn;
 use aurora_proto::{Copy, NodeId, NodeInfo, Points, Volume};
-use aurora_redo::PgId;
+use aurora_redo::{History, Interval, PgId};
 
 use crate::cluster::{Cluster, Shared};
+use crate::growth::segments_max;
 use crate::instance::Instance;
+use crate::meter::Activity;
 use crate::node::Node;
+use crate::silence::without_spare;
 
 /// A node on a disk of its own is always a little behind; so many records are more than that.
 const LAG_MAX: u64 = 10_000;
@@ -25,6 +30,8 @@ pub enum NodeState {
     Lost,
     /// An injected fault keeps it away; it catches up when that ends.
     Unreachable,
+    /// Its disk neither answers nor fails; it catches up when that answers.
+    Silent,
 }
 
 /// One storage node.
@@ -166,6 +173,14 @@ pub struct Status {
     pub devices: usize,
     /// The zone that was away for so long that its copies do not count.
     pub zone_out: Option<String>,
+    /// Nodes that have been away for long, and whose zones have no other node to take their copies.
+    pub without_spare: Vec<NodeId>,
+    /// Bytes of one copy of the volume: layers, blobs, and records that are not yet in layers.
+    pub used_bytes: u64,
+    /// The size that the volume may grow to, in whole segments.
+    pub volume_bytes_max: u64,
+    /// Log records of the present History above the floor: what a backtrack can take back.
+    pub change_records: u64,
     /// Bytes of the hot logs that are not yet in layers, over all devices.
     pub log_bytes: u64,
     /// The buffer pool.
@@ -181,7 +196,7 @@ impl Status {
     pub fn fault_domains(&self) -> String {
         let zones: std::collections::BTreeSet<&str> =
             self.nodes.iter().map(|node| node.az.as_str()).collect();
-        let sentence = match (self.path.is_some(), self.devices) {
+        let mut sentence = match (self.path.is_some(), self.devices) {
             (false, _) => format!(
                 "{} directories on memory disks: nothing survives this process",
                 self.nodes.len()
@@ -199,6 +214,10 @@ impl Status {
                 )
             }
         };
+        let waits = |node: &&NodeStatus| self.without_spare.contains(&node.id);
+        for NodeStatus { az, path, .. } in self.nodes.iter().filter(waits) {
+            sentence = format!("{sentence}; {az} has no node to take the copies of {path}");
+        }
         match &self.zone_out {
             None => sentence,
             Some(zone) => format!(
@@ -209,6 +228,12 @@ impl Status {
 }
 
 impl Cluster {
+    /// What the volume has done in the latest period of about this length: five minutes at the most, and since it was opened.
+    pub fn activity(&self, period: Duration) -> Activity {
+        let meter = &self.shared().volume.meter;
+        meter.within(period, meter.age())
+    }
+
     /// What the cluster is like now.
     pub fn status(&self) -> Status {
         let shared = self.shared();
@@ -217,6 +242,9 @@ impl Cluster {
         let vdl = volume.vdl();
         let meta = shared.meta.lock();
         let manifest = &meta.manifest;
+        let uptos = volume.durable_by_group(vdl);
+        let away = shared.away_for(shared.options.replace_after);
+        let segment_bytes = shared.segment_bytes();
         let draining = manifest.draining();
         let mut groups: BTreeMap<NodeId, usize> = BTreeMap::new();
         let held = manifest.pgs.iter().flat_map(|pg| pg.nodes().iter());
@@ -224,11 +252,12 @@ impl Cluster {
         let status = |info: &NodeInfo| NodeStatus {
             groups: groups.get(&info.id).copied().unwrap_or_default(),
             draining: draining.contains(info.id),
-            ..node_status(shared, info, vdl)
+            ..node_status(shared, info, vdl, &uptos)
         };
         let nodes: Vec<NodeStatus> = manifest.nodes.iter().map(status).collect();
         let devices: std::collections::BTreeSet<u64> =
             nodes.iter().map(|node| node.device).collect();
+        let used_bytes = used_bytes(shared, &nodes);
         let cache = shared.instances.writer().cache_stats();
         Status {
             cluster: manifest.cluster.to_string(),
@@ -242,13 +271,18 @@ impl Cluster {
             segment_bytes: manifest.segment_pages * u64::from(manifest.page_bytes),
             page_bytes: manifest.page_bytes as usize,
             nodes,
-            copies: copies(shared, vdl),
+            copies: copies(shared, &uptos),
             devices: devices.len(),
             zone_out: volume
                 .out()
                 .first()
                 .and_then(|node| manifest.node(node))
                 .map(|info| info.az.clone()),
+            without_spare: without_spare(manifest, away).iter().collect(),
+            used_bytes,
+            volume_bytes_max: segments_max(shared.options.volume_bytes_max, segment_bytes)
+                * segment_bytes,
+            change_records: records_between(&manifest.history, manifest.collection_floor, vdl),
             log_bytes: volume
                 .devices()
                 .iter()
@@ -277,10 +311,33 @@ impl Cluster {
     }
 }
 
+/// Each zone has the whole volume, however many nodes share it. The fullest one is taken: another may have lost a node.
+fn used_bytes(shared: &Shared, nodes: &[NodeStatus]) -> u64 {
+    let mut zones: BTreeMap<&str, u64> = BTreeMap::new();
+    for status in nodes.iter().filter(|node| !node.tail) {
+        let node = shared.volume.node(status.id);
+        let unflushed = node.map_or(0, |node| node.store.unflushed_bytes());
+        *zones.entry(&status.az).or_default() += status.bytes + unflushed;
+    }
+    let full_copies = if shared.has_tails() {
+        1
+    } else {
+        COPIES_PER_ZONE as u64
+    };
+    zones.into_values().max().unwrap_or(0) / full_copies
+}
+
+/// Within an interval of a History every LSN is a record; between two, none is.
+fn records_between(history: &History, after: Lsn, upto: Lsn) -> u64 {
+    let within = |interval: &Interval| {
+        let before = interval.first.prev().max(after);
+        interval.last.min(upto).0.saturating_sub(before.0)
+    };
+    history.intervals().iter().map(within).sum()
+}
+
 /// How many groups have so many copies with everything that is durable.
-fn copies(shared: &Shared, vdl: Lsn) -> Vec<(usize, u64)> {
-    let pgs = (0..shared.volume.segments() as u32).map(PgId);
-    let uptos: Vec<Lsn> = pgs.map(|pg| shared.volume.pgcl(pg).min(vdl)).collect();
+fn copies(shared: &Shared, uptos: &[Lsn]) -> Vec<(usize, u64)> {
     let mut healthy = vec![0; uptos.len()];
     let nodes = shared.volume.nodes();
     for node in nodes.iter().filter(|node| node.acknowledges()) {
@@ -349,7 +406,7 @@ fn state(cluster: &Cluster) -> String {
     }
 }
 
-fn node_status(shared: &Shared, info: &NodeInfo, vdl: Lsn) -> NodeStatus {
+fn node_status(shared: &Shared, info: &NodeInfo, vdl: Lsn, uptos: &[Lsn]) -> NodeStatus {
     let status = |state, device, bytes, layers, complete_to| NodeStatus {
         id: info.id,
         az: info.az.clone(),
@@ -369,9 +426,21 @@ fn node_status(shared: &Shared, info: &NodeInfo, vdl: Lsn) -> NodeStatus {
     };
     let scls = scls(&node);
     let behind = scls.into_iter();
-    let behind = behind.filter(|(pg, scl)| *scl < shared.volume.pgcl(*pg).min(vdl));
+    let behind = behind.filter(|(pg, scl)| uptos.get(pg.0 as usize).is_some_and(|upto| scl < upto));
     let behind = behind.map(|(_, scl)| scl);
     let complete_to = behind.min().unwrap_or(vdl);
+    if node.gate.is_hung() {
+        // For the bytes of its blobs the disk would have to be asked.
+        let layers = node.store.layers();
+        let bytes = layers.iter().map(|layer| layer.bytes).sum();
+        return status(
+            NodeState::Silent,
+            node.device,
+            bytes,
+            layers.len(),
+            complete_to,
+        );
+    }
     let repairing = shared.maintenance.repairs(info.id)
         || shared.rebuilds.fills(info.id)
         || vdl.0 - complete_to.0 > LAG_MAX
@@ -390,4 +459,70 @@ fn node_status(shared: &Shared, info: &NodeInfo, vdl: Lsn) -> NodeStatus {
         node.store.layers().len(),
         complete_to,
     )
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Instant;
+
+    use aurora_control::Placement;
+    use aurora_page::VolumeId;
+    use aurora_proto::NodeSet;
+
+    use super::*;
+    use crate::{NodePlacement, OpenOptions};
+
+    /// A volume of so many groups, empty but for the first.
+    fn volume(nodes: usize, groups: u32) -> Cluster {
+        let place = |n| NodePlacement {
+            az: format!("az{}", n * 3 / nodes),
+            path: format!("node{n}").into(),
+        };
+        let options = OpenOptions {
+            nodes: Some((0..nodes).map(place).collect()),
+            ..OpenOptions::at("/cluster")
+        };
+        let disk = std::sync::Arc::new(aurora_store::MemDisk::new());
+        let cluster = Cluster::open_on(options, disk).unwrap();
+        let shared = cluster.shared();
+        let mut meta = shared.meta.lock();
+        let mut placement = Placement::of_volume(&meta.manifest, NodeSet::EMPTY).unwrap();
+        let more: Vec<_> = (1..groups)
+            .map(|pg| placement.place(PgId(pg)).unwrap())
+            .collect();
+        let mut next = meta.manifest.add_segment(more[0].clone()).unwrap();
+        next.pgs.extend_from_slice(&more[1..]);
+        meta.advance(next).unwrap();
+        more.into_iter()
+            .for_each(|members| shared.volume.add_segment(members));
+        drop(meta);
+        cluster
+    }
+
+    /// `make sim-scale` shows the table.
+    #[test]
+    fn the_status_of_the_largest_volume_is_as_short_as_that_of_a_small_one() {
+        println!("| nodes | groups | status(), the median of 5 |\n|---|---|---|");
+        for (nodes, groups) in [(6, 3), (6, 13_107), (60, 13_107)] {
+            let cluster = volume(nodes, groups);
+            let mut times = [(); 5].map(|()| {
+                let begun = Instant::now();
+                let status = cluster.status();
+                assert_eq!(status.nodes.len(), nodes);
+                assert_eq!(status.copies, [(6, u64::from(groups))]);
+                begun.elapsed()
+            });
+            times.sort_unstable();
+            println!("| {nodes} | {groups} | {:.2?} |", times[2]);
+        }
+    }
+
+    #[test]
+    fn lsns_that_a_branch_skipped_are_no_records() {
+        let history = History::new(VolumeId(1)).branch(Lsn(10), VolumeId(1), 1000);
+        let vdl = history.first_new_lsn().offset(4);
+        assert_eq!(records_between(&history, Lsn::NONE, vdl), 15);
+        assert_eq!(records_between(&history, Lsn(7), vdl), 8);
+        assert_eq!(records_between(&history, Lsn(7), Lsn(10)), 3);
+    }
 }

@@ -10,6 +10,7 @@ use crate::Error;
 use crate::backup::filling::Filling;
 use crate::cluster::Shared;
 use crate::device::Device;
+use crate::watched::Caller;
 
 type Body = Box<dyn FnOnce() + Send>;
 
@@ -25,7 +26,7 @@ const DEVICE: &str = "aurora-device";
 
 fn of_device(shared: &Arc<Shared>, device: &Arc<Device>) -> Body {
     let (device, shared) = (device.clone(), shared.clone());
-    Box::new(move || device.run(&shared.volume, &shared.stop))
+    Box::new(move || Caller::Log.runs(|| device.run(&shared.volume, &shared.stop)))
 }
 
 /// Starts the thread of a log that came while the cluster is open.
@@ -45,7 +46,10 @@ fn bodies(shared: &Arc<Shared>) -> Vec<(&'static str, Body)> {
             "aurora-log",
             Box::new(move || log.volume.run_log_thread(&log.stop)),
         ),
-        ("aurora-maint", Box::new(move || maintained.maintain())),
+        (
+            "aurora-maint",
+            Box::new(move || Caller::Background.runs(|| maintained.maintain())),
+        ),
         ("aurora-control", Box::new(move || controlled.control())),
     ];
     if shared.options.backup.is_some() && shared.read_only.is_none() {

@@ -23,6 +23,7 @@ use smallvec::SmallVec;
 
 use crate::Error;
 use crate::changes::ChangeClock;
+use crate::clock::wall_us;
 use crate::completions::CompletionQueue;
 use crate::device::{Device, Offered};
 use crate::faults::fates::{Fate, Fates};
@@ -30,6 +31,7 @@ use crate::faults::late::Late;
 use crate::gather::Gather;
 use crate::hydrate::referenced;
 use crate::lock::{DirectoryLock, LOCK_FILE};
+use crate::meter::Meter;
 use crate::node::Node;
 use crate::recover::first_acks;
 use crate::removals::Removals;
@@ -122,6 +124,7 @@ pub struct EmbeddedVolume {
     failed: AtomicBool,
     /// When pages changed last, for caches of scans.
     pub(crate) changes: ChangeClock,
+    pub(crate) meter: Meter,
     /// The thread that leads for commits that no thread waits for.
     log_thread: Mutex<Option<Arc<Parker>>>,
 }
@@ -172,6 +175,7 @@ impl EmbeddedVolume {
             failure: RwLock::new(None),
             failed: AtomicBool::new(false),
             changes: ChangeClock::new(since),
+            meter: Meter::new(),
             log_thread: Mutex::new(None),
         })
     }
@@ -260,6 +264,7 @@ impl EmbeddedVolume {
             let mut writer = self.writer.lock();
             let was_numbered = writer.numbered();
             *writer = install();
+            self.meter.cut();
             // Under the lock: what is newer must not be overwritten by what is older.
             writer.set_lost(self.mute());
             if self.end_halt() {
@@ -299,6 +304,13 @@ impl EmbeddedVolume {
     /// Up to where a write quorum of a group has everything.
     pub(crate) fn pgcl(&self, pg: PgId) -> Lsn {
         self.writer.lock().pgcl(pg)
+    }
+
+    /// Up to where a copy of each group must have everything to have all that is durable at this VDL.
+    pub(crate) fn durable_by_group(&self, vdl: Lsn) -> Vec<Lsn> {
+        let writer = self.writer.lock();
+        let groups = (0..writer.pgs() as u32).map(PgId);
+        groups.map(|pg| writer.pgcl(pg).min(vdl)).collect()
     }
 
     /// The newest record of a group.
@@ -645,6 +657,7 @@ impl EmbeddedVolume {
                 }
                 batches.push(batch);
             }
+            self.meter.sent(&batches, writer.numbered());
             self.polled.fetch_max(writer.numbered().0, Ordering::AcqRel);
         }
         match &*devices {
@@ -847,6 +860,10 @@ impl EmbeddedVolume {
         }
         let fenced = writer.fenced_by();
         let vdl = writer.vdl();
+        if vdl > self.vdl() {
+            // Before anybody is told: who has committed finds it counted.
+            self.meter.durable(vdl, wall_us());
+        }
         // Under the lock: a branch may set it back.
         let moved = self.vdl.fetch_max(vdl.0, Ordering::AcqRel) < vdl.0;
         drop(writer);

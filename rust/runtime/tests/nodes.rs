@@ -696,3 +696,30 @@ fn what_a_lost_node_had_is_made_anew_on_others_when_its_place_is_gone() {
         "opened again",
     );
 }
+
+/// The bytes in use were those of the largest node, which on eighteen nodes has a third of the volume.
+#[test]
+fn the_bytes_in_use_are_those_of_one_copy_on_any_number_of_nodes() {
+    for (zone, tails) in [(2, false), (6, false), (4, true)] {
+        let options = OpenOptions {
+            tails: Some(tails),
+            volume_bytes_max: (64 << 20) + 5,
+            ..spread("/c", [zone; 3])
+        };
+        let cluster = Cluster::open_on(options, Arc::new(MemDisk::new())).unwrap();
+        let rows = grow(&cluster, 0, 7) as u64;
+        let (status, written) = (cluster.status(), rows * 60_000);
+        let used = status.used_bytes;
+        assert!(
+            (written..written * 3 / 2).contains(&used),
+            "expected about {written}, got {used}"
+        );
+        assert_eq!(status.volume_bytes_max, 64 << 20);
+        check_bulk(&cluster, 1, "from storage");
+        let done = cluster.activity(Duration::MAX);
+        assert!(
+            done.commits >= rows && done.writes >= rows && done.reads > 0,
+            "{done:?}"
+        );
+    }
+}

@@ -15,6 +15,7 @@ use parking_lot::RwLock;
 
 use super::dice::Dice;
 use crate::layout::LOG_DIR;
+use crate::watched::{Watchdogs, WatchedDisk};
 
 /// What the files below a directory meet.
 #[derive(Clone, Debug, Default)]
@@ -31,6 +32,8 @@ pub(crate) struct DiskFaults {
     on: AtomicBool,
     rules: RwLock<Vec<DiskRule>>,
     pub(crate) dice: Dice,
+    /// They find the fault that nobody has injected: a disk that hangs.
+    pub(crate) watchdogs: Arc<Watchdogs>,
 }
 
 impl DiskFaults {
@@ -84,7 +87,7 @@ impl FaultDisk {
     pub(crate) fn over(inner: Arc<dyn Disk>) -> (Arc<dyn Disk>, Arc<DiskFaults>) {
         let faults = Arc::new(DiskFaults::default());
         let disk = FaultDisk {
-            inner,
+            inner: WatchedDisk::over(inner, faults.watchdogs.clone()),
             faults: faults.clone(),
         };
         (Arc::new(disk), faults)

@@ -1,4 +1,4 @@
-//! What reaches a node while faults are on. Nothing is on: one atomic load.
+//! What reaches a node while faults are on, or its disk hangs. Nothing is on: one atomic load.
 
 use std::time::Duration;
 
@@ -13,6 +13,8 @@ const STALLED: u8 = 2;
 const SHUT: u8 = 4;
 /// Some of what is sent fails or comes late.
 const ROUGH: u8 = 8;
+/// As [`AWAY`], but not injected: its disk does not answer.
+const HUNG: u8 = 16;
 
 /// How a node is doing.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -45,8 +47,28 @@ impl Gate {
     /// True when nothing was changed.
     pub(crate) fn set(&self, condition: Condition) -> bool {
         let mut place = self.condition.lock();
-        self.flags.store(condition.flags(), Ordering::Release);
+        let hung = self.flags.load(Ordering::Acquire) & HUNG;
+        self.flags
+            .store(condition.flags() | hung, Ordering::Release);
         std::mem::replace(&mut *place, condition) == condition
+    }
+
+    /// Says whether the node's disk hangs.
+    pub(crate) fn set_hung(&self, is_hung: bool) {
+        let condition = self.condition.lock();
+        let hung = if is_hung { HUNG } else { 0 };
+        self.flags
+            .store(condition.flags() | hung, Ordering::Release);
+    }
+
+    /// Whether its disk hangs.
+    pub(crate) fn is_hung(&self) -> bool {
+        self.has(HUNG)
+    }
+
+    /// Whether it answers nobody, and is missed.
+    pub(crate) fn is_away(&self) -> bool {
+        self.has(AWAY | HUNG)
     }
 
     fn has(&self, flags: u8) -> bool {
@@ -60,7 +82,7 @@ impl Gate {
 
     /// Whether it answers nobody.
     pub(crate) fn is_cut(&self) -> bool {
-        self.has(AWAY | STALLED)
+        self.has(AWAY | HUNG | STALLED)
     }
 
     /// Whether it gets nothing for now, and is not missed.
@@ -70,7 +92,7 @@ impl Gate {
 
     /// Whether it gets nothing for as long as can be seen: a quorum is counted without it.
     pub(crate) fn is_closed(&self) -> bool {
-        self.has(AWAY | SHUT)
+        self.has(AWAY | HUNG | SHUT)
     }
 
     /// What is sent fails or comes late, where some of it does.

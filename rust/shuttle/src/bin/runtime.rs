@@ -37,6 +37,8 @@ mod lockwait;
 mod members;
 #[path = "../../../runtime/src/membership.rs"]
 mod membership;
+#[path = "../../../runtime/src/meter.rs"]
+mod meter;
 #[path = "../../../runtime/src/node.rs"]
 mod node;
 #[path = "../../../runtime/src/parts.rs"]
@@ -63,7 +65,7 @@ mod waiters;
 mod faults;
 #[path = "../runtime/stand_ins.rs"]
 mod stand_ins;
-use stand_ins::{cluster, fetch, hydrate, instance, lock, recover};
+use stand_ins::{clock, cluster, fetch, hydrate, instance, lock, recover};
 
 // The scenarios.
 #[path = "../runtime/ahead.rs"]

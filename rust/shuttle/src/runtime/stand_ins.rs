@@ -1,5 +1,12 @@
 //! What the product's files name of others that are not here: each does the least that a scenario needs.
 
+pub(crate) mod clock {
+    /// Only metrics ask for the time of day.
+    pub(crate) fn wall_us() -> i64 {
+        0
+    }
+}
+
 pub(crate) mod lock {
     /// Its name in a message.
     pub(crate) const LOCK_FILE: &str = "LOCK";
