@@ -53,6 +53,7 @@ mod restore_slower_than_deletion;
 mod room;
 mod roster;
 mod scan;
+mod silent;
 mod snapshot_missed_by_backup;
 mod tails;
 mod threads;
