@@ -58,14 +58,25 @@ def failover_of(raw: tuple[str, str, float]) -> Failover:
 class Endpoint:
     """Read-only work at one of some instances. One that you keep is a session: what it shows never goes back."""
 
-    __slots__ = ("_cluster", "_names", "_seeing", "_seen", "name")
+    __slots__ = ("_cluster", "_names", "_parallel_query", "_seeing", "_seen", "name")
 
     def __init__(self, cluster: Cluster, name: str, names: Callable[[], list[str] | None]) -> None:
         self._cluster = cluster
         self._names = names
         self._seen = 0
         self._seeing = Lock()
+        self._parallel_query: Literal["off", "auto", "force"] | None = None
         self.name = name
+
+    def set_parallel_query(self, mode: Literal["off", "auto", "force"] | None) -> None:
+        """Says where the queries of this session run unless they say otherwise; with ``None``, as the cluster is set.
+
+        Raises:
+            InvalidOption: it is none of these.
+        """
+        if mode not in ("off", "auto", "force", None):
+            raise _refused("parallel_query", '"off", "auto" or "force"', repr(mode))
+        self._parallel_query = mode
 
     def pick(self) -> _engine.Instance:
         """The instance that answers next: the one with the fewest connections among those that keep up."""
@@ -90,16 +101,16 @@ class Endpoint:
         """
         while True:
             instance = self.pick()
+            wanted = after.lsn if isinstance(after, _engine.Commit) else after
+            if at is None and isinstance(wanted, int | None):  # Anything else is refused below, with what was expected.
+                wanted = max(wanted or 0, self._owed(instance)) or None
             try:
-                if at is not None:
-                    return instance.view(at=at, after=after, timeout_s=timeout)
-                wanted = after.lsn if isinstance(after, _engine.Commit) else after
-                if wanted is None or isinstance(wanted, int):  # Anything else is refused below, with what was expected.
-                    wanted = max(wanted or 0, self._owed(instance))
-                view = instance.view(after=wanted or None, timeout_s=timeout)
+                view = instance.view(at=at, after=wanted, timeout_s=timeout)
             except InstanceGone:
                 continue  # It was removed while it was waited for: another one answers.
-            self._saw(view.lsn)
+            if at is None:
+                self._saw(view.lsn)
+            view.set_parallel_query(self._parallel_query)
             return view
 
     def _saw(self, lsn: int) -> None:
@@ -145,6 +156,7 @@ class Endpoint:
         # The writer has everything, and a replica need not catch up in order to refuse.
         instance = self._caught_up() if read_only else self.pick()
         transaction = instance.transaction(read_only=read_only, token=token)
+        transaction.set_parallel_query(self._parallel_query)
         try:
             with transaction:
                 self._saw(instance.lsn)

@@ -21,3 +21,9 @@ pub fn attached<T>(call: impl FnOnce(Python<'_>) -> T) -> T {
     let _held = Held(unsafe { ffi::PyGILState_Ensure() });
     Python::attach(call)
 }
+
+/// False once the interpreter has begun to shut down: what is dropped then must not attach.
+pub fn is_running() -> bool {
+    // SAFETY: it may be asked at any time and by any thread.
+    unsafe { ffi::Py_IsInitialized() != 0 }
+}

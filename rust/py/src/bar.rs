@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 use pyo3::prelude::*;
 
-use crate::attach::attached;
+use crate::attach::{attached, is_running};
 
 /// How often it is told.
 const TELL_EVERY: Duration = Duration::from_millis(100);
@@ -53,11 +53,12 @@ impl Bar {
 
 impl Drop for Bar {
     fn drop(&mut self) {
-        if let Some(drawn) = self.drawn.take() {
-            attached(|py| {
+        if let Some(drawn) = self.drawn.take_if(|_| is_running()) {
+            // Moved in: it is let go of with the interpreter attached, too.
+            attached(move |py| {
                 // A stream may be let go of while an exception is on its way.
                 let raised = PyErr::take(py);
-                drop(drawn.call_method0(py, "close"));
+                drop(drawn.into_bound(py).call_method0("close"));
                 raised.into_iter().for_each(|raised| raised.restore(py));
             });
         }

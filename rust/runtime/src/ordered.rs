@@ -193,6 +193,7 @@ impl OrderedScan {
             if interrupt() {
                 return Err(Error::Interrupted.into());
             }
+            tell(self.report.counters.rows_scanned);
             let made = match self.rest.take() {
                 Some(rest) => self.parts.make(rest)?,
                 None => {
@@ -206,7 +207,6 @@ impl OrderedScan {
             };
             self.learn(&made);
             self.count(&made);
-            tell(self.report.counters.rows_scanned);
             self.rest = made.rest;
             if made.batch.is_some() {
                 return Ok(made.batch);
