@@ -71,6 +71,8 @@ struct Garbage {
     bytes: u64,
     /// Those of them that are of groups without a copy here.
     left: u64,
+    /// Whether any are of a vacant group. However few, they go: that happens once.
+    is_vacated: bool,
     /// What looking cost.
     looked: u64,
 }
@@ -84,7 +86,7 @@ impl Garbage {
     /// Whether a layer of this weight is worth writing anew.
     fn outweighs(&self, weight: u64) -> bool {
         let weight = weight.max(1);
-        self.bytes * GARBAGE_PART >= weight || self.left * LEFT_PART >= weight
+        self.is_vacated || self.bytes * GARBAGE_PART >= weight || self.left * LEFT_PART >= weight
     }
 }
 
@@ -215,7 +217,15 @@ impl NodeStore {
 
     fn garbage(&self, set: &LayerSet, layer: &Layer, roots: &Roots) -> Result<Garbage, StoreError> {
         let meta = layer.meta()?;
-        let mut found = Garbage::default();
+        let (is_vacated, looked) = self.holds_vacated(layer, roots)?;
+        let mut found = Garbage {
+            is_vacated,
+            looked,
+            ..Garbage::default()
+        };
+        if is_vacated {
+            return Ok(found);
+        }
         if layer.kind() == LayerKind::Delta {
             for heavy in &meta.heavy {
                 found.looked += LOOKUP_BYTES;

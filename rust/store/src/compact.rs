@@ -301,6 +301,8 @@ impl NodeStore {
             group.clear();
             return Ok(());
         }
+        let vacancies = self.vacancies_of(page, roots);
+        group.retain(|r| !vacancies.cover(r.origin, r.lsn, roots));
         if group.first().is_some_and(|r| r.lsn > roots.floor)
             && group.iter().all(|r| roots.contain(r.origin, r.lsn))
         {
@@ -453,7 +455,8 @@ impl NodeStore {
         image: &ImageEntry,
         roots: &Roots,
     ) -> Result<bool, StoreError> {
-        if self.is_left(image.page) {
+        let vacancies = self.vacancies_of(image.page, roots);
+        if self.is_left(image.page) || vacancies.cover(image.origin, image.lsn, roots) {
             return Ok(false);
         }
         for history in roots

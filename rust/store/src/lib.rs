@@ -21,6 +21,7 @@
 //! | `compact`, `collect` | fewer layers, images where they pay; nothing kept that no root needs |
 //! | `release` | what a tail gives up |
 //! | `left` | groups whose copies have gone to other nodes |
+//! | `vacant` | groups of which no root uses an extent |
 //! | `scrub` | everything is read again; damage is mended from another copy |
 //! | `transfer` | records and pages for other copies |
 //!
@@ -60,6 +61,7 @@ mod state;
 mod token;
 mod transfer;
 pub mod types;
+mod vacant;
 
 pub use backup::{LogRange, Sealed, SealedFile, blob_path, layer_path, replaced_by};
 pub use blobwriter::{BlobLayout, BlobPart, BlobWriter};

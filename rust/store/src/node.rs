@@ -12,11 +12,11 @@
 //!    [`freeze`](NodeStore::freeze) what they have in memory; then [`flush_together`](crate::flush_together) all nodes of the
 //!    device; then trim the log to the position.
 //! 3. Call [`compact`](NodeStore::compact), [`collect`](NodeStore::collect) and [`scrub`](NodeStore::scrub) with as many
-//!    bytes as background work may use now.
+//!    bytes as background work may use now, and [`vacate`](NodeStore::vacate) for a group whose last record the floor has passed.
 //! 4. When [`damage`](NodeStore::damage) is not empty, fetch the pages from another copy and
 //!    [`repair`](NodeStore::repair).
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -41,6 +41,7 @@ use crate::scrub::ScrubCursor;
 use crate::state::State;
 use crate::token::PersistedBlob;
 use crate::types::{Damage, LayerInfo, NodeConfig};
+use crate::vacant::Vacancies;
 
 pub(crate) const LAYERS: &str = "layers";
 pub(crate) const BLOBS: &str = "blobs";
@@ -66,6 +67,8 @@ pub struct NodeStore {
     pub(crate) scrubbed: Mutex<ScrubCursor>,
     /// Groups that have no copy here any more.
     pub(crate) left: RwLock<Arc<BTreeSet<PgId>>>,
+    /// By map page, as far as they were looked for since the opening.
+    pub(crate) vacancies: RwLock<BTreeMap<PageId, Vacancies>>,
     state: RwLock<Arc<State>>,
     /// Held while the state file is written, so that readers of the state never wait for a disk.
     writing: Mutex<()>,
@@ -141,6 +144,7 @@ impl NodeStore {
             damaged: Mutex::new(damaged),
             scrubbed: Mutex::default(),
             left: RwLock::default(),
+            vacancies: RwLock::default(),
             state: RwLock::new(Arc::new(state)),
             writing: Mutex::new(()),
             disk,

@@ -26,3 +26,4 @@ mod release;
 mod scan_page;
 mod trim_mark_in_torn_stripe;
 mod two_damages_in_one_layer;
+mod vacant;
