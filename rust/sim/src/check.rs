@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use aurora_page::{Lsn, Page, PageId, canonical};
+use aurora_page::{ExtentRef, ExtentState, Lsn, Page, PageId, canonical};
 use aurora_proto::{NodeId, NodeSet};
 use aurora_redo::{BlobId, History, PgId};
 use aurora_store::{NodeStore, StoreError};
@@ -202,6 +202,12 @@ impl World {
         for node in readable {
             match self.materialise(node, page, at, epoch) {
                 None => {}
+                Some(got)
+                    if is_older(&got, expected.0)
+                        && self.was_vacated(page, expected.0, history) =>
+                {
+                    self.report.vacated += 1;
+                }
                 Some(Err(error))
                     if self.harmed.contains(node) && error.other_copy_may_have_it() => {}
                 Some(Err(error)) => {
@@ -241,6 +247,20 @@ impl World {
                 }
             }
         }
+    }
+
+    /// Whether every extent of a page's map was free at some time after this change of the page, at or below the floor.
+    fn was_vacated(&self, page: PageId, changed: Lsn, history: &History) -> bool {
+        let latest = self.meta.latest();
+        let geometry = latest.geometry();
+        let Some(extent) = geometry.extent_of(page) else {
+            return false;
+        };
+        let (map, _) = geometry.map_place(extent);
+        let before = |lsn: &Lsn| Some(self.model.newest_change(map, *lsn, history));
+        let versions = std::iter::successors(before(&latest.collection_floor.next()), before);
+        let mut since = versions.take_while(|lsn| *lsn > changed);
+        since.any(|lsn| is_vacant(&self.model.content(map, lsn, history).1))
     }
 
     /// A node reads under the History that it has installed, once that is the reader's.
@@ -398,6 +418,25 @@ impl World {
         drop(writer);
         self.why_not_released()
     }
+}
+
+/// Whether a copy lacks some of the changes of a page up to this one.
+fn is_older(got: &Result<Page, StoreError>, newest: Lsn) -> bool {
+    match got {
+        Ok(page) => page.lsn() < newest,
+        Err(error) => matches!(error, StoreError::Gap { .. }),
+    }
+}
+
+/// Whether it is an extent map in which every extent is free.
+fn is_vacant(content: &Content) -> bool {
+    let Content::Replayed(page) = content else {
+        return false;
+    };
+    ExtentRef::new(page).is_ok_and(|map| {
+        map.entries()
+            .all(|entry| entry.is_ok_and(|e| e.state == ExtentState::Free))
+    })
 }
 
 /// A page of an engine's: as the model has it if both are the same in canonical form.

@@ -425,12 +425,16 @@ impl Machine {
                 true => &above,
                 false => &roots,
             };
+            // Bare pages have no maps, and the first group has the catalogue.
+            let has_maps = self.config.kind.workload().is_some();
+            let mut groups = node.copies.keys().filter(|pg| has_maps && pg.0 > 0);
             for result in [
-                store.compact(64 << 10, of_images),
-                store.collect(64 << 10, &roots),
+                groups.try_for_each(|pg| store.vacate(*pg, &roots).map(drop)),
+                store.compact(64 << 10, of_images).map(drop),
+                store.collect(64 << 10, &roots).map(drop),
             ] {
                 match result {
-                    Ok(_) => {}
+                    Ok(()) => {}
                     Err(error) if error.other_copy_may_have_it() => {}
                     Err(error) => return Err(error.to_string()),
                 }

@@ -36,6 +36,8 @@ pub struct Report {
     pub cloned: u64,
     /// Bytes that tails have given up.
     pub released: u64,
+    /// Pages that a copy had given up with their vacant group when they were compared.
+    pub vacated: u64,
     /// Things that went wrong with the world by design.
     pub faults: u64,
     /// Commits that clients were told of, those of which they never knew, and whole tables that they read.
@@ -88,6 +90,7 @@ impl Report {
             resumed: 0,
             cloned: 0,
             released: 0,
+            vacated: 0,
             faults: 0,
             clients: [0; 3],
             pages_scanned: [0; 3],

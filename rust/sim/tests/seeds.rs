@@ -244,3 +244,10 @@ fn one_seed_is_one_history() {
         assert!(hashes.insert(a.hash), "{kind:?} is as another kind");
     }
 }
+
+#[test]
+fn copies_give_up_groups_that_nobody_uses() {
+    let worlds = (0..8).map(|seed| run(Config::database(seed, Workload::Load)));
+    let vacated: u64 = worlds.map(|report| report.vacated).sum();
+    assert!(vacated > 0, "no page was found given up");
+}
