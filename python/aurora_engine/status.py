@@ -162,7 +162,11 @@ class Status:
     points: Points
     """The LSNs of the volume."""
     segments: int
-    """Segments of the volume."""
+    """Segments of the volume, released ones too."""
+    segments_released: int
+    """Those that nobody needs any more: they keep no data pages, and are filled again before the volume grows."""
+    volume_bytes: int
+    """The size of the volume: bytes of the segments that are not released."""
     segment_bytes: int
     """Bytes of a segment."""
     page_bytes: int
@@ -195,12 +199,13 @@ class Status:
 
     def __repr__(self) -> str:
         points, cache = self.points, self.cache
+        released = f" ({self.segments_released:,} released)" if self.segments_released else ""
         lines = [
             f"cluster {self.cluster[:8]} in {self.path or 'memory'} (region {self.region}): {self.state}",
             f"  LSNs      vdl {points.vdl:,}  vcl {points.vcl:,}  allocated {points.allocated:,}  lal {points.lal:,}"
             f"  readable from {points.floor:,}  epoch {self.epoch}",
-            f"  volume    {self.segments:,} segments of {size(self.segment_bytes)}, pages of {size(self.page_bytes)},"
-            f" {size(self.log_bytes)} in the log",
+            f"  volume    {self.segments:,} segments of {size(self.segment_bytes)}{released},"
+            f" pages of {size(self.page_bytes)}, {size(self.log_bytes)} in the log",
             f"  cache     {size(cache.bytes)} of {size(cache.bytes_max)}, hit ratio {cache.hit_ratio:.1%}",
             f"  copies    {self.fault_domains}",
             f"  backup    {self.backup or 'none: unprotected against the loss of every copy'}",

@@ -504,6 +504,13 @@ impl Edit<'_> {
 }
 
 impl<V: Volume> Engine<V> {
+    /// An answer to [`Stop::NeedSegment`]: these segments should have room. True if one of them was not looked into since the opening,
+    /// so that the step is worth another attempt before the volume grows.
+    pub fn offer_segments(&self, segments: impl IntoIterator<Item = u64>) -> bool {
+        let offer = |segment| self.committing.lock().space.offer(segment);
+        segments.into_iter().any(offer)
+    }
+
     /// The extents of a table at a read point: what a scan reads, runs that are being loaded left out.
     pub fn extents_of(&self, table: &Table, at: Lsn) -> Attempt<Vec<Run>> {
         let (extents, view) = (&self.system.extents, self.view(at));

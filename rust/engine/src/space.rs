@@ -102,6 +102,18 @@ impl Space {
         }
     }
 
+    /// The segment is said to have free extents; whether that is news. What was seen in its maps counts for more.
+    pub fn offer(&mut self, segment: u64) -> bool {
+        let known = usize::try_from(segment)
+            .ok()
+            .and_then(|segment| self.segments.get(segment));
+        let is_news = known == Some(&Hint::Unknown);
+        if is_news {
+            self.has_free(segment, 0);
+        }
+        is_news
+    }
+
     /// The segment has no free extents.
     pub fn is_full(&mut self, segment: u64) {
         self.set(segment, Hint::Full);

@@ -18,6 +18,7 @@
 //! | [`replica`] | the redo stream from a writer to its replicas |
 //! | `tails` | which copies keep the end of the log only |
 //! | `spread` | whether groups lie on different nodes |
+//! | `released` | which groups nobody needs |
 //! | [`recovery`] | from whatever a crash left to an open volume [11][12][13] |
 //! | [`volume`] | what the database engine sees of all this |
 //!
@@ -42,6 +43,7 @@ pub mod points;
 pub mod quorum;
 pub mod reads;
 pub mod recovery;
+mod released;
 pub mod replica;
 mod replicate;
 mod spread;

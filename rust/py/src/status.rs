@@ -17,6 +17,8 @@ pub fn status_dict<'py>(py: Python<'py>, status: &Status) -> PyResult<Bound<'py,
     out.set_item("epoch", status.epoch)?;
     out.set_item("points", points(py, status)?)?;
     out.set_item("segments", status.segments)?;
+    out.set_item("segments_released", status.segments_released)?;
+    out.set_item("volume_bytes", status.volume_bytes())?;
     out.set_item("segment_bytes", status.segment_bytes)?;
     out.set_item("page_bytes", status.page_bytes)?;
     out.set_item("nodes", nodes(py, status)?)?;

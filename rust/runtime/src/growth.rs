@@ -4,7 +4,8 @@
 //!   a step finds no free extent -> NeedSegment -> CAS of the manifest with one more group [4] -> writer and nodes have it
 //!                                       '-- at the largest size: what was dropped is given back first, then VolumeFull
 //! ```
-//! Mostly nobody waits for that: as soon as the last segment is nearly full, the background adds the next one.
+//! Mostly nobody waits for that: as soon as the last segment is nearly full, the background adds the next one. Released groups
+//! (`shrink`) are filled before any is added.
 //!
 //! Whoever gets [`Error::VolumeFull`] has changed nothing. Reads need no room, and neither do dropping, truncating and deleting.
 
@@ -60,6 +61,10 @@ impl Shared {
     /// # Errors
     /// [`Error::VolumeFull`] when it has its largest size and nothing can be given back.
     pub(crate) fn grow(&self, seen: u64, interrupt: &dyn Fn() -> bool) -> Result<(), Error> {
+        let released = self.released().into_iter().map(|pg| u64::from(pg.0));
+        if self.instances.writer().offer_segments(released) {
+            return Ok(());
+        }
         if self.volume.can_grow() {
             return self.add_segment(seen);
         }
@@ -84,7 +89,8 @@ impl Shared {
             return Ok(());
         }
         let mut meta = self.meta.lock();
-        if meta.manifest.state == VolumeState::Open && self.volume.is_nearly_full() {
+        let lacks_room = self.volume.is_nearly_full() && meta.manifest.released().is_empty();
+        if meta.manifest.state == VolumeState::Open && lacks_room {
             self.add_one(&mut meta)?;
             self.growth.ahead.fetch_add(1, Ordering::Relaxed);
         }

@@ -248,8 +248,11 @@ impl Hydration<'_> {
             let page = chain.page;
             let ours = self.to.store.materialise(page, at, &history);
             let theirs = peer.store.materialise(page, at, &history);
+            // Each copy gives up the pages of a released group in its own time.
+            let is_free = || peer.store.is_free(page, at, &history);
             match (ours, theirs) {
-                (Ok(ours), Ok(theirs)) if canonical(&ours) != canonical(&theirs) => {
+                (Err(StoreError::Gap { .. }), _) if is_free() => {}
+                (Ok(ours), Ok(theirs)) if canonical(&ours) != canonical(&theirs) && !is_free() => {
                     return Err(unexpected(format!(
                         "page {page} at {at} is another one at {} than at {}: it came from {}",
                         self.to.id(),

@@ -114,6 +114,7 @@ mod scan_runs;
 mod scan_spill;
 mod scan_split;
 mod shelf;
+mod shrink;
 mod smallfile;
 mod sort;
 mod status;

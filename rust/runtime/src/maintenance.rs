@@ -26,6 +26,7 @@ use crate::mend::{LOOK_MAX, sort_by_size};
 use crate::node::Node;
 use crate::recover;
 use crate::repair::Repair;
+use crate::shrink::Survey;
 use crate::status::BackgroundStatus;
 use crate::volume::GONE;
 
@@ -130,6 +131,7 @@ struct Turn {
     /// Bytes that repairs have moved beyond the budget: chunks are whole.
     ahead: u64,
     short: Short,
+    survey: Survey,
 }
 
 impl Shared {
@@ -144,6 +146,7 @@ impl Shared {
             scrub_next: 0,
             ahead: 0,
             short: Short::default(),
+            survey: Survey::default(),
         };
         self.maintenance.rounds.make(|| {
             if self.is_closed() {
@@ -216,6 +219,8 @@ impl Shared {
             turn.upkept = Instant::now();
             self.engine_upkeep();
         }
+        self.release_groups(&mut turn.survey)
+            .unwrap_or_else(|error| self.maintenance.note(error));
         // Repairs come first, and do not keep layers from being merged.
         self.rewrite(budget.saturating_sub(repaired).max(budget / 2));
         self.scrub(budget / SCRUB_SHARE, turn);

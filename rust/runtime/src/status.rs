@@ -152,8 +152,10 @@ pub struct Status {
     pub points: Points,
     /// The lowest LSN that can still be read.
     pub floor: Lsn,
-    /// Segments of the volume.
+    /// Segments of the volume, released ones too.
     pub segments: u64,
+    /// Those that nobody needs any more: their copies give up all data pages, and they are filled again before the volume grows.
+    pub segments_released: u64,
     /// Bytes of a segment.
     pub segment_bytes: u64,
     /// Bytes of a page.
@@ -177,6 +179,11 @@ pub struct Status {
 }
 
 impl Status {
+    /// The size of the volume: bytes of the segments that are not released.
+    pub fn volume_bytes(&self) -> u64 {
+        self.segments.saturating_sub(self.segments_released) * self.segment_bytes
+    }
+
     /// What the loss of one device, or of one zone, would do, in a sentence.
     pub fn fault_domains(&self) -> String {
         let zones: std::collections::BTreeSet<&str> =
@@ -239,6 +246,7 @@ impl Cluster {
             points: volume.points(),
             floor: manifest.collection_floor,
             segments: volume.segments(),
+            segments_released: manifest.released().len() as u64,
             segment_bytes: manifest.segment_pages * u64::from(manifest.page_bytes),
             page_bytes: manifest.page_bytes as usize,
             nodes,

@@ -50,6 +50,7 @@ mod restore_slower_than_deletion;
 mod room;
 mod roster;
 mod scan;
+mod shrink;
 mod snapshot_missed_by_backup;
 mod tails;
 mod threads;

@@ -1,0 +1,37 @@
+//! Protection groups that nobody needs. They keep their numbers and members, as pages are known by their places.
+//!
+//! The list says how large the volume is, and where there is room. Nothing is deleted on its word: each copy goes by its own extent maps.
+
+use std::collections::BTreeSet;
+
+use aurora_redo::PgId;
+
+use crate::manifest::Manifest;
+
+/// The setting that lists them in runs: `1-4 7-7`.
+const RELEASED_KEY: &str = "released";
+
+impl Manifest {
+    /// The groups that were in use once, and of which no root uses an extent.
+    pub fn released(&self) -> BTreeSet<PgId> {
+        let groups = |run: &str| {
+            let (first, last) = run.split_once('-')?;
+            let run = first.parse::<u32>().ok()?..=last.parse().ok()?;
+            Some(run.take_while(|pg| (*pg as usize) < self.pgs.len()))
+        };
+        let listed = self.config.get(RELEASED_KEY);
+        let runs = listed.into_iter().flat_map(|runs| runs.split(' '));
+        runs.filter_map(groups).flatten().map(PgId).collect()
+    }
+
+    /// These groups are released, and no others.
+    #[must_use]
+    pub fn with_released(&self, groups: &BTreeSet<PgId>) -> Manifest {
+        let numbers: Vec<u32> = groups.iter().map(|pg| pg.0).collect();
+        let runs = numbers.chunk_by(|pg, next| pg + 1 == *next);
+        let runs: Vec<String> = runs
+            .map(|run| format!("{}-{}", run[0], run[run.len() - 1]))
+            .collect();
+        self.with_config(RELEASED_KEY, &runs.join(" "))
+    }
+}
