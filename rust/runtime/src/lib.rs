@@ -121,6 +121,7 @@ mod scan_runs;
 mod scan_spill;
 mod scan_split;
 mod shelf;
+mod shrink;
 mod side_by_side;
 mod silence;
 mod smallfile;
