@@ -299,7 +299,8 @@ impl Scan<'_> {
 
     fn work(&self, interrupt: &dyn Fn() -> bool, tell: &dyn Fn(u64, u64)) -> Worker {
         let mut worker = Worker {
-            partial: Partial::new(self.job.clone()),
+            // A plan of its own: each fold counts a reference to it, and the cores would hand that count back and forth.
+            partial: Partial::new(Arc::new(Job::clone(self.job))),
             cached: 0,
             bytes: 0,
             given: 0,

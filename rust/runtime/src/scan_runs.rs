@@ -62,7 +62,9 @@ impl CachedRun {
     /// Whether a scan should ask for columns that a plan reads. Not the first one: making them takes longer than scanning the
     /// leaves once.
     pub(crate) fn lacks(&self, job: &Job) -> bool {
-        let is_known = self.scanned.swap(true, Ordering::Relaxed);
+        // Written once, so that the cores go on sharing its line of memory.
+        let is_known =
+            self.scanned.load(Ordering::Relaxed) || self.scanned.swap(true, Ordering::Relaxed);
         is_known && self.run.as_ref().is_some_and(|run| !run.knows(job))
     }
 

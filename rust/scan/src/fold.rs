@@ -38,8 +38,8 @@ pub struct RowOrder {
     pub limit: Option<usize>,
 }
 
-/// A plan ready to be run; shared by all who do.
-#[derive(Debug)]
+/// A plan ready to be run.
+#[derive(Clone, Debug)]
 pub struct Job {
     plan: BoundPlan,
     pub(crate) tests: Vec<Test>,
