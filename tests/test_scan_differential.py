@@ -32,6 +32,11 @@ QUERIES = [row_queries, group_queries, group_queries]
 MODES: tuple[Any, ...] = ("force", "force", "force", "off")
 
 
+def exact_sums(groups: pa.ChunkedArray) -> pa.Array:
+    """By way of Arrow: DuckDB takes a NaN of Python's for null."""
+    return pa.array(map(exact_sum, groups.to_pylist()), pa.float64())
+
+
 @pytest.fixture
 def duck() -> Iterator[duckdb.DuckDBPyConnection]:
     # With one thread, rows keep their order from one step of a query to the next.
@@ -39,7 +44,9 @@ def duck() -> Iterator[duckdb.DuckDBPyConnection]:
         connection.sql("set TimeZone = 'UTC'")
         # Or it hands filters to pyarrow, which has other rules for NaN.
         connection.sql("pragma disable_optimizer")
-        connection.create_function("exact_sum", exact_sum, ["double[]"], "double", null_handling="special")
+        connection.create_function(
+            "exact_sum", exact_sums, ["double[]"], "double", type="arrow", null_handling="special"
+        )
         yield connection
 
 

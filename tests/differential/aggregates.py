@@ -5,6 +5,7 @@ from __future__ import annotations
 import math
 from collections import Counter
 from collections.abc import Callable
+from contextlib import suppress
 from dataclasses import dataclass
 from fractions import Fraction
 from typing import Any
@@ -44,6 +45,8 @@ def exact_sum(floats: list[float | None]) -> float | None:
         return None
     if not all(map(math.isfinite, present)):
         return sum(value for value in present if not math.isfinite(value))
+    with suppress(OverflowError):
+        return math.fsum(present)
     total = sum(Fraction(value) * count for value, count in Counter(present).items())
     try:
         return float(total)
