@@ -8,6 +8,7 @@ import threading
 import time
 from collections.abc import Iterator
 from pathlib import Path
+from typing import Any
 
 import pytest
 
@@ -383,3 +384,28 @@ async def test_a_token_gives_the_result_of_the_work_that_it_was_committed_with(
     db.faults.crash_writer(during_commit=kept)
     assert db.run(lambda tx: tx.insert(accounts, Account(301, "new")), token="b") == Account(301, "new")
     assert db.run(lambda tx: tx.insert(accounts, Account(301, "new")), token="b") is None
+
+
+async def test_views_of_any_moment_and_of_replicas(db: au.Cluster, accounts: au.Table[Account]) -> None:
+    before = db.vdl
+    await db.aio.insert_many(accounts, [Account(number, "new") for number in range(100, 1_000)])
+    async with db.aio.view(at=before) as view:
+        assert await view.get_many(accounts, [1, 100]) == [Account(1, "owner 1", 100), None]
+        assert await view.scan(await view.table("accounts")).count() == 100
+    with pytest.raises(ex.TransactionClosed):
+        await view.get(accounts, 1)
+    replica = db.instance(db.add_replica())
+    async with db.aio.view(after=db.vdl, endpoint=db.reader) as view:
+        assert replica.pick().connections == 1
+        assert [row.id async for row in view.range(accounts, 50)] == list(range(50, 1_000))
+
+
+async def test_queries_have_the_same_steps_and_answers(db: au.Cluster, accounts: au.Table[Account]) -> None:
+    def ask(scan: Any) -> Any:
+        rows = scan(accounts).join(scan(accounts).filter(col("id") < 50), "id", "semi").with_columns(odd=col("id") % 2)
+        return rows.group_by("odd").agg(ids=col("id").sum()).select("ids").sort("ids", descending=True).limit(1)
+
+    query = ask(db.aio.scan)
+    assert await query.to_dicts() == [row async for row in query] == ask(db.scan).to_dicts() == [{"ids": 625}]
+    assert [batch async for batch in query.batches()] == (await query.to_arrow()).to_batches()
+    assert {name for name in dir(au.Scan) if not name.startswith("_")} - set(dir(au.AsyncScan)) == {"partitions"}

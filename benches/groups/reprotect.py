@@ -115,7 +115,7 @@ def run(context: Context) -> Iterator[Row]:
     finally:
         ours.close()
     what = f"re-protection of a node of {size:g} GB"
-    note = f"{median(whole):.1f} s from the loss to whole, of which a second is waited; two peers' pages are compared"
+    note = f"{median(whole):.1f} s from the loss to whole, a second of it waited; without the default limit of 64 MiB/s"
     ratio = paired_ratio(speeds, copies)
     yield Row("reprotect", what, median(speeds), "MB/s", "cp and sync", median(copies), ratio, Budget(">=", 0.5), note)
     what = f"commit p99 at {COMMITS_PER_S:,}/s while a node is re-protected"

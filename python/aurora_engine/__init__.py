@@ -40,6 +40,7 @@ from aurora_engine._engine import (
     lit,
 )
 from aurora_engine.aio import Aio
+from aurora_engine.aio_reads import AsyncScan, AsyncView
 from aurora_engine.backup import (
     Backups,
     BackupSnapshot,
@@ -83,7 +84,9 @@ __all__ = [
     "Agg",
     "Aio",
     "AsyncSavepoint",
+    "AsyncScan",
     "AsyncTransaction",
+    "AsyncView",
     "AuroraError",
     "Backtrack",
     "BacktrackWindow",

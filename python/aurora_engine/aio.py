@@ -9,10 +9,12 @@ from __future__ import annotations
 import asyncio
 import inspect
 import threading
-from collections.abc import Awaitable, Callable, Iterable
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterable
+from contextlib import asynccontextmanager
 from typing import TYPE_CHECKING, Any, Literal, TypeVar, overload
 
 from aurora_engine import _engine
+from aurora_engine.aio_reads import AsyncScan, AsyncView
 from aurora_engine.exceptions import AsyncMisuse, AuroraError, CommitUnknown, Retryable, TokenUsed
 from aurora_engine.exceptions import LockTimeout as LockTimeoutError
 from aurora_engine.isolation import LOCK_TIMEOUT_S, Isolation, LockTimeout
@@ -23,7 +25,7 @@ if TYPE_CHECKING:
     import os
 
     from aurora_engine.cluster import Cluster, LoadSource
-    from aurora_engine.endpoints import Failover
+    from aurora_engine.endpoints import Endpoint, Failover
     from aurora_engine.history import Backtrack, Changes, Snapshot
     from aurora_engine.rows import IndexColumn
     from aurora_engine.statistics import TableStatistics
@@ -112,6 +114,28 @@ class Aio(_engine.Aio):
             else:
                 return result
         raise AssertionError("every attempt returns, raises or goes on")  # pragma: no cover
+
+    @asynccontextmanager
+    async def view(
+        self,
+        *,
+        at: _engine.Commit | int | dt.datetime | None = None,
+        after: _engine.Commit | int | None = None,
+        endpoint: Endpoint | None = None,
+    ) -> AsyncIterator[AsyncView]:
+        """A consistent view, as ``Cluster.view`` gives; with ``endpoint=db.reader``, at a replica."""
+        view = await asyncio.to_thread((self.cluster if endpoint is None else endpoint).view, at=at, after=after)
+        try:
+            yield AsyncView(view)
+        finally:
+            # The read of a task that was cancelled may still be inside, and is waited for.
+            await asyncio.to_thread(view.close)
+
+    def scan(
+        self, table: _engine.Table[A] | _engine.Index[A], lo: Any = None, hi: Any = None, **options: Any
+    ) -> AsyncScan[A]:
+        """A query as ``Cluster.scan`` begins it, with its options: ``await db.aio.scan(t).filter(...).to_polars()``."""
+        return AsyncScan(self.cluster.scan(table, lo, hi, **options))
 
     async def insert_many(self, table: _engine.Table[A], rows: Iterable[A | RowInput] | ArrowRows) -> int:
         """Adds rows in a transaction of its own, all of them or none; how many."""

@@ -28,7 +28,10 @@ class TableStatistics:
     """Figures of a table: its size as it is now, its columns as the last ``analyze`` has found them."""
 
     rows: int | None
-    """Rows, counted by ``analyze`` and kept up to date by commits since; ``None`` if they were never counted."""
+    """Rows, counted by ``analyze`` and kept up to date by commits since; ``None`` if they were never counted.
+
+    An estimate: what changed between the last ``analyze`` and the last opening is not in it.
+    """
     bytes: int
     """Bytes of the extents that the table has."""
     index_bytes: int
