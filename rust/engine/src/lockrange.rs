@@ -15,6 +15,7 @@ use crate::error::{Attempt, EngineError, Stop};
 use crate::locks::{LockName, LockWaiting, Taken};
 use crate::read::merged;
 use crate::row::RowView;
+use crate::sync;
 use crate::table::Table;
 use crate::txn::{Isolation, Txn, Write};
 
@@ -120,13 +121,14 @@ impl<V: Volume> Engine<V> {
         table: &Arc<Table>,
         key: &[u8],
     ) -> Attempt<Option<RowView>> {
+        let at = self.locked_at(txn, table)?;
         if txn.reads_newest() {
             let row = self.look_up(txn, table, key)?;
             txn.fix();
             return Ok(row);
         }
         let mut newest = Lsn::NONE;
-        let page = descend(&self.view(self.published()), table, key, &mut newest)?;
+        let page = descend(&self.view(at), table, key, &mut newest)?;
         if newest > txn.snapshot() {
             self.check_unchanged(txn, table, key, newest)?;
             return self.look_up(txn, table, key);
@@ -135,6 +137,19 @@ impl<V: Volume> Engine<V> {
         let leaf = LeafRef::new(&page)?;
         let found = leaf.search(key).ok().map(|rank| leaf.slot(rank));
         found.map(|slot| RowView::of(table, page, slot)).transpose()
+    }
+
+    /// The state in which locked rows are read. It may be newer than the one in which the write began, and a table that was emptied in
+    /// between has no tree there.
+    pub(crate) fn locked_at(&self, txn: &Txn, table: &Table) -> Attempt<Lsn> {
+        let at = match txn.reads_newest() {
+            true => txn.snapshot(),
+            false => self.published(),
+        };
+        if !sync::planted("a locked row is read in a tree that is gone") {
+            self.check_definition(table, at)?;
+        }
+        Ok(at)
     }
 
     /// First committer wins: nobody may have changed the row since the snapshot.

@@ -305,11 +305,7 @@ impl<V: Volume> Engine<V> {
     fn look_up_leaf(&self, txn: &Txn, table: &Arc<Table>, rows: &mut NewRows) -> Attempt<()> {
         let Progress { order, stored, .. } = &mut rows.progress;
         let key = |place: u32| &rows.rows[place as usize].key;
-        let at = if txn.reads_newest() {
-            txn.snapshot()
-        } else {
-            self.published()
-        };
+        let at = self.locked_at(txn, table)?;
         let (view, mut newest) = (self.view(at), Lsn::NONE);
         let first = key(order[stored.len()]);
         let choose = |inner: &aurora_page::InnerRef<'_>| inner.child_for(first).0;

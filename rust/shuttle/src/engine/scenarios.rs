@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use aurora_page::{Geometry, Lsn, Value, ValueRef};
+use aurora_page::{Geometry, Lsn, Value, ValueRef, encode_row};
 use aurora_shuttle::harness::Scenario;
 use aurora_shuttle::sync::{Condvar, one_in, thread};
 
@@ -35,6 +35,7 @@ pub(crate) const SCENARIOS: &[Scenario] = &[
         mistakes: &[
             "a table that was just emptied is taken for gone",
             "a table that was just emptied is taken for live",
+            "a locked row is read in a tree that is gone",
         ],
     },
 ];
@@ -159,6 +160,17 @@ fn truncation() {
         let begun = bank.run(|engine| engine.begin_load_over(&bank.table, bank.db.now()));
         begun.map(|mut load| bank.db.engine.load_abort(&mut load))
     };
+    // A load of few rows is one transaction.
+    let few = |bank: &Bank| {
+        let mut txn = bank.run(|engine| engine.begin(Mode::ReadWrite))?;
+        let row = [Value::Int(ACCOUNTS), Value::Null, Value::Int(0)];
+        let mut rows = bank.db.engine.new_rows(&bank.table);
+        rows.push_encoded(
+            bank.table.key_of(&row)?,
+            encode_row(&bank.table.schema, &row),
+        )?;
+        bank.run(|engine| engine.upsert_many(&mut txn, &mut rows))
+    };
     let beside = |work: fn(&Bank) -> Result<(), EngineError>| {
         let bank = bank.clone();
         thread::spawn(move || match work(&bank) {
@@ -166,7 +178,11 @@ fn truncation() {
             Err(error) => panic!("{error}"),
         })
     };
-    let threads = [beside(load), beside(|bank| bank.transfer(0, 1))];
+    let threads = [
+        beside(load),
+        beside(few),
+        beside(|bank| bank.transfer(0, 1)),
+    ];
     let emptied = bank.run(|engine| engine.truncate_table("t", bank.db.now()));
     emptied.expect("emptied");
     for thread in threads {
