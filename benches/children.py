@@ -70,7 +70,10 @@ def rss(path: Path, cache_bytes: int, rows: int) -> None:
         raise SystemExit(f"expected {rows} rows in order, got {scanned}")
     asyncio.run(_updates(ours, 1_000, 100))
     print(f"now {memory_mb('VmRSS'):.1f}")
-    print(f"peak {memory_mb('VmHWM'):.1f}", flush=True)
+    print(f"peak {memory_mb('VmHWM'):.1f}")
+    if ours.db.scan(table).count() != rows:
+        raise SystemExit(f"expected {rows} rows in a query")
+    print(f"queried {memory_mb('VmHWM'):.1f}", flush=True)
     ours.close()
 
 

@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from benches.groups import Context
 
 CACHE_BYTES = 64_000_000
-DATA_BYTES = 300_000_000
+DATA_BYTES = 10 * CACHE_BYTES
 
 
 def run(context: Context) -> Iterator[Row]:
@@ -28,3 +28,6 @@ def run(context: Context) -> Iterator[Row]:
     what = f"resident memory over a cache of {CACHE_BYTES / 1e6:.0f} MB, peak"
     note = f"all of the process, Python too: {used['opened']:.0f} MB opened, {used['peak']:.0f} MB at the peak"
     yield Row("rss", what, used["peak"] - CACHE_BYTES / 1e6, "MB", budget=Budget("<=", 100, "ours"), note=note)
+    over = used["queried"] - CACHE_BYTES / 1e6
+    note = "queries keep leaves in a cache of their own, as large as the buffer pool"
+    yield Row("rss", f"{what}, after a query", over, "MB", budget=Budget("<=", 100, "ours"), note=note)

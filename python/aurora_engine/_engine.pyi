@@ -590,7 +590,11 @@ class Scan(Generic[_R_co]):
                 or sees a transaction's own changes.
         """
     def explain(self, *, analyze: bool = False) -> str:
-        """What the query does and where, as a text; with ``analyze`` it is run, and the text says what that took."""
+        """What the query does and where, as a text; with ``analyze`` it is run, and the text says what that took.
+
+        It is that of the ``to_...`` methods, ``batches`` and the Arrow stream; row objects are always made at the head.
+        In a transaction it counts as a read, and fixes the snapshot.
+        """
     @classmethod
     def __class_getitem__(cls, key: Any) -> Any: ...
 

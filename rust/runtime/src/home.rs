@@ -152,6 +152,19 @@ fn survey(site: &Site, dir: &Path, manifest: &Manifest, noted: Mark) -> Option<M
     })
 }
 
+/// Whether the shared log is of one zone's nodes only. Whatever it has lost, the other zones have [10].
+fn serves_one_zone(dir: &Path, manifest: &Manifest) -> bool {
+    let (path, logs) = (dir.join(LOG_DIR), layout::logs(dir, manifest));
+    let shares = |info: &&NodeInfo| {
+        logs.iter()
+            .any(|log| log.path == path && log.nodes.contains(info.id))
+    };
+    let mut zones = manifest.nodes.iter().filter(shares).map(|info| &info.az);
+    zones
+        .next()
+        .is_none_or(|first| zones.all(|zone| zone == first))
+}
+
 /// Refuses a home whose shared log is known not to be the newest. Writes nothing. A log that is lost is left to recovery.
 pub(crate) fn check(site: &Site, manifest: &Manifest) -> Result<(), Error> {
     let Some((noted, last)) = read(manifest) else {
@@ -167,7 +180,7 @@ pub(crate) fn check(site: &Site, manifest: &Manifest) -> Result<(), Error> {
     // What is behind the mark there is an older state itself.
     let there = there.flatten().filter(|there| !there.is_behind(noted));
     let expected = there.unwrap_or(noted);
-    if !here.is_behind(expected) {
+    if !here.is_behind(expected) || !has_rival && serves_one_zone(&site.dir, manifest) {
         return Ok(());
     }
     Err(Error::Corrupt {

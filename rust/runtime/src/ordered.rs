@@ -73,13 +73,15 @@ pub type Walk<'w> = &'w mut dyn FnMut(&mut LeafWalk) -> Result<Option<Vec<LeafPl
 pub(crate) enum Held {
     Scanned(Arc<ScanPage>),
     Pooled(Arc<Page>),
+    /// Made of a sealed leaf and its patches.
+    Unsealed(Arc<Page>),
 }
 
 impl Held {
     fn bytes(&self) -> usize {
         match self {
             Held::Scanned(page) => leaf_bytes(page),
-            Held::Pooled(page) => page.bytes().len(),
+            Held::Pooled(page) | Held::Unsealed(page) => page.bytes().len(),
         }
     }
 }
@@ -308,6 +310,7 @@ impl Work {
                         self.reader.count(page, &rows, &mut counters);
                         Ok(rows)
                     })?;
+                    counters.pages_patched += u64::from(matches!(held, Held::Unsealed(_)));
                     bytes_scanned += held.bytes() as u64;
                     give_way();
                     (held, rows)
@@ -362,7 +365,7 @@ impl Work {
         work: impl FnOnce(&PageView<'_>) -> Result<T, OrderedError>,
     ) -> Result<T, OrderedError> {
         let page = match held {
-            Held::Pooled(page) => page,
+            Held::Pooled(page) | Held::Unsealed(page) => page,
             Held::Scanned(scanned) => match &**scanned {
                 ScanPage::Sealed { leaf, .. } if leaf.header().object == self.table => {
                     return work(&PageView::Sealed(leaf));

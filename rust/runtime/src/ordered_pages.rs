@@ -91,8 +91,7 @@ impl LeafPages {
                 return held(page);
             }
         }
-        let holders = self.holders(id);
-        held(self.reads.page(id, turn(number, &holders))?.page)
+        held(self.read(number, &[id])?.remove(0))
     }
 
     /// A page in plain form.
@@ -127,17 +126,7 @@ impl LeafPages {
             return Ok(None);
         };
         let first = PageId(shared.volume.geometry().page_range(number).start);
-        let goes_on = || match shared.is_closed() {
-            true => Err(Error::Closed),
-            false => Ok(()),
-        };
-        let read = |missing: &[PageId]| {
-            let holders = self.holders(first);
-            let read = self
-                .reads
-                .pages(missing, turn(number, &holders), &goes_on)?;
-            Ok(read.into_iter().map(|found| found.page).collect())
-        };
+        let read = |missing: &[PageId]| self.read(number, missing);
         let (scans, wanted) = (&shared.scans, (number, first, used));
         scans.renew(wanted, kept, &self.point(), read).map(Some)
     }
@@ -159,17 +148,20 @@ impl LeafPages {
         used_of(&page, index, &self.table)
     }
 
-    fn holders(&self, page: PageId) -> Arc<[usize]> {
-        let segment = self.shared.volume.geometry().segment_of(page);
-        self.reads.holders(PgId(segment as u32))
-    }
-}
-
-/// Extents go round the nodes.
-fn turn(extent: u64, holders: &[usize]) -> Turn<'_> {
-    Turn {
-        holders,
-        number: extent as usize,
+    /// Pages of an extent, one for each that is asked for. Extents go round the nodes, and a slow one is left.
+    fn read(&self, extent: u64, pages: &[PageId]) -> Result<Vec<Arc<ScanPage>>, Error> {
+        let geometry = self.shared.volume.geometry();
+        let segment = geometry.segment_of(PageId(geometry.page_range(extent).start));
+        let turn = Turn {
+            holders: &self.reads.holders(PgId(segment as u32)),
+            number: extent as usize,
+        };
+        let goes_on = || match self.shared.is_closed() {
+            true => Err(Error::Closed),
+            false => Ok(()),
+        };
+        let read = self.reads.pages(pages, turn, &goes_on)?;
+        Ok(read.into_iter().map(|found| found.page).collect())
     }
 }
 
@@ -180,7 +172,7 @@ fn held(page: Arc<ScanPage>) -> Result<Held, Error> {
             let plain = leaf.unseal().map_err(|error| Error::Corrupt {
                 detail: error.to_string(),
             })?;
-            Ok(Held::Pooled(Arc::new(plain)))
+            Ok(Held::Unsealed(Arc::new(plain)))
         }
         ScanPage::Sealed { .. } | ScanPage::Plain(_) => Ok(Held::Scanned(page)),
     }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use aurora_page::{Lsn, PageId};
 use aurora_proto::Volume;
@@ -121,21 +121,6 @@ impl ScanReads {
             }
         }
         Ok(read)
-    }
-
-    /// One page, read by the calling thread: for whoever goes from leaf to leaf, and would lose more by a change of threads.
-    pub(crate) fn page(&self, page: PageId, turn: Turn<'_>) -> Result<NodePage, Error> {
-        let (place, began) = (self.node(turn), Instant::now());
-        if let Some(node) = self.able(place, page)
-            && let Ok(found) = node.store.scan_page(page, self.at, &self.history)
-        {
-            self.note(place, began.elapsed());
-            return Ok(NodePage {
-                page: Arc::new(found),
-                from: Some(place),
-            });
-        }
-        self.elsewhere(page)
     }
 
     /// What each node has read so far.

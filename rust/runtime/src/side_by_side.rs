@@ -3,6 +3,8 @@
 use std::panic::resume_unwind;
 use std::thread::{Builder, scope};
 
+use crate::watched::Caller;
+
 /// Does the work for each item, in threads of this name and in the calling one; gives the results in the order of the items. What no
 /// thread can be started for is done by the caller.
 pub(crate) fn side_by_side<I: Sync, T: Send>(
@@ -14,11 +16,11 @@ pub(crate) fn side_by_side<I: Sync, T: Send>(
         return Vec::new();
     };
     scope(|scope| {
-        let work = &work;
+        let (work, caller) = (&work, Caller::current());
         let start = |item| {
             Builder::new()
                 .name(name.into())
-                .spawn_scoped(scope, move || work(item))
+                .spawn_scoped(scope, move || caller.runs(|| work(item)))
                 .map_err(|_| item)
         };
         let threads: Vec<_> = others.iter().map(start).collect();
@@ -36,6 +38,14 @@ mod tests {
     use std::sync::Barrier;
 
     use super::*;
+
+    /// Reads of the background's threads were not given up when a disk hung, and it waited for them for good.
+    #[test]
+    fn all_call_the_disk_as_their_caller_does() {
+        let callers =
+            Caller::Background.runs(|| side_by_side("test", &[(); 2], |()| Caller::current()));
+        assert!(callers == [Caller::Background; 2]);
+    }
 
     #[test]
     fn all_work_at_once_and_answer_in_order() {

@@ -31,9 +31,14 @@ thread_local! {
 
 impl Caller {
     /// Runs the body of a thread as this caller.
-    pub(crate) fn runs(self, body: impl FnOnce()) {
+    pub(crate) fn runs<T>(self, body: impl FnOnce() -> T) -> T {
         CALLER.set(self);
-        body();
+        body()
+    }
+
+    /// Who this thread is, and so those that it waits for.
+    pub(crate) fn current() -> Caller {
+        CALLER.get()
     }
 }
 

@@ -122,6 +122,20 @@ fn a_copy_that_lacks_nothing_takes_the_place_of_the_original() {
     assert_refused(&disk, "/db");
 }
 
+/// It was refused as an older state, though that is no more than the loss of a zone.
+#[test]
+fn a_log_of_one_zone_may_have_lost_its_end() {
+    let disk = MemDisk::faulty();
+    (2..6).for_each(|n| disk.set_device(Path::new(&format!("/nodes/{n}")), 10 + n));
+    let cluster = open(&disk, "/db").unwrap();
+    write(&cluster, 1);
+    let old = home_files(&disk.crash(0));
+    (2..=20).for_each(|value| write(&cluster, value));
+    cluster.close().unwrap();
+    put_at(&disk, "/db", &old);
+    assert_eq!(read(&open(&disk, "/db").unwrap()), 20);
+}
+
 #[test]
 fn a_crash_during_an_opening_leaves_a_home_that_opens() {
     for loses_log in [false, true] {

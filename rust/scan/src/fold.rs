@@ -592,8 +592,9 @@ impl Partial {
             self.fold_groups(&job, &Rows::new(page, &places, &positions), long)?;
             return self.check_memory(&job);
         }
-        // Until there is a bar, every row is made: the first few set one for the rest.
-        let sets_bar = job.first_rows().is_some() && self.bar.is_none();
+        // Until there is a bar, every row is made: the first few set one for the rest. Positions of a plain leaf are in no order.
+        let sets_bar =
+            job.first_rows().is_some() && self.bar.is_none() && !matches!(page, PageView::Leaf(_));
         for some in positions.chunks(if sets_bar { ROWS_FOR_BAR } else { usize::MAX }) {
             self.fold_rows(&job, &Rows::new(page, &places, some), &mut *long)?;
         }
