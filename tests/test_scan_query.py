@@ -440,3 +440,14 @@ def test_a_short_float_is_a_short_text(mode: Any) -> None:
         assert [row["t"] for row in scan.select(t=text).to_dicts()] == ["0.1", None, "2.5"]
         assert scan.filter(text == "0.1").count() == 1
         assert scan.agg(least=text.min()).to_dicts() == [{"least": "0.1"}]
+
+
+def test_aggregates_whose_steps_are_larger_than_their_results(db: au.Cluster) -> None:
+    """The square of a sum overflowed, and the variance was 0; a count failed of values beyond 64 bits."""
+    rows = pl.DataFrame({"id": range(20), "x": [1e153, 2e153] * 10, "n": [2**62, 2**62 + 1] * 10})
+    table = db.create_table("extremes", rows, key="id")
+    db.load(table, rows)
+    wide = col("n") * 4
+    (found,) = db.scan(table).agg(var=col("x").var(), n=wide.n_unique(), about=wide.approx_n_unique()).to_dicts()
+    assert found == {"var": pytest.approx(0.25e306 / 19 * 20), "n": 2, "about": 2}
+    assert db.scan(table).select(x=au.lit(9e37).cast("decimal(38, 0)")).limit(1).to_dicts() == [{"x": int(9e37)}]

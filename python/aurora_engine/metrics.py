@@ -46,7 +46,7 @@ def metrics_of(cluster: Cluster) -> list[Metric]:
     status, events = cluster.status(), Counter(event.what for event in cluster.events())
     replicas = [instance for instance in status.instances if instance.role == "replica"]
     lags = {instance.name: instance.lag_ms for instance in replicas}
-    left = max(0, status.volume_bytes_max - status.segments * status.segment_bytes)
+    left = max(0, status.volume_bytes_max - status.volume_bytes)
 
     def one(name: str, text: str, value: float, *, total: bool = False) -> Metric:
         return Metric(name, text, None, {"": value}, total)

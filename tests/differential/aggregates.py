@@ -59,17 +59,14 @@ def largest_float(floats: pa.Array) -> float | None:
     return math.nan if pc.any(pc.is_nan(floats)).as_py() else pc.max(floats).as_py()
 
 
-def counts(of: Term, rows: int, *, is_column: bool) -> list[Aggregate]:
-    found = [
+def counts(of: Term, rows: int) -> list[Aggregate]:
+    distinct = f"count(distinct {of.sql})", ("count_distinct", None), INT, rows
+    return [
         Aggregate(of, au.count(), "count(*)", ("count", pc.CountOptions("all")), INT, rows),
         Aggregate(of, of.ours.count(), f"count({of.sql})", ("count", None), INT, rows),
+        Aggregate(of, of.ours.n_unique(), *distinct),
+        Aggregate(of, of.ours.approx_n_unique(), *distinct, tolerance={"rel_tol": 0.1}),
     ]
-    # Different integers are kept as int64, which a computed one may not fit.
-    if of.kind != "int" or of.bound < 2**63 or is_column:
-        distinct = f"count(distinct {of.sql})", ("count_distinct", None), INT, rows
-        found.append(Aggregate(of, of.ours.n_unique(), *distinct))
-        found.append(Aggregate(of, of.ours.approx_n_unique(), *distinct, tolerance={"rel_tol": 0.1}))
-    return found
 
 
 def extremes(of: Term) -> list[Aggregate]:
@@ -112,5 +109,5 @@ def aggregates(draw: st.DrawFn, columns: list[Term], rows: int) -> Aggregate:
     """An aggregate over at most so many rows."""
     of = draw(expressions(columns))
     families = [sums(of, rows), sums(of, rows), statistics(of, rows), extremes(of)]
-    families.append(counts(of, rows, is_column=of in columns))
+    families.append(counts(of, rows))
     return draw(st.sampled_from(draw(st.sampled_from([family for family in families if family]))))

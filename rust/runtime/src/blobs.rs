@@ -6,6 +6,9 @@ use parking_lot::Mutex;
 
 use crate::courtesy::give_way;
 
+/// Pages that are laid out and written between two turns of a commit.
+const PAGES_AT_ONCE: usize = 2;
+
 /// Why a blob was not copied.
 pub(crate) enum Uncopied {
     /// It could not be read.
@@ -48,10 +51,16 @@ pub(crate) fn copy_blob_in_turn(
     let (mut layout, mut bytes) = (BlobLayout::default(), 0);
     while !pages.is_empty() {
         bytes += pages.iter().map(|page| page.len() as u64).sum::<u64>();
-        give_way();
-        let part = layout.add(&pages);
+        let lay_out = |some| {
+            give_way();
+            layout.add(some)
+        };
+        let parts: Vec<_> = pages.chunks(PAGES_AT_ONCE).map(lay_out).collect();
         let writing = turn.lock();
-        writer.write_gently(&part).map_err(Uncopied::Taker)?;
+        parts
+            .iter()
+            .try_for_each(|part| writer.write_gently(part))
+            .map_err(Uncopied::Taker)?;
         drop(writing);
         pages = from
             .blob_part(blob, layout.pages())

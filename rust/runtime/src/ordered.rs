@@ -305,6 +305,9 @@ impl Work {
                         return Err(Error::Interrupted.into());
                     }
                     let held = self.pages.get(place, &part.leaves, &mut extent)?;
+                    extent
+                        .iter()
+                        .for_each(|last| last.look_ahead(place.page, &self.reader));
                     let rows = self.with_page(&held, |page| {
                         let rows = self.begin_page(page, place)?;
                         self.reader.count(page, &rows, &mut counters);

@@ -10,6 +10,7 @@ use aurora_engine::{LeafPlace, Table};
 use aurora_page::{Lsn, Page, PageId};
 use aurora_proto::Volume;
 use aurora_redo::{History, PgId};
+use aurora_scan::{PageReader, prefetch_value};
 use aurora_store::ScanPage;
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
@@ -36,6 +37,19 @@ pub(crate) struct LeafPages {
 pub(crate) struct LastExtent {
     number: u64,
     extent: Arc<CachedExtent>,
+}
+
+impl LastExtent {
+    /// Asks for the memory of the pages behind one: after a bulk load they are the next leaves.
+    pub(crate) fn look_ahead(&self, id: PageId, reader: &PageReader) {
+        let pages = &self.extent.pages;
+        if let [next, later, ..] = &pages[pages.partition_point(|page| page.id <= id)..] {
+            prefetch_value(&*later.page);
+            if let ScanPage::Sealed { leaf, .. } = &*next.page {
+                reader.prefetch(leaf);
+            }
+        }
+    }
 }
 
 impl LeafPages {

@@ -11,6 +11,7 @@ use rustix::fs::{AtFlags, StatxFlags, statx};
 
 use crate::courtesy::give_way;
 use crate::direct::Direct;
+use crate::watched::Caller;
 
 /// Who writes so much at once, and does not wait for it to be durable, is in the background.
 const MUCH_BYTES: usize = 128 << 10;
@@ -92,6 +93,9 @@ impl Disk for OsDisk {
 
 impl DiskFile for OsFile {
     fn read_exact_at(&self, buf: &mut [u8], offset: u64) -> io::Result<()> {
+        if Caller::current() == Caller::Background {
+            give_way();
+        }
         self.file.read_exact_at(buf, offset)
     }
 

@@ -16,7 +16,7 @@ use aurora_engine::{OverflowReader, Table};
 use aurora_page::{ExtentRef, ExtentState, LeafRef, Lsn, OverflowRef, Page, PageId};
 use aurora_proto::Volume;
 use aurora_redo::PgId;
-use aurora_scan::{Job, Partial, ReadLong, ScanError, prefetch};
+use aurora_scan::{Job, Partial, ReadLong, ScanError, prefetch_value};
 use aurora_store::ScanPage;
 use parking_lot::Mutex;
 
@@ -192,7 +192,7 @@ impl Cluster {
         let mut report = ScanReport {
             at,
             parts: scan.parts.len() as u64,
-            threads: threads as u64,
+            threads: workers.len() as u64,
             pages_elsewhere: scan.reads.pages_elsewhere(),
             ..ScanReport::default()
         };
@@ -281,20 +281,19 @@ fn plain_leaf(page: &Page) -> Result<LeafRef<'_>, Error> {
 
 impl Scan<'_> {
     fn run(&self, threads: usize, interrupt: &dyn Fn() -> bool) -> Vec<Worker> {
+        let workers = Mutex::new(Vec::with_capacity(threads));
+        let hand_in = |worker| workers.lock().push(worker);
+        // The scope waits for their work. Joining them would wait until the system has taken them apart, too.
         std::thread::scope(|scope| {
-            let spawned: Vec<_> = (1..threads)
-                .map(|_| scope.spawn(|| self.work(&|| false, &|_, _| ())))
-                .collect();
-            // The calling thread works too; it alone can be interrupted.
-            let mut workers = vec![self.work(interrupt, self.tell)];
-            for thread in spawned {
-                match thread.join() {
-                    Ok(worker) => workers.push(worker),
-                    Err(panic) => std::panic::resume_unwind(panic),
-                }
+            for _ in 1..threads {
+                // Where there are too many threads, the others do its parts.
+                let thread = std::thread::Builder::new().name("aurora-query".into());
+                let _ = thread.spawn_scoped(scope, || hand_in(self.work(&|| false, &|_, _| ())));
             }
-            workers
-        })
+            // The calling thread works too; it alone can be interrupted.
+            hand_in(self.work(interrupt, self.tell));
+        });
+        workers.into_inner()
     }
 
     fn work(&self, interrupt: &dyn Fn() -> bool, tell: &dyn Fn(u64, u64)) -> Worker {
@@ -398,7 +397,7 @@ impl Scan<'_> {
     /// Asks for the memory of the pages that come next.
     fn look_ahead(&self, next: &[Arc<ScanPage>]) {
         if let Some(leaf) = next.get(3) {
-            prefetch(Arc::as_ptr(leaf));
+            prefetch_value(&**leaf);
         }
         let leaf = |at: usize| match next.get(at).map(|leaf| &**leaf) {
             Some(ScanPage::Sealed { leaf, .. }) => Some(leaf),

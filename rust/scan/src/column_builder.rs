@@ -89,6 +89,7 @@ impl ColumnBuilder {
     }
 
     /// Makes room for a batch when its first rows come.
+    #[inline(always)]
     fn start(&mut self) {
         let Expected { rows, var_bytes } = self.expected;
         match &mut self.values {
@@ -181,19 +182,21 @@ impl ColumnBuilder {
     ) -> Result<usize, AppendError<E>> {
         self.start();
         let each = ranks.iter().map(|rank| usize::from(*rank));
-        let values = each.clone().map(|rank| column.fixed_bits(rank));
         match &mut self.values {
             Values::Var { .. } => {
                 return self.append_vars(each.map(|rank| column.var_value(rank)), cut, overflow);
             }
-            Values::Bool(bits) => values.for_each(|value| bits.append(value & 0xFF != 0)),
-            Values::Fixed { width, bytes } => match width {
-                1 => values.for_each(|value| bytes.push(value as u8)),
-                2 => values.for_each(|value| bytes.push(value as u16)),
-                4 => values.for_each(|value| bytes.push(value as u32)),
-                8 => values.for_each(|value| bytes.push(value as u64)),
-                _ => values.for_each(|value| bytes.push(value as i128)),
-            },
+            Values::Bool(bits) => {
+                each.for_each(|rank| bits.append(column.fixed_bits(rank) & 0xFF != 0))
+            }
+            Values::Fixed { width, bytes } => {
+                for rank in each {
+                    // All 16 bytes are one instruction, where fewer would be a call.
+                    let end = bytes.len() + *width;
+                    bytes.extend_from_slice(&column.fixed_bits(rank).to_le_bytes());
+                    bytes.truncate(end);
+                }
+            }
         }
         append_nulls(&mut self.nulls, column.nulls, ranks);
         Ok(ranks.len())

@@ -57,7 +57,7 @@ pub use fold::{Counters, Job, Partial, RowOrder, sort_rows};
 pub use from_arrow::{BatchRows, EncodedRow, FromArrowError, each_row};
 pub use page_rows::{PageReader, PageRows, PageRowsError};
 pub use plan::{BoundPlan, Output, Plan};
-pub use prefetch::prefetch;
+pub use prefetch::prefetch_value;
 pub use run::LeafRun;
 pub use semi::{KeySet, KeySetBuilder, SemiJoin, join_key};
 pub use spill::{decode_row, encode_row, sort_key};

@@ -7,7 +7,7 @@ use std::fmt::Display;
 use std::ops::Range;
 use std::sync::Arc;
 
-use aurora_page::{OverflowRef, Schema, Value};
+use aurora_page::{OverflowRef, Schema, SealedRef, Value};
 
 use crate::error::ScanError;
 use crate::fold::{Counters, Job, page_row};
@@ -155,6 +155,11 @@ impl PageReader {
             is_present,
             results,
         })
+    }
+
+    /// Asks for the memory of a leaf that is read soon.
+    pub fn prefetch(&self, leaf: &SealedRef<'_>) {
+        self.job.iter().for_each(|job| job.prefetch_heads(leaf));
     }
 
     /// Counts a page of which [`begin`](Self::begin) has given these rows.

@@ -15,7 +15,7 @@ const LINES_MAX: usize = 12;
 
 /// Asks for the memory at an address, which need not be readable: nothing happens then.
 #[inline]
-pub fn prefetch<T>(at: *const T) {
+fn prefetch<T>(at: *const T) {
     #[cfg(target_arch = "x86_64")]
     {
         use std::arch::x86_64::{_MM_HINT_T0, _mm_prefetch};
@@ -24,6 +24,15 @@ pub fn prefetch<T>(at: *const T) {
     }
     #[cfg(not(target_arch = "x86_64"))]
     let _ = at;
+}
+
+/// Asks for the memory of a value, without what it points to.
+#[inline]
+pub fn prefetch_value<T>(value: &T) {
+    let start = std::ptr::from_ref(value).cast::<u8>();
+    (0..size_of::<T>() + LINE_BYTES)
+        .step_by(LINE_BYTES)
+        .for_each(|at| prefetch(start.wrapping_add(at)));
 }
 
 pub(crate) fn prefetch_all(bytes: &[u8]) {

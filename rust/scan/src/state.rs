@@ -296,9 +296,7 @@ impl State {
                         *bytes += if new { 16 } else { 0 };
                         continue;
                     }
-                    let value = value_of(datum, data_type)?;
-                    let mut encoded = KeyBuf::new();
-                    encode_part(&mut encoded, data_type, value.as_ref(), false, false);
+                    let encoded = identity(datum, data_type)?;
                     let len = encoded.len();
                     if sets[group_of(index)].insert(encoded) {
                         *bytes += 48 + if len > 32 { len } else { 0 };
@@ -319,9 +317,7 @@ impl State {
             }
             State::Sketch(sketches) => {
                 for index in (0..rows).filter(|index| !vector.is_null(*index)) {
-                    let value = value_of(vector.datum(index, kind), data_type)?;
-                    let mut encoded = KeyBuf::new();
-                    encode_part(&mut encoded, data_type, value.as_ref(), false, false);
+                    let encoded = identity(vector.datum(index, kind), data_type)?;
                     sketches[group_of(index)].add(&encoded);
                 }
             }
@@ -670,6 +666,22 @@ fn add_exact(
     Ok(())
 }
 
+/// Bytes by which different values are told apart. A number that was computed is counted even if its type does not hold it.
+fn identity(datum: Datum<'_>, data_type: DataType) -> Result<KeyBuf, ScanError> {
+    if let Datum::Exact(number) = datum {
+        return Ok(KeyBuf::from_slice(&number.to_le_bytes()));
+    }
+    let mut encoded = KeyBuf::new();
+    encode_part(
+        &mut encoded,
+        data_type,
+        value_of(datum, data_type)?.as_ref(),
+        false,
+        false,
+    );
+    Ok(encoded)
+}
+
 fn is_better(largest: bool, candidate: &Datum<'_>, best: &Datum<'_>) -> bool {
     if candidate.is_null() {
         return false;
@@ -692,10 +704,11 @@ fn variance([first, second]: &[FloatSum; 2], n: f64) -> f64 {
     if !sum.is_finite() || !squares.is_finite() {
         return f64::NAN;
     }
-    let product = sum * sum;
-    let product_low = sum.mul_add(sum, -product) + 2.0 * sum * sum_low;
-    let quotient = product / n;
-    let quotient_low = ((-quotient).mul_add(n, product) + product_low) / n;
+    // The sum times the mean, which is no more than the squares: the square of the sum may be too large for a float.
+    let mean = sum / n;
+    let mean_low = ((-mean).mul_add(n, sum) + sum_low) / n;
+    let quotient = sum * mean;
+    let quotient_low = sum.mul_add(mean, -quotient) + sum * mean_low + sum_low * mean;
     let difference = (squares - quotient) + (squares_low - quotient_low);
     (difference / (n - 1.0)).max(0.0)
 }

@@ -104,6 +104,7 @@ impl Entry {
     }
 
     /// Reads an entry; `None` if its type, encoding or widths do not exist.
+    #[inline(always)]
     pub(super) fn read(body: &[u8], at: usize) -> Option<Entry> {
         let [code, encoding, width, offset_width] = array_at(body, at);
         let entry = Entry {
@@ -125,6 +126,7 @@ impl Entry {
         entry.widths_are_possible().then_some(entry)
     }
 
+    #[inline]
     fn widths_are_possible(&self) -> bool {
         let width = usize::from(self.width);
         match (self.encoding, self.data_type.fixed_width()) {

@@ -45,7 +45,7 @@ impl<'a> PackedArray<'a> {
     }
 
     /// One number; 0 outside the array.
-    #[inline]
+    #[inline(always)]
     pub fn get(&self, index: usize) -> u128 {
         match self.width {
             0 => 0,
@@ -156,7 +156,7 @@ impl<'a> SealedColumn<'a> {
     }
 
     /// The bytes at a rank of a fixed-width column, in the low bytes of the number; nulls as they come.
-    #[inline]
+    #[inline(always)]
     pub fn fixed_bits(&self, rank: usize) -> u128 {
         match self.data {
             SealedData::Packed { base, offsets } => (base as u128).wrapping_add(offsets.get(rank)),

@@ -72,8 +72,8 @@ fn exact_to_exact(v: i128, from: Kind, to: Kind) -> Result<Datum<'static>, EvalE
 
 fn float_to_decimal(v: f64, scale: u8) -> Result<Datum<'static>, EvalError> {
     let scaled = (v * pow10_float(scale)).round_ties_even();
-    // 2^126: far beyond what any exact type holds, and within 128 bits.
-    if scaled.abs() < 8.5e37 {
+    // Beyond what any exact type holds, and within 128 bits.
+    if scaled.abs() < 1.7e38 {
         Ok(Datum::Exact(scaled as i128))
     } else {
         Err(EvalError::out_of_range(
