@@ -5,8 +5,8 @@ from __future__ import annotations
 import os
 import random
 import re
-import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from typing import TYPE_CHECKING, Any
 
@@ -17,7 +17,7 @@ from polars.testing import assert_frame_equal
 
 import aurora_engine as au
 from aurora_engine import col
-from benches.measure import median
+from benches.measure import interleave, median, paired_ratio
 from benches.report import Budget, Row
 from benches.tpch import FURTHER, KEYS, Q1, Q6, Query, generate
 
@@ -71,33 +71,14 @@ def _cores(count: int) -> Iterator[None]:
         os.sched_setaffinity(0, before)
 
 
-def _scaling(work: Callable[[], Any], rounds: int) -> tuple[float, float, float]:
-    """Return the medians on two cores and on one, and how many times as fast two are."""
-    with _cores(1):
-        work()
-    times = []
-    for _ in range(rounds):
-        with _cores(2):
-            two = _timed(work)
-        with _cores(1):
-            times.append((two, _timed(work)))
-    return median([t for t, _ in times]), median([t for _, t in times]), median([one / two for two, one in times])
+def _side_by_side(work: Callable[[], Any], pool: ThreadPoolExecutor) -> float:
+    """Return what a call takes while another core makes the same one: what the machine loses, not the query."""
 
-
-def _side_by_side(work: Callable[[], Any], rounds: int) -> float:
-    """Return what a call takes while another core makes the same ones: what the machine loses, not the query."""
-    times: list[float] = []
-
-    def alone(core: int) -> None:
+    def alone(core: int) -> float:
         os.sched_setaffinity(0, {core})
-        times.extend(_timed(work) for _ in range(rounds))
+        return _timed(work)
 
-    threads = [threading.Thread(target=alone, args=(core,)) for core in sorted(os.sched_getaffinity(0))[:2]]
-    for thread in threads:
-        thread.start()
-    for thread in threads:
-        thread.join()
-    return median(times)
+    return median(list(pool.map(alone, sorted(os.sched_getaffinity(0))[:2])))
 
 
 def _until_as_before(works: list[tuple[Callable[[], Any], Callable[[], Any], float]]) -> float:
@@ -169,10 +150,16 @@ def _on_two_cores(query: Query, db: au.Cluster, rounds: int) -> Row:
     def work() -> None:
         query.on(db).to_arrow()
 
-    two, one, ratio = _scaling(work, rounds)
-    note = f"two of them side by side, each on a core: {2 * one / _side_by_side(work, rounds):.2f} x"
-    what = f"{query.name} on two cores"
-    return Row("scan", what, two * 1e3, "ms", "one core", one * 1e3, ratio, Budget(">=", 1.8), note)
+    def on(cores: int) -> float:
+        with _cores(cores):
+            return _timed(work)
+
+    with ThreadPoolExecutor(2) as pool:
+        slots = {"one": lambda: on(1), "two": lambda: on(2), "beside": lambda: _side_by_side(work, pool)}
+        one, two, beside = interleave(slots, rounds).values()
+    note = f"two of them side by side, each on a core: {2 * paired_ratio(one, beside):.2f} x"
+    what, ratio = f"{query.name} on two cores", paired_ratio(one, two)
+    return Row("scan", what, median(two) * 1e3, "ms", "one core", median(one) * 1e3, ratio, Budget(">=", 1.8), note)
 
 
 def _ordered(db: au.Cluster) -> Iterator[Row]:

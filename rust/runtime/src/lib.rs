@@ -58,6 +58,7 @@ mod closed;
 mod cluster;
 mod completions;
 mod copies;
+mod cores;
 mod courtesy;
 mod covers;
 mod create;

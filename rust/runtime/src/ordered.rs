@@ -23,6 +23,7 @@ use parking_lot::Mutex;
 
 use crate::Error;
 use crate::cluster::{Cluster, Shared};
+use crate::cores::cores;
 use crate::courtesy::give_way;
 use crate::ordered_pages::LeafPages;
 use crate::parts::Parts;
@@ -154,7 +155,6 @@ impl Cluster {
         let (low, high) = walk.range();
         let (low, high) = (low.cloned(), high.cloned());
         let table = walk.table().clone();
-        let cores = std::thread::available_parallelism().map_or(1, usize::from);
         let work = Arc::new(Work {
             pages: LeafPages::new(shared.clone(), table.clone(), history, at),
             reader: PageReader::new(&table.schema, job),
@@ -176,7 +176,7 @@ impl Cluster {
             walked: false,
             part_leaves: LEAVES_FIRST,
             rest: None,
-            threads: cores.min(THREADS_MAX),
+            threads: cores().min(THREADS_MAX),
         })
     }
 }

@@ -22,6 +22,7 @@ use parking_lot::Mutex;
 
 use crate::Error;
 use crate::cluster::{Cluster, Shared};
+use crate::cores::cores;
 use crate::courtesy::give_way;
 use crate::scan_cache::{CachedExtent, ScanPoint};
 use crate::scan_reads::{ScanReads, Turn, micros};
@@ -234,9 +235,8 @@ impl Cluster {
 }
 
 fn threads_for(parts: usize) -> usize {
-    let cores = std::thread::available_parallelism().map_or(1, usize::from);
     // A thread for less than two extents would take longer to start than it saves.
-    cores.min(THREADS_MAX).min(parts / 2).max(1)
+    cores().min(THREADS_MAX).min(parts / 2).max(1)
 }
 
 /// Which pages of each extent of a table are in use, by the extent maps at a read point: extent, its first page, a bit for each.
