@@ -136,6 +136,23 @@ def test_an_expression_gives_what_polars_gives(db: au.Cluster, name: str) -> Non
         assert_frame_equal(ours, theirs, rel_tol=1e-15, abs_tol=0)
 
 
+@pytest.mark.parametrize("name", ["sum", "min", "max", "mean", "count", "n_unique", "approx_n_unique"])
+def test_an_aggregate_takes_nulls_and_nan_as_polars_does(name: str) -> None:
+    """They had SQL's meaning: no sum of nothing, null no different value, and NaN the largest."""
+    nan = float("nan")
+    groups = [[None], [nan], [nan, 1.0], [2.0, nan, None], [None, 3.0, None, 3.0]]
+    rows = pl.DataFrame({"g": range(len(groups)), "x": groups}).explode("x").with_row_index("id")
+    rows = rows.with_columns(pl.col("id").cast(int), n=pl.col("x").cast(int, strict=False))
+    with au.open(memory=True) as db:
+        db.load(db.create_table("t", rows, key="id"), rows)
+        for mode in ("off", "force"):
+            ours, theirs = (
+                of.group_by("g").agg(**{column: getattr(col(column), name)() for column in "xn"}).sort("g")
+                for of, col in ((db.scan(db.table("t"), parallel_query=mode), au.col), (rows, pl.col))
+            )
+            assert_frame_equal(ours.to_polars(), theirs, check_dtypes=False)
+
+
 def test_constants_are_taken_as_the_column_holds_them(db: au.Cluster) -> None:
     """A column of 32 bits never had the 0.1 that was stored in it, and a moment was not compared with a date."""
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import datetime as dt
 import re
+import signal
 import uuid
 from decimal import Decimal
 from typing import TYPE_CHECKING, Any
@@ -14,6 +15,7 @@ import pytest
 import aurora_engine as au
 from aurora_engine import col
 from aurora_engine import exceptions as ex
+from aurora_engine.progress import LateBar
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -191,3 +193,17 @@ def test_batches_are_the_whole_result(db: au.Cluster, items: au.Table[Any]) -> N
 def test_rows_that_stream_draw_a_bar(db: au.Cluster, items: au.Table[Any], mode: Any, capsys: Any) -> None:
     db.scan(items, parallel_query=mode, show_progress=True).to_arrow()
     assert "scan items" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize("within", ["__call__", "close"])
+@pytest.mark.parametrize("mode", ["off", "force"])
+def test_ctrl_c_within_a_bar_is_not_lost(
+    db: au.Cluster, items: au.Table[Any], mode: Any, within: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """It was taken for a bar that cannot be drawn, and the query went on."""
+    monkeypatch.setattr(LateBar, within, lambda *_: signal.raise_signal(signal.SIGINT))
+    scan = db.scan(items, parallel_query=mode, show_progress=True)
+    for read in (scan.count, scan.to_dicts):
+        with pytest.raises(KeyboardInterrupt):
+            read()
+    assert db.scan(items).count() == ROWS

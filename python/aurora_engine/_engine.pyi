@@ -248,17 +248,17 @@ class Expr:
         ``col("total").filter(col("paid")).sum()`` is the sum of what was paid.
         """
     def sum(self) -> Agg:
-        """The sum of the values of a group."""
+        """The sum of the values of a group; 0 if it has none."""
     def min(self) -> Agg:
         """The smallest value of a group."""
     def max(self) -> Agg:
-        """The largest value of a group."""
+        """The largest value of a group; NaN only if it has no other."""
     def mean(self) -> Agg:
         """The mean of a group, a float."""
     def count(self) -> Agg:
         """How many values of a group are not null."""
     def approx_n_unique(self) -> Agg:
-        """Roughly how many different values a group has, null not counted: within 2 % two times of three."""
+        """Roughly how many different values a group has, null among them: within 2 % two times of three."""
     def median(self) -> Agg:
         """The middle value of a group, a float; of an even number of values the mean of the middle two."""
     def quantile(
@@ -278,7 +278,7 @@ class Expr:
             InvalidOption: a share that is not from 0 to 1.
         """
     def n_unique(self) -> Agg:
-        """How many different values a group has, null not counted."""
+        """How many different values a group has, null among them."""
     def var(self) -> Agg:
         """The sample variance of a group, a float."""
     def std(self) -> Agg:

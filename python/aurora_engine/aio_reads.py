@@ -8,7 +8,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import AsyncIterator, Callable, Iterable, Sequence
 from itertools import islice
-from typing import TYPE_CHECKING, Any, Generic, TypeVar, overload
+from typing import TYPE_CHECKING, Any, Generic, Literal, TypeVar, overload
 
 from aurora_engine.rows import AnyRow
 
@@ -128,6 +128,10 @@ class AsyncView:
     def lsn(self) -> int:
         """What the view sees: everything up to this LSN."""
         return self._view.lsn
+
+    def set_parallel_query(self, mode: Literal["off", "auto", "force"] | None) -> None:
+        """As ``View.set_parallel_query``."""
+        self._view.set_parallel_query(mode)
 
     async def table(self, name: str) -> Table[Any]:
         """As ``View.table``."""

@@ -117,6 +117,8 @@ class LateBar:
             # Parts are small and of one size; of rows nobody knows how many there are.
             unit = self._unit or (" parts" if total else " rows")
             self._bar = _Bar._open(self._title, total or None, unit)  # noqa: SLF001 - one module
+        elif total and self._bar.total is None:
+            self._bar.total, self._bar.unit = total, " parts"
         self._bar.update(done - self._bar.n)
 
     def close(self) -> None:

@@ -1,4 +1,4 @@
-"""Random aggregates, each for the engine, DuckDB and pyarrow."""
+"""Random aggregates, each for the engine, DuckDB and pyarrow. Of nulls and NaN, they are asked what Polars means."""
 
 from __future__ import annotations
 
@@ -41,8 +41,6 @@ class Aggregate:
 def exact_sum(floats: list[float | None]) -> float | None:
     """The sum rounded once. The oracles' own depend on the order of the rows, so they hand their groups to this."""
     present = [value for value in floats or [] if value is not None]
-    if not present:
-        return None
     if not all(map(math.isfinite, present)):
         return sum(value for value in present if not math.isfinite(value))
     with suppress(OverflowError):
@@ -54,13 +52,8 @@ def exact_sum(floats: list[float | None]) -> float | None:
         return math.inf if total > 0 else -math.inf
 
 
-def largest_float(floats: pa.Array) -> float | None:
-    """pyarrow passes over NaN, which for DuckDB and the engine comes after infinity."""
-    return math.nan if pc.any(pc.is_nan(floats)).as_py() else pc.max(floats).as_py()
-
-
 def counts(of: Term, rows: int) -> list[Aggregate]:
-    distinct = f"count(distinct {of.sql})", ("count_distinct", None), INT, rows
+    distinct = f"count(distinct [{of.sql}])", ("count_distinct", pc.CountOptions("all")), INT, rows
     return [
         Aggregate(of, au.count(), "count(*)", ("count", pc.CountOptions("all")), INT, rows),
         Aggregate(of, of.ours.count(), f"count({of.sql})", ("count", None), INT, rows),
@@ -70,10 +63,13 @@ def counts(of: Term, rows: int) -> list[Aggregate]:
 
 
 def extremes(of: Term) -> list[Aggregate]:
-    largest = largest_float if of.kind == "float" else ("max", None)
+    # For DuckDB NaN is the largest float, with either sign.
+    is_float = of.kind == "float"
+    largest = f"-min(-({of.sql}))" if is_float else f"max({of.sql})"
+    arrow = (lambda floats: pc.max(floats).as_py()) if is_float else ("max", None)
     return [
         Aggregate(of, of.ours.min(), f"min({of.sql})", ("min", None), of.type, of.bound),
-        Aggregate(of, of.ours.max(), f"max({of.sql})", largest, of.type, of.bound),
+        Aggregate(of, of.ours.max(), largest, arrow, of.type, of.bound),
     ]
 
 
@@ -83,7 +79,8 @@ def sums(of: Term, rows: int) -> list[Aggregate]:
     if of.bound * rows >= EXACT_LIMIT:
         return []
     result = INT if of.kind == "int" else pa.decimal128(38, of.scale)
-    return [Aggregate(of, of.ours.sum(), f"sum({of.sql})", ("sum", None), result, of.bound * rows)]
+    arrow = "sum", pc.ScalarAggregateOptions(min_count=0)
+    return [Aggregate(of, of.ours.sum(), f"coalesce(sum({of.sql}), 0)", arrow, result, of.bound * rows)]
 
 
 def statistics(of: Term, rows: int) -> list[Aggregate]:

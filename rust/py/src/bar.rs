@@ -3,9 +3,11 @@
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
+use pyo3::exceptions::{PyException, PyKeyboardInterrupt};
 use pyo3::prelude::*;
 
 use crate::attach::{attached, is_running};
+use crate::signals::defer;
 
 /// How often it is told.
 const TELL_EVERY: Duration = Duration::from_millis(100);
@@ -13,7 +15,7 @@ const TELL_EVERY: Duration = Duration::from_millis(100);
 /// What `aurora_engine.progress` draws, if anything.
 pub struct Bar {
     drawn: Option<Py<PyAny>>,
-    told: Mutex<Instant>,
+    told: Mutex<Option<Instant>>,
 }
 
 impl Bar {
@@ -33,21 +35,29 @@ impl Bar {
         };
         Ok(Bar {
             drawn,
-            told: Mutex::new(Instant::now()),
+            told: Mutex::new(None),
         })
     }
 
-    /// How much of how much is done; nobody knows how much there is if that is 0.
+    /// How much of how much is done; nobody knows how much there is if that is 0. The caller asks for signals next.
     pub fn tell(&self, done: u64, of: u64) {
         let Some(drawn) = &self.drawn else { return };
         let mut told = self.told.lock();
-        if told.elapsed() < TELL_EVERY && done > 0 {
+        if told.is_some_and(|told| told.elapsed() < TELL_EVERY) {
             return;
         }
-        *told = Instant::now();
+        *told = Some(Instant::now());
         drop(told);
-        // A bar that cannot be drawn is no reason to fail.
-        attached(|py| drop(drawn.call1(py, (done, of))));
+        // Handlers of signals run within any code of Python's. Only a bar that cannot be drawn is no reason to fail.
+        attached(|py| {
+            let drew = py
+                .check_signals()
+                .and_then(|()| match drawn.call1(py, (done, of)) {
+                    Err(error) if !error.is_instance_of::<PyException>(py) => Err(error),
+                    _ => Ok(()),
+                });
+            drew.unwrap_or_else(defer);
+        });
     }
 }
 
@@ -58,7 +68,14 @@ impl Drop for Bar {
             attached(move |py| {
                 // A stream may be let go of while an exception is on its way.
                 let raised = PyErr::take(py);
-                drop(drawn.into_bound(py).call_method0("close"));
+                let closed = drawn.into_bound(py).call_method0("close");
+                if closed.is_err_and(|error| error.is_instance_of::<PyKeyboardInterrupt>(py)) {
+                    // Nothing can be raised here, so Ctrl-C comes again.
+                    drop(
+                        py.import("_thread")
+                            .and_then(|thread| thread.call_method0("interrupt_main")),
+                    );
+                }
                 raised.into_iter().for_each(|raised| raised.restore(py));
             });
         }

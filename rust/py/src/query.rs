@@ -300,6 +300,11 @@ pub fn collect_pushed(
     let at = source.at();
     let tell = |done, of| bar.tell(done, of);
     let done = interruptible(py, |interrupt| {
+        // Other threads may take every part before this one has told of any.
+        tell(0, 0);
+        if interrupt() {
+            return Err(Error::Interrupted);
+        }
         let scanned = cluster.scan(
             (&table.table, extents),
             &prepared.job,
@@ -353,10 +358,10 @@ fn fold_at_head(
     let mut spill: Option<Spill> = None;
     let mut partial = Partial::new(job.clone());
     while let Some(block) = source.next(core, interrupt)? {
+        bar.tell(partial.counters.rows_scanned, 0);
         if interrupt() {
             return Err(Error::Interrupted);
         }
-        bar.tell(partial.counters.rows_scanned, 0);
         let at = source.at();
         let mut long = |reference: OverflowRef| {
             cluster

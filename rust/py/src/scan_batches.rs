@@ -111,13 +111,13 @@ impl BatchReader {
     }
 
     fn next_block(&mut self, interrupt: &dyn Fn() -> bool) -> Result<Option<Block>, Error> {
-        if interrupt() {
-            return Err(Error::Interrupted);
-        }
         let counters = &mut self.report.counters;
         self.bar
             .iter()
             .for_each(|bar| bar.tell(counters.rows_scanned, 0));
+        if interrupt() {
+            return Err(Error::Interrupted);
+        }
         Ok(self.source.next(&self.core, interrupt)?.inspect(|block| {
             counters.pages += 1;
             counters.rows_scanned += block.len() as u64;

@@ -192,10 +192,10 @@ impl OrderedScan {
         (interrupt, tell): (&dyn Fn() -> bool, &dyn Fn(u64)),
     ) -> Result<Option<RecordBatch>, OrderedError> {
         loop {
+            tell(self.report.counters.rows_scanned);
             if interrupt() {
                 return Err(Error::Interrupted.into());
             }
-            tell(self.report.counters.rows_scanned);
             let made = match self.rest.take() {
                 Some(rest) => self.parts.make(rest)?,
                 None => {

@@ -202,6 +202,22 @@ impl State {
         }
     }
 
+    /// Null is one of a group's different values, and the only one without bytes.
+    fn add_nulls(&mut self, vector: &Vector, groups: Option<&PageGroups<'_>>, rows: usize) {
+        let nulls = (0..rows).filter(|index| vector.is_null(*index));
+        let with_null = nulls.map(|index| groups.map_or(0, |groups| groups.of[index] as usize));
+        match self {
+            State::Distinct { sets, bytes, .. } => {
+                *bytes += 48
+                    * with_null
+                        .filter(|group| sets[*group].insert(KeyBuf::new()))
+                        .count();
+            }
+            State::Sketch(sketches) => with_null.for_each(|group| sketches[group].add(&[])),
+            _ => {}
+        }
+    }
+
     /// Adds the values of rows; `groups` are theirs, or all are of the first.
     pub(crate) fn add(
         &mut self,
@@ -210,7 +226,8 @@ impl State {
         groups: Option<&PageGroups<'_>>,
         rows: usize,
     ) -> Result<(), ScanError> {
-        // No aggregate counts a null, and without them numbers go through the kernels.
+        self.add_nulls(vector, groups, rows);
+        // Without nulls numbers go through the kernels.
         if let Some((numbers, there)) = vector.without_nulls() {
             let pick = |groups: &PageGroups<'_>| {
                 there.iter().map(|at| groups.of[usize::from(*at)]).collect()
@@ -452,7 +469,9 @@ impl State {
             State::Distinct { numbers, sets, .. } => {
                 Value::Int((numbers[group].len() + sets[group].len()) as i64)
             }
-            State::Exact { counts, .. } | State::Float { counts, .. } if counts[group] == 0 => {
+            State::Exact { counts, .. } | State::Float { counts, .. }
+                if counts[group] == 0 && function == AggregateFunction::Mean =>
+            {
                 Value::Null
             }
             State::Exact { sums, counts } if function == AggregateFunction::Mean => {
@@ -685,6 +704,10 @@ fn identity(datum: Datum<'_>, data_type: DataType) -> Result<KeyBuf, ScanError> 
 fn is_better(largest: bool, candidate: &Datum<'_>, best: &Datum<'_>) -> bool {
     if candidate.is_null() {
         return false;
+    }
+    let is_nan = |datum: &Datum<'_>| matches!(datum, Datum::Float(value) if value.is_nan());
+    if is_nan(candidate) || is_nan(best) {
+        return best.is_null() || !is_nan(candidate);
     }
     let order = candidate.order(best);
     best.is_null()

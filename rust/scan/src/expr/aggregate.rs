@@ -9,18 +9,18 @@ use super::Expr;
 use super::bound::BoundExpr;
 use super::datum::Kind;
 
-/// What is computed from the rows of a group. Nulls are left out by all but [`AggregateFunction::Len`].
+/// What is computed from the rows of a group, as Polars does. Nulls count as rows and as one different value; all else leaves them out.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub enum AggregateFunction {
     /// Rows.
     Len,
     /// Values that are not null.
     Count,
-    /// The sum: exact for integers and decimals; of floats the exact sum, rounded once. Null without values.
+    /// The sum: exact for integers and decimals; of floats the exact sum, rounded once. Zero without values.
     Sum,
     /// The smallest value.
     Min,
-    /// The largest value.
+    /// The largest value; NaN only where there is no other.
     Max,
     /// The mean, a float.
     Mean,
