@@ -245,7 +245,7 @@ def test_pandas_gets_a_data_frame(db: au.Cluster, orders: au.Table[Order]) -> No
 def test_groups_of_nothing(db: au.Cluster, orders: au.Table[Order]) -> None:
     none = db.scan(orders, parallel_query="force").filter(col("id") < 0)
     assert none.agg(n=au.count(), s=col("id").sum(), x=col("day").max(), m=col("weight").mean()).to_dicts() == [
-        {"n": 0, "s": None, "x": None, "m": None}
+        {"n": 0, "s": 0, "x": None, "m": None}
     ]
     assert none.group_by("status").agg(n=au.count()).to_dicts() == []
     assert none.group_by("status").agg(n=au.count()).to_arrow().schema.names == ["status", "n"]

@@ -51,9 +51,9 @@ def db(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory)
 
 AGGREGATES: dict[str, tuple[str, Any]] = {
     "n": ("count(*)", au.count()), "s": ("sum(amount)", col("amount").sum()),
-    "r": ("sum(ratio)", col("ratio").sum()), "a": ("avg(ratio)", col("ratio").mean()),
+    "r": ("coalesce(sum(ratio), 0)", col("ratio").sum()), "a": ("avg(ratio)", col("ratio").mean()),
     "lo": ("min(name)", col("name").min()), "hi": ("max(amount)", col("amount").max()),
-    "u": ("count(distinct name)", col("name").n_unique()), "d": ("count(distinct id)", col("id").n_unique()),
+    "u": ("count(distinct [name])", col("name").n_unique()), "d": ("count(distinct id)", col("id").n_unique()),
     "v": ("var_samp(amount::double)", col("amount").cast(float).var()), "m": ("median(ratio)", col("ratio").median()),
 }  # fmt: skip
 KEYS: list[tuple[str, list[Any]]] = [

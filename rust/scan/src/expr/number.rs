@@ -101,6 +101,8 @@ pub(super) fn float(operator: Arithmetic, a: f64, b: f64) -> Result<f64, EvalErr
         Arithmetic::Add => a + b,
         Arithmetic::Sub => a - b,
         Arithmetic::Mul => a * b,
+        // As in Polars: the ratio of two sums over no rows is no reason to fail.
+        Arithmetic::Div if a == 0.0 && b == 0.0 => f64::NAN,
         Arithmetic::Div | Arithmetic::FloorDiv | Arithmetic::Mod if b == 0.0 => {
             return Err(EvalError::DivisionByZero);
         }
