@@ -35,9 +35,7 @@ ITEMS = [item(n) for n in range(ROWS)]
 
 
 def total(values: Iterable[Any]) -> Any:
-    """As SQL has it: the sum of nothing is nothing."""
-    found = [value for value in values if value is not None]
-    return sum(found) if found else None
+    return sum(value for value in values if value is not None)
 
 
 def prices(rows: list[Item]) -> Any:
@@ -45,8 +43,7 @@ def prices(rows: list[Item]) -> Any:
 
 
 def hundredfold(rows: list[Item]) -> Any:
-    large = total(row.price for row in rows if row.a is not None and row.a > 50)
-    return None if large is None else 100 * large
+    return 100 * total(row.price for row in rows if row.a is not None and row.a > 50)
 
 
 COMPUTED: dict[str, tuple[au.Expr, Callable[[list[Item]], Any]]] = {
@@ -54,10 +51,13 @@ COMPUTED: dict[str, tuple[au.Expr, Callable[[list[Item]], Any]]] = {
     "mean": (col("b").sum().cast(float) / au.count(), lambda rows: sum(row.b for row in rows) / len(rows)),
     "net": (
         col("price").sum() - 2 * col("b").max(),
-        lambda rows: None if prices(rows) is None else prices(rows) - 2 * max(row.b for row in rows),
+        lambda rows: prices(rows) - 2 * max(row.b for row in rows),
     ),
     "large": (100 * col("price").filter(col("a") > 50).sum(), hundredfold),
-    "filled": (col("price").sum().fill_null(0), lambda rows: prices(rows) or 0),
+    "filled": (
+        (col("price").sum() + col("price").max()).fill_null(-1),
+        lambda rows: prices(rows) + max((row.price for row in rows if row.price is not None), default=-1),
+    ),
     "next": (col("user") + au.count(), lambda rows: rows[0].user + len(rows)),
     "rest": ((col("a").sum() - 3) % 7, lambda rows: (total(row.a for row in rows) - 3) % 7),
     "size": (au.when(au.count() > 6).then("many").otherwise("few"), lambda rows: "many" if len(rows) > 6 else "few"),
@@ -148,7 +148,7 @@ def test_steps_after_agg_read_its_columns(db: au.Cluster, items: au.Table[Item])
 def test_groups_of_nothing(db: au.Cluster, items: au.Table[Item]) -> None:
     none = db.scan(items).filter(col("id") < 0)
     aggregates = {"r": col("a").sum() / au.count(), "n": au.count() * 2, "k": au.coalesce(col("a").max(), -1)}
-    assert none.agg(**aggregates).to_dicts() == [{"r": None, "n": 0, "k": -1}]
+    assert none.agg(**aggregates).to_dicts() == [{"r": pytest.approx(float("nan"), nan_ok=True), "n": 0, "k": -1}]
     assert none.group_by("user").agg(**aggregates).to_dicts() == []
 
 
