@@ -610,7 +610,7 @@ class Machine(RuleBasedStateMachine):
         balances = [row[3] for row in state["accounts"].values() if row[3] > 1]
         query = reader.scan(self.handles["accounts"]).filter(col(balance) > 1)
         found = query.agg(total=col(balance).sum(), n=au.count()).to_dicts()
-        assert found == [{"total": sum(balances) if balances else None, "n": len(balances)}]
+        assert found == [{"total": sum(balances), "n": len(balances)}]
 
 
 class OnDisk(Machine):
