@@ -5,7 +5,9 @@ from __future__ import annotations
 import statistics
 import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
+from itertools import pairwise
 from typing import TYPE_CHECKING, TypeVar
 
 if TYPE_CHECKING:
@@ -85,6 +87,25 @@ def run_threads(steps: Sequence[Callable[[int], object]], seconds: float) -> Sam
     if errors:
         raise errors[0]
     return Sample.of([ns for mine in latencies for ns in mine], (clock() - begin) / 1e9)
+
+
+def run_each(steps: Sequence[Callable[[int], object]], keys: Sequence[int]) -> Sample:
+    """Give each key to one of the steps, which run in threads of their own and begin together."""
+    clock, begun = time.perf_counter_ns, list[int]()
+    barrier = threading.Barrier(len(steps), action=lambda: begun.append(clock()))
+
+    def work(index: int) -> list[int]:
+        barrier.wait()
+        times = [clock()]
+        for key in keys[index :: len(steps)]:
+            steps[index](key)
+            times.append(clock())
+        return times
+
+    with ThreadPoolExecutor(len(steps)) as pool:
+        by_thread = list(pool.map(work, range(len(steps))))
+    latencies = [after - before for times in by_thread for before, after in pairwise(times)]
+    return Sample.of(latencies, (max(times[-1] for times in by_thread) - begun[0]) / 1e9)
 
 
 def interleave(slots: Mapping[str, Callable[[], T]], rounds: int) -> dict[str, list[T]]:

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
+import random
 from typing import TYPE_CHECKING
 
 import aurora_engine as au
-from benches.measure import Sample, interleave, median, paired_ratio, run_one, run_threads
+from benches.measure import Sample, fresh, interleave, median, paired_ratio, run_each, run_one, run_threads
 from benches.peers.mix_peers import PAYLOAD, PEERS, RANGE, Keys, MixPeer, Steps, tag_of
 from benches.report import Row
 
@@ -27,12 +28,14 @@ CASES = (
 OPERATIONS = {
     "insert": "inserts",
     "update": "updates",
-    "delete": "deletes, each followed by the same insert",
+    "delete": "deletes",
     "get": "gets",
     "range": f"ranges of {RANGE}",
     "index": "look-ups by an index",
 }
 THREADS = (1, 16)
+KEYS_PER_SLOT = 1_024
+"""Rows that a slot inserts or deletes."""
 
 
 class Mix(au.Row, key="id", indexes=[au.index("by_tag", "tag")]):
@@ -59,8 +62,7 @@ class OurMix:
         """Return a thread's operations."""
         db, table, index, keys = self._db, self._table, self._index, Keys(self._rows, thread, threads)
 
-        def insert(n: int) -> None:
-            key = keys.new(n)
+        def insert(key: int) -> None:
             with db.transaction() as tx:
                 tx.insert(table, Mix(key, tag_of(key), PAYLOAD))
 
@@ -68,12 +70,9 @@ class OurMix:
             with db.transaction() as tx:
                 tx.update(table, keys.own(), payload=f"{PAYLOAD}{n}")
 
-        def again(_n: int) -> None:
-            key = keys.own()
+        def delete(key: int) -> None:
             with db.transaction() as tx:
                 tx.delete(table, key)
-            with db.transaction() as tx:
-                tx.insert(table, Mix(key, tag_of(key), PAYLOAD))
 
         def in_order(_n: int) -> object:
             with db.view() as view:
@@ -84,7 +83,7 @@ class OurMix:
                 return next(view.range(index, prefix=tag_of(keys.any()), limit=1), None)
 
         return {
-            "insert": insert, "update": update, "delete": again, "range": in_order, "index": look_up,
+            "insert": insert, "update": update, "delete": delete, "range": in_order, "index": look_up,
             "get": lambda _n: db.get(table, keys.any()),
         }  # fmt: skip
 
@@ -93,9 +92,22 @@ class OurMix:
         self._db.close()
 
 
-def slot(engine: MixPeer, operation: str, threads: int, seconds: float) -> Callable[[], Sample]:
+def _deletes(steps: list[Steps], rows: int) -> Sample:
+    """Delete rows at random; that they are put back is not measured."""
+    keys = random.sample(range(rows), min(rows, KEYS_PER_SLOT))
+    deleted = run_each([of["delete"] for of in steps], keys)
+    run_each([of["insert"] for of in steps], keys)
+    return deleted
+
+
+def slot(engine: MixPeer, rows: int, operation: str, threads: int, seconds: float) -> Callable[[], Sample]:
     """Return what measures one operation of one engine."""
-    steps = [engine.steps(thread, threads)[operation] for thread in range(threads)]
+    by_thread = [engine.steps(thread, threads) for thread in range(threads)]
+    steps = [of[operation] for of in by_thread]
+    if operation == "delete":
+        return lambda: _deletes(by_thread, rows)
+    if operation == "insert":
+        return lambda: run_each(steps, range(first := rows + fresh(), first + KEYS_PER_SLOT))
     if threads == 1:
         return lambda: run_one(steps[0], seconds)
     return lambda: run_threads(steps, seconds)
@@ -109,7 +121,9 @@ def run(context: Context, rows: int | None = None) -> Iterator[Row]:
         try:
             for operation, plural in OPERATIONS.items():
                 for threads in THREADS:
-                    slots = {engine.name: slot(engine, operation, threads, context.seconds) for engine in engines}
+                    slots = {
+                        engine.name: slot(engine, count, operation, threads, context.seconds) for engine in engines
+                    }
                     results = interleave(slots, context.rounds)
                     rates = {name: [sample.rate for sample in samples] for name, samples in results.items()}
                     ours = rates[OurMix.name]

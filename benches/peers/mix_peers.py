@@ -17,7 +17,7 @@ RANGE = 100
 """Rows of a range."""
 
 Steps = dict[str, "Callable[[int], object]"]
-"""What one thread calls, by operation."""
+"""What one thread calls, by operation. Those of "insert" and "delete" are given the key."""
 
 
 def tag_of(key: int) -> int:
@@ -58,10 +58,6 @@ class Keys:
         """Return one of the rows that only this thread changes."""
         return self._dice.randrange(self._rows // self._threads) * self._threads + self._thread
 
-    def new(self, n: int) -> int:
-        """Return a key that was never there."""
-        return self._rows + n * self._threads + self._thread
-
 
 class SqliteMix:
     """One connection for each thread; writers take turns by a lock, which is faster than the busy handler."""
@@ -96,19 +92,10 @@ class SqliteMix:
             with turn:
                 execute(sql, values)
 
-        def again(_n: int) -> None:
-            key = keys.own()
-            write("DELETE FROM mix WHERE id = ?", (key,))
-            write("INSERT INTO mix VALUES (?, ?, ?)", (key, tag_of(key), PAYLOAD))
-
-        def insert(n: int) -> None:
-            key = keys.new(n)
-            write("INSERT INTO mix VALUES (?, ?, ?)", (key, tag_of(key), PAYLOAD))
-
         return {
-            "insert": insert,
+            "insert": lambda key: write("INSERT INTO mix VALUES (?, ?, ?)", (key, tag_of(key), PAYLOAD)),
             "update": lambda n: write("UPDATE mix SET payload = ? WHERE id = ?", (f"{PAYLOAD}{n}", keys.own())),
-            "delete": again,
+            "delete": lambda key: write("DELETE FROM mix WHERE id = ?", (key,)),
             "get": lambda _n: execute("SELECT id, tag, payload FROM mix WHERE id = ?", (keys.any(),)).fetchone(),
             "range": lambda _n: execute(
                 "SELECT id, tag, payload FROM mix WHERE id >= ? ORDER BY id LIMIT ?", (keys.start(), RANGE)
@@ -158,22 +145,19 @@ class LmdbMix:
     def steps(self, thread: int, threads: int) -> Steps:
         begin, keys, table, index = self._env.begin, Keys(self._rows, thread, threads), self._table, self._index
 
-        def insert(n: int) -> None:
+        def insert(key: int) -> None:
             with begin(write=True) as txn:
-                self._put(txn, keys.new(n), PAYLOAD)
+                self._put(txn, key, PAYLOAD)
 
         def update(n: int) -> None:
             with begin(write=True) as txn:
                 key = keys.own()
                 txn.put(key.to_bytes(8, "big"), packed(key, f"{PAYLOAD}{n}"), db=table)
 
-        def again(_n: int) -> None:
-            key = keys.own()
+        def delete(key: int) -> None:
             with begin(write=True) as txn:
                 txn.delete(key.to_bytes(8, "big"), db=table)
                 txn.delete(tag_of(key).to_bytes(8, "big"), db=index)
-            with begin(write=True) as txn:
-                self._put(txn, key, PAYLOAD)
 
         def get(_n: int) -> object:
             key = keys.any().to_bytes(8, "big")
@@ -194,7 +178,7 @@ class LmdbMix:
             return value and unpacked(key, value)
 
         return {
-            "insert": insert, "update": update, "delete": again, "get": get, "range": in_order, "index": look_up,
+            "insert": insert, "update": update, "delete": delete, "get": get, "range": in_order, "index": look_up,
         }  # fmt: skip
 
     def close(self) -> None:
@@ -236,11 +220,6 @@ class RocksdbMix:
     def steps(self, thread: int, threads: int) -> Steps:
         db, keys = self._db, Keys(self._rows, thread, threads)
 
-        def again(_n: int) -> None:
-            key = keys.own()
-            self._write((), (key,))
-            self._write([(key, PAYLOAD)])
-
         def get(_n: int) -> object:
             key = keys.any().to_bytes(8, "big")
             value = db.get(b"r" + key)
@@ -256,9 +235,9 @@ class RocksdbMix:
             return value and unpacked(key, value)
 
         return {
-            "insert": lambda n: self._write([(keys.new(n), PAYLOAD)]),
+            "insert": lambda key: self._write([(key, PAYLOAD)]),
             "update": lambda n: self._write([(keys.own(), f"{PAYLOAD}{n}")]),
-            "delete": again, "get": get, "range": in_order, "index": look_up,
+            "delete": lambda key: self._write((), (key,)), "get": get, "range": in_order, "index": look_up,
         }  # fmt: skip
 
     def close(self) -> None:
