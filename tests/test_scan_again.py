@@ -93,3 +93,24 @@ def test_columns_take_what_room_pages_leave(count: int) -> None:
             once = rows(0, count).select(["id"]).nbytes // 2
             assert kept[0] > once, "the second query has made columns already"
             assert kept[1] == kept[3], "they are made once"
+
+
+@pytest.mark.parametrize("own_bytes", [None, 16 << 20])
+def test_scans_give_back_what_the_pool_comes_to_use(own_bytes: int | None) -> None:
+    """They kept as much as the pool, beside it: a process had twice the cache that it was given."""
+    cache_bytes = 16 << 20
+    with au.open(memory=True, cache_bytes=cache_bytes, scan_cache_bytes=own_bytes) as db:
+        table = db.create_table("t", rows(0, 0).schema, key="id")
+        db.load(table, rows(0, 500_000), show_progress=False)
+
+        def kept() -> int:
+            return db.parallel_query_counters()["Aurora_pq_scan_cache_bytes"]
+
+        answer, borrowed = asked(db.scan(table, parallel_query="force"))[0], kept()
+        assert borrowed > cache_bytes // 2
+        db.get_many(table, range(0, 500_000, 100))
+        pool_bytes = db.status().cache.bytes
+        assert pool_bytes > cache_bytes * 0.9
+        assert kept() == borrowed if own_bytes else kept() <= 4 << 20
+        assert asked(db.scan(table, parallel_query="force"))[0] == answer
+        assert kept() <= (own_bytes or 4 << 20)

@@ -129,7 +129,7 @@ def _cold(folder: Path) -> Iterator[Row]:
         _evict(folder)
         with (
             duckdb.connect(folder / "duck.db", config={"threads": 2}) as duck,
-            au.open(folder / "cluster", cache_bytes=CACHE_BYTES) as db,
+            au.open(folder / "cluster", cache_bytes=CACHE_BYTES, scan_cache_bytes=CACHE_BYTES) as db,
         ):
             ours, theirs = map(_timed, _both(query, db, duck))
         yield Row("scan", f"{query.name}, cold", ours * 1e3, "ms", "DuckDB", theirs * 1e3, ours / theirs)
@@ -192,7 +192,7 @@ def run(context: Context) -> Iterator[Row]:
     duck = duckdb.connect(config={"threads": 2})
     yield from _load(context, duck)
     yield from _cold(context.folder)
-    with au.open(context.folder / "cluster", cache_bytes=CACHE_BYTES) as db:
+    with au.open(context.folder / "cluster", cache_bytes=CACHE_BYTES, scan_cache_bytes=CACHE_BYTES) as db:
         yield from _warm(db, duck, 3 * context.rounds)
         yield from (_on_two_cores(query, db, 10 * context.rounds) for query in (Q6, Q1))
         yield from _ordered(db)

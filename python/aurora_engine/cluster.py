@@ -144,6 +144,7 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
     takeover: bool = False,
     region: str | None = None,
     cache_bytes: int | None = None,
+    scan_cache_bytes: int | None = None,
     page_bytes: int | None = None,
     segment_bytes: int | None = None,
     tails: bool | None = None,
@@ -174,7 +175,9 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
         read_only: Take no ownership of the volume and refuse writes.
         takeover: End the process that has the directory open, wait for it to be gone, and open it.
         region: The region the cluster is made in, or is expected to be in.
-        cache_bytes: Budget of the buffer pool, 256 MiB by default. Queries may keep as much again of what they scan.
+        cache_bytes: Budget of the buffer pool, 256 MiB by default.
+        scan_cache_bytes: Budget for what the storage nodes keep of scanned tables, beside ``cache_bytes``. By default
+            they have what the writer's buffer pool does not use of that, and give it back as the pool grows.
         page_bytes: Page size of a new volume: 16, 32 (the default) or 64 KiB.
         segment_bytes: Segment size of a new volume, 10 GiB by default.
         tails: Make a new volume with three full copies and three tails, one of each in a zone: a tail keeps the end of
@@ -229,7 +232,7 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
         ("cache_bytes", cache_bytes), ("page_bytes", page_bytes), ("segment_bytes", segment_bytes),
         ("background_bytes_per_s", background_bytes_per_s), ("conflict_bytes", conflict_bytes),
         ("backup_bytes_per_s", backup_bytes_per_s), ("restore_bytes_per_s", restore_bytes_per_s),
-        ("volume_bytes_max", volume_bytes_max),
+        ("volume_bytes_max", volume_bytes_max), ("scan_cache_bytes", scan_cache_bytes),
     ):  # fmt: skip
         _check_size(option, size)
     if tails is not None and not isinstance(tails, bool):
@@ -250,6 +253,7 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
         takeover=takeover,
         region=region,
         cache_bytes=cache_bytes,
+        scan_cache_bytes=scan_cache_bytes,
         page_bytes=page_bytes,
         segment_bytes=segment_bytes,
         tails=tails,

@@ -5,9 +5,19 @@ use aurora_store::{BlobLayout, NodeStore, StoreError};
 use parking_lot::Mutex;
 
 use crate::courtesy::give_way;
+use crate::right_of_way::LOG_WRITES;
 
 /// Pages that are laid out and written between two turns of a commit.
 const PAGES_AT_ONCE: usize = 2;
+
+/// What the disk gets at once: a commit that comes meanwhile waits for the whole of it.
+fn step_bytes() -> u64 {
+    if LOG_WRITES.are_idle() {
+        4 << 20
+    } else {
+        512 << 10
+    }
+}
 
 /// Why a blob was not copied.
 pub(crate) enum Uncopied {
@@ -35,7 +45,7 @@ pub(crate) fn copy_blob(
     copy_blob_in_turn((from, to), blob, epoch, &Mutex::new(()))
 }
 
-/// The same beside others that write to that disk: all read at once, and whoever has the turn writes.
+/// The same beside others that write to that disk: all read and write at once, and whoever has the turn syncs.
 pub(crate) fn copy_blob_in_turn(
     (from, to): (&NodeStore, &NodeStore),
     blob: BlobId,
@@ -48,20 +58,18 @@ pub(crate) fn copy_blob_in_turn(
     // Nothing is made where there is nothing to copy.
     let mut pages = from.blob_part(blob, 0).map_err(Uncopied::Giver)?;
     let writer = to.begin_blob(blob).map_err(Uncopied::Taker)?;
-    let (mut layout, mut bytes) = (BlobLayout::default(), 0);
+    let (mut layout, mut bytes, mut synced) = (BlobLayout::default(), 0, 0);
     while !pages.is_empty() {
-        bytes += pages.iter().map(|page| page.len() as u64).sum::<u64>();
-        let lay_out = |some| {
+        for some in pages.chunks(PAGES_AT_ONCE) {
             give_way();
-            layout.add(some)
-        };
-        let parts: Vec<_> = pages.chunks(PAGES_AT_ONCE).map(lay_out).collect();
-        let writing = turn.lock();
-        parts
-            .iter()
-            .try_for_each(|part| writer.write_gently(part))
-            .map_err(Uncopied::Taker)?;
-        drop(writing);
+            writer.write(&layout.add(some)).map_err(Uncopied::Taker)?;
+            bytes += some.iter().map(|page| page.len() as u64).sum::<u64>();
+            if bytes - synced >= step_bytes() {
+                let _syncing = turn.lock();
+                writer.sync().map_err(Uncopied::Taker)?;
+                synced = bytes;
+            }
+        }
         pages = from
             .blob_part(blob, layout.pages())
             .map_err(Uncopied::Giver)?;

@@ -183,7 +183,7 @@ impl Cluster {
             ..EngineConfig::default()
         };
         let engine = Engine::new(volume.clone(), config)?;
-        let scan_cache_bytes = usize::try_from(options.scan_cache_bytes()).unwrap_or(usize::MAX);
+
         let locks = Arc::new(LockWaiters::new(volume.clone()));
         // All instances share one table of locks.
         engine.set_lock_waker(locks.clone());
@@ -230,7 +230,7 @@ impl Cluster {
             filling: site.filling,
             stop: AtomicBool::new(false),
             work: Work::default(),
-            scans: ScanCache::new(scan_cache_bytes),
+            scans: ScanCache::default(),
             scan_helpers: Arc::default(),
             pq: PqCounters::default(),
             faults: Faults::new(site.disk_faults),
@@ -578,6 +578,7 @@ impl Shared {
                 // Before the page is fetched: of another branch it is dropped, and asked for again.
                 let branch = instance.branch();
                 let found = self.fetch(page, at, interrupt)?;
+                self.fit_scan_cache();
                 Ok(instance.install_of(branch, page, found, at)?)
             }
             Stop::NeedSegment => self.grow(seen, interrupt),

@@ -29,7 +29,7 @@
 //! | `faults` | nodes, disks and the writer break when they are told to |
 //! | [`Ingest`], `sort`, `stored` | rows in any order into any table: sorted, merged with those that are there |
 //! | [`BulkLoad`] | rows in key order, as sealed pages stored at every copy |
-//! | `scan`, `scan_reads`, `scan_cache`, `changes` | parallel query: plans on the storage nodes |
+//! | `scan`, `scan_reads`, `scan_cache`, `scan_room`, `changes` | parallel query: plans on the storage nodes |
 //! | `ordered`, `ordered_pages`, `parts` | rows in the order of the key, made into batches some parts ahead |
 //! | `warm` | caches that are filled again after a restart |
 //! | `background`, `maintenance`, `flush`, `repair`, `hydrate` | the background |
@@ -110,6 +110,7 @@ mod recover;
 mod removals;
 mod repair;
 mod restore;
+mod right_of_way;
 mod room;
 mod roster;
 mod scan;
@@ -118,6 +119,7 @@ mod scan_choice;
 mod scan_helpers;
 mod scan_reads;
 mod scan_report;
+mod scan_room;
 mod scan_runs;
 mod scan_spill;
 mod scan_split;

@@ -180,6 +180,7 @@ impl Shared {
         self.grow_ahead()
             .unwrap_or_else(|error| self.maintenance.note(error));
         self.instances.events.write();
+        self.fit_scan_cache();
         self.find_lost();
         self.prepare_and_flush();
         self.volume.flush_pending();

@@ -60,6 +60,8 @@ pub struct OpenOptions {
     pub region: Option<String>,
     /// Budget of the buffer pool, in bytes.
     pub cache_bytes: u64,
+    /// Budget for the leaves that scans keep, in bytes; without one they have what the writer's buffer pool does not use.
+    pub scan_cache_bytes: Option<u64>,
     /// Budget for remembering which keys were changed since the oldest open snapshot, in bytes.
     pub conflict_bytes: u64,
     /// Page size of a new volume, in bytes.
@@ -107,6 +109,7 @@ impl OpenOptions {
             takeover: false,
             region: None,
             cache_bytes: 64 << 20,
+            scan_cache_bytes: None,
             conflict_bytes: 16 << 20,
             page_bytes: None,
             segment_bytes: None,
@@ -133,11 +136,6 @@ impl OpenOptions {
             path: Some(path.into()),
             ..OpenOptions::memory()
         }
-    }
-
-    /// Bytes of leaves that scans may keep: as many as the buffer pool has. It holds none until there is a scan.
-    pub(crate) fn scan_cache_bytes(&self) -> u64 {
-        self.cache_bytes
     }
 
     /// Checks what can be checked without looking at a disk.

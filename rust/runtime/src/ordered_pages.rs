@@ -59,7 +59,7 @@ impl LeafPages {
         history: Arc<History>,
         at: Lsn,
     ) -> LeafPages {
-        let number = shared.scans.begin();
+        let number = shared.begin_scan();
         LeafPages {
             reads: ScanReads::new(&shared, history, at),
             shared,

@@ -11,6 +11,7 @@ use rustix::fs::{AtFlags, StatxFlags, statx};
 
 use crate::courtesy::give_way;
 use crate::direct::Direct;
+use crate::right_of_way::LOG_WRITES;
 use crate::watched::Caller;
 
 /// Who writes so much at once, and does not wait for it to be durable, is in the background.
@@ -108,16 +109,21 @@ impl DiskFile for OsFile {
     }
 
     fn sync_data(&self) -> io::Result<()> {
+        if Caller::current() == Caller::Background {
+            LOG_WRITES.let_pass();
+        }
         self.file.sync_data()
     }
 
     fn write_durable_at(&self, buf: &[u8], offset: u64) -> io::Result<()> {
-        if self.direct.write(&self.file, buf, offset)? {
-            return Ok(());
-        }
-        // Commits wait for this: no other thread's turn comes before the sync.
-        self.file.write_all_at(buf, offset)?;
-        self.sync_data()
+        LOG_WRITES.run(|| {
+            if self.direct.write(&self.file, buf, offset)? {
+                return Ok(());
+            }
+            // Commits wait for this: no other thread's turn comes before the sync.
+            self.file.write_all_at(buf, offset)?;
+            self.file.sync_data()
+        })
     }
 
     fn len(&self) -> io::Result<u64> {

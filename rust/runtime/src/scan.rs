@@ -162,7 +162,7 @@ impl Cluster {
             next: AtomicUsize::new(0),
             stop: AtomicBool::new(false),
             failed: Mutex::new(None),
-            number: shared.scans.begin(),
+            number: shared.begin_scan(),
             share: 0,
             spill: Mutex::new(None),
             tell,

@@ -171,6 +171,7 @@ struct Extents {
     column_bytes: usize,
     /// What columns may take that are being made.
     making: usize,
+    bytes_max: usize,
 }
 
 impl Extents {
@@ -212,6 +213,22 @@ impl Extents {
         }
     }
 
+    /// Gives up columns, and then the extents that were not used for longest.
+    fn shrink_to(&mut self, bytes_max: usize) {
+        self.drop_columns(bytes_max);
+        let extents = self.by_number.iter();
+        let mut by_use: Vec<_> = extents
+            .map(|(extent, entry)| (entry.used_by.load(Ordering::Relaxed), *extent))
+            .collect();
+        by_use.sort_unstable();
+        for (_, extent) in by_use {
+            if self.bytes <= bytes_max {
+                break;
+            }
+            self.remove(extent);
+        }
+    }
+
     /// Gives up columns until all is within a budget, or none are left: first those of extents that were not used for longest.
     fn drop_columns(&mut self, bytes_max: usize) {
         let mut over = self.all_bytes().saturating_sub(bytes_max);
@@ -233,24 +250,26 @@ impl Extents {
 }
 
 /// See the module.
+#[derive(Default)]
 pub(crate) struct ScanCache {
-    bytes_max: usize,
     extents: Mutex<Extents>,
     scans: AtomicU64,
 }
 
 impl ScanCache {
-    pub(crate) fn new(bytes_max: usize) -> ScanCache {
-        ScanCache {
-            bytes_max,
-            extents: Mutex::default(),
-            scans: AtomicU64::new(0),
-        }
+    /// A scan begins, and there is so much room: its number.
+    pub(crate) fn begin(&self, bytes_max: usize) -> u64 {
+        self.fit(bytes_max);
+        self.scans.fetch_add(1, Ordering::Relaxed) + 1
     }
 
-    /// A scan begins: its number.
-    pub(crate) fn begin(&self) -> u64 {
-        self.scans.fetch_add(1, Ordering::Relaxed) + 1
+    /// There is so much room from now on. Where that is too little, a sixteenth more is given up than has to be: room goes page by page.
+    pub(crate) fn fit(&self, bytes_max: usize) {
+        let mut extents = self.extents.lock();
+        extents.bytes_max = bytes_max;
+        if extents.all_bytes() > bytes_max {
+            extents.shrink_to(bytes_max - bytes_max / 16);
+        }
     }
 
     pub(crate) fn get(&self, extent: u64, scan: u64) -> Option<Arc<CachedExtent>> {
@@ -296,15 +315,16 @@ impl ScanCache {
     fn put(&self, extent: u64, entry: &Arc<CachedExtent>, scan: u64) {
         entry.used_by.store(scan, Ordering::Relaxed);
         let mut extents = self.extents.lock();
+        let bytes_max = extents.bytes_max;
         extents.remove(extent);
         extents.insert(extent, entry.clone());
-        if extents.all_bytes() > self.bytes_max {
-            extents.drop_columns(self.bytes_max);
+        if extents.all_bytes() > bytes_max {
+            extents.drop_columns(bytes_max);
         }
-        if extents.bytes > self.bytes_max {
+        if extents.bytes > bytes_max {
             extents.retain_if(|old| old.used_by.load(Ordering::Relaxed) + 1 >= scan);
         }
-        if extents.bytes > self.bytes_max {
+        if extents.bytes > bytes_max {
             extents.remove(extent);
         }
     }
@@ -321,7 +341,7 @@ impl ScanCache {
             let mut extents = self.extents.lock();
             let kept = extents.by_number.get(&extent);
             let is_kept = kept.is_some_and(|kept| Arc::ptr_eq(kept, entry));
-            if !is_kept || extents.all_bytes() + most > self.bytes_max {
+            if !is_kept || extents.all_bytes() + most > extents.bytes_max {
                 return;
             }
             extents.making += most;

@@ -8,7 +8,6 @@
 
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
 
 use aurora_page::crc32c_append;
 use aurora_page::planted::{self, Fault};
@@ -20,7 +19,7 @@ use crate::blob::Blobs;
 use crate::blobfile::{HEAD_BYTES, Head};
 use crate::disk::{DiskFile, OpenMode};
 use crate::error::StoreError;
-use crate::layer::{SYNC_BYTES, frame};
+use crate::layer::frame;
 use crate::token::PersistedBlob;
 
 /// Pages that are read or written together where whoever asks has all of them.
@@ -85,8 +84,6 @@ pub struct BlobWriter {
     id: BlobId,
     temp: PathBuf,
     file: Arc<dyn DiskFile>,
-    /// Bytes written since the last sync.
-    unsynced: AtomicU64,
     has_name: bool,
 }
 
@@ -105,7 +102,6 @@ impl BlobWriter {
             node,
             id,
             temp,
-            unsynced: AtomicU64::new(0),
             has_name: false,
         })
     }
@@ -120,19 +116,9 @@ impl BlobWriter {
         self.put(&part.bytes, part.at)
     }
 
-    /// The same for whoever is in no hurry: the disk gets it in small steps, between which commits come through.
-    pub fn write_gently(&self, part: &BlobPart) -> Result<(), StoreError> {
-        let mut at = part.at;
-        for step in part.bytes.chunks(SYNC_BYTES as usize) {
-            self.put(step, at)?;
-            let bytes = step.len() as u64;
-            at += bytes;
-            if self.unsynced.fetch_add(bytes, Ordering::Relaxed) + bytes >= SYNC_BYTES {
-                self.unsynced.store(0, Ordering::Relaxed);
-                self.file.sync_data().map_err(StoreError::io(&self.temp))?;
-            }
-        }
-        Ok(())
+    /// Has the disk take what was written so far. Who is in no hurry does so in small steps, between which commits come through.
+    pub fn sync(&self) -> Result<(), StoreError> {
+        self.file.sync_data().map_err(StoreError::io(&self.temp))
     }
 
     /// Makes the blob durable and gives it its name, once everything that was laid out is written. `epoch` is the volume epoch of the load,
@@ -152,8 +138,7 @@ impl BlobWriter {
         self.put(&head.encode(), 0)?;
         let durable = !planted::is(Fault::BlobNotSynced);
         if durable {
-            let synced = self.file.sync_data();
-            synced.map_err(StoreError::io(&self.temp))?;
+            self.sync()?;
         }
         self.blobs.take(self.id, &self.temp, durable)?;
         self.has_name = true;

@@ -110,7 +110,7 @@ impl Changes {
             volume: &self.volume,
             history: &history,
             at,
-            scan: self.cache.begin(),
+            scan: self.cache.begin(1 << 20),
         };
         let (used, kept) = (0b11, self.cache.get(0, point.scan));
         let extent = match &kept {
@@ -141,7 +141,7 @@ fn scan_and_change() {
     let changes = Arc::new(Changes {
         volume: volume(1),
         commits: Commits::default(),
-        cache: ScanCache::new(1 << 20),
+        cache: ScanCache::default(),
         made: Mutex::default(),
     });
     let writer = |pages: [PageId; 2]| -> Box<dyn FnOnce() + Send> {

@@ -12,6 +12,7 @@ use parking_lot::Mutex;
 
 use crate::disk::{Disk, DiskFile, OpenMode};
 use crate::error::{LogError, is_full};
+use crate::layer::SYNC_BYTES;
 
 const NAME: &str = "log-";
 const TEMP: &str = "new-";
@@ -120,7 +121,7 @@ impl LogFiles {
 
     /// Makes the first file of a new log.
     pub(super) fn begin(&self) -> Result<(), LogError> {
-        let file = self.make(FILL_BYTES.min(self.file_bytes))?;
+        let file = self.make(FILL_BYTES.min(self.file_bytes), FILL_BYTES)?;
         self.state.lock().free.push(file);
         Ok(())
     }
@@ -150,7 +151,7 @@ impl LogFiles {
             return Ok(false);
         } else {
             // All of it, or nothing.
-            let file = self.make(self.file_bytes)?;
+            let file = self.make(self.file_bytes, SYNC_BYTES)?;
             self.state.lock().free.push(file);
         }
         Ok(true)
@@ -175,7 +176,7 @@ impl LogFiles {
         Ok(())
     }
 
-    fn make(&self, bytes: u64) -> Result<LogFile, LogError> {
+    fn make(&self, bytes: u64, step_bytes: u64) -> Result<LogFile, LogError> {
         let number = {
             let mut state = self.state.lock();
             state.next_name += 1;
@@ -183,7 +184,7 @@ impl LogFiles {
         };
         let temp = self.dir.join(format!("{TEMP}{number:08}"));
         let path = self.dir.join(format!("{NAME}{number:08}"));
-        let made = self.zero_filled(&temp, bytes).and_then(|file| {
+        let made = self.zero_filled(&temp, bytes, step_bytes).and_then(|file| {
             self.disk.rename(&temp, &path)?;
             self.disk.sync_dir(&self.dir)?;
             Ok(file)
@@ -207,10 +208,18 @@ impl LogFiles {
         }
     }
 
-    fn zero_filled(&self, path: &Path, bytes: u64) -> io::Result<Arc<dyn DiskFile>> {
+    fn zero_filled(
+        &self,
+        path: &Path,
+        bytes: u64,
+        step_bytes: u64,
+    ) -> io::Result<Arc<dyn DiskFile>> {
         let file = self.disk.open(path, OpenMode::Create)?;
-        file.allocate(0..bytes)?;
-        file.sync_data()?;
+        // Commits go on beside this, and each waits for what the disk has got at once.
+        for at in (0..bytes).step_by(step_bytes as usize) {
+            file.allocate(at..bytes.min(at + step_bytes))?;
+            file.sync_data()?;
+        }
         Ok(file)
     }
 
@@ -230,7 +239,7 @@ impl LogFiles {
         };
         let file = match spare {
             Some(file) => file,
-            None => self.make(self.file_bytes)?,
+            None => self.make(self.file_bytes, self.file_bytes)?,
         };
         self.state.lock().live.push((generation, file.clone()));
         Ok(file)
