@@ -321,6 +321,27 @@ def test_statistics_say_what_analyze_has_found_and_commits_have_changed() -> Non
             db.analyze("nothing")
 
 
+def test_the_count_of_rows_is_exact_whatever_has_happened(tmp_path: Any) -> None:
+    """After an opening it lacked what had changed between the last `analyze` and the close."""
+    with au.open(tmp_path / "db") as db:
+        accounts = filled(db, 50)
+        db.analyze(accounts)
+        db.insert_many(accounts, [Account(100, "Ann", 1)])
+        db.create_index(accounts, "by_owner", "owner")
+    with au.open(tmp_path / "db", read_only=True) as db:
+        known = db.statistics("accounts")
+        assert (known.rows, known.bytes_by_index) == (51, {"by_owner": known.index_bytes})
+    with au.open(tmp_path / "db", replicas=1) as db:
+        accounts, rows, opened = db.table("accounts", Account), 51, db.vdl
+        for happen in (db.status, db.failover, lambda: db.failover(force=True), db.faults.crash_writer):
+            happen()
+            for _ in range(2):
+                rows += db.insert_many(accounts, [Account(100 + rows, "Bob", 1)])
+                assert db.statistics(accounts).rows == rows
+        db.backtrack(opened)
+        assert db.statistics("accounts").rows == 51
+
+
 def test_statistics_survive_a_restart(tmp_path: Any) -> None:
     with au.open(tmp_path / "db") as db:
         filled(db, 50)

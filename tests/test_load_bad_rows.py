@@ -198,3 +198,17 @@ async def test_the_bad_row_of_an_awaited_call_is_named(db: au.Cluster, accounts:
     with pytest.raises(ex.CheckViolation) as caught:
         await db.aio.insert_many(accounts, [Account(1), Account(2, balance=-1), Account(3)])
     assert (caught.value.row, caught.value.row_key) == (1, "(2)")
+
+
+@pytest.mark.parametrize("as_source", [list, pa.Table.from_pylist])
+def test_a_row_that_is_numbered_is_named_too(db: au.Cluster, as_source: Any) -> None:
+    """Of a table with an auto-increment column, `insert_many` said which rule was broken, but not by which row."""
+
+    class Order(au.Row, key="id", constraints=[au.check("some", col("amount") > 0)]):
+        id: int = au.auto()
+        amount: int = 1
+
+    orders = db.create_table("orders", Order)
+    with pytest.raises(ex.CheckViolation) as refused:
+        db.insert_many(orders, as_source([{"amount": amount} for amount in (5, 6, 0, 7, -1)]))
+    assert (refused.value.row, db.scan(orders).count()) == (2, 0)

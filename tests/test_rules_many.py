@@ -180,10 +180,8 @@ async def test_an_index_is_read_by_column_from_everywhere(db: au.Cluster, accoun
             part: Any = await got if reader is db.aio else got
             assert au.asdict(part) == {"owner": 1}
         for options in ({}, {"columns": ["id"]}, {"where": col("id") > 0}):
-            with pytest.raises(ex.InvalidOption, match="for_update: expected a table, got an index"):
-                tx.range(index, for_update=True, **options)
-        with pytest.raises(ex.InvalidOption, match="for_update"):
-            tx.get(index, "DE1", columns=["id"], for_update=True)
+            assert [row.id for row in tx.range(index, for_update=True, **options)] == [1]
+        assert au.asdict(tx.get(index, "DE1", columns=["id"], for_update=True)) == {"id": 1}
         with pytest.raises(ex.UnknownColumn):
             tx.get(index, "DE1", columns=["nothing"])
     async with db.aio.transaction() as atx:

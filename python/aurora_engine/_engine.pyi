@@ -11,14 +11,17 @@ from typing import Any, ClassVar, Generic, Literal, Self, TypeAlias, TypeVar, fi
 
 from typing_extensions import disjoint_base
 
+from aurora_engine.aio_reads import AsyncScan
 from aurora_engine.history import Snapshot
 from aurora_engine.isolation import Isolation, LockTimeout
 from aurora_engine.partitions import Partitions
+from aurora_engine.restoration import Restoration
 from aurora_engine.rows import AnyRow, ArrowArray, ArrowRows, Descending, RowInput
 from aurora_engine.rules import Constraint
 
 _R = TypeVar("_R", bound=AnyRow)
 _R_co = TypeVar("_R_co", bound=AnyRow, covariant=True)
+_T = TypeVar("_T")
 _T_co = TypeVar("_T_co", covariant=True)
 
 __all__ = [
@@ -415,7 +418,7 @@ def explain_restore(url: str, key: bytes | None, at: Commit | int | str | dt.dat
 def analyze(cluster: Cluster, table: str) -> None: ...
 def statistics(
     cluster: Cluster, table: str
-) -> tuple[int | None, int, int, tuple[int, dt.datetime, list[tuple[str, int, int, Any, Any]]] | None]: ...
+) -> tuple[int, int, list[tuple[str, int]], tuple[int, dt.datetime, list[tuple[str, int, int, Any, Any]]] | None]: ...
 def widen_column(cluster: Cluster, table: str, column: str, kind: str) -> None: ...
 
 @final
@@ -651,7 +654,7 @@ class Transaction:
             key: The row's key.
             columns: Only these columns: the result is a part of a row.
             for_update: Lock the key first, whether there is a row or not: nobody else changes it before the commit.
-                By the key only, not by an index.
+                By an index, the row that is found is locked, and nothing where there is none.
             nowait: With ``for_update``: raise ``LockNotAvailable`` if another transaction has the lock.
             skip_locked: With ``for_update``: ``None`` if another transaction has the lock.
 
@@ -747,8 +750,8 @@ class Transaction:
         For a key of several columns a bound is a tuple of its first values. It sees the changes that the transaction
         has made so far. Of the rows, those are given that meet ``where`` (``col("balance") > 100``), at most ``limit``,
         with the named ``columns`` only. With ``for_update`` these rows, and no others, are locked before they are
-        given; ``nowait`` and ``skip_locked`` say what happens with those that others have locked, as in ``get``. Rows
-        are locked in the order of the key, not of an index.
+        given; ``nowait`` and ``skip_locked`` say what happens with those that others have locked, as in ``get``. A row
+        that has left the range of an index while its lock was waited for is not given.
         """
 
     def set_parallel_query(self, mode: Literal["off", "auto", "force"] | None) -> None:
@@ -828,6 +831,18 @@ class Transaction:
     def committed(self) -> Commit | None:
         """The commit, once it is durable."""
     def _on_loop_turn(self) -> None: ...
+    def _restoration(self, table: Table[Any], from_: Any, where: Any) -> Restoration: ...
+
+@final
+class Cancellable(Generic[_T]):
+    """A function for another thread, which ends where Ctrl-C would end it once it is cancelled."""
+
+    def __new__(cls, call: Callable[[], _T]) -> Self: ...
+    def __call__(self) -> _T: ...
+    def cancel(self) -> None:
+        """Has the call raise ``CancelledError`` soon."""
+    @classmethod
+    def __class_getitem__(cls, key: Any) -> Any: ...
 
 @final
 class AsyncTransaction:
@@ -919,6 +934,19 @@ class AsyncTransaction:
     ) -> AsyncRowIterator[Any]:
         """The rows of a range, for ``async for``."""
 
+    def set_parallel_query(self, mode: Literal["off", "auto", "force"] | None) -> None:
+        """Says where its queries run unless they say otherwise; with ``None``, as the cluster is set."""
+    def scan(self, table: Table[_R] | Index[_R], lo: Any = None, hi: Any = None, **options: Any) -> AsyncScan[_R]:
+        """As ``Transaction.scan``, with its options: ``await tx.scan(t).filter(...).to_polars()``."""
+    def restore_rows(
+        self,
+        table: Table[_R],
+        from_: Commit | int | str | dt.datetime | Snapshot,
+        where: Expr | Callable[[_R], object] | None = None,
+    ) -> Awaitable[dict[str, int]]:
+        """As ``Transaction.restore_rows``. It begins when it is awaited; cancelled, it has changed nothing."""
+    def _blocking(self) -> Transaction: ...
+    def _in_thread(self, read: Callable[[], _T]) -> Awaitable[_T]: ...
     def savepoint(self, name: str | None = None) -> AsyncSavepoint:
         """Makes a place to which the transaction can be rolled back: ``async with tx.savepoint()``."""
     def rollback_to(self, name: str) -> Awaitable[None]:
@@ -1189,6 +1217,7 @@ class Cluster:
         takeover: bool = False,
         region: str | None = None,
         cache_bytes: int | None = None,
+        scan_cache_bytes: int | None = None,
         page_bytes: int | None = None,
         segment_bytes: int | None = None,
         window_s: float | None = None,

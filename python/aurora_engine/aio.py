@@ -14,7 +14,7 @@ from contextlib import asynccontextmanager
 from typing import TYPE_CHECKING, Any, Literal, TypeVar, overload
 
 from aurora_engine import _engine
-from aurora_engine.aio_reads import AsyncScan, AsyncView
+from aurora_engine.aio_reads import AsyncScan, AsyncView, in_thread
 from aurora_engine.exceptions import AsyncMisuse, AuroraError, CommitUnknown, Retryable, TokenUsed
 from aurora_engine.exceptions import LockTimeout as LockTimeoutError
 from aurora_engine.isolation import LOCK_TIMEOUT_S, Isolation, LockTimeout
@@ -267,11 +267,11 @@ class Aio(_engine.Aio):
 
     async def analyze(self, table: _engine.Table[Any] | str) -> TableStatistics:
         """As ``Cluster.analyze``: the table is read in a thread of its own."""
-        return await asyncio.to_thread(self.cluster.analyze, table)
+        return await in_thread(lambda: self.cluster.analyze(table))
 
     async def statistics(self, table: _engine.Table[Any] | str) -> TableStatistics:
         """As ``Cluster.statistics``."""
-        return await asyncio.to_thread(self.cluster.statistics, table)
+        return await in_thread(lambda: self.cluster.statistics(table))
 
     async def _definition(self, change: str, *args: Any, **options: Any) -> _engine.Table[Any]:
         """A change of a definition waits for its durability in a thread: there are few of them."""

@@ -279,7 +279,9 @@ class Definitions(_engine.Cluster):
         return statistics_of(self, name)
 
     def statistics(self, table: _engine.Table[Any] | str) -> TableStatistics:
-        """What is known of a table: rows, bytes, and its columns as of the last ``analyze``. Reads no rows.
+        """What is known of a table: rows, bytes, and its columns as of the last ``analyze``.
+
+        The first call after an opening, a backtrack or the crash of a writer counts the rows; later ones read none.
 
         Raises:
             UnknownTable: there is none of this name.

@@ -11,16 +11,13 @@ from typing import TYPE_CHECKING, Any, Literal
 
 from aurora_engine._engine import Expr
 from aurora_engine.exceptions import (
-    DuplicateKey,
-    ForeignKeyViolation,
     InvalidOption,
     OutsideWindow,
     SchemaMismatch,
     UnknownTable,
-    UsageError,
 )
+from aurora_engine.restoration import Restoration
 from aurora_engine.rows import Row, astuple, is_model
-from aurora_engine.rules import ForeignKey
 
 if TYPE_CHECKING:
     from aurora_engine import _engine
@@ -300,7 +297,7 @@ def _views(cluster: Cluster, moments: Sequence[Any], stack: ExitStack) -> list[_
     return [stack.enter_context(cluster.clone(memory=True, at=moment)).view() for moment in moments]
 
 
-def put_back(
+def restoration(
     tx: _engine.Transaction,
     table: _engine.Table[Any],
     then: _engine.View,
@@ -308,8 +305,8 @@ def put_back(
     bounds: tuple[Any, Any],
     *,
     there: _engine.Table[Any] | None = None,
-) -> dict[str, int]:
-    """Makes rows what they were in a view: what ``Transaction.restore_rows`` does.
+) -> Restoration:
+    """What ``restore_rows`` has to change for rows to be what they were in a view.
 
     ``where`` is a condition, a function of a row, or ``None``; ``bounds`` are the keys between which the rows lie that
     meet it. ``there`` is the table's handle for the view, if that is one of a clone.
@@ -327,51 +324,12 @@ def put_back(
         now = _State(tx, table)
         found = differences(now, _as_it_was(then, there or table, table), *bounds, where=condition)
         changes = [change for change in found if meant(change)]
-    back = [change.after for change in changes if change.after is not None]
-    gone = [now.key(change.before) for change in changes if change.after is None]
-
-    def write_back() -> None:
-        # All at once, for they may refer to each other.
-        tx.upsert_many(table, back)
-
-    def delete() -> None:
-        for key in gone:
-            tx.delete(table, key)
-
-    try:
-        with tx.savepoint():
-            write_back()
-            delete()
-    except (DuplicateKey, ForeignKeyViolation) as refused:
-        # A row that goes has a unique value of one that comes back, or another one that goes refers to it.
-        try:
-            with tx.savepoint():
-                _let_go(tx, table, [now.key(change.before) for change in changes if change.before is not None])
-                delete()
-                write_back()
-        except UsageError:
-            raise refused from None
-    counts = {"insert": 0, "update": 0, "delete": 0}
-    for change in changes:
-        counts[change.kind] += 1
-    return counts
-
-
-def _let_go(tx: _engine.Transaction, table: _engine.Table[Any], keys: list[Any]) -> None:
-    """Has rows refer to none of their own table: deleting one would be refused, or take the others along."""
-    in_key = {name for name, _ in table.schema.key}
-    may_lack = [name for name, _, nullable in table.schema.columns if nullable and name not in in_key]
-    nothing: dict[str, None] = {}
-    for rule in table.constraints:
-        if not isinstance(rule, ForeignKey) or rule.parent != table.name:
-            continue
-        column = next((column for column in rule.columns if column in may_lack), None)
-        if column is not None:
-            nothing[column] = None
-        elif rule.on_delete == "cascade":
-            raise UsageError(f"table {table.name}: rows that refer to one that goes would go with it")
-    for key in keys if nothing else ():
-        tx.update(table, key, **nothing)
+    return Restoration(
+        table,
+        back=[change.after for change in changes if change.after is not None],
+        changed=[now.key(change.before) for change in changes if change.kind == "update"],
+        gone=[now.key(change.before) for change in changes if change.kind == "delete"],
+    )
 
 
 def _as_it_was(then: _engine.View, there: _engine.Table[Any], table: _engine.Table[Any]) -> _State:

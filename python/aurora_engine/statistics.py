@@ -27,15 +27,14 @@ class ColumnStatistics:
 class TableStatistics:
     """Figures of a table: its size as it is now, its columns as the last ``analyze`` has found them."""
 
-    rows: int | None
-    """Rows, counted by ``analyze`` and kept up to date by commits since; ``None`` if they were never counted.
-
-    An estimate: what changed between the last ``analyze`` and the last opening is not in it.
-    """
+    rows: int
+    """Rows, exactly; those of commits that are on their way to the disk among them."""
     bytes: int
     """Bytes of the extents that the table has."""
     index_bytes: int
     """Bytes of the extents that its indexes have."""
+    bytes_by_index: dict[str, int]
+    """The same of each index, by its name."""
     analyzed_lsn: int | None
     """The LSN that the last ``analyze`` has read."""
     analyzed: dt.datetime | None
@@ -46,8 +45,7 @@ class TableStatistics:
 
 def statistics_of(cluster: _engine.Cluster, name: str) -> TableStatistics:
     """The figures of a table."""
-    rows, size, index_size, analyzed = _engine.statistics(cluster, name)
+    rows, size, indexes, analyzed = _engine.statistics(cluster, name)
     lsn, time, columns = analyzed if analyzed is not None else (None, None, [])
-    return TableStatistics(
-        rows, size, index_size, lsn, time, {name: ColumnStatistics(*figures) for name, *figures in columns}
-    )
+    by_index, by_column = dict(indexes), {name: ColumnStatistics(*figures) for name, *figures in columns}
+    return TableStatistics(rows, size, sum(by_index.values()), by_index, lsn, time, by_column)

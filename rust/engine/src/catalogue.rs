@@ -425,8 +425,13 @@ impl<V: Volume> Engine<V> {
 
     /// The table of this name as a transaction sees it.
     pub fn table_in(&self, txn: &Txn, name: &str) -> Attempt<Option<Arc<Table>>> {
-        let mut newest = Lsn::NONE;
         txn.fix();
+        self.peek_table(txn, name)
+    }
+
+    /// The same without keeping the transaction's read point where it is.
+    pub(crate) fn peek_table(&self, txn: &Txn, name: &str) -> Attempt<Option<Arc<Table>>> {
+        let mut newest = Lsn::NONE;
         let table = self.table_noting(name, txn.snapshot(), &mut newest)?;
         txn.point.note(newest);
         Ok(table)

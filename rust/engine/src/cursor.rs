@@ -1,5 +1,6 @@
 //! Ranges: rows in key order, a leaf at a time, forward or backward.
 
+use std::cmp::Ordering;
 use std::ops::{Bound, Range};
 use std::sync::Arc;
 
@@ -41,6 +42,18 @@ impl Default for RangeSpec {
             reverse: false,
             limit: None,
         }
+    }
+}
+
+impl RangeSpec {
+    /// Whether a key lies between the bounds.
+    pub(crate) fn contains(&self, key: &[u8]) -> bool {
+        let is_inside = |bound: &Bound<KeyBuf>, side| match bound {
+            Bound::Unbounded => true,
+            Bound::Included(bound) => key.starts_with(bound) || key.cmp(bound) == side,
+            Bound::Excluded(bound) => !key.starts_with(bound) && key.cmp(bound) == side,
+        };
+        is_inside(&self.low, Ordering::Greater) && is_inside(&self.high, Ordering::Less)
     }
 }
 

@@ -264,7 +264,12 @@ impl<V: Volume> Engine<V> {
         txn
     }
 
-    fn begin_txn(&self, isolation: Isolation, writable: bool, choose: impl FnOnce() -> Lsn) -> Txn {
+    pub(crate) fn begin_txn(
+        &self,
+        isolation: Isolation,
+        writable: bool,
+        choose: impl FnOnce() -> Lsn,
+    ) -> Txn {
         let (pins, locks) = (Pins::new(self.pool.clone()), Held::new(&self.locks));
         // Before the read point is chosen: it can only be too old, and is refused then.
         let branch = self.branch();
@@ -330,7 +335,7 @@ impl<V: Volume> Engine<V> {
         self.pool.rebranch(branch, history, kept, at);
         switch();
         let numbered = self.volume.numbered();
-        // How many rows came and went on the way back is not known: an analysis counts anew.
+        // How many rows came and went on the way back is not known: they are counted anew.
         *committing = Committing::new(&self.config, numbered, committing.last_time_us, branch);
         // Not before the pools of all instances have gone over: whoever still reads what is left needs to know what became of its
         // tables, and whoever reads what stays, too. With it goes what was read before, and noted since.

@@ -130,6 +130,8 @@ impl<V: Volume> Engine<V> {
         if at < build.since {
             return Err(Stop::WaitLsn(build.since));
         }
+        // A table that was emptied up to there has no tree any more.
+        self.check_still_live(&build.table, at)?;
         let choose = |inner: &InnerRef<'_>| inner.child_for(from).0;
         let view = self.view(at);
         let (page, fences) = descend_with(&view, &build.table, choose, &mut Lsn::default())?;

@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::ops::Bound;
 use std::sync::Arc;
 
-use aurora_page::{KeyBuf, LeafRef, Page, Value};
+use aurora_page::{KeyBuf, LeafRef, Lsn, Page, Value};
 use aurora_proto::Volume;
 
 use crate::alter::schema_changed;
@@ -30,6 +30,8 @@ pub struct IndexCursor {
     pending: Pending,
     /// The next rows' keys, with those of their entries.
     round: Vec<(KeyBuf, KeyBuf)>,
+    /// Most rows of the next round.
+    round_rows: usize,
     /// Rows of the round that were found before a stop.
     found: Vec<Option<RowView>>,
     left: usize,
@@ -48,7 +50,7 @@ enum Pending {
 impl<V: Volume> Engine<V> {
     /// The index of this name as the transaction's snapshot has it.
     pub fn index_at(&self, txn: &Txn, table: &Arc<Table>, name: &str) -> Attempt<Arc<Index>> {
-        let named = self.table_in(txn, &table.name)?;
+        let named = self.peek_table(txn, &table.name)?;
         if let Some(other) = named.as_ref().filter(|other| other.id != table.id)
             && txn.is_writable()
         {
@@ -94,6 +96,18 @@ impl<V: Volume> Engine<V> {
         index: &Arc<Index>,
         spec: RangeSpec,
     ) -> Attempt<IndexCursor> {
+        txn.fix();
+        self.open_index_range(txn, table, index, spec)
+    }
+
+    /// The same without keeping the transaction's read point where it is.
+    pub(crate) fn open_index_range(
+        &self,
+        txn: &Txn,
+        table: &Arc<Table>,
+        index: &Arc<Index>,
+        spec: RangeSpec,
+    ) -> Attempt<IndexCursor> {
         self.check_readable(txn, table, index)?;
         let left = spec.limit.unwrap_or(usize::MAX);
         let spec = RangeSpec {
@@ -101,7 +115,7 @@ impl<V: Volume> Engine<V> {
             limit: if left == 0 { Some(0) } else { None },
             ..spec
         };
-        let mut entries = self.range(txn, &index.tree, spec)?;
+        let mut entries = self.open_range(txn, &index.tree, spec)?;
         entries.expect(left);
         Ok(IndexCursor {
             table: table.clone(),
@@ -110,6 +124,7 @@ impl<V: Volume> Engine<V> {
             pending: Pending::Rows(VecDeque::new()),
             had_own: !txn.writes.is_empty(),
             round: Vec::new(),
+            round_rows: ROUND,
             found: Vec::new(),
             left,
         })
@@ -123,19 +138,7 @@ impl<V: Volume> Engine<V> {
         index: &Arc<Index>,
         prefix: &KeyBuf,
     ) -> Attempt<Option<RowView>> {
-        if !index.def.unique {
-            return Err(EngineError::IndexNotUnique {
-                table: table.name.clone(),
-                index: index.name().to_owned(),
-            }
-            .into());
-        }
-        let spec = RangeSpec {
-            low: Bound::Included(prefix.clone()),
-            high: Bound::Included(prefix.clone()),
-            reverse: false,
-            limit: Some(1),
-        };
+        let spec = index.range_of(table, prefix)?;
         let mut cursor = self.index_range(txn, table, index, spec)?;
         Ok(cursor
             .next_rows(self, txn)?
@@ -170,7 +173,43 @@ impl<V: Volume> Engine<V> {
     }
 }
 
+impl Index {
+    /// The range of the one row that has these values; `prefix` is the encoded values of all columns. An index that is not unique
+    /// refuses.
+    pub fn range_of(&self, table: &Table, prefix: &KeyBuf) -> Attempt<RangeSpec> {
+        if !self.def.unique {
+            return Err(EngineError::IndexNotUnique {
+                table: table.name.clone(),
+                index: self.name().to_owned(),
+            }
+            .into());
+        }
+        Ok(RangeSpec {
+            low: Bound::Included(prefix.clone()),
+            high: Bound::Included(prefix.clone()),
+            reverse: false,
+            limit: Some(1),
+        })
+    }
+}
+
 impl IndexCursor {
+    /// The state that it reads.
+    pub fn at(&self) -> Lsn {
+        self.entries.at()
+    }
+
+    pub(crate) fn index(&self) -> &Index {
+        &self.index
+    }
+
+    /// For a reader who may want no more than so many rows: rounds begin that small, and grow.
+    pub(crate) fn beginning_with(mut self, rows: usize) -> IndexCursor {
+        self.entries.expect(rows);
+        self.round_rows = rows.clamp(1, ROUND);
+        self
+    }
+
     /// The next rows as a block, as [`Cursor::next_block`] gives them; `None` at the end.
     pub fn next_block<V: Volume>(
         &mut self,
@@ -203,12 +242,15 @@ impl IndexCursor {
             looked_up?;
             let mut rows = Vec::with_capacity(self.found.len());
             for (row, (key, entry)) in self.found.iter().zip(&self.round) {
-                let row = match txn.writes.get(&self.table, key) {
+                rows.extend(match (txn.writes.get(&self.table, key), row) {
                     // It may have been changed since it was found, between a stop and the next try.
-                    Some(_) => engine.get(txn, &self.table, key)?,
-                    None => row.clone(),
-                };
-                rows.extend(self.check(engine, txn, row, entry)?);
+                    (Some(_), _) => {
+                        self.check(engine, txn, engine.get(txn, &self.table, key)?, entry)?
+                    }
+                    // Row and entry are of one state.
+                    (None, Some(row)) if !self.had_own => Some(row.clone()),
+                    (None, row) => self.check(engine, txn, row.clone(), entry)?,
+                });
             }
             self.found.clear();
             self.round.clear();
@@ -230,7 +272,6 @@ impl IndexCursor {
     ) -> Attempt<Option<RowView>> {
         let moved = self.had_own || !txn.writes.is_empty();
         match row {
-            Some(row) if !moved => Ok(Some(row)),
             Some(row) => {
                 let now = engine.entry_of(txn, &self.table, &self.index, &row)?;
                 Ok((now.key == *entry).then_some(row))
@@ -268,7 +309,8 @@ impl IndexCursor {
     }
 
     fn take_round(&mut self) -> Attempt<()> {
-        let count = ROUND.min(self.left);
+        let count = self.round_rows.min(self.left);
+        self.round_rows = ROUND.min(self.round_rows * 2);
         let (table, index, reverse) = (&self.table, &self.index, self.entries.is_reverse());
         let mut round = Vec::with_capacity(count);
         match &mut self.pending {

@@ -36,7 +36,7 @@
 //! | `index`, `derive`, `follow` | indexes: what they are, what a commit does to them, what a transaction sees of them |
 //! | `index_build`, `index_cursor` | building them under load, and reading by them |
 //! | `txn`, `write`, `write_many`, `read`, `cursor`, `leaf_walk`, `row`, `savepoint` | what a transaction does and sees |
-//! | `locks`, `lockrange` | row locks, and reading under them |
+//! | `locks`, `locking`, `locking_cursor` | row locks, and reading under them |
 //! | `constraints`, `cascade`, `sequence` | checks, foreign keys, auto-increment columns |
 //! | `commit`, `conflicts`, `reads`, `readpoints`, `tokens` | how it ends |
 //! | `statistics` | what is known of a table's rows |
@@ -67,7 +67,8 @@ mod index_build;
 mod index_cursor;
 mod leaf_walk;
 mod load;
-mod lockrange;
+mod locking;
+mod locking_cursor;
 mod locks;
 mod make_table;
 mod overflow;
@@ -107,7 +108,7 @@ pub use index_build::{BuildProgress, IndexBuild};
 pub use index_cursor::IndexCursor;
 pub use leaf_walk::{LeafPlace, LeafWalk};
 pub use load::{Load, LoadEntry, LoadPart};
-pub use lockrange::LockingCursor;
+pub use locking_cursor::LockingCursor;
 pub use locks::{LockName, LockWait, LockWaiting, LockWaker, TxnId, WaitsFor};
 pub use overflow::{OverflowReader, VALUE_BYTES_MAX};
 pub use pool::CacheStats;

@@ -58,6 +58,7 @@ impl<V: Volume> Engine<V> {
         keys: &[KeyBuf],
         found: &mut Vec<Option<RowView>>,
     ) -> Attempt<()> {
+        txn.fix();
         self.get_many_at(txn, &txn.point, table, keys, found)
     }
 
@@ -72,7 +73,6 @@ impl<V: Volume> Engine<V> {
     ) -> Attempt<()> {
         txn.check_open("get_many")?;
         self.check_definition_in(txn, table)?;
-        txn.fix();
         let keys = keys.get(found.len()..).unwrap_or_default();
         if let Some(reads) = &txn.reads {
             keys.iter().try_for_each(|key| reads.note_key(table, key))?;

@@ -3,7 +3,7 @@
 //! | figure | how it is kept |
 //! |---|---|
 //! | bytes | read when asked for, from the list of the table's extents |
-//! | rows | counted by an analysis; commits add and subtract in memory, for nothing. After opening, what changed since the last analysis before is not known |
+//! | rows | counted once by a writer that has not made the table, when they are asked for; commits add and subtract in memory, for nothing |
 //! | nulls, distinct values, least and greatest | by an analysis: one read of the table at a snapshot, a leaf at a time |
 //!
 //! The result of an analysis lies in the catalogue, with the table's definition. Distinct values are estimated by a HyperLogLog
@@ -24,7 +24,7 @@ use crate::engine::Engine;
 use crate::error::{Attempt, EngineError};
 use crate::overflow::{Chains, var_bytes};
 use crate::table::Table;
-use crate::txn::{Commit, Txn};
+use crate::txn::{Commit, Isolation};
 
 /// Registers of a sketch, as a power of two.
 const SKETCH_LG: u8 = 12;
@@ -72,61 +72,55 @@ pub struct Statistics {
 }
 
 /// How large a table is now.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug)]
 pub struct TableSize {
-    /// Rows, about; `None` if they were never counted.
+    /// Rows; `None` until [`Engine::begin_count`] or an analysis has counted them.
     pub rows: Option<u64>,
     /// Bytes of its extents.
     pub bytes: u64,
-    /// Bytes of the extents of its indexes.
-    pub index_bytes: u64,
+    /// Name of each index, and the bytes of its extents.
+    pub index_bytes: Vec<(String, u64)>,
 }
 
-/// Rows that came and went since the engine began, by table.
-#[derive(Default)]
-pub(crate) struct RowCounts(FxHashMap<ObjectId, RowCount>);
+/// Rows that came and went since the counting began, by table.
+#[derive(Clone, Default)]
+pub(crate) struct RowCounts {
+    tables: FxHashMap<ObjectId, RowCount>,
+    /// Tells this counting from the one that begins after a backtrack, or the crash of a writer.
+    identity: Arc<()>,
+}
 
 #[derive(Clone, Copy, Default)]
 struct RowCount {
     /// Rows that came, less those that went.
     change: i64,
-    /// What `change` was at the last analysis.
-    analysed: i64,
-    /// There were no rows when the counting began.
-    from_none: bool,
+    /// Rows that there were before, if that is known.
+    before: Option<i64>,
 }
 
 impl RowCounts {
     pub fn add(&mut self, counted: &[(ObjectId, i64)]) {
         for (object, change) in counted {
-            self.0.entry(*object).or_default().change += change;
+            self.tables.entry(*object).or_default().change += change;
         }
     }
 
-    /// A table without rows has been made.
+    /// A table without rows has been made. Some may have come since.
     pub fn begin(&mut self, object: ObjectId) {
-        let begun = RowCount {
-            from_none: true,
-            ..RowCount::default()
-        };
-        self.0.insert(object, begun);
+        self.tables.entry(object).or_default().before = Some(0);
     }
 
-    fn change(&self, object: ObjectId) -> i64 {
-        self.0.get(&object).map_or(0, |count| count.change)
-    }
-
-    fn analysed(&mut self, object: ObjectId, change: i64) {
-        self.0.entry(object).or_default().analysed = change;
-    }
-
-    fn rows(&self, table: &Table) -> Option<u64> {
-        let count = self.0.get(&table.id).copied().unwrap_or_default();
-        if count.from_none {
-            return Some(count.change.max(0) as u64);
+    /// A table had so many rows when the counts were as `then`.
+    fn counted(&mut self, object: ObjectId, rows: u64, then: &RowCounts) {
+        if Arc::ptr_eq(&self.identity, &then.identity) {
+            let change = then.tables.get(&object).map_or(0, |count| count.change);
+            self.tables.entry(object).or_default().before = Some(rows as i64 - change);
         }
-        let base = table.definition.statistics.as_ref()?.rows;
-        Some(base.saturating_add_signed(count.change - count.analysed))
+    }
+
+    fn rows(&self, object: ObjectId) -> Option<u64> {
+        let count = self.tables.get(&object)?;
+        u64::try_from(count.before? + count.change).ok()
     }
 }
 
@@ -136,8 +130,15 @@ pub struct Analysis {
     cursor: Cursor,
     rows: u64,
     columns: Vec<Counter>,
-    /// Rows that had come and gone when it began.
-    change: i64,
+    /// As of the state that it reads.
+    counts: RowCounts,
+}
+
+impl Analysis {
+    /// Rows that it has read so far.
+    pub fn rows(&self) -> u64 {
+        self.rows
+    }
 }
 
 struct Counter {
@@ -216,34 +217,50 @@ impl Counter {
 }
 
 impl<V: Volume> Engine<V> {
-    /// Begins an analysis of the table of this name, as the transaction sees it.
-    pub fn begin_analysis(&self, txn: &Txn, name: &str) -> Attempt<Analysis> {
+    /// Begins to count the rows of the table of this name, at the newest state: an analysis that looks at no column.
+    pub fn begin_count(&self, name: &str) -> Attempt<Analysis> {
+        let (txn, counts) = {
+            // No commit comes between the two.
+            let committing = self.committing.lock();
+            let txn = self.begin_txn(Isolation::Snapshot, false, || self.published());
+            (txn, committing.counts.clone())
+        };
         let table = self
-            .table_in(txn, name)?
+            .table_in(&txn, name)?
             .ok_or_else(|| EngineError::UnknownTable {
                 table: name.to_owned(),
                 at: txn.snapshot(),
             })?;
-        let columns = table.schema.columns().iter();
         Ok(Analysis {
-            columns: columns
-                .map(|column| Counter::new(column.data_type))
-                .collect::<Attempt<_>>()?,
-            cursor: self.range(txn, &table, RangeSpec::default())?,
+            columns: Vec::new(),
+            cursor: self.range(&txn, &table, RangeSpec::default())?,
             rows: 0,
-            change: self.committing.lock().counts.change(table.id),
+            counts,
             table,
         })
     }
 
-    /// Counts the rows of the next leaf; whether there was one. A stop loses nothing.
+    /// Begins an analysis of the table of this name, at the newest state.
+    pub fn begin_analysis(&self, name: &str) -> Attempt<Analysis> {
+        let count = self.begin_count(name)?;
+        let columns = count.table.schema.columns().iter();
+        let columns = columns
+            .map(|column| Counter::new(column.data_type))
+            .collect::<Attempt<_>>()?;
+        Ok(Analysis { columns, ..count })
+    }
+
+    /// Counts the rows of the next leaf; whether there was one. After the last the table's rows are known. A stop loses nothing.
     pub fn analysis_step(&self, analysis: &mut Analysis) -> Attempt<bool> {
         let Some(block) = analysis.cursor.next_block(self)? else {
+            let counts = &mut self.committing.lock().counts;
+            counts.counted(analysis.table.id, analysis.rows, &analysis.counts);
             return Ok(false);
         };
-        for row in block.rows()? {
-            let columns = &mut analysis.columns;
-            row.for_each(|column, value| columns[column].count(value))?;
+        if !analysis.columns.is_empty() {
+            for row in block.rows()? {
+                row.for_each(|column, value| analysis.columns[column].count(value))?;
+            }
         }
         analysis.rows += block.len() as u64;
         Ok(true)
@@ -276,7 +293,6 @@ impl<V: Volume> Engine<V> {
             Ok((Some(head.clone().defined(head.version, definition)?), ()))
         };
         let ((), table, commit) = self.redefine(&analysis.table, now_us, keep)?;
-        self.committing.lock().counts.analysed(id, analysis.change);
         Ok((table, commit))
     }
 
@@ -286,12 +302,13 @@ impl<V: Volume> Engine<V> {
             let extents: u64 = self.extents_of(tree, at)?.iter().map(|run| run.count).sum();
             Ok(extents * self.geometry.extent_pages * self.geometry.page_bytes as u64)
         };
-        let mut index_bytes = 0;
+        let mut index_bytes = Vec::new();
         for index in &table.indexes {
-            index_bytes += bytes(&index.tree)?;
+            index_bytes.push((index.name().to_owned(), bytes(&index.tree)?));
         }
+        let rows = self.committing.lock().counts.rows(table.id);
         Ok(TableSize {
-            rows: self.committing.lock().counts.rows(table),
+            rows,
             bytes: bytes(table)?,
             index_bytes,
         })

@@ -664,6 +664,26 @@ fn values_too_long_for_a_key_are_refused_and_named() {
         .unwrap();
 }
 
+/// The build went on in the tree that the table had had, whose pages were free or another table's by then.
+#[test]
+fn a_build_reads_nothing_of_a_table_that_was_emptied() {
+    let mut world = World::new(Geometry::new(1024, 64), 0, false);
+    world.step(Step::Begin { group: false });
+    let (mut build, now) = (world.builds.pop().unwrap(), world.db.now());
+    world
+        .db
+        .run(|engine| engine.truncate_table(&world.table.name, now))
+        .unwrap();
+    let failed = world
+        .db
+        .run(|engine| engine.index_step(&mut build, now))
+        .unwrap_err();
+    assert!(
+        matches!(failed, EngineError::SchemaChanged { .. }),
+        "{failed}"
+    );
+}
+
 /// A row that no key takes fails the build; until then writers go on, also with that row.
 #[test]
 fn a_build_over_a_value_too_long_fails_and_leaves_nothing() {

@@ -19,7 +19,7 @@ use crate::commit::PyCommit;
 use crate::db::Db;
 use crate::errors::{Raise, is_a};
 use crate::in_flight::InFlight;
-use crate::index::{GetBy, IndexGet, PyIndex, get_for_update_of, table_of};
+use crate::index::{GetBy, IndexGet, LockBy, PyIndex, table_of};
 use crate::many::WriteMany;
 use crate::ops::{Delete, Get, GetMany, Insert, Operation, Update, Upsert, listed};
 use crate::pending::{AsyncCore, require_loop};
@@ -27,7 +27,8 @@ use crate::range::{NextRow, RangeArgs, RowIterator};
 use crate::ready::Ready;
 use crate::savepoint::{self, AsyncSavepoint};
 use crate::table::PyTable;
-use crate::txn::{Call, Core, Progress};
+use crate::transaction::Transaction;
+use crate::txn::{AnyCall, Call, Core, Progress};
 use crate::waiting::{LockTimeout, Options, isolation_name, locking};
 
 type Job = Box<dyn FnOnce(Python<'_>) -> PyResult<Py<PyAny>> + Send>;
@@ -53,6 +54,23 @@ fn later<'py>(
     let event_loop = require_loop(py)?;
     let later = Bound::new(py, Later(Mutex::new(Some(Box::new(job)))))?;
     event_loop.call_method1(intern!(py, "run_in_executor"), (py.None(), later))
+}
+
+/// A function of Python's that blocks, and waits for no row's lock.
+struct InThread(Py<PyAny>);
+
+impl AnyCall for InThread {
+    fn try_once<'py>(&mut self, _: Python<'py>, _: &Core) -> PyResult<Progress<Bound<'py, PyAny>>> {
+        Ok(Progress::Blocked)
+    }
+
+    fn run_to_lock<'py>(
+        &mut self,
+        py: Python<'py>,
+        _: &Core,
+    ) -> PyResult<Progress<Bound<'py, PyAny>>> {
+        self.0.bind(py).call0().map(Progress::Done)
+    }
 }
 
 /// The asynchronous side of a cluster.
@@ -290,7 +308,7 @@ impl AsyncTransaction {
         let core = &self.0.core;
         match locking(py, for_update, nowait, skip_locked)? {
             None => self.run(py, || GetBy::new(core, table, key, columns)),
-            Some(waiting) => self.run(py, || get_for_update_of(core, table, key, columns, waiting)),
+            Some(waiting) => self.run(py, || LockBy::new(core, table, key, columns, waiting)),
         }
     }
 
@@ -403,9 +421,49 @@ impl AsyncTransaction {
         let locking = locking(py, for_update, nowait, skip_locked)?;
         let rows = RowIterator::new(self.0.core.clone(), table, args)?;
         Ok(AsyncRowIterator {
-            rows: Arc::new(rows.locking(py, locking)?),
+            rows: Arc::new(rows.locking(locking)),
             txn: self.0.clone(),
         })
+    }
+
+    /// Says where its queries run unless they say otherwise.
+    fn set_parallel_query(&self, py: Python<'_>, mode: Option<&str>) -> PyResult<()> {
+        self._blocking().set_parallel_query(py, mode)
+    }
+
+    /// A query over the rows as the transaction sees them, its own changes among them.
+    #[pyo3(signature = (table, lo=None, hi=None, **options))]
+    fn scan<'py>(
+        slf: &Bound<'py, Self>,
+        table: &Bound<'py, PyAny>,
+        lo: Option<&Bound<'py, PyAny>>,
+        hi: Option<&Bound<'py, PyAny>>,
+        options: Option<&Bound<'py, PyDict>>,
+    ) -> PyResult<Bound<'py, PyAny>> {
+        let reads = slf.py().import("aurora_engine.aio_reads")?;
+        reads.call_method("scan_in", (slf, table, lo, hi), options)
+    }
+
+    /// Makes rows of a table what they were at a moment.
+    #[pyo3(signature = (table, from_, r#where=None))]
+    fn restore_rows<'py>(
+        slf: &Bound<'py, Self>,
+        table: &Bound<'py, PyTable>,
+        from_: &Bound<'py, PyAny>,
+        r#where: Option<&Bound<'py, PyAny>>,
+    ) -> PyResult<Bound<'py, PyAny>> {
+        let reads = slf.py().import("aurora_engine.aio_reads")?;
+        reads.call_method1("restore_in", (slf, table, from_, r#where))
+    }
+
+    /// The same transaction as a thread uses it.
+    fn _blocking(&self) -> Transaction {
+        Transaction::new(self.0.core.clone())
+    }
+
+    /// Calls a function that only reads in the loop's thread pool, in its turn among the operations.
+    fn _in_thread<'py>(&self, py: Python<'py>, read: Py<PyAny>) -> PyResult<Bound<'py, PyAny>> {
+        self.0.start(py, InThread(read))
     }
 
     /// A place to which the transaction can be rolled back: `async with tx.savepoint()`.

@@ -3,6 +3,7 @@
 
 use arrow_array::RecordBatch;
 use aurora_engine::{EngineError, NewRows, Stop, Txn};
+use aurora_page::Value;
 use aurora_scan::BatchRows;
 use pyo3::prelude::*;
 
@@ -19,6 +20,8 @@ const TRIES: usize = 16;
 pub struct Given {
     objects: Vec<Py<PyAny>>,
     batches: Vec<RecordBatch>,
+    /// In their place, the rows of a table with an auto-increment column.
+    numbered: Vec<Vec<Value>>,
     /// What the rows failed with, while it is being looked for which one it was.
     failed: Option<EngineError>,
     tries: usize,
@@ -35,9 +38,9 @@ impl Given {
         self.batches.push(batch.clone());
     }
 
-    /// Whether nothing was kept.
-    pub fn is_empty(&self) -> bool {
-        self.objects.is_empty() && self.batches.is_empty()
+    /// One more row that has got its number.
+    pub fn keep_numbered(&mut self, values: Vec<Value>) {
+        self.numbered.push(values);
     }
 
     /// What the rows failed with before, if which one it was is being looked for.
@@ -99,8 +102,11 @@ impl Given {
         number: usize,
     ) -> Tried<Option<(String, NewRows)>> {
         let mut row = engine.new_rows(&table.table);
-        if let Some(object) = self.objects.get(number) {
-            let values = row_values(table, object.bind(py))?;
+        let values = match self.objects.get(number) {
+            Some(object) => Some(row_values(table, object.bind(py))?),
+            None => self.numbered.get(number).cloned(),
+        };
+        if let Some(values) = values {
             let key = table.table.key_of(&values).map_err(Stop::from)?;
             row.push(values).map_err(Stop::from)?;
             return Ok(Some((table.table.show_key(&key), row)));

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use aurora_engine::{
-    CheckSpec, Commit, Index, IndexBuild, IndexOn, IndexSpec, LockWaiting, OnDelete, ReferenceSpec,
-    Stop, Table, TableSpec, Txn,
+    CheckSpec, Commit, Index, IndexBuild, IndexOn, IndexSpec, LockWaiting, LockingCursor, OnDelete,
+    ReferenceSpec, RowView, Stop, Table, TableSpec, Txn,
 };
 use aurora_page::{KEY_BYTES_MAX, KeyBuf, Schema};
 use aurora_scan::expr::{ColumnName, Expr as Tree};
@@ -15,8 +15,10 @@ use crate::cluster::Cluster;
 use crate::db::{Db, Engine, Tried, interruptible};
 use crate::errors::{Raise, describe, invalid_option, is_a};
 use crate::expr::{Expr, raise_expr};
+use crate::fork::ForkSafe;
 use crate::from_py::push_key_part;
 use crate::ops::{Get, GetForUpdate, LongValues, Operation, found};
+use crate::signals::check_interrupted;
 use crate::table::{Part, PyTable};
 use crate::txn::Core;
 
@@ -232,18 +234,82 @@ impl Operation for GetBy {
     }
 }
 
-/// A look-up that locks, which goes by the key only.
-pub fn get_for_update_of(
-    core: &Core,
-    of: &Bound<'_, PyAny>,
-    key: &Bound<'_, PyAny>,
-    columns: Option<&Bound<'_, PyAny>>,
+/// A look-up that locks the row, by its key or by a unique index.
+pub enum LockBy {
+    Key(GetForUpdate),
+    Index(Box<IndexLock>),
+}
+
+/// The row with these values in a unique index, locked, or `None`.
+pub struct IndexLock {
+    get: IndexGet,
     waiting: LockWaiting,
-) -> PyResult<GetForUpdate> {
-    if of.cast::<PyIndex>().is_ok() {
-        return Err(invalid_option(of.py(), "for_update", "a table", "an index"));
+    /// Kept over the tries: the lock that one has waited for is the one that the next takes.
+    cursor: Option<ForkSafe<LockingCursor>>,
+    row: Option<RowView>,
+}
+
+impl LockBy {
+    /// `of` is a table or an index.
+    pub fn new(
+        core: &Core,
+        of: &Bound<'_, PyAny>,
+        key: &Bound<'_, PyAny>,
+        columns: Option<&Bound<'_, PyAny>>,
+        waiting: LockWaiting,
+    ) -> PyResult<LockBy> {
+        Ok(match GetBy::new(core, of, key, columns)? {
+            GetBy::Key(get) => LockBy::Key(GetForUpdate { get, waiting }),
+            GetBy::Index(get) => LockBy::Index(Box::new(IndexLock {
+                get,
+                waiting,
+                cursor: None,
+                row: None,
+            })),
+        })
     }
-    GetForUpdate::new(&core.table(table_of(of)?)?, key, columns, waiting)
+}
+
+impl IndexLock {
+    fn lock(&mut self, engine: &Engine, txn: &mut Txn) -> Tried<Option<RowView>> {
+        let (table, index) = (&self.get.table.get().table, &self.get.index);
+        let spec = index.range_of(table, &self.get.key)?;
+        let open = || {
+            ForkSafe::new(
+                LockingCursor::new(table.clone(), spec, self.waiting).by_index(index.clone()),
+            )
+        };
+        if self.row.is_none() {
+            self.row = self
+                .cursor
+                .get_or_insert_with(open)
+                .get_mut()
+                .next(engine, txn)?;
+        }
+        Ok(self.row.clone())
+    }
+}
+
+impl Operation for LockBy {
+    const WRITES: bool = true;
+
+    fn attempt<'py>(
+        &mut self,
+        py: Python<'py>,
+        engine: &Engine,
+        txn: &mut Txn,
+    ) -> Tried<Bound<'py, PyAny>> {
+        match self {
+            LockBy::Key(get) => get.attempt(py, engine, txn),
+            LockBy::Index(locking) => {
+                let row = locking.lock(engine, txn)?;
+                let IndexGet {
+                    table, part, long, ..
+                } = &mut locking.get;
+                found(py, engine, txn, table.get(), part.as_deref(), row, long)
+            }
+        }
+    }
 }
 
 /// The table that is read in the order of its key.
@@ -356,7 +422,7 @@ fn build_all(
     report: &Bound<'_, PyAny>,
 ) -> PyResult<Option<Commit>> {
     for step in 1.. {
-        py.check_signals()?;
+        check_interrupted(py)?;
         let progress = drive(py, db, |engine, now_us| engine.index_step(build, now_us))?;
         if progress.done || step % STEPS == 0 {
             report.call1((progress.rows,))?;

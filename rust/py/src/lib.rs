@@ -130,6 +130,8 @@ mod _engine {
     #[pymodule_export]
     use super::schema::PySchema;
     #[pymodule_export]
+    use super::signals::Cancellable;
+    #[pymodule_export]
     use super::statistics::{analyze, statistics};
     #[pymodule_export]
     use super::table::PyTable;

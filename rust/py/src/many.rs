@@ -115,8 +115,11 @@ impl WriteMany {
             engine.number_row(&table.table, row, table.db.cluster(py)?.now_us())?;
             let values = self.unnumbered.pop_front().unwrap_or_default();
             let index = self.rows.len() as u64;
-            let pushed = self.rows.push(values);
+            let pushed = self
+                .rows
+                .push_values(&values.iter().map(Value::as_ref).collect::<Vec<_>>());
             pushed.map_err(|error| at_row(py, raise_engine(py, &error), index))?;
+            self.given.keep_numbered(values);
         }
         Ok(())
     }
@@ -154,8 +157,7 @@ impl Operation for WriteMany {
             None => write(txn, &mut self.rows),
         };
         match written {
-            // Rows that were numbered are not as they were given.
-            Err(Stop::Failed(error)) if error.blames_a_row() && !self.given.is_empty() => {
+            Err(Stop::Failed(error)) if error.blames_a_row() => {
                 let table = self.table.get();
                 let error = self.given.first_bad(py, engine, txn, table, error, write)?;
                 return Err(Stop::from(error).into());

@@ -138,28 +138,8 @@ pub fn found<'py>(
 
 /// The row of a key, locked, or `None`.
 pub struct GetForUpdate {
-    table: Py<PyTable>,
-    key: KeyBuf,
-    part: Part,
-    waiting: LockWaiting,
-    long: LongValues,
-}
-
-impl GetForUpdate {
-    pub fn new(
-        table: &Bound<'_, PyTable>,
-        key: &Bound<'_, PyAny>,
-        columns: Option<&Bound<'_, PyAny>>,
-        waiting: LockWaiting,
-    ) -> PyResult<GetForUpdate> {
-        Ok(GetForUpdate {
-            key: key_of(table, key)?,
-            part: table.get().part(columns)?,
-            table: table.clone().unbind(),
-            waiting,
-            long: LongValues::default(),
-        })
-    }
+    pub get: Get,
+    pub waiting: LockWaiting,
 }
 
 impl Operation for GetForUpdate {
@@ -171,9 +151,9 @@ impl Operation for GetForUpdate {
         engine: &Engine,
         txn: &mut Txn,
     ) -> Tried<Bound<'py, PyAny>> {
-        let (table, part) = (self.table.get(), self.part.as_deref());
-        let row = engine.get_for_update(txn, &table.table, &self.key, self.waiting)?;
-        found(py, engine, txn, table, part, row, &mut self.long)
+        let (table, part) = (self.get.table.get(), self.get.part.as_deref());
+        let row = engine.get_for_update(txn, &table.table, &self.get.key, self.waiting)?;
+        found(py, engine, txn, table, part, row, &mut self.get.long)
     }
 }
 

@@ -175,24 +175,24 @@ impl AsyncCore {
         py: Python<'py>,
         make: impl FnOnce() -> PyResult<O>,
     ) -> PyResult<Bound<'py, PyAny>> {
-        match make().and_then(|op| self.start(py, op)) {
+        match make().and_then(|op| self.start(py, Call::new(op))) {
             Err(error) if !is_a(py, &error, "AsyncMisuse") => Failed::with(py, error, &self.unseen),
             started => started,
         }
     }
 
-    fn start<'py>(
+    /// Starts a call; the awaitable of its result.
+    pub fn start<'py>(
         self: &Arc<Self>,
         py: Python<'py>,
-        op: impl Operation,
+        mut call: impl AnyCall + 'static,
     ) -> PyResult<Bound<'py, PyAny>> {
         self.check_loop(py)?;
         self.check_block(py)?;
-        let mut call = Call::new(op);
         let first = if self.is_busy() {
             None
         } else {
-            match self.core.try_call(py, &mut call)? {
+            match call.try_once(py, &self.core)? {
                 Progress::Done(done) => return Ready::with(py, done),
                 waits => Some(waits),
             }

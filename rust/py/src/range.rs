@@ -18,6 +18,7 @@ use crate::fork::ForkSafe;
 use crate::index::{Order, PyIndex, table_of};
 use crate::lock::lock;
 use crate::ops::{LongValues, Operation, make_row};
+use crate::signals::check_interrupted;
 use crate::table::{Part, PyTable};
 use crate::txn::Core;
 
@@ -124,7 +125,7 @@ impl Source {
             },
             Source::Index(cursor) => cursor
                 .next_rows(engine, txn)?
-                .map(|rows| (rows, txn.snapshot())),
+                .map(|rows| (rows, cursor.at())),
             Source::Locking(cursor) => cursor
                 .next_if(engine, txn, wanted)?
                 .map(|row| (vec![row], txn.snapshot())),
@@ -195,16 +196,8 @@ impl RowIterator {
     }
 
     /// The same, which locks each row before it gives it.
-    pub fn locking(
-        mut self,
-        py: Python<'_>,
-        locking: Option<LockWaiting>,
-    ) -> PyResult<RowIterator> {
-        if locking.is_some() && matches!(self.order, Order::Index(_)) {
-            return Err(invalid_option(py, "for_update", "a table", "an index"));
-        }
-        self.locking = locking;
-        Ok(self)
+    pub fn locking(self, locking: Option<LockWaiting>) -> RowIterator {
+        RowIterator { locking, ..self }
     }
 
     /// An iterator over an encoded range.
@@ -282,7 +275,7 @@ impl RowIterator {
                 continue;
             }
             // A condition that few rows meet must not keep Ctrl-C away.
-            py.check_signals()?;
+            check_interrupted(py)?;
             let source = match &mut position.cursor {
                 Some(source) => source.get_mut(),
                 place => {
@@ -297,7 +290,7 @@ impl RowIterator {
                 let Some(filter) = &self.filter else {
                     return Ok(true);
                 };
-                py.check_signals()?;
+                check_interrupted(py)?;
                 let met = filter.test(py, engine, at, table, row, long)?;
                 long.clear();
                 Ok(met)
@@ -319,7 +312,11 @@ impl RowIterator {
             (Order::Key, Some(waiting)) => {
                 Source::Locking(Box::new(LockingCursor::new(table.clone(), spec, waiting)))
             }
-            (Order::Index(index), _) => {
+            (Order::Index(index), Some(waiting)) => {
+                let cursor = LockingCursor::new(table.clone(), spec, waiting);
+                Source::Locking(Box::new(cursor.by_index(index.clone())))
+            }
+            (Order::Index(index), None) => {
                 let index = engine.index_as(txn, table, index)?;
                 Source::Index(Box::new(engine.index_range(txn, table, &index, spec)?))
             }

@@ -1,11 +1,12 @@
 //! What is known of a table's rows, for `aurora_engine.statistics` to give a face.
 
-use aurora_engine::{ColumnStatistics, Mode};
+use aurora_engine::{Analysis, Attempt, ColumnStatistics};
 use aurora_page::{Column, DataType, Value};
 use aurora_runtime::Error;
 use pyo3::prelude::*;
 
 use crate::cluster::{Cluster, unknown_table};
+use crate::db::{Engine, interruptible};
 use crate::failure::raise;
 use crate::to_py::{timestamp_to_py, to_py};
 
@@ -15,16 +16,8 @@ pub fn analyze(py: Python<'_>, cluster: &Cluster, table: &str) -> PyResult<()> {
     let db = &cluster.db;
     let open = db.cluster(py)?;
     open.check_writable().map_err(|error| raise(py, error))?;
-    let commit = crate::db::interruptible(py, |interrupt| {
-        let txn = open.run(interrupt, |engine| {
-            engine.begin(Mode::ReadOnly { at: None })
-        })?;
-        let mut analysis = open.run(interrupt, |engine| engine.begin_analysis(&txn, table))?;
-        while open.run(interrupt, |engine| engine.analysis_step(&mut analysis))? {
-            if interrupt() {
-                return Err(Error::Interrupted);
-            }
-        }
+    let commit = interruptible(py, |interrupt| {
+        let analysis = read_all(open, interrupt, |engine| engine.begin_analysis(table))?;
         let now_us = open.now_us();
         let (_, commit) = open.run(interrupt, |engine| engine.keep_analysis(&analysis, now_us))?;
         Ok(commit)
@@ -32,14 +25,29 @@ pub fn analyze(py: Python<'_>, cluster: &Cluster, table: &str) -> PyResult<()> {
     db.confirm(py, commit)
 }
 
+/// Takes an analysis to its end.
+fn read_all(
+    open: &aurora_runtime::Cluster,
+    interrupt: &dyn Fn() -> bool,
+    begin: impl FnMut(&Engine) -> Attempt<Analysis>,
+) -> Result<Analysis, Error> {
+    let mut analysis = open.run(interrupt, begin)?;
+    while open.run(interrupt, |engine| engine.analysis_step(&mut analysis))? {
+        if interrupt() {
+            return Err(Error::Interrupted);
+        }
+    }
+    Ok(analysis)
+}
+
 type Object<'py> = Bound<'py, PyAny>;
 /// Name, nulls, distinct values, least, greatest.
 type ColumnFigures<'py> = (String, u64, u64, Object<'py>, Object<'py>);
-/// Rows, bytes, bytes of indexes; then LSN, time and columns of the last analysis.
+/// Rows, bytes, bytes of each index; then LSN, time and columns of the last analysis.
 type Figures<'py> = (
-    Option<u64>,
     u64,
     u64,
+    Vec<(String, u64)>,
     Option<(u64, Object<'py>, Vec<ColumnFigures<'py>>)>,
 );
 
@@ -56,6 +64,14 @@ pub fn statistics<'py>(py: Python<'py>, cluster: &Cluster, table: &str) -> PyRes
     let Some((size, found)) = found else {
         return Err(unknown_table(py, table));
     };
+    let open = cluster.db.cluster(py)?;
+    let count = |interrupt: &dyn Fn() -> bool| {
+        read_all(open, interrupt, |engine| engine.begin_count(table))
+    };
+    let rows = match size.rows {
+        Some(rows) => rows,
+        None => interruptible(py, count)?.rows(),
+    };
     let analysed = match &found.definition.statistics {
         None => None,
         Some(statistics) => {
@@ -71,7 +87,7 @@ pub fn statistics<'py>(py: Python<'py>, cluster: &Cluster, table: &str) -> PyRes
             Some((statistics.at.0, time, columns))
         }
     };
-    Ok((size.rows, size.bytes, size.index_bytes, analysed))
+    Ok((rows, size.bytes, size.index_bytes, analysed))
 }
 
 fn figures<'py>(

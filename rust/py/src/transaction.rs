@@ -13,7 +13,7 @@ use crate::choice::parse_mode;
 use crate::commit::PyCommit;
 use crate::errors::Raise;
 use crate::expr::Expr;
-use crate::index::{GetBy, get_for_update_of};
+use crate::index::{GetBy, LockBy};
 use crate::key_range::{Bound as KeyBound, KeyRange};
 use crate::many::WriteMany;
 use crate::ops::{Delete, GetMany, Insert, Operation, Update, Upsert};
@@ -33,9 +33,9 @@ pub struct Transaction {
 }
 
 impl Transaction {
-    pub fn new(core: Core) -> Transaction {
+    pub fn new(core: impl Into<Arc<Core>>) -> Transaction {
         Transaction {
-            core: Arc::new(core),
+            core: core.into(),
             awaited: AtomicBool::new(false),
         }
     }
@@ -118,7 +118,7 @@ impl Transaction {
         match locking(py, for_update, nowait, skip_locked)? {
             None => self.run(py, GetBy::new(&self.core, table, key, columns)?),
             Some(waiting) => {
-                let get = get_for_update_of(&self.core, table, key, columns, waiting)?;
+                let get = LockBy::new(&self.core, table, key, columns, waiting)?;
                 self.run(py, get)
             }
         }
@@ -238,7 +238,7 @@ impl Transaction {
                 condition: r#where,
             },
         )?;
-        rows.locking(py, locking)
+        Ok(rows.locking(locking))
     }
 
     /// A place to which the transaction can be rolled back: `with tx.savepoint()`.
@@ -273,7 +273,7 @@ impl Transaction {
     }
 
     /// Says where its queries run unless they say otherwise.
-    fn set_parallel_query(&self, py: Python<'_>, mode: Option<&str>) -> PyResult<()> {
+    pub fn set_parallel_query(&self, py: Python<'_>, mode: Option<&str>) -> PyResult<()> {
         *self.core.parallel_query.lock() = mode.map(|mode| parse_mode(py, mode)).transpose()?;
         Ok(())
     }
@@ -320,6 +320,17 @@ impl Transaction {
         from_: &Bound<'py, PyAny>,
         r#where: Option<&Bound<'py, PyAny>>,
     ) -> PyResult<Bound<'py, PyAny>> {
+        let restoration = Transaction::_restoration(slf, table, from_, r#where)?;
+        restoration.call_method1(intern!(slf.py(), "apply"), (slf,))
+    }
+
+    /// What `restore_rows` has to change.
+    fn _restoration<'py>(
+        slf: &Bound<'py, Self>,
+        table: &Bound<'py, PyTable>,
+        from_: &Bound<'py, PyAny>,
+        r#where: Option<&Bound<'py, PyAny>>,
+    ) -> PyResult<Bound<'py, PyAny>> {
         let (py, core) = (slf.py(), &slf.get().core);
         // By the definition that the transaction sees: rows of any moment are read with its columns.
         let table = core.table(table)?;
@@ -329,7 +340,7 @@ impl Transaction {
         let args = (slf, &table, Bound::new(py, view)?, r#where, bounds);
         let named = PyDict::new(py);
         named.set_item(intern!(py, "there"), there)?;
-        policy.call_method(intern!(py, "put_back"), args, Some(&named))
+        policy.call_method(intern!(py, "restoration"), args, Some(&named))
     }
 
     /// Gives up every change. The transaction ends.

@@ -57,8 +57,10 @@ mod index_cursor;
 mod leaf_walk;
 #[path = "../../../engine/src/load/mod.rs"]
 mod load;
-#[path = "../../../engine/src/lockrange.rs"]
-mod lockrange;
+#[path = "../../../engine/src/locking.rs"]
+mod locking;
+#[path = "../../../engine/src/locking_cursor.rs"]
+mod locking_cursor;
 #[path = "../../../engine/src/locks/mod.rs"]
 mod locks;
 #[path = "../../../engine/src/make_table.rs"]
@@ -122,7 +124,7 @@ pub use index::{INDEX_NAME_BYTES_MAX, Index, IndexOn, IndexSource, IndexSpec};
 pub use index_build::{BuildProgress, IndexBuild};
 pub use index_cursor::IndexCursor;
 pub use load::{Load, LoadEntry, LoadPart};
-pub use lockrange::LockingCursor;
+pub use locking_cursor::LockingCursor;
 pub use locks::{LockName, LockWait, LockWaiting, LockWaker, TxnId, WaitsFor};
 pub use overflow::{OverflowReader, VALUE_BYTES_MAX};
 pub use pool::CacheStats;

@@ -1,6 +1,5 @@
-//! Rows that a transaction locks before it reads them: one, or a range as it is walked through.
+//! Rows that a transaction locks before it reads them.
 
-use std::collections::VecDeque;
 use std::sync::Arc;
 
 use aurora_page::planted::{self, Fault};
@@ -9,9 +8,8 @@ use aurora_proto::Volume;
 
 use crate::btree::descend;
 use crate::conflicts::{Verdict, key_hash};
-use crate::cursor::{Cursor, RangeSpec};
 use crate::engine::Engine;
-use crate::error::{Attempt, EngineError, Stop};
+use crate::error::{Attempt, EngineError};
 use crate::locks::{LockName, LockWaiting, Taken};
 use crate::read::merged;
 use crate::row::RowView;
@@ -177,110 +175,5 @@ impl<V: Volume> Engine<V> {
             Verdict::Unknown(_) if planted::is(Fault::ConflictFloorIgnored) => Ok(()),
             Verdict::Unknown(floor) => Err(EngineError::SnapshotTooOld { snapshot, floor }.into()),
         }
-    }
-}
-
-/// A place in a range whose rows are locked as they are asked for.
-///
-/// Which rows there are is read first, then each is locked, and read as it is then: one that was deleted meanwhile is left
-/// out. The limit counts rows that are given, not those that are skipped.
-pub struct LockingCursor {
-    table: Arc<Table>,
-    spec: RangeSpec,
-    waiting: LockWaiting,
-    left: usize,
-    /// Rows still to come from the present leaf, as they were when it was read.
-    rows: VecDeque<(KeyBuf, RowView)>,
-    cursor: Option<Cursor>,
-}
-
-impl LockingCursor {
-    /// A cursor before the first row.
-    pub fn new(table: Arc<Table>, spec: RangeSpec, waiting: LockWaiting) -> LockingCursor {
-        LockingCursor {
-            table,
-            waiting,
-            left: spec.limit.unwrap_or(usize::MAX),
-            spec: RangeSpec {
-                limit: None,
-                ..spec
-            },
-            rows: VecDeque::new(),
-            cursor: None,
-        }
-    }
-
-    /// The next row, locked; `None` at the end. A stop loses no place.
-    pub fn next<V: Volume>(
-        &mut self,
-        engine: &Engine<V>,
-        txn: &mut Txn,
-    ) -> Attempt<Option<RowView>> {
-        self.next_if(engine, txn, &mut |_, _| Ok(true))
-    }
-
-    /// The next row that is wanted, locked; `None` at the end. Rows are asked about twice, each time with where they were
-    /// read: before they are locked, so that others stay free, and as they are then. A stop or an error loses no place.
-    pub fn next_if<V: Volume, E: From<Stop>>(
-        &mut self,
-        engine: &Engine<V>,
-        txn: &mut Txn,
-        wanted: &mut dyn FnMut(&RowView, Lsn) -> Result<bool, E>,
-    ) -> Result<Option<RowView>, E> {
-        engine.prepare(txn, &self.table, "range for update")?;
-        while self.left > 0 && self.fill(engine, txn)? {
-            let Some((key, seen)) = self.rows.front() else {
-                break;
-            };
-            let read_at = self.cursor.as_ref().map(Cursor::at);
-            if !wanted(seen, read_at.unwrap_or(txn.snapshot()))? {
-                self.rows.pop_front();
-                continue;
-            }
-            let taken = engine.lock(txn, &self.table, key, self.waiting)?;
-            if txn.is_unread() && read_at != Some(txn.snapshot()) {
-                // The read point has moved behind this lock: the range is read again there, from its start. The lock stays,
-                // so this ends.
-                self.cursor = None;
-                self.rows.clear();
-                continue;
-            }
-            let row = match taken {
-                Taken::Skipped => None,
-                Taken::Now | Taken::Before => engine.current(txn, &self.table, key)?,
-            };
-            let is_given = match &row {
-                Some(row) => wanted(row, txn.snapshot())?,
-                None => false,
-            };
-            self.rows.pop_front();
-            if is_given {
-                self.left -= 1;
-                return Ok(row);
-            }
-        }
-        txn.fix();
-        Ok(None)
-    }
-
-    /// Sees to it that a row is there; false at the end of the range.
-    fn fill<V: Volume>(&mut self, engine: &Engine<V>, txn: &Txn) -> Attempt<bool> {
-        while self.rows.is_empty() {
-            let cursor = match &mut self.cursor {
-                Some(cursor) => cursor,
-                place => {
-                    let spec = self.spec.clone();
-                    place.insert(engine.open_range(txn, &self.table, spec)?)
-                }
-            };
-            match cursor.next_block(engine)? {
-                Some(block) => {
-                    let keys = block.keys(&self.table)?;
-                    self.rows = keys.into_iter().zip(block.rows()?).collect();
-                }
-                None => return Ok(false),
-            }
-        }
-        Ok(true)
     }
 }
