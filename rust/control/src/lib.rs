@@ -6,20 +6,26 @@
 //! | [`balance`] | which instance a reader's connection goes to |
 //! | [`geometry`] | whether writes need four of six, or three of four while a zone is away |
 //! | [`growth`] | when the volume gets its next segment |
+//! | [`health`] | how many healthy copies the groups have, for a status |
+//! | [`moves`] | which copies begin to move next, and how moves end |
 //! | [`placement`] | which nodes hold a protection group, and what moves when nodes come or go |
 //! | [`promotion`] | who is silent for too long, and who becomes the writer |
-//! | [`repair`] | what to do about node directories that are gone: at opening, and while running |
+//! | [`repair`] | what to do about node directories that are gone: at opening, and while running; order and budget of repairs |
 //! | [`retention`] | below which LSN versions may be collected, and which abandoned Histories are kept |
+//! | [`silence`] | whose disk hangs, and who has been away for long |
 
 pub mod backup;
 pub mod balance;
 mod cover;
 pub mod geometry;
 pub mod growth;
+pub mod health;
+pub mod moves;
 pub mod placement;
 pub mod promotion;
 pub mod repair;
 pub mod retention;
+pub mod silence;
 
 pub use cover::covers;
 pub use geometry::{Geometry, geometry};

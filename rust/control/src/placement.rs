@@ -197,6 +197,38 @@ impl Placement {
     }
 }
 
+/// The members of a volume's next group: as far as that is possible, nodes that are neither gone nor to go.
+///
+/// # Errors
+/// The volume has not two nodes in each of three zones.
+pub fn place_next(manifest: &Manifest, gone: NodeSet) -> Result<Membership, PlacementError> {
+    let pg = PgId(manifest.pgs.len() as u32);
+    let place = |without| Placement::of_volume(manifest, without)?.place(pg);
+    let leaving = manifest.draining();
+    let members = place(leaving.union(gone)).or_else(|_| place(leaving));
+    members.or_else(|_| place(NodeSet::EMPTY))
+}
+
+/// Whether the zone of a node keeps as many that are not leaving as it has copies of a group: two, or with tails one of its kind.
+pub fn has_spare(manifest: &Manifest, id: NodeId, leaving: NodeSet) -> bool {
+    let zone = manifest.node(id).map(|info| &info.az);
+    let tails = manifest.tails();
+    let needed = if tails.is_empty() { COPIES_PER_ZONE } else { 1 };
+    let is_like = |other: NodeId| tails.contains(other) == tails.contains(id);
+    let stays =
+        |info: &&NodeInfo| Some(&info.az) == zone && is_like(info.id) && !leaving.contains(info.id);
+    manifest.nodes.iter().filter(stays).count() >= needed
+}
+
+/// Those of the nodes that are away whose zones have too few others to take their copies. No other zone takes them: with three copies in
+/// one, that zone and one node more could be all four that have a commit.
+pub fn without_spare(manifest: &Manifest, away: NodeSet) -> NodeSet {
+    let leaving = manifest.draining().union(away);
+    away.iter()
+        .filter(|id| !has_spare(manifest, *id, leaving))
+        .collect()
+}
+
 /// Who holds a place, or is to hold it when a replacement under way is complete.
 fn holders(pg: &Membership) -> impl Iterator<Item = NodeId> + '_ {
     pg.places.iter().map(|place| match *place {

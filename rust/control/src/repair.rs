@@ -135,6 +135,36 @@ pub fn by_need<T>(repairs: &mut [T], healthy_copies: impl Fn(&T) -> usize) {
     repairs.sort_by_cached_key(healthy_copies);
 }
 
+/// Copies that get a chunk at one time.
+pub const AT_ONCE_MAX: usize = 4;
+
+/// The bandwidth of repairs. Chunks are whole, so a round may move more than it was granted; later rounds pay for that. What a round does
+/// not use is not saved up.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Budget {
+    granted: u64,
+    debt: u64,
+}
+
+impl Budget {
+    /// A round begins, and the time since the last one is worth so many bytes. Gives how many it may move.
+    pub fn grant(&mut self, earned: u64) -> u64 {
+        self.granted = earned.saturating_sub(self.debt);
+        self.debt = self.debt.saturating_sub(earned);
+        self.granted
+    }
+
+    /// The round has moved so many bytes.
+    pub fn spend(&mut self, moved: u64) {
+        self.debt += moved.saturating_sub(std::mem::take(&mut self.granted));
+    }
+
+    /// Whether more has been moved than was granted.
+    pub fn is_overdrawn(&self) -> bool {
+        self.debt > 0
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use std::collections::BTreeMap;
@@ -277,6 +307,18 @@ mod tests {
         let mut moving = m.clone();
         moving.pgs[0] = m.pgs[0].begin_replace(NodeId(5), NodeId(6)).unwrap();
         assert_eq!(renewed(&moving, &[at(4, 3)]), [], "one thing at a time");
+    }
+
+    /// The round that paid the last of a debt was granted all of its bytes as well, so repairs moved up to twice their budget.
+    #[test]
+    fn bytes_that_pay_a_debt_are_not_granted_again() {
+        let (mut budget, mut moved) = (Budget::default(), 0);
+        for _ in 0..190 {
+            let chunks = budget.grant(100).div_ceil(190);
+            budget.spend(chunks * 190);
+            moved += chunks * 190;
+        }
+        assert_eq!((moved, budget.is_overdrawn()), (190 * 100, false));
     }
 
     #[test]

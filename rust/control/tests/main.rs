@@ -2,4 +2,5 @@
 //! `cargo test -p aurora-control --test main backup::` runs those of one file.
 
 mod backup;
+mod moves;
 mod placement;

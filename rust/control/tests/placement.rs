@@ -8,7 +8,7 @@ use aurora_redo::PgId;
 use proptest::prelude::*;
 
 /// Nodes with ids from 0 on, so many in each zone.
-fn nodes(zones: [usize; 3]) -> Vec<NodeInfo> {
+pub(crate) fn nodes(zones: [usize; 3]) -> Vec<NodeInfo> {
     let zone_of = zones
         .iter()
         .enumerate()
@@ -29,7 +29,7 @@ fn node(id: u16, zone: usize) -> NodeInfo {
     }
 }
 
-fn volume(nodes: &[NodeInfo], groups: u32) -> Vec<Membership> {
+pub(crate) fn volume(nodes: &[NodeInfo], groups: u32) -> Vec<Membership> {
     let mut placement = Placement::of(nodes, NodeSet::EMPTY, &[]).unwrap();
     (0..groups)
         .map(|pg| placement.place(PgId(pg)).unwrap())

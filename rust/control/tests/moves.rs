@@ -1,0 +1,130 @@
+//! The steps by which copies move, while what they were planned for changes.
+
+use std::collections::BTreeMap;
+
+use aurora_control::moves::{MOVING_MAX, Mover, Presence, Step};
+use aurora_page::VolumeId;
+use aurora_proto::{ClusterId, Manifest, NewCluster, NodeId, NodeSet};
+
+use crate::placement::{nodes, volume};
+
+/// Four nodes in each zone, evenly loaded.
+struct Cluster {
+    manifest: Manifest,
+    presence: Presence,
+    mover: Mover,
+}
+
+impl Cluster {
+    fn new(groups: u32) -> Cluster {
+        let mut manifest = Manifest::create(NewCluster {
+            cluster: ClusterId(1),
+            origin: VolumeId(1),
+            region: "local".into(),
+            page_bytes: 32 * 1024,
+            segment_pages: 64,
+            window: 100,
+            nodes: nodes([4; 3]),
+            config: BTreeMap::new(),
+            created_us: 0,
+        });
+        manifest.pgs = volume(&manifest.nodes, groups);
+        Cluster {
+            manifest,
+            presence: Presence::default(),
+            mover: Mover::default(),
+        }
+    }
+
+    fn drain(&mut self, id: NodeId) {
+        let draining = self.manifest.draining().with(id);
+        self.manifest = self.manifest.clone().with_draining(draining);
+    }
+
+    fn think(&mut self, are_filled: bool) -> Vec<Step> {
+        self.mover
+            .next_steps(&self.manifest, &self.presence, |_, _| are_filled)
+    }
+
+    fn step(&mut self, are_filled: bool) -> Vec<Step> {
+        let steps = self.think(are_filled);
+        let members: Vec<_> = steps
+            .iter()
+            .map(|step| (step.pg, step.next.clone()))
+            .collect();
+        self.manifest = self.manifest.with_members(&members).unwrap();
+        steps
+    }
+
+    /// Takes steps until there are none; whoever drains is empty then.
+    fn finish(&mut self) -> Vec<Step> {
+        let rounds = std::iter::repeat_with(|| self.step(true));
+        let steps = rounds
+            .take_while(|steps| !steps.is_empty())
+            .flatten()
+            .collect();
+        assert_eq!(self.mover.pending(&self.manifest), 0);
+        assert_eq!(
+            self.manifest
+                .members()
+                .intersection(self.manifest.draining()),
+            NodeSet::EMPTY
+        );
+        steps
+    }
+}
+
+/// A plan leaves out groups that are moving. When that left nothing, the loads were noted as even, and the second of two nodes that
+/// drained kept its copy for good.
+#[test]
+fn a_group_that_was_moving_is_looked_at_again() {
+    let mut cluster = Cluster::new(1);
+    let members = cluster.manifest.members();
+    members.iter().take(2).for_each(|id| cluster.drain(id));
+    assert_eq!(cluster.step(false).len(), 1);
+    for _ in 0..3 {
+        assert_eq!(cluster.step(false), []);
+    }
+    cluster.finish();
+}
+
+/// A plan was followed to its end, and went on filling a node that had been told to drain.
+#[test]
+fn nothing_new_comes_to_a_node_that_drains() {
+    let mut cluster = Cluster::new(100);
+    cluster.drain(NodeId(0));
+    cluster.step(false);
+    cluster.drain(NodeId(1));
+    let steps = cluster.finish();
+    assert!(
+        !steps
+            .iter()
+            .any(|step| step.is_begin && step.leaves == NodeId(1))
+    );
+}
+
+/// Moves began in the order of the groups' numbers, so a group with four copies waited for those with five.
+#[test]
+fn the_groups_with_the_fewest_copies_move_first() {
+    let mut cluster = Cluster::new(100);
+    let away = NodeSet::one(NodeId(0)).with(NodeId(4));
+    (cluster.presence.mute, cluster.presence.away) = (away, away);
+    assert_eq!(cluster.think(false).len(), MOVING_MAX);
+    let begins = cluster.finish().into_iter().filter(|step| step.is_begin);
+    let copies: Vec<usize> = begins
+        .map(|step| 6 - step.next.nodes().intersection(away).len())
+        .collect();
+    assert!(copies[MOVING_MAX] == 4 && copies.is_sorted(), "{copies:?}");
+}
+
+/// The manifest does not know of a step that waits for its quorums. Its newcomer could be removed meanwhile, and then became a member.
+#[test]
+fn a_step_to_a_node_that_was_removed_does_not_apply() {
+    let mut cluster = Cluster::new(1);
+    cluster.drain(cluster.manifest.members().first().unwrap());
+    let step = cluster.think(false).remove(0);
+    assert!(step.applies(&cluster.manifest));
+    cluster.manifest.nodes.retain(|info| info.id != step.leaves);
+    assert!(!step.applies(&cluster.manifest));
+    cluster.finish();
+}
