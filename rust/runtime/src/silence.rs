@@ -7,22 +7,22 @@
 //! Silence takes nothing from a node: what it has acknowledged goes on counting, and it leaves a group only by the steps of any change of
 //! members [14]. So taking a slow node for silent costs work, and never a commit.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use aurora_proto::{Manifest, NodeId, NodeSet};
+pub(crate) use aurora_control::placement::without_spare;
+use aurora_control::silence::Absences;
+use aurora_proto::{NodeId, NodeSet};
 use parking_lot::Mutex;
 
 use crate::cluster::Shared;
 use crate::node::Node;
-use crate::nodes::check_left;
 use crate::recover::device_of;
 use crate::watchdog::Watchdog;
 
-/// Since when nodes have been silent, or cut off by an injected fault. A leaf among the locks.
+/// For how long nodes have been silent, or cut off by an injected fault. A leaf among the locks.
 #[derive(Default)]
-pub(crate) struct Silences(Mutex<BTreeMap<NodeId, Instant>>);
+pub(crate) struct Silences(Mutex<Absences>);
 
 impl Shared {
     /// Finds who has fallen silent and who is back, after listening for so long. Not by the background, which may be the one that waits.
@@ -51,7 +51,7 @@ impl Shared {
                 self.go_on_without(&node, &watchdog);
             }
         }
-        self.note_silences();
+        self.note_silences(listened);
     }
 
     /// The nodes on disks of their own. The others share theirs with the cluster's directory, without which nothing goes on.
@@ -79,7 +79,7 @@ impl Shared {
     }
 
     fn take_back(&self, node: &Node) {
-        let took = self.silences.0.lock().get(&node.id()).map(Instant::elapsed);
+        let took = self.silences.0.lock().of(node.id());
         let events = &self.instances.events;
         events.note("node back", &node.info.path, None, took);
         node.gate.set_hung(false);
@@ -88,15 +88,11 @@ impl Shared {
         self.maintenance.wake();
     }
 
-    fn note_silences(&self) {
+    fn note_silences(&self, listened: Duration) {
         let nodes = self.volume.nodes();
         let away = nodes.iter().filter(|node| node.gate.is_away());
         let away: NodeSet = away.map(|node| node.id()).collect();
-        let mut since = self.silences.0.lock();
-        since.retain(|id, _| away.contains(*id));
-        for id in away {
-            since.entry(id).or_insert_with(Instant::now);
-        }
+        self.silences.0.lock().tick(listened, away);
     }
 
     /// The cluster closes. A call that was given up must not reach a directory that has another owner, so it is waited for.
@@ -115,16 +111,6 @@ impl Shared {
     /// Nodes that have been lost, silent or cut off for so long.
     pub(crate) fn away_for(&self, long: Duration) -> NodeSet {
         let lost = self.rebuilds.lost_for(long);
-        let since = self.silences.0.lock();
-        let silent = since.iter().filter(|(_, since)| since.elapsed() >= long);
-        lost.union(silent.map(|(id, _)| *id).collect())
+        lost.union(self.silences.0.lock().at_least(long))
     }
-}
-
-/// Those of the nodes that are away whose zones have too few others to take their copies. No other zone takes them: with three copies in
-/// one, that zone and one node more could be all four that have a commit.
-pub(crate) fn without_spare(manifest: &Manifest, away: NodeSet) -> NodeSet {
-    let leaving = manifest.draining().union(away);
-    let has_none = |id: &NodeId| check_left(manifest, *id, leaving).is_err();
-    away.iter().filter(has_none).collect()
 }

@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use aurora_control::placement::COPIES_PER_ZONE;
+use aurora_control::health::{groups_by_health, groups_by_node, lowest_behind};
+use aurora_control::placement::{COPIES_PER_ZONE, without_spare};
 use aurora_engine::Role;
 use aurora_page::Lsn;
 use aurora_proto::{Copy, NodeId, NodeInfo, Points, Volume};
@@ -14,7 +15,6 @@ use crate::growth::segments_max;
 use crate::instance::Instance;
 use crate::meter::Activity;
 use crate::node::Node;
-use crate::silence::without_spare;
 
 /// A node on a disk of its own is always a little behind; so many records are more than that.
 const LAG_MAX: u64 = 10_000;
@@ -253,9 +253,7 @@ impl Cluster {
         let away = shared.away_for(shared.options.replace_after);
         let segment_bytes = shared.segment_bytes();
         let draining = manifest.draining();
-        let mut groups: BTreeMap<NodeId, usize> = BTreeMap::new();
-        let held = manifest.pgs.iter().flat_map(|pg| pg.nodes().iter());
-        held.for_each(|node| *groups.entry(node).or_default() += 1);
+        let groups = groups_by_node(manifest);
         let status = |info: &NodeInfo| NodeStatus {
             groups: groups.get(&info.id).copied().unwrap_or_default(),
             draining: draining.contains(info.id),
@@ -346,21 +344,9 @@ fn records_between(history: &History, after: Lsn, upto: Lsn) -> u64 {
 
 /// How many groups have so many copies with everything that is durable.
 fn copies(shared: &Shared, uptos: &[Lsn]) -> Vec<(usize, u64)> {
-    let mut healthy = vec![0; uptos.len()];
     let nodes = shared.volume.nodes();
-    for node in nodes.iter().filter(|node| node.acknowledges()) {
-        for (pg, scl) in scls(node) {
-            let pg = pg.0 as usize;
-            if uptos.get(pg).is_some_and(|upto| scl >= *upto) {
-                healthy[pg] += 1;
-            }
-        }
-    }
-    let mut groups = BTreeMap::new();
-    for copies in healthy {
-        *groups.entry(copies).or_insert(0) += 1;
-    }
-    groups.into_iter().rev().collect()
+    let answering = nodes.iter().filter(|node| node.acknowledges());
+    groups_by_health(answering.flat_map(|node| scls(node)), uptos)
 }
 
 /// Up to where each copy of a node has everything.
@@ -432,11 +418,7 @@ fn node_status(shared: &Shared, info: &NodeInfo, vdl: Lsn, uptos: &[Lsn]) -> Nod
     let Some(node) = shared.volume.node(info.id).filter(|node| node.has_log()) else {
         return status(NodeState::Lost, info.device, 0, 0, Lsn::NONE);
     };
-    let scls = scls(&node);
-    let behind = scls.into_iter();
-    let behind = behind.filter(|(pg, scl)| uptos.get(pg.0 as usize).is_some_and(|upto| scl < upto));
-    let behind = behind.map(|(_, scl)| scl);
-    let complete_to = behind.min().unwrap_or(vdl);
+    let complete_to = lowest_behind(scls(&node), uptos).unwrap_or(vdl);
     if node.gate.is_hung() {
         // For the bytes of its blobs the disk would have to be asked.
         let layers = node.store.layers();

@@ -4,13 +4,13 @@
 //! hung. To the caller that is a call that failed and may have had its effect. The effect cannot overtake a later call, because the disk
 //! takes none until all that were given up have returned.
 
-use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
 use std::sync::mpsc::{RecvTimeoutError, Sender, channel};
 use std::thread::Builder;
 use std::time::Duration;
 
+use aurora_control::silence::Calls;
 use parking_lot::{Condvar, Mutex, MutexGuard};
 
 /// How often a caller looks whether the disk is taken for hung.
@@ -29,9 +29,7 @@ pub(crate) struct Watchdog {
 
 #[derive(Debug, Default)]
 struct State {
-    /// The calls under way by their numbers, each with the time for which it was seen to be.
-    calls: BTreeMap<u64, Duration>,
-    next: u64,
+    calls: Calls,
     is_hung: bool,
 }
 
@@ -40,7 +38,7 @@ pub(crate) struct Call(Arc<Watchdog>, u64);
 
 impl Drop for Call {
     fn drop(&mut self) {
-        self.0.state.lock().calls.remove(&self.1);
+        self.0.state.lock().calls.end(self.1);
         self.0.returned.notify_all();
     }
 }
@@ -62,9 +60,7 @@ impl Watchdog {
     }
 
     fn note(self: &Arc<Self>, state: &mut State) -> Call {
-        state.next += 1;
-        state.calls.insert(state.next, Duration::ZERO);
-        Call(self.clone(), state.next)
+        Call(self.clone(), state.calls.begin())
     }
 
     /// Has a helper thread make a call.
@@ -122,11 +118,7 @@ impl Watchdog {
 
     /// So much time has passed; gives the age of the oldest call, if one is under way.
     pub(crate) fn tick(&self, passed: Duration) -> Option<Duration> {
-        let calls = &mut self.state.lock().calls;
-        // Before it is added: a call that is seen for the first time may have only just begun.
-        let oldest = calls.values().next().copied();
-        calls.values_mut().for_each(|age| *age += passed);
-        oldest
+        self.state.lock().calls.tick(passed)
     }
 
     /// Nobody waits for the disk any more.
