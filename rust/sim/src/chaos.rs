@@ -8,6 +8,7 @@ use aurora_store::{Disk, OpenMode};
 
 use crate::instance::{Instance, Phase};
 use crate::machine::{in_progress, node_dir};
+use crate::managed::Occurrence;
 use crate::messages::Event;
 use crate::world::World;
 
@@ -17,9 +18,12 @@ impl World {
             return;
         }
         self.report.faults += 1;
+        let is_managed = self.config.kind.is_managed();
+        let regroups = self.config.regroup && !is_managed;
         match self.chaos.below(100) {
-            _ if self.config.regroup && self.chaos.chance(400) => self.begin_regrouping(),
-            _ if self.config.regroup && self.chaos.chance(100) => self.cut_zone(),
+            _ if is_managed && self.chaos.chance(600) => self.managed_fault(),
+            _ if regroups && self.chaos.chance(400) => self.begin_regrouping(),
+            _ if regroups && self.chaos.chance(100) => self.cut_zone(),
             _ if self.is_database() && self.chaos.chance(450) => self.lasting_fault(),
             _ if self.backup.is_some() && self.chaos.chance(400) => self.backup_fault(),
             _ if self.config.kind.travels() && self.chaos.chance(400) => self.travel_fault(),
@@ -27,6 +31,7 @@ impl World {
             20..30 => self.doom(),
             30..45 => self.cut_off(),
             45..55 => self.writer_dies(),
+            55..65 if is_managed => self.raise_floor(),
             55..65 => self.writer_is_overtaken(),
             65..75 => self.lose_directories(),
             75..79 => self.flip_log(),
@@ -69,10 +74,13 @@ impl World {
         }
     }
 
-    fn writer_dies(&mut self) {
+    pub(crate) fn writer_dies(&mut self) {
         self.instances
             .values_mut()
             .for_each(|instance| instance.phase = Phase::Dead);
+        if self.config.kind.is_managed() {
+            return self.note(format_args!("all instances die"));
+        }
         let id = self.start_instance();
         self.note(format_args!("all instances die, {id} will take over"));
     }
@@ -209,7 +217,7 @@ impl World {
         }
     }
 
-    fn grow(&mut self) {
+    pub(crate) fn grow(&mut self) {
         let Some(id) = self.writer() else { return };
         let latest = self.meta.latest();
         let members = self.members_of_next(&latest);
@@ -226,6 +234,7 @@ impl World {
         let pg = writing.writer().add_pg(members);
         writing.volume.grown();
         self.note(format_args!("{id} grows the volume by {pg}"));
+        self.count_if_moving(Occurrence::GrowthWhileMoving);
     }
 
     /// The faults end: everybody comes back, and what is lost is replaced once more.

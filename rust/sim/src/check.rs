@@ -142,7 +142,7 @@ impl World {
             .map(|node| node.id)
             .collect();
         for node in lost {
-            if !self.harmed.contains(node) {
+            if !self.harmed.contains(node) && self.meta.nodes().contains(node) {
                 self.fail(format!("{node} was synced and cannot be read any more"));
             }
         }
@@ -334,9 +334,10 @@ impl World {
         let idle = self.writer().is_some() && !self.instances.values().any(recovering);
         let all_up = self.machines.iter().all(|machine| machine.up);
         let lost = self
-            .home
+            .meta
+            .nodes()
             .iter()
-            .any(|(id, home)| self.machines[*home].incarnation(*id).is_none());
+            .any(|id| self.machines[self.home[&id]].incarnation(id).is_none());
         if idle && all_up && lost {
             self.start_instance();
         }
@@ -416,6 +417,11 @@ impl World {
             }
         }
         drop(writer);
+        if self.config.kind.is_managed()
+            && let Some(why) = self.why_not_balanced()
+        {
+            return why;
+        }
         self.why_not_released()
     }
 }

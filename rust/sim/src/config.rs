@@ -24,6 +24,10 @@ pub enum Kind {
     Tails,
     /// The same on more nodes, whose groups move.
     WideTails,
+    /// Bare pages on nodes that hang, come and go, where `aurora-control` finds failures and decides what follows.
+    Managed,
+    /// A database with replicas in such a world.
+    Service,
 }
 
 impl Kind {
@@ -38,16 +42,18 @@ impl Kind {
             Kind::Branches,
             Kind::Tails,
             Kind::WideTails,
+            Kind::Managed,
+            Kind::Service,
         ])
     }
 
     /// What clients do, where there are any.
     pub fn workload(self) -> Option<Workload> {
         match self {
-            Kind::Pages | Kind::Backup | Kind::Wide => None,
+            Kind::Pages | Kind::Backup | Kind::Wide | Kind::Managed => None,
             Kind::Branches | Kind::Tails | Kind::WideTails => None,
             Kind::Database(workload) => Some(workload),
-            Kind::Together => Some(Workload::Replicas),
+            Kind::Together | Kind::Service => Some(Workload::Replicas),
         }
     }
 
@@ -57,6 +63,11 @@ impl Kind {
             self,
             Kind::Branches | Kind::Tails | Kind::WideTails | Kind::Database(Workload::Undo)
         )
+    }
+
+    /// Do failovers, moves and repairs come from `aurora-control`, and not from the seed?
+    pub(crate) fn is_managed(self) -> bool {
+        matches!(self, Kind::Managed | Kind::Service)
     }
 
     /// Are clones made of bare pages, and bulk loads into them?
@@ -79,6 +90,8 @@ impl Kind {
             Kind::Branches => "branches".to_owned(),
             Kind::Tails => "tails".to_owned(),
             Kind::WideTails => "widetails".to_owned(),
+            Kind::Managed => "managed".to_owned(),
+            Kind::Service => "service".to_owned(),
             Kind::Database(workload) => format!("{workload:?}").to_lowercase(),
         }
     }
@@ -111,6 +124,8 @@ pub struct Config {
     pub flush_bytes: u64,
     /// Bytes of records in one answer to a peer.
     pub give_bytes: u64,
+    /// Bytes that repairs may move from one look to the next, where they have a budget.
+    pub repair_bytes: u64,
     /// Bytes of an engine's pool.
     pub cache_bytes: u64,
     /// Bytes of an engine's memory of changed keys.
@@ -151,6 +166,7 @@ impl Config {
             log_file_bytes: *rng.pick(&[64 << 10, 256 << 10]),
             flush_bytes: *rng.pick(&[4 << 10, 32 << 10, 256 << 10]),
             give_bytes: 2 << 10,
+            repair_bytes: 0,
             cache_bytes: 0,
             conflict_bytes: 0,
             net: NetConfig {
@@ -214,6 +230,11 @@ impl Config {
             Kind::Wide => Config::draw(seed).spread(kind),
             Kind::WideTails => Config::of(seed, Kind::Tails).spread(kind),
             Kind::Together => Config::database(seed, Workload::Replicas).spread(kind),
+            Kind::Managed => Config {
+                chaos_us: 20_000,
+                ..Config::draw(seed).managed(kind, 16)
+            },
+            Kind::Service => Config::database(seed, Workload::Replicas).managed(kind, 4),
         }
     }
 
@@ -227,6 +248,20 @@ impl Config {
             regroup: true,
             machines: *rng.pick(&[3, usize::from(nodes)]),
             segments: rng.between(2, 5),
+            ..self
+        }
+    }
+
+    /// The same world on twelve machines with a node each, which looks after itself.
+    fn managed(self, kind: Kind, segments_max: u64) -> Config {
+        let mut rng = Rng::new(self.seed ^ 0x3a9e);
+        Config {
+            kind,
+            nodes: 12,
+            machines: 12,
+            regroup: true,
+            segments: rng.between(segments_max / 2, segments_max),
+            repair_bytes: self.give_bytes * rng.between(1, 4) / 2,
             ..self
         }
     }

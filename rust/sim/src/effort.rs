@@ -90,6 +90,7 @@ fn kind(event: &Event) -> &'static str {
         Event::StoreAgain(_) => "a late blob",
         Event::FaultEnds(_) => "the end of a fault",
         Event::Follow(..) => "a look for redo",
+        Event::Look => "a look after the cluster",
         Event::Chaos => "a fault",
         Event::Check => "a check",
     }

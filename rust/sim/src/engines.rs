@@ -8,6 +8,7 @@ use aurora_engine::{Engine, EngineConfig};
 
 use crate::database::{TaskId, Wait};
 use crate::instance::Instance;
+use crate::managed::promotions::watch_engines;
 use crate::members::Members;
 use crate::messages::InstanceId;
 use crate::session::{Client, Granted, Response, Session, Task};
@@ -65,7 +66,10 @@ impl World {
         let is_replicated = workload.is_some_and(Workload::has_replicas);
         if is_replicated {
             wake.push((keeper + 1, 0));
-            keepers.push(Box::pin(switch_writers(client, session.clone())));
+            keepers.push(match self.config.kind.is_managed() {
+                true => Box::pin(watch_engines(client, session.clone(), self.config.planted)),
+                false => Box::pin(switch_writers(client, session.clone())),
+            });
         }
         for (at, task) in keepers.into_iter().enumerate() {
             base.tasks.push(Some(task));

@@ -122,7 +122,7 @@ impl World {
             .chaos
             .between(self.config.pace * 2_000, self.config.pace * 60_000);
         self.ends_after(delay, End::Isolation(id));
-        if self.chaos.chance(700) {
+        if !self.config.kind.is_managed() && self.chaos.chance(700) {
             self.start_instance();
         }
     }
@@ -182,7 +182,10 @@ impl World {
         self.note(format_args!("{process:?} stands still until {until}"));
         self.paused.insert(process, until);
         // Somebody may take it for dead.
-        if matches!(process, Process::Instance(_)) && self.chaos.chance(600) {
+        if matches!(process, Process::Instance(_))
+            && !self.config.kind.is_managed()
+            && self.chaos.chance(600)
+        {
             self.start_instance();
         }
     }
@@ -298,6 +301,10 @@ impl World {
         };
         let until = *self.paused.get(&process)?;
         (until > self.queue.now_us()).then_some(until)
+    }
+
+    pub(crate) fn is_paused(&self, process: Process) -> bool {
+        self.paused.get(&process) > Some(&self.queue.now_us())
     }
 
     pub(crate) fn is_database(&self) -> bool {

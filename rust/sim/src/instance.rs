@@ -91,6 +91,9 @@ pub struct Instance {
     pub phase: Phase,
     /// The epoch that it took, 0 before.
     pub epoch: u64,
+    /// Whether it goes on fencing while those that have answered are too few to open the volume. Otherwise it plans with them, and
+    /// starts over much later: as safe, and too slow for a bound on failovers.
+    pub(crate) awaits_quorum: bool,
     planted: Option<Planted>,
     pace: u64,
     answered: BTreeSet<(PgId, NodeId)>,
@@ -107,6 +110,7 @@ impl Instance {
             id,
             phase: Phase::Start,
             epoch: 0,
+            awaits_quorum: false,
             planted,
             answered: BTreeSet::new(),
             tails: NodeSet::EMPTY,
@@ -235,10 +239,12 @@ impl Instance {
     }
 
     fn plan(&mut self, now_us: u64) -> Step {
-        let Phase::Fencing(recovery, _) = &mut self.phase else {
+        let Phase::Fencing(recovery, since) = &mut self.phase else {
             return Step::Nothing;
         };
+        let waits = self.awaits_quorum && now_us - *since < COPYING_US_MAX;
         match recovery.plan() {
+            Ok(plan) if waits && !plan.can_open() => Step::Nothing,
             Ok(mut plan) => {
                 let note = format!(
                     "{} plans vcl {} vdl {} jobs {:?}",
@@ -422,6 +428,13 @@ impl Writing {
     /// The writer.
     pub fn writer(&self) -> MutexGuard<'_, Writer> {
         self.volume.writer()
+    }
+
+    /// By group, the LSN up to which a copy must be complete to have all that is durable.
+    pub(crate) fn durable_by_group(&self) -> Vec<Lsn> {
+        let writer = self.writer();
+        let groups = (0..writer.pgs() as u32).map(PgId);
+        groups.map(|pg| writer.pgcl(pg).min(writer.vdl())).collect()
     }
 
     /// What members lack of what was sent: the epoch first, then batches that they did not acknowledge.

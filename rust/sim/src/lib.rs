@@ -21,6 +21,7 @@
 //! | [`backup`] | owners of backups, an object store, and restores |
 //! | [`workloads`] | what clients do, and what must hold for them; `structure` trees and extents |
 //! | `regroup` | who holds the groups changes while the writer writes |
+//! | `managed` | heartbeats, silent disks, repairs, and nodes that come and go, as `aurora-control` decides |
 //! | [`model`], [`workload`] | what must be there |
 //! | [`planted`] | mistakes that can be built in, to see the checkers notice |
 //! | [`scale`] | what a volume of many groups on many nodes costs |
@@ -46,6 +47,7 @@ mod faults;
 pub mod instance;
 mod loads;
 pub mod machine;
+mod managed;
 pub mod members;
 pub mod messages;
 pub mod meta;
@@ -78,6 +80,7 @@ pub mod workloads;
 pub mod world;
 
 pub use config::{Config, Kind, Planted};
+pub use managed::Occurrence;
 pub use report::Report;
 pub use workloads::Workload;
 pub use world::World;

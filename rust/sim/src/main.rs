@@ -343,7 +343,7 @@ fn scale() -> bool {
     println!("|---|---|---|---|---|---|---|---|---|");
     for (nodes, groups, costs) in &all {
         let Ok(costs) = costs else { continue };
-        let (commit, [few, many]) = (costs.commit, costs.copies);
+        let (commit, [few, many]) = (costs.commit, costs.status.copies);
         let each = |all: u64| all as f64 / commit.commits as f64;
         println!(
             "| {nodes} | {groups} | {few} to {many} | {} bytes | {:.2} | {:.1} | {:.0} | {:.1} | {:.1} us |",
@@ -378,6 +378,12 @@ fn scale() -> bool {
             }
             Err(error) => println!("| {nodes} | {groups} | failed: {error} |"),
         }
+    }
+    println!("\n| nodes | groups | a status: SCLs read | time |\n|---|---|---|---|");
+    for (nodes, groups, costs) in &all {
+        let Ok(costs) = costs else { continue };
+        let (read, ms) = (costs.status.scls_read, costs.status.time_s * 1e3);
+        println!("| {nodes} | {groups} | {read} | {ms:.1} ms |");
     }
     all.iter().all(|(.., costs)| costs.is_ok())
 }

@@ -105,6 +105,14 @@ impl Members {
         self.seats.borrow()[seat].clone()
     }
 
+    /// The seat of the member of this name.
+    pub(crate) fn seat_of(&self, name: &str) -> Option<usize> {
+        self.seats
+            .borrow()
+            .iter()
+            .position(|member| member.name == name)
+    }
+
     /// The oldest read point that any of them needs.
     pub fn oldest_read_point(&self) -> Lsn {
         let seats = self.seats.borrow();

@@ -129,6 +129,27 @@ pub enum ToNode {
 }
 
 impl ToNode {
+    /// Bytes of the records and pages that it brings.
+    pub(crate) fn payload_bytes(&self) -> u64 {
+        let (batch, exports): (&PgBatch, &[Export]) = match self {
+            ToNode::Batch(batch) => (batch, &[]),
+            ToNode::Answer(answer) => (&answer.batch, &[]),
+            ToNode::Hydrate { answer, exports } => (&answer.batch, exports),
+            ToNode::Replicate { batch, exports, .. } => (batch, exports),
+            _ => return 0,
+        };
+        let mut packed = Vec::new();
+        batch.encode_into(&mut packed);
+        let chains = || exports.iter().flat_map(|export| &export.chains);
+        let images = chains()
+            .flat_map(|chain| &chain.images)
+            .map(|image| image.sealed.len());
+        let records = chains()
+            .flat_map(|chain| &chain.records)
+            .map(|record| record.op.len());
+        (packed.len() + images.chain(records).sum::<usize>()) as u64
+    }
+
     /// What it is, for the trace.
     pub fn name(&self) -> String {
         match self {
@@ -280,6 +301,8 @@ pub enum Event {
     Follow(InstanceId, usize),
     /// Something happens to a backup.
     Backup(BackupEvent),
+    /// A world that looks after itself does so.
+    Look,
     /// Something goes wrong.
     Chaos,
     /// The checkers look.

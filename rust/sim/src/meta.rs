@@ -3,7 +3,7 @@
 use std::cell::RefCell;
 
 use aurora_page::crc32c;
-use aurora_proto::{Manifest, MetaError, MetaStore};
+use aurora_proto::{Manifest, MetaError, MetaStore, NodeSet};
 
 use crate::contents::Contents;
 
@@ -38,6 +38,13 @@ impl SimMeta {
             .borrow()
             .last()
             .map_or(0, |manifest| manifest.epoch)
+    }
+
+    /// The nodes of the manifest as it is.
+    pub fn nodes(&self) -> NodeSet {
+        let versions = self.versions.borrow();
+        let nodes = versions.last().into_iter().flat_map(|last| &last.nodes);
+        nodes.map(|info| info.id).collect()
     }
 
     /// How many there were.

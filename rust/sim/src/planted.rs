@@ -79,13 +79,29 @@ pub enum Planted {
     PagesFoldedTwice,
     /// A machine that starts for the fourth time panics.
     PanicAtStart,
+    /// A writer that is watched counts as heard.
+    SilenceUnnoticed,
+    /// All replicas are candidates of one tier.
+    TierIgnored,
+    /// Only the newest call to a disk is watched.
+    HangUnnoticed,
+    /// A node that is away gets no time to come back.
+    ReplacedAtOnce,
+    /// Moves are planned as if no node drained.
+    DrainIgnored,
+    /// Repairs are done in the order in which they were found.
+    RepairsUnordered,
+    /// One copy is filled at a time.
+    RepairsOneByOne,
+    /// What a round of repairs moves beyond its budget is not paid for.
+    DebtForgotten,
     /// A mistake in the product itself.
     In(Fault),
 }
 
 impl Planted {
     /// Those of the shell.
-    pub const SHELL: [Planted; 33] = [
+    pub const SHELL: [Planted; 41] = [
         Planted::AcknowledgeBeforeSync,
         Planted::QuorumOfThree,
         Planted::FenceNotPersisted,
@@ -119,6 +135,14 @@ impl Planted {
         Planted::TailPassesForFull,
         Planted::PagesFoldedTwice,
         Planted::PanicAtStart,
+        Planted::SilenceUnnoticed,
+        Planted::TierIgnored,
+        Planted::HangUnnoticed,
+        Planted::ReplacedAtOnce,
+        Planted::DrainIgnored,
+        Planted::RepairsUnordered,
+        Planted::RepairsOneByOne,
+        Planted::DebtForgotten,
     ];
 
     /// All of them.
@@ -154,6 +178,14 @@ impl Planted {
             }
             Planted::In(Fault::ForkForgetsMemory | Fault::ForkWithoutBlobs) => Some(Kind::Branches),
             Planted::In(Fault::LoadsForgotten) => Some(Kind::Database(Workload::Followed)),
+            Planted::TierIgnored => Some(Kind::Service),
+            Planted::SilenceUnnoticed
+            | Planted::HangUnnoticed
+            | Planted::ReplacedAtOnce
+            | Planted::DrainIgnored
+            | Planted::RepairsUnordered
+            | Planted::RepairsOneByOne
+            | Planted::DebtForgotten => Some(Kind::Managed),
             _ => None,
         }
     }

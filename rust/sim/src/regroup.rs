@@ -3,21 +3,23 @@
 //! The driver's duties are those in the headers of `proto::membership` and `control::placement`: the writer needs the quorums of both
 //! memberships first, the manifest is written once everything durable has met both, and then the writer needs the next one only.
 
-use aurora_control::{Geometry, Placement, geometry};
+use aurora_control::moves::Step;
+use aurora_control::placement::place_next;
+use aurora_control::{Geometry, geometry};
 use aurora_proto::{Manifest, Membership, MetaStore, NodeId, NodeSet};
 use aurora_redo::PgId;
 
 use crate::config::Planted;
 use crate::instance::Instance;
-use crate::messages::InstanceId;
+use crate::messages::{Event, InstanceId, ToInstance};
 use crate::world::World;
 
 /// Looks of a writer after which a change that has not met its quorums is given up.
 const PATIENCE: u32 = 60;
 
 /// A change of members.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Change {
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Change {
     /// These nodes' places are out.
     Narrow(NodeSet),
     /// All places count.
@@ -28,10 +30,12 @@ enum Change {
     Complete(PgId, NodeId, NodeId),
     /// It goes again.
     Revert(PgId, NodeId, NodeId),
+    /// What `control::moves` has decided on.
+    Steps(Vec<Step>),
 }
 
 /// A change that waits for its quorums.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Regrouping {
     writer: InstanceId,
     change: Change,
@@ -39,21 +43,40 @@ pub(crate) struct Regrouping {
 }
 
 impl Change {
-    fn made(self, manifest: &Manifest) -> Option<Manifest> {
+    /// The copies that it brings into their groups.
+    fn newcomers(&self) -> Vec<(PgId, NodeId)> {
+        let begins = self.steps().iter().filter(|step| step.is_begin);
+        match *self {
+            Change::Begin(pg, _, to) => vec![(pg, to)],
+            _ => begins.map(|step| (step.pg, step.leaves)).collect(),
+        }
+    }
+
+    fn steps(&self) -> &[Step] {
+        match self {
+            Change::Steps(steps) => steps,
+            _ => &[],
+        }
+    }
+
+    fn made(&self, manifest: &Manifest) -> Option<Manifest> {
         let step = |pg: PgId, next: &dyn Fn(&Membership) -> Option<Membership>| {
             let members = next(manifest.membership(pg)?)?;
             manifest.step_membership(pg, members).ok()
         };
-        match self {
+        let next = match *self {
             Change::Narrow(zone) => manifest.without_zone(zone).ok(),
             Change::Widen => manifest.with_all_zones().ok(),
-            Change::Begin(pg, from, to) => {
-                let next = step(pg, &|m| m.begin_replace(from, to).ok())?;
-                Some(next.with_newcomer(to))
-            }
+            Change::Begin(pg, from, to) => step(pg, &|m| m.begin_replace(from, to).ok()),
             Change::Complete(pg, from, to) => step(pg, &|m| m.complete(from, to).ok()),
             Change::Revert(pg, from, to) => step(pg, &|m| m.revert(from, to).ok()),
-        }
+            Change::Steps(ref steps) => {
+                let members = steps.iter().map(|step| (step.pg, step.next.clone()));
+                manifest.with_members(&members.collect::<Vec<_>>()).ok()
+            }
+        };
+        let newcomers = self.newcomers().into_iter().map(|(_, to)| to);
+        Some(newcomers.fold(next?, Manifest::with_newcomer))
     }
 }
 
@@ -98,15 +121,16 @@ impl World {
 
     /// Who is to hold a new group.
     pub(crate) fn members_of_next(&self, manifest: &Manifest) -> Membership {
-        let pg = PgId(manifest.pgs.len() as u32);
         if usize::from(self.config.nodes) == manifest.next_members().places.len()
             && !self.config.regroup
         {
             return manifest.next_members();
         }
-        let placed = Placement::of_volume(manifest, NodeSet::EMPTY)
-            .and_then(|mut placement| placement.place(pg));
-        let members = placed.unwrap_or_else(|_| manifest.next_members());
+        let gone = match self.config.kind.is_managed() {
+            true => self.presence().lost,
+            false => NodeSet::EMPTY,
+        };
+        let members = place_next(manifest, gone).unwrap_or_else(|_| manifest.next_members());
         let out = manifest.out().intersection(members.nodes());
         members.without_zone(out).unwrap_or(members)
     }
@@ -114,14 +138,22 @@ impl World {
     /// Thinks of a change and prepares it.
     pub(crate) fn begin_regrouping(&mut self) {
         let Some(writer) = self.writer() else { return };
-        if !self.config.regroup || self.regrouping.as_ref().is_some_and(|r| r.writer == writer) {
+        if !self.config.regroup || self.config.kind.is_managed() || self.is_regrouping(writer) {
             return;
         }
         self.ask_members(writer);
-        let Some(change) = self.think_of_change() else {
-            return;
-        };
-        if let Change::Begin(pg, _, to) = change {
+        if let Some(change) = self.think_of_change() {
+            self.prepare_change(writer, change);
+        }
+    }
+
+    /// Whether a change of this writer's waits for its quorums.
+    pub(crate) fn is_regrouping(&self, writer: InstanceId) -> bool {
+        self.regrouping.as_ref().is_some_and(|r| r.writer == writer)
+    }
+
+    pub(crate) fn prepare_change(&mut self, writer: InstanceId, change: Change) {
+        for (pg, to) in change.newcomers() {
             // An empty copy, which takes part from now on and counts for nothing.
             let machine = &mut self.machines[self.home[&to]];
             let Some(node) = machine.alive(to) else {
@@ -142,11 +174,14 @@ impl World {
     /// asks, and nothing of those whose answers were lost: a node that has the epoch answers with what its copies have.
     fn ask_members(&mut self, writer: InstanceId) {
         let manifest = self.meta.latest();
-        if manifest.out().is_empty() && manifest.pgs.iter().all(Membership::settled) {
-            return;
+        if !manifest.out().is_empty() || !manifest.pgs.iter().all(Membership::settled) {
+            self.ask_all_members(writer);
         }
+    }
+
+    pub(crate) fn ask_all_members(&mut self, writer: InstanceId) {
         if let Some(writing) = self.instances.get_mut(&writer).and_then(Instance::writing) {
-            writing.uninstalled = writing.uninstalled.union(manifest.members());
+            writing.uninstalled = writing.uninstalled.union(self.meta.latest().members());
         }
     }
 
@@ -205,17 +240,12 @@ impl World {
             return;
         }
         let latest = self.meta.latest();
-        let coming = self
-            .regrouping
-            .as_ref()
-            .and_then(|waiting| match waiting.change {
-                Change::Begin(pg, _, to) => Some((pg, to)),
-                _ => None,
-            });
+        let coming = self.regrouping.as_ref().map(|r| r.change.newcomers());
+        let coming = coming.unwrap_or_default();
         let mut gone = Vec::new();
         for machine in self.machines.iter_mut().filter(|machine| machine.up) {
             for (pg, members) in (0..).map(PgId).zip(&latest.pgs) {
-                let elsewhere = |id: &NodeId| !members.holds(*id) && coming != Some((pg, *id));
+                let elsewhere = |id: &NodeId| !members.holds(*id) && !coming.contains(&(pg, *id));
                 for id in machine.ids.iter().filter(elsewhere) {
                     gone.extend(machine.leave(id, pg).then_some((pg, id)));
                 }
@@ -225,25 +255,35 @@ impl World {
         if let Some(writing) = writer.and_then(Instance::writing) {
             writing.scls.retain(|copy, _| !gone.contains(copy));
         }
+        if !gone.is_empty() && self.config.kind.is_managed() {
+            // Duty 4 of `control::moves`: here a node may get the group again at the next look.
+            self.queue.cancel(|event| match event {
+                Event::ToInstance {
+                    message: ToInstance::Ack(ack),
+                    ..
+                } => gone.contains(&(ack.pg, ack.node)),
+                _ => false,
+            });
+        }
         if !gone.is_empty() {
             self.note(format_args!("copies go: {gone:?}"));
         }
     }
 
     /// Nodes that hear nothing, or are on machines that do not run.
-    fn silent(&self) -> NodeSet {
+    pub(crate) fn silent(&self) -> NodeSet {
         let silent =
             |(id, home): &(&NodeId, &usize)| self.net.is_cut(**id) || !self.machines[**home].up;
         self.home.iter().filter(silent).map(|(id, _)| *id).collect()
     }
 
-    fn may_narrow(&self, zone: NodeSet) -> bool {
+    pub(crate) fn may_narrow(&self, zone: NodeSet) -> bool {
         self.config.beyond || self.harmed.difference(zone).len() <= 2
     }
 
     /// Goes on with the change that waits: the writer's periodic work.
     pub(crate) fn regroup(&mut self) {
-        let Some(Regrouping { writer, change, .. }) = self.regrouping else {
+        let Some(Regrouping { writer, change, .. }) = self.regrouping.clone() else {
             return;
         };
         let latest = self.meta.latest();
@@ -267,7 +307,8 @@ impl World {
             }
         }
         let settled = groups.iter().all(|(pg, _)| writing.writer().settled(*pg));
-        let done = (settled || skip) && self.meta.cas(latest.version, &next).is_ok();
+        let applies = change.steps().iter().all(|step| step.applies(&latest));
+        let done = applies && (settled || skip) && self.meta.cas(latest.version, &next).is_ok();
         if done {
             for node in groups.iter().flat_map(|(_, members)| members.nodes()) {
                 writing.uninstalled.insert(node);
@@ -275,7 +316,7 @@ impl World {
             writing.manifest = next.clone();
         }
         let given_up = !done && self.regrouping.as_ref().is_some_and(|r| r.looks > PATIENCE);
-        let ends = done || given_up;
+        let ends = done || given_up || !applies;
         if let Some(waiting) = &mut self.regrouping {
             waiting.looks += 1;
         }
@@ -283,13 +324,16 @@ impl World {
             return;
         }
         self.regrouping = None;
-        let kept = if done { next } else { latest };
+        let kept = if done { &next } else { &latest };
         let (from, mut to) = (writing.writer().vdl(), None);
         for (pg, _) in groups {
             if let Some(members) = kept.membership(pg) {
                 let moved = writing.writer().set_membership(pg, members.clone());
                 to = moved.or(to);
             }
+        }
+        if done {
+            self.count_moves(&latest, change.steps());
         }
         let what = if done { "makes" } else { "gives up" };
         self.note(format_args!("{writer} {what} {change:?}"));

@@ -1,5 +1,9 @@
 //! What a run came to.
 
+use std::collections::BTreeMap;
+
+use crate::managed::Occurrence;
+
 /// Words of a failure's text that tell its kind, at the most.
 const KIND_WORDS_MAX: usize = 5;
 
@@ -48,6 +52,8 @@ pub struct Report {
     pub locks: [u64; 2],
     /// Events, those of which the trace says nothing too, and pages that were given from node to node.
     pub effort: [u64; 2],
+    /// How often what happened, in a world that looks after itself.
+    pub occurred: BTreeMap<Occurrence, u64>,
     /// Virtual time at the end.
     pub now_us: u64,
     /// What went wrong.
@@ -96,6 +102,7 @@ impl Report {
             pages_scanned: [0; 3],
             locks: [0; 2],
             effort: [0; 2],
+            occurred: BTreeMap::new(),
             now_us: 0,
             failure: None,
             stopped: None,

@@ -1,11 +1,14 @@
-//! What a volume of many groups on many nodes costs: messages and bytes of commits, of growth, and of a recovery.
+//! What a volume of many groups on many nodes costs: messages and bytes of commits, of growth, of a status and of a recovery.
 //!
 //! The production writer, recovery, copies, logs and stores, with every message counted on its way. Nothing goes wrong but what is asked
 //! for: the last commits reach two zones only, then the writer dies, and of each group that it changed one node that has everything. Groups are placed by [`aurora_control::Placement`].
 
+use std::cell::Cell;
 use std::collections::BTreeSet;
 
 use aurora_control::Placement;
+use aurora_control::health::{groups_by_health, groups_by_node, lowest_behind};
+use aurora_control::placement::without_spare;
 use aurora_proto::{Manifest, Membership, MetaStore, NewCluster, NodeId, NodeInfo, NodeSet};
 use aurora_redo::PgId;
 
@@ -88,17 +91,34 @@ pub struct RecoveryCosts {
     pub instance_s: f64,
 }
 
+/// What the figures of a status cost that are taken over all groups, and what they say.
+#[derive(Clone, Debug, PartialEq)]
+pub struct StatusCosts {
+    /// SCLs that were read.
+    pub scls_read: u64,
+    /// How many groups have so many healthy copies.
+    pub health: Vec<(usize, u64)>,
+    /// Nodes that lack something durable.
+    pub nodes_behind: usize,
+    /// Nodes that are down, and whose copies no other can take.
+    pub without_spare: usize,
+    /// The fewest and the most copies of a node.
+    pub copies: [usize; 2],
+    /// Processor time, in seconds.
+    pub time_s: f64,
+}
+
 /// What a volume costs.
-#[derive(Clone, Copy, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq)]
 pub struct Costs {
     /// How large it is.
     pub scale: Scale,
     /// Bytes of its manifest: what each growth, recovery and membership step writes.
     pub manifest_bytes: u64,
-    /// The fewest and the most copies of a node.
-    pub copies: [usize; 2],
     /// Commits.
     pub commit: CommitCosts,
+    /// A status after them, with some copies behind and some nodes down.
+    pub status: StatusCosts,
     /// A recovery after them.
     pub recovery: RecoveryCosts,
 }
@@ -118,12 +138,6 @@ pub fn measure(scale: Scale, clock: Clock<'_>) -> Result<Costs, String> {
         volume.commit(&mut commit, NodeSet::ALL)?;
     }
     let manifest = volume.meta.latest();
-    let loads = Placement::of(&manifest.nodes, NodeSet::EMPTY, &manifest.pgs);
-    let loads: Vec<usize> = loads
-        .map_err(|error| error.to_string())?
-        .loads()
-        .map(|(_, load)| load)
-        .collect();
     let two_zones = manifest.nodes.iter().filter(|node| node.az != "az3");
     let two_zones: NodeSet = two_zones.map(|node| node.id).collect();
     for _ in 0..LATE {
@@ -134,11 +148,8 @@ pub fn measure(scale: Scale, clock: Clock<'_>) -> Result<Costs, String> {
     Ok(Costs {
         scale,
         manifest_bytes: manifest.encode().len() as u64,
-        copies: [
-            loads.iter().copied().min().unwrap_or(0),
-            loads.iter().copied().max().unwrap_or(0),
-        ],
         commit,
+        status: volume.status(&manifest)?,
         recovery: volume.recover()?,
     })
 }
@@ -228,7 +239,7 @@ impl<'a> Volume<'a> {
             let (mut touched, mut outs) = (BTreeSet::new(), Vec::new());
             for (node, message) in std::mem::take(&mut queue) {
                 self.traffic.sent += 1;
-                self.traffic.bytes += packed_bytes(&message);
+                self.traffic.bytes += message.payload_bytes();
                 if self.down.contains(node) {
                     continue;
                 }
@@ -308,6 +319,32 @@ impl<'a> Volume<'a> {
         Ok(())
     }
 
+    /// What `runtime::status` asks `control` for, in the same passes over the copies.
+    fn status(&self, manifest: &Manifest) -> Result<StatusCosts, String> {
+        let (began, read) = ((self.clock)(), Cell::new(0));
+        let writing = self.instance.written().ok_or("there is no writer")?;
+        let durable = writing.durable_by_group();
+        let scls = |id: NodeId| {
+            let copies = self.machines[usize::from(id.0)].nodes[&id].copies.iter();
+            copies
+                .map(|(pg, copy)| (*pg, copy.scl()))
+                .inspect(|_| read.set(read.get() + 1))
+        };
+        let (groups, nodes) = (groups_by_node(manifest), self.meta.nodes());
+        let loads = || nodes.iter().map(|id| groups.get(&id).copied().unwrap_or(0));
+        let behind = nodes
+            .iter()
+            .filter_map(|id| lowest_behind(scls(id), &durable));
+        Ok(StatusCosts {
+            health: groups_by_health(nodes.difference(self.down).iter().flat_map(scls), &durable),
+            nodes_behind: behind.count(),
+            without_spare: without_spare(manifest, self.down).len(),
+            copies: [loads().min().unwrap_or(0), loads().max().unwrap_or(0)],
+            scls_read: read.get(),
+            time_s: (self.clock)() - began,
+        })
+    }
+
     /// Another instance takes over. Everything that was durable must be there.
     fn recover(&mut self) -> Result<RecoveryCosts, String> {
         let durable = self.instance.written().map(|w| w.writer().vdl());
@@ -378,13 +415,4 @@ fn checked(step: Step) -> Result<(), String> {
         Step::Violation(what) => Err(what),
         _ => Ok(()),
     }
-}
-
-/// Bytes of the records that a message brings.
-fn packed_bytes(message: &ToNode) -> u64 {
-    let mut bytes = Vec::new();
-    if let ToNode::Batch(batch) | ToNode::Replicate { batch, .. } = message {
-        batch.encode_into(&mut bytes);
-    }
-    bytes.len() as u64
 }

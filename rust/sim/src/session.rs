@@ -22,6 +22,7 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 
 use crate::blobs::Sealed;
+use crate::managed::Occurrence;
 use crate::members::{Member, Members};
 use crate::messages::InstanceId;
 use crate::rng::Rng;
@@ -166,6 +167,8 @@ pub struct Hub {
     pub(crate) lock_waits: Cell<u64>,
     /// Waits for locks that ended without them: nobody gave them back in time, or never would have.
     pub(crate) lock_fails: Cell<u64>,
+    /// What became of silent engines.
+    pub(crate) occurred: RefCell<BTreeMap<Occurrence, u64>>,
 }
 
 impl Hub {
@@ -196,6 +199,7 @@ impl Hub {
             pages_scanned: Cell::default(),
             lock_waits: Cell::new(0),
             lock_fails: Cell::new(0),
+            occurred: RefCell::default(),
         })
     }
 

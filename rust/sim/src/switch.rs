@@ -39,8 +39,7 @@ fn target(client: &Client, session: &Session) -> Option<usize> {
     };
     let seats = (0..members.count()).filter(|seat| *seat != members.writer());
     let candidates: Vec<Candidate> = seats.map(candidate).collect();
-    let chosen = choose(&candidates)?.name.clone();
-    (0..members.count()).find(|seat| members.at(*seat).name == chosen)
+    members.seat_of(&choose(&candidates)?.name)
 }
 
 /// Planned: what is under way is handed over.
@@ -85,6 +84,16 @@ async fn take_over(client: &Client, session: &Rc<Session>) -> Result<(), String>
     let Some(seat) = target(client, session).filter(|_| session.alive.get()) else {
         return Ok(());
     };
+    force(client, session, seat).await
+}
+
+/// The member in this seat becomes the writer, and the old one is made anew.
+pub(crate) async fn force(
+    client: &Client,
+    session: &Rc<Session>,
+    seat: usize,
+) -> Result<(), String> {
+    let members = &session.members;
     let handed = members.retire(seat);
     loop {
         let numbered = session.volume.numbered();

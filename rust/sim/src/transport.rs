@@ -14,7 +14,9 @@ const OPERATION_US: u64 = 20;
 impl World {
     pub(crate) fn on_node_message(&mut self, node: NodeId, from: InstanceId, message: ToNode) {
         let machine = self.home[&node];
-        if !self.machines[machine].up {
+        let is_left_to_repairs =
+            matches!(&message, ToNode::Summary(of) if self.is_filled(of.pg, node));
+        if !self.machines[machine].up || is_left_to_repairs {
             return;
         }
         self.note(format_args!("{node} <- {from} {}", message.name()));

@@ -17,6 +17,7 @@ use crate::faults::{End, Process};
 use crate::instance::{Instance, Phase, Step};
 use crate::loads::Loads;
 use crate::machine::{CLUSTER, Machine, node_dir};
+use crate::managed::Managed;
 use crate::messages::{Event, InstanceId};
 use crate::meta::SimMeta;
 use crate::model::{Model, Table};
@@ -66,6 +67,7 @@ pub struct World {
     pub(crate) ends_begun: u64,
     pub(crate) paused: BTreeMap<Process, u64>,
     pub(crate) regrouping: Option<Regrouping>,
+    pub(crate) managed: Managed,
     /// The highest VDL that there was.
     pub(crate) durable: Lsn,
     effort: Effort,
@@ -166,6 +168,7 @@ impl World {
             ends_begun: 0,
             paused: BTreeMap::new(),
             regrouping: None,
+            managed: Managed::new(&config),
             durable: Lsn::NONE,
             effort: Effort::default(),
             failure: None,
@@ -181,6 +184,9 @@ impl World {
         if world.config.kind.clones() {
             world.clones = Some(Clones::new(rng.fork()));
             world.loads = Some(Loads::new(rng.fork()));
+        }
+        if world.config.kind.is_managed() {
+            world.queue.after(0, Event::Look);
         }
         world.queue.after(0, Event::Tick(InstanceId(1)));
         for machine in 0..world.machines.len() {
@@ -205,6 +211,7 @@ impl World {
             let hub = &base.hub;
             self.report.clients = [hub.commits.get(), hub.in_doubt.get(), hub.reads.get()];
             self.report.pages_scanned = hub.pages_scanned.get();
+            self.report.occurred.extend(hub.occurred.take());
             self.report.locks = [hub.lock_waits.get(), hub.lock_fails.get()];
         }
         self.report.failure = self.failure;
@@ -225,6 +232,9 @@ impl World {
     fn on_event(&mut self, event: Event) {
         if let Some(what) = self.effort.spend(&event) {
             return self.fail(what);
+        }
+        if matches!(event, Event::ToNode { node, .. } if self.is_given_up(node)) {
+            return;
         }
         if let Some(until) = self.stands_still(&event) {
             return self.queue.after(until - self.queue.now_us(), event);
@@ -258,6 +268,7 @@ impl World {
                 self.trace.sent_to_store(&event);
                 self.on_backup(event);
             }
+            Event::Look => self.on_look(),
             Event::Chaos => self.on_chaos(),
             Event::Check => self.on_check(),
         }
@@ -319,6 +330,9 @@ impl World {
         if !self.instances[&id].lives() {
             return;
         }
+        if self.config.kind.is_managed() {
+            self.beat(id);
+        }
         let mut sends = Vec::new();
         let mut step = Step::Nothing;
         match self.instances[&id].phase {
@@ -359,8 +373,9 @@ impl World {
     /// A new instance, which will recover the volume.
     pub(crate) fn start_instance(&mut self) -> InstanceId {
         let id = InstanceId(self.newest_instance().0 + 1);
-        self.instances
-            .insert(id, Instance::new(id, self.config.planted, self.config.pace));
+        let mut instance = Instance::new(id, self.config.planted, self.config.pace);
+        instance.awaits_quorum = self.config.kind.is_managed();
+        self.instances.insert(id, instance);
         let delay = self.chaos.between(100, 5_000) * self.config.pace;
         self.queue.after(delay, Event::Tick(id));
         id
@@ -404,14 +419,21 @@ fn caught<T>(run: impl FnOnce() -> T) -> Result<T, String> {
     })
 }
 
-fn first_manifest(config: &Config) -> Manifest {
-    let info = |n: u16| NodeInfo {
-        id: NodeId(n),
-        az: format!("az{}", n * 3 / config.nodes + 1),
-        path: node_dir(NodeId(n)).display().to_string(),
-        device: u64::from(n) % config.machines as u64,
+/// A node as it is first made.
+pub(crate) fn node_info(config: &Config, id: NodeId) -> NodeInfo {
+    NodeInfo {
+        id,
+        az: format!("az{}", id.0 * 3 / config.nodes + 1),
+        path: node_dir(id).display().to_string(),
+        device: u64::from(id.0) % config.machines as u64,
         incarnation: 1,
-    };
+    }
+}
+
+fn first_manifest(config: &Config) -> Manifest {
+    // Where nodes are added, one machine of each zone is kept for that.
+    let is_kept = |n: u16| config.kind.is_managed() && n.is_multiple_of(config.nodes / 3);
+    let ids = (0..config.nodes).filter(|n| !is_kept(*n)).map(NodeId);
     let mut manifest = Manifest::create(NewCluster {
         cluster: CLUSTER,
         origin: ORIGIN,
@@ -419,7 +441,7 @@ fn first_manifest(config: &Config) -> Manifest {
         page_bytes: config.page_bytes as u32,
         segment_pages: config.segment_pages,
         window: config.window,
-        nodes: (0..config.nodes).map(info).collect(),
+        nodes: ids.map(|id| node_info(config, id)).collect(),
         config: BTreeMap::new(),
         created_us: 0,
     });

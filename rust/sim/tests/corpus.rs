@@ -191,6 +191,27 @@ const CORPUS: &[Past] = &[
         end_us: None,
         story: "a node knew what was left, got a copy of another group, and that one passed for whole when the volume went forward",
     },
+    Past {
+        kind: Kind::Managed,
+        seed: 23,
+        faults: None,
+        end_us: None,
+        story: "a group that had got one of two copies back kept its place before one that lacked two",
+    },
+    Past {
+        kind: Kind::Managed,
+        seed: 101,
+        faults: None,
+        end_us: None,
+        story: "a late acknowledgement of a dropped copy counted for the empty one that its node got next",
+    },
+    Past {
+        kind: Kind::Service,
+        seed: 46,
+        faults: None,
+        end_us: None,
+        story: "a recovery planned with too few copies to open, three times, and nobody wrote for ten seconds",
+    },
 ];
 
 #[test]

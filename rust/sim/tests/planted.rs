@@ -24,7 +24,55 @@ const fn known(planted: Planted, kind: Kind, seed: u64, says: &'static str) -> K
 
 /// One world for each mistake, found by `aurora-sim --mutations --planted NAME --kind KIND`. What a seed means changes with whatever
 /// changes a history: then another is looked for, and the checker that finds it is compared with the one that did.
-const KNOWN: [Known; 80] = [
+const KNOWN: [Known; 88] = [
+    known(
+        Planted::SilenceUnnoticed,
+        Kind::Managed,
+        1,
+        "failover: nobody takes over from",
+    ),
+    known(
+        Planted::TierIgnored,
+        Kind::Service,
+        0,
+        "promotion: the wrong replica",
+    ),
+    known(
+        Planted::HangUnnoticed,
+        Kind::Managed,
+        0,
+        "silence: the disks of",
+    ),
+    known(
+        Planted::ReplacedAtOnce,
+        Kind::Managed,
+        0,
+        "moves: a copy is taken without need",
+    ),
+    known(
+        Planted::DrainIgnored,
+        Kind::Managed,
+        0,
+        "moves: a group is left waiting",
+    ),
+    known(
+        Planted::RepairsUnordered,
+        Kind::Managed,
+        0,
+        "repairs: out of order",
+    ),
+    known(
+        Planted::RepairsOneByOne,
+        Kind::Managed,
+        0,
+        "repairs: a wrong number at once",
+    ),
+    known(
+        Planted::DebtForgotten,
+        Kind::Managed,
+        0,
+        "repairs: over budget",
+    ),
     known(
         Planted::LostRangeLeftOut,
         Kind::Backup,

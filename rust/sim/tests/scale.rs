@@ -19,6 +19,26 @@ fn a_commit_costs_the_same_however_many_groups_and_nodes_there_are() {
     }
 }
 
+#[test]
+fn a_status_on_a_thousand_nodes_reads_each_copy_twice_at_the_most() {
+    let groups = u64::from(GROUPS_OF_128_TIB);
+    let status = costs(1_000, GROUPS_OF_128_TIB).status;
+    assert!(
+        (6 * groups..=12 * groups).contains(&status.scls_read),
+        "{status:?}"
+    );
+    assert_eq!(
+        status.health.iter().map(|(_, count)| count).sum::<u64>(),
+        groups
+    );
+    // Three groups have two copies that are behind, and one on a node that is down.
+    assert_eq!(status.health.last(), Some(&(3, 3)));
+    assert_eq!(
+        (status.nodes_behind, status.without_spare, status.copies),
+        (6, 0, [78, 79])
+    );
+}
+
 /// As many jobs as there are copies that lack something, whatever the size of the volume; what grows is who is asked.
 #[test]
 fn a_recovery_fences_every_copy_and_copies_only_what_is_missing() {
@@ -45,7 +65,7 @@ fn a_recovery_fences_every_copy_and_copies_only_what_is_missing() {
             recovery.listed > 0 && recovery.listed <= 6 * 8 * (LATE + 1),
             "{recovery:?}"
         );
-        let [few, many] = large.copies;
-        assert!(many - few <= 1, "{:?}", large.copies);
+        let [few, many] = large.status.copies;
+        assert!(many - few <= 1, "{:?}", large.status.copies);
     }
 }

@@ -1,8 +1,8 @@
 //! Worlds with everything that can go wrong, and the promise that it ends well.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use aurora_sim::{Config, Kind, Report, Workload, World};
+use aurora_sim::{Config, Kind, Occurrence, Report, Workload, World};
 
 /// Runs a world; a failure says all that is known.
 fn run(config: Config) -> Report {
@@ -183,6 +183,60 @@ fn groups_move_and_nothing_is_lost() {
     assert!(
         acknowledged > 2_000 && opened > 20 && commits > 400,
         "{acknowledged} MTRs, {opened} recoveries, {commits} commits"
+    );
+}
+
+/// In so many worlds of a kind, each of these happens three times at the least.
+fn occur(kind: Kind, worlds: u64, expected: &[Occurrence]) {
+    let mut counts: BTreeMap<Occurrence, u64> = BTreeMap::new();
+    for (what, count) in (0..worlds).flat_map(|seed| run(Config::of(seed, kind)).occurred) {
+        *counts.entry(what).or_default() += count;
+    }
+    println!("{counts:?}");
+    for what in expected {
+        assert!(counts.get(what) >= Some(&3), "{what:?} is too rare");
+    }
+}
+
+#[test]
+fn a_cluster_finds_its_failures_and_heals_while_nodes_come_and_go() {
+    occur(
+        Kind::Managed,
+        8,
+        &[
+            Occurrence::WriterDead,
+            Occurrence::WriterSuspected,
+            Occurrence::WriterFenced,
+            Occurrence::FailoverInTime,
+            Occurrence::FailoverWhileMoving,
+            Occurrence::DiskSilent,
+            Occurrence::DiskBackInTime,
+            Occurrence::SilentCopyReplaced,
+            Occurrence::RepairsAtOnce,
+            Occurrence::RepairPreferred,
+            Occurrence::RepairsThrottled,
+            Occurrence::NodeAdded,
+            Occurrence::NodeRemoved,
+            Occurrence::GrowthWhileMoving,
+        ],
+    );
+}
+
+#[test]
+fn a_database_in_such_a_cluster_promotes_by_tier_and_class() {
+    occur(
+        Kind::Service,
+        4,
+        &[
+            Occurrence::PromotedByTier,
+            Occurrence::PromotedByClass,
+            Occurrence::ReplicaRestarted,
+            Occurrence::WriterSuspected,
+            Occurrence::SilentCopyReplaced,
+            Occurrence::CopyMoved,
+            Occurrence::NodeAdded,
+            Occurrence::NodeRemoved,
+        ],
     );
 }
 

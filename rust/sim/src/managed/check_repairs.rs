@@ -1,0 +1,89 @@
+//! The checker of repairs: their order by what the model says a copy must have, how many go at once, and their bytes over time.
+
+use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
+
+use aurora_page::Lsn;
+use aurora_redo::PgId;
+
+use super::Occurrence;
+use super::repairs::Repair;
+use crate::messages::InstanceId;
+use crate::world::World;
+
+/// Copies that are filled at once, as the design states it.
+const AT_ONCE: usize = 4;
+
+/// Healthy copies by group: from those with all that a quorum has, to those with all that is durable. Either may be counted.
+type Health = BTreeMap<PgId, RangeInclusive<usize>>;
+
+/// A leaky bucket: repairs fill it, and it drains at the rate of their budget. So it bounds their bytes over every stretch of time.
+#[derive(Debug, Default)]
+pub(super) struct Meter {
+    bytes: u64,
+    at_us: u64,
+}
+
+impl Meter {
+    pub(super) fn add(&mut self, bytes: u64) {
+        self.bytes += bytes;
+    }
+}
+
+impl World {
+    /// How the groups of these repairs are when a round begins.
+    pub(super) fn health_of(&self, repairs: &[Repair], writer: InstanceId) -> Health {
+        let Some(writing) = self.instances[&writer].written() else {
+            return Health::new();
+        };
+        let (manifest, mute) = (self.meta.latest(), self.presence().mute);
+        let health = |pg: PgId| {
+            let members = manifest.pgs[pg.0 as usize].nodes().difference(mute);
+            let having = |lsn: Lsn| {
+                members
+                    .iter()
+                    .filter(|id| self.scl(pg, *id) >= Some(lsn))
+                    .count()
+            };
+            let writer = writing.writer();
+            let durable = self
+                .model
+                .tail(self.pages_of(pg), writer.vdl(), &manifest.history);
+            (pg, having(writer.pgcl(pg))..=having(durable))
+        };
+        repairs.iter().map(|repair| health(repair.pg)).collect()
+    }
+
+    /// Some repairs are about to move a chunk each, while the others wait.
+    pub(super) fn check_repairs(&mut self, served: &[Repair], waiting: &[Repair], health: &Health) {
+        let (count, all) = (served.len(), served.len() + waiting.len());
+        if count != all.min(AT_ONCE) {
+            self.fail(format!("repairs: a wrong number at once, {count} of {all}"));
+        } else if count == AT_ONCE {
+            self.count(Occurrence::RepairsAtOnce);
+        }
+        let is_worse = |a: &Repair, b: &Repair| health[&a.pg].end() < health[&b.pg].start();
+        for first in served {
+            if let Some(passed) = waiting.iter().find(|other| is_worse(other, first)) {
+                self.fail(format!(
+                    "repairs: out of order, {first:?} before {passed:?} with {health:?}"
+                ));
+            } else if waiting.iter().any(|other| is_worse(first, other)) {
+                self.count(Occurrence::RepairPreferred);
+            }
+        }
+        let (now_us, budget) = (self.queue.now_us(), self.config.repair_bytes);
+        let meter = &mut self.managed.meter;
+        let drained = (now_us - meter.at_us) * budget / self.config.look_us();
+        let bytes = meter.bytes.saturating_sub(drained);
+        *meter = Meter {
+            bytes,
+            at_us: now_us,
+        };
+        if bytes >= budget {
+            self.fail(format!(
+                "repairs: over budget, {bytes} bytes ahead of {budget} a look"
+            ));
+        }
+    }
+}

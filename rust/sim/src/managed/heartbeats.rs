@@ -1,0 +1,90 @@
+//! The process of the writer beats with its periodic work. When the detector misses it, another one recovers the volume.
+//!
+//! The detector cannot tell a dead process from one that is cut off or stands still. Then there are two writers, and only the fence
+//! keeps them apart [12].
+
+use aurora_control::Detector;
+
+use super::{DETECTION_LOOKS, Occurrence};
+use crate::config::{Config, Planted};
+use crate::faults::Process;
+use crate::instance::Instance;
+use crate::messages::InstanceId;
+use crate::world::World;
+
+#[derive(Debug)]
+pub(super) struct Heartbeats {
+    detector: Detector,
+    /// Writers that were taken for dead, and do not know it yet.
+    suspected: Vec<InstanceId>,
+}
+
+impl Heartbeats {
+    pub(super) fn new(config: &Config) -> Heartbeats {
+        Heartbeats {
+            detector: Detector::new((DETECTION_LOOKS * config.look_us()) as i64),
+            suspected: Vec::new(),
+        }
+    }
+}
+
+fn is_fenced(instance: &Instance) -> bool {
+    instance
+        .written()
+        .is_some_and(|writing| writing.writer().fenced_by().is_some())
+}
+
+impl World {
+    /// Whether an instance runs, can be heard, and takes itself for the owner of the volume.
+    pub(super) fn is_reachable(&self, id: InstanceId) -> bool {
+        let instance = &self.instances[&id];
+        instance.lives()
+            && !is_fenced(instance)
+            && !self.net.is_isolated(id)
+            && !self.is_paused(Process::Instance(id))
+    }
+
+    /// An instance sends a heartbeat, which may be lost like any message.
+    pub(crate) fn beat(&mut self, id: InstanceId) {
+        let suspected = &mut self.managed.heartbeats.suspected;
+        if suspected.contains(&id) && is_fenced(&self.instances[&id]) {
+            suspected.retain(|other| *other != id);
+            self.count(Occurrence::WriterFenced);
+        }
+        if self.is_reachable(id) && !self.work.chance(self.config.net.loss) {
+            let now_us = self.queue.now_us();
+            self.managed
+                .heartbeats
+                .detector
+                .heard(&id.to_string(), now_us as i64);
+            self.managed.outages.heard(id, now_us);
+        }
+    }
+
+    /// Starts another instance when the newest one has been silent for too long, be it writing or still recovering.
+    pub(super) fn listen_to_writer(&mut self) {
+        let id = self.newest_instance();
+        let (name, now_us) = (id.to_string(), self.queue.now_us() as i64);
+        let detector = &mut self.managed.heartbeats.detector;
+        match self.config.has(Planted::SilenceUnnoticed) {
+            true => detector.heard(&name, now_us),
+            false => detector.watch(&name, now_us),
+        }
+        let Some(silence_us) = detector.silent(&name, now_us) else {
+            return;
+        };
+        detector.forget(&name);
+        self.check_suspicion(id);
+        if self.writer() == Some(id) {
+            self.managed.heartbeats.suspected.push(id);
+            self.count(Occurrence::WriterSuspected);
+        } else if !self.instances[&id].lives() {
+            self.count(Occurrence::WriterDead);
+        }
+        self.count_if_moving(Occurrence::FailoverWhileMoving);
+        let next = self.start_instance();
+        self.note(format_args!(
+            "{id} was silent for {silence_us} us, {next} takes over"
+        ));
+    }
+}

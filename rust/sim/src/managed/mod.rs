@@ -1,0 +1,152 @@
+//! Worlds that look after themselves: faults only break things, and `aurora-control` finds out and decides what follows.
+//!
+//! | module | drives | is checked by |
+//! |---|---|---|
+//! | `heartbeats` | `Detector`: a writer's process is silent, and another one recovers the volume | `outages` |
+//! | `promotions` | `Detector` and `choose`: an engine is silent, and a replica takes its place | itself |
+//! | `disks` | `Calls` and `Absences`: who hangs, and who is away for long | `check_moves` |
+//! | `nodes` | `Mover` and `geometry`, and an operator who adds, drains and removes nodes | `check_moves` |
+//! | `repairs` | `by_need` and `Budget`: which copies are filled when | `check_repairs` |
+//!
+//! The checkers call nothing of `aurora-control`. Times are counted in looks, so that they hold at every pace.
+
+mod check_moves;
+mod check_repairs;
+mod disks;
+mod heartbeats;
+mod nodes;
+mod outages;
+pub(crate) mod promotions;
+mod repairs;
+
+use aurora_control::moves::Mover;
+
+use crate::config::Config;
+use crate::messages::Event;
+use crate::world::World;
+
+/// Silence after which an instance is taken for dead.
+const DETECTION_LOOKS: u64 = 10;
+/// The age of a call at which its disk is taken for hung.
+const SILENT_LOOKS: u64 = 5;
+/// Absence after which the copies of a node go to others.
+const REPLACE_LOOKS: u64 = 15;
+/// Absence after which a zone goes out.
+const NARROW_LOOKS: u64 = 25;
+
+/// What such worlds count, so that tests can show that it happens.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Occurrence {
+    /// The process of a writer was found dead.
+    WriterDead,
+    /// One was taken for dead that still wrote.
+    WriterSuspected,
+    /// Such a writer learned that it is fenced.
+    WriterFenced,
+    /// A failover that no other fault disturbed ended within its bound.
+    FailoverInTime,
+    /// A failover began while copies moved.
+    FailoverWhileMoving,
+    /// A replica was promoted for its tier.
+    PromotedByTier,
+    /// One was promoted for its class, among equal tiers.
+    PromotedByClass,
+    /// A silent replica was made anew.
+    ReplicaRestarted,
+    /// A disk was found to hang.
+    DiskSilent,
+    /// It answered again before its copies were to go.
+    DiskBackInTime,
+    /// A copy on a disk that hangs was replaced.
+    SilentCopyReplaced,
+    /// Any copy has gone to another node.
+    CopyMoved,
+    /// As many copies as allowed were filled at once.
+    RepairsAtOnce,
+    /// A repair went before one of a group with more healthy copies.
+    RepairPreferred,
+    /// Repairs waited for their budget.
+    RepairsThrottled,
+    /// A node was added.
+    NodeAdded,
+    /// A node was drained and removed.
+    NodeRemoved,
+    /// The volume grew while copies moved.
+    GrowthWhileMoving,
+}
+
+/// What the drivers and their checkers remember. It outlives writers.
+#[derive(Debug)]
+pub(crate) struct Managed {
+    heartbeats: heartbeats::Heartbeats,
+    outages: outages::Outages,
+    disks: disks::Disks,
+    mover: Mover,
+    seen: check_moves::Seen,
+    repairs: repairs::Repairs,
+    meter: check_repairs::Meter,
+}
+
+impl Managed {
+    pub(crate) fn new(config: &Config) -> Managed {
+        Managed {
+            heartbeats: heartbeats::Heartbeats::new(config),
+            outages: outages::Outages::default(),
+            disks: disks::Disks::default(),
+            mover: Mover::default(),
+            seen: check_moves::Seen::default(),
+            repairs: repairs::Repairs::default(),
+            meter: check_repairs::Meter::default(),
+        }
+    }
+}
+
+impl Config {
+    /// The time from one look to the next.
+    pub(crate) fn look_us(&self) -> u64 {
+        2_000 * self.pace
+    }
+}
+
+impl World {
+    /// One round of what the product's control and maintenance threads do.
+    pub(crate) fn on_look(&mut self) {
+        // What happens to a machine that is not part of the cluster takes nothing from the volume.
+        self.harmed = self.harmed.intersection(self.meta.nodes());
+        self.listen_to_writer();
+        self.check_outage();
+        self.listen_to_disks();
+        self.check_silences();
+        let writer = self.writer().filter(|id| self.is_reachable(*id));
+        if let Some(writer) = writer {
+            self.remove_drained();
+            self.rearrange(writer);
+        }
+        self.repair_some(writer);
+        self.queue.after(self.config.look_us(), Event::Look);
+    }
+
+    /// One of the things that happen to these worlds beside the faults of all others.
+    pub(crate) fn managed_fault(&mut self) {
+        match self.chaos.below(100) {
+            0..30 => self.hang_disk(),
+            30..50 => self.add_node(),
+            50..70 => self.drain_node(),
+            70..80 => self.grow(),
+            80..87 => self.isolate_writer(),
+            87..92 => self.pause(),
+            92..97 => self.writer_dies(),
+            _ => self.cut_zone(),
+        }
+    }
+
+    fn count(&mut self, what: Occurrence) {
+        *self.report.occurred.entry(what).or_default() += 1;
+    }
+
+    pub(crate) fn count_if_moving(&mut self, what: Occurrence) {
+        if !self.meta.latest().pgs.iter().all(|pg| pg.settled()) {
+            self.count(what);
+        }
+    }
+}

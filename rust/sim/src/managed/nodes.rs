@@ -1,0 +1,140 @@
+//! An operator adds, drains and removes nodes, and copies follow: what `runtime::nodes` and `runtime::rearrange` do.
+
+use aurora_control::moves::Step;
+use aurora_control::placement::has_spare;
+use aurora_control::{Geometry, geometry};
+use aurora_proto::{Manifest, MetaStore, NodeId, NodeInfo, NodeSet};
+
+use super::{NARROW_LOOKS, Occurrence};
+use crate::config::Planted;
+use crate::instance::Instance;
+use crate::machine::Out;
+use crate::messages::InstanceId;
+use crate::regroup::Change;
+use crate::world::{World, node_info};
+
+impl World {
+    /// A machine that is not part of the cluster gets an empty node, which joins it.
+    pub(super) fn add_node(&mut self) {
+        let all: NodeSet = self.home.keys().copied().collect();
+        let Some(id) = self.any_of(all.difference(self.meta.nodes())) else {
+            return;
+        };
+        let (latest, home) = (self.meta.latest(), self.home[&id]);
+        if self.writer().is_none() || !self.machines[home].up || self.machines[home].log_is_astray {
+            return;
+        }
+        let incarnation = self.incarnations[&id] + 1;
+        self.incarnations.insert(id, incarnation);
+        self.machines[home].disk.disarm();
+        if let Err(error) = self.machines[home].create_node(id, incarnation, Some(&latest)) {
+            return self.route(home, None, vec![Out::Failed(error)]);
+        }
+        let mut nodes = latest.nodes.clone();
+        nodes.push(NodeInfo {
+            incarnation,
+            ..node_info(&self.config, id)
+        });
+        if self.advance(latest.with_nodes(nodes)) {
+            self.note(format_args!("{id} is added"));
+            self.count(Occurrence::NodeAdded);
+        }
+    }
+
+    /// A node is to go; one that was to go stays after all.
+    pub(super) fn drain_node(&mut self) {
+        let Some(id) = self.any_of(self.meta.nodes()) else {
+            return;
+        };
+        let latest = self.meta.latest();
+        let mut draining = latest.draining();
+        if !draining.remove(id) {
+            draining.insert(id);
+        }
+        let next = latest
+            .with_nodes(latest.nodes.clone())
+            .with_draining(draining);
+        if has_spare(&latest, id, draining) && self.advance(next) {
+            self.note(format_args!("{draining} drain"));
+        }
+    }
+
+    /// A node that has been drained leaves the cluster, and its directory is emptied.
+    pub(super) fn remove_drained(&mut self) {
+        let latest = self.meta.latest();
+        let drained = latest.draining().difference(latest.members());
+        let Some(id) = drained.difference(self.hanging()).first() else {
+            return;
+        };
+        let others = latest.nodes.iter().filter(|info| info.id != id);
+        let next = latest.with_nodes(others.cloned().collect());
+        if self.advance(next.with_draining(latest.draining().without(id))) {
+            self.note(format_args!("{id} is removed"));
+            self.count(Occurrence::NodeRemoved);
+            self.lose(id);
+            self.harmed.remove(id);
+        }
+    }
+
+    /// The writer, if there is one, writes the next manifest.
+    fn advance(&mut self, next: Manifest) -> bool {
+        let writer = self.writer().and_then(|id| self.instances.get_mut(&id));
+        let Some(writing) = writer.and_then(Instance::writing) else {
+            return false;
+        };
+        let is_done = self.meta.cas(next.version - 1, &next).is_ok();
+        if is_done {
+            writing.manifest = next;
+        }
+        is_done
+    }
+
+    pub(super) fn any_of(&mut self, nodes: NodeSet) -> Option<NodeId> {
+        nodes.iter().nth(self.chaos.index(nodes.len().max(1)))
+    }
+
+    /// Prepares the next change of members, unless one waits for its quorums.
+    pub(super) fn rearrange(&mut self, writer: InstanceId) {
+        if self.is_regrouping(writer) {
+            return self.ask_all_members(writer);
+        }
+        if let Some(change) = self.next_change(writer) {
+            self.prepare_change(writer, change);
+        }
+    }
+
+    fn next_change(&mut self, writer: InstanceId) -> Option<Change> {
+        let (mut manifest, nodes) = (self.meta.latest(), self.presence());
+        if self.config.has(Planted::DrainIgnored) {
+            manifest = manifest.with_draining(NodeSet::EMPTY);
+        }
+        let writing = self.instances[&writer].written()?;
+        let scls = self.scls(nodes.mute);
+        let has_all = |pg, id| scls.get(&(pg, id)) >= Some(&writing.writer().pgcl(pg));
+        match geometry(&manifest, self.away_for(NARROW_LOOKS), has_all) {
+            Some(Geometry::Widen { .. }) => return Some(Change::Widen),
+            Some(Geometry::Narrow { nodes, .. }) if self.may_narrow(nodes) => {
+                return Some(Change::Narrow(nodes));
+            }
+            _ => {}
+        }
+        let steps = self.managed.mover.next_steps(&manifest, &nodes, has_all);
+        if let Err(what) = self.check_steps(&steps) {
+            self.fail(format!("moves: {what}"));
+        }
+        (!steps.is_empty()).then_some(Change::Steps(steps))
+    }
+
+    /// These steps have been made, from this manifest.
+    pub(crate) fn count_moves(&mut self, before: &Manifest, steps: &[Step]) {
+        for step in steps {
+            let mut moves = before.pgs[step.pg.0 as usize].moves();
+            if moves.any(|(from, _)| from == step.leaves) {
+                self.count(Occurrence::CopyMoved);
+                if self.is_given_up(step.leaves) && self.presence().away.contains(step.leaves) {
+                    self.count(Occurrence::SilentCopyReplaced);
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,157 @@
+//! Heartbeats of the engines of one process, as `runtime::failover` listens to them: a silent writer is replaced by the replica that
+//! `choose` names, and a silent replica is made anew.
+
+use std::collections::BTreeMap;
+use std::rc::Rc;
+
+use aurora_control::{Candidate, Detector, choose};
+
+use super::{DETECTION_LOOKS, Occurrence};
+use crate::config::Planted;
+use crate::session::{Client, Session};
+use crate::switch::force;
+
+/// With this, the detection time is the product's default of a second.
+const LOOK_US: u64 = 100_000;
+
+#[derive(Clone, Copy, Debug)]
+struct Rank {
+    tier: u8,
+    class: u8,
+}
+
+struct Watch {
+    client: Client,
+    session: Rc<Session>,
+    planted: Option<Planted>,
+    detector: Detector,
+    /// By seat: who is made anew has the rank of the one before.
+    ranks: Vec<Rank>,
+    /// The seats whose engines do not beat, and how many looks have missed them.
+    missed: BTreeMap<usize, u64>,
+}
+
+/// Has engines fall silent now and then, and looks after them, as long as their process lives.
+pub(crate) async fn watch_engines(client: Client, session: Rc<Session>, planted: Option<Planted>) {
+    let rank = |_| Rank {
+        tier: client.below(2) as u8,
+        class: client.below(4) as u8,
+    };
+    let mut watch = Watch {
+        ranks: (0..session.members.count()).map(rank).collect(),
+        detector: Detector::new((DETECTION_LOOKS * LOOK_US) as i64),
+        missed: BTreeMap::new(),
+        client: client.clone(),
+        session: session.clone(),
+        planted,
+    };
+    while session.alive.get() && !(client.ending() && watch.missed.is_empty()) {
+        let now_us = client.hub.now_us.get();
+        if let Err(what) = watch.look(now_us as i64).await {
+            return client.fail(format!("promotion: {what}"));
+        }
+        if !client.ending() && client.chance(40) {
+            watch.silence_one();
+        }
+        client.sleep(LOOK_US).await;
+        // The process may have stood still, or waited for a failover: nobody listened then.
+        let pause_us = (client.hub.now_us.get() - now_us).saturating_sub(LOOK_US);
+        watch.detector.excuse(pause_us as i64);
+    }
+}
+
+impl Watch {
+    /// An engine breaks down, or goes on working unheard.
+    fn silence_one(&mut self) {
+        let members = &self.session.members;
+        let seat = match self.client.chance(500) {
+            true => members.writer(),
+            false => self.client.below(members.count() as u64) as usize,
+        };
+        // One is left to be promoted.
+        if self.missed.len() + 1 < members.count() {
+            self.client
+                .note(format_args!("{:?} falls silent", members.at(seat)));
+            self.missed.entry(seat).or_default();
+            if self.client.chance(500) {
+                members.at(seat).crash();
+            }
+        }
+    }
+
+    async fn look(&mut self, now_us: i64) -> Result<(), String> {
+        let members = Rc::clone(&self.session.members);
+        let mut dead = Vec::new();
+        for seat in 0..members.count() {
+            let name = &members.at(seat).name;
+            match self.missed.get_mut(&seat) {
+                Some(looks) => *looks += 1,
+                None => self.detector.heard(name, now_us),
+            }
+            let is_dead = self.detector.silent(name, now_us).is_some();
+            let looks = self.missed.get(&seat).copied().unwrap_or(0);
+            if is_dead != (looks >= DETECTION_LOOKS) {
+                return Err(format!(
+                    "{name} was missed at {looks} looks; taken for dead: {is_dead}"
+                ));
+            }
+            if is_dead {
+                self.detector.forget(name);
+                dead.push(seat);
+            }
+        }
+        for seat in dead {
+            if seat == members.writer() {
+                force(&self.client, &self.session, self.successor()?).await?;
+            } else {
+                members.at(seat).crash();
+                members.add_follower(Some(seat))?;
+                self.count(Occurrence::ReplicaRestarted);
+            }
+            self.missed.remove(&seat);
+            self.detector.watch(&members.at(seat).name, now_us);
+        }
+        Ok(())
+    }
+
+    /// The seat of the replica that is to write.
+    fn successor(&self) -> Result<usize, String> {
+        let members = &self.session.members;
+        let beating = || (0..members.count()).filter(|seat| !self.missed.contains_key(seat));
+        let candidate = |seat: usize| Candidate {
+            name: members.at(seat).name.clone(),
+            tier: match self.planted {
+                Some(Planted::TierIgnored) => 0,
+                _ => self.ranks[seat].tier,
+            },
+            class: self.ranks[seat].class,
+            applied: members.at(seat).readable(),
+        };
+        let candidates: Vec<Candidate> = beating().map(candidate).collect();
+        let chosen = choose(&candidates).and_then(|chosen| members.seat_of(&chosen.name));
+        let chosen = chosen.ok_or("no replica is chosen")?;
+        beating().try_for_each(|other| self.check_rank(self.ranks[chosen], self.ranks[other]))?;
+        Ok(chosen)
+    }
+
+    fn check_rank(&self, chosen: Rank, other: Rank) -> Result<(), String> {
+        if chosen.tier < other.tier {
+            self.count(Occurrence::PromotedByTier);
+        } else if chosen.tier > other.tier || chosen.class < other.class {
+            return Err(format!("the wrong replica, {chosen:?} before {other:?}"));
+        } else if chosen.class > other.class {
+            self.count(Occurrence::PromotedByClass);
+        }
+        Ok(())
+    }
+
+    fn count(&self, what: Occurrence) {
+        *self
+            .client
+            .hub
+            .occurred
+            .borrow_mut()
+            .entry(what)
+            .or_default() += 1;
+    }
+}

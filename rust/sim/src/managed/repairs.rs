@@ -1,0 +1,160 @@
+//! Copies that are empty, or behind the collection floor, are filled a chunk at a time and not by gossip: what `runtime::repair` does.
+
+use std::collections::BTreeMap;
+
+use aurora_control::by_need;
+use aurora_control::repair::{AT_ONCE_MAX, Budget};
+use aurora_page::Lsn;
+use aurora_proto::{Ask, Gap, NodeId, NodeSet};
+use aurora_redo::PgId;
+
+use super::Occurrence;
+use crate::config::Planted;
+use crate::machine::Out;
+use crate::messages::{InstanceId, ToNode};
+use crate::world::World;
+
+/// A copy that is to be filled.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Repair {
+    pub(super) pg: PgId,
+    to: NodeId,
+    upto: Lsn,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Repairs {
+    pending: Vec<Repair>,
+    /// What a copy lacks is found anew in each epoch: the History may be another.
+    epoch: u64,
+    budget: Budget,
+}
+
+impl World {
+    /// Whether a copy is left to the repairs.
+    pub(crate) fn is_filled(&self, pg: PgId, node: NodeId) -> bool {
+        let mut pending = self.managed.repairs.pending.iter();
+        pending.any(|repair| (repair.pg, repair.to) == (pg, node))
+    }
+
+    /// The SCL of a copy that takes part in the present epoch.
+    pub(super) fn scl(&self, pg: PgId, id: NodeId) -> Option<Lsn> {
+        let copy = self.machines[self.home[&id]]
+            .nodes
+            .get(&id)?
+            .copies
+            .get(&pg)?;
+        (copy.is_open() && copy.state().epoch == self.meta.epoch()).then(|| copy.scl())
+    }
+
+    /// The same of all members of all groups, but for these nodes.
+    pub(super) fn scls(&self, without: NodeSet) -> BTreeMap<(PgId, NodeId), Lsn> {
+        let groups = (0..).map(PgId).zip(self.meta.latest().pgs);
+        let copies = groups.flat_map(|(pg, members)| {
+            members
+                .nodes()
+                .difference(without)
+                .iter()
+                .map(move |id| (pg, id))
+        });
+        copies
+            .filter_map(|(pg, id)| Some(((pg, id), self.scl(pg, id)?)))
+            .collect()
+    }
+
+    /// One round of repairs, as far as the budget goes.
+    pub(super) fn repair_some(&mut self, writer: Option<InstanceId>) {
+        let allowed = self.managed.repairs.budget.grant(self.config.repair_bytes);
+        let Some(writer) = writer else { return };
+        let mut ready = self.find_repairs(writer);
+        let health = self.health_of(&ready, writer);
+        let at_once = match self.config.has(Planted::RepairsOneByOne) {
+            true => 1,
+            false => AT_ONCE_MAX,
+        };
+        let mut moved = 0;
+        while moved < allowed && !ready.is_empty() {
+            let waiting = ready.split_off(at_once.min(ready.len()));
+            self.check_repairs(&ready, &waiting, &health);
+            // One that gets no further is tried again in the next round.
+            ready.retain(|repair| {
+                let before = self.scl(repair.pg, repair.to);
+                moved += self.move_chunk(repair, writer).unwrap_or(0);
+                let scl = self.scl(repair.pg, repair.to);
+                before < scl && scl < Some(repair.upto)
+            });
+            ready.extend(waiting);
+        }
+        if !self.config.has(Planted::DebtForgotten) {
+            self.managed.repairs.budget.spend(moved);
+        }
+        if !ready.is_empty() {
+            self.count(Occurrence::RepairsThrottled);
+        }
+    }
+
+    /// Brings the list of repairs up to date, and gives it in the order in which they are done.
+    fn find_repairs(&mut self, writer: InstanceId) -> Vec<Repair> {
+        let Some(writing) = self.instances[&writer].written() else {
+            return Vec::new();
+        };
+        let (manifest, scls) = (self.meta.latest(), self.scls(self.presence().mute));
+        let durable = writing.durable_by_group();
+        let repairs = &mut self.managed.repairs;
+        if std::mem::replace(&mut repairs.epoch, manifest.epoch) != manifest.epoch {
+            repairs.pending.clear();
+        }
+        repairs.pending.retain(|repair| {
+            scls.get(&(repair.pg, repair.to))
+                .is_some_and(|scl| *scl < repair.upto)
+        });
+        for (&(pg, to), &scl) in &scls {
+            let upto = durable[pg.0 as usize];
+            let is_far_behind = scl.is_none() || scl < manifest.collection_floor;
+            if scl < upto && is_far_behind && !self.is_filled(pg, to) {
+                self.managed.repairs.pending.push(Repair { pg, to, upto });
+            }
+        }
+        let pending = &mut self.managed.repairs.pending;
+        if !self.config.has(Planted::RepairsUnordered) {
+            by_need(pending, |repair| {
+                let copies = scls.iter().filter(|((pg, _), _)| *pg == repair.pg);
+                copies
+                    .filter(|(_, scl)| **scl >= durable[repair.pg.0 as usize])
+                    .count()
+            });
+        }
+        pending.clone()
+    }
+
+    /// Reads a chunk at any peer that has everything, and writes it at the copy; gives its bytes. As in the product, no network is between.
+    fn move_chunk(&mut self, &Repair { pg, to, upto }: &Repair, writer: InstanceId) -> Option<u64> {
+        let out_of_reach = self.presence().mute.union(self.hanging());
+        let after = self
+            .scl(pg, to)
+            .filter(|scl| *scl < upto && !out_of_reach.contains(to))?;
+        let peers = self
+            .meta
+            .latest()
+            .membership(pg)?
+            .nodes()
+            .difference(out_of_reach);
+        let sources = peers.iter().filter(|id| self.scl(pg, *id) >= Some(upto));
+        let from = self.any_of(sources.collect())?;
+        let ask = Ask {
+            pg,
+            epoch: self.meta.epoch(),
+            gap: Gap { after, upto },
+        };
+        let mut outs =
+            self.machines[self.home[&from]].handle(from, writer, ToNode::Ask { asker: to, ask });
+        let Out::Peer { message, .. } = outs.pop()? else {
+            return None;
+        };
+        let (bytes, home) = (message.payload_bytes(), self.home[&to]);
+        self.managed.meter.add(bytes);
+        self.on_node_message(to, writer, message);
+        self.on_sync(home, self.machines[home].boot);
+        Some(bytes)
+    }
+}
