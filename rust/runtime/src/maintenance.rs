@@ -10,6 +10,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
+use aurora_control::repair::Budget;
 use aurora_page::Lsn;
 use aurora_proto::{Job, NodeId, NodeSet, Volume, gossip};
 use aurora_redo::{History, PgId};
@@ -128,8 +129,7 @@ struct Turn {
     upkept: Instant,
     started: Instant,
     scrub_next: usize,
-    /// Bytes that repairs have moved beyond the budget: chunks are whole.
-    ahead: u64,
+    repairs: Budget,
     short: Short,
     survey: Survey,
 }
@@ -144,7 +144,7 @@ impl Shared {
             upkept: now,
             started: now,
             scrub_next: 0,
-            ahead: 0,
+            repairs: Budget::default(),
             short: Short::default(),
             survey: Survey::default(),
         };
@@ -193,13 +193,8 @@ impl Shared {
         self.change_geometry()
             .and_then(|()| self.rearrange())
             .unwrap_or_else(|error| self.maintenance.note(error));
-        turn.ahead = turn.ahead.saturating_sub(budget);
-        let repaired = if turn.ahead == 0 {
-            self.repair_some(budget)
-        } else {
-            0
-        };
-        turn.ahead += repaired.saturating_sub(budget);
+        let repaired = self.repair_some(turn.repairs.grant(budget));
+        turn.repairs.spend(repaired);
         self.warm_some();
         self.bring_blobs();
         self.gossip();
@@ -225,7 +220,7 @@ impl Shared {
         // Repairs come first, and do not keep layers from being merged.
         self.rewrite(budget.saturating_sub(repaired).max(budget / 2));
         self.scrub(budget / SCRUB_SHARE, turn);
-        turn.ahead == 0 && repaired > 0
+        !turn.repairs.is_overdrawn() && repaired > 0
     }
 
     /// Does every repair that is pending, now and in the calling thread.

@@ -1,5 +1,6 @@
 //! Which nodes are the members of a group: all six, or those that `control::placement` gives it to.
 
+use aurora_control::placement::place_next;
 use aurora_control::{Placement, PlacementError};
 use aurora_proto::{Manifest, Membership, NodeId, NodeSet};
 use aurora_redo::PgId;
@@ -28,12 +29,7 @@ pub(crate) fn of_next(manifest: &Manifest, gone: NodeSet) -> Result<Membership, 
     if !manifest.is_spread() {
         return Ok(manifest.next_members());
     }
-    let pg = PgId(manifest.pgs.len() as u32);
-    let place = |without| Placement::of_volume(manifest, without)?.place(pg);
-    let leaving = manifest.draining();
-    let members = place(leaving.union(gone)).or_else(|_| place(leaving));
-    let members = members.or_else(|_| place(NodeSet::EMPTY));
-    let members = members.map_err(unplaced)?;
+    let members = place_next(manifest, gone).map_err(unplaced)?;
     let out = manifest.out().intersection(members.nodes());
     if out.is_empty() {
         return Ok(members);

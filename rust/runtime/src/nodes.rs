@@ -10,6 +10,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
+use aurora_control::placement::has_spare;
 use aurora_proto::{Manifest, NodeId, NodeInfo, NodeSet, VolumeState};
 use aurora_store::{LogEntry, NodeIdentity, NodeStore};
 use parking_lot::MutexGuard;
@@ -120,17 +121,12 @@ impl Cluster {
 }
 
 /// Each zone keeps as many nodes that are not to go as it has copies of a group: two, or one of each kind.
-pub(crate) fn check_left(manifest: &Manifest, id: NodeId, leaving: NodeSet) -> Result<(), Error> {
-    let zone = manifest.node(id).map(|info| &info.az);
-    let tails = manifest.tails();
-    let (needed, expected) = match tails.is_empty() {
-        true => (2, "one of a zone in which two others stay"),
-        false => (1, "one of a zone in which another of its kind stays"),
+fn check_left(manifest: &Manifest, id: NodeId, leaving: NodeSet) -> Result<(), Error> {
+    let expected = match manifest.tails().is_empty() {
+        true => "one of a zone in which two others stay",
+        false => "one of a zone in which another of its kind stays",
     };
-    let is_like = |other: NodeId| tails.contains(other) == tails.contains(id);
-    let stays =
-        |info: &&NodeInfo| Some(&info.az) == zone && is_like(info.id) && !leaving.contains(info.id);
-    if manifest.nodes.iter().filter(stays).count() < needed {
+    if !has_spare(manifest, id, leaving) {
         let got = manifest.node(id).map(|info| info.path.clone());
         return Err(refused("node", expected, got.unwrap_or_default()));
     }

@@ -7,21 +7,16 @@
 //!   complete   it has everything: the same way to the membership without the other one, whose copy goes
 //!   revert     it was lost before that: the same way back
 //! ```
-//! `control::placement` says what moves. Commits go on all the while: four of the five others are a quorum of either membership [14].
+//! `control::moves` says what moves. Commits go on all the while: four of the five others are a quorum of either membership [14].
 
-use std::collections::VecDeque;
-
-use aurora_control::{Move, rebalance_volume};
+use aurora_control::moves::{Mover, Presence, Step};
 use aurora_proto::{Manifest, Membership, NodeId, NodeSet, VolumeState};
 use aurora_redo::PgId;
 use parking_lot::Mutex;
 
 use crate::Error;
 use crate::cluster::Shared;
-use crate::silence::without_spare;
 
-/// Groups of which a copy moves at a time: each has a source and a receiver that have other work too.
-const MOVING_MAX: usize = 8;
 /// After so many looks a change that has not met its quorums is given up. Another one may.
 const LOOKS_MAX: u32 = 100;
 
@@ -35,35 +30,7 @@ struct State {
     looks: u32,
     /// Whether a manifest with the steps was written is not known: both quorums are needed until one is.
     in_doubt: bool,
-    planned: VecDeque<Move>,
-    /// Who was away for long when they were planned.
-    away: NodeSet,
-    /// For these the loads were found to be even.
-    even: Option<Facts>,
-}
-
-/// What decides who has which copies.
-#[derive(Clone, PartialEq)]
-struct Facts {
-    nodes: NodeSet,
-    leaving: NodeSet,
-    groups: usize,
-}
-
-/// A change of the members of a group.
-struct Step {
-    pg: PgId,
-    next: Membership,
-    /// Whose copy goes: with it, or if it begins a move, when it is given up.
-    leaves: NodeId,
-    is_begin: bool,
-}
-
-impl Rearranging {
-    /// Copies that are still to begin moving.
-    pub(crate) fn planned(&self) -> usize {
-        self.0.lock().planned.len()
-    }
+    mover: Mover,
 }
 
 impl Shared {
@@ -117,12 +84,7 @@ impl Shared {
 
     /// Finds the next steps, if none is under way.
     fn think(&self, manifest: &Manifest, state: &mut State) -> Result<(), Error> {
-        let is_next = |step: &Step| {
-            let now = manifest.membership(step.pg);
-            now.is_some_and(|now| now.epoch + 1 == step.next.epoch)
-        };
-        if !state.steps.iter().all(is_next) {
-            // A zone went out, or came back, since they were thought of.
+        if !state.steps.iter().all(|step| step.applies(manifest)) {
             self.give_up(manifest, std::mem::take(&mut state.steps));
         }
         if state.steps.is_empty() {
@@ -139,10 +101,9 @@ impl Shared {
         events.note("node drained", &who, Some(detail.into()), None);
     }
 
-    /// Groups of which a copy is moving.
+    /// Moves that are under way or planned.
     pub(crate) fn moving(&self, manifest: &Manifest) -> usize {
-        let moving = manifest.pgs.iter().filter(|pg| !pg.settled());
-        moving.count() + self.rearranging.planned()
+        self.rearranging.0.lock().mover.pending(manifest)
     }
 
     fn give_up(&self, manifest: &Manifest, steps: Vec<Step>) {
@@ -163,108 +124,27 @@ impl Shared {
         }
     }
 
-    /// What is under way ends before something else begins.
+    /// The next steps. Each newcomer gets an empty copy, which takes part from then on and counts for nothing.
     fn next_steps(&self, manifest: &Manifest, state: &mut State) -> Result<Vec<Step>, Error> {
-        let groups = (0..).map(PgId).zip(&manifest.pgs);
-        let moving: Vec<_> = groups.filter(|(_, pg)| !pg.settled()).collect();
-        let away = self.away_for(self.options.replace_after);
-        let ends = moving
-            .iter()
-            .filter_map(|(pg, members)| self.end_of(*pg, members, away));
-        let ends: Vec<Step> = ends.collect();
-        if !ends.is_empty() {
-            return Ok(ends);
-        }
-        // Who was lost just now is made anew first, which takes groups that stand still.
-        let is_waited_for = !self.volume.gone().difference(away).is_empty();
-        if moving.len() >= MOVING_MAX || is_waited_for || !manifest.out().is_empty() {
-            return Ok(Vec::new());
-        }
-        self.plan(manifest, away, state);
-        let mut begun: Vec<Step> = Vec::new();
-        // One step at a time in each group: the next one goes by what this one makes of it.
-        while begun.len() + moving.len() < MOVING_MAX
-            && let Some(next) = state.planned.front().copied()
-            && begun.iter().all(|step| step.pg != next.pg)
-        {
-            state.planned.pop_front();
-            begun.extend(self.begin(manifest, next)?);
-        }
-        Ok(begun)
-    }
-
-    /// How a move under way ends, if it can by now.
-    fn end_of(&self, pg: PgId, members: &Membership, away: NodeSet) -> Option<Step> {
-        let is_there = |id| self.volume.node(id).is_some_and(|node| node.has_log());
-        members.moves().find_map(|(from, to)| {
-            let (next, leaves) = if self.has_all(pg, to) {
-                (members.complete(from, to), from)
-            } else if (!is_there(to) || away.contains(to)) && is_there(from) {
-                (members.revert(from, to), to)
-            } else {
-                return None;
+        let nodes = Presence {
+            mute: self.volume.mute(),
+            lost: self.volume.gone(),
+            away: self.away_for(self.options.replace_after),
+        };
+        let has_all = |pg, id| self.has_all(pg, id);
+        let steps = state.mover.next_steps(manifest, &nodes, has_all);
+        for step in steps.iter().filter(|step| step.is_begin) {
+            // Without its node the move is reverted, as when that is lost a moment later.
+            let Some(node) = self.volume.node(step.leaves) else {
+                continue;
             };
-            let next = next.ok()?;
-            Some(Step {
-                pg,
-                next,
-                leaves,
-                is_begin: false,
-            })
-        })
-    }
-
-    /// Finds what is to move, unless it is known that nothing is.
-    fn plan(&self, manifest: &Manifest, away: NodeSet, state: &mut State) {
-        if std::mem::replace(&mut state.away, away) != away {
-            // Who is back keeps what has not begun to move.
-            state.planned.clear();
-        }
-        if !state.planned.is_empty() {
-            return;
-        }
-        let facts = |leaving| Facts {
-            nodes: manifest.nodes.iter().map(|info| info.id).collect(),
-            leaving,
-            groups: manifest.pgs.len(),
-        };
-        let draining = manifest.draining();
-        // A zone without enough others waits for its nodes.
-        let replaced = away.difference(without_spare(manifest, away));
-        let leaving = [draining.union(replaced), draining].into_iter();
-        for leaving in leaving {
-            if state.even.as_ref() == Some(&facts(leaving)) {
-                return;
-            }
-            if let Ok(moves) = rebalance_volume(manifest, leaving) {
-                state.even = moves.is_empty().then(|| facts(leaving));
-                state.planned = moves.into();
-                return;
+            node.add_copy(step.pg, self.volume.epoch(), &self.volume.history());
+            if node.store.states().is_empty() {
+                // What the node has promised is in no entry of its log.
+                self.write_states(&node)?;
             }
         }
-    }
-
-    /// Has a node get an empty copy, which takes part from then on and counts for nothing.
-    fn begin(&self, manifest: &Manifest, next: Move) -> Result<Option<Step>, Error> {
-        let Move { pg, from, to } = next;
-        let members = manifest.membership(pg).filter(|members| members.settled());
-        let members = members.and_then(|members| members.begin_replace(from, to).ok());
-        let node = self.volume.node(to).filter(|node| node.acknowledges());
-        let (Some(next), Some(node)) = (members, node) else {
-            // It was planned for what has changed since.
-            return Ok(None);
-        };
-        node.add_copy(pg, self.volume.epoch(), &self.volume.history());
-        if node.store.states().is_empty() {
-            // What the node has promised is in no entry of its log.
-            self.write_states(&node)?;
-        }
-        Ok(Some(Step {
-            pg,
-            next,
-            leaves: to,
-            is_begin: true,
-        }))
+        Ok(steps)
     }
 
     /// Has those that are to come get what they lack.

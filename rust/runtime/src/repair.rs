@@ -3,6 +3,7 @@
 
 use std::time::{Duration, Instant};
 
+use aurora_control::repair::AT_ONCE_MAX;
 use aurora_proto::{Job, NodeId, NodeSet, Volume};
 
 use crate::Error;
@@ -17,9 +18,6 @@ use crate::side_by_side::side_by_side;
 /// A job that failed waits this long, twice as long each time, up to [`BACK_OFF_MAX`].
 const BACK_OFF: Duration = Duration::from_millis(200);
 const BACK_OFF_MAX: Duration = Duration::from_secs(30);
-
-/// Copies that get a chunk at one time.
-const AT_ONCE_MAX: usize = 4;
 
 /// What a step leaves of a repair.
 enum Outcome {
@@ -91,6 +89,8 @@ impl Shared {
     /// Goes on with repairs until about `budget` bytes have been moved or a tick is over; gives the bytes. One of a group that has
     /// little takes no time, and there may be thousands.
     pub(crate) fn repair_some(&self, budget: u64) -> u64 {
+        // Put in order again: a node may have fallen silent since they were queued.
+        self.queue(Vec::new());
         let begun = Instant::now();
         let mut moved = 0;
         while moved < budget && begun.elapsed() < TICK && !self.is_closed() {

@@ -10,7 +10,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-pub(crate) use aurora_control::placement::without_spare;
 use aurora_control::silence::Absences;
 use aurora_proto::{NodeId, NodeSet};
 use parking_lot::Mutex;
