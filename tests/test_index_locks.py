@@ -92,6 +92,17 @@ async def test_a_first_look_up_sees_what_it_has_waited_for(
         assert await waiting == Job(7, "job 7", 7, runs=1)
 
 
+async def test_a_value_that_went_to_another_row_meanwhile_is_found(db: au.Cluster, jobs: au.Table[Job]) -> None:
+    """The look-up gave `None` for a value that was there in every state. Found in review."""
+    async with db.aio.transaction(isolation="read committed") as waiter:
+        await waiter.get(jobs, 0)
+        async with db.aio.transaction() as owner:
+            await owner.delete(jobs, 7)
+            heir = await owner.insert(jobs, Job(JOBS, "job 7", 7))
+            waiting = waiter.get(jobs.index("by_name"), "job 7", for_update=True)
+        assert await waiting == heir
+
+
 def test_rows_that_change_during_the_range(db: au.Cluster, jobs: au.Table[Job]) -> None:
     bounds = ("waiting", 9), ("waiting", 5)
     with db.transaction(isolation="read committed") as tx:

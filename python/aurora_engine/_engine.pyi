@@ -749,9 +749,9 @@ class Transaction:
 
         For a key of several columns a bound is a tuple of its first values. It sees the changes that the transaction
         has made so far. Of the rows, those are given that meet ``where`` (``col("balance") > 100``), at most ``limit``,
-        with the named ``columns`` only. With ``for_update`` these rows, and no others, are locked before they are
+        with the named ``columns`` only. With ``for_update`` these rows are locked before they are
         given; ``nowait`` and ``skip_locked`` say what happens with those that others have locked, as in ``get``. A row
-        that has left the range of an index while its lock was waited for is not given.
+        that is none of them any more when its lock has come is not given, and stays locked, as in PostgreSQL.
         """
 
     def set_parallel_query(self, mode: Literal["off", "auto", "force"] | None) -> None:
@@ -937,14 +937,20 @@ class AsyncTransaction:
     def set_parallel_query(self, mode: Literal["off", "auto", "force"] | None) -> None:
         """Says where its queries run unless they say otherwise; with ``None``, as the cluster is set."""
     def scan(self, table: Table[_R] | Index[_R], lo: Any = None, hi: Any = None, **options: Any) -> AsyncScan[_R]:
-        """As ``Transaction.scan``, with its options: ``await tx.scan(t).filter(...).to_polars()``."""
+        """As ``Transaction.scan``, with its options: ``await tx.scan(t).filter(...).to_polars()``.
+
+        It takes its turn among the transaction's operations when it is awaited.
+        """
     def restore_rows(
         self,
         table: Table[_R],
         from_: Commit | int | str | dt.datetime | Snapshot,
         where: Expr | Callable[[_R], object] | None = None,
     ) -> Awaitable[dict[str, int]]:
-        """As ``Transaction.restore_rows``. It begins when it is awaited; cancelled, it has changed nothing."""
+        """As ``Transaction.restore_rows``. It begins when it is awaited; cancelled, it has changed nothing.
+
+        It writes within a savepoint, so no other task may use the transaction meanwhile (``AsyncMisuse``).
+        """
     def _blocking(self) -> Transaction: ...
     def _in_thread(self, read: Callable[[], _T]) -> Awaitable[_T]: ...
     def savepoint(self, name: str | None = None) -> AsyncSavepoint:

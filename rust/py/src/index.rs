@@ -6,7 +6,7 @@ use aurora_engine::{
     CheckSpec, Commit, Index, IndexBuild, IndexOn, IndexSpec, LockWaiting, LockingCursor, OnDelete,
     ReferenceSpec, RowView, Stop, Table, TableSpec, Txn,
 };
-use aurora_page::{KEY_BYTES_MAX, KeyBuf, Schema};
+use aurora_page::{KEY_BYTES_MAX, KeyBuf, Lsn, Schema};
 use aurora_scan::expr::{ColumnName, Expr as Tree};
 use pyo3::prelude::*;
 use pyo3::types::PyTuple;
@@ -244,8 +244,8 @@ pub enum LockBy {
 pub struct IndexLock {
     get: IndexGet,
     waiting: LockWaiting,
-    /// Kept over the tries: the lock that one has waited for is the one that the next takes.
-    cursor: Option<ForkSafe<LockingCursor>>,
+    /// Kept over the tries: the lock that one has waited for is the one that the next takes. And where it began to read.
+    cursor: Option<(ForkSafe<LockingCursor>, Lsn)>,
     row: Option<RowView>,
 }
 
@@ -274,17 +274,20 @@ impl IndexLock {
     fn lock(&mut self, engine: &Engine, txn: &mut Txn) -> Tried<Option<RowView>> {
         let (table, index) = (&self.get.table.get().table, &self.get.index);
         let spec = index.range_of(table, &self.get.key)?;
-        let open = || {
-            ForkSafe::new(
-                LockingCursor::new(table.clone(), spec, self.waiting).by_index(index.clone()),
-            )
-        };
-        if self.row.is_none() {
-            self.row = self
-                .cursor
-                .get_or_insert_with(open)
-                .get_mut()
-                .next(engine, txn)?;
+        while self.row.is_none() {
+            let (cursor, began) = self.cursor.get_or_insert_with(|| {
+                let cursor = LockingCursor::new(table.clone(), spec.clone(), self.waiting);
+                (
+                    ForkSafe::new(cursor.by_index(index.clone())),
+                    txn.snapshot(),
+                )
+            });
+            self.row = cursor.get_mut().next(engine, txn)?;
+            if *began == txn.snapshot() {
+                break;
+            }
+            // Whoever was waited for may have given the values to another row.
+            self.cursor = None;
         }
         Ok(self.row.clone())
     }
