@@ -6,7 +6,6 @@ import shutil
 from functools import partial
 from typing import TYPE_CHECKING
 
-from benches.groups.commit16 import THREADS
 from benches.measure import interleave, median, paired_ratio, run_threads
 from benches.ours import Ours
 from benches.report import Budget, Row
@@ -15,6 +14,8 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from benches.groups import Context
+
+THREADS = 16
 
 
 def run(context: Context) -> Iterator[Row]:

@@ -1,44 +1,55 @@
-"""How long one-row commits take, 2,000 a second, while compaction, parallel queries or both run beside them."""
+"""How long one-row commits take, 2,000 a second, while compaction, parallel queries or both run beside them.
+
+What is compacted was written beforehand, so that compaction works all the time and nothing else does. A thread that
+writes many rows meanwhile is measured apart: commits wait for it at the interpreter's lock and in the commit section.
+"""
 
 from __future__ import annotations
 
 import random
 import threading
 import time
-from contextlib import ExitStack, contextmanager
+from contextlib import closing, contextmanager, nullcontext
 from typing import TYPE_CHECKING
 
 import aurora_engine as au
-from benches.measure import Sample, fresh, interleave, median, paired_ratio
+from benches.measure import Sample, fresh, median, paired_ratio
 from benches.ours import Ours
 from benches.report import Budget, Row
 from benches.tpch import KEYS, generate, pricing
+from benches.volumes import Note, batches
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
+    from pathlib import Path
 
     from benches.groups import Context
 
 COMMITS_PER_S = 2_000
 MANY = 1_000
 MANIES_PER_S = 20
-"""Calls of a thousand changed rows each: what background work is made of."""
+"""Calls of a thousand changed rows each."""
+CHURN = f"a thread that commits {MANY:,} rows {MANIES_PER_S} times a second"
 WIDE_ROWS = 200_000
-SLOT_S = 3.0
-"""Flushes and compactions come in bursts; a shorter slot may see none."""
+BACKLOG_ROWS = 40_000
+"""Of a kilobyte each: some seconds of compaction at six nodes."""
+SLOT_S = 2.0
+SLICE_S = 0.5
+"""Commits count as beside compaction if it has got on within their slice, and within the next."""
+CACHE_BYTES = 512 << 20
 SHARE = 0.2
 """Of the scale of the other groups: a query that takes some tenths of a second."""
 
 
 class Wide(au.Row, key="id"):
-    """A row that is changed to keep the background busy."""
+    """A row that is changed a thousand at a time."""
 
     id: int
     text: str
     number: float
 
 
-def paced(step: Callable[[int], object], per_s: float, seconds: float) -> Sample:
+def paced_ns(step: Callable[[int], object], per_s: float, seconds: float) -> list[int]:
     """Call `step` so many times a second; a call that is late is not waited for, and its lateness is not counted."""
     clock, latencies = time.perf_counter, []
     begin, first = clock(), fresh()
@@ -49,7 +60,12 @@ def paced(step: Callable[[int], object], per_s: float, seconds: float) -> Sample
         before = clock()
         step(first + n)
         latencies.append(int((clock() - before) * 1e9))
-    return Sample.of(latencies, clock() - begin)
+    return latencies
+
+
+def p99_us(latencies_ns: list[int]) -> float:
+    """Return what one call in a hundred takes at least."""
+    return Sample.of(latencies_ns, 1).p99_us
 
 
 @contextmanager
@@ -75,53 +91,67 @@ def looping(step: Callable[[], object]) -> Iterator[None]:
         raise errors[0]
 
 
+def _leave_backlog(path: Path) -> None:
+    """Write rows while the background may flush them, and compact next to nothing."""
+    with au.open(path, background_bytes_per_s=1 << 20) as db:
+        notes = db.create_table("notes", Note, exist_ok=True)
+        for batch in batches(BACKLOG_ROWS, seed=fresh()):
+            db.upsert_many(notes, batch)
+
+
+def _while_it_compacts(ours: Ours) -> list[int]:
+    """Commit until the backlog is gone."""
+    slices, compacted = list[list[int]](), -1
+    while (now := ours.db.status().background.compacted_bytes) > compacted:
+        compacted = now
+        slices.append(paced_ns(ours.committer(0, 1), COMMITS_PER_S, SLICE_S))
+    busy = [ns for latencies in slices[:-2] for ns in latencies]
+    if not busy:
+        raise AssertionError(f"expected compaction for more than {SLICE_S} s, got {compacted} bytes of it")
+    return busy
+
+
+def _round(path: Path, seconds: float) -> dict[str, tuple[float, float]]:
+    """Return the p99 beside each kind of work, and the quiet one next to it."""
+    found = {}
+    for with_query in (False, True):
+        _leave_backlog(path)
+        with closing(Ours(path, rows=0, cache_bytes=CACHE_BYTES)) as ours:
+            query = pricing(ours.db.scan(ours.db.table("lines"))).to_arrow
+            with looping(query) if with_query else nullcontext():
+                compacting = p99_us(_while_it_compacts(ours))
+            quiet = p99_us(paced_ns(ours.committer(0, 1), COMMITS_PER_S, seconds))
+            with looping(query if with_query else _churn(ours.db)):
+                beside = p99_us(paced_ns(ours.committer(0, 1), COMMITS_PER_S, seconds))
+        found["compaction and Q1" if with_query else "compaction"] = compacting, quiet
+        found["Q1" if with_query else CHURN] = beside, quiet
+    return found
+
+
+def _churn(db: au.Cluster) -> Callable[[], None]:
+    wide, dice = db.table("wide", Wide), random.Random(fresh())
+
+    def churn() -> None:
+        began = time.perf_counter()
+        keys = dice.sample(range(WIDE_ROWS), MANY)
+        db.upsert_many(wide, [Wide(key, f"text {key}", dice.random()) for key in keys])
+        time.sleep(max(0.0, began + 1 / MANIES_PER_S - time.perf_counter()))
+
+    return churn
+
+
 def run(context: Context) -> Iterator[Row]:
-    """Take turns between quiet and busy slots; say how much was compacted meanwhile."""
-    data = generate("lineitem", context.folder, context.scale * SHARE)
-    ours = Ours(context.folder / "ours", cache_bytes=512 << 20)
-    db, dice = ours.db, random.Random(1)
-    try:
-        lines = db.create_table("lines", data, key=KEYS["lineitem"])
-        db.load(lines, data, show_progress=False)
-        wide = db.create_table("wide", Wide)
-        db.load(wide, (Wide(i, f"text {i}", i / 3) for i in range(WIDE_ROWS)), show_progress=False)
-        commit = ours.committer(0, 1)
-
-        def churn() -> None:
-            began = time.perf_counter()
-            keys = dice.sample(range(WIDE_ROWS), MANY)
-            db.upsert_many(wide, [Wide(key, f"text {key}", dice.random()) for key in keys])
-            time.sleep(max(0.0, began + 1 / MANIES_PER_S - time.perf_counter()))
-
-        def query() -> None:
-            pricing(db.scan(lines)).to_arrow()
-
-        def slot(*beside: Callable[[], object]) -> Sample:
-            with ExitStack() as stack:
-                for step in beside:
-                    stack.enter_context(looping(step))
-                return paced(commit, COMMITS_PER_S, max(context.seconds, SLOT_S))
-
-        before = db.status().background.compacted_bytes
-        results = interleave(
-            {
-                "quiet": slot,
-                "compaction": lambda: slot(churn),
-                "Q1": lambda: slot(query),
-                "compaction and Q1": lambda: slot(churn, query),
-            },
-            context.rounds,
-        )
-        compacted = db.status().background.compacted_bytes - before
-        if db.scan(lines).agg(n=au.count()).to_dicts() != [{"n": data.height}] or db.get(wide, 0) is None:
-            raise AssertionError("rows were lost")
-    finally:
-        ours.close()
-    quiet = [sample.p99_us for sample in results.pop("quiet")]
-    for what, samples in results.items():
-        busy = [sample.p99_us for sample in samples]
-        note = f"{compacted / 1e6:.0f} MB were compacted in all slots together" if "compaction" in what else ""
+    """Take turns between busy and quiet slots."""
+    data, path = generate("lineitem", context.folder, context.scale * SHARE), context.folder / "ours"
+    with closing(Ours(path)) as ours:
+        db = ours.db
+        db.load(db.create_table("lines", data, key=KEYS["lineitem"]), data, show_progress=False)
+        rows = (Wide(i, f"text {i}", i / 3) for i in range(WIDE_ROWS))
+        db.load(db.create_table("wide", Wide), rows, show_progress=False)
+    rounds = [_round(path, max(context.seconds, SLOT_S)) for _ in range(context.rounds)]
+    for what in ("compaction", "Q1", "compaction and Q1", CHURN):
+        busy, quiet = zip(*(found[what] for found in rounds), strict=True)
         yield Row(
-            "busy", f"commit p99 at {COMMITS_PER_S:,}/s while {what} runs", median(busy), "us", "quiet",
-            median(quiet), paired_ratio(busy, quiet), Budget("<=", 3), note,
+            "busy", f"commit p99 at {COMMITS_PER_S:,}/s beside {what}", median(busy), "us", "quiet",
+            median(quiet), paired_ratio(busy, quiet), None if what == CHURN else Budget("<=", 3),
         )  # fmt: skip

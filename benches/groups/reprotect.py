@@ -9,7 +9,7 @@ import time
 from typing import TYPE_CHECKING
 
 import aurora_engine as au
-from benches.groups.busy import paced
+from benches.groups.busy import p99_us, paced_ns
 from benches.measure import Sample, median, paired_ratio
 from benches.ours import Ours
 from benches.report import Budget, Row
@@ -47,6 +47,10 @@ def _repaired(db: au.Cluster) -> int:
     return sum(event.what == "node repaired" for event in db.events())
 
 
+def _state(db: au.Cluster) -> str:
+    return next(node.state for node in db.status().nodes if node.path == NODE)
+
+
 def _lose(folder: Path, aside: Path) -> None:
     """Take the node away at once. Its bytes go later: a disk that is told of each freed block makes writers wait."""
     folder.rename(aside)
@@ -58,11 +62,11 @@ def _until_whole(db: au.Cluster, before: int) -> tuple[float, float]:
     """Return how long the node was filled, and how long until it was whole since it was gone."""
     lost, filling = time.perf_counter(), float("nan")
     while _repaired(db) == before:
-        node = next(node for node in db.status().nodes if node.path == NODE)
-        if node.state == "repairing" and filling != filling:
+        # Not asked once it is known: a hundred statuses a second would take a good part of a core.
+        if filling != filling and _state(db) == "repairing":
             filling = time.perf_counter()
         if time.perf_counter() - lost > LIMIT_S:
-            raise TimeoutError(f"expected {NODE} whole within {LIMIT_S:.0f} s, got {node}")
+            raise TimeoutError(f"expected {NODE} whole within {LIMIT_S:.0f} s, got it {_state(db)}")
         time.sleep(TURN_S)
     done = time.perf_counter()
     return done - (lost if filling != filling else filling), done - lost
@@ -72,14 +76,8 @@ def _commits_until(stop: threading.Event, ours: Ours) -> Sample:
     """Commit at the same rate until told to stop, in slots that are put together."""
     latencies: list[int] = []
     step, begin = ours.committer(0, 1), time.perf_counter()
-
-    def timed(n: int) -> None:
-        before = time.perf_counter_ns()
-        step(n)
-        latencies.append(time.perf_counter_ns() - before)
-
     while not stop.is_set():
-        paced(timed, COMMITS_PER_S, 0.1)
+        latencies += paced_ns(step, COMMITS_PER_S, 0.1)
     return Sample.of(latencies, time.perf_counter() - begin)
 
 
@@ -107,7 +105,7 @@ def run(context: Context) -> Iterator[Row]:
         for _ in range(max(1, min(3, context.rounds))):
             moved = _bytes(cluster / NODE)
             copies.append(moved / 1e6 / _copy(cluster / NODE, context.folder / "copied"))
-            quiet.append(paced(ours.committer(0, 1), COMMITS_PER_S, QUIET_S).p99_us)
+            quiet.append(p99_us(paced_ns(ours.committer(0, 1), COMMITS_PER_S, QUIET_S)))
             (filled_s, whole_s), beside = _while_it_is_repaired(ours, cluster / NODE, context.folder / "lost")
             speeds.append(moved / 1e6 / filled_s)
             whole.append(whole_s)

@@ -29,5 +29,5 @@ def run(context: Context) -> Iterator[Row]:
     note = f"all of the process, Python too: {used['opened']:.0f} MB opened, {used['peak']:.0f} MB at the peak"
     yield Row("rss", what, used["peak"] - CACHE_BYTES / 1e6, "MB", budget=Budget("<=", 100, "ours"), note=note)
     over = used["queried"] - CACHE_BYTES / 1e6
-    note = "queries keep leaves in a cache of their own, as large as the buffer pool"
+    note = "queries keep leaves in what the buffer pool does not use"
     yield Row("rss", f"{what}, after a query", over, "MB", budget=Budget("<=", 100, "ours"), note=note)
