@@ -74,6 +74,8 @@ pub(crate) fn copy_blob_in_turn(
             .blob_part(blob, layout.pages())
             .map_err(Uncopied::Giver)?;
     }
-    writer.finish(&layout, epoch).map_err(Uncopied::Taker)?;
+    writer
+        .finish_checked(&layout, epoch)
+        .map_err(Uncopied::Taker)?;
     Ok(bytes)
 }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use aurora_page::{Lsn, PageId, canonical};
 use aurora_proto::{Accepted, Ack, Job, NodeSet, Refuse};
 use aurora_redo::{BlobId, History, Op, PgBatch, PgId, Record};
-use aurora_store::{Export, LogEntry, StoreError, Ticket};
+use aurora_store::{Export, LogEntry, PageChain, StoreError, Ticket};
 use parking_lot::MutexGuard;
 
 use crate::Error;
@@ -24,6 +24,8 @@ const PEERS_MAX: usize = 3;
 const FULL_MIN: usize = 2;
 /// Pages of a chunk that are compared with a peer's: all of them, unless they are nearly empty.
 const COMPARED_MAX: usize = 4096;
+/// Of pages that are nothing but a part of a blob, which is read back and compared as a whole, one in so many.
+const LOADED_COMPARED_EVERY: usize = 16;
 
 /// How far a hydration is.
 #[derive(Clone)]
@@ -275,9 +277,12 @@ impl Hydration<'_> {
             .blobs
             .iter()
             .try_for_each(|blob| self.compare_blob(*blob))?;
+        let (loaded, changed): (Vec<_>, Vec<_>) =
+            export.chains.iter().partition(|chain| is_as_loaded(chain));
         // Pages with hardly anything on them are many to a chunk: some of those, evenly.
-        let every = export.chains.len().div_ceil(COMPARED_MAX).max(1);
-        for chain in export.chains.iter().step_by(every) {
+        let every = changed.len().div_ceil(COMPARED_MAX).max(1);
+        let loaded = loaded.into_iter().step_by(LOADED_COMPARED_EVERY);
+        for chain in changed.into_iter().step_by(every).chain(loaded) {
             give_way();
             let page = chain.page;
             let ours = self.to.store.materialise(page, at, &history);
@@ -446,6 +451,12 @@ impl Hydration<'_> {
 /// A copy that has nothing, or lacks what may have been collected, gets pages; any other gets records. A tail with nothing may get all there are.
 pub(crate) fn by_pages(job: &Job, tails: NodeSet) -> bool {
     job.pages || job.after.is_none() && !tails.contains(job.to)
+}
+
+/// Whether all that there is of a page is its place in a blob.
+fn is_as_loaded(chain: &PageChain) -> bool {
+    chain.images.is_empty()
+        && matches!(&chain.records[..], [only] if Op::blob_in(&only.op).is_some())
 }
 
 /// The blobs that records refer to, each once where its references follow one another.

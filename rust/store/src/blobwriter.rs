@@ -16,7 +16,7 @@ use aurora_redo::BlobId;
 use bytes::Bytes;
 
 use crate::blob::Blobs;
-use crate::blobfile::{HEAD_BYTES, Head};
+use crate::blobfile::{Blob, HEAD_BYTES, Head};
 use crate::disk::{DiskFile, OpenMode};
 use crate::error::StoreError;
 use crate::layer::frame;
@@ -123,7 +123,26 @@ impl BlobWriter {
 
     /// Makes the blob durable and gives it its name, once everything that was laid out is written. `epoch` is the volume epoch of the load,
     /// as it is now: under an older one the blob could be collected before a record refers to it.
-    pub fn finish(mut self, layout: &BlobLayout, epoch: u64) -> Result<PersistedBlob, StoreError> {
+    pub fn finish(self, layout: &BlobLayout, epoch: u64) -> Result<PersistedBlob, StoreError> {
+        self.put_ends(layout, epoch)?;
+        self.publish()
+    }
+
+    /// The same, but it gets no name unless every page is read back with its checksum.
+    pub fn finish_checked(
+        self,
+        layout: &BlobLayout,
+        epoch: u64,
+    ) -> Result<PersistedBlob, StoreError> {
+        self.put_ends(layout, epoch)?;
+        let blob = Blob::open(&**self.blobs.disk(), self.temp.clone())?;
+        let mut pages = (0..layout.pages).filter_map(|index| blob.page(index));
+        pages.try_for_each(|page| page.map(drop))?;
+        self.publish()
+    }
+
+    /// Writes the table behind the pages, and the head before them.
+    fn put_ends(&self, layout: &BlobLayout, epoch: u64) -> Result<(), StoreError> {
         let mut table = Vec::new();
         frame::put_block(&mut table, &layout.table, true);
         self.put(&table, layout.end)?;
@@ -135,7 +154,10 @@ impl BlobWriter {
             table_len: table.len() as u32,
             digest: layout.digest,
         };
-        self.put(&head.encode(), 0)?;
+        self.put(&head.encode(), 0)
+    }
+
+    fn publish(mut self) -> Result<PersistedBlob, StoreError> {
         let durable = !planted::is(Fault::BlobNotSynced);
         if durable {
             self.sync()?;
@@ -151,6 +173,29 @@ impl Drop for BlobWriter {
         if !self.has_name {
             // Also removed at the next open; failing to remove it now changes nothing.
             let _ = self.blobs.disk().remove_file(&self.temp);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::disk::Disk;
+    use crate::memdisk::MemDisk;
+
+    #[test]
+    fn a_blob_that_does_not_read_back_gets_no_name() {
+        let (disk, dir) = (Arc::new(MemDisk::new()), PathBuf::from("/blobs"));
+        disk.create_dir_all(&dir).unwrap();
+        let blobs = Arc::new(Blobs::new(disk, dir));
+        for is_sound in [false, true] {
+            let writer = BlobWriter::new(blobs.clone(), NodeId(0), BlobId(1)).unwrap();
+            let mut layout = BlobLayout::default();
+            let mut part = layout.add(&[Bytes::from(vec![7; 100])]);
+            part.bytes[50] ^= u8::from(!is_sound);
+            writer.write(&part).unwrap();
+            assert_eq!(writer.finish_checked(&layout, 1).is_ok(), is_sound);
+            assert_eq!(blobs.has(BlobId(1)), is_sound);
         }
     }
 }
