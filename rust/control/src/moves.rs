@@ -128,7 +128,9 @@ impl Mover {
         if facts == self.facts && !is_used_up && !misses_one {
             return;
         }
-        let mut planned = rebalance_volume(manifest, facts.leaving).unwrap_or_default();
+        let mut planned = rebalance_volume(manifest, facts.leaving)
+            .or_else(|_| rebalance_volume(manifest, manifest.draining()))
+            .unwrap_or_default();
         planned.retain(|next| !nodes.mute.contains(next.to));
         *self = Mover {
             planned,

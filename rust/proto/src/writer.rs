@@ -264,7 +264,9 @@ impl Writer {
     pub fn poll_send(&mut self) -> Option<Arc<PgBatch>> {
         let number = self.dirty.pop_front()?;
         let pg = &mut self.pgs[number as usize];
-        let records = std::mem::take(&mut pg.pending);
+        let mut records = std::mem::take(&mut pg.pending);
+        // Copies in this process keep the very batch until their next flush, and one record has room for four.
+        records.shrink_to_fit();
         let batch = Arc::new(PgBatch {
             pg: PgId(number),
             epoch: self.epoch,

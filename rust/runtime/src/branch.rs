@@ -116,11 +116,9 @@ impl Branching<'_> {
     pub(crate) fn complete(&self) -> Vec<(NodeId, u64)> {
         let volume = &self.shared.volume;
         let has_all = |node: &&Arc<Node>| {
-            node.has_log()
-                && node.with_copies(|copies| {
-                    let mut copies = copies.iter();
-                    copies.all(|copy| copy.scl() >= volume.tail(copy.state().pg))
-                })
+            // Not under the lock of the copies, which is taken under the writer's.
+            let is_complete = |pg: &PgId| node.has_upto(*pg, volume.tail(*pg));
+            node.has_log() && node.groups().iter().all(is_complete)
         };
         let nodes = volume.nodes();
         let complete = nodes.iter().filter(has_all);

@@ -35,6 +35,8 @@ use crate::volume::GONE;
 pub(crate) const TICK: Duration = Duration::from_millis(100);
 /// A device's log is put into layers when it has grown to this, so that opening never has more than 64 MiB to read.
 const FLUSH_AT_BYTES: u64 = 40 << 20;
+/// Or when its records weigh so much in memory, where a small one takes several times what it takes in the log.
+const FLUSH_AT_MEMORY_BYTES: u64 = 6 << 20;
 /// Scrub reads this share of the background budget.
 const SCRUB_SHARE: u64 = 16;
 /// The collection floor is moved this often: each move is a compare-and-swap of the manifest. A window shorter than a few times
@@ -103,6 +105,13 @@ impl Maintenance {
         self.jobs.lock().retain(|repair| repair.job.to != node);
     }
 
+    /// The same of one copy: the next one of its group at that node begins with nothing.
+    pub(crate) fn forget_job(&self, node: NodeId, pg: PgId) {
+        self.jobs
+            .lock()
+            .retain(|repair| (repair.job.to, repair.job.pg) != (node, pg));
+    }
+
     pub(crate) fn status(&self) -> BackgroundStatus {
         let get = |counter: &AtomicU64| counter.load(Ordering::Relaxed);
         BackgroundStatus {
@@ -130,6 +139,8 @@ struct Turn {
     started: Instant,
     scrub_next: usize,
     repairs: Budget,
+    /// The nodes that did not answer at the last look.
+    mute: NodeSet,
     short: Short,
     survey: Survey,
 }
@@ -145,6 +156,7 @@ impl Shared {
             started: now,
             scrub_next: 0,
             repairs: Budget::default(),
+            mute: NodeSet::EMPTY,
             short: Short::default(),
             survey: Survey::default(),
         };
@@ -193,6 +205,11 @@ impl Shared {
         self.change_geometry()
             .and_then(|()| self.rearrange())
             .unwrap_or_else(|error| self.maintenance.note(error));
+        let mute = self.volume.mute();
+        if std::mem::replace(&mut turn.mute, mute) != mute {
+            // Other groups may have the fewest copies now.
+            self.queue(Vec::new());
+        }
         let repaired = self.repair_some(turn.repairs.grant(budget));
         turn.repairs.spend(repaired);
         self.warm_some();
@@ -219,7 +236,10 @@ impl Shared {
             .unwrap_or_else(|error| self.maintenance.note(error));
         // Repairs come first, and do not keep layers from being merged.
         self.rewrite(budget.saturating_sub(repaired).max(budget / 2));
-        self.scrub(budget / SCRUB_SHARE, turn);
+        if repaired == 0 {
+            // A copy that is known to be missing comes before the search for damage.
+            self.scrub(budget / SCRUB_SHARE, turn);
+        }
         !turn.repairs.is_overdrawn() && repaired > 0
     }
 
@@ -299,12 +319,20 @@ impl Shared {
                     }
                 }
             }
-            if (soon || device.log().used_bytes() >= FLUSH_AT_BYTES)
+            if (soon || self.is_flush_due(device))
                 && let Err(error) = self.flush(device)
             {
                 self.maintenance.note(error);
             }
         }
+    }
+
+    fn is_flush_due(&self, device: &Device) -> bool {
+        let is_full = |node: &Arc<Node>| {
+            device.nodes().contains(node.id())
+                && node.store.unflushed_bytes() >= FLUSH_AT_MEMORY_BYTES
+        };
+        device.log().used_bytes() >= FLUSH_AT_BYTES || self.living().iter().any(is_full)
     }
 
     /// Puts what the nodes of a device hold in memory into layers, then gives up that part of the log.

@@ -118,6 +118,7 @@ impl Shared {
     }
 
     fn drop_copy(&self, pg: PgId, node: NodeId) {
+        self.maintenance.forget_job(node, pg);
         if let Some(node) = self.volume.node(node) {
             node.with_copies(|copies| copies.remove(pg));
             node.store.leave([pg]);
@@ -159,5 +160,48 @@ impl Shared {
                 self.queue(jobs);
             }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::node::Node;
+    use crate::{Cluster, OpenOptions};
+
+    const GROUP: PgId = PgId(0);
+
+    /// As when a move to the node is given up and begun again.
+    fn begin_again(shared: &Shared, node: &Node) {
+        shared.drop_copy(GROUP, node.id());
+        assert!(shared.volume.forget([node.id()].into_iter().collect()));
+        node.add_copy(GROUP, shared.volume.epoch(), &shared.volume.history());
+    }
+
+    /// It counted for the empty copy, in quorums and for reads. Found by the simulator (`managed`, seed 101).
+    #[test]
+    fn the_late_acknowledgement_of_a_dropped_copy_counts_for_nothing() {
+        let cluster = Cluster::open(OpenOptions::memory()).unwrap();
+        let shared = cluster.shared();
+        let (_work, node) = (shared.working().unwrap(), shared.living().swap_remove(5));
+        let late = node.with_copies(|copies| copies.get(GROUP).unwrap().ack());
+        let counts = || shared.volume.readable(GROUP, late.scl).contains(node.id());
+        assert!(counts());
+        begin_again(shared, &node);
+        shared.volume.acknowledge_one(&node, late);
+        assert!(!counts());
+    }
+
+    /// It went on in the middle for the next copy, which passed for complete without the first pages. Found in review.
+    #[test]
+    fn the_repair_of_a_dropped_copy_ends() {
+        let cluster = Cluster::open(OpenOptions::memory()).unwrap();
+        let shared = cluster.shared();
+        let (_work, node) = (shared.working().unwrap(), shared.living().swap_remove(5));
+        begin_again(shared, &node);
+        shared.queue(shared.jobs_for(&node));
+        assert!(shared.maintenance.repairs_group(node.id(), GROUP));
+        begin_again(shared, &node);
+        assert!(!shared.maintenance.repairs_group(node.id(), GROUP));
     }
 }

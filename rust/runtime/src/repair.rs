@@ -89,8 +89,6 @@ impl Shared {
     /// Goes on with repairs until about `budget` bytes have been moved or a tick is over; gives the bytes. One of a group that has
     /// little takes no time, and there may be thousands.
     pub(crate) fn repair_some(&self, budget: u64) -> u64 {
-        // Put in order again: a node may have fallen silent since they were queued.
-        self.queue(Vec::new());
         let begun = Instant::now();
         let mut moved = 0;
         while moved < budget && begun.elapsed() < TICK && !self.is_closed() {

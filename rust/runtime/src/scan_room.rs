@@ -16,7 +16,7 @@ impl Shared {
 
     /// Has scans give back what the pool has come to use.
     pub(crate) fn fit_scan_cache(&self) {
-        if self.scans.bytes() > ROOM_BYTES_MIN {
+        if self.options.scan_cache_bytes.is_none() && self.scans.bytes() > ROOM_BYTES_MIN {
             self.scans.fit(self.scan_room());
         }
     }

@@ -854,8 +854,9 @@ impl EmbeddedVolume {
         if self.counting.load(Ordering::Acquire) != COUNTS {
             return;
         }
-        // Under the lock: what a lost node has said must not count for the one that is made in its place.
-        for (_, ack) in acks.iter().filter(|(node, _)| node.has_log()) {
+        // Under the lock: what a lost node or a dropped copy has said must not count for the one that is made in its place.
+        let holds = |(node, ack): &&(&Node, Ack)| node.has_log() && node.has_upto(ack.pg, ack.scl);
+        for (_, ack) in acks.iter().filter(holds) {
             writer.on_ack(ack.node, ack);
         }
         let fenced = writer.fenced_by();

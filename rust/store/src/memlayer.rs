@@ -89,15 +89,14 @@ impl MemLayer {
     /// All records that `keep` wants, in order of page, LSN, origin.
     pub(crate) fn sorted(&self, keep: impl Fn(&Record) -> bool) -> Vec<Record> {
         let batches = self.batches();
-        let mut records: Vec<Record> = batches
+        let mut records: Vec<&Record> = batches
             .iter()
             .flat_map(|b| b.records.iter())
             .filter(|r| keep(r))
-            .cloned()
             .collect();
-        records.sort_by_key(key_of);
+        records.sort_by_key(|r| key_of(r));
         records.dedup_by_key(|r| key_of(r));
-        records
+        records.into_iter().cloned().collect()
     }
 
     /// Calls `each` for every record, in no order.
