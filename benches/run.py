@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import argparse
 import importlib
+import os
 import shutil
 import sys
 import tempfile
@@ -70,6 +71,8 @@ def main() -> int:
             )
         finally:
             shutil.rmtree(folder, ignore_errors=True)
+            # The next group is not to wait for the disk to give up this one's files.
+            os.sync()
     print(report.table(rows))
     notes = [f"- {row.what}: {row.note}" for row in rows if row.note]
     print("\n".join(["", *notes, "", report.summary(rows)]))

@@ -31,11 +31,11 @@ MANIES_PER_S = 20
 """Calls of a thousand changed rows each."""
 CHURN = f"a thread that commits {MANY:,} rows {MANIES_PER_S} times a second"
 WIDE_ROWS = 200_000
-BACKLOG_ROWS = 40_000
+BACKLOG_ROWS = 15_000
 """Of a kilobyte each: some seconds of compaction at six nodes."""
 SLOT_S = 2.0
 SLICE_S = 0.5
-"""Commits count as beside compaction if it has got on within their slice, and within the next."""
+BEGINS_WITHIN_S = 30
 CACHE_BYTES = 512 << 20
 SHARE = 0.2
 """Of the scale of the other groups: a query that takes some tenths of a second."""
@@ -100,15 +100,17 @@ def _leave_backlog(path: Path) -> None:
 
 
 def _while_it_compacts(ours: Ours) -> list[int]:
-    """Commit until the backlog is gone."""
-    slices, compacted = list[list[int]](), -1
-    while (now := ours.db.status().background.compacted_bytes) > compacted:
-        compacted = now
-        slices.append(paced_ns(ours.committer(0, 1), COMMITS_PER_S, SLICE_S))
-    busy = [ns for latencies in slices[:-2] for ns in latencies]
-    if not busy:
-        raise AssertionError(f"expected compaction for more than {SLICE_S} s, got {compacted} bytes of it")
-    return busy
+    """Commit until the backlog is gone; return the latencies of the slices in which compaction got on."""
+    busy, compacted, deadline = list[int](), 0, time.monotonic() + BEGINS_WITHIN_S
+    while True:
+        latencies = paced_ns(ours.committer(0, 1), COMMITS_PER_S, SLICE_S)
+        before, compacted = compacted, ours.db.status().background.compacted_bytes
+        if compacted > before:
+            busy += latencies
+        elif busy:
+            return busy
+        elif time.monotonic() > deadline:
+            raise TimeoutError(f"expected compaction within {BEGINS_WITHIN_S} s, got none")
 
 
 def _round(path: Path, seconds: float) -> dict[str, tuple[float, float]]:

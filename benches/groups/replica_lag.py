@@ -66,7 +66,7 @@ def run(context: Context) -> Iterator[Row]:
     for rate in (1_000, 10_000):
         for replicas in (1, 15):
             path = context.folder / f"{rate}-{replicas}"
-            p50, p99, reached = _measure(path, replicas, rate, max(2.0, context.seconds))
+            p50, p99, reached = _measure(path, replicas, rate, max(2.0, context.seconds) * context.rounds)
             what = f"replica lag p99, {rate:,} commits/s, {replicas} replica{'s' if replicas > 1 else ''}"
             note = f"p50 {p50:.2f} ms; {reached:,.0f} commits/s reached; the slowest replica; the sync is in it"
             yield Row("replica_lag", what, p99, "ms", budget=Budget("<=", LAG_MS_MAX, "ours"), note=note)

@@ -6,6 +6,7 @@ import shutil
 import subprocess
 import threading
 import time
+from contextlib import closing
 from typing import TYPE_CHECKING
 
 import aurora_engine as au
@@ -37,6 +38,7 @@ def _bytes(folder: Path) -> int:
 def _copy(source: Path, target: Path) -> float:
     """Return how long the disk takes to copy a node's directory, until it is as durable as a repair."""
     shutil.rmtree(target, ignore_errors=True)
+    subprocess.run(["sync", "--file-system", source], check=True)
     begin = time.perf_counter()
     subprocess.run(["cp", "-r", source, target], check=True)
     subprocess.run(["sync", "--file-system", target], check=True)
@@ -99,19 +101,19 @@ def run(context: Context) -> Iterator[Row]:
     """Lose the node once a round, with commits quiet before and going on meanwhile."""
     cluster, size = context.folder / "ours", min(LARGE_GB, context.volume_gb)
     fill(cluster, int(size * 1e9))
-    ours = Ours(cluster, background_bytes_per_s=4 << 30)
+    Ours(cluster).close()
     speeds, copies, quiet, busy, whole = [list[float]() for _ in range(5)]
-    try:
-        for _ in range(max(1, min(3, context.rounds))):
-            moved = _bytes(cluster / NODE)
-            copies.append(moved / 1e6 / _copy(cluster / NODE, context.folder / "copied"))
+    for _ in range(context.rounds):
+        moved = _bytes(cluster / NODE)
+        copies.append(moved / 1e6 / _copy(cluster / NODE, context.folder / "copied"))
+        # Under the default limit: without one, scrub would make it far from quiet.
+        with closing(Ours(cluster, rows=0)) as ours:
             quiet.append(p99_us(paced_ns(ours.committer(0, 1), COMMITS_PER_S, QUIET_S)))
+        with closing(Ours(cluster, rows=0, background_bytes_per_s=4 << 30)) as ours:
             (filled_s, whole_s), beside = _while_it_is_repaired(ours, cluster / NODE, context.folder / "lost")
-            speeds.append(moved / 1e6 / filled_s)
-            whole.append(whole_s)
-            busy.append(beside.p99_us)
-    finally:
-        ours.close()
+        speeds.append(moved / 1e6 / filled_s)
+        whole.append(whole_s)
+        busy.append(beside.p99_us)
     what = f"re-protection of a node of {size:g} GB"
     note = f"{median(whole):.1f} s from the loss to whole, a second of it waited; without the default limit of 64 MiB/s"
     ratio = paired_ratio(speeds, copies)
