@@ -36,7 +36,7 @@ pub(crate) const TICK: Duration = Duration::from_millis(100);
 /// A device's log is put into layers when it has grown to this, so that opening never has more than 64 MiB to read.
 const FLUSH_AT_BYTES: u64 = 40 << 20;
 /// Or when its records weigh so much in memory, where a small one takes several times what it takes in the log.
-const FLUSH_AT_MEMORY_BYTES: u64 = 6 << 20;
+const FLUSH_AT_MEMORY_BYTES: u64 = 4 << 20;
 /// Scrub reads this share of the background budget.
 const SCRUB_SHARE: u64 = 16;
 /// The collection floor is moved this often: each move is a compare-and-swap of the manifest. A window shorter than a few times

@@ -17,6 +17,7 @@ use aurora_store::ScanPage;
 use parking_lot::{Condvar, Mutex};
 
 use crate::Error;
+use crate::courtesy::give_way;
 use crate::node::Node;
 
 /// Whoever waits looks up after so long without a page.
@@ -73,6 +74,7 @@ impl Reading {
             history,
         } = &self.batch;
         for page in pages {
+            give_way();
             let began = Instant::now();
             if !node.answers() {
                 return;
