@@ -1243,6 +1243,7 @@ class Cluster:
         restore_rest: tuple[str, bytes | None] | None = None,
         restore_bytes_per_s: int | None = None,
         tails: bool | None = None,
+        repair_across_zones: bool = False,
     ) -> Self: ...
     def close(self) -> None:
         """Ends the cluster and gives its directory free. Commits that were acknowledged are durable already."""

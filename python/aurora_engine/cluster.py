@@ -150,6 +150,7 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
     tails: bool | None = None,
     window: dt.timedelta | None = None,
     nodes: Sequence[tuple[str, str | os.PathLike[str]]] | None = None,
+    repair_across_zones: bool = False,
     background_bytes_per_s: int = 64 * MIB,
     parallel_query: Literal["off", "auto", "force"] = "auto",
     instance_class: str | None = None,
@@ -187,7 +188,10 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
         nodes: Availability Zone and directory of each node, two per zone: put them on six disks. With more, up to 60,
             each has a part. A relative directory is one below ``path``. They need not be given again; ``add_node``,
             ``drain_node`` and ``remove_node`` change them.
-        background_bytes_per_s: What compaction and scrub may read and write per second.
+        repair_across_zones: Where a node is away for long and its zone has no other, a spare node of another zone takes
+            its copies until it has. Writes then bear the loss of two nodes again, but a commit may be lost with the
+            zone that has three copies and one node more. ``status().fault_domains`` says so.
+        background_bytes_per_s: What compaction, scrub and repair may read and write per second.
         parallel_query: Whether the storage nodes run queries: never, when it pays, or always.
         instance_class: What the instance is, such as ``db.r6g.large``: it gives ``cache_bytes`` unless that is given,
             and ``db.t2`` and ``db.t3`` run no parallel query.
@@ -235,8 +239,8 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
         ("volume_bytes_max", volume_bytes_max), ("scan_cache_bytes", scan_cache_bytes),
     ):  # fmt: skip
         _check_size(option, size)
-    if tails is not None and not isinstance(tails, bool):
-        raise _refused("tails", "True or False", repr(tails))
+    _check_flag("tails", False if tails is None else tails)
+    _check_flag("repair_across_zones", repair_across_zones)
     if window is not None and not isinstance(window, dt.timedelta):
         raise _refused("window", "a datetime.timedelta", window)
     if not isinstance(detection, dt.timedelta) or detection < DETECTION_MIN:
@@ -259,6 +263,7 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
         tails=tails,
         window_s=None if window is None else window.total_seconds(),
         nodes=placed,
+        repair_across_zones=repair_across_zones,
         background_bytes_per_s=background_bytes_per_s,
         replicas=replicas,
         detection_s=detection.total_seconds(),
@@ -1006,6 +1011,11 @@ def check_retries(retries: int) -> None:
 def _refused(option: str, expected: str, got: object) -> InvalidOption:
     said = got if isinstance(got, str) else f"{type(got).__name__} {got!r}"
     return InvalidOption(f"option {option}: expected {expected}, got {said}", option=option, expected=expected, got=got)
+
+
+def _check_flag(option: str, flag: object) -> None:
+    if not isinstance(flag, bool):
+        raise _refused(option, "True or False", repr(flag))
 
 
 def _check_size(option: str, size: object) -> None:

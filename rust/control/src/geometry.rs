@@ -10,6 +10,8 @@
 use aurora_proto::{Manifest, NodeId, NodeSet};
 use aurora_redo::PgId;
 
+use crate::displaced::displaced_groups;
+
 /// What is to be done about zones.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Geometry {
@@ -63,7 +65,8 @@ pub fn geometry(
     let nodes = of_zone(zone);
     // With a second zone away as well nothing can be written, whatever counts.
     let only = away.all(|other| other == zone);
-    let possible = only && manifest.without_zone(nodes).is_ok();
+    // With three copies in a zone, what is left could be a quorum within that zone.
+    let possible = only && displaced_groups(manifest) == 0 && manifest.without_zone(nodes).is_ok();
     possible.then(|| Geometry::Narrow {
         zone: zone.clone(),
         nodes,

@@ -4,6 +4,7 @@
 //! |---|---|
 //! | [`backup`] | which objects of a backup a moment needs, and which may be deleted |
 //! | [`balance`] | which instance a reader's connection goes to |
+//! | [`displaced`] | where a copy goes whose zone has too few nodes left, and when it comes back |
 //! | [`geometry`] | whether writes need four of six, or three of four while a zone is away |
 //! | [`growth`] | when the volume gets its next segment |
 //! | [`health`] | how many healthy copies the groups have, for a status |
@@ -17,6 +18,7 @@
 pub mod backup;
 pub mod balance;
 mod cover;
+pub mod displaced;
 pub mod geometry;
 pub mod growth;
 pub mod health;

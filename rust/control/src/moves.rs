@@ -6,9 +6,12 @@
 //! 3. Fill newcomers, and drop the copies that have left.
 //! 4. Let no acknowledgement of a dropped copy reach the writer once its node gets the group again: it would count for the empty copy.
 
+use std::collections::BTreeSet;
+
 use aurora_proto::{Manifest, Membership, NodeId, NodeSet, Place};
 use aurora_redo::PgId;
 
+use crate::displaced;
 use crate::placement::{Move, rebalance_volume, without_spare};
 use crate::repair::by_need;
 
@@ -24,6 +27,8 @@ pub struct Presence {
     pub lost: NodeSet,
     /// Those that have been mute for so long that others are to take their copies.
     pub away: NodeSet,
+    /// Whether those may be nodes of another zone, where their own has too few: see [`crate::displaced`].
+    pub across_zones: bool,
 }
 
 /// A change of the members of a group.
@@ -54,6 +59,7 @@ impl Step {
 struct Facts {
     nodes: NodeSet,
     leaving: NodeSet,
+    stranded: NodeSet,
     mute: NodeSet,
     groups: usize,
 }
@@ -108,11 +114,11 @@ impl Mover {
 
     /// Makes a new plan, unless the last one holds.
     fn plan(&mut self, manifest: &Manifest, nodes: &Presence) {
-        // A zone without enough others waits for its nodes.
-        let replaced = nodes.away.difference(without_spare(manifest, nodes.away));
+        let stranded = without_spare(manifest, nodes.away);
         let facts = Facts {
             nodes: manifest.nodes.iter().map(|info| info.id).collect(),
-            leaving: manifest.draining().union(replaced),
+            leaving: manifest.draining().union(nodes.away.difference(stranded)),
+            stranded,
             mute: nodes.mute,
             groups: manifest.pgs.len(),
         };
@@ -132,6 +138,15 @@ impl Mover {
             .or_else(|_| rebalance_volume(manifest, manifest.draining()))
             .unwrap_or_default();
         planned.retain(|next| !nodes.mute.contains(next.to));
+        // A group that moves within its zones is looked at again afterwards.
+        let busy: BTreeSet<PgId> = planned.iter().map(|next| next.pg).collect();
+        let others = displaced::moves(
+            manifest,
+            stranded,
+            facts.leaving.union(nodes.mute),
+            nodes.across_zones,
+        );
+        planned.extend(others.into_iter().filter(|next| !busy.contains(&next.pg)));
         *self = Mover {
             planned,
             facts,

@@ -50,7 +50,7 @@ pub enum PlacementError {
     },
 }
 
-/// One copy goes from a node to another of its zone. To be made by membership steps, a few at a time.
+/// One copy goes from a node to another. To be made by membership steps, a few at a time.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub struct Move {
     /// The group.
@@ -220,8 +220,7 @@ pub fn has_spare(manifest: &Manifest, id: NodeId, leaving: NodeSet) -> bool {
     manifest.nodes.iter().filter(stays).count() >= needed
 }
 
-/// Those of the nodes that are away whose zones have too few others to take their copies. No other zone takes them: with three copies in
-/// one, that zone and one node more could be all four that have a commit.
+/// Those of the nodes that are away whose zones have too few others to take their copies. See [`crate::displaced`].
 pub fn without_spare(manifest: &Manifest, away: NodeSet) -> NodeSet {
     let leaving = manifest.draining().union(away);
     away.iter()
@@ -280,7 +279,7 @@ fn moves(
 }
 
 /// A group with a replacement under way, or with a zone out, stays where it is.
-fn may_move(pg: &Membership) -> bool {
+pub(crate) fn may_move(pg: &Membership) -> bool {
     pg.settled() && pg.out().is_empty()
 }
 
@@ -315,10 +314,12 @@ impl Rebalance {
     fn empty(&mut self, node: NodeId, zone: &mut Zone) -> Result<(), PlacementError> {
         for pg in self.groups.get(&node).cloned().unwrap_or_default() {
             let members = self.members[&pg];
-            let to = zone
-                .least(pg, members)
-                .ok_or_else(|| zone.too_few(pg, 1, 0))?;
-            self.shift(pg, node, to, zone);
+            match zone.least(pg, members) {
+                Some(to) => self.shift(pg, node, to, zone),
+                // It is one too many here, and waits for room in its own zone.
+                None if members.intersection(zone.nodes).len() > zone.copies => {}
+                None => return Err(zone.too_few(pg, 1, 0)),
+            }
         }
         Ok(())
     }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use aurora_control::displaced::displaced_groups;
 use aurora_control::moves::{MOVING_MAX, Mover, Presence, Step};
 use aurora_page::VolumeId;
 use aurora_proto::{ClusterId, Manifest, NewCluster, NodeId, NodeSet};
@@ -127,4 +128,48 @@ fn a_step_to_a_node_that_was_removed_does_not_apply() {
     cluster.manifest.nodes.retain(|info| info.id != step.leaves);
     assert!(!step.applies(&cluster.manifest));
     cluster.finish();
+}
+
+/// Whichever nodes of two zones are away: no zone gets a write quorum or is left without a copy, and all copies come home again.
+#[test]
+fn copies_leave_their_zone_only_where_that_is_asked_for_and_come_back() {
+    const GROUPS: usize = 6;
+    let zone = |number: u16| {
+        (number * 4..number * 4 + 4)
+            .map(NodeId)
+            .collect::<NodeSet>()
+    };
+    for (bits, across_zones) in (0..256).flat_map(|bits| [(bits, false), (bits, true)]) {
+        let away: NodeSet = (0..8)
+            .filter(|id| bits >> id & 1 == 1)
+            .map(NodeId)
+            .collect();
+        let left = [0, 1, 2].map(|number| zone(number).difference(away).len());
+        let mut cluster = Cluster::new(GROUPS as u32);
+        cluster.presence = Presence {
+            mute: away,
+            away,
+            across_zones,
+            ..Presence::default()
+        };
+        let mut steps = cluster.finish();
+        let borrows = usize::from(across_zones && left.contains(&1));
+        assert_eq!(
+            displaced_groups(&cluster.manifest),
+            borrows * GROUPS,
+            "{away}"
+        );
+        let copies = left.iter().map(|nodes| nodes.min(&2)).sum::<usize>() + borrows;
+        for pg in &cluster.manifest.pgs {
+            assert_eq!(pg.nodes().difference(away).len(), copies, "{away}");
+        }
+        cluster.presence = Presence::default();
+        steps.extend(cluster.finish());
+        assert_eq!(displaced_groups(&cluster.manifest), 0, "{away}");
+        for members in steps.iter().flat_map(|step| step.next.groups()) {
+            assert!(
+                (0..3).all(|number| (1..=3).contains(&members.intersection(zone(number)).len()))
+            );
+        }
+    }
 }

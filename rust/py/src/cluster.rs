@@ -55,7 +55,7 @@ impl Cluster {
         page_bytes=None, segment_bytes=None, window_s=None, nodes=None, background_bytes_per_s=None, replicas=0, detection_s=None,
         conflict_bytes=None, volume_bytes_max=None, clone_of=None, clone_at=None, backup=None, restore_from=None,
         restore_at=None, restore_report=None, restore_at_once=false, restore_rest=None, restore_bytes_per_s=None,
-        tails=None
+        tails=None, repair_across_zones=false
     ))]
     fn new(
         py: Python<'_>,
@@ -85,6 +85,7 @@ impl Cluster {
         restore_rest: Option<(String, Option<Vec<u8>>)>,
         restore_bytes_per_s: Option<u64>,
         tails: Option<bool>,
+        repair_across_zones: bool,
     ) -> PyResult<Cluster> {
         crate::fork::watch();
         let mut options = match &path {
@@ -98,6 +99,7 @@ impl Cluster {
         options.page_bytes = page_bytes;
         options.segment_bytes = segment_bytes;
         options.tails = tails;
+        options.repair_across_zones = repair_across_zones;
         options.window = window_s.map(|seconds| duration(py, seconds)).transpose()?;
         options.replicas = replicas;
         if let Some(seconds) = detection_s {

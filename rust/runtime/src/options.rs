@@ -86,6 +86,8 @@ pub struct OpenOptions {
     pub silent_after: Duration,
     /// What a node had that has been lost or silent for so long is made anew on others of its zone, where there are more than two.
     pub replace_after: Duration,
+    /// Whether a copy goes to another zone while its own has no node for it. Three in one zone do not bear its loss and one node more.
+    pub repair_across_zones: bool,
     /// When all nodes of a zone have been lost or silent for so long, writes need three of the other four, until they are whole again.
     pub narrow_after: Duration,
     /// The volume is not to become larger than this.
@@ -122,6 +124,7 @@ impl OpenOptions {
             rebuild_after: REBUILD_AFTER_DEFAULT,
             silent_after: SILENT_AFTER_DEFAULT,
             replace_after: REPLACE_AFTER_DEFAULT,
+            repair_across_zones: false,
             narrow_after: NARROW_AFTER_DEFAULT,
             volume_bytes_max: VOLUME_BYTES_MAX,
             backup: None,

@@ -131,6 +131,7 @@ impl Shared {
             mute: self.volume.mute(),
             lost: self.volume.gone(),
             away: self.away_for(self.options.replace_after),
+            across_zones: self.options.repair_across_zones,
         };
         let has_all = |pg, id| self.has_all(pg, id);
         let steps = state.mover.next_steps(manifest, &nodes, has_all);

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use aurora_control::displaced::displaced_groups;
 use aurora_control::health::{groups_by_health, groups_by_node, lowest_behind};
 use aurora_control::placement::{COPIES_PER_ZONE, without_spare};
 use aurora_engine::Role;
@@ -177,6 +178,8 @@ pub struct Status {
     pub zone_out: Option<String>,
     /// Nodes that have been away for long, and whose zones have no other node to take their copies.
     pub without_spare: Vec<NodeId>,
+    /// Groups with three copies in one zone, because another has too few nodes.
+    pub displaced_groups: usize,
     /// Bytes of one copy of the volume: layers, blobs, and records that are not yet in layers.
     pub used_bytes: u64,
     /// The size that the volume may grow to, in whole segments.
@@ -224,6 +227,12 @@ impl Status {
         let waits = |node: &&NodeStatus| self.without_spare.contains(&node.id);
         for NodeStatus { az, path, .. } in self.nodes.iter().filter(waits) {
             sentence = format!("{sentence}; {az} has no node to take the copies of {path}");
+        }
+        if self.displaced_groups > 0 {
+            sentence = format!(
+                "{sentence}; {} segments have three copies in one zone, and bear its loss but no node more",
+                self.displaced_groups
+            );
         }
         match &self.zone_out {
             None => sentence,
@@ -285,6 +294,7 @@ impl Cluster {
                 .and_then(|node| manifest.node(node))
                 .map(|info| info.az.clone()),
             without_spare: without_spare(manifest, away).iter().collect(),
+            displaced_groups: displaced_groups(manifest),
             used_bytes,
             volume_bytes_max: segments_max(shared.options.volume_bytes_max, segment_bytes)
                 * segment_bytes,

@@ -697,6 +697,40 @@ fn what_a_lost_node_had_is_made_anew_on_others_when_its_place_is_gone() {
     );
 }
 
+#[test]
+fn another_zone_takes_the_copies_until_their_own_has_a_node() {
+    for tails in [false, true] {
+        let disk = Arc::new(MemDisk::faulty());
+        disk.set_device(Path::new("/disk"), 2);
+        let mut options = OpenOptions {
+            replace_after: Duration::from_millis(50),
+            repair_across_zones: true,
+            tails: Some(tails),
+            ..spread("/c", [2, 4, 2])
+        };
+        options.nodes.as_mut().unwrap()[0].path = "/disk/node1".into();
+        let cluster = Cluster::open_on(options, disk.clone()).unwrap();
+        let rows = grow(&cluster, 0, 4);
+        disk.remove_dir_all(Path::new("/disk")).unwrap();
+        disk.set_device(Path::new("/disk"), 1);
+        let rows = grow(&cluster, rows, 6);
+        eventually("every group has six copies on the others", || {
+            let status = cluster.status();
+            status.nodes[0].groups == 0 && status.copies == [(6, status.segments)]
+        });
+        let said = cluster.status().fault_domains();
+        assert!(said.contains("three copies in one zone"), "{said}");
+        check_bulk(&cluster, rows, "displaced");
+        drop(cluster);
+        disk.create_dir_all(Path::new("/disk")).unwrap();
+        disk.set_device(Path::new("/disk"), 2);
+        let cluster = Cluster::open_on(OpenOptions::at("/c"), disk).unwrap();
+        eventually("they are back", || cluster.status().displaced_groups == 0);
+        all_healthy(&cluster, "back");
+        check_bulk(&cluster, rows, "back");
+    }
+}
+
 /// The bytes in use were those of the largest node, which on eighteen nodes has a third of the volume.
 #[test]
 fn the_bytes_in_use_are_those_of_one_copy_on_any_number_of_nodes() {

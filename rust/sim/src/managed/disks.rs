@@ -116,6 +116,7 @@ impl World {
             mute: mute.intersection(self.meta.nodes()),
             lost,
             away,
+            across_zones: false,
         }
     }
 
