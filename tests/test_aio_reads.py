@@ -74,6 +74,17 @@ async def test_rows_are_put_back_all_or_none(db: au.Cluster, accounts: au.Table[
     assert db.get_many(accounts, [-1, 1, 2]) == [None, Account(1), Account(2)]
 
 
+async def test_an_async_condition_is_refused(db: au.Cluster, accounts: au.Table[Account]) -> None:
+    """Its coroutine was taken for true, so every row was put back. Found in a trial."""
+
+    async def none(_row: Account) -> bool:
+        return False
+
+    async with db.aio.transaction() as tx:
+        with pytest.raises(ex.InvalidOption, match="not async"):
+            await tx.restore_rows(accounts, db.vdl, where=none)
+
+
 async def test_the_query_of_a_cancelled_task_ends(db: au.Cluster, accounts: au.Table[Account]) -> None:
     """It used to go on to its end, in a thread that nobody else could have meanwhile."""
     begun, cancelled, ended = threading.Event(), threading.Event(), threading.Event()

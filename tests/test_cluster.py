@@ -165,7 +165,9 @@ def test_nodes_are_fixed_when_the_cluster_is_made(cluster_dir: Path) -> None:
     with au.open(cluster_dir, nodes=[(az, cluster_dir / path) for az, path in nodes]) as db:
         fill(db)
     elsewhere = [(az, f"other-{path}") for az, path in nodes]
-    with pytest.raises(ex.InvalidOption, match=r"nodes: expected .*disk0.*, fixed when .*, got .*other-disk0"):
+    with pytest.raises(
+        ex.InvalidOption, match=r"nodes: expected .*disk0.*, which the cluster has .*, got .*other-disk0"
+    ):
         au.open(cluster_dir, nodes=elsewhere)
     with au.open(cluster_dir) as db:
         assert db.scan(db.table("items", Item)).count() == 10

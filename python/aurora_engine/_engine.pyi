@@ -1384,7 +1384,8 @@ class Cluster:
         there; at 0, ``db.events()`` has ``node drained``, and ``remove_node`` takes it away. Commits and reads go on.
 
         Args:
-            node: Its directory as in ``status().nodes``, or its name among the faults, such as ``az1-a``.
+            node: Its directory as in ``status().nodes``, or its name among the faults, such as ``az1-a``. Such
+                a name goes to the next node when one is removed: what may be tried again should name the directory.
             undo: It stays after all, and gets its share again.
 
         Raises:

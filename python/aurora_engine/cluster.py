@@ -189,8 +189,8 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
             each has a part. A relative directory is one below ``path``. They need not be given again; ``add_node``,
             ``drain_node`` and ``remove_node`` change them.
         repair_across_zones: Where a node is away for long and its zone has no other, a spare node of another zone takes
-            its copies until it has. Writes then bear the loss of two nodes again, but a commit may be lost with the
-            zone that has three copies and one node more. ``status().fault_domains`` says so.
+            its copies until it has. Writes then bear the loss of two nodes again, but not that of the zone with three
+            copies, and with one node more a commit may be lost. ``status().fault_domains`` says so.
         background_bytes_per_s: What compaction, scrub and repair may read and write per second.
         parallel_query: Whether the storage nodes run queries: never, when it pays, or always.
         instance_class: What the instance is, such as ``db.r6g.large``: it gives ``cache_bytes`` unless that is given,
@@ -278,7 +278,7 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
         there = [(node.az, node.path) for node in cluster.status().nodes]
         if _resolved(directory, there) != _resolved(directory, placed):
             cluster.close()
-            raise _refused("nodes", f"{there}, fixed when the cluster was made", placed)
+            raise _refused("nodes", f"{there}, which the cluster has by now, or None", placed)
     cluster._drill_every(backup_drill, place)  # noqa: SLF001 - made for this
     if directory is not None and not read_only:
         cluster._answer_onlookers(directory)  # noqa: SLF001

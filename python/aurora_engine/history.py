@@ -6,6 +6,7 @@ import datetime as dt
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import ExitStack, suppress
 from dataclasses import dataclass
+from inspect import iscoroutinefunction
 from itertools import islice
 from typing import TYPE_CHECKING, Any, Literal
 
@@ -313,8 +314,8 @@ def restoration(
     """
     condition = where if isinstance(where, Expr) else None
     asked = None if isinstance(where, Expr) else where
-    if asked is not None and not callable(asked):
-        expected, got = "a condition, or a function of a row", f"{type(asked).__name__} {asked!r}"
+    if asked is not None and (not callable(asked) or iscoroutinefunction(asked)):
+        expected, got = "a condition, or a function of a row that is not async", f"{type(asked).__name__} {asked!r}"
         raise InvalidOption(f"option where: expected {expected}, got {got}", option="where", expected=expected, got=got)
 
     def meant(change: Change) -> bool:

@@ -3,7 +3,7 @@
 //! | copies by zone | writes go on without | nothing committed is lost with |
 //! |---|---|---|
 //! | 2, 2, 1 and one that is away | any one node | a zone and one node more |
-//! | 3, 2, 1 | any two nodes | a zone, or any three nodes |
+//! | 3, 2, 1 | any two nodes | a zone, or any three nodes (two with tails) |
 //!
 //! Neither is better in all, so a copy leaves its zone only where that was asked for, and only one of a group: no zone ever has a write
 //! quorum. A zone that is away as a whole is a matter for [`crate::geometry`].
@@ -39,14 +39,14 @@ pub fn displaced_groups(manifest: &Manifest) -> usize {
         .count()
 }
 
-/// What is to leave `stranded` nodes, whose zones have no spare, and what can go back to its zone. `unfit` nodes take nothing.
+/// What is to go from `leaving` nodes, as far as there is room anywhere, and what can go back to its zone. `mute` nodes take nothing.
 pub(crate) fn moves(
     manifest: &Manifest,
-    stranded: NodeSet,
-    unfit: NodeSet,
+    leaving: NodeSet,
+    mute: NodeSet,
     across_zones: bool,
 ) -> Vec<Move> {
-    let Ok(placement) = Placement::of_volume(manifest, unfit.union(stranded)) else {
+    let Ok(placement) = Placement::of_volume(manifest, leaving.union(mute)) else {
         return Vec::new();
     };
     let mut search = Search {
@@ -61,10 +61,16 @@ pub(crate) fn moves(
         .filter(|(_, pg)| may_move(pg))
     {
         let members = members.nodes();
-        let found = match search.uneven(members) {
-            Some((crowded, short)) => search.way_back(members, crowded, short),
-            None => search.way_out(members, stranded, across_zones),
-        };
+        let going = members.intersection(leaving);
+        // A node that drains and answers is a copy still: it does not cost a group its two in each zone.
+        let found = search
+            .within_zone(members, going)
+            .or_else(|| match search.uneven(members) {
+                Some((crowded, short)) => search
+                    .way_back(members, crowded, short)
+                    .or_else(|| search.way_out(members, going.intersection(crowded), across_zones)),
+                None => search.way_out(members, going.intersection(mute), across_zones),
+            });
         if let Some((from, to)) = found {
             *search.loads.entry(to).or_default() += 1;
             moves.push(Move { pg, from, to });
@@ -108,18 +114,36 @@ impl Search {
             .map(|(node, _)| (of, *node))
     }
 
+    fn zone_of(&self, node: NodeId) -> NodeSet {
+        let zone = self.zones.iter().find(|zone| zone.contains(node));
+        zone.copied().unwrap_or_default()
+    }
+
+    fn within_zone(&self, members: NodeSet, going: NodeSet) -> Option<(NodeId, NodeId)> {
+        going
+            .iter()
+            .find_map(|from| self.heir(members, from, |node| self.zone_of(from).contains(node)))
+    }
+
     fn way_out(
         &self,
         members: NodeSet,
-        stranded: NodeSet,
+        going: NodeSet,
         across_zones: bool,
     ) -> Option<(NodeId, NodeId)> {
-        members.intersection(stranded).iter().find_map(|from| {
-            let home = *self.zones.iter().find(|zone| zone.contains(from))?;
-            let may_leave = across_zones && !members.intersection(home).is_subset(stranded);
-            let at_home = self.heir(members, from, |node| home.contains(node));
-            at_home.or_else(|| self.heir(members, from, |_| may_leave))
-        })
+        let kind_of = |node| self.tails.contains(node);
+        // With tails a zone of three gives up only what it has twice: one move then still makes the group even.
+        let is_spare = |from: &NodeId| {
+            let neighbours = members.intersection(self.zone_of(*from)).without(*from);
+            let is_twice = neighbours
+                .iter()
+                .any(|node| kind_of(node) == kind_of(*from));
+            !neighbours.is_subset(going) && (neighbours.len() < COPIES_PER_ZONE || is_twice)
+        };
+        going
+            .iter()
+            .filter(is_spare)
+            .find_map(|from| self.heir(members, from, |_| across_zones))
     }
 
     fn way_back(

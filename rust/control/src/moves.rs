@@ -142,8 +142,8 @@ impl Mover {
         let busy: BTreeSet<PgId> = planned.iter().map(|next| next.pg).collect();
         let others = displaced::moves(
             manifest,
-            stranded,
-            facts.leaving.union(nodes.mute),
+            facts.leaving.union(stranded),
+            nodes.mute,
             nodes.across_zones,
         );
         planned.extend(others.into_iter().filter(|next| !busy.contains(&next.pg)));

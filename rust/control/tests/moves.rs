@@ -173,3 +173,32 @@ fn copies_leave_their_zone_only_where_that_is_asked_for_and_come_back() {
         }
     }
 }
+
+/// A zone with three copies counted as having a spare while it had two nodes, so the third never went on. Found in a trial.
+#[test]
+fn a_copy_goes_on_to_the_third_zone_when_its_host_drains() {
+    let mut cluster = Cluster::new(8);
+    let away: NodeSet = [0, 1, 2, 4].into_iter().map(NodeId).collect();
+    cluster.presence = Presence {
+        mute: away,
+        away,
+        across_zones: true,
+        ..Presence::default()
+    };
+    let (hosts, third) = ([5, 6, 7].map(NodeId), [8, 9].map(NodeId));
+    third.into_iter().for_each(|id| cluster.drain(id));
+    cluster.finish();
+    assert!(
+        cluster
+            .manifest
+            .pgs
+            .iter()
+            .all(|pg| hosts.iter().all(|id| pg.holds(*id)))
+    );
+    cluster.manifest = cluster
+        .manifest
+        .clone()
+        .with_draining(NodeSet::one(hosts[0]));
+    cluster.finish();
+    assert_eq!(displaced_groups(&cluster.manifest), 8);
+}

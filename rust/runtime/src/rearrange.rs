@@ -9,6 +9,7 @@
 //! ```
 //! `control::moves` says what moves. Commits go on all the while: four of the five others are a quorum of either membership [14].
 
+use aurora_control::displaced::displaced_groups;
 use aurora_control::moves::{Mover, Presence, Step};
 use aurora_proto::{Manifest, Membership, NodeId, NodeSet, VolumeState};
 use aurora_redo::PgId;
@@ -70,6 +71,7 @@ impl Shared {
         let drained: Vec<NodeId> = draining
             .filter(|id| holds(manifest, *id) && !holds(&next, *id))
             .collect();
+        let displaced = [manifest, &next].map(|manifest| displaced_groups(manifest) > 0);
         state.in_doubt = true;
         let begin = state.steps.iter().filter(|step| step.is_begin);
         let newcomers = begin.map(|step| step.leaves);
@@ -79,7 +81,23 @@ impl Shared {
             self.drop_copy(step.pg, step.leaves);
         }
         drained.into_iter().for_each(|id| self.tell_drained(id));
+        self.tell_displaced(displaced);
         Ok(())
+    }
+
+    /// What the volume bears changes with the first copy that leaves its zone, and with the last that comes back.
+    fn tell_displaced(&self, before_and_after: [bool; 2]) {
+        let (what, detail) = match before_and_after {
+            [false, true] => (
+                "copies displaced",
+                "a zone has too few nodes: another one has three copies",
+            ),
+            [true, false] => ("copies back", "each zone has two copies"),
+            _ => return,
+        };
+        self.instances
+            .events
+            .note(what, "volume", Some(detail.into()), None);
     }
 
     /// Finds the next steps, if none is under way.

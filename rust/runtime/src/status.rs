@@ -230,7 +230,7 @@ impl Status {
         }
         if self.displaced_groups > 0 {
             sentence = format!(
-                "{sentence}; {} segments have three copies in one zone, and bear its loss but no node more",
+                "{sentence}; {} segments have three copies in one zone: without it writes stop, and with one node more commits may be lost",
                 self.displaced_groups
             );
         }
@@ -293,7 +293,10 @@ impl Cluster {
                 .first()
                 .and_then(|node| manifest.node(node))
                 .map(|info| info.az.clone()),
-            without_spare: without_spare(manifest, away).iter().collect(),
+            without_spare: without_spare(manifest, away)
+                .intersection(manifest.members())
+                .iter()
+                .collect(),
             displaced_groups: displaced_groups(manifest),
             used_bytes,
             volume_bytes_max: segments_max(shared.options.volume_bytes_max, segment_bytes)
