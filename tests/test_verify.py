@@ -171,7 +171,10 @@ def test_every_node_has_the_same(grown: dict[str, Any]) -> None:
 
 
 def test_layers_with_images(tmp_path: Path) -> None:
-    """So much is written that the records go to layers, and pages whose records are many get images."""
+    """So much is written that the records go to layers, and pages whose records are many get images.
+
+    Once nothing was flushed: the background made spare log files without end, as each was used up at once.
+    """
     with au.open(tmp_path / "c", page_bytes=65536, window=dt.timedelta(0)) as db:
         table = db.create_table("t", pa.schema([("id", pa.int64()), ("body", pa.string())]), key="id")
         rng = random.Random(2)

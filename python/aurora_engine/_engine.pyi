@@ -31,6 +31,7 @@ __all__ = [
     "AsyncSavepoint",
     "AsyncTransaction",
     "Batches",
+    "Cancellable",
     "Cluster",
     "Commit",
     "Expr",
@@ -838,7 +839,8 @@ class Cancellable(Generic[_T]):
     """A function for another thread, which ends where Ctrl-C would end it once it is cancelled."""
 
     def __new__(cls, call: Callable[[], _T]) -> Self: ...
-    def __call__(self) -> _T: ...
+    def run(self) -> _T:
+        """Calls the function in this thread."""
     def cancel(self) -> None:
         """Has the call raise ``CancelledError`` soon."""
     @classmethod

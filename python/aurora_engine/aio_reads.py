@@ -27,7 +27,7 @@ async def in_thread(call: Callable[[], T], tx: AsyncTransaction | None = None) -
     """Runs a call in the loop's thread pool; one that reads in a transaction, in its turn among the operations."""
     cancellable = Cancellable(call)
     try:
-        return await (asyncio.to_thread(cancellable) if tx is None else tx._in_thread(cancellable))  # noqa: SLF001 - made for this
+        return await (asyncio.to_thread(cancellable.run) if tx is None else tx._in_thread(cancellable.run))  # noqa: SLF001 - made for this
     finally:
         cancellable.cancel()
 

@@ -38,7 +38,8 @@ impl Cancellable {
         }
     }
 
-    fn __call__(&self, py: Python<'_>) -> PyResult<Py<PyAny>> {
+    /// Calls the function in this thread.
+    fn run(&self, py: Python<'_>) -> PyResult<Py<PyAny>> {
         let outer = CANCELLED.replace(Some(self.cancelled.clone()));
         let outcome = self.call.call0(py);
         CANCELLED.set(outer);

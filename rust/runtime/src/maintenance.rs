@@ -311,7 +311,8 @@ impl Shared {
             }
             loop {
                 match device.log().prepare() {
-                    Ok(true) if !self.is_closed() => {}
+                    // A writer may use spares up as fast as they are made, and only a flush gives files back.
+                    Ok(true) if !self.is_closed() && !self.is_flush_due(device) => {}
                     Ok(_) => break,
                     Err(error) => {
                         self.maintenance.note(error);
