@@ -288,7 +288,8 @@ def test_hundreds_of_threads_and_tasks_leave_everything_in_order(bank: Bank) -> 
     jobs += [kept(bank, define, seed) for seed in range(2)]
     jobs += [kept(bank, watch), kept(bank, run_tasks)]
     threads = [threading.Thread(target=job) for job in jobs]
-    for thread in threads:
+    # The few first: on a busy machine the time was over before all the workers had been started.
+    for thread in reversed(threads):
         thread.start()
     for thread in threads:
         thread.join()
