@@ -29,13 +29,13 @@ class Account(au.Row, key="id"):
     balance: int
 
 
-def serve(db: au.Cluster, accounts: au.Table[Account], thread: int, end: float, told: list[float]) -> None:
-    """Add a coin to an account of this thread's, exactly once each time, until the end."""
+def serve(db: au.Cluster, accounts: au.Table[Account], thread: int, stop: threading.Event, told: list[float]) -> None:
+    """Add a coin to an account of this thread's, exactly once each time, until told to stop."""
 
     def add(tx: au.Transaction) -> None:
         tx.update(accounts, thread, balance=col("balance") + 1)
 
-    while time.monotonic() < end:
+    while not stop.is_set():
         db.run(add, token=f"{thread}-{len(told)}")
         told.append(time.monotonic())
 
@@ -65,6 +65,16 @@ def picture(times: list[float], marks: dict[str, float], path: Path) -> None:
     print(f"saved {path}")
 
 
+def lose_zone(db: au.Cluster, zone: Path) -> list[str]:
+    """Remove a zone's disks, and return its nodes once the cluster has missed them. It makes them anew by itself."""
+    nodes = {f"{zone.name}/{node.name}" for node in zone.iterdir()}
+    # Out of the way first: nodes may be making files in it.
+    shutil.rmtree(zone.rename(zone.with_suffix(".gone")))
+    while not nodes <= (lost := {event.who for event in db.events() if event.what == "node lost"}):
+        time.sleep(BIN_S)
+    return sorted(lost)
+
+
 def main(seconds: float = 3.0) -> None:
     """Run the service, end its writer, ask for a planned failover, remove a zone's disks; then count."""
     with (
@@ -77,9 +87,10 @@ def main(seconds: float = 3.0) -> None:
                 tx.insert(accounts, Account(thread, 0))
         told: list[list[float]] = [[] for _ in range(THREADS)]
         begin = time.monotonic()
-        end = begin + seconds
+        stop = threading.Event()
         threads = [
-            threading.Thread(target=serve, args=(db, accounts, thread, end, told[thread])) for thread in range(THREADS)
+            threading.Thread(target=serve, args=(db, accounts, thread, stop, told[thread]), daemon=True)
+            for thread in range(THREADS)
         ]
         for thread in threads:
             thread.start()
@@ -92,7 +103,9 @@ def main(seconds: float = 3.0) -> None:
         db.failover()
         time.sleep(seconds / 4)
         marks["a zone's disks are gone"] = time.monotonic() - begin
-        shutil.rmtree(Path(folder) / "az3")
+        lost = lose_zone(db, Path(folder) / "az3")
+        time.sleep(seconds / 4)
+        stop.set()
         for thread in threads:
             thread.join()
 
@@ -102,8 +115,6 @@ def main(seconds: float = 3.0) -> None:
         for event in db.events():
             if event.what == "failover":
                 print(f"{event.detail}, {(event.took_s or 0) * 1000:.1f} ms without a writer")
-        # A second after that they are made anew and filled from the others.
-        lost = [event.who for event in db.events() if event.what == "node lost"]
         print(f"{len(times):,} commits, longest gap {gap * 1000:.0f} ms (detection 200 ms); lost {', '.join(lost)}")
         for thread in range(THREADS):
             row = db.get(accounts, thread)

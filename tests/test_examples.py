@@ -71,6 +71,7 @@ def test_partitions_with_dask(tmp_path: Path) -> None:
 
 
 def test_failover(tmp_path: Path) -> None:
+    """The example ended by the clock: on a busy machine before the cluster had missed the zone's second node."""
     out = run("failover.py", "1.2", cwd=tmp_path)
     assert "every acknowledged commit is there, exactly once" in out
     assert "was silent for" in out
