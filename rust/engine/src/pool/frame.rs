@@ -6,6 +6,7 @@ use aurora_page::{Lsn, Page, PageId};
 use aurora_redo::Record;
 use smallvec::SmallVec;
 
+use super::tail::Tail;
 use crate::sync::atomic::{AtomicBool, Ordering};
 
 /// Older versions kept per page.
@@ -13,6 +14,13 @@ const OLD_MAX: usize = 3;
 
 /// Records that are applied faster than a page is copied.
 const REPLAY_MAX: usize = 8;
+
+/// A page with so many records on their way to the disk is likely to be changed again at once.
+const HOT_TAIL_MIN: usize = 3;
+
+/// From so many records on the tail is cut as soon as it can be. The head of a page that commits change without a pause is never
+/// durable, so its tail does not end by itself.
+pub(super) const TAIL_CUT_AT: usize = 64;
 
 /// A version that is right for the read points from its LSN to `upto`.
 struct Version {
@@ -50,7 +58,9 @@ pub(super) struct Frame {
     head: Option<Arc<Page>>,
     /// `None` while the tail is empty, or where the tail starts the page's life.
     base: Option<Arc<Page>>,
-    tail: Vec<Record>,
+    tail: Tail,
+    /// Of a hot page, a version between base and head: the draft of the next change or, once the tail is long, the next base.
+    recent: Option<Arc<Page>>,
     old: SmallVec<[Version; OLD_MAX]>,
     /// Set by readers, cleared by the clock hand.
     used: AtomicBool,
@@ -64,7 +74,8 @@ impl Frame {
             page,
             head: None,
             base: None,
-            tail: Vec::new(),
+            tail: Tail::default(),
+            recent: None,
             old: SmallVec::new(),
             used: AtomicBool::new(false),
             booked: 0,
@@ -106,7 +117,7 @@ impl Frame {
         if let Some(version) = self.old.iter().find(right) {
             return Lookup::Hit(version.page.clone());
         }
-        let end = self.tail.partition_point(|record| record.lsn <= at);
+        let end = self.tail.count_upto(at);
         let upto = self
             .tail
             .get(end)
@@ -166,44 +177,69 @@ impl Frame {
         let before = match self.head.take() {
             Some(head) if head.lsn() < first => Some(head),
             _ => {
-                self.base = None;
-                self.tail.clear();
+                self.begin_tail(None);
                 old
             }
         };
-        if let Some(before) = before
-            && (before.lsn() <= vdl || self.tail.is_empty())
-        {
-            self.base = Some(before);
-            self.tail.clear();
+        match before {
+            Some(before) if before.lsn() <= vdl || self.tail.is_empty() => {
+                self.begin_tail(Some(before));
+            }
+            Some(before) => self.note_recent(before, vdl),
+            None => {}
         }
         self.tail.extend(records);
         self.head = Some(new);
     }
 
-    /// Takes the base out, with the records that lead from it to the head: brought up to date it is a draft for the next
-    /// change, for which the head then need not be copied. Only where the next change would drop the base anyway, and
-    /// nobody else holds it.
-    pub fn take_base(&mut self, vdl: Lsn) -> Option<(Page, Vec<Record>)> {
+    fn begin_tail(&mut self, base: Option<Arc<Page>>) {
+        (self.base, self.recent) = (base, None);
+        self.tail = Tail::default();
+    }
+
+    /// A version that is not durable yet has ceased to be the head.
+    fn note_recent(&mut self, version: Arc<Page>, vdl: Lsn) {
+        let is_long = self.tail.len() >= TAIL_CUT_AT;
+        if let Some(base) = self.recent.take_if(|recent| is_long && recent.lsn() <= vdl) {
+            self.tail.drop_upto(base.lsn());
+            self.base = Some(base);
+        }
+        let awaits_the_disk = is_long && self.recent.is_some();
+        if self.tail.len() >= HOT_TAIL_MIN && !awaits_the_disk {
+            self.recent = Some(version);
+        }
+    }
+
+    /// Takes an older version out, with the records that lead from it to the head: brought up to date it is a draft for the next
+    /// change, for which the head then need not be copied. Only one that the next change would drop anyway, and that nobody else
+    /// holds.
+    pub fn take_older(&mut self, vdl: Lsn) -> Option<(Page, Vec<Record>)> {
+        self.take_recent().or_else(|| self.take_base(vdl))
+    }
+
+    fn take_recent(&mut self) -> Option<(Page, Vec<Record>)> {
+        let since = &self.tail[self.tail.count_upto(self.recent.as_ref()?.lsn())..];
+        if self.tail.len() >= TAIL_CUT_AT || since.len() > REPLAY_MAX {
+            return None;
+        }
+        Some((take_unshared(&mut self.recent)?, since.to_vec()))
+    }
+
+    fn take_base(&mut self, vdl: Lsn) -> Option<(Page, Vec<Record>)> {
         let durable = self.head.as_ref().is_some_and(|head| head.lsn() <= vdl);
         if !durable || self.tail.is_empty() || self.tail.len() > REPLAY_MAX {
             return None;
         }
-        match Arc::try_unwrap(self.base.take()?) {
-            Ok(base) => Some((base, std::mem::take(&mut self.tail))),
-            Err(shared) => {
-                self.base = Some(shared);
-                None
-            }
-        }
+        let base = take_unshared(&mut self.base)?;
+        self.recent = None;
+        Some((base, self.tail.take()))
     }
 
     /// Drops all but the head.
     pub fn shed(&mut self) {
         self.old.clear();
         if self.head.is_some() {
-            self.base = None;
-            self.tail = Vec::new();
+            self.begin_tail(None);
         }
     }
 
@@ -239,9 +275,15 @@ impl Frame {
             .head
             .iter()
             .chain(&self.base)
+            .chain(&self.recent)
             .map(|page| page.bytes().len());
         let old = self.old.iter().map(|version| version.page.bytes().len());
-        let tail = self.tail.iter().map(Record::weight);
-        size_of::<Frame>() + pages.sum::<usize>() + old.sum::<usize>() + tail.sum::<usize>()
+        size_of::<Frame>() + pages.sum::<usize>() + old.sum::<usize>() + self.tail.weight()
     }
+}
+
+/// Takes a version out of its place, unless a reader holds it.
+fn take_unshared(place: &mut Option<Arc<Page>>) -> Option<Page> {
+    let taken = Arc::try_unwrap(place.take()?);
+    taken.map_err(|shared| *place = Some(shared)).ok()
 }

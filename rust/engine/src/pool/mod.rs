@@ -15,6 +15,7 @@
 
 mod frame;
 mod shard;
+mod tail;
 #[cfg(test)]
 mod tests;
 

@@ -128,7 +128,7 @@ impl Shard {
     pub fn draft(&mut self, page: PageId, vdl: Lsn) -> Option<(Arc<Page>, Option<Base>)> {
         let head = self.head(page)?;
         let mut base = None;
-        self.change(page, |frame| base = frame.take_base(vdl));
+        self.change(page, |frame| base = frame.take_older(vdl));
         Some((head, base))
     }
 
@@ -194,7 +194,7 @@ impl Shard {
             Some(head) if head.lsn() >= last => Follow::Absent,
             Some(head) => {
                 let mut base = None;
-                self.change(page, |frame| base = frame.take_base(first));
+                self.change(page, |frame| base = frame.take_older(first));
                 Follow::Change(head, base)
             }
             None => {

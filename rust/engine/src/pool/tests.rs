@@ -5,6 +5,7 @@ use std::sync::Arc;
 use aurora_page::{Lsn, Page, PageId, VolumeId};
 use aurora_redo::{Op, Record, apply};
 
+use super::frame::TAIL_CUT_AT;
 use super::{PAGES_MIN, Pool};
 use crate::error::Stop;
 
@@ -212,4 +213,47 @@ fn a_page_that_is_not_what_was_asked_for_is_refused() {
         pool.install(PageId(8), version(ID, 10), Lsn(25), Lsn(25), 0)
             .is_err()
     );
+}
+
+/// While commits to one page overlapped, its head was never durable and its tail never ended: it took ever more memory, which no sweep
+/// could free, and every commit weighed all of it. Found in a profile of the hot row.
+#[test]
+fn a_page_whose_head_is_never_durable_keeps_a_short_tail() {
+    for in_flight in [2, 16, 3 * TAIL_CUT_AT] {
+        let (pool, mut versions) = (
+            Pool::new(0, 8 * BYTES, Lsn(0)),
+            vec![Page::empty(ID, 8 * BYTES)],
+        );
+        let format = Op::FormatExtentMap {
+            first_extent: 0,
+            count: 32,
+        };
+        let format = record(ID, 1, 0, &format);
+        apply(&mut versions[0], &format).unwrap();
+        pool.publish(
+            None,
+            Arc::new(versions[0].clone()),
+            vec![format.clone()],
+            Lsn(0),
+        );
+        let bytes_max = 8 * 8 * BYTES + 2 * (TAIL_CUT_AT + in_flight) * format.weight();
+        let lsn = |n: usize| Lsn(n as u64 + 1);
+        for n in 1..2_000_usize {
+            let durable = n.saturating_sub(in_flight);
+            let op = Op::ExtentUse {
+                extent: (n / 64) as _,
+                bit: (n % 64) as u8,
+            };
+            let change = record(ID, lsn(n).0, lsn(n - 1).0, &op);
+            let (before, mut draft) = pool.draft(ID, lsn(durable)).unwrap();
+            assert!(draft == versions[n - 1], "a draft begins as the head");
+            apply(&mut draft, &change).unwrap();
+            versions.push(draft.clone());
+            pool.publish(Some(before), Arc::new(draft), vec![change], lsn(durable));
+            for at in [durable, durable.midpoint(n), n] {
+                assert!(*pool.at(ID, lsn(at), lsn(durable)).unwrap() == versions[at]);
+            }
+            assert!(pool.stats().bytes <= bytes_max as u64, "after {n} commits");
+        }
+    }
 }

@@ -1,0 +1,51 @@
+//! The records that lead from a frame's base to its head.
+
+use std::ops::Deref;
+
+use aurora_page::Lsn;
+use aurora_redo::Record;
+
+/// Records of one page in ascending order. Their weight is kept, as every change of the page asks for it.
+#[derive(Default)]
+pub(super) struct Tail {
+    records: Vec<Record>,
+    weight: usize,
+}
+
+impl Tail {
+    pub fn extend(&mut self, records: Vec<Record>) {
+        self.weight += records.iter().map(Record::weight).sum::<usize>();
+        if self.records.is_empty() {
+            self.records = records;
+        } else {
+            self.records.extend(records);
+        }
+    }
+
+    /// How many records a read point sees.
+    pub fn count_upto(&self, at: Lsn) -> usize {
+        self.records.partition_point(|record| record.lsn <= at)
+    }
+
+    pub fn drop_upto(&mut self, at: Lsn) {
+        let dropped = self.records.drain(..self.count_upto(at));
+        self.weight -= dropped.map(|record| record.weight()).sum::<usize>();
+    }
+
+    pub fn take(&mut self) -> Vec<Record> {
+        std::mem::take(self).records
+    }
+
+    /// Bytes, for the budget.
+    pub fn weight(&self) -> usize {
+        self.weight
+    }
+}
+
+impl Deref for Tail {
+    type Target = [Record];
+
+    fn deref(&self) -> &[Record] {
+        &self.records
+    }
+}
