@@ -2,7 +2,9 @@
 
 use std::sync::Arc;
 
-use aurora_page::{InnerRef, KeyBuf, LeafRef, Lsn, OverflowRef, Page, PageKind, Value, decode_row};
+use aurora_page::{
+    InnerRef, KeyBuf, LeafRef, Lsn, OverflowRef, Page, PageKind, Value, decode_row, find_rows,
+};
 use aurora_proto::Volume;
 
 use crate::btree::{descend, descend_from, tree_page};
@@ -92,21 +94,12 @@ impl<V: Volume> Engine<V> {
         let mut pages = Vec::with_capacity(keys.len());
         let stopped = leaves_of(&view, table, keys, &mut newest, &mut pages);
         point.note(newest);
-        let leaves = pages
-            .iter()
-            .map(|page| LeafRef::new(page))
-            .collect::<Result<Vec<_>, _>>()?;
-        let slots: Vec<Option<u16>> = leaves
-            .iter()
-            .zip(keys)
-            .map(|(leaf, key)| leaf.search(key).ok().map(|rank| leaf.slot(rank)))
-            .collect();
-        let warmed = leaves.iter().zip(&slots).filter_map(|(leaf, slot)| {
-            let columns = 0..leaf.column_count();
-            slot.map(|slot| columns.map(|column| leaf.warm(slot, column)).sum::<usize>())
-        });
-        std::hint::black_box(warmed.sum::<usize>());
-        drop(leaves);
+        let mut leaves = Vec::with_capacity(pages.len());
+        for page in &pages {
+            leaves.push(LeafRef::new(page)?);
+        }
+        let slots = find_rows(&leaves, keys);
+        found.reserve(slots.len());
         for (page, slot) in pages.into_iter().zip(slots) {
             let row = slot.map(|slot| RowView::of(table, page, slot));
             found.push(row.transpose()?);
@@ -168,11 +161,12 @@ fn leaves_of(
     table.check_kept(view.at)?;
     let root = tree_page(view, table, table.root)?;
     *newest = (*newest).max(root.lsn());
+    let is_inner = root.kind() != PageKind::Leaf;
+    let inner = is_inner.then(|| InnerRef::new(&root)).transpose()?;
     for key in keys {
-        let child = match root.kind() {
-            PageKind::Leaf => table.root,
-            _ => InnerRef::new(&root)?.child_for(key).1,
-        };
+        let child = inner
+            .as_ref()
+            .map_or(table.root, |inner| inner.child_for(key).1);
         leaves.push(descend_from(view, table, child, key, newest)?);
     }
     Ok(())

@@ -31,6 +31,7 @@ mod leaf;
 mod overflow;
 mod page;
 pub mod planted;
+mod prefetch;
 mod row;
 mod schema;
 mod sealed;
@@ -56,11 +57,12 @@ pub use key::{
     encode_key_from, encode_key_values, encode_part, prefix_end,
 };
 pub use leaf::{
-    LeafMut, LeafRef, VarCell, VarColumn, fill_rows, format_leaf, leaf_capacity, leaf_heap_bytes,
-    leaf_layout, leaf_upgrade, row_heap_max, upgrade_leaf,
+    LeafMut, LeafRef, VarCell, VarColumn, fill_rows, find_rows, format_leaf, leaf_capacity,
+    leaf_heap_bytes, leaf_layout, leaf_upgrade, row_heap_max, upgrade_leaf,
 };
 pub use overflow::{OverflowView, chunk_capacity, format_overflow, inline_limit};
 pub use page::{Page, PageKind, is_page_bytes};
+pub use prefetch::prefetch;
 pub use row::{
     Change, Changes, Columns, RowValues, decode_row, encode_changes, encode_row, encode_row_from,
     encode_row_into, read_changes, read_row, row_heap_bytes,

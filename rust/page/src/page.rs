@@ -243,6 +243,7 @@ impl Page {
         self.begin(id, kind, object, schema_version);
     }
 
+    #[inline]
     pub(crate) fn expect_kind(&self, expected: PageKind) -> Result<(), PageError> {
         let got = self.kind();
         if got == expected {

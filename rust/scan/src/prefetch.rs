@@ -3,7 +3,7 @@
 //! A leaf's columns are reached in three steps, each of which waits for memory: the leaf, the heads of its columns, their
 //! values. So a scan asks for the first of them some leaves ahead, for the last one leaf ahead.
 
-use aurora_page::{SealedData, SealedRef};
+use aurora_page::{SealedData, SealedRef, prefetch};
 
 use crate::fold::Job;
 
@@ -12,19 +12,6 @@ const LINE_BYTES: usize = 64;
 
 /// Most lines of one column that are asked for: then the processor has seen where it goes.
 const LINES_MAX: usize = 12;
-
-/// Asks for the memory at an address, which need not be readable: nothing happens then.
-#[inline]
-fn prefetch<T>(at: *const T) {
-    #[cfg(target_arch = "x86_64")]
-    {
-        use std::arch::x86_64::{_MM_HINT_T0, _mm_prefetch};
-        // SAFETY: a prefetch reads nothing that the program could see, and faults at no address.
-        unsafe { _mm_prefetch::<_MM_HINT_T0>(at.cast()) };
-    }
-    #[cfg(not(target_arch = "x86_64"))]
-    let _ = at;
-}
 
 /// Asks for the memory of a value, without what it points to.
 #[inline]

@@ -120,7 +120,7 @@ impl<'a> LeafRef<'a> {
     }
 
     /// The value of a column at a slot.
-    #[inline]
+    #[inline(always)]
     pub fn value(&self, slot: u16, column: usize) -> ValueRef<'a> {
         let descriptor = self.descriptor(column);
         let slot = usize::from(slot);
@@ -156,18 +156,6 @@ impl<'a> LeafRef<'a> {
                 }
             }
             Cell::Null | Cell::Fixed(_) => ValueRef::Null,
-        }
-    }
-
-    /// Reads a little of a value, so that all of it is in the processor's cache when it is wanted: in a loop over many
-    /// values, the waits for memory overlap. The number given means nothing.
-    #[inline]
-    pub fn warm(&self, slot: u16, column: usize) -> usize {
-        match self.cell(usize::from(slot), column) {
-            Cell::Fixed(bytes) | Cell::Var(bytes) => {
-                bytes.first().map_or(0, |byte| usize::from(*byte))
-            }
-            Cell::Null | Cell::Overflow(_) => 0,
         }
     }
 

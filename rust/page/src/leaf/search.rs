@@ -82,6 +82,15 @@ impl LeafRef<'_> {
         })
     }
 
+    /// Where [`LeafRef::search`] will look first, if the head of the leaf tells.
+    #[inline]
+    pub(super) fn likely_rank(&self, key: &[u8]) -> Option<usize> {
+        let target = u64::from_be_bytes(key.try_into().ok()?);
+        let is_simple = self.shape.key_parts == 1;
+        let (column, descending) = is_simple.then(|| self.shape.key_part(self.bytes, 0))?;
+        self.guess(column, target, descending)
+    }
+
     /// Where a key would be if keys were spread evenly over the column's zone. Most tables number their rows, and then a
     /// page that is not in the processor's cache costs three lines of it instead of ten.
     #[inline(always)]
@@ -91,7 +100,7 @@ impl LeafRef<'_> {
         let span = high.checked_sub(low)?;
         let ahead = ascending.checked_sub(low)?.min(span);
         let last = self.shape.len.checked_sub(1)?;
-        let rank = (ahead as f64 / (span as f64).max(1.0) * last as f64) as usize;
+        let rank = (ahead as f64 / (span as f64).max(1.0) * last as f64 + 0.5) as usize;
         Some(if descending {
             last - rank.min(last)
         } else {
@@ -115,6 +124,9 @@ impl LeafRef<'_> {
         };
         let (mut low, mut size) = (0, slots.len());
         if let (Some(guess), Some(end)) = (guess, slots.len().checked_sub(1)) {
+            if at(guess) == target {
+                return Ok(guess);
+            }
             let first = guess.saturating_sub(NEAR).min(end);
             let last = (guess + NEAR).min(end);
             if at(first) <= target && target <= at(last) {

@@ -1,0 +1,61 @@
+//! Finding many keys, each in a leaf of its own.
+//!
+//! The way to a row's values is a chain of reads, each of which waits for memory: the slot of a rank, the columns at that slot, the
+//! texts that these point to. Here each link is asked for in all leaves before the next, so that the waits overlap.
+
+use super::read::LeafRef;
+use crate::key::KeyBuf;
+use crate::prefetch::prefetch;
+
+/// The slot of each key in the leaf at the same place, or `None` where it has no row. The values of the rows are on their way into the
+/// processor's cache by then.
+pub fn find_rows(leaves: &[LeafRef<'_>], keys: &[KeyBuf]) -> Vec<Option<u16>> {
+    let pairs = || leaves.iter().zip(keys);
+    let likely: Vec<_> = pairs().map(|(leaf, key)| leaf.prefetch_slot(key)).collect();
+    for (leaf, rank) in leaves.iter().zip(&likely) {
+        if let Some(rank) = rank {
+            leaf.prefetch_columns(leaf.slot(*rank));
+        }
+    }
+    let searches = pairs().zip(likely).map(|((leaf, key), likely)| {
+        let rank = leaf.search(key).ok()?;
+        if likely != Some(rank) {
+            leaf.prefetch_columns(leaf.slot(rank));
+        }
+        Some(leaf.slot(rank))
+    });
+    let slots: Vec<_> = searches.collect();
+    for (leaf, slot) in leaves.iter().zip(&slots) {
+        if let Some(slot) = slot {
+            leaf.prefetch_heap(*slot);
+        }
+    }
+    slots
+}
+
+impl LeafRef<'_> {
+    /// Gives the rank whose slot was asked for.
+    fn prefetch_slot(&self, key: &[u8]) -> Option<usize> {
+        let rank = self.likely_rank(key)?;
+        self.prefetch_at(self.shape.slot_at(rank));
+        Some(rank)
+    }
+
+    fn prefetch_columns(&self, slot: u16) {
+        for column in 0..self.shape.columns {
+            let descriptor = self.descriptor(column);
+            self.prefetch_at(descriptor.values_at + usize::from(slot) * descriptor.slot_bytes());
+        }
+    }
+
+    fn prefetch_heap(&self, slot: u16) {
+        let descriptors = (0..self.shape.columns).map(|column| self.descriptor(column));
+        for descriptor in descriptors.filter(|descriptor| descriptor.is_var()) {
+            self.prefetch_at(self.pointer(descriptor, usize::from(slot)).0);
+        }
+    }
+
+    fn prefetch_at(&self, offset: usize) {
+        prefetch(self.bytes.as_ptr().wrapping_add(offset));
+    }
+}
