@@ -188,6 +188,18 @@ def test_what_cannot_come_or_go_is_refused(cluster_dir: Path, tmp_path: Path) ->
         au.open(tmp_path / "few", nodes=places(4, 1, 2))
 
 
+@pytest.mark.parametrize("path", ["az1/../az1/node1", "link", "new/../link", "az1/node1/inner", "link/inner", "log/inner"])
+def test_a_node_shares_no_directory_under_any_name(cluster_dir: Path, path: str) -> None:
+    """Under another name, a member's directory was taken for what a removed node had left, and was emptied."""
+    with au.open(cluster_dir) as db:
+        (cluster_dir / "link").symlink_to(cluster_dir / "az1/node1")
+        identity = (cluster_dir / "az1/node1/identity").read_bytes()
+        with pytest.raises(InvalidOption, match="apart from"):
+            db.add_node("az1", path)
+        assert (cluster_dir / "az1/node1/identity").read_bytes() == identity
+        assert len(db.status().nodes) == 6
+
+
 KILLED = """
     import sys
     import aurora_engine as au
