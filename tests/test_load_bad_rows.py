@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import gzip
+import random
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -65,17 +66,53 @@ def test_the_bad_row_of_a_load_among_others_is_named(
 ) -> None:
     """Rows go into a table with rows by one transaction, whose error told nothing of them."""
     rows = [Account(i, 1, f"{i}@x", i) for i in range(100, 0, -1) if i != 50]
-    rows.insert(20, bad)
+    # After the row that has the same values of the unique index.
+    rows.insert(95, bad)
     if on_conflict != "error":
         rows.append(Account(-1, 1, "other@x", 1) if on_conflict == "skip" else Account(-1, 1, "taken@x", 6))
-    with pytest.raises(kind, match=rf'row 20: row with key \(50\): table "accounts".*{rule}') as caught:
+    with pytest.raises(kind, match=rf'row 95: row with key \(50\): table "accounts".*{rule}') as caught:
         db.load(accounts, rows, on_conflict=on_conflict)
     error = caught.value
-    assert (error.table, error.row, error.row_key) == ("accounts", 20, "(50)")
+    assert (error.table, error.row, error.row_key) == ("accounts", 95, "(50)")
     assert list(db.scan(accounts)) == [Account(-1, 1, "taken@x", 5)]
-    del rows[20]
+    del rows[95]
     db.load(accounts, rows, on_conflict=on_conflict)
     assert db.scan(accounts).count() == 100
+
+
+def spoil(row: Account, earlier: Account, how: int) -> tuple[Account, type[Any]]:
+    ways: list[tuple[Account, type[Any]]] = [
+        (Account(row.id, 1, row.email, -1), ex.CheckViolation),
+        (Account(row.id, 77 + row.id % 2, row.email), ex.ForeignKeyViolation),
+        (Account(row.id, 1, earlier.email), ex.DuplicateKey),
+        (Account(earlier.id, 1, row.email), ex.DuplicateKey),
+    ]
+    return ways[how]
+
+
+@pytest.mark.parametrize("way", ["as they come", "sorted", "one transaction", "merged"])
+def test_of_several_bad_rows_the_first_in_the_source_is_named(db: au.Cluster, way: str) -> None:
+    """It was the first in the order of some key, of whichever rule was checked first."""
+    accounts, is_ordered = db.create_table("accounts", Account), way == "as they come"
+    stored = [] if is_ordered or way == "sorted" else [Account(-1)]
+    db.insert_many(accounts, stored)
+    # Rows that do not fit into the memory for sorting are too many for one transaction.
+    count, padding = (3_000, "x" * 500) if way == "merged" else (60, "")
+    for seed in range(24):
+        dice = random.Random(seed)
+        keys = range(count) if is_ordered else dice.sample(range(count), count)
+        rows, kinds = [Account(key, 1, f"{key}@{padding}") for key in keys], {}
+        for place in dice.sample(range(2, count), 6):
+            rows[place], kinds[place] = spoil(rows[place], dice.choice(rows[:2]), dice.randrange(4 - is_ordered))
+        with pytest.raises(kinds[min(kinds)]) as caught:
+            db.load(accounts, rows, sort=not is_ordered, memory_bytes=1 << 20)
+        assert caught.value.row == min(kinds), seed
+    assert list(db.scan(accounts)) == stored
+
+
+def test_the_row_that_is_out_of_order_is_named(db: au.Cluster) -> None:
+    with pytest.raises(ex.LoadOrder, match="row 2: "):
+        db.load(db.create_table("flags", Flag), [Flag(1), Flag(5), Flag(3), Flag(2)], sort=False)
 
 
 class Node(au.Row, key="id", constraints=[au.foreign_key("up", parent="nodes")]):

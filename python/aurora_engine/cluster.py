@@ -620,6 +620,9 @@ class Cluster(Indexing, Definitions):
         are few; commits to it go on meanwhile. Indexes are built in the same pass, checks and foreign keys are checked.
         Rows that leave out an auto-increment column are numbered.
 
+        Of several rows that break a key or a constraint, the error names the first in ``source``. A value that does not
+        fit its column ends the load as soon as it is read, before the rows ahead of it are all checked.
+
         Args:
             table: The table.
             source: Anything with ``__arrow_c_stream__`` (a pyarrow, polars or pandas table, a DuckDB result, a reader);

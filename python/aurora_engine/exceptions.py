@@ -435,6 +435,7 @@ class LoadOrder(UsageError, ValueError):
     """
 
     table: str
+    row: int
     last: str
     got: str
 

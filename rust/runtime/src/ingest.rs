@@ -12,20 +12,22 @@
 //! Merging reads the table as of one LSN. Commits meanwhile go on; what they changed is carried over where the load has nothing
 //! to say of it, otherwise the rows are merged once more, a few times at the most.
 
-mod first_bad;
+mod few;
+mod unique;
 
 use std::sync::Arc;
 
-use aurora_engine::{Commit, Engine, EngineError, ErrorClass, Mode, NewRows, Table, Txn};
+use aurora_engine::{Commit, Engine, EngineError, ErrorClass, Mode, Table};
 use aurora_page::{KeyBuf, Value};
 
 use crate::Error;
 use crate::clock::wall_us;
 use crate::cluster::Cluster;
 use crate::load::BulkLoad;
-use crate::sort::{Merge, SortedRow, Sorter};
+use crate::sort::{SortedRow, Sorter};
 use crate::stored::Stored;
 use crate::volume::EmbeddedVolume;
+use unique::Unique;
 
 /// Rows that are looked at before it is taken that they come in order.
 const LOOK_ROWS: u64 = 50_000;
@@ -341,67 +343,8 @@ impl Ingest {
             self.counts.rows += 1;
             told.row(&row)?;
         }
+        load.blame.add(rows.blame);
         load.finish(interrupt)
-    }
-
-    /// By one transaction.
-    fn transact(
-        &mut self,
-        sorter: &mut Sorter,
-        interrupt: &dyn Fn() -> bool,
-    ) -> Result<Commit, Error> {
-        let (cluster, table) = (self.cluster.clone(), self.table.clone());
-        let mut txn = cluster.run(interrupt, |engine| engine.begin(Mode::ReadWrite))?;
-        let rows = Unique::new(sorter, self.options.on_conflict, &table)?;
-        let mut new = self.new_rows(rows, &txn, interrupt)?;
-        cluster.run(interrupt, |engine| engine.pass_numbers(&new, wall_us()))?;
-        match cluster.run(interrupt, |engine| engine.upsert_many(&mut txn, &mut new)) {
-            Err(Error::Engine(error)) if error.blames_a_row() => {
-                let rows = Unique::new(sorter, self.options.on_conflict, &table)?;
-                return Err(self.first_bad(rows, &mut txn, error, interrupt));
-            }
-            written => written?,
-        }
-        let commit = cluster.run(interrupt, |engine| engine.commit(&mut txn, wall_us(), None))?;
-        cluster.confirm(&commit, interrupt)?;
-        Ok(commit)
-    }
-
-    /// The rows that are to be written, without those that give way to rows of the table.
-    fn new_rows(
-        &mut self,
-        mut rows: Unique<'_>,
-        txn: &Txn,
-        interrupt: &dyn Fn() -> bool,
-    ) -> Result<NewRows, Error> {
-        const CHUNK: usize = 1024;
-        let (cluster, table) = (&self.cluster, &self.table);
-        let mut new = cluster.engine().new_rows(table);
-        let mut chunk: Vec<SortedRow> = Vec::with_capacity(CHUNK);
-        loop {
-            chunk.clear();
-            while chunk.len() < CHUNK
-                && let Some(row) = rows.next(&mut self.counts)?
-            {
-                chunk.push(row);
-            }
-            if chunk.is_empty() {
-                break;
-            }
-            let keys: Vec<KeyBuf> = chunk.iter().map(|row| row.key.clone()).collect();
-            let mut stored = Vec::with_capacity(keys.len());
-            cluster.run(interrupt, |engine| {
-                engine.get_many(txn, table, &keys, &mut stored)
-            })?;
-            for (row, stored) in chunk.drain(..).zip(stored) {
-                if stored.is_some() && !taken(&self.options, table, &mut self.counts, &row, None)? {
-                    continue;
-                }
-                self.counts.rows += 1;
-                new.push_encoded(row.key, row.row)?;
-            }
-        }
-        Ok(new)
     }
 
     /// Among the rows that are there.
@@ -423,7 +366,7 @@ impl Ingest {
             told.row(&row)?;
             if stored.key() == Some(&row.key) {
                 load.note_overlap(&row.key);
-                if !taken(&self.options, &table, &mut self.counts, &row, None)? {
+                if !rows.replaces(&row, None, &mut self.counts) {
                     continue;
                 }
                 stored.next(interrupt)?;
@@ -433,6 +376,7 @@ impl Ingest {
         }
         stored.push_below(None, &mut load, interrupt)?;
         load.note_base_rows(stored.passed);
+        load.blame.add(rows.blame);
         load.finish(interrupt)
     }
 }
@@ -448,32 +392,6 @@ fn may_pass(error: &EngineError) -> bool {
         )
 }
 
-/// A row's key is taken: whether the row takes the other's place.
-fn taken(
-    options: &LoadOptions,
-    table: &Table,
-    counts: &mut Counts,
-    row: &SortedRow,
-    other: Option<u64>,
-) -> Result<bool, EngineError> {
-    match options.on_conflict {
-        OnConflict::Replace => {
-            counts.replaced += 1;
-            Ok(true)
-        }
-        OnConflict::Skip => {
-            counts.skipped += 1;
-            Ok(false)
-        }
-        OnConflict::Error => Err(EngineError::LoadDuplicate {
-            table: table.name.clone(),
-            key: table.show_key(&row.key),
-            row: row.number,
-            other,
-        }),
-    }
-}
-
 impl Building {
     fn push(
         &mut self,
@@ -486,9 +404,9 @@ impl Building {
     ) -> Result<(), Error> {
         if on_conflict == OnConflict::Error {
             counts.rows += 1;
-            return self
-                .load
-                .push_encoded_row(key, row, Some(number), interrupt);
+            self.load
+                .push_encoded_row(key, row, Some(number), interrupt)?;
+            return self.load.end_if_refused(interrupt);
         }
         let row = || SortedRow {
             key: key.clone(),
@@ -515,7 +433,7 @@ impl Building {
                 }
             }
         }
-        Ok(())
+        self.load.end_if_refused(interrupt)
     }
 
     fn finish(mut self, interrupt: &dyn Fn() -> bool) -> Result<Commit, Error> {
@@ -524,58 +442,6 @@ impl Building {
                 .push_encoded_row(&last.key, &last.row, Some(last.number), interrupt)?;
         }
         self.load.finish(interrupt)
-    }
-}
-
-/// Sorted rows, one of each key.
-struct Unique<'s> {
-    rows: Merge<'s>,
-    next: Option<SortedRow>,
-    on_conflict: OnConflict,
-    table: &'s Table,
-    started: bool,
-}
-
-impl<'s> Unique<'s> {
-    fn new(
-        sorter: &'s mut Sorter,
-        on_conflict: OnConflict,
-        table: &'s Table,
-    ) -> Result<Unique<'s>, Error> {
-        Ok(Unique {
-            rows: sorter.sorted()?,
-            next: None,
-            on_conflict,
-            table,
-            started: false,
-        })
-    }
-
-    fn next(&mut self, counts: &mut Counts) -> Result<Option<SortedRow>, Error> {
-        if !self.started {
-            self.started = true;
-            self.next = self.rows.next()?;
-        }
-        let Some(mut row) = self.next.take() else {
-            return Ok(None);
-        };
-        loop {
-            self.next = self.rows.next()?;
-            match &self.next {
-                Some(next) if next.key == row.key => {
-                    let options = LoadOptions {
-                        on_conflict: self.on_conflict,
-                        ..LoadOptions::default()
-                    };
-                    if taken(&options, self.table, counts, next, Some(row.number))?
-                        && let Some(next) = self.next.take()
-                    {
-                        row = next;
-                    }
-                }
-                _ => return Ok(Some(row)),
-            }
-        }
     }
 }
 

@@ -83,6 +83,7 @@ mod instances;
 mod interrupt;
 mod layout;
 mod load;
+mod load_blame;
 mod load_follow;
 mod load_store;
 mod lock;

@@ -14,7 +14,8 @@ use parking_lot::Mutex;
 use crate::Error;
 use crate::clock::wall_us;
 use crate::cluster::Cluster;
-use crate::load_follow::{Following, in_row};
+use crate::load_blame::Blame;
+use crate::load_follow::Following;
 use crate::load_store::{OpenBlobs, PartOnItsWay};
 use crate::volume::EmbeddedVolume;
 
@@ -39,8 +40,8 @@ pub struct BulkLoad {
     threads: Vec<JoinHandle<()>>,
     /// What the rows bring with them.
     following: Option<Following>,
-    /// The number of the row that is pushed next, among those of the load; of a row that is in the table it has none.
-    number: Option<u64>,
+    /// With a bad row in it, the load goes on only to find an earlier one.
+    pub(crate) blame: Blame,
     /// Rows that were pushed as those of the load, where nobody numbers them.
     pushed: u64,
 }
@@ -99,7 +100,7 @@ impl Cluster {
             blobs: 0,
             threads: Vec::with_capacity(STORING_THREADS),
             following,
-            number: None,
+            blame: Blame::default(),
             pushed: 0,
         };
         for _ in 0..STORING_THREADS {
@@ -132,23 +133,23 @@ impl BulkLoad {
     pub fn push(&mut self, row: &[Value], interrupt: &dyn Fn() -> bool) -> Result<(), Error> {
         let number = self.pushed;
         self.pushed += 1;
-        self.push_row(row, Some(number), interrupt)
+        self.push_row(row, Some(number), interrupt)?;
+        self.end_if_refused(interrupt)
     }
 
-    /// The same with the row's number among those of the load; a row that is in the table has none.
+    /// The same with the row's number among those of the load; a row that is in the table has none. A bad row is only noted.
     pub(crate) fn push_row(
         &mut self,
         row: &[Value],
         number: Option<u64>,
         interrupt: &dyn Fn() -> bool,
     ) -> Result<(), Error> {
-        self.number = number;
-        self.step(interrupt, |engine, load| {
+        self.step_of_row(number, interrupt, |engine, load| {
             engine.load_push(load, row, wall_us())
         })?;
         if let (Some(following), Some(load)) = (&mut self.following, &self.load) {
             let values: Vec<ValueRef<'_>> = row.iter().map(Value::as_ref).collect();
-            following.take(load, &values, number)?;
+            following.take(load, &values, number, &mut self.blame)?;
         }
         self.hand_over(interrupt)
     }
@@ -165,10 +166,11 @@ impl BulkLoad {
     ) -> Result<(), Error> {
         let number = self.pushed;
         self.pushed += 1;
-        self.push_encoded_row(key, row, Some(number), interrupt)
+        self.push_encoded_row(key, row, Some(number), interrupt)?;
+        self.end_if_refused(interrupt)
     }
 
-    /// The same with the row's number among those of the load; a row that is in the table has none.
+    /// The same with the row's number among those of the load; a row that is in the table has none. A bad row is only noted.
     pub(crate) fn push_encoded_row(
         &mut self,
         key: &KeyBuf,
@@ -176,8 +178,7 @@ impl BulkLoad {
         number: Option<u64>,
         interrupt: &dyn Fn() -> bool,
     ) -> Result<(), Error> {
-        self.number = number;
-        self.step(interrupt, |engine, load| {
+        self.step_of_row(number, interrupt, |engine, load| {
             engine.load_push_encoded(load, key, row, wall_us())
         })?;
         if let (Some(following), Some(load)) = (&mut self.following, &self.load) {
@@ -189,7 +190,7 @@ impl BulkLoad {
             let values = read_row(&table.schema, row)
                 .collect::<Result<Vec<_>, _>>()
                 .map_err(|source| EngineError::from(named(source)))?;
-            following.take(load, &values, number)?;
+            following.take(load, &values, number, &mut self.blame)?;
         }
         self.hand_over(interrupt)
     }
@@ -202,11 +203,36 @@ impl BulkLoad {
         entry: &[u8],
         interrupt: &dyn Fn() -> bool,
     ) -> Result<(), Error> {
-        self.number = None;
+        if !self.blame.is_empty() {
+            return Ok(());
+        }
         self.step(interrupt, |engine, load| {
             engine.load_push_entry(load, index, key, entry, wall_us())
         })?;
         self.hand_over(interrupt)
+    }
+
+    /// Notes a bad row of the load. One of the table ends it at once.
+    pub(crate) fn refuse(
+        &mut self,
+        number: Option<u64>,
+        error: impl FnOnce(&Load) -> EngineError,
+    ) -> Result<(), Error> {
+        let load = self.load.as_ref().ok_or(Error::Closed)?;
+        let Some(number) = number else {
+            return Err(error(load).into());
+        };
+        self.blame.note(number, || error(load));
+        Ok(())
+    }
+
+    /// Where rows are pushed as they come, no later one can be the first bad one: fails as soon as there is any.
+    pub(crate) fn end_if_refused(&mut self, interrupt: &dyn Fn() -> bool) -> Result<(), Error> {
+        if let Some(mut following) = self.following.take_if(|_| !self.blame.is_empty()) {
+            following.cut_short();
+            following.finish(self, interrupt)?;
+        }
+        Ok(self.blame.check()?)
     }
 
     /// A row of the load refers to this parent, which was found.
@@ -264,6 +290,7 @@ impl BulkLoad {
         if let Some(following) = self.following.take() {
             following.finish(&mut self, interrupt)?;
         }
+        self.blame.check()?;
         self.step(interrupt, |engine, load| {
             engine.load_finish(load, wall_us())
         })?;
@@ -278,6 +305,23 @@ impl BulkLoad {
         Ok(commit)
     }
 
+    /// A step that may find its row to be bad.
+    fn step_of_row(
+        &mut self,
+        number: Option<u64>,
+        interrupt: &dyn Fn() -> bool,
+        step: impl FnMut(&Engine<EmbeddedVolume>, &mut Load) -> Result<(), Stop>,
+    ) -> Result<(), Error> {
+        match self.step(interrupt, step) {
+            Err(Error::Engine(
+                error @ (EngineError::CheckViolation { .. }
+                | EngineError::RowTooLarge { .. }
+                | EngineError::LoadOrder { .. }),
+            )) => self.refuse(number, |_| error),
+            done => done,
+        }
+    }
+
     fn step<T>(
         &mut self,
         interrupt: &dyn Fn() -> bool,
@@ -288,10 +332,6 @@ impl BulkLoad {
             let writer = self.cluster.engine();
             match step(&writer, load) {
                 Ok(done) => return Ok(done),
-                // A row that a check refuses is named as it came.
-                Err(Stop::Failed(error @ EngineError::CheckViolation { .. })) => {
-                    return Err(in_row(self.number, error).into());
-                }
                 Err(stop) => self.cluster.settle(&writer, stop, interrupt)?,
             }
         }

@@ -7,18 +7,21 @@
 //! All of it before anything is linked: what is found wrong leaves the table as it was. The sorters share a budget of memory,
 //! and go to files beyond it.
 
-use aurora_engine::{EngineError, LoadEntry, Mode, Txn};
+use aurora_engine::{EngineError, Load, LoadEntry, Mode, Txn};
 use aurora_page::{KeyBuf, ValueRef};
 
 use crate::Error;
 use crate::cluster::Cluster;
 use crate::load::BulkLoad;
+use crate::load_blame::Blame;
 use crate::sort::{Merge, SortedRow, Sorter};
 
 /// Least memory of a sorter.
 const SORTER_BYTES_MIN: usize = 256 << 10;
 /// Parents that are looked up at one time.
 const ROUND: usize = 256;
+/// Entries between two questions whether to stop.
+const INTERRUPT_EVERY_ENTRIES: u64 = 1 << 16;
 /// The number of a row that is in the table, and not of the load.
 const STORED: u64 = u64::MAX;
 /// The mark of an entry that other rows may have too.
@@ -43,7 +46,7 @@ impl Following {
     /// Of a load that brings something with its rows; `None` of one that does not.
     pub(crate) fn new(
         cluster: &Cluster,
-        load: &aurora_engine::Load,
+        load: &Load,
         memory_bytes: usize,
         interrupt: &dyn Fn() -> bool,
     ) -> Result<Option<Following>, Error> {
@@ -74,11 +77,11 @@ impl Following {
     /// Takes what a row brings along. `number` is its place in the load; one that is in the table has none.
     pub(crate) fn take(
         &mut self,
-        load: &aurora_engine::Load,
+        load: &Load,
         row: &[ValueRef<'_>],
         number: Option<u64>,
+        blame: &mut Blame,
     ) -> Result<(), Error> {
-        let at_row = |error: EngineError| in_row(number, error);
         for (place, sorter) in self.entries.iter_mut().enumerate() {
             let entry = match load.entry(place, row) {
                 Ok(entry) => entry,
@@ -88,7 +91,13 @@ impl Following {
                 {
                     continue;
                 }
-                Err(error) => return Err(at_row(error).into()),
+                Err(error) => {
+                    let Some(number) = number else {
+                        return Err(error.into());
+                    };
+                    blame.note(number, || error);
+                    continue;
+                }
             };
             pack(&mut self.scratch, &entry, number);
             sorter.push(&entry.key, &self.scratch)?;
@@ -96,8 +105,10 @@ impl Following {
         // Rows that are in the table have their parents.
         if let Some(number) = number {
             for (place, sorter) in self.parents.iter_mut().enumerate() {
-                if let Some(key) = load.parent_key(place, row).map_err(at_row)? {
-                    sorter.push(&key, &number.to_le_bytes())?;
+                match load.parent_key(place, row) {
+                    Ok(Some(key)) => sorter.push(&key, &number.to_le_bytes())?,
+                    Ok(None) => {}
+                    Err(error) => blame.note(number, || error),
                 }
             }
         }
@@ -108,7 +119,12 @@ impl Following {
         Ok(())
     }
 
-    /// All rows have come: parents are looked up, and the trees of the indexes filled.
+    /// The load ends before its last row: a parent in the table itself might still have come, and is not asked for.
+    pub(crate) fn cut_short(&mut self) {
+        self.keys = None;
+    }
+
+    /// No more rows come: parents are looked up, and the trees of the indexes filled. Bad rows are noted with the load.
     pub(crate) fn finish(
         mut self,
         bulk: &mut BulkLoad,
@@ -123,7 +139,7 @@ impl Following {
             let mut wanted = Wanted::new(sorter.sorted()?);
             match (&mut self.keys, &self.txn) {
                 (Some(keys), _) if own => look_among(bulk, place, &mut wanted, keys.sorted()?)?,
-                (_, Some(txn)) => look_up(bulk, place, &mut wanted, txn, interrupt)?,
+                (_, Some(txn)) if !own => look_up(bulk, place, &mut wanted, txn, interrupt)?,
                 _ => {}
             }
         }
@@ -131,17 +147,6 @@ impl Following {
             build(bulk, place, sorter.sorted()?, interrupt)?;
         }
         Ok(())
-    }
-}
-
-/// An error about a row, which is named if it is one of the load.
-pub(crate) fn in_row(number: Option<u64>, error: EngineError) -> EngineError {
-    match number {
-        Some(row) => EngineError::LoadRow {
-            row,
-            source: Box::new(error),
-        },
-        None => error,
     }
 }
 
@@ -173,22 +178,25 @@ fn build(
     let damaged = || Error::Corrupt {
         detail: "a run of a load: expected an entry of an index, got fewer bytes".into(),
     };
-    let mut last: Option<(KeyBuf, u64)> = None;
+    // The unique values at hand, and the earliest row that has them. A row of the table has no number, and is earlier than any.
+    let mut holder: Option<(KeyBuf, Option<u64>)> = None;
+    let mut seen = 0_u64;
     while let Some(SortedRow { key, row, .. }) = entries.next()? {
+        seen += 1;
+        if seen.is_multiple_of(INTERRUPT_EVERY_ENTRIES) && interrupt() {
+            return Err(Error::Interrupted);
+        }
         let (unique, number, entry) = unpack(&row).ok_or_else(damaged)?;
         let prefix = unique.and_then(|len| key.get(..len));
-        if let (Some(prefix), Some((other, before))) = (prefix, &last)
-            && prefix == &other[..]
-        {
-            let error = bulk.load_ref()?.duplicate_entry(place, &key);
-            // Of a row of the table and one of the load it is the load's that is too many; of two of the load the later.
-            let row = match (number, *before) {
-                (STORED, other) | (other, STORED) => other,
-                (one, other) => one.max(other),
-            };
-            return Err(in_row((row != STORED).then_some(row), error).into());
+        let number = (number != STORED).then_some(number);
+        match (prefix, &mut holder) {
+            (Some(prefix), Some((held, first))) if prefix == &held[..] => {
+                let duplicate = |load: &Load| load.duplicate_entry(place, &key);
+                bulk.refuse(number.max(*first), duplicate)?;
+                *first = number.min(*first);
+            }
+            _ => holder = prefix.map(|prefix| (KeyBuf::from_slice(prefix), number)),
         }
-        last = prefix.map(|prefix| (KeyBuf::from_slice(prefix), number));
         bulk.push_entry(place, &key, entry, interrupt)?;
     }
     Ok(())
@@ -197,26 +205,27 @@ fn build(
 /// Parents that rows refer to, each once, with the first row that does.
 struct Wanted<'s> {
     rows: Merge<'s>,
-    last: Option<KeyBuf>,
+    /// The parent at hand, with the first row so far.
+    open: Option<(KeyBuf, u64)>,
 }
 
 impl<'s> Wanted<'s> {
     fn new(rows: Merge<'s>) -> Wanted<'s> {
-        Wanted { rows, last: None }
+        Wanted { rows, open: None }
     }
 
     fn next(&mut self) -> Result<Option<(KeyBuf, u64)>, Error> {
         while let Some(SortedRow { key, row, .. }) = self.rows.next()? {
-            if self.last.as_ref() == Some(&key) {
-                continue;
-            }
-            self.last = Some(key.clone());
             let number = row
                 .first_chunk()
                 .map_or(STORED, |number| u64::from_le_bytes(*number));
-            return Ok(Some((key, number)));
+            match &mut self.open {
+                Some((parent, first)) if *parent == key => *first = number.min(*first),
+                Some(_) => return Ok(self.open.replace((key, number))),
+                None => self.open = Some((key, number)),
+            }
         }
-        Ok(None)
+        Ok(self.open.take())
     }
 }
 
@@ -233,8 +242,7 @@ fn look_among(
             there = keys.next()?;
         }
         if there.as_ref().is_none_or(|row| row.key != key) {
-            let missing = bulk.load_ref()?.parent_missing(place, &key);
-            return Err(in_row(Some(number), missing).into());
+            bulk.refuse(Some(number), |load| load.parent_missing(place, &key))?;
         }
         bulk.note_parent(place, &key)?;
     }
@@ -271,8 +279,7 @@ fn look_up(
         })?;
         for ((key, number), found) in keys.iter().zip(numbers).zip(found) {
             if found.is_none() {
-                let missing = bulk.load_ref()?.parent_missing(place, key);
-                return Err(in_row(Some(number), missing).into());
+                bulk.refuse(Some(number), |load| load.parent_missing(place, key))?;
             }
             bulk.note_parent(place, key)?;
         }
