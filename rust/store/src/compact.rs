@@ -31,6 +31,9 @@ const IMAGE_LAYER_BYTES: u64 = 64 << 20;
 /// Image layers are merged this many times more seldom than delta layers.
 const IMAGE_FAN_IN_FACTOR: usize = 2;
 
+/// Records of one page that a merge holds at a time: a hot page has millions. Like those of different layers, each group is judged by itself.
+const GROUP_RECORDS_MAX: usize = 512;
+
 /// What background work keeps from call to call.
 #[derive(Debug, Default)]
 pub(crate) struct Background {
@@ -63,8 +66,21 @@ pub(crate) struct MergeJob {
     merge: Merge<Records>,
     writer: DeltaWriter,
     roots: Roots,
-    group: Vec<Record>,
     head: Option<Record>,
+}
+
+impl MergeJob {
+    /// The next records, as far as they are of this page.
+    fn take_group(&mut self, page: PageId) -> Result<Vec<Record>, StoreError> {
+        let mut group = Vec::new();
+        while group.len() < GROUP_RECORDS_MAX
+            && let Some(record) = self.head.take_if(|record| record.page == page)
+        {
+            group.push(record);
+            self.head = self.merge.next()?;
+        }
+        Ok(group)
+    }
 }
 
 /// Makes images of pages with long chains.
@@ -207,7 +223,6 @@ impl NodeStore {
             merge,
             writer,
             roots,
-            group: Vec::new(),
             head: None,
         })))
     }
@@ -275,14 +290,10 @@ impl NodeStore {
             let Some(page) = job.head.as_ref().map(|r| r.page) else {
                 return Ok((job.writer.bytes() - before + read, true));
             };
-            job.group.clear();
-            while job.head.as_ref().is_some_and(|r| r.page == page) {
-                job.group.extend(job.head.take());
-                job.head = job.merge.next()?;
-            }
-            read += job.group.iter().map(|r| 8 + r.op.len() as u64).sum::<u64>();
-            self.keep_needed(&set, page, &mut job.group, &job.roots)?;
-            job.group
+            let mut group = job.take_group(page)?;
+            read += group.iter().map(|r| 8 + r.op.len() as u64).sum::<u64>();
+            self.keep_needed(&set, page, &mut group, &job.roots)?;
+            group
                 .iter()
                 .try_for_each(|record| job.writer.push(record))?;
         }

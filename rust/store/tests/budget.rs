@@ -2,7 +2,8 @@
 
 use crate::common;
 
-use aurora_store::MemDisk;
+use aurora_page::{Lsn, PageId};
+use aurora_store::{MemDisk, NodeConfig};
 use common::*;
 
 /// A block, the listing of a layer and its two footers: what a step finishes once it has begun it.
@@ -51,4 +52,35 @@ fn compaction_and_scrub_stop_when_their_budget_is_spent() {
         steps > 1 && steps * (budget + STEP_BYTES) >= stored,
         "{steps} steps for {stored} bytes"
     );
+}
+
+/// A merge took all records of a page at once, whatever its budget, and kept them until its next step: at six nodes 35 MB after some
+/// seconds of commits, and more with every tier. Found in a profile of the heap.
+#[test]
+fn the_records_of_a_hot_page_are_merged_in_parts() {
+    const LAST: u64 = 80_000;
+    let without_images = NodeConfig {
+        image_percent: 1 << 30,
+        ..config()
+    };
+    let (node, mut writer) = (new_node(&MemDisk::new(), without_images), Writer::new());
+    node.ingest(batch(vec![writer.format(1, 8), writer.insert(1, 0)]));
+    for lsn in 3..=LAST {
+        node.ingest(batch(vec![writer.update(1, 0, lsn as i64)]));
+        if lsn % 10_000 == 0 {
+            node.flush(&[state(1, lsn)]).expect("flushed");
+        }
+    }
+    let (roots, budget) = (roots(LAST, 0), 16 << 10);
+    let versions = || {
+        [513, 40_000, LAST].map(|at| {
+            node.materialise(PageId(1), Lsn(at), &roots.histories[0])
+                .expect("read")
+        })
+    };
+    let before = versions();
+    while let used @ 1.. = node.compact(budget, &roots).expect("compacted") {
+        assert!(used <= budget + STEP_BYTES, "{used} bytes used");
+    }
+    assert!(node.layers().len() < 8 && versions() == before);
 }
