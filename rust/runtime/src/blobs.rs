@@ -5,6 +5,7 @@ use aurora_store::{BlobLayout, NodeStore, StoreError};
 use parking_lot::Mutex;
 
 use crate::courtesy::give_way;
+use crate::pace::Pace;
 use crate::right_of_way::LOG_WRITES;
 
 /// Pages that are laid out and written between two turns of a commit.
@@ -12,10 +13,10 @@ const PAGES_AT_ONCE: usize = 2;
 
 /// What the disk gets at once: a commit that comes meanwhile waits for the whole of it.
 fn step_bytes() -> u64 {
-    if LOG_WRITES.are_idle() {
-        4 << 20
-    } else {
-        512 << 10
+    match Pace::current().step_bytes() {
+        Some(bytes) => bytes as u64,
+        None if LOG_WRITES.are_idle() => 4 << 20,
+        None => 512 << 10,
     }
 }
 

@@ -102,6 +102,7 @@ mod options;
 mod ordered;
 mod ordered_pages;
 mod osdisk;
+mod pace;
 mod parts;
 mod prefetch;
 mod readonly;

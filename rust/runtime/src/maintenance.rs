@@ -25,6 +25,7 @@ use crate::device::Device;
 use crate::floor::Short;
 use crate::mend::{LOOK_MAX, sort_by_size};
 use crate::node::Node;
+use crate::pace::{Inflow, Pace};
 use crate::recover;
 use crate::repair::Repair;
 use crate::shrink::Survey;
@@ -37,6 +38,8 @@ pub(crate) const TICK: Duration = Duration::from_millis(100);
 const FLUSH_AT_BYTES: u64 = 40 << 20;
 /// Or when its records weigh so much in memory, where a small one takes several times what it takes in the log.
 const FLUSH_AT_MEMORY_BYTES: u64 = 4 << 20;
+/// A second's budget is spent on layers in so many looks at least: nothing is flushed during one, and records pile up in memory.
+const REWRITES_PER_S_MIN: u64 = 5;
 /// Scrub reads this share of the background budget.
 const SCRUB_SHARE: u64 = 16;
 /// The collection floor is moved this often: each move is a compare-and-swap of the manifest. A window shorter than a few times
@@ -136,6 +139,7 @@ struct Turn {
     /// When there was a look at the room on the disks.
     room_seen: Instant,
     upkept: Instant,
+    inflow: Inflow,
     started: Instant,
     scrub_next: usize,
     repairs: Budget,
@@ -153,6 +157,7 @@ impl Shared {
             floor_moved: now,
             room_seen: now,
             upkept: now,
+            inflow: Inflow::new(now),
             started: now,
             scrub_next: 0,
             repairs: Budget::default(),
@@ -194,7 +199,8 @@ impl Shared {
         self.instances.events.write();
         self.fit_scan_cache();
         self.find_lost();
-        self.prepare_and_flush();
+        let pace = self.pace(turn);
+        pace.runs(|| self.prepare_and_flush());
         self.volume.flush_pending();
         if self.is_filling() {
             // Everything else reads what may still be on its way, and would wait for it.
@@ -210,7 +216,7 @@ impl Shared {
             // Other groups may have the fewest copies now.
             self.queue(Vec::new());
         }
-        let repaired = self.repair_some(turn.repairs.grant(budget));
+        let repaired = pace.runs(|| self.repair_some(turn.repairs.grant(budget)));
         turn.repairs.spend(repaired);
         self.warm_some();
         self.bring_blobs();
@@ -235,12 +241,31 @@ impl Shared {
         self.release_groups(&mut turn.survey)
             .unwrap_or_else(|error| self.maintenance.note(error));
         // Repairs come first, and do not keep layers from being merged.
-        self.rewrite(budget.saturating_sub(repaired).max(budget / 2));
+        let left = budget.saturating_sub(repaired).max(budget / 2);
+        let most = self
+            .options
+            .background_bytes_per_s
+            .div_ceil(REWRITES_PER_S_MIN);
+        pace.runs(|| self.rewrite(left.min(most)));
         if repaired == 0 {
             // A copy that is known to be missing comes before the search for damage.
             self.scrub(budget / SCRUB_SHARE, turn);
         }
         !turn.repairs.is_overdrawn() && repaired > 0
+    }
+
+    /// The background takes its time, unless records come so fast that they would pile up meanwhile.
+    fn pace(&self, turn: &mut Turn) -> Pace {
+        let bytes = self
+            .living()
+            .iter()
+            .map(|node| node.store.unflushed_bytes())
+            .max();
+        let bytes = bytes.unwrap_or(0);
+        match turn.inflow.presses(bytes, Instant::now()) || bytes >= 2 * FLUSH_AT_MEMORY_BYTES {
+            true => Pace::Hurried,
+            false => Pace::within(self.options.background_bytes_per_s),
+        }
     }
 
     /// Does every repair that is pending, now and in the calling thread.

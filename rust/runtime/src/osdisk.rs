@@ -5,12 +5,14 @@ use std::io;
 use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::Path;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 use aurora_store::{Disk, DiskFile, OpenMode};
 use rustix::fs::{AtFlags, StatxFlags, statx};
 
 use crate::courtesy::give_way;
 use crate::direct::Direct;
+use crate::pace::Pace;
 use crate::right_of_way::LOG_WRITES;
 use crate::watched::Caller;
 
@@ -25,12 +27,16 @@ pub struct OsDisk;
 struct OsFile {
     file: File,
     direct: Direct,
+    unsynced_bytes: AtomicUsize,
 }
 
 impl OsFile {
     fn new(file: File) -> OsFile {
-        let direct = Direct::default();
-        OsFile { file, direct }
+        OsFile {
+            file,
+            direct: Direct::default(),
+            unsynced_bytes: AtomicUsize::new(0),
+        }
     }
 }
 
@@ -94,14 +100,22 @@ impl Disk for OsDisk {
 
 impl DiskFile for OsFile {
     fn read_exact_at(&self, buf: &mut [u8], offset: u64) -> io::Result<()> {
-        if Caller::current() == Caller::Background {
-            give_way();
-        }
+        give_way_in_background();
         self.file.read_exact_at(buf, offset)
     }
 
     fn write_all_at(&self, buf: &[u8], offset: u64) -> io::Result<()> {
+        let unsynced = self.unsynced_bytes.load(Ordering::Relaxed);
+        if Pace::current()
+            .step_bytes()
+            .is_some_and(|step| unsynced >= step)
+        {
+            self.sync_data()?;
+        }
+        give_way_in_background();
         self.file.write_all_at(buf, offset)?;
+        self.unsynced_bytes.fetch_add(buf.len(), Ordering::Relaxed);
+        give_way_in_background();
         if buf.len() >= MUCH_BYTES {
             give_way();
         }
@@ -112,6 +126,7 @@ impl DiskFile for OsFile {
         if Caller::current() == Caller::Background {
             LOG_WRITES.let_pass();
         }
+        self.unsynced_bytes.store(0, Ordering::Relaxed);
         self.file.sync_data()
     }
 
@@ -139,5 +154,11 @@ impl DiskFile for OsFile {
         // write, and every sync of a log would pay for that: 50 us where this was measured.
         let file = statx(&self.file, "", AtFlags::EMPTY_PATH, StatxFlags::NLINK)?;
         Ok(file.stx_nlink > 0)
+    }
+}
+
+fn give_way_in_background() {
+    if Caller::current() == Caller::Background {
+        give_way();
     }
 }

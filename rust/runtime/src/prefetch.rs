@@ -14,6 +14,7 @@ use std::time::Duration;
 use aurora_engine::Prefetch;
 use aurora_page::{Lsn, PageId};
 
+use crate::courtesy::give_way;
 use crate::fetch::Fetcher;
 use crate::instance::Instance;
 use crate::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -152,6 +153,7 @@ impl Prefetcher {
             if !planted("nobody hears that a page has come") {
                 self.done.notify_all();
             }
+            give_way();
         }
     }
 

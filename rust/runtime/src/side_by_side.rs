@@ -3,6 +3,7 @@
 use std::panic::resume_unwind;
 use std::thread::{Builder, scope};
 
+use crate::pace::Pace;
 use crate::watched::Caller;
 
 /// Does the work for each item, in threads of this name and in the calling one; gives the results in the order of the items. What no
@@ -16,11 +17,11 @@ pub(crate) fn side_by_side<I: Sync, T: Send>(
         return Vec::new();
     };
     scope(|scope| {
-        let (work, caller) = (&work, Caller::current());
+        let (work, caller, pace) = (&work, Caller::current(), Pace::current());
         let start = |item| {
             Builder::new()
                 .name(name.into())
-                .spawn_scoped(scope, move || caller.runs(|| work(item)))
+                .spawn_scoped(scope, move || caller.runs(|| pace.runs(|| work(item))))
                 .map_err(|_| item)
         };
         let threads: Vec<_> = others.iter().map(start).collect();

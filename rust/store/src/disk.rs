@@ -75,7 +75,7 @@ pub trait DiskFile: Send + Sync + fmt::Debug {
     /// Fills bytes at the end of a file with zeros, so that writing there later needs no new blocks: it neither fails for
     /// lack of space nor changes metadata that a sync would have to write.
     fn allocate(&self, bytes: Range<u64>) -> io::Result<()> {
-        let zeros = vec![0u8; 1 << 20];
+        let zeros = vec![0u8; 64 << 10];
         let mut at = bytes.start;
         while at < bytes.end {
             let n = zeros.len().min((bytes.end - at) as usize);

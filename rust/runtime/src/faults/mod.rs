@@ -377,6 +377,7 @@ impl Shared {
             return Ok(found);
         }
         let mut zones: Vec<&str> = names.iter().map(|(_, name)| name.az.as_str()).collect();
+        zones.sort_unstable();
         zones.dedup();
         let nodes = names.iter().map(|(_, name)| name.name.as_str());
         let there: Vec<&str> = nodes.chain(zones).collect();

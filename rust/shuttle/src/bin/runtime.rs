@@ -45,6 +45,10 @@ mod node;
 mod parts;
 #[path = "../../../runtime/src/prefetch.rs"]
 mod prefetch;
+/// Which thread runs is up to the scenario.
+mod courtesy {
+    pub(crate) fn give_way() {}
+}
 #[path = "../../../runtime/src/removals.rs"]
 mod removals;
 #[path = "../../../runtime/src/restore.rs"]

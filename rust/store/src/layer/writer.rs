@@ -21,7 +21,8 @@ use crate::types::{CommitPoint, LayerKind};
 const BLOCK_BYTES: usize = 16 << 10;
 const IMAGES_PER_BLOCK: usize = 128;
 const COMMITS_PER_BLOCK: usize = 4096;
-const BUFFER_BYTES: usize = 256 << 10;
+/// Small, as the shell lets commits have the processor between two writes.
+const BUFFER_BYTES: usize = 32 << 10;
 /// What is written goes to the disk in steps of this size: a commit that comes meanwhile waits for the whole of one.
 pub(crate) const SYNC_BYTES: u64 = 256 << 10;
 const TEMP: &str = "new-";
