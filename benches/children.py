@@ -73,6 +73,7 @@ def rss(path: Path, cache_bytes: int, rows: int) -> None:
     print(f"peak {memory_mb('VmHWM'):.1f}")
     if ours.db.scan(table).count() != rows:
         raise SystemExit(f"expected {rows} rows in a query")
+    asyncio.run(_updates(ours, 1_000, 500))
     print(f"queried {memory_mb('VmHWM'):.1f}", flush=True)
     ours.close()
 

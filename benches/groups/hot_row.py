@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 from aurora_engine import col
 from benches.measure import interleave, median, paired_ratio, run_threads
 from benches.ours import Ours
+from benches.peers.probe_peer import ProbePeer
 from benches.peers.sqlite_peer import SqlitePeer, SqliteTurnsPeer
 from benches.report import Budget, Row
 
@@ -39,6 +40,8 @@ def run(context: Context) -> Iterator[Row]:
         slots = {ours.name: partial(run_threads, [ours_step(ours)] * THREADS, context.seconds)}
         for peer in peers:
             slots[peer.name] = partial(run_threads, [peer.adder(HOT) for _ in range(THREADS)], context.seconds)
+        probe = ProbePeer(context.folder / "probe")
+        slots[probe.name] = partial(run_threads, [probe.committer(i, THREADS) for i in range(THREADS)], context.seconds)
         before = ours.db.vdl
         results = interleave(slots, context.rounds)
         row = ours.db.get(ours.accounts, HOT)
@@ -50,10 +53,13 @@ def run(context: Context) -> Iterator[Row]:
     if row is None or row.balance < counted:
         raise AssertionError(f"expected at least {counted} updates in the row, got {row} (from LSN {before})")
     rates = {name: [sample.rate for sample in samples] for name, samples in results.items()}
-    mine = rates.pop(ours.name)
+    mine, bare = rates.pop(ours.name), rates.pop(ProbePeer.name)
     best = max(rates, key=lambda name: median(rates[name]))
     for name, peer_rates in rates.items():
         budget = Budget(">=", 10.0) if name == best else None
         what = f"updates/s of one row, {THREADS} threads, beside {name}"
         ratio = paired_ratio(mine, peer_rates)
         yield Row("hot_row", what, median(mine), "/s", "", median(peer_rates), ratio, budget)
+    what = f"commits/s of a {ProbePeer.name}, {THREADS} threads, beside {best}"
+    note = "no engine and no row: what this disk and this interpreter leave to a database"
+    yield Row("hot_row", what, median(bare), "/s", "", median(rates[best]), paired_ratio(bare, rates[best]), note=note)

@@ -26,6 +26,7 @@ LARGE_GB = 1.0
 """Of what is lost, unless a smaller volume is asked for."""
 NODE = "az3/node6"
 COMMITS_PER_S = 500
+LIMITS = {"by default (64 MiB/s)": 64 << 20, "without a limit": 4 << 30}
 QUIET_S = 3.0
 LIMIT_S = 600.0
 TURN_S = 0.01
@@ -97,27 +98,28 @@ def _while_it_is_repaired(ours: Ours, folder: Path, aside: Path) -> tuple[tuple[
     return taken, beside[0]
 
 
+def _round(cluster: Path, bytes_per_s: int) -> tuple[float, float, float, float, float]:
+    """Return MB/s of the repair and of `cp`, the p99 of commits beside the repair and quiet, seconds until whole."""
+    moved_mb = _bytes(cluster / NODE) / 1e6
+    copied_s = _copy(cluster / NODE, cluster.parent / "copied")
+    # Under the default limit: without one, scrub would make it far from quiet.
+    with closing(Ours(cluster, rows=0)) as ours:
+        quiet = p99_us(paced_ns(ours.committer(0, 1), COMMITS_PER_S, QUIET_S))
+    with closing(Ours(cluster, rows=0, background_bytes_per_s=bytes_per_s)) as ours:
+        (filled_s, whole_s), beside = _while_it_is_repaired(ours, cluster / NODE, cluster.parent / "lost")
+    return moved_mb / filled_s, moved_mb / copied_s, beside.p99_us, quiet, whole_s
+
+
 def run(context: Context) -> Iterator[Row]:
-    """Lose the node once a round, with commits quiet before and going on meanwhile."""
+    """Lose the node once a round and limit, with commits quiet before and going on meanwhile."""
     cluster, size = context.folder / "ours", min(LARGE_GB, context.volume_gb)
     fill(cluster, int(size * 1e9))
     Ours(cluster).close()
-    speeds, copies, quiet, busy, whole = [list[float]() for _ in range(5)]
-    for _ in range(context.rounds):
-        moved = _bytes(cluster / NODE)
-        copies.append(moved / 1e6 / _copy(cluster / NODE, context.folder / "copied"))
-        # Under the default limit: without one, scrub would make it far from quiet.
-        with closing(Ours(cluster, rows=0)) as ours:
-            quiet.append(p99_us(paced_ns(ours.committer(0, 1), COMMITS_PER_S, QUIET_S)))
-        with closing(Ours(cluster, rows=0, background_bytes_per_s=4 << 30)) as ours:
-            (filled_s, whole_s), beside = _while_it_is_repaired(ours, cluster / NODE, context.folder / "lost")
-        speeds.append(moved / 1e6 / filled_s)
-        whole.append(whole_s)
-        busy.append(beside.p99_us)
-    what = f"re-protection of a node of {size:g} GB"
-    note = f"{median(whole):.1f} s from the loss to whole, a second of it waited; without the default limit of 64 MiB/s"
-    ratio = paired_ratio(speeds, copies)
-    yield Row("reprotect", what, median(speeds), "MB/s", "cp and sync", median(copies), ratio, Budget(">=", 0.5), note)
-    what = f"commit p99 at {COMMITS_PER_S:,}/s while a node is re-protected"
-    ratio = paired_ratio(busy, quiet)
-    yield Row("reprotect", what, median(busy), "us", "quiet", median(quiet), ratio, Budget("<=", 2))
+    for limit, bytes_per_s in LIMITS.items():
+        rounds = [_round(cluster, bytes_per_s) for _ in range(context.rounds)]
+        speeds, copies, busy, quiet, whole = zip(*rounds, strict=True)
+        what, ratio = f"re-protection of a node of {size:g} GB, {limit}", paired_ratio(speeds, copies)
+        note = f"{median(whole):.1f} s from the loss to whole, a second of it waited"
+        yield Row("reprotect", what, median(speeds), "MB/s", "cp and sync", median(copies), ratio, Budget(">=", 0.5), note)
+        what, ratio = f"commit p99 at {COMMITS_PER_S:,}/s during re-protection, {limit}", paired_ratio(busy, quiet)
+        yield Row("reprotect", what, median(busy), "us", "quiet", median(quiet), ratio, Budget("<=", 2))

@@ -30,4 +30,4 @@ def run(context: Context) -> Iterator[Row]:
     yield Row("rss", what, used["peak"] - CACHE_BYTES / 1e6, "MB", budget=Budget("<=", 100, "ours"), note=note)
     over = used["queried"] - CACHE_BYTES / 1e6
     note = "queries keep leaves in what the buffer pool does not use"
-    yield Row("rss", f"{what}, after a query", over, "MB", budget=Budget("<=", 100, "ours"), note=note)
+    yield Row("rss", f"{what}, after a query and more commits", over, "MB", budget=Budget("<=", 100, "ours"), note=note)
