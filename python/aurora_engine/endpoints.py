@@ -234,6 +234,9 @@ class Endpoints(Mapping[str, Endpoint]):
         """
         if kind not in _KINDS:
             raise _refused("kind", " or ".join(_KINDS), repr(kind))
+        for option, names in (("static", static), ("exclude", exclude)):
+            if isinstance(names, str):
+                raise _refused(option, "a list of instances", f"the one name {names!r}")
         members = None if static is None else tuple(static)
         excluded = tuple(exclude)
         with self._changing:

@@ -1,7 +1,7 @@
 //! The memory that the engine works in.
 
 use std::ffi::{c_int, c_long};
-use std::sync::Once;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use mimalloc::MiMalloc;
 
@@ -18,23 +18,40 @@ const PURGE_DELAY_MS: c_long = 10;
 /// much as the query itself.
 const QUERY_PURGE_DELAY_MS: c_long = 2_000;
 
+/// `mi_option_generic_collect`: after how many allocations that find their page full a thread looks for pages that have become free.
+const GENERIC_COLLECT: c_int = 34;
+/// Records are made by one thread and freed by another. With the usual 10,000 some 8 MB of them lay idle.
+const COLLECT_EVERY: c_long = 500;
+
 unsafe extern "C" {
     fn mi_option_set_default(option: c_int, value: c_long);
 }
 
 /// Called when the module is loaded.
 pub fn configure() {
-    set_purge_delay(PURGE_DELAY_MS);
+    set(GENERIC_COLLECT, COLLECT_EVERY);
+    set(PURGE_DELAY, PURGE_DELAY_MS);
 }
 
-/// The process is one that runs queries.
+/// Whether a query has begun since the last commit.
+static IS_KEPT: AtomicBool = AtomicBool::new(false);
+
+/// A query begins: what it frees is kept for the next one.
 pub fn keep_for_queries() {
-    static FIRST: Once = Once::new();
-    FIRST.call_once(|| set_purge_delay(QUERY_PURGE_DELAY_MS));
+    if !IS_KEPT.swap(true, Ordering::Relaxed) {
+        set(PURGE_DELAY, QUERY_PURGE_DELAY_MS);
+    }
 }
 
-/// Sets how long free memory is kept, unless `MIMALLOC_PURGE_DELAY` has.
-fn set_purge_delay(delay_ms: c_long) {
+/// Something is committed: what seconds of commits and flushes free would take the process beyond its budget.
+pub fn give_back_soon() {
+    if IS_KEPT.swap(false, Ordering::Relaxed) {
+        set(PURGE_DELAY, PURGE_DELAY_MS);
+    }
+}
+
+/// Sets an option, unless the environment has, as by `MIMALLOC_PURGE_DELAY`.
+fn set(option: c_int, value: c_long) {
     // SAFETY: a function of the allocator that is linked in, whose options may be set at any time; one that it does not know, it ignores.
-    unsafe { mi_option_set_default(PURGE_DELAY, delay_ms) };
+    unsafe { mi_option_set_default(option, value) };
 }

@@ -106,7 +106,7 @@ impl Instance {
                 let after = within_window(py, &self.db, lsn_of(&self.db, after, false)?)?;
                 let limit = timeout_s.map(Duration::try_from_secs_f64).transpose();
                 let limit = limit.map_err(|_| {
-                    let got = format!("{timeout_s:?}");
+                    let got = timeout_s.unwrap_or_default().to_string();
                     invalid_option(py, "timeout", "a time that is not negative", &got)
                 })?;
                 if self.instance.readable() < after {

@@ -463,6 +463,7 @@ impl Core {
     }
 
     fn numbered(&self, commit: &aurora_engine::Commit, snapshot: Lsn) -> Numbered {
+        crate::allocator::give_back_soon();
         let token = self.token.clone();
         let done = PyCommit {
             lsn: commit.lsn.0,

@@ -31,7 +31,7 @@ impl NodeConfig {
         NodeConfig {
             page_bytes,
             segment_pages,
-            cache_bytes: 4 << 20,
+            cache_bytes: 2 << 20,
             fan_in: 8,
             image_percent: 50,
             layer_bytes_max: 1 << 30,
