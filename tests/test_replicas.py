@@ -345,3 +345,14 @@ def test_a_replica_is_warm_again_after_a_restart(tmp_path: Path) -> None:
     warm.write_bytes(warm.read_bytes()[:-1])
     with au.open(tmp_path / "c", replicas=1) as db, db.instance("instance-2").view(after=db.vdl) as view:
         assert view.get(db.table("readings", Reading), 50) == Reading(50, 50)
+
+
+def test_a_writer_that_was_replaced_by_force_gets_its_pages_back() -> None:
+    """It stayed cold, and the next forced failover, which chose it, took several times as long as the first."""
+    with au.open(memory=True, replicas=1) as db:
+        db.insert_many(db.create_table("readings", Reading), [Reading(n, n) for n in range(20_000)])
+        db.failover(force=True)
+        deadline = time.monotonic() + 30
+        while db.status().instances[1].cache.bytes < 20_000 * 16:
+            assert time.monotonic() < deadline, db.status()
+            time.sleep(0.01)

@@ -368,6 +368,11 @@ impl<V: Volume> Engine<V> {
         self.pool.evict_all(self.volume.vdl());
     }
 
+    /// Whether the newest version of a page is in memory.
+    pub fn is_cached(&self, page: PageId) -> bool {
+        self.pool.has_head(page)
+    }
+
     /// The head of every page in memory, for checks against storage.
     pub fn cached_heads(&self) -> Vec<Arc<Page>> {
         self.pool.heads()

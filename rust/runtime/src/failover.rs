@@ -267,6 +267,7 @@ impl Shared {
                 }
             }
         }
+        self.warm.inherit(old);
         Ok(done)
     }
 
@@ -388,6 +389,7 @@ impl Shared {
         self.start_following(&again)?;
         self.instances.put(again, Some(replica.id));
         self.instances.remove(replica);
+        self.warm.inherit(replica);
         let events = &self.instances.events;
         events.note(
             "replica restarted",

@@ -1,4 +1,5 @@
-//! Which pages the instances had in memory when the cluster was closed: after the next opening they are fetched again, a few at a time.
+//! Which pages the instances had in memory when the cluster was closed: after the next opening they are fetched again, a few at a time. So are
+//! those of an instance that is made anew after a crash or a forced failover.
 //!
 //! ```text
 //!   <cluster>/warm    header | instance | instance | ...
@@ -10,7 +11,7 @@
 //! an instance of another name begins with an empty cache as ever. What readers want comes first: fetching ends when a cache has filled
 //! up otherwise.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::io;
 use std::path::Path;
 
@@ -20,6 +21,7 @@ use aurora_store::Disk;
 use parking_lot::Mutex;
 
 use crate::cluster::Shared;
+use crate::instance::Instance;
 use crate::smallfile;
 
 const NAME: &str = "warm";
@@ -34,31 +36,52 @@ const PAGES_MAX: usize = 1 << 16;
 const BYTES_MAX: u64 = 16 << 20;
 /// Pages of one instance that are asked for in one look of the background.
 const PAGES_A_LOOK: usize = 64;
+/// How often a page is asked for: one that redo overtakes on its way to a replica stays only at the second time.
+const TRIES: u8 = 4;
 /// Parts of a cache that may be full when more is fetched.
 const FILLED_MAX: (u64, u64) = (3, 4);
 
-/// Pages that are to be fetched yet, by the names of instances.
+/// Pages that are to be fetched yet with the tries that are left, by the names of instances.
 #[derive(Default)]
-pub(crate) struct Warm(Mutex<BTreeMap<String, Vec<PageId>>>);
+pub(crate) struct Warm(Mutex<BTreeMap<String, VecDeque<(PageId, u8)>>>);
 
 impl Warm {
     /// What was remembered at the last close; nothing where that cannot be read.
     pub(crate) fn read(disk: &dyn Disk, dir: &Path) -> Warm {
         let bytes = smallfile::read(disk, &dir.join(NAME), BYTES_MAX).unwrap_or_default();
-        Warm(Mutex::new(decode(&bytes).unwrap_or_default()))
+        let warm = Warm::default();
+        for (name, pages) in decode(&bytes).unwrap_or_default() {
+            warm.want(name, pages);
+        }
+        warm
     }
 
-    fn take(&self, name: &str) -> Vec<PageId> {
+    /// An instance has been made anew under the name of this one. Nothing is trusted of the old one but the numbers of its pages.
+    pub(crate) fn inherit(&self, old: &Instance) {
+        self.want(old.name().to_owned(), cached_pages(old));
+    }
+
+    fn want(&self, name: String, pages: Vec<PageId>) {
+        let pages = pages.into_iter().map(|page| (page, TRIES));
+        self.0.lock().insert(name, pages.collect());
+    }
+
+    /// The next pages that an instance lacks. They are first at the next look too, unless they have come by then.
+    fn take(&self, instance: &Instance) -> Vec<PageId> {
         let mut known = self.0.lock();
-        let Some(pages) = known.get_mut(name) else {
+        let Some(pages) = known.get_mut(instance.name()) else {
             return Vec::new();
         };
-        let rest = pages.split_off(pages.len().min(PAGES_A_LOOK));
-        let taken = std::mem::replace(pages, rest);
-        if pages.is_empty() {
-            known.remove(name);
+        let next = std::iter::from_fn(|| pages.pop_front());
+        let lacking = next.filter(|(page, tries)| *tries > 0 && !instance.is_cached(*page));
+        let taken: Vec<_> = lacking.take(PAGES_A_LOOK).collect();
+        for (page, tries) in taken.iter().rev() {
+            pages.push_front((*page, tries - 1));
         }
-        taken
+        if pages.is_empty() {
+            known.remove(instance.name());
+        }
+        taken.into_iter().map(|(page, _)| page).collect()
     }
 
     fn forget(&self, name: &str) {
@@ -70,7 +93,7 @@ impl Shared {
     /// Asks for some of the pages that instances had before.
     pub(crate) fn warm_some(&self) {
         for instance in self.instances.all() {
-            let pages = self.warm.take(instance.name());
+            let pages = self.warm.take(&instance);
             if pages.is_empty() {
                 continue;
             }
@@ -87,18 +110,25 @@ impl Shared {
     /// Writes down which pages the instances have. Where that cannot be, the next opening begins cold.
     pub(crate) fn remember_warm(&self) {
         let instances = self.instances.all();
-        let cached = instances.iter().map(|instance| {
-            let heads = instance.cached_heads();
-            let mut pages: Vec<PageId> = heads.iter().map(|head| head.id()).collect();
-            // As they lie on disk.
-            pages.sort_unstable();
-            pages.truncate(PAGES_MAX);
-            (instance.name().to_owned(), pages)
-        });
+        let cached = instances
+            .iter()
+            .map(|instance| (instance.name().to_owned(), cached_pages(instance)));
         let bytes = encode(&cached.collect());
         let written = write(&*self.disk, &self.dir, &bytes);
         written.unwrap_or_else(|error| self.maintenance.note(error));
     }
+}
+
+/// In the order in which they lie on disk.
+fn cached_pages(instance: &Instance) -> Vec<PageId> {
+    let mut pages: Vec<PageId> = instance
+        .cached_heads()
+        .iter()
+        .map(|head| head.id())
+        .collect();
+    pages.sort_unstable();
+    pages.truncate(PAGES_MAX);
+    pages
 }
 
 fn encode(known: &BTreeMap<String, Vec<PageId>>) -> Vec<u8> {

@@ -6,6 +6,7 @@ use aurora_page::{Lsn, Page, PageId};
 use aurora_redo::Record;
 use smallvec::SmallVec;
 
+use super::replay;
 use super::tail::Tail;
 use crate::sync::atomic::{AtomicBool, Ordering};
 
@@ -21,6 +22,9 @@ const HOT_TAIL_MIN: usize = 3;
 /// From so many records on the tail is cut as soon as it can be. The head of a page that commits change without a pause is never
 /// durable, so its tail does not end by itself.
 pub(super) const TAIL_CUT_AT: usize = 64;
+
+/// Redo that is kept for a page without a head: what a hot page gets while it is being fetched.
+const PASSED_BYTES_MAX: usize = 256 << 10;
 
 /// A version that is right for the read points from its LSN to `upto`.
 struct Version {
@@ -61,6 +65,8 @@ pub(super) struct Frame {
     tail: Tail,
     /// Of a hot page, a version between base and head: the draft of the next change or, once the tail is long, the next base.
     recent: Option<Arc<Page>>,
+    /// At a follower, while there is no head: the page's newest records, of which none is missing.
+    passed: Tail,
     old: SmallVec<[Version; OLD_MAX]>,
     /// Set by readers, cleared by the clock hand.
     used: AtomicBool,
@@ -76,6 +82,7 @@ impl Frame {
             base: None,
             tail: Tail::default(),
             recent: None,
+            passed: Tail::default(),
             old: SmallVec::new(),
             used: AtomicBool::new(false),
             booked: 0,
@@ -162,6 +169,26 @@ impl Frame {
         debug_assert!(self.head.is_none());
         self.old.retain(|version| version.page.lsn() != page.lsn());
         self.head = Some(page);
+        self.passed = Tail::default();
+    }
+
+    /// Redo passes, and there is no head to apply it to.
+    pub fn note_passed(&mut self, records: Vec<Record>) {
+        self.passed.extend(records);
+        while self.passed.weight() > PASSED_BYTES_MAX {
+            self.passed
+                .drop_upto(self.passed[self.passed.len() / 2].lsn);
+        }
+    }
+
+    /// Makes a head of a fetched version that redo has overtaken, if all that has passed since is known.
+    pub fn catch_up(&mut self, version: &Page) {
+        let since = &self.passed[self.passed.count_upto(version.lsn())..];
+        if !self.passed.is_empty()
+            && let Some(head) = replay(version.clone(), since)
+        {
+            self.set_head(Arc::new(head));
+        }
     }
 
     pub fn publish(
@@ -190,6 +217,7 @@ impl Frame {
         }
         self.tail.extend(records);
         self.head = Some(new);
+        self.passed = Tail::default();
     }
 
     fn begin_tail(&mut self, base: Option<Arc<Page>>) {
@@ -278,7 +306,11 @@ impl Frame {
             .chain(&self.recent)
             .map(|page| page.bytes().len());
         let old = self.old.iter().map(|version| version.page.bytes().len());
-        size_of::<Frame>() + pages.sum::<usize>() + old.sum::<usize>() + self.tail.weight()
+        size_of::<Frame>()
+            + pages.sum::<usize>()
+            + old.sum::<usize>()
+            + self.tail.weight()
+            + self.passed.weight()
     }
 }
 

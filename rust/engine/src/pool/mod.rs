@@ -6,12 +6,12 @@
 //! - A version that was fetched at `at` is known to be right for the read points from its own LSN to `at`. It is the
 //!   head only if nothing can have changed the page after `at`: no frame of the page is here (a changed page stays
 //!   here until its head is durable), and no head above `at` was dropped since the engine started (each shard keeps
-//!   the highest such LSN, its *floor*).
+//!   the highest such LSN, its *floor*). Or if all redo of the page that has passed a follower since is at hand, and is applied.
 //! - A page is never dropped while its head is above the VDL: storage could not give it back [15].
 //! - Everything but the head is only a shortcut, dropped under pressure: storage serves any read point.
 //!
 //! Locks: one reader-writer lock per shard, held for a lookup or an exchange of pointers and never while anything
-//! else is called; rebuilding an older version happens outside.
+//! else is called; rebuilding an older version happens outside. Only that redo is applied under it, once for a page.
 
 mod frame;
 mod shard;
@@ -135,6 +135,11 @@ impl Pool {
         !matches!(shard.lookup(page, at), Lookup::Miss)
     }
 
+    /// Whether the page's newest version is here.
+    pub fn has_head(&self, page: PageId) -> bool {
+        self.slot(page).shard.read().head(page).is_some()
+    }
+
     /// The newest numbered version. Only right while no commit can be numbered: under the commit lock.
     pub fn head(&self, page: PageId, vdl: Lsn) -> Attempt<Arc<Page>> {
         let slot = self.slot(page);
@@ -253,7 +258,7 @@ impl Pool {
         let slot = self.slot(page);
         // Of a page's older life nothing is needed.
         let begins = records.iter().rposition(Record::starts_life);
-        let (head, base) = match slot.shard.write().follow(page, first, last) {
+        let (head, base) = match slot.shard.write().follow(page, &records, (first, last)) {
             Follow::Absent => return false,
             Follow::Change(head, base) => (head, base),
         };

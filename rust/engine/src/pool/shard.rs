@@ -156,7 +156,10 @@ impl Shard {
             {
                 frame.set_head(version)
             }
-            _ => frame.keep(version, at),
+            _ => {
+                frame.keep(version.clone(), at);
+                frame.catch_up(&version);
+            }
         });
         self.sweep(vdl);
     }
@@ -188,8 +191,13 @@ impl Shard {
     }
 
     /// Redo passes with records `first` to `last` of a page. That it has passed is noted where there is no head, so that a
-    /// version that was asked for before is not taken for the newest one.
-    pub fn follow(&mut self, page: PageId, first: Lsn, last: Lsn) -> Follow {
+    /// version that was asked for before is not taken for the newest one. Where such a version has come, the records are kept for the next.
+    pub fn follow(
+        &mut self,
+        page: PageId,
+        records: &[Record],
+        (first, last): (Lsn, Lsn),
+    ) -> Follow {
         match self.head(page) {
             Some(head) if head.lsn() >= last => Follow::Absent,
             Some(head) => {
@@ -200,6 +208,10 @@ impl Shard {
             None => {
                 if !planted::is(Fault::RedoNotNoted) {
                     self.floor = self.floor.max(last);
+                }
+                if self.index.contains_key(&page) {
+                    self.change(page, |frame| frame.note_passed(records.to_vec()));
+                    self.sweep(last);
                 }
                 Follow::Absent
             }

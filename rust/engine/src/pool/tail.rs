@@ -1,4 +1,4 @@
-//! The records that lead from a frame's base to its head.
+//! The records that lead from one version of a page to a later one.
 
 use std::ops::Deref;
 

@@ -257,3 +257,27 @@ fn a_page_whose_head_is_never_durable_keeps_a_short_tail() {
         }
     }
 }
+
+/// A page that changed during every fetch never got a head at a replica: each view fetched it anew, and the replica was cold when it
+/// was promoted. Found by the benchmark of forced failovers.
+#[test]
+fn a_fetch_that_redo_overtakes_is_brought_up_to_date() {
+    let pool = pool();
+    let passes = |lsn: usize| pool.apply(ID, vec![history(ID).swap_remove(lsn / 10 - 1)]);
+    let arrives = |at| {
+        pool.install(ID, version(ID, at), Lsn(at), Lsn(50), 0)
+            .unwrap()
+    };
+    passes(20);
+    arrives(10);
+    passes(30);
+    arrives(10);
+    assert!(!pool.has_head(ID), "record 20 is not known");
+    passes(40);
+    arrives(30);
+    assert_eq!(*pool.head(ID, Lsn(50)).unwrap(), version(ID, 40));
+    assert!(passes(50));
+    for at in [30, 50] {
+        assert_eq!(*pool.at(ID, Lsn(at), Lsn(50)).unwrap(), version(ID, at));
+    }
+}
