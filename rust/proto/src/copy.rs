@@ -38,6 +38,8 @@ struct Held {
 }
 
 const ON_DISK: u64 = 0;
+/// Room for so many links is kept whatever is held. What an opening or a large commit has needed beyond it is given back.
+const LINKS_ROOM: usize = 2048;
 
 /// Something on its way to disk.
 #[derive(Clone, Copy, Debug)]
@@ -548,6 +550,10 @@ impl Copy {
             self.held.pop_front();
             self.above -= 1;
         }
+        let room = (2 * self.held.len()).max(LINKS_ROOM);
+        if self.held.capacity() > 2 * room {
+            self.held.shrink_to(room);
+        }
     }
 }
 
@@ -565,4 +571,33 @@ fn gaps<'a>(scl: Lsn, held: impl Iterator<Item = &'a Held>) -> Vec<Gap> {
         after = link.lsn;
     }
     gaps
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Six copies kept 16 MB for good, for the links that they were opened with. Found in a profile of the heap.
+    #[test]
+    fn room_for_links_is_given_back() {
+        let origin = aurora_page::VolumeId(1);
+        let state = CopyState {
+            pg: PgId(0),
+            node: NodeId(0),
+            epoch: 1,
+            installed: 1,
+            history: Arc::new(History::new(origin)),
+            scl: Lsn::NONE,
+            vdl_hint: Lsn::NONE,
+        };
+        let link = |n| Link {
+            lsn: Lsn(n),
+            prev: Lsn(n - 1),
+            origin,
+            cpl: true,
+        };
+        let mut copy = Copy::restore(state, (1..=50_000).map(link));
+        copy.hear_vdl(Lsn(50_000));
+        assert!(copy.held.capacity() <= 2 * LINKS_ROOM);
+    }
 }
