@@ -188,7 +188,9 @@ def test_what_cannot_come_or_go_is_refused(cluster_dir: Path, tmp_path: Path) ->
         au.open(tmp_path / "few", nodes=places(4, 1, 2))
 
 
-@pytest.mark.parametrize("path", ["az1/../az1/node1", "link", "new/../link", "az1/node1/inner", "link/inner", "log/inner"])
+@pytest.mark.parametrize(
+    "path", ["az1/../az1/node1", "link", "new/../link", "az1/node1/inner", "link/inner", "log/inner", "sort/n"]
+)
 def test_a_node_shares_no_directory_under_any_name(cluster_dir: Path, path: str) -> None:
     """Under another name, a member's directory was taken for what a removed node had left, and was emptied."""
     with au.open(cluster_dir) as db:
@@ -198,6 +200,23 @@ def test_a_node_shares_no_directory_under_any_name(cluster_dir: Path, path: str)
             db.add_node("az1", path)
         assert (cluster_dir / "az1/node1/identity").read_bytes() == identity
         assert len(db.status().nodes) == 6
+
+
+@pytest.mark.parametrize("path", ["az1/../az1/n1", "az1/n1/inner", "az1", "log", "sort/n"])
+def test_nor_do_the_nodes_of_a_new_cluster(cluster_dir: Path, path: str) -> None:
+    """Two members had one directory, and nodes below `sort` were removed with it at the next opening."""
+    with pytest.raises(InvalidOption, match="apart from"):
+        au.open(cluster_dir, nodes=[*places(2, 2, 1), ("az3", path)])
+    au.open(cluster_dir, nodes=places(2, 2, 2)).close()
+
+
+def test_a_node_of_a_copied_cluster_is_not_taken(cluster_dir: Path, tmp_path: Path) -> None:
+    """It has the identity of the original, which took it for what a removed node had left."""
+    au.open(cluster_dir).close()
+    with au.open(shutil.copytree(cluster_dir, tmp_path / "copy")) as copy:
+        copy.add_node("az1", "az1/n7")
+    with au.open(cluster_dir) as db, pytest.raises(InvalidOption, match="an empty directory"):
+        db.add_node("az1", tmp_path / "copy/az1/n7")
 
 
 KILLED = """

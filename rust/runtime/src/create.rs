@@ -11,6 +11,7 @@ use aurora_store::{LogConfig, LogDevice, LogError, NodeStore};
 use rustix::rand::{GetRandomFlags, getrandom};
 
 use crate::Error;
+use crate::apart::check_apart;
 use crate::clock::wall_us;
 use crate::device::Device;
 use crate::home;
@@ -115,6 +116,10 @@ pub(crate) fn begin(site: &Site, manifest: &Manifest) -> Result<DirMetaStore, Er
 /// Leaves a mark, so that what a crash leaves of this making can be cleared away. Only what is empty now may be in it.
 pub(crate) fn announce(site: &Site, options: &OpenOptions) -> Result<(), Error> {
     let nodes = options.nodes.clone().unwrap_or_else(layout::default_nodes);
+    for (at, place) in nodes.iter().enumerate() {
+        let before = nodes[..at].iter().map(|other| other.path.as_path());
+        check_apart("nodes", &site.dir, &place.path, before)?;
+    }
     for dir in nodes
         .iter()
         .map(|place| site.dir.join(&place.path))

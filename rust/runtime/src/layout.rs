@@ -27,6 +27,17 @@ use crate::options::NodePlacement;
 /// Directory of a hot log.
 pub(crate) const LOG_DIR: &str = "log";
 
+/// What a cluster has in its directory, besides manifests and nodes.
+pub(crate) const OF_CLUSTER: [&str; 7] = [
+    LOG_DIR,
+    "sort",
+    "owner.lock",
+    "creating",
+    "restoring",
+    "events",
+    "warm",
+];
+
 /// What a node has in its directory, besides manifests.
 const OF_NODE: [&str; 11] = [
     "identity",

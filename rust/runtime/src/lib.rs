@@ -46,6 +46,7 @@
 //! under the latter, and no reader takes the first three. A branch alone takes more than one: all devices', the engine's commit lock,
 //! the replicas', the writer and under it each node's copies in turn.
 
+mod apart;
 mod background;
 mod backtrack;
 mod backup;

@@ -7,7 +7,7 @@
 //! ```
 //! A crash before the CAS of the first leaves a directory that the manifest does not know: adding it again clears it.
 
-use std::path::{Component, Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 
 use aurora_control::placement::has_spare;
@@ -16,6 +16,7 @@ use aurora_store::{LogEntry, NodeIdentity, NodeStore};
 use parking_lot::MutexGuard;
 
 use crate::Error;
+use crate::apart::{check_apart, is_in_other_home};
 use crate::cluster::{Cluster, Shared};
 use crate::create::make_log;
 use crate::device::Device;
@@ -131,35 +132,6 @@ fn check_left(manifest: &Manifest, id: NodeId, leaving: NodeSet) -> Result<(), E
         return Err(refused("node", expected, got.unwrap_or_default()));
     }
     Ok(())
-}
-
-/// A node's directory is emptied when the node is removed or made anew, so it shares none with another one, or with the log.
-fn check_apart(site: &Site, manifest: &Manifest, dir: &Path) -> Result<(), Error> {
-    let nodes = manifest
-        .nodes
-        .iter()
-        .map(|info| layout::node_dir(&site.dir, info));
-    let mut taken = nodes
-        .chain([site.dir.join(LOG_DIR)])
-        .map(|dir| resolved(&dir));
-    let new = resolved(dir);
-    let Some(other) = taken.find(|other| new.starts_with(other) || other.starts_with(&new)) else {
-        return Ok(());
-    };
-    let expected = format!("an empty directory apart from {}", other.display());
-    Err(refused("path", &expected, dir.display().to_string()))
-}
-
-/// A path without links and `..`, whose end need not be there.
-fn resolved(path: &Path) -> PathBuf {
-    path.components().fold(PathBuf::from("."), |above, part| {
-        let next = above.join(part);
-        next.canonicalize()
-            .unwrap_or_else(|_| match (part, above.parent()) {
-                (Component::ParentDir, Some(parent)) => parent.to_owned(),
-                _ => next,
-            })
-    })
 }
 
 /// The tails of a volume with one node more: of each kind a zone has as many as of the other, or one full node more.
@@ -309,7 +281,8 @@ impl Shared {
         };
         let dir = site.dir.join(path);
         let io = |source| Error::io(&dir, source);
-        check_apart(site, manifest, &dir)?;
+        let members = manifest.nodes.iter().map(|info| Path::new(&info.path));
+        check_apart("path", &site.dir, &place.path, members)?;
         layout::make_dir(&*site.disk, &dir).map_err(io)?;
         // What an attempt has left that did not come to its end, or a node that was removed. A member is known by its identity: a
         // directory may have any number of names.
@@ -320,7 +293,9 @@ impl Shared {
                 .any(|info| identity(manifest, info) == found)
         };
         let is_left = |found: NodeIdentity| found.cluster == manifest.cluster && !is_member(found);
-        if NodeIdentity::read(&*site.disk, &dir).is_ok_and(is_left) {
+        if NodeIdentity::read(&*site.disk, &dir).is_ok_and(is_left)
+            && !is_in_other_home(&site.dir, &dir)
+        {
             clear(site, &dir)?;
         }
         if !site.disk.list(&dir).map_err(io)?.is_empty() {
