@@ -130,6 +130,17 @@ def test_rows_that_refer_to_later_ones_are_not_blamed(db: au.Cluster) -> None:
     assert list(db.scan(nodes)) == [Node(0)]
 
 
+@pytest.mark.parametrize("on_conflict", ["error", "replace"])
+def test_a_row_that_refers_to_a_later_one_has_its_unique_value(db: au.Cluster, on_conflict: Any) -> None:
+    """It cannot be written alone, so the row that repeats its value was not found."""
+    nodes = db.create_table("nodes", Node)
+    db.create_index(nodes, "by_up", "up", unique=True)
+    db.insert_many(nodes, [Node(0)])
+    with pytest.raises(ex.DuplicateKey) as caught:
+        db.load(nodes, [Node(2, 6), Node(5, 6), Node(6, 0)], on_conflict=on_conflict)
+    assert caught.value.row == 1
+
+
 def write(path: Path, start: int, flags: list[str]) -> Path:
     text = "id,flag\n" + "".join(f"{number},{flag}\n" for number, flag in enumerate(flags, start))
     if path.suffix == ".gz":

@@ -621,7 +621,8 @@ class Cluster(Indexing, Definitions):
         Rows that leave out an auto-increment column are numbered.
 
         Of several rows that break a key or a constraint, the error names the first in ``source``. A value that does not
-        fit its column ends the load as soon as it is read, before the rows ahead of it are all checked.
+        fit its column ends the load as soon as it is read, before the rows ahead of it are all checked. Where rows
+        refer to later ones, or take over the unique values of replaced ones, a later bad row may be named.
 
         Args:
             table: The table.

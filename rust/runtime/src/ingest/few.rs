@@ -1,6 +1,7 @@
 //! A load of few rows into a table with rows: one transaction.
 //!
-//! Rows that are written together fail together. Only then they are written one by one, to tell which is the bad one.
+//! Rows that are written together fail together. Only then the bad one is looked for: one by one, and, as rows that need later
+//! ones cannot be written alone, by the shortest beginning of the load that fails.
 
 use aurora_engine::{Commit, EngineError, Mode, Txn};
 use aurora_page::KeyBuf;
@@ -92,7 +93,7 @@ impl Ingest {
         }
     }
 
-    /// Writes the rows one by one, until one fails in a way that no later row mends. `together` is how all of them have failed.
+    /// The first row that fails in a way that no later row mends. `together` is how all of them have failed.
     fn find_bad(
         &mut self,
         sorter: &mut Sorter,
@@ -114,14 +115,34 @@ impl Ingest {
             }
             _ => false,
         };
-        for row in rows {
-            let (number, key) = (row.number, shown(&row));
-            if !blame.would_name(number) {
+        let broken = |row: &SortedRow, error| EngineError::RowBreaks {
+            key: shown(row),
+            source: Box::new(error),
+        };
+        let (mut passing, mut failing) = (0, rows.len() + 1);
+        let start = txn.savepoint(None)?;
+        while passing + 1 < failing {
+            let some = &rows[..passing.midpoint(failing)];
+            let refused = self.upsert(some.to_vec(), txn, interrupt)?;
+            txn.rollback_to(start)?;
+            match refused
+                .filter(|error| !may_be_mended(error))
+                .zip(some.last())
+            {
+                Some((error, last)) => {
+                    failing = some.len();
+                    blame.note(last.number, || broken(last, error));
+                }
+                None => passing = some.len(),
+            }
+        }
+        for row in &rows {
+            if !blame.would_name(row.number) {
                 break;
             }
-            let refused = self.upsert(vec![row], txn, interrupt)?;
-            if let Some(source) = refused.filter(|error| !may_be_mended(error)).map(Box::new) {
-                blame.note(number, || EngineError::RowBreaks { key, source });
+            let refused = self.upsert(vec![row.clone()], txn, interrupt)?;
+            if let Some(error) = refused.filter(|error| !may_be_mended(error)) {
+                blame.note(row.number, || broken(row, error));
             }
         }
         Ok(blame)
