@@ -131,9 +131,10 @@ class Owner:
     def watch(self, seconds: float) -> float:
         """How many transfers a second are acknowledged during a while."""
         before, started = len(self.acknowledged), time.perf_counter()
-        if self.ended.wait(seconds):
-            raise SystemExit("the owner ended before its time")
-        return (len(self.acknowledged) - before) / (time.perf_counter() - started)
+        while not self.ended.wait(seconds):
+            if count := len(self.acknowledged) - before:
+                return count / (time.perf_counter() - started)
+        raise SystemExit("the owner ended before its time")
 
     def kill(self) -> None:
         """End it without any warning, as a power cut would."""
@@ -202,7 +203,8 @@ def demo(folder: Path, scale: float, seconds: float) -> None:
     print(f"   {healthy:,.0f} transfers/s, each durable on four of six copies before it is acknowledged")
 
     step(4, f"delete {cluster / LOST_ZONE} and go on")
-    shutil.rmtree(cluster / LOST_ZONE)
+    # Out of the way first: nodes may be making files in it.
+    shutil.rmtree((cluster / LOST_ZONE).rename(cluster / "gone"))
     wounded = owner.watch(seconds)
     print(f"   {wounded:,.0f} transfers/s on the four copies that are left ({wounded / healthy:.0%})")
 

@@ -98,6 +98,8 @@ def main(seconds: float = 3.0) -> None:
         time.sleep(seconds / 4)
         marks["the writer crashes"] = time.monotonic() - begin
         db.faults.crash_writer()
+        while not any(event.what == "failover" for event in db.events()):
+            time.sleep(BIN_S)
         time.sleep(seconds / 4)
         marks["planned failover"] = time.monotonic() - begin
         db.failover()

@@ -29,6 +29,17 @@ ACCOUNTS = 400
 EACH = 100
 THREADS = 140
 TASKS = 80
+KINDS = (
+    "transfer",
+    "transfer_by_expressions",
+    "recode",
+    "collect",
+    "look",
+    "move",
+    "look_again",
+    "views",
+    "definitions",
+)
 SECONDS = 12.0
 RETRIES = 100_000
 
@@ -70,7 +81,8 @@ class Bank:
         self.codes = itertools.count(ACCOUNTS)
 
     def going(self) -> bool:
-        return time.monotonic() < self.until and not self.errors
+        overtime = 0 if all(self.done[kind] for kind in KINDS) else 10 * SECONDS
+        return time.monotonic() < self.until + overtime and not self.errors
 
     def count(self, what: str, by: int = 1) -> None:
         with self.lock:
@@ -307,9 +319,7 @@ def test_hundreds_of_threads_and_tasks_leave_everything_in_order(bank: Bank) -> 
     for account in dice_sample(rows):
         assert db.scan(bank.journal.index("account_fk"), prefix=account).count() == by_account[account]
     # Everything had its turn.
-    for kind in ("transfer", "transfer_by_expressions", "recode", "collect", "look", "move", "look_again", "views"):
-        assert done[kind] > 0, done
-    assert done["definitions"] > 0
+    assert all(done[kind] for kind in KINDS), done
 
 
 def dice_sample(rows: dict[int, Account]) -> list[int]:

@@ -24,7 +24,7 @@ def test_released_groups_are_shown_and_what_fills_them_again_is_verified(tmp_pat
         db.load(db.create_table("gone", Blob), rows)
         db.drop_table("gone")
         deadline = time.monotonic() + 60
-        while db.status().volume_bytes > 2 * SEGMENT:
+        while db.status().volume_bytes > 2 * SEGMENT or "group released" not in {event.what for event in db.events()}:
             assert time.monotonic() < deadline, db.status()
             with db.transaction() as tx:
                 tx.upsert(kept, Blob(0, b""))
@@ -33,7 +33,6 @@ def test_released_groups_are_shown_and_what_fills_them_again_is_verified(tmp_pat
         metrics = {metric.name: metric.values for metric in metrics_of(db)}
         assert metrics["aurora_engine_volume_bytes"][""] <= 2 * SEGMENT
         db.load(db.create_table("again", Blob), rows[:100])
-        assert "group released" in {event.what for event in db.events()}
     report = au.verify(tmp_path / "c")
     assert not report.problems
     assert report.tables["again"].rows == 100

@@ -191,7 +191,10 @@ def test_layers_with_images(tmp_path: Path) -> None:
 
 def images_in(node: Path) -> bool:
     """Whether one of a node's layers is one of images: byte 6 of the footer, behind its length and CRC."""
-    return any(layer.read_bytes()[14:15] == b"\2" for layer in node.glob("layers/layer-*"))
+    try:
+        return any(layer.read_bytes()[14:15] == b"\2" for layer in node.glob("layers/layer-*"))
+    except FileNotFoundError:  # Merged meanwhile.
+        return False
 
 
 def test_python_values(grown: dict[str, Any]) -> None:
