@@ -120,6 +120,8 @@ def run(context: Context) -> Iterator[Row]:
         speeds, copies, busy, quiet, whole = zip(*rounds, strict=True)
         what, ratio = f"re-protection of a node of {size:g} GB, {limit}", paired_ratio(speeds, copies)
         note = f"{median(whole):.1f} s from the loss to whole, a second of it waited"
-        yield Row("reprotect", what, median(speeds), "MB/s", "cp and sync", median(copies), ratio, Budget(">=", 0.5), note)
+        yield Row(
+            "reprotect", what, median(speeds), "MB/s", "cp and sync", median(copies), ratio, Budget(">=", 0.5), note
+        )
         what, ratio = f"commit p99 at {COMMITS_PER_S:,}/s during re-protection, {limit}", paired_ratio(busy, quiet)
         yield Row("reprotect", what, median(busy), "us", "quiet", median(quiet), ratio, Budget("<=", 2))

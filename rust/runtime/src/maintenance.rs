@@ -38,8 +38,8 @@ pub(crate) const TICK: Duration = Duration::from_millis(100);
 const FLUSH_AT_BYTES: u64 = 40 << 20;
 /// Or when its records weigh so much in memory, where a small one takes several times what it takes in the log.
 const FLUSH_AT_MEMORY_BYTES: u64 = 4 << 20;
-/// A second's budget is spent on layers in so many looks at least: nothing is flushed during one, and records pile up in memory.
-const REWRITES_PER_S_MIN: u64 = 5;
+/// A second's budget is spent on layers in so many slices: nothing is flushed during one, and records pile up in memory.
+const REWRITE_SLICES: u64 = 5;
 /// Scrub reads this share of the background budget.
 const SCRUB_SHARE: u64 = 16;
 /// The collection floor is moved this often: each move is a compare-and-swap of the manifest. A window shorter than a few times
@@ -241,12 +241,7 @@ impl Shared {
         self.release_groups(&mut turn.survey)
             .unwrap_or_else(|error| self.maintenance.note(error));
         // Repairs come first, and do not keep layers from being merged.
-        let left = budget.saturating_sub(repaired).max(budget / 2);
-        let most = self
-            .options
-            .background_bytes_per_s
-            .div_ceil(REWRITES_PER_S_MIN);
-        pace.runs(|| self.rewrite(left.min(most)));
+        self.rewrite_in_slices(budget.saturating_sub(repaired).max(budget / 2), pace, turn);
         if repaired == 0 {
             // A copy that is known to be missing comes before the search for damage.
             self.scrub(budget / SCRUB_SHARE, turn);
@@ -408,13 +403,28 @@ impl Shared {
         }
     }
 
-    /// Compacts and collects each node within its share of the budget.
-    pub(crate) fn rewrite(&self, budget: u64) {
+    /// Rewrites layers, and flushes in between.
+    fn rewrite_in_slices(&self, mut budget: u64, mut pace: Pace, turn: &mut Turn) {
+        let slice = self
+            .options
+            .background_bytes_per_s
+            .div_ceil(REWRITE_SLICES)
+            .max(1);
+        while pace.runs(|| self.rewrite(budget.min(slice))) && budget > slice && !self.is_closed() {
+            budget -= slice;
+            pace = self.pace(turn);
+            pace.runs(|| self.prepare_and_flush());
+        }
+    }
+
+    /// Compacts and collects each node within its share of the budget; true if one has used all of it.
+    pub(crate) fn rewrite(&self, budget: u64) -> bool {
         let roots = self.roots();
         let mut full = self.full();
         full.retain(|node| !node.gate.is_hung());
         let share = budget / full.len().max(1) as u64;
         let images = SharedImages::new(&roots);
+        let mut has_more = false;
         for node in full {
             let compacted = node.store.compact_sharing(share, &images);
             let written = compacted.and_then(|compacted| {
@@ -422,6 +432,7 @@ impl Shared {
                     .collect(share.saturating_sub(compacted), &roots)
                     .map(|collected| compacted + collected)
             });
+            has_more |= written.as_ref().is_ok_and(|bytes| *bytes >= share);
             match written {
                 Ok(bytes) => drop(
                     self.maintenance
@@ -431,6 +442,7 @@ impl Shared {
                 Err(error) => self.maintenance.note(error),
             }
         }
+        has_more
     }
 
     fn scrub(&self, budget: u64, turn: &mut Turn) {
