@@ -189,7 +189,8 @@ fn end(
     members.moves().find_map(|(from, to)| {
         let (next, leaves) = if has_all(pg, to) {
             (members.complete(from, to), from)
-        } else if nodes.lost.union(nodes.away).contains(to) && !nodes.lost.contains(from) {
+        } else if nodes.lost.union(nodes.away).contains(to) {
+            // Also back to one that is lost: no node is made anew while a group moves.
             (members.revert(from, to), to)
         } else {
             return None;

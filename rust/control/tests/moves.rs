@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use aurora_control::displaced::displaced_groups;
 use aurora_control::moves::{MOVING_MAX, Mover, Presence, Step};
+use aurora_control::{Seen, renewals};
 use aurora_page::VolumeId;
 use aurora_proto::{ClusterId, Manifest, NewCluster, NodeId, NodeSet};
 
@@ -128,6 +129,35 @@ fn a_step_to_a_node_that_was_removed_does_not_apply() {
     cluster.manifest.nodes.retain(|info| info.id != step.leaves);
     assert!(!step.applies(&cluster.manifest));
     cluster.finish();
+}
+
+/// A move did not go back to a node that was lost, and no node is made anew while a group moves. With both ends lost each waited for the
+/// other, and so did every node that was lost later, until the next opening. Found by the simulator (`managed`, seed 4).
+#[test]
+fn a_move_ends_when_both_of_its_nodes_are_gone() {
+    for is_newcomer_lost in [true, false] {
+        let mut cluster = Cluster::new(1);
+        let from = cluster.manifest.members().first().unwrap();
+        cluster.drain(from);
+        let both = NodeSet::one(from).with(cluster.step(false)[0].leaves);
+        let lost = if is_newcomer_lost {
+            both
+        } else {
+            NodeSet::one(from)
+        };
+        cluster.presence = Presence {
+            mute: both,
+            lost,
+            away: both.difference(lost),
+            across_zones: false,
+        };
+        cluster.step(false);
+        let device = cluster.manifest.node(from).unwrap().device;
+        assert_eq!(
+            renewals(&cluster.manifest, &[(from, Seen::Lost { device })]).len(),
+            1
+        );
+    }
 }
 
 /// Whichever nodes of two zones are away: no zone gets a write quorum or is left without a copy, and all copies come home again.
