@@ -67,19 +67,19 @@ impl Warm {
     }
 
     /// The next pages that an instance lacks. They are first at the next look too, unless they have come by then.
-    fn take(&self, instance: &Instance) -> Vec<PageId> {
+    fn take(&self, name: &str, is_cached: impl Fn(PageId) -> bool) -> Vec<PageId> {
         let mut known = self.0.lock();
-        let Some(pages) = known.get_mut(instance.name()) else {
+        let Some(pages) = known.get_mut(name) else {
             return Vec::new();
         };
         let next = std::iter::from_fn(|| pages.pop_front());
-        let lacking = next.filter(|(page, tries)| *tries > 0 && !instance.is_cached(*page));
+        let lacking = next.filter(|(page, tries)| *tries > 0 && !is_cached(*page));
         let taken: Vec<_> = lacking.take(PAGES_A_LOOK).collect();
         for (page, tries) in taken.iter().rev() {
             pages.push_front((*page, tries - 1));
         }
         if pages.is_empty() {
-            known.remove(instance.name());
+            known.remove(name);
         }
         taken.into_iter().map(|(page, _)| page).collect()
     }
@@ -93,7 +93,8 @@ impl Shared {
     /// Asks for some of the pages that instances had before.
     pub(crate) fn warm_some(&self) {
         for instance in self.instances.all() {
-            let pages = self.warm.take(&instance);
+            let is_cached = |page| instance.is_cached(page);
+            let pages = self.warm.take(instance.name(), is_cached);
             if pages.is_empty() {
                 continue;
             }
@@ -181,22 +182,35 @@ fn write(disk: &dyn Disk, dir: &Path, bytes: &[u8]) -> io::Result<()> {
 mod tests {
     use super::*;
 
+    fn hundred_pages() -> Vec<PageId> {
+        (0..100).map(|n| PageId(n * 7)).collect()
+    }
+
     #[test]
-    fn what_was_remembered_is_taken_a_few_at_a_time_and_damage_is_nothing() {
-        let pages: Vec<PageId> = (0..100).map(|n| PageId(n * 7)).collect();
-        let known = BTreeMap::from([("a".to_owned(), pages.clone()), ("é".to_owned(), vec![])]);
+    fn what_was_remembered_is_read_back_and_damage_is_nothing() {
+        let known = BTreeMap::from([("a".to_owned(), hundred_pages()), ("é".to_owned(), vec![])]);
         let bytes = encode(&known);
-        assert_eq!(decode(&bytes), Some(known.clone()));
+        assert_eq!(decode(&bytes), Some(known));
         for at in 0..bytes.len() {
             let mut damaged = bytes.clone();
             damaged[at] ^= 0x10;
             assert_eq!(decode(&damaged), None, "byte {at}");
             assert_eq!(decode(&bytes[..at]), None, "{at} bytes");
         }
-        let warm = Warm(Mutex::new(known));
-        let (first, rest) = (warm.take("a"), warm.take("a"));
-        assert_eq!(first, pages[..PAGES_A_LOOK]);
-        assert_eq!(rest, pages[PAGES_A_LOOK..]);
-        assert!(warm.take("a").is_empty() && warm.take("nobody").is_empty());
+    }
+
+    #[test]
+    fn pages_are_asked_for_a_few_at_a_time_until_they_have_come_or_were_tried_enough() {
+        let (warm, pages) = (Warm::default(), hundred_pages());
+        let (first, rest) = pages.split_at(PAGES_A_LOOK);
+        warm.want("a".to_owned(), pages.clone());
+        assert!(warm.take("nobody", |_| false).is_empty());
+        assert_eq!(warm.take("a", |_| false), first);
+        assert_eq!(warm.take("a", |_| false), first);
+        for _ in 0..TRIES {
+            assert_eq!(warm.take("a", |page| first.contains(&page)), rest);
+        }
+        assert!(warm.take("a", |_| false).is_empty());
+        assert!(warm.0.lock().is_empty());
     }
 }
