@@ -339,11 +339,11 @@ impl Ingest {
             .bulk_load(&self.table, self.following_bytes, interrupt)?;
         let mut told = Told::new(tell);
         while let Some(row) = rows.next(&mut self.counts)? {
+            load.blame.take_from(&mut rows.blame);
             load.push_encoded_row(&row.key, &row.row, Some(row.number), interrupt)?;
             self.counts.rows += 1;
             told.row(&row)?;
         }
-        load.blame.add(rows.blame);
         load.finish(interrupt)
     }
 
@@ -362,6 +362,7 @@ impl Ingest {
         let mut stored = Stored::new(&cluster, &txn, &table, interrupt)?;
         let mut told = Told::new(tell);
         while let Some(row) = rows.next(&mut self.counts)? {
+            load.blame.take_from(&mut rows.blame);
             stored.push_below(Some(&row.key), &mut load, interrupt)?;
             told.row(&row)?;
             if stored.key() == Some(&row.key) {
@@ -374,9 +375,9 @@ impl Ingest {
             self.counts.rows += 1;
             load.push_encoded_row(&row.key, &row.row, Some(row.number), interrupt)?;
         }
+        load.blame.take_from(&mut rows.blame);
         stored.push_below(None, &mut load, interrupt)?;
         load.note_base_rows(stored.passed);
-        load.blame.add(rows.blame);
         load.finish(interrupt)
     }
 }

@@ -312,6 +312,9 @@ impl BulkLoad {
         interrupt: &dyn Fn() -> bool,
         step: impl FnMut(&Engine<EmbeddedVolume>, &mut Load) -> Result<(), Stop>,
     ) -> Result<(), Error> {
+        if let Some(load) = self.load.as_mut().filter(|_| !self.blame.is_empty()) {
+            load.only_check();
+        }
         match self.step(interrupt, step) {
             Err(Error::Engine(
                 error @ (EngineError::CheckViolation { .. }

@@ -25,9 +25,9 @@ impl Blame {
         }
     }
 
-    /// Notes what other checks have found.
-    pub(crate) fn add(&mut self, other: Blame) {
-        if let Some((row, error)) = other.0 {
+    /// Takes over what other checks have found so far.
+    pub(crate) fn take_from(&mut self, other: &mut Blame) {
+        if let Some((row, error)) = other.0.take() {
             self.note_numbered(row, || error);
         }
     }

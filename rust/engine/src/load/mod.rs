@@ -52,6 +52,8 @@ const TAKE_EXTENTS_MAX: u64 = 64;
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum State {
     Building,
+    /// It is known to fail: rows are checked, and nothing is built.
+    Checking,
     Finished,
     Ended,
 }
@@ -104,7 +106,24 @@ impl Load {
     /// The next part to store, if one is full or many pages are held; after [`Engine::load_finish`] also those that are not. The parts
     /// of a blob are stored in the order in which they come.
     pub fn take_part(&mut self) -> Option<LoadPart> {
-        self.parts.take(self.state != State::Building)
+        match self.state {
+            State::Checking => None,
+            state => self.parts.take(state != State::Building),
+        }
+    }
+
+    /// Gives the load up, and goes on to check the rows that are pushed: they take no pages any more, and it cannot be finished.
+    pub fn only_check(&mut self) {
+        if self.state == State::Building {
+            self.state = State::Checking;
+        }
+    }
+
+    fn check_takes_rows(&self, got: &'static str) -> Result<(), EngineError> {
+        match self.state {
+            State::Checking => Ok(()),
+            _ => self.check(State::Building, "load_finish or load_link", got),
+        }
     }
 
     fn check(
@@ -235,7 +254,7 @@ impl<V: Volume> Engine<V> {
 
     /// Adds a row. Keys ascend.
     pub fn load_push(&self, load: &mut Load, row: &[Value], now_us: i64) -> Attempt<()> {
-        load.check(State::Building, "load_finish or load_link", "load_push")?;
+        load.check_takes_rows("load_push")?;
         let table = load.table().clone();
         let named = || table.name.clone();
         table
@@ -250,10 +269,6 @@ impl<V: Volume> Engine<V> {
         }
         let key = table.key_of(row)?;
         load.trees[0].check_order(&key)?;
-        if table.auto.is_some() {
-            // Moves the next number past that of the row.
-            self.number_row(&table, &mut row.to_vec(), now_us)?;
-        }
         let columns = spill(&table.schema, row, self.geometry.page_bytes).map_err(|got| {
             EngineError::RowTooLarge {
                 table: named(),
@@ -262,6 +277,14 @@ impl<V: Volume> Engine<V> {
                 got,
             }
         })?;
+        if load.state == State::Checking {
+            load.trees[0].pass(&key);
+            return Ok(());
+        }
+        if table.auto.is_some() {
+            // Moves the next number past that of the row.
+            self.number_row(&table, &mut row.to_vec(), now_us)?;
+        }
         let chunk = aurora_page::chunk_capacity(self.geometry.page_bytes);
         let bytes =
             |column: &u16| var_bytes(row[usize::from(*column)].as_ref()).unwrap_or_default();
@@ -304,11 +327,7 @@ impl<V: Volume> Engine<V> {
         row: &[u8],
         now_us: i64,
     ) -> Attempt<()> {
-        load.check(
-            State::Building,
-            "load_finish or load_link",
-            "load_push_encoded",
-        )?;
+        load.check_takes_rows("load_push_encoded")?;
         let table = load.table().clone();
         let is_long = row.len() > aurora_page::row_heap_max(self.geometry.page_bytes);
         if is_long || !table.checks.is_empty() || table.auto.is_some() {
@@ -321,6 +340,10 @@ impl<V: Volume> Engine<V> {
             return self.load_push(load, &values, now_us);
         }
         load.trees[0].check_order(key)?;
+        if load.state == State::Checking {
+            load.trees[0].pass(key);
+            return Ok(());
+        }
         let pages = load.trees[0].builder.pages_needed() as u64;
         self.load_reserve(load, 0, pages, now_us)?;
         let mut pages = Vec::new();

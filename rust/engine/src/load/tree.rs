@@ -62,11 +62,16 @@ impl Tree {
     pub fn push(&mut self, key: &KeyBuf, row: &[u8], done: &mut Vec<Page>) -> Attempt<()> {
         self.builder
             .push(&self.table, key, row, &mut self.free, done)?;
+        self.pass(key);
+        Ok(())
+    }
+
+    /// The next key is to be above this one.
+    pub fn pass(&mut self, key: &KeyBuf) {
         match &mut self.last_key {
             Some(last) => last.clone_from(key),
             none => *none = Some(key.clone()),
         }
-        Ok(())
     }
 
     /// Ends the last pages.
