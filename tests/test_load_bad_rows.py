@@ -141,6 +141,53 @@ def test_a_row_that_refers_to_a_later_one_has_its_unique_value(db: au.Cluster, o
     assert caught.value.row == 1
 
 
+def test_a_good_row_is_not_blamed_for_one_that_refers_to_it(db: au.Cluster) -> None:
+    """The bad row was looked for by halving the load, and its error showed only once its manager had come."""
+
+    class Employee(
+        au.Row,
+        key="id",
+        constraints=[au.foreign_key("manager", parent="staff"), au.foreign_key("owner", parent="owners")],
+    ):
+        id: int
+        manager: int | None = None
+        owner: int | None = None
+
+    staff = db.create_table("staff", Employee)
+    db.insert_many(staff, [Employee(0)])
+    for write_all in (db.load, db.insert_many):
+        with pytest.raises(ex.ForeignKeyViolation) as caught:
+            write_all(staff, [Employee(1, manager=2, owner=99), Employee(2)])
+        assert (caught.value.row, caught.value.row_key, caught.value.key) == (0, "(1)", "(99)")
+
+
+def test_of_two_taken_keys_one_call_names_the_first(db: au.Cluster) -> None:
+    flags = db.create_table("flags", Flag)
+    db.insert_many(flags, [Flag(1), Flag(2)])
+    for keys, row in [([5, 2, 1], 1), ([9, 8, 9, 8], 2)]:
+        with pytest.raises(ex.DuplicateKey) as caught:
+            db.insert_many(flags, [Flag(key) for key in keys])
+        assert caught.value.row == row
+
+
+@pytest.mark.parametrize("is_duplicate", [False, True])
+def test_a_load_that_is_known_to_fail_stores_no_more(is_duplicate: bool) -> None:
+    """It went on to look for an earlier bad row, and stored all the good ones: the error was that of a full volume."""
+
+    class Note(au.Row, key="id", constraints=[au.check("counted", col("id") >= 0)]):
+        id: int
+        text: str
+
+    with au.open(memory=True, segment_bytes=16 << 20, volume_bytes_max=16 << 20) as db:
+        notes = db.create_table("notes", Note)
+        rows = [Note(n, f"{n}" * 200) for n in range(30_000, -1, -1)] + [Note(0 if is_duplicate else -1, "")]
+        with pytest.raises(ex.DuplicateKey if is_duplicate else ex.CheckViolation) as caught:
+            db.load(notes, rows)
+        assert caught.value.row == len(rows) - 1
+        with pytest.raises(ex.VolumeFull):
+            db.load(notes, rows[:-1])
+
+
 def write(path: Path, start: int, flags: list[str]) -> Path:
     text = "id,flag\n" + "".join(f"{number},{flag}\n" for number, flag in enumerate(flags, start))
     if path.suffix == ".gz":

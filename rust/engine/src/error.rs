@@ -660,7 +660,7 @@ impl EngineError {
     }
 
     /// Whether one of the rows that were written together is to blame.
-    pub fn blames_a_row(&self) -> bool {
+    pub(crate) fn blames_a_row(&self) -> bool {
         matches!(
             self,
             EngineError::CheckViolation { .. }

@@ -168,19 +168,18 @@ impl<V: Volume> Engine<V> {
         index.entry(table, value)
     }
 
-    /// The values that were contested are one row's each, now that all rows of the call are there.
+    /// Values that were contested are one row's, now that all rows of the call are there.
     pub(crate) fn check_contested(
         &self,
         txn: &Txn,
         table: &Table,
-        contested: &[(Arc<Index>, Entry)],
+        index: &Index,
+        entry: &Entry,
     ) -> Attempt<()> {
-        for (index, entry) in contested {
-            if self.is_taken(txn, index, entry)? {
-                return Err(index.duplicate(table, entry, txn.newest_read()).into());
-            }
+        match self.is_taken(txn, index, entry)? {
+            true => Err(index.duplicate(table, entry, txn.newest_read()).into()),
+            false => Ok(()),
         }
-        Ok(())
     }
 
     /// Whether another row that the transaction sees has the entry's values. An index that it cannot read is left to the

@@ -38,6 +38,9 @@ pub struct NewRows {
     progress: Progress,
 }
 
+/// What was buffered for keys before the rows were.
+type Undo = Vec<(Arc<Table>, KeyBuf, Option<Write>)>;
+
 struct NewRow {
     key: KeyBuf,
     row: Row,
@@ -49,7 +52,7 @@ struct Progress {
     txn: Option<TxnId>,
     /// The places of the rows in key order; rows of one key stay in their order.
     order: Vec<u32>,
-    /// A row whose key an earlier one has.
+    /// The first row whose key an earlier one has.
     twice: Option<u32>,
     /// For each row, whether no later one has its key.
     is_last: Vec<bool>,
@@ -61,6 +64,8 @@ struct Progress {
     is_cold: bool,
     /// So many rows have been followed for that.
     fetched: usize,
+    /// The place of the row that was checked last.
+    checked: usize,
 }
 
 impl NewRows {
@@ -82,6 +87,29 @@ impl NewRows {
     /// Bytes of keys and rows.
     pub fn bytes(&self) -> u64 {
         self.bytes
+    }
+
+    /// The place of the row that is to blame for an error with which these rows have just been refused, if one is.
+    pub fn refused(&self, error: &EngineError) -> Option<usize> {
+        error.blames_a_row().then_some(self.progress.checked)
+    }
+
+    /// Such an error with the row's place and key. That of the primary key says the key by itself.
+    pub fn with_row(&self, error: EngineError) -> EngineError {
+        let Some(place) = self.refused(&error) else {
+            return error;
+        };
+        let source = match error {
+            EngineError::DuplicateKey { index: None, .. } => error,
+            error => EngineError::RowBreaks {
+                key: self.table.show_key(&self.rows[place].key),
+                source: Box::new(error),
+            },
+        };
+        EngineError::LoadRow {
+            row: place as u64,
+            source: Box::new(source),
+        }
     }
 
     /// Adds a row; its values are checked.
@@ -193,7 +221,7 @@ impl NewRows {
         let mut is_last = vec![true; order.len()];
         for pair in order.windows(2) {
             if self.key(pair[0]) == self.key(pair[1]) {
-                twice = twice.or(Some(pair[1]));
+                twice = twice.into_iter().chain([pair[1]]).min();
                 is_last[pair[0] as usize] = false;
             }
         }
@@ -243,13 +271,17 @@ impl<V: Volume> Engine<V> {
         }
         self.lock_and_look_up(txn, &table, rows)?;
         let mut new = vec![true; rows.len()];
+        let mut taken = Vec::new();
         for (place, stored) in rows.progress.order.iter().zip(&rows.progress.stored) {
             match txn.writes.get(&table, rows.key(*place)) {
                 // Deleted by the transaction itself: the row that is stored is replaced.
                 Some(Write::Delete) => new[*place as usize] = false,
                 None if !stored => {}
-                _ => return Err(self.duplicate_row(txn, rows, *place).into()),
+                _ => taken.push(*place),
             }
+        }
+        if let Some(place) = taken.into_iter().min() {
+            return Err(self.duplicate_row(txn, rows, place).into());
         }
         self.put_many(txn, &table, rows, &new)
     }
@@ -374,26 +406,7 @@ impl<V: Volume> Engine<V> {
             return Ok(());
         }
         let mut undo = Vec::with_capacity(rows.len());
-        let mut contested = Contested::new();
-        let mut done = Ok(());
-        let last = rows.rows.iter().zip(new).zip(&rows.progress.is_last);
-        // A row that another one of the call replaces was never there: nothing of it is checked.
-        for ((row, new), _) in last.filter(|(_, is_last)| **is_last) {
-            let write = Write::Put {
-                row: row.row.clone(),
-                new: *new,
-            };
-            done = self.put_one(txn, table, &row.key, write, &mut undo, &mut contested);
-            if done.is_err() {
-                break;
-            }
-        }
-        if done.is_ok() {
-            done = self.check_contested(txn, table, &contested);
-        }
-        if done.is_ok() {
-            done = self.check_all_parents(txn, table, rows);
-        }
+        let done = self.put_checked(txn, table, rows, new, &mut undo);
         self.keep_awaited_by(txn, &done);
         match done {
             Ok(()) => drop(rows.take()),
@@ -408,12 +421,46 @@ impl<V: Volume> Engine<V> {
         Ok(())
     }
 
+    /// Buffers the rows as long as they keep the rules.
+    fn put_checked(
+        &self,
+        txn: &mut Txn,
+        table: &Arc<Table>,
+        rows: &mut NewRows,
+        new: &[bool],
+        undo: &mut Undo,
+    ) -> Attempt<()> {
+        let (mut contested, mut contestants) = (Contested::new(), Vec::new());
+        for (place, (row, new)) in rows.rows.iter().zip(new).enumerate() {
+            // A row that another one of the call replaces was never there: nothing of it is checked.
+            if !rows.progress.is_last[place] {
+                continue;
+            }
+            let write = Write::Put {
+                row: row.row.clone(),
+                new: *new,
+            };
+            rows.progress.checked = place;
+            self.put_one(txn, table, &row.key, write, undo, &mut contested)?;
+            contestants.resize(contested.len(), place);
+        }
+        for ((index, entry), place) in contested.iter().zip(contestants) {
+            rows.progress.checked = place;
+            self.check_contested(txn, table, index, entry)?;
+        }
+        self.check_all_parents(txn, table, rows)
+    }
+
     /// Once all rows are there, for they may refer to each other.
-    fn check_all_parents(&self, txn: &Txn, table: &Arc<Table>, rows: &NewRows) -> Attempt<()> {
+    fn check_all_parents(&self, txn: &Txn, table: &Arc<Table>, rows: &mut NewRows) -> Attempt<()> {
         if table.references.is_empty() {
             return Ok(());
         }
-        for NewRow { key, .. } in &rows.rows {
+        for (place, NewRow { key, .. }) in rows.rows.iter().enumerate() {
+            if !rows.progress.is_last[place] {
+                continue;
+            }
+            rows.progress.checked = place;
             if let Some(row) = self.current(txn, table, key)? {
                 self.check_parents(txn, table, key, None, &row)?;
             }
@@ -427,7 +474,7 @@ impl<V: Volume> Engine<V> {
         table: &Arc<Table>,
         key: &KeyBuf,
         write: Write,
-        undo: &mut Vec<(Arc<Table>, KeyBuf, Option<Write>)>,
+        undo: &mut Undo,
         contested: &mut Contested,
     ) -> Attempt<()> {
         let limits = (self.config.tx_bytes_max, self.config.tx_records_max);
@@ -450,7 +497,8 @@ impl<V: Volume> Engine<V> {
             .try_for_each(|(tree, key, write)| put(&tree, key, write))
     }
 
-    fn duplicate_row(&self, txn: &Txn, rows: &NewRows, place: u32) -> EngineError {
+    fn duplicate_row(&self, txn: &Txn, rows: &mut NewRows, place: u32) -> EngineError {
+        rows.progress.checked = place as usize;
         EngineError::DuplicateKey {
             table: rows.table.name.clone(),
             index: None,

@@ -43,7 +43,6 @@ mod expr_functions;
 mod failure;
 mod faults;
 mod filter;
-mod first_bad;
 mod fork;
 mod from_py;
 mod group_by;

@@ -11,7 +11,6 @@ use pyo3::prelude::*;
 use crate::db::{Engine, Tried};
 use crate::errors::{Raise, at_row, describe, in_table};
 use crate::failure::raise_engine;
-use crate::first_bad::Given;
 use crate::input::{push_row, row_values};
 use crate::load::{raise_rows, raise_stream, stream};
 use crate::ops::Operation;
@@ -23,7 +22,6 @@ pub struct WriteMany {
     rows: NewRows,
     /// Rows of a table with an auto-increment column, before they have their numbers.
     unnumbered: VecDeque<Vec<Value>>,
-    given: Given,
     upsert: bool,
     count: usize,
 }
@@ -50,7 +48,6 @@ impl WriteMany {
             table: table.clone().unbind(),
             rows,
             unnumbered: VecDeque::new(),
-            given: Given::default(),
             upsert,
             count: 0,
         };
@@ -75,7 +72,6 @@ impl WriteMany {
             } else {
                 let pushed = push_row(table, &object, &mut self.rows).map_err(at)?;
                 pushed.map_err(|error| at(raise_engine(py, &error)))?;
-                self.given.keep_object(&object);
             }
         }
         Ok(())
@@ -94,7 +90,6 @@ impl WriteMany {
                     self.unnumbered.push_back(values);
                 }
             } else {
-                self.given.keep_batch(&batch);
                 for (index, row) in rows.iter().enumerate() {
                     let row = row.map_err(|error| unfit(&error))?;
                     let pushed = self.rows.push_encoded(row.key, row.row);
@@ -119,7 +114,6 @@ impl WriteMany {
                 .rows
                 .push_values(&values.iter().map(Value::as_ref).collect::<Vec<_>>());
             pushed.map_err(|error| at_row(py, raise_engine(py, &error), index))?;
-            self.given.keep_numbered(values);
         }
         Ok(())
     }
@@ -147,23 +141,14 @@ impl Operation for WriteMany {
         txn: &mut Txn,
     ) -> Tried<Bound<'py, PyAny>> {
         self.number(py, engine)?;
-        let upsert = self.upsert;
-        let write = |txn: &mut Txn, rows: &mut NewRows| match upsert {
-            true => engine.upsert_many(txn, rows),
-            false => engine.insert_many(txn, rows),
+        let written = match self.upsert {
+            true => engine.upsert_many(txn, &mut self.rows),
+            false => engine.insert_many(txn, &mut self.rows),
         };
-        let written = match self.given.failed() {
-            Some(error) => Err(Stop::Failed(error)),
-            None => write(txn, &mut self.rows),
-        };
-        match written {
-            Err(Stop::Failed(error)) if error.blames_a_row() => {
-                let table = self.table.get();
-                let error = self.given.first_bad(py, engine, txn, table, error, write)?;
-                return Err(Stop::from(error).into());
-            }
-            written => written?,
-        }
+        written.map_err(|stop| match stop {
+            Stop::Failed(error) => Stop::Failed(self.rows.with_row(error)),
+            stop => stop,
+        })?;
         Ok(self
             .count
             .into_pyobject(py)

@@ -1,13 +1,13 @@
 //! A load of few rows into a table with rows: one transaction.
 //!
-//! Rows that are written together fail together. Only then the bad one is looked for: one by one, and, as rows that need later
-//! ones cannot be written alone, by the shortest beginning of the load that fails.
+//! Rows that are written together fail together. The engine names a bad one, of the rule that it checks first; only
+//! then an earlier one is looked for: among the rows before it, together, and then one by one.
 
 use aurora_engine::{Commit, EngineError, Mode, Txn};
 use aurora_page::KeyBuf;
 use rustc_hash::FxHashSet;
 
-use super::{Ingest, OnConflict, Unique};
+use super::{Ingest, Unique};
 use crate::Error;
 use crate::clock::wall_us;
 use crate::load_blame::Blame;
@@ -26,12 +26,11 @@ impl Ingest {
         let mut txn = cluster.run(interrupt, |engine| engine.begin(Mode::ReadWrite))?;
         let (rows, blame) = self.rows_to_write(sorter, &txn, interrupt)?;
         let refused = match blame.check() {
-            Ok(()) => self.upsert(rows, &mut txn, interrupt)?,
+            Ok(()) => (self.upsert(rows, &mut txn, interrupt)?).map(|(_, error)| error),
             Err(error) => Some(error),
         };
         if let Some(error) = refused {
-            self.find_bad(sorter, &mut txn, &error, interrupt)?
-                .check()?;
+            self.find_bad(sorter, &mut txn, interrupt)?.check()?;
             return Err(error.into());
         }
         let commit = cluster.run(interrupt, |engine| engine.commit(&mut txn, wall_us(), None))?;
@@ -71,34 +70,36 @@ impl Ingest {
         Ok((kept, rows.blame))
     }
 
-    /// Writes all of the rows, or gives what is wrong with one.
+    /// Writes all of the rows, or gives the place of a bad one and what is wrong with it.
     fn upsert(
         &self,
         rows: Vec<SortedRow>,
         txn: &mut Txn,
         interrupt: &dyn Fn() -> bool,
-    ) -> Result<Option<EngineError>, Error> {
+    ) -> Result<Option<(usize, EngineError)>, Error> {
         let cluster = &self.cluster;
         let mut new = cluster.engine().new_rows(&self.table);
-        for row in rows {
+        for (place, row) in rows.into_iter().enumerate() {
             match new.push_encoded(row.key, row.row) {
-                Err(error @ EngineError::RowTooLarge { .. }) => return Ok(Some(error)),
+                Err(error @ EngineError::RowTooLarge { .. }) => return Ok(Some((place, error))),
                 pushed => pushed?,
             }
         }
         cluster.run(interrupt, |engine| engine.pass_numbers(&new, wall_us()))?;
         match cluster.run(interrupt, |engine| engine.upsert_many(txn, &mut new)) {
-            Err(Error::Engine(error)) if error.blames_a_row() => Ok(Some(error)),
+            Err(Error::Engine(error)) => match new.refused(&error) {
+                Some(place) => Ok(Some((place, error))),
+                None => Err(error.into()),
+            },
             written => written.map(|()| None),
         }
     }
 
-    /// The first row that fails in a way that no later row mends. `together` is how all of them have failed.
+    /// The first row that fails in a way that no later row mends.
     fn find_bad(
         &mut self,
         sorter: &mut Sorter,
         txn: &mut Txn,
-        together: &EngineError,
         interrupt: &dyn Fn() -> bool,
     ) -> Result<Blame, Error> {
         let (rows, mut blame) = self.rows_to_write(sorter, txn, interrupt)?;
@@ -109,39 +110,29 @@ impl Ingest {
                 table, parent, key, ..
             } => parent == table && keys.contains(key),
             // The row that has the values may be replaced by one that has others.
-            EngineError::DuplicateKey { .. } => {
-                self.options.on_conflict == OnConflict::Replace
-                    && error.to_string() != together.to_string()
-            }
+            EngineError::DuplicateKey { .. } => self.counts.replaced > 0,
             _ => false,
         };
         let broken = |row: &SortedRow, error| EngineError::RowBreaks {
             key: shown(row),
             source: Box::new(error),
         };
-        let (mut passing, mut failing) = (0, rows.len() + 1);
-        let start = txn.savepoint(None)?;
-        while passing + 1 < failing {
-            let some = &rows[..passing.midpoint(failing)];
-            let refused = self.upsert(some.to_vec(), txn, interrupt)?;
-            txn.rollback_to(start)?;
-            match refused
-                .filter(|error| !may_be_mended(error))
-                .zip(some.last())
-            {
-                Some((error, last)) => {
-                    failing = some.len();
-                    blame.note(last.number, || broken(last, error));
-                }
-                None => passing = some.len(),
+        let (start, mut some) = (txn.savepoint(None)?, &rows[..]);
+        // Each time a rule that is checked later, so a few times at the most.
+        while let Some((place, error)) = self.upsert(some.to_vec(), txn, interrupt)? {
+            if some.len() < rows.len() && may_be_mended(&error) {
+                break;
             }
+            blame.note(rows[place].number, || broken(&rows[place], error));
+            some = &rows[..place];
         }
+        txn.rollback_to(start)?;
         for row in &rows {
             if !blame.would_name(row.number) {
                 break;
             }
             let refused = self.upsert(vec![row.clone()], txn, interrupt)?;
-            if let Some(error) = refused.filter(|error| !may_be_mended(error)) {
+            if let Some((_, error)) = refused.filter(|(_, error)| !may_be_mended(error)) {
                 blame.note(row.number, || broken(row, error));
             }
         }
