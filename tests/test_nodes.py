@@ -219,6 +219,21 @@ def test_a_node_of_a_copied_cluster_is_not_taken(cluster_dir: Path, tmp_path: Pa
         db.add_node("az1", tmp_path / "copy/az1/n7")
 
 
+def test_nor_is_one_that_has_pages_outside_that_cluster(cluster_dir: Path, tmp_path: Path) -> None:
+    """The original emptied it."""
+    au.open(cluster_dir).close()
+    disk = tmp_path / "disk7"
+    with au.open(shutil.copytree(cluster_dir, tmp_path / "copy")) as copy:
+        copy.add_node("az1", disk)
+        write(copy, 0, 2_000)
+        copy.drain_node("az1/node1")
+        assert eventually(lambda: settled(copy) and any((disk / "layers").iterdir()))
+    pages = sorted((disk / "layers").iterdir())
+    with au.open(cluster_dir) as db, pytest.raises(InvalidOption, match="an empty directory"):
+        db.add_node("az1", disk)
+    assert sorted((disk / "layers").iterdir()) == pages
+
+
 KILLED = """
     import sys
     import aurora_engine as au

@@ -7,6 +7,7 @@
 //! ```
 //! A crash before the CAS of the first leaves a directory that the manifest does not know: adding it again clears it.
 
+use std::io::ErrorKind::NotFound;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -284,8 +285,8 @@ impl Shared {
         let members = manifest.nodes.iter().map(|info| Path::new(&info.path));
         check_apart("path", &site.dir, &place.path, members)?;
         layout::make_dir(&*site.disk, &dir).map_err(io)?;
-        // What an attempt has left that did not come to its end, or a node that was removed. A member is known by its identity: a
-        // directory may have any number of names.
+        // What an attempt has left that did not come to its end. A member is known by its identity: a directory may have any number
+        // of names.
         let is_member = |found| {
             manifest
                 .nodes
@@ -295,6 +296,7 @@ impl Shared {
         let is_left = |found: NodeIdentity| found.cluster == manifest.cluster && !is_member(found);
         if NodeIdentity::read(&*site.disk, &dir).is_ok_and(is_left)
             && !is_in_other_home(&site.dir, &dir)
+            && !has_pages(site, &dir)
         {
             clear(site, &dir)?;
         }
@@ -342,6 +344,14 @@ impl Shared {
         let _ = clear(&site, &layout::node_dir(&site.dir, &info));
         Ok(())
     }
+}
+
+/// Whether a node's directory has layers or blobs. Those of a copy of this cluster look like this one's.
+fn has_pages(site: &Site, dir: &Path) -> bool {
+    ["layers", "blobs"].into_iter().any(|folder| {
+        let names = site.disk.list(&dir.join(folder));
+        names.map_or_else(|error| error.kind() != NotFound, |names| !names.is_empty())
+    })
 }
 
 /// Removes a node's files from its directory. That stays: it may be a mount point, and others may have theirs there.
