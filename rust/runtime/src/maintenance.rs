@@ -141,6 +141,8 @@ struct Turn {
     upkept: Instant,
     inflow: Inflow,
     started: Instant,
+    /// From the beginning of the last look to that of this one.
+    last_look: Duration,
     scrub_next: usize,
     repairs: Budget,
     /// The nodes that did not answer at the last look.
@@ -159,6 +161,7 @@ impl Shared {
             upkept: now,
             inflow: Inflow::new(now),
             started: now,
+            last_look: Duration::ZERO,
             scrub_next: 0,
             repairs: Budget::default(),
             mute: NodeSet::EMPTY,
@@ -189,7 +192,8 @@ impl Shared {
 
     /// One look; true where the next one should follow at once: copies are being filled, and the budget allows more.
     fn maintain_once(&self, turn: &mut Turn) -> bool {
-        let elapsed = turn.started.elapsed().min(Duration::from_secs(1));
+        turn.last_look = turn.started.elapsed();
+        let elapsed = turn.last_look.min(Duration::from_secs(1));
         turn.started = Instant::now();
         let budget =
             ((self.options.background_bytes_per_s as f64 * elapsed.as_secs_f64()) as u64).max(1);
@@ -249,7 +253,7 @@ impl Shared {
         !turn.repairs.is_overdrawn() && repaired > 0
     }
 
-    /// The background takes its time, unless records come so fast that they would pile up meanwhile.
+    /// The background takes its time, unless records come so fast that they would pile up meanwhile, or it falls behind its budget.
     fn pace(&self, turn: &mut Turn) -> Pace {
         let bytes = self
             .living()
@@ -259,7 +263,7 @@ impl Shared {
         let bytes = bytes.unwrap_or(0);
         match turn.inflow.presses(bytes, Instant::now()) || bytes >= 2 * FLUSH_AT_MEMORY_BYTES {
             true => Pace::Hurried,
-            false => Pace::within(self.options.background_bytes_per_s),
+            false => Pace::within(self.options.background_bytes_per_s, turn.last_look),
         }
     }
 

@@ -4,7 +4,7 @@
 //! are taken while somebody commits, and only as long as the background keeps up with them.
 
 use std::cell::Cell;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use crate::right_of_way::LOG_WRITES;
 
@@ -14,6 +14,9 @@ const PRESSING_BYTES_PER_S: f64 = 1e6;
 const UNHURRIED_STEP_BYTES: usize = 64 << 10;
 /// So much a second gets to a disk in such steps. Who may write more is in a hurry.
 const UNHURRIED_BYTES_PER_S_MAX: u64 = 128 << 20;
+
+/// A look has a second's budget at the most. One that takes so long has got less than half of what it may.
+const LOOK_OVERDUE: Duration = Duration::from_secs(2);
 
 /// Whether a thread's work would rather be done soon, or go unnoticed by commits.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -27,11 +30,11 @@ thread_local! {
 }
 
 impl Pace {
-    /// That of work which keeps to a budget.
-    pub(crate) fn within(bytes_per_s: u64) -> Pace {
-        match bytes_per_s {
-            ..=UNHURRIED_BYTES_PER_S_MAX => Pace::Unhurried,
-            _ => Pace::Hurried,
+    /// That of a look which keeps to a budget, after one that took so long.
+    pub(crate) fn within(bytes_per_s: u64, last_look: Duration) -> Pace {
+        match bytes_per_s <= UNHURRIED_BYTES_PER_S_MAX && last_look < LOOK_OVERDUE {
+            true => Pace::Unhurried,
+            false => Pace::Hurried,
         }
     }
 
@@ -86,8 +89,6 @@ impl Inflow {
 
 #[cfg(test)]
 mod tests {
-    use std::time::Duration;
-
     use super::*;
 
     #[test]
@@ -101,13 +102,19 @@ mod tests {
         assert_eq!(presses, [false, false, true, true, false]);
     }
 
+    /// On a disk whose syncs take 5 ms, one commit a second held repairs to a fifth of their budget.
+    #[test]
+    fn work_hurries_that_has_a_large_budget_or_cannot_spend_it() {
+        let look = Duration::from_millis(100);
+        assert_eq!(Pace::within(64 << 20, look), Pace::Unhurried);
+        assert_eq!(Pace::within(64 << 20, look * 50), Pace::Hurried);
+        assert_eq!(Pace::within(1 << 30, look), Pace::Hurried);
+    }
+
     #[test]
     fn beside_commits_only_unhurried_work_goes_in_steps() {
         let step = || LOG_WRITES.run(|| Pace::current().step_bytes());
-        assert_eq!(
-            Pace::within(64 << 20).runs(step),
-            Some(UNHURRIED_STEP_BYTES)
-        );
-        assert_eq!((step(), Pace::within(1 << 30).runs(step)), (None, None));
+        assert_eq!(Pace::Unhurried.runs(step), Some(UNHURRIED_STEP_BYTES));
+        assert_eq!((step(), Pace::Hurried.runs(step)), (None, None));
     }
 }

@@ -3,8 +3,7 @@
 use std::panic::resume_unwind;
 use std::thread::{Builder, scope};
 
-use crate::pace::Pace;
-use crate::watched::Caller;
+use crate::watched::as_this_thread;
 
 /// Does the work for each item, in threads of this name and in the calling one; gives the results in the order of the items. What no
 /// thread can be started for is done by the caller.
@@ -17,11 +16,11 @@ pub(crate) fn side_by_side<I: Sync, T: Send>(
         return Vec::new();
     };
     scope(|scope| {
-        let (work, caller, pace) = (&work, Caller::current(), Pace::current());
+        let work = &work;
         let start = |item| {
             Builder::new()
                 .name(name.into())
-                .spawn_scoped(scope, move || caller.runs(|| pace.runs(|| work(item))))
+                .spawn_scoped(scope, as_this_thread(move || work(item)))
                 .map_err(|_| item)
         };
         let threads: Vec<_> = others.iter().map(start).collect();
@@ -39,6 +38,7 @@ mod tests {
     use std::sync::Barrier;
 
     use super::*;
+    use crate::watched::Caller;
 
     /// Reads of the background's threads were not given up when a disk hung, and it waited for them for good.
     #[test]

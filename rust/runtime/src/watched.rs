@@ -6,6 +6,7 @@
 //! | the background, which must go on for the other nodes | by a helper | by a helper |
 //! | anybody else | itself: a hop would cost more than the read | by a helper |
 
+use std::borrow::Borrow;
 use std::cell::Cell;
 use std::io;
 use std::ops::Range;
@@ -15,6 +16,7 @@ use std::sync::Arc;
 use aurora_store::{Disk, DiskFile, OpenMode, forward};
 use parking_lot::RwLock;
 
+use crate::pace::Pace;
 use crate::watchdog::Watchdog;
 
 /// Who calls the disk.
@@ -40,6 +42,12 @@ impl Caller {
     pub(crate) fn current() -> Caller {
         CALLER.get()
     }
+}
+
+/// Work for another thread, which calls the disk as this one would: as the same caller, at the same pace.
+pub(crate) fn as_this_thread<T>(work: impl FnOnce() -> T) -> impl FnOnce() -> T {
+    let (caller, pace) = (Caller::current(), Pace::current());
+    move || caller.runs(|| pace.runs(work))
 }
 
 /// The directories that are watched.
@@ -89,7 +97,7 @@ impl Watchdogs {
             return make(on, with);
         }
         let (on, with) = (on.clone(), with.to_owned());
-        watchdog.run(move || make(&on, std::borrow::Borrow::borrow(&with)))
+        watchdog.run(as_this_thread(move || make(&on, with.borrow())))
     }
 }
 
@@ -207,5 +215,22 @@ impl DiskFile for WatchedFile {
 
     fn allocate(&self, bytes: Range<u64>) -> io::Result<()> {
         self.call(&[], move |file, _| file.allocate(bytes))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// On a node's own disk the background wrote in large steps, and did not let the log pass: the helper knew nothing of it.
+    #[test]
+    fn a_helper_calls_the_disk_as_its_caller_does() {
+        let (watchdogs, dir) = (Watchdogs::default(), Path::new("node"));
+        watchdogs.watch(dir);
+        let who = |_: &(), _: &()| Ok((Caller::current(), Pace::current()));
+        let ask = || watchdogs.call(dir, (&Arc::new(()), &()), who).unwrap();
+        let background = Caller::Background.runs(|| Pace::Unhurried.runs(ask));
+        assert!(background == (Caller::Background, Pace::Unhurried));
+        assert!(Caller::Other.runs(ask) == (Caller::Other, Pace::Hurried));
     }
 }
