@@ -13,9 +13,11 @@ use bytes::Bytes;
 use parking_lot::{Mutex, RwLock};
 
 use crate::blobfile::Blob;
-use crate::blobwriter::PART_PAGES;
 use crate::disk::{Disk, OpenMode};
 use crate::error::StoreError;
+
+/// Pages that are read together for another copy: so few stay in the processor's cache, and their memory is used again for the next.
+const READ_PAGES: u32 = 8;
 
 const NAME: &str = "blob-";
 const TEMP: &str = "new-";
@@ -327,7 +329,7 @@ impl Blobs {
     /// Some pages of a blob, from one on; none behind the last.
     pub(crate) fn part(&self, id: BlobId, first: u32) -> Result<Vec<Bytes>, StoreError> {
         let blob = self.get(id)?;
-        let pages = first..blob.head.pages.min(first.saturating_add(PART_PAGES as u32));
+        let pages = first..blob.head.pages.min(first.saturating_add(READ_PAGES));
         pages.filter_map(|index| blob.page(index)).collect()
     }
 

@@ -22,7 +22,7 @@ use crate::error::StoreError;
 use crate::layer::frame;
 use crate::token::PersistedBlob;
 
-/// Pages that are read or written together where whoever asks has all of them.
+/// Pages that are written together where whoever asks has all of them.
 pub(crate) const PART_PAGES: usize = 128;
 
 /// Where the pages of a blob lie in its file, as far as they have come. It is the same at all copies.
