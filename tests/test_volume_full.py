@@ -64,3 +64,14 @@ def test_a_full_volume_reads_everything_and_goes_on_when_something_goes(tmp_path
 def test_bounds_that_no_volume_has_are_refused(wrong: int) -> None:
     with pytest.raises(ex.InvalidOption, match="volume_bytes_max"):
         au.open(memory=True, segment_bytes=SEGMENT, volume_bytes_max=wrong)
+
+
+def test_a_load_that_failed_leaves_its_room_to_the_next() -> None:
+    """The background gave it back every five seconds: until then the corrected load found the volume full."""
+    rows = [(key, bytes(3_000)) for key in range(2_500)]
+    with au.open(memory=True, segment_bytes=SEGMENT, volume_bytes_max=MAX) as db:
+        table = db.create_table("blobs", Blob)
+        for _ in range(3):
+            with pytest.raises(ex.LoadOrder):
+                db.load(table, [*rows, (-1, b"")], sort=False)
+        assert db.load(table, rows) == len(rows)

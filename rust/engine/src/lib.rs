@@ -117,6 +117,7 @@ pub use row::RowView;
 pub use rules::{NewRule, RuleBuild};
 pub use savepoint::Savepoint;
 pub use statistics::{Analysis, ColumnStatistics, Statistics, TableSize};
+pub use sweep::Swept;
 pub use table::Table;
 pub use tokens::{Purged, TOKEN_BYTES_MAX};
 pub use txn::{Commit, Isolation, Mode, Txn};

@@ -21,6 +21,15 @@ const SWEEP_LEAVES: usize = 16;
 /// Runs that one step gives back: each is in an extent map of its own at worst, and all of them are in the cache at once.
 const SWEEP_RUNS: usize = 16;
 
+/// What a step has done.
+#[derive(Clone, Copy, Default, Debug)]
+pub struct Swept {
+    /// Extents were given back.
+    pub has_freed: bool,
+    /// Another step may give back more.
+    pub has_more: bool,
+}
+
 impl<V: Volume> Engine<V> {
     /// Gives back extents that nobody uses: of dropped tables, and of bulk loads and indexes under construction that this
     /// engine does not know, so that they ended with an earlier one. Each call is a step; `true` while there may be more. Call it after opening, after
@@ -29,13 +38,19 @@ impl<V: Volume> Engine<V> {
         if self.sweep_builds(now_us)? || self.sweep_dropped(now_us)? {
             return Ok(true);
         }
-        self.sweep_loads(now_us)
+        Ok(self.sweep_loads(now_us)?.has_more)
     }
 
-    /// One step that gives back extents of a dropped table; whether there was one. The part of [`Engine::sweep`] of which each
-    /// step makes room, for whoever finds none.
-    pub fn give_back_dropped(&self, now_us: i64) -> Attempt<bool> {
-        self.sweep_dropped(now_us)
+    /// One step that gives back extents of a dropped table, or of loads that have failed: the part of [`Engine::sweep`] for whoever
+    /// finds no room.
+    pub fn make_room(&self, now_us: i64) -> Attempt<Swept> {
+        match self.sweep_dropped(now_us)? {
+            true => Ok(Swept {
+                has_freed: true,
+                has_more: true,
+            }),
+            false => self.sweep_loads(now_us),
+        }
     }
 
     /// One step for one dropped table; whether there was one.
@@ -53,8 +68,8 @@ impl<V: Volume> Engine<V> {
         Ok(self.mutate_system(now_us, step, |_, _, _| {})?.0)
     }
 
-    /// One step through `aurora.extents`; whether its end was not reached.
-    fn sweep_loads(&self, now_us: i64) -> Attempt<bool> {
+    /// One step through `aurora.extents`.
+    fn sweep_loads(&self, now_us: i64) -> Attempt<Swept> {
         let from = self.committing.lock().sweep_from.clone();
         let (mut dead, next) = self.dead_loads(from)?;
         let is_all = dead.len() <= SWEEP_RUNS;
@@ -70,12 +85,15 @@ impl<V: Volume> Engine<V> {
             Ok(true)
         };
         let (is_whole, _) = self.mutate_system(now_us, free, |_, _, _| {})?;
-        if !(is_all && is_whole) {
-            return Ok(true);
+        let has_more = !(is_all && is_whole) || next.is_some();
+        if is_all && is_whole {
+            self.committing.lock().sweep_from = next.unwrap_or_default();
         }
-        let more = next.is_some();
-        self.committing.lock().sweep_from = next.unwrap_or_default();
-        Ok(more)
+        let has_freed = !dead.is_empty();
+        Ok(Swept {
+            has_freed,
+            has_more,
+        })
     }
 
     /// Runs of loads that are not under way, and where to go on.

@@ -13,7 +13,7 @@ use std::cell::RefCell;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use aurora_engine::{Engine, Stop};
+use aurora_engine::{Engine, Stop, Swept};
 use aurora_proto::{Manifest, Volume, VolumeState};
 use aurora_redo::PgId;
 use parking_lot::{Mutex, MutexGuard};
@@ -132,7 +132,7 @@ impl Shared {
         is_lately(*self.growth.grown.lock()) && self.volume.tail(newest).is_none()
     }
 
-    /// Gives back what was dropped and is not given back yet; whether there was something, now or a moment ago. The background does
+    /// Gives back what was dropped, or taken by a load that failed; whether there was something, now or a moment ago. The background does
     /// it by and by, which is too late for whoever finds no room.
     fn give_back(&self, interrupt: &dyn Fn() -> bool) -> Result<bool, Error> {
         let given_back = RefCell::new(self.growth.given_back.lock());
@@ -142,14 +142,19 @@ impl Shared {
         // The handler of a signal may write something, and find no room itself.
         let interrupt = || MutexGuard::unlocked(&mut given_back.borrow_mut(), interrupt);
         // One that asks for what it is to make has nothing to give.
-        let step = |engine: &Engine<EmbeddedVolume>| match engine.give_back_dropped(wall_us()) {
-            Err(Stop::NeedSegment) => Ok(false),
+        let step = |engine: &Engine<EmbeddedVolume>| match engine.make_room(wall_us()) {
+            Err(Stop::NeedSegment) => Ok(Swept::default()),
             done => done,
         };
-        while self.run(&interrupt, step)? {
-            **given_back.borrow_mut() = Some(Instant::now());
+        let (mut has_freed, mut has_more) = (false, true);
+        while has_more {
+            let swept = self.run(&interrupt, step)?;
+            (has_freed, has_more) = (has_freed || swept.has_freed, swept.has_more);
+            if swept.has_freed {
+                **given_back.borrow_mut() = Some(Instant::now());
+            }
         }
-        Ok(is_lately(**given_back.borrow()))
+        Ok(has_freed || is_lately(**given_back.borrow()))
     }
 }
 
