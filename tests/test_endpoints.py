@@ -121,3 +121,11 @@ def test_at_most_five_custom_endpoints_and_wrong_ones_are_refused(db: au.Cluster
     # A program that is started again asks for the same.
     assert db.add_replica("a", exist_ok=True) == "a"
     assert set(names(db.endpoints.create("e1", exclude=["a"], kind="ANY", exist_ok=True))) == {"instance-1"}
+
+
+def test_endpoints_are_a_mapping(db: au.Cluster) -> None:
+    """Asking whether there is one of a name raised."""
+    assert "reports" not in db.endpoints
+    assert db.endpoints.get("reports") is None
+    with pytest.raises(ex.UnknownEndpoint, match=r"^endpoint 'reports'"):
+        db.endpoints["reports"]

@@ -91,7 +91,7 @@ def test_a_write_at_a_replica_names_the_writer(db: au.Cluster, readings: au.Tabl
     ):
         pass
     assert refused.value.writer == "instance-1"
-    with db.instance("instance-2").transaction() as tx, pytest.raises(ex.ReadOnlyTransaction):
+    with db.instance("instance-2").transaction() as tx, pytest.raises(ex.ReadOnlyInstance, match="is instance-1"):
         tx.insert(readings, Reading(1, 1))
     with db.instance("instance-1").transaction(read_only=False) as tx:
         tx.insert(readings, Reading(1, 1))

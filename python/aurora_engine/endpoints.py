@@ -151,7 +151,7 @@ class Endpoint:
         Entering it waits until the instance shows what this session has seen or written.
 
         Raises:
-            ReadOnlyInstance: when it is entered, not ``read_only``, at a replica; it names the writer.
+            ReadOnlyInstance: at a replica, when it writes or is entered with ``read_only=False``; it names the writer.
         """
         # The writer has everything, and a replica need not catch up in order to refuse.
         instance = self._caught_up() if read_only else self.pick()

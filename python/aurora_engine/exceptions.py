@@ -364,8 +364,12 @@ class RowNotFound(UsageError, LookupError):
     key: Any
 
 
-class ReadOnlyInstance(UsageError):
-    """A read-write transaction at a replica. ``writer`` is the instance that takes it."""
+class ReadOnlyTransaction(UsageError):
+    """A write inside a read-only transaction or view."""
+
+
+class ReadOnlyInstance(ReadOnlyTransaction):
+    """A write, or a read-write transaction, at a replica. ``writer`` is the instance that takes it."""
 
     writer: str
 
@@ -377,10 +381,13 @@ class UnknownInstance(UsageError, LookupError):
     there: list[str]
 
 
-class UnknownEndpoint(UsageError, LookupError):
+class UnknownEndpoint(UsageError, KeyError):
     """There is no custom endpoint of that name."""
 
     endpoint: str
+
+    # That of KeyError would put the message in quotes.
+    __str__ = LookupError.__str__
 
 
 class KeyUpdate(UsageError):
@@ -416,10 +423,6 @@ class UnknownSavepoint(UsageError, LookupError):
     """The transaction has no such savepoint: it was released, or rolled back over."""
 
     name: str
-
-
-class ReadOnlyTransaction(UsageError):
-    """A write inside a read-only transaction or view."""
 
 
 class TableNotEmpty(UsageError):

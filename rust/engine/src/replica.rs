@@ -139,6 +139,18 @@ impl<V: Volume> Engine<V> {
         }
     }
 
+    /// The refusal of a write in a read-only transaction; at a replica, one that says who would take it.
+    #[cold]
+    pub(crate) fn with_writer(&self, error: EngineError) -> EngineError {
+        match (error, &*self.role.role.read()) {
+            (EngineError::ReadOnlyTransaction { .. }, Role::Replica { writer }) => {
+                let writer = writer.to_string();
+                EngineError::ReadOnlyInstance { writer }
+            }
+            (error, _) => error,
+        }
+    }
+
     /// Whether it takes a change; if not, why. Under the commit lock.
     pub(crate) fn begin_change(&self) -> Attempt<Making<'_>> {
         if self.is_writer() {

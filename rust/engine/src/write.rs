@@ -125,7 +125,8 @@ impl<V: Volume> Engine<V> {
         table: &Arc<Table>,
         operation: &'static str,
     ) -> Attempt<Arc<Table>> {
-        txn.check_writable(operation)?;
+        txn.check_writable(operation)
+            .map_err(|error| self.with_writer(error))?;
         if let Some(written) = txn.writes.table(table.id) {
             same_definition(written, table)?;
         }
