@@ -109,10 +109,19 @@ def test_rows_out_of_order_are_sorted_unless_they_must_not_be(db: au.Cluster, ta
 
 def test_order_that_ends_after_the_first_rows(db: au.Cluster, table: au.Table[Line]) -> None:
     source = pa.concat_tables([lines(60_000), lines(4)])
-    with pytest.raises(ex.LoadOrder):
+    with pytest.raises(ex.LoadOrder, match="sort=True"):
+        db.load(table, source.to_reader())
+    # What can be read again is sorted then.
+    with pytest.raises(ex.DuplicateKey, match="row 60000: "):
         db.load(table, source)
     assert db.scan(table).count() == 0
-    assert db.load(table, source, sort=True, on_conflict="skip") == 60_000
+    assert db.load(table, source, on_conflict="skip") == 60_000
+
+
+def test_a_key_that_comes_twice_in_a_row_is_a_duplicate(db: au.Cluster, table: au.Table[Line]) -> None:
+    """Among the first rows it was, and later it was rows out of order."""
+    with pytest.raises(ex.DuplicateKey, match=r"row 3: expected no row with key \(0, 2\), got row 2"):
+        db.load(table, lines(3).take([0, 1, 2, 2]), sort=False)
 
 
 @pytest.mark.parametrize("memory", [True, False])

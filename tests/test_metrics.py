@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import urllib.error
 import urllib.request
 
 import pytest
@@ -74,5 +75,6 @@ def test_the_endpoint_serves_them_as_text() -> None:
         assert "# TYPE aurora_engine_vdl gauge" in text
         assert "127.0.0.1" in repr(server)
         db.close()
-        closed = urllib.request.urlopen(server.url, timeout=10).read().decode()
-        assert closed == ""
+        # It went on with empty answers, which look healthy, and kept its port.
+        with pytest.raises(urllib.error.URLError):
+            urllib.request.urlopen(server.url, timeout=10)

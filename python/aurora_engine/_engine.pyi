@@ -116,6 +116,8 @@ class Table(Generic[_R_co]):
     @property
     def schema(self) -> Schema:
         """Its columns and key."""
+    @property
+    def _declared(self) -> type[Any]: ...
     def _batches(self, kinds: list[str], rows: list[Any]) -> Batches: ...
     @property
     def indexes(self) -> tuple[Index[_R_co], ...]:
@@ -1340,10 +1342,12 @@ class Cluster:
     def committed(self, token: str) -> Commit | None:
         """The commit that was made with a token, if one was in the last 24 hours."""
     def _create_table(
-        self, name: str, schema: Schema, row: type[Any], exist_ok: bool, extras: dict[str, Any]
+        self, name: str, schema: Schema, classes: tuple[type[Any], type[Any]], exist_ok: bool, extras: dict[str, Any]
     ) -> Table[Any]: ...
     def _table_schema(self, name: str) -> Schema: ...
-    def _open_table(self, name: str, class_of: Callable[[Schema], type[Any]]) -> Table[Any]: ...
+    def _open_table(
+        self, name: str, class_of: Callable[[Schema], type[Any]], declared: type[Any] | None
+    ) -> Table[Any]: ...
     def _load(
         self,
         table: Table[Any],

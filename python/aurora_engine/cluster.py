@@ -39,6 +39,7 @@ from aurora_engine.exceptions import (
     AuroraError,
     CommitUnknown,
     InvalidOption,
+    LoadOrder,
     Retryable,
     SchemaError,
     SchemaMismatch,
@@ -293,6 +294,7 @@ class Cluster(Indexing, Definitions):
     _faults: Faults | None = None
     _drills: Drills | None = None
     _answers: Answers | None = None
+    _metrics_servers: tuple[MetricsServer, ...] = ()
 
     def close(self) -> None:
         """Ends the cluster and gives its directory free. Commits that were acknowledged are durable already."""
@@ -300,6 +302,9 @@ class Cluster(Indexing, Definitions):
             self._drills.stop()
         if self._answers is not None:
             self._answers.close()
+        for server in self._metrics_servers:
+            server.close()
+        self._metrics_servers = ()
         super().close()
         if self._faults is not None:
             self._faults._forget_intervals()  # noqa: SLF001 - its timers end with it
@@ -444,7 +449,7 @@ class Cluster(Indexing, Definitions):
                 (*getattr(row, "__constraints__", ()), *constraints),
                 getattr(row, "__auto__", None),
             )
-            return self._create_table(name, schema, made, exist_ok, rules)
+            return self._create_table(name, schema, (made, cls or made), exist_ok, rules)
         except SchemaMismatch:
             there = self._table_schema(name)
             if there == schema:
@@ -488,7 +493,7 @@ class Cluster(Indexing, Definitions):
                 raise _mismatch(name, wanted, schema)
             return kind or row
 
-        return self._open_table(name, class_of)
+        return self._open_table(name, class_of, row)
 
     def insert_many(self, table: _engine.Table[A], rows: Iterable[A | RowInput] | ArrowRows) -> int:
         """Adds rows in a transaction of its own, all of them or none, and returns how many.
@@ -618,7 +623,7 @@ class Cluster(Indexing, Definitions):
         Into an empty table they go past the log, as sealed pages, and are invisible until the last one is there. A
         table that has rows is merged with those of the load and built anew, or takes them by one transaction if they
         are few; commits to it go on meanwhile. Indexes are built in the same pass, checks and foreign keys are checked.
-        Rows that leave out an auto-increment column are numbered.
+        Rows that leave out an auto-increment column are numbered; other columns that are left out get their defaults.
 
         Of several rows that break a key or a constraint, the error names the first in ``source``. A value that does not
         fit its column ends the load as soon as it is read, before the rows ahead of it are all checked. Where rows
@@ -633,7 +638,8 @@ class Cluster(Indexing, Definitions):
             on_conflict: What becomes of a row whose key is taken, in the table or by an earlier row of the load: an
                 error that ends the load, the new row in its place, or the new one is left out.
             sort: Whether to put the rows into the order of the key first; what does not fit into ``memory_bytes`` is
-                sorted in files in the cluster's directory. By default the first rows tell whether it is needed.
+                sorted in files in the cluster's directory. By default the first rows tell whether it is needed;
+                where their order ends later, files, frames and lists are read again, and sorted.
             memory_bytes: Memory for sorting rows and entries of indexes.
             show_progress: Draw a progress bar; by default where standard error is a terminal.
             is_cancelled: Asked now and then; once it says so, the load ends with ``CancelledError`` and leaves nothing.
@@ -643,7 +649,7 @@ class Cluster(Indexing, Definitions):
                 another in a unique index, and ``index`` is its name.
             CheckViolation, ForeignKeyViolation: a constraint of the table refuses a row.
             InvalidValue: a value does not fit; ``row`` and ``column`` say which.
-            LoadOrder: rows were taken to be in order and are not.
+            LoadOrder: rows are not in order, with ``sort=False`` or after the first rows of a stream or an iterator.
             LoadConflict: others kept changing the same rows, or an index or a constraint came meanwhile.
             StreamFailed, MissingExtra, UnknownColumn.
         """
@@ -658,8 +664,15 @@ class Cluster(Indexing, Definitions):
                     raise CancelledError(f"load {table.name}")
                 report(phase, rows, size)
 
-            rows, _replaced, _skipped = self._load(table, found.parts, tell, sort, on_conflict, memory_bytes)
-        return rows
+            try:
+                return self._load(table, found.parts, tell, sort, on_conflict, memory_bytes)[0]
+            except LoadOrder:
+                if sort is not None or not found.can_be_read_again:
+                    raise
+        return self.load(
+            table, source, on_conflict=on_conflict, sort=True, memory_bytes=memory_bytes,
+            show_progress=show_progress, is_cancelled=is_cancelled,
+        )  # fmt: skip
 
     def backtrack(
         self, to: _engine.Commit | int | dt.datetime | Snapshot | str | None = None, *, use_earliest: bool = False
@@ -970,7 +983,7 @@ class Cluster(Indexing, Definitions):
         return metrics_of(self)
 
     def serve_metrics(self, port: int = 9187, *, address: str = "127.0.0.1") -> MetricsServer:
-        """Serves the metrics to Prometheus, until what is returned is closed. Needs ``aurora-engine[metrics]``.
+        """Serves the metrics to Prometheus, until the server or the cluster is closed. Needs ``aurora-engine[metrics]``.
 
         Args:
             port: Where to listen; 0 for any free port.
@@ -979,7 +992,10 @@ class Cluster(Indexing, Definitions):
         Raises:
             InvalidOption: ``prometheus-client`` is not installed.
         """
-        return MetricsServer(self, port, address)
+        server = MetricsServer(self, port, address)
+        with _MAKING:
+            self._metrics_servers += (server,)
+        return server
 
     def events(self) -> list[Event]:
         """What happened to instances and copies, the oldest first: the latest 1,000, also of those before a restart."""

@@ -258,6 +258,15 @@ class Definitions(_engine.Cluster):
         _engine.rename_table(self, self._name_of(table), new_name)
         return self._as_it_is(table, new_name)
 
+    def drop_table(self, name: _engine.Table[Any] | str) -> None:
+        """Removes a table, given by its name or its handle, and gives its space free.
+
+        Raises:
+            UnknownTable: there is none of this name.
+            TableReferenced: a foreign key of another table refers to it.
+        """
+        super().drop_table(self._name_of(name))
+
     def truncate(self, table: _engine.Table[Any] | str) -> None:
         """Removes every row and gives the space free, at once whatever the table's size. All or nothing.
 
@@ -300,7 +309,7 @@ class Definitions(_engine.Cluster):
         name = self._name_of(table) if name is None else name
         row = None if isinstance(table, str) else table.row
         if row is dict or row is tuple:
-            return opened(name, rows="dict" if row is dict else "tuple")
+            return self._open_table(name, lambda _: row, cast("_engine.Table[Any]", table)._declared)  # noqa: SLF001
         if row is None or hasattr(row, "__generated__"):
             return opened(name)
         try:

@@ -30,6 +30,7 @@ StrPath = str | os.PathLike[str]
 _PARQUET = (".parquet", ".pq")
 _CSV = (".csv", ".tsv", ".csv.gz", ".tsv.gz")
 _LIBRARIES = ("pyarrow", "polars")
+_HOLDERS = ("builtins", *_LIBRARIES)
 _EXTRA = 'pip install "aurora-engine[files]"'
 
 
@@ -44,17 +45,39 @@ class Source:
     """Bytes of the files, where rows are not counted before they are read."""
     position: Callable[[], int] | None = None
     """Bytes of the files that are read."""
+    can_be_read_again: bool = False
+    """Whether what it was made from is known to give the same rows once more."""
 
 
 def source_of(data: Any, schema: Schema) -> Source:
     """How to read what was given to ``load``, into a table of this schema."""
     if isinstance(data, (str, os.PathLike)):
         return _files([data], schema)
-    if hasattr(data, "__arrow_c_stream__"):
-        return Source([data], rows=row_count(data))
     if isinstance(data, (list, tuple)) and data and all(isinstance(item, (str, os.PathLike)) for item in data):
         return _files(data, schema)
-    return Source([_as_stream(data)], rows=row_count(data))
+    data = plain_stream(data, [name for name, _, _ in schema.columns])
+    if not hasattr(data, "__arrow_c_stream__"):
+        data = _as_stream(data)
+    rows = row_count(data)
+    # Readers of these libraries do not know their rows; what others count may be gone once it is read.
+    return Source([data], rows=rows, can_be_read_again=rows is not None and _library_of(data) in _HOLDERS)
+
+
+def _library_of(data: Any) -> str:
+    return type(data).__module__.partition(".")[0]
+
+
+def plain_stream(data: Any, columns: Sequence[str]) -> Any:
+    """A data frame of pandas as Arrow, with those levels of its index that are named as columns. Others as they are."""
+    if _library_of(data) != "pandas" or not hasattr(data, "columns"):
+        return data
+    arrow = _library("pyarrow")
+    levels = [name for name in data.index.names if name in columns and name not in data.columns]
+    try:
+        return arrow.Table.from_pandas(data.reset_index(levels) if levels else data, preserve_index=False)
+    except (arrow.ArrowException, ValueError) as error:
+        said = "; ".join(map(str, error.args))
+        raise StreamFailed(f"the data frame could not be read: {said}; nothing was loaded") from error
 
 
 def row_count(data: Any) -> int | None:
@@ -69,16 +92,14 @@ def row_count(data: Any) -> int | None:
 
 
 def _as_stream(data: Any) -> Any:
-    """A lazy frame, a dataset, an older data frame of pandas: each by its own way to Arrow. Others as they are."""
-    module = type(data).__module__.partition(".")[0]
+    """A lazy frame, a dataset: each by its own way to Arrow. Others as they are."""
+    module = _library_of(data)
     if module == "polars" and hasattr(data, "collect"):
         return data.collect()
     if module == "pyarrow" and hasattr(data, "scanner"):
         return data.scanner().to_reader()
     if module == "pyarrow" and hasattr(data, "to_reader"):
         return data.to_reader()
-    if module == "pandas" and hasattr(data, "columns"):
-        return _library("pyarrow").Table.from_pandas(data, preserve_index=False)
     return data
 
 
@@ -99,6 +120,7 @@ def _files(given: Sequence[StrPath], schema: Schema) -> Source:
         rows=rows,
         bytes=None if rows is not None else size,
         position=read.position,
+        can_be_read_again=all(path.is_file() for path in paths),
     )
 
 
@@ -261,6 +283,9 @@ def _header(path: Path, delimiter: str) -> list[str]:
 def _plain(arrow: Any, kind: Any) -> Any:
     """The type to read from text: extension types are read as what text says of them."""
     kind = getattr(kind, "storage_type", kind)
+    if kind == arrow.float32():
+        # A number too large for the column would be read as infinity, and not be refused.
+        return arrow.float64()
     return arrow.string() if kind == arrow.binary(16) else kind
 
 
@@ -333,6 +358,7 @@ def _of_text(polars: Any, column: Any, kind: str, nullable: bool) -> Any:
         "text": lambda: column if nullable else column.fill_null(""),
         "json": lambda: column if nullable else column.fill_null(""),
         "uuid": lambda: column,
+        "float32": lambda: column.cast(polars.Float64),
         "bytes": lambda: column.cast(polars.Binary),
         "bool": lambda: column.str.to_lowercase().replace_strict(
             {"true": True, "false": False}, return_dtype=polars.Boolean

@@ -191,11 +191,11 @@ impl Cluster {
         py: Python<'_>,
         name: &str,
         schema: &Bound<'_, PySchema>,
-        row: &Bound<'_, PyType>,
+        classes: (Bound<'_, PyType>, Bound<'_, PyType>),
         exist_ok: bool,
         extras: Extras,
     ) -> PyResult<PyTable> {
-        let schema = &schema.get().0;
+        let (schema, (row, declared)) = (&schema.get().0, classes);
         let spec = extras.spec(py, name, schema)?;
         let cluster = self.writable(py)?;
         let (now_us, branch) = (cluster.now_us(), cluster.engine().branch());
@@ -203,7 +203,7 @@ impl Cluster {
             engine.create_table_with(name, &spec, exist_ok, now_us)
         })?;
         self.db.confirm(py, commit)?;
-        PyTable::new(self.db.clone(), table, row, branch)
+        PyTable::new(self.db.clone(), table, &row, branch)?.declared_by(&declared)
     }
 
     fn _table_schema(&self, py: Python<'_>, name: &str) -> PyResult<PySchema> {
@@ -214,17 +214,20 @@ impl Cluster {
 
     /// A table with rows of the class that `class_of` gives for its schema. The definition is looked for once: between two
     /// looks another thread may alter it, and the class would describe other columns than the handle reads.
+    #[pyo3(signature = (name, class_of, declared))]
     fn _open_table(
         &self,
         py: Python<'_>,
         name: &str,
         class_of: &Bound<'_, PyAny>,
+        declared: Option<&Bound<'_, PyType>>,
     ) -> PyResult<PyTable> {
         let branch = self.db.cluster(py)?.engine().branch();
         let table = self.find_table(py, name)?;
         let schema = PySchema(Arc::new(table.schema.clone()));
         let class = class_of.call1((schema,))?.cast_into::<PyType>()?;
-        PyTable::new(self.db.clone(), table, &class, branch)
+        let table = PyTable::new(self.db.clone(), table, &class, branch)?;
+        table.declared_by(declared.unwrap_or(&class))
     }
 
     /// Removes a table and gives its space free.

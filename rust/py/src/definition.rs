@@ -140,6 +140,7 @@ fn successor<'py>(
     let mut handle = PyTable::new(this.db.clone(), definition, &class, branch)?;
     if class.is(this.shape.class(py)) {
         handle.described = this.described.clone();
+        handle = handle.declared_by(this.declared.bind(py))?;
     }
     let handle = Bound::new(py, handle)?;
     this.successors.lock().push(handle.clone().unbind());

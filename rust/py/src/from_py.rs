@@ -28,8 +28,8 @@ pub fn to_value(column: &Column, object: &Bound<'_, PyAny>) -> PyResult<Value> {
         DataType::Text => text(column, object).map(|text| Value::Text(text.to_owned())),
         DataType::Float64 => float(column, object).map(Value::Float64),
         DataType::Float32 => float32(column, object).map(Value::Float32),
-        DataType::Bool => match object.cast::<PyBool>() {
-            Ok(value) => Ok(Value::Bool(value.is_true())),
+        DataType::Bool => match object.extract() {
+            Ok(value) => Ok(Value::Bool(value)),
             Err(_) => Err(mismatch(column, object, "bool")),
         },
         DataType::Decimal { precision, scale } => {

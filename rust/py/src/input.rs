@@ -34,7 +34,7 @@ pub fn push_row(
 ) -> PyResult<Result<(), EngineError>> {
     let columns = table.columns();
     let mut objects: SmallVec<[Bound<'_, PyAny>; 8]> = SmallVec::new();
-    if let Ok(row) = row.cast::<PyTuple>() {
+    if let Ok(row) = row.cast_exact::<PyTuple>() {
         if row.len() == columns.len() {
             objects.extend(row.iter());
         }
@@ -71,6 +71,9 @@ fn read_row(table: &PyTable, row: &Bound<'_, PyAny>, values: &mut Vec<Value>) ->
         return of_dict(table, row, values);
     }
     if let Ok(row) = row.cast::<PyTuple>() {
+        if let Some(names) = named_columns(table, row) {
+            return of_attributes(table, row, &names, values);
+        }
         check_count(table, row, row.len())?;
         return each(table, values, |index, _| row.get_item(index));
     }
@@ -118,25 +121,39 @@ fn of_dict(table: &PyTable, row: &Bound<'_, PyDict>, values: &mut Vec<Value>) ->
                 found += 1;
                 value
             }
-            None if table.is_auto(index) => py.None().into_bound(py),
-            None => table.shape.default(py, index, column)?,
+            // A name that is misspelt says more than the column that it leaves without a value.
+            None => (table.default(py, index))
+                .map_err(|error| check_names(table, row).err().unwrap_or(error))?,
         };
         values.push(table.value(index, column, &value)?);
     }
-    if found == row.len() {
+    match found == row.len() {
+        true => Ok(()),
+        false => check_names(table, row),
+    }
+}
+
+fn check_names(table: &PyTable, row: &Bound<'_, PyDict>) -> PyResult<()> {
+    let Some(name) = row.keys().iter().find(|name| !is_column(table, name)) else {
         return Ok(());
+    };
+    let shown = name.extract::<String>();
+    Err(table.no_column(row.py(), &shown.unwrap_or_else(|_| describe(&name))))
+}
+
+fn is_column(table: &PyTable, name: &Bound<'_, PyAny>) -> bool {
+    let name = name.extract::<&str>();
+    name.is_ok_and(|name| table.table.schema.column_index(name).is_some())
+}
+
+/// The names of a named tuple, if all of them are columns: it goes by them, in whatever order.
+fn named_columns<'py>(table: &PyTable, row: &Bound<'py, PyAny>) -> Option<Bound<'py, PyAny>> {
+    if row.is_exact_instance_of::<PyTuple>() {
+        return None;
     }
-    for name in row.keys() {
-        let known = name
-            .extract::<String>()
-            .is_ok_and(|name| table.columns().iter().any(|column| column.name == name));
-        if !known {
-            let shown = name.extract::<String>();
-            let shown = shown.unwrap_or_else(|_| describe(name.as_any()));
-            return Err(table.no_column(py, &shown));
-        }
-    }
-    Ok(())
+    let names = row.getattr(intern!(row.py(), "_fields")).ok()?;
+    let mut each = names.cast::<PyTuple>().ok()?.iter();
+    each.all(|name| is_column(table, &name)).then_some(names)
 }
 
 /// By attribute. Those that the table has no column for are refused, as in a dict.

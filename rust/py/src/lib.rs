@@ -25,6 +25,7 @@ mod aio;
 mod allocator;
 mod alter;
 mod answer;
+mod arrow_rows;
 mod attach;
 mod backup;
 mod bar;

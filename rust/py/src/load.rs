@@ -12,6 +12,7 @@ use pyo3::intern;
 use pyo3::prelude::*;
 use pyo3_arrow::PyRecordBatchReader;
 
+use crate::arrow_rows::LeftOut;
 use crate::db::Db;
 use crate::errors::{Raise, at_row, describe, in_table, invalid_option, with_detail};
 use crate::failure::{raise, raise_engine, raise_key};
@@ -95,7 +96,7 @@ pub fn load(
             reported: Instant::now(),
             interrupt: &interrupt,
         };
-        while let Some(part) = Python::attach(|py| Part::next(py, &parts))? {
+        while let Some(part) = Python::attach(|py| Part::next(py, table, &parts))? {
             job.take(part)?;
         }
         job.tell_now()?;
@@ -126,14 +127,18 @@ enum Part {
 }
 
 impl Part {
-    fn next(py: Python<'_>, parts: &Py<pyo3::types::PyIterator>) -> Result<Option<Part>, Failure> {
+    fn next(
+        py: Python<'_>,
+        table: &PyTable,
+        parts: &Py<pyo3::types::PyIterator>,
+    ) -> Result<Option<Part>, Failure> {
         let next = || {
             let Some(part) = parts.bind(py).clone().next() else {
                 return Ok(None);
             };
             let part = part?;
             if part.hasattr(intern!(py, "__arrow_c_stream__"))? {
-                return stream(&part).map(|stream| Some(Part::Stream(stream)));
+                return stream(table, &part).map(|stream| Some(Part::Stream(stream)));
             }
             match part.try_iter() {
                 Ok(objects) => Ok(Some(Part::Objects(objects.into_any().unbind()))),
@@ -171,12 +176,13 @@ impl Job<'_> {
     }
 
     fn take_stream(&mut self, stream: Box<dyn RecordBatchReader + Send>) -> Result<(), Failure> {
-        let schema = self.table.stream_schema();
         for batch in stream {
             let batch = batch.map_err(Failure::Stream)?;
+            let left_out = LeftOut::of(self.table, &batch);
+            let schema = left_out.schema();
             let rows = BatchRows::new(&schema, &batch, self.load.rows())?;
-            if self.table.table.auto.is_some() {
-                self.take_unnumbered(&rows)?;
+            if !left_out.is_nothing() {
+                self.take_completed(&rows, &left_out)?;
                 continue;
             }
             let mut untold = 0;
@@ -193,18 +199,28 @@ impl Job<'_> {
         Ok(())
     }
 
-    /// Rows of a batch in which the auto-increment column may be missing.
-    fn take_unnumbered(&mut self, rows: &BatchRows<'_>) -> Result<(), Failure> {
+    /// Rows of a batch that leaves columns to the table.
+    fn take_completed(
+        &mut self,
+        rows: &BatchRows<'_>,
+        left_out: &LeftOut<'_>,
+    ) -> Result<(), Failure> {
         let table = &self.table.table;
-        for row in 0..rows.len() {
-            let mut values = rows.values(row)?;
-            self.load.number(&mut values, self.interrupt)?;
-            let key = table.key_of(&values).map_err(Error::from)?;
-            let row = aurora_page::encode_row(&table.schema, &values);
-            self.load.push(&key, &row, self.interrupt)?;
-            if self.load.rows().is_multiple_of(ROWS_UNTOLD as u64) {
-                self.tell()?;
+        for first in (0..rows.len()).step_by(ROWS_UNTOLD) {
+            let some = (first..rows.len().min(first + ROWS_UNTOLD)).map(|row| rows.values(row));
+            let mut some = some.collect::<Result<Vec<_>, _>>()?;
+            if left_out.has_defaults() {
+                let mut numbered = some.iter_mut().zip(self.load.rows()..);
+                Python::attach(|py| numbered.try_for_each(|(row, n)| left_out.fill(py, row, n)))
+                    .map_err(Failure::Python)?;
             }
+            for mut values in some {
+                self.load.number(&mut values, self.interrupt)?;
+                let key = table.key_of(&values).map_err(Error::from)?;
+                let row = aurora_page::encode_row(&table.schema, &values);
+                self.load.push(&key, &row, self.interrupt)?;
+            }
+            self.tell()?;
         }
         Ok(())
     }
@@ -286,7 +302,10 @@ fn encode_some(
 }
 
 /// The record batches of an object that gives an Arrow stream.
-pub fn stream(data: &Bound<'_, PyAny>) -> PyResult<Box<dyn RecordBatchReader + Send>> {
+pub fn stream(
+    table: &PyTable,
+    data: &Bound<'_, PyAny>,
+) -> PyResult<Box<dyn RecordBatchReader + Send>> {
     let py = data.py();
     if !data.hasattr(intern!(py, "__arrow_c_stream__"))? {
         let (expected, got) = ("an object with __arrow_c_stream__", describe(data));
@@ -299,6 +318,9 @@ pub fn stream(data: &Bound<'_, PyAny>) -> PyResult<Box<dyn RecordBatchReader + S
         .with("got", got)
         .err());
     }
+    let names: Vec<&str> = (table.columns().iter().map(|column| &*column.name)).collect();
+    let sources = py.import(intern!(py, "aurora_engine.sources"))?;
+    let data = sources.call_method1(intern!(py, "plain_stream"), (data, names))?;
     data.extract::<PyRecordBatchReader>()?.into_reader()
 }
 

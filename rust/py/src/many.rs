@@ -8,6 +8,7 @@ use aurora_scan::{BatchRows, FromArrowError};
 use pyo3::intern;
 use pyo3::prelude::*;
 
+use crate::arrow_rows::LeftOut;
 use crate::db::{Engine, Tried};
 use crate::errors::{Raise, at_row, describe, in_table};
 use crate::failure::raise_engine;
@@ -20,7 +21,7 @@ use crate::table::PyTable;
 pub struct WriteMany {
     table: Py<PyTable>,
     rows: NewRows,
-    /// Rows of a table with an auto-increment column, before they have their numbers.
+    /// Rows that left columns to the table, before they have their numbers.
     unnumbered: VecDeque<Vec<Value>>,
     upsert: bool,
     count: usize,
@@ -78,15 +79,18 @@ impl WriteMany {
     }
 
     fn take_stream(&mut self, table: &PyTable, data: &Bound<'_, PyAny>) -> PyResult<()> {
-        let (py, schema) = (data.py(), table.stream_schema());
+        let py = data.py();
         let unfit = |error: &FromArrowError| raise_rows(py, &table.table.name, error);
         let mut first = 0;
-        for batch in stream(data)? {
+        for batch in stream(table, data)? {
             let batch = batch.map_err(|error| raise_stream(py, &error))?;
+            let left_out = LeftOut::of(table, &batch);
+            let schema = left_out.schema();
             let rows = BatchRows::new(&schema, &batch, first).map_err(|error| unfit(&error))?;
-            if table.table.auto.is_some() {
+            if !left_out.is_nothing() {
                 for row in 0..rows.len() {
-                    let values = rows.values(row).map_err(|error| unfit(&error))?;
+                    let mut values = rows.values(row).map_err(|error| unfit(&error))?;
+                    left_out.fill(py, &mut values, first + row as u64)?;
                     self.unnumbered.push_back(values);
                 }
             } else {

@@ -18,8 +18,6 @@ pub struct PyTypes {
     pub uuid: Py<PyAny>,
     pub json_dumps: Py<PyAny>,
     pub json_loads: Py<PyAny>,
-    /// A default that is made for each row.
-    pub default: Py<PyAny>,
 }
 
 static TYPES: PyOnceLock<PyTypes> = PyOnceLock::new();
@@ -59,7 +57,6 @@ impl PyTypes {
             uuid: get("uuid", "UUID")?,
             json_dumps: json_encoder(py)?,
             json_loads: get("json", "loads")?,
-            default: get("aurora_engine.rules", "Default")?,
         })
     }
 }

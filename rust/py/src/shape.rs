@@ -3,15 +3,12 @@
 //! A row class keeps every column in a slot. Setting a slot through its descriptor's own function skips the class's
 //! `__setattr__` (which refuses) and every lookup by name: making a row of three columns takes about 100 ns.
 
-use aurora_page::{Column, Schema};
+use aurora_page::Schema;
 use pyo3::exceptions::PyTypeError;
 use pyo3::ffi;
 use pyo3::intern;
 use pyo3::prelude::*;
-use pyo3::types::{IntoPyDict, PyDict, PyString, PyTuple, PyType};
-
-use crate::errors::Raise;
-use crate::pytypes::types;
+use pyo3::types::{PyDict, PyString, PyTuple, PyType};
 
 /// How rows are made of some columns of a table, in this order.
 pub struct RowShape {
@@ -211,49 +208,6 @@ impl RowShape {
             Kind::Slots(slots) => slots.get(row, index),
             _ => row.getattr(self.name(row.py(), index)),
         }
-    }
-
-    /// What a column is where a dict does not say it: the default of the class, or null.
-    #[cold]
-    pub fn default<'py>(
-        &self,
-        py: Python<'py>,
-        index: usize,
-        column: &Column,
-    ) -> PyResult<Bound<'py, PyAny>> {
-        if matches!(self.kind, Kind::Slots(_)) {
-            let defaults = self.class.bind(py).getattr(intern!(py, "__defaults__"))?;
-            if let Some(default) = defaults.cast::<PyDict>()?.get_item(self.name(py, index))? {
-                // What is made anew for each row.
-                return if default.is_instance(types(py)?.default.bind(py))? {
-                    default.call_method0(intern!(py, "make"))
-                } else {
-                    Ok(default)
-                };
-            }
-        }
-        if matches!(self.kind, Kind::Model) {
-            let fields = intern!(py, "__pydantic_fields__");
-            let field = self.class.bind(py).getattr(fields)?;
-            let field = field.get_item(self.name(py, index))?;
-            if !field
-                .call_method0(intern!(py, "is_required"))?
-                .is_truthy()?
-            {
-                let made = [(intern!(py, "call_default_factory"), true)].into_py_dict(py)?;
-                return field.call_method(intern!(py, "get_default"), (), Some(&made));
-            }
-        }
-        if column.nullable {
-            return Ok(py.None().into_bound(py));
-        }
-        let (expected, got) = (column.data_type.to_string(), "no value");
-        let message = format!("column {:?}: expected {expected}, got {got}", column.name);
-        Err(Raise::new(py, "NullViolation", message)
-            .with("column", &column.name)
-            .with("expected", expected)
-            .with("got", got)
-            .err())
     }
 }
 

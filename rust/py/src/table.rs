@@ -1,6 +1,5 @@
 //! A table: its place in the engine, its row class, and keys from Python objects.
 
-use std::borrow::Cow;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 
@@ -8,6 +7,7 @@ use aurora_engine::Table;
 use aurora_page::{Column, DataType, KEY_BYTES_MAX, KeyBuf, Schema, Value};
 use aurora_scan::expr::BoundExpr;
 use parking_lot::Mutex;
+use pyo3::intern;
 use pyo3::prelude::*;
 use pyo3::types::{PyDict, PyList, PyString, PyTuple, PyType};
 
@@ -27,12 +27,25 @@ pub struct PyTable {
     pub shape: RowShape,
     /// The schema that the row class describes: the table's, or one that allows more nulls.
     pub described: Arc<Schema>,
+    /// The class whose defaults it has: that of its rows, or the one that was given for dicts or tuples.
+    pub declared: Py<PyType>,
+    /// For each column, what makes its default.
+    defaults: Vec<Option<Py<PyAny>>>,
     /// The branch of the volume on which the definition was found.
     pub branch: AtomicU64,
     /// Handles like this one for definitions that came later.
     pub successors: Mutex<Vec<Py<PyTable>>>,
     /// Shapes of some of the columns, as they were asked for lately.
     parts: Mutex<Vec<Arc<RowShape>>>,
+}
+
+fn defaults_of(class: &Bound<'_, PyType>, schema: &Schema) -> PyResult<Vec<Option<Py<PyAny>>>> {
+    let py = class.py();
+    let rows = py.import(intern!(py, "aurora_engine.rows"))?;
+    let makers = rows.call_method1(intern!(py, "default_makers"), (class,))?;
+    let makers = makers.cast::<PyDict>()?;
+    let of = |column: &Column| Ok(makers.get_item(&column.name)?.map(Bound::unbind));
+    schema.columns().iter().map(of).collect()
 }
 
 /// Parts whose shapes are kept.
@@ -54,6 +67,11 @@ impl PyTable {
         // A closed cluster's table has the class that it had; so has one whose class does not fit any more.
         let table = crate::definition::newest(&this.db, slf).unwrap_or_else(|_| slf.clone());
         table.get().shape.class(slf.py()).clone()
+    }
+
+    #[getter]
+    fn _declared(&self, py: Python<'_>) -> Py<PyType> {
+        self.declared.clone_ref(py)
     }
 
     fn _batches(
@@ -112,6 +130,8 @@ impl PyTable {
         let (branch, successors) = (AtomicU64::new(branch), Mutex::default());
         let parts = Mutex::default();
         Ok(PyTable {
+            declared: class.clone().unbind(),
+            defaults: defaults_of(class, &table.schema)?,
             db,
             table,
             shape,
@@ -192,18 +212,34 @@ impl PyTable {
         }
     }
 
-    /// The schema by which an Arrow stream is read: the auto-increment column may be missing or null.
-    pub fn stream_schema(&self) -> Cow<'_, Schema> {
-        let schema = self.schema_ref();
-        let Some(auto) = self.table.auto else {
-            return Cow::Borrowed(schema);
-        };
-        let mut columns = schema.columns().to_vec();
-        columns[usize::from(auto)].nullable = true;
-        match Schema::new(1, columns, schema.key().to_vec()) {
-            Ok(relaxed) => Cow::Owned(relaxed),
-            Err(_) => Cow::Borrowed(schema),
+    /// Takes the defaults of another class than that of its rows.
+    pub fn declared_by(mut self, class: &Bound<'_, PyType>) -> PyResult<PyTable> {
+        self.defaults = defaults_of(class, &self.table.schema)?;
+        self.declared = class.clone().unbind();
+        Ok(self)
+    }
+
+    /// Places of the columns that have a default other than null.
+    pub fn defaulted(&self) -> impl Iterator<Item = usize> {
+        (0..self.defaults.len()).filter(|index| self.defaults[*index].is_some())
+    }
+
+    /// What a column is where a row does not say it: the default of the class, or null.
+    pub fn default<'py>(&self, py: Python<'py>, index: usize) -> PyResult<Bound<'py, PyAny>> {
+        if let Some(make) = &self.defaults[index] {
+            return make.bind(py).call0();
         }
+        let column = &self.columns()[index];
+        if column.nullable || self.is_auto(index) {
+            return Ok(py.None().into_bound(py));
+        }
+        let (expected, got) = (column.data_type.to_string(), "no value");
+        let message = format!("column {:?}: expected {expected}, got {got}", column.name);
+        Err(Raise::new(py, "NullViolation", message)
+            .with("column", &column.name)
+            .with("expected", expected)
+            .with("got", got)
+            .err())
     }
 
     /// The columns.

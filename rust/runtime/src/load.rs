@@ -315,13 +315,29 @@ impl BulkLoad {
         if let Some(load) = self.load.as_mut().filter(|_| !self.blame.is_empty()) {
             load.only_check();
         }
-        match self.step(interrupt, step) {
-            Err(Error::Engine(
-                error @ (EngineError::CheckViolation { .. }
-                | EngineError::RowTooLarge { .. }
-                | EngineError::LoadOrder { .. }),
-            )) => self.refuse(number, |_| error),
-            done => done,
+        match (self.step(interrupt, step), number) {
+            // Rows that were sorted have a key each, so these come as the caller has them.
+            (Err(Error::Engine(EngineError::LoadOrder { table, last, got })), Some(row))
+                if last == got =>
+            {
+                self.blame
+                    .note_numbered(row, || EngineError::LoadDuplicate {
+                        table,
+                        key: got,
+                        row,
+                        other: row.checked_sub(1),
+                    });
+                Ok(())
+            }
+            (
+                Err(Error::Engine(
+                    error @ (EngineError::CheckViolation { .. }
+                    | EngineError::RowTooLarge { .. }
+                    | EngineError::LoadOrder { .. }),
+                )),
+                _,
+            ) => self.refuse(number, |_| error),
+            (done, _) => done,
         }
     }
 

@@ -115,6 +115,11 @@ fn float32<'a>(array: &'a dyn Array) -> Option<Read<'a>> {
             primitive::<Float16Type, _>(array, |value| Ok(ValueRef::Float32(value.to_f32())))
         }
         Arrow::Float32 => primitive::<Float32Type, _>(array, |value| Ok(ValueRef::Float32(value))),
+        // Rounded, as a float of Python's is.
+        Arrow::Float64 => primitive::<Float64Type, _>(array, |value| match value as f32 {
+            rounded if rounded.is_finite() || !value.is_finite() => Ok(ValueRef::Float32(rounded)),
+            _ => Err(format!("{value:e}")),
+        }),
         _ => return None,
     })
 }
