@@ -409,3 +409,26 @@ async def test_queries_have_the_same_steps_and_answers(db: au.Cluster, accounts:
     assert await query.to_dicts() == [row async for row in query] == ask(db.scan).to_dicts() == [{"ids": 625}]
     assert [batch async for batch in query.batches()] == (await query.to_arrow()).to_batches()
     assert {name for name in dir(au.Scan) if not name.startswith("_")} - set(dir(au.AsyncScan)) == {"partitions"}
+
+
+async def test_instances_nodes_and_backups_are_looked_after_from_a_loop(tmp_path: Path) -> None:
+    class Entry(au.Row, key="id"):
+        id: int
+
+    db = au.open(tmp_path / "c", backup=tmp_path / "backup")
+    aio = db.aio
+    assert await aio.add_replica("reports", tier=3) == "reports"
+    await aio.remove_replica("reports")
+    assert db.instances == ("instance-1",)
+    await aio.drop_table(await aio.create_table("entries", Entry))
+    assert await aio.tables() == []
+    await aio.snapshot("empty")
+    assert await aio.backup_now() > 0
+    await aio.copy_snapshot("empty", tmp_path / "copy")
+    await aio.wait_restored()
+    node = await aio.add_node("az1", "az1/spare")
+    await aio.drain_node(node.path)
+    await aio.remove_node(node.path)
+    assert len(db.status().nodes) == 6
+    await aio.close()
+    assert db.closed

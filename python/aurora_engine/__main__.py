@@ -50,6 +50,7 @@ def _status(options: argparse.Namespace) -> int:
         # Nobody has it open: it is read, and nothing in it is changed.
         with open_cluster(options.directory, read_only=True) as db:
             view = json.loads(json.dumps(view_of(db), default=str))
+        view["text"] = f"Nobody has it open; its replicas do not run. As a reader finds it:\n{view['text']}"
     if options.json:
         print(json.dumps(view, indent=2))  # noqa: T201 - a command talks
         return 0

@@ -24,12 +24,13 @@ if TYPE_CHECKING:
     import datetime as dt
     import os
 
+    from aurora_engine.backup import RestorePlan
     from aurora_engine.cluster import Cluster, LoadSource
     from aurora_engine.endpoints import Endpoint, Failover
     from aurora_engine.history import Backtrack, Changes, Snapshot
     from aurora_engine.rows import IndexColumn
     from aurora_engine.statistics import TableStatistics
-    from aurora_engine.status import Status
+    from aurora_engine.status import NodeStatus, Status
 
     Moment = _engine.Commit | int | dt.datetime | Snapshot | str
 
@@ -209,7 +210,7 @@ class Aio(_engine.Aio):
         """Makes a table, as ``Cluster.create_table`` does, with its options."""
         return await asyncio.to_thread(self.cluster.create_table, name, row, **options)
 
-    async def drop_table(self, name: str) -> None:
+    async def drop_table(self, name: _engine.Table[Any] | str) -> None:
         """Removes a table, as ``Cluster.drop_table`` does."""
         await asyncio.to_thread(self.cluster.drop_table, name)
 
@@ -281,6 +282,42 @@ class Aio(_engine.Aio):
     async def failover(self, to: str | None = None, *, force: bool = False) -> Failover:
         """Has another instance write, as ``Cluster.failover`` does."""
         return await asyncio.to_thread(self.cluster.failover, to, force=force)
+
+    async def add_replica(self, name: str | None = None, **options: Any) -> str:
+        """As ``Cluster.add_replica``, with its options."""
+        return await asyncio.to_thread(self.cluster.add_replica, name, **options)
+
+    async def remove_replica(self, name: str) -> None:
+        """As ``Cluster.remove_replica``."""
+        await asyncio.to_thread(self.cluster.remove_replica, name)
+
+    async def add_node(self, az: str, path: str | os.PathLike[str]) -> NodeStatus:
+        """As ``Cluster.add_node``."""
+        return await asyncio.to_thread(self.cluster.add_node, az, path)
+
+    async def drain_node(self, node: str, *, undo: bool = False) -> None:
+        """As ``Cluster.drain_node``."""
+        await asyncio.to_thread(self.cluster.drain_node, node, undo=undo)
+
+    async def remove_node(self, node: str) -> None:
+        """As ``Cluster.remove_node``."""
+        await asyncio.to_thread(self.cluster.remove_node, node)
+
+    async def backup_now(self, **options: Any) -> int:
+        """As ``Cluster.backup_now``, with its options."""
+        return await in_thread(lambda: self.cluster.backup_now(**options))
+
+    async def copy_snapshot(self, name: str, to: str | os.PathLike[str], **options: Any) -> RestorePlan:
+        """As ``Cluster.copy_snapshot``, with its options."""
+        return await in_thread(lambda: self.cluster.copy_snapshot(name, to, **options))
+
+    async def wait_restored(self, **options: Any) -> None:
+        """As ``Cluster.wait_restored``, with its options."""
+        await in_thread(lambda: self.cluster.wait_restored(**options))
+
+    async def close(self) -> None:
+        """Closes the cluster, as ``Cluster.close`` does."""
+        await asyncio.to_thread(self.cluster.close)
 
     async def backtrack(self, to: Moment | None = None, *, use_earliest: bool = False) -> Backtrack:
         """Takes the cluster to another moment, as ``Cluster.backtrack`` does."""

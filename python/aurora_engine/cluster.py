@@ -983,7 +983,7 @@ class Cluster(Indexing, Definitions):
         return metrics_of(self)
 
     def serve_metrics(self, port: int = 9187, *, address: str = "127.0.0.1") -> MetricsServer:
-        """Serves the metrics to Prometheus, until the server or the cluster is closed. Needs ``aurora-engine[metrics]``.
+        """Serves the metrics to Prometheus, until the server or the cluster closes. Needs ``aurora-engine[metrics]``.
 
         Args:
             port: Where to listen; 0 for any free port.
