@@ -17,6 +17,7 @@ import sys
 import textwrap
 import threading
 import time
+import urllib.request
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
@@ -395,3 +396,11 @@ def test_ctrl_c_at_any_moment_of_a_commit(cluster_dir: Path):
     )  # fmt: skip
     assert done.returncode == 0, done.stderr
     assert int(done.stdout) > 20
+
+
+def test_a_fork_leaves_the_server_of_metrics_to_its_parent() -> None:
+    """Closing waited for a thread that the child does not have."""
+    with au.open(memory=True) as db:
+        server = db.serve_metrics(0)
+        assert in_fork(lambda: refusal(db.close)) in ("answered None", "refused")
+        assert urllib.request.urlopen(server.url, timeout=10).read()

@@ -318,3 +318,20 @@ def test_ctrl_c_ends_a_load(db: au.Cluster, table: au.Table[Line]) -> None:
 
 async def test_a_load_from_a_loop(db: au.Cluster, table: au.Table[Line]) -> None:
     assert await db.aio.load(table, lines(100)) == 100
+
+
+def test_long_keys_that_begin_alike_are_out_of_order_and_no_duplicates(db: au.Cluster) -> None:
+    """They were compared as they are shown, cut short."""
+
+    class Page(au.Row, key="url"):
+        url: str
+
+    with pytest.raises(ex.LoadOrder):
+        db.load(db.create_table("pages", Page), [("x" * 100 + end,) for end in "ba"], sort=False)
+
+
+def test_a_lazy_frame_whose_order_ends_late_is_collected_once(db: au.Cluster, table: au.Table[Line]) -> None:
+    """Its input may be gone the second time, and the load would have succeeded with nothing."""
+    frame = pl.DataFrame(pa.concat_tables([lines(60_000).slice(1), lines(1)]))
+    frames = iter([frame, frame.clear()])
+    assert db.load(table, pl.defer(lambda: next(frames), schema=frame.schema)) == 60_000

@@ -64,7 +64,22 @@ def test_columns_that_are_left_out_get_their_defaults(
     assert stored(db) == [(1, 7, default), (2, 7, default), (3, 1, default), (4, 7, default), (5, 7, None)]
 
 
-def test_so_do_those_of_a_long_file(db: au.Cluster, tmp_path: Path) -> None:
+@pytest.mark.parametrize("form", [list, pa.Table.from_pylist])
+def test_a_column_is_numbered_whatever_default_another_class_has(db: au.Cluster, form: Any) -> None:
+    class Order(au.Row, key="id"):
+        id: int = au.auto()
+        amount: int = 1
+
+    class OrderModel(pydantic.BaseModel):
+        id: int = 0
+        amount: int = 1
+
+    orders = db.create_table("orders", Order)
+    db.upsert_many(db.table("orders", OrderModel), form([{"amount": 2}, {"amount": 3}]))
+    assert [order.amount for order in db.scan(orders)] == [2, 3]
+
+
+def test_a_long_file_gets_defaults_too(db: au.Cluster, tmp_path: Path) -> None:
     path = tmp_path / "items.csv"
     path.write_text("count,id\n" + "".join(f"1,{n}\n" for n in range(10_000)))
     db.load(db.create_table("items", Item), path)

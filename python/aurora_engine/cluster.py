@@ -667,10 +667,10 @@ class Cluster(Indexing, Definitions):
             try:
                 return self._load(table, found.parts, tell, sort, on_conflict, memory_bytes)[0]
             except LoadOrder:
-                if sort is not None or not found.can_be_read_again:
+                if sort is not None or found.again is None:
                     raise
         return self.load(
-            table, source, on_conflict=on_conflict, sort=True, memory_bytes=memory_bytes,
+            table, found.again, on_conflict=on_conflict, sort=True, memory_bytes=memory_bytes,
             show_progress=show_progress, is_cancelled=is_cancelled,
         )  # fmt: skip
 

@@ -434,7 +434,8 @@ class TableNotEmpty(UsageError):
 class LoadOrder(UsageError, ValueError):
     """The rows of a bulk load with ``sort=False`` are not in ascending key order.
 
-    So it is where the first rows were in order, and later ones are not: ``sort=True`` sorts them.
+    So it is where the first rows of a stream or an iterator were in order, and later ones are not: ``sort=True``
+    sorts them.
     """
 
     table: str

@@ -6,6 +6,7 @@ last five, or of the time since the opening where that is shorter. Names with ``
 
 from __future__ import annotations
 
+import os
 from collections import Counter
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -166,6 +167,7 @@ class MetricsServer:
         registry = registry_of(cluster)
         from prometheus_client import start_http_server  # noqa: PLC0415 - optional
 
+        self._pid = os.getpid()
         self._server: WSGIServer
         self._thread: Thread
         self._server, self._thread = start_http_server(port, addr=address, registry=registry)
@@ -177,7 +179,9 @@ class MetricsServer:
         return f"http://{host!s}:{port}/metrics"
 
     def close(self) -> None:
-        """Ends the endpoint."""
+        """Ends the endpoint. In a fork, which lacks its thread, it is the parent's and is left alone."""
+        if os.getpid() != self._pid:
+            return
         self._server.shutdown()
         self._server.server_close()
         self._thread.join()

@@ -164,7 +164,7 @@ def model_schema(cls: type[Model], key: Key) -> Schema:
 
 
 def default_makers(cls: Any) -> dict[str, Callable[[], Any]]:
-    """What makes the default of each column of a row class or a model that has one, but ``None`` and ``auto()``."""
+    """What makes the default of each column of a row class or a model that has one other than ``None``."""
     if is_model(cls):
         return {
             name: functools.partial(field.get_default, call_default_factory=True)
@@ -174,7 +174,7 @@ def default_makers(cls: Any) -> dict[str, Callable[[], Any]]:
     return {
         name: default.make if isinstance(default, Default) else itertools.repeat(default).__next__
         for name, default in getattr(cls, "__defaults__", {}).items()
-        if default is not None and name != cls.__auto__
+        if default is not None
     }
 
 

@@ -45,8 +45,8 @@ class Source:
     """Bytes of the files, where rows are not counted before they are read."""
     position: Callable[[], int] | None = None
     """Bytes of the files that are read."""
-    can_be_read_again: bool = False
-    """Whether what it was made from is known to give the same rows once more."""
+    again: Any = None
+    """What is known to give the same rows once more, if anything."""
 
 
 def source_of(data: Any, schema: Schema) -> Source:
@@ -60,7 +60,7 @@ def source_of(data: Any, schema: Schema) -> Source:
         data = _as_stream(data)
     rows = row_count(data)
     # Readers of these libraries do not know their rows; what others count may be gone once it is read.
-    return Source([data], rows=rows, can_be_read_again=rows is not None and _library_of(data) in _HOLDERS)
+    return Source([data], rows=rows, again=data if rows is not None and _library_of(data) in _HOLDERS else None)
 
 
 def _library_of(data: Any) -> str:
@@ -120,7 +120,7 @@ def _files(given: Sequence[StrPath], schema: Schema) -> Source:
         rows=rows,
         bytes=None if rows is not None else size,
         position=read.position,
-        can_be_read_again=all(path.is_file() for path in paths),
+        again=paths if all(path.is_file() for path in paths) else None,
     )
 
 

@@ -587,6 +587,8 @@ pub enum EngineError {
         last: String,
         /// The key that is not after it.
         got: String,
+        /// Whether the two are one key: long ones may only be shown alike.
+        is_same: bool,
     },
     /// A step of a bulk load that is not due.
     #[error("load of table {table:?}: expected {expected}, got {got}")]

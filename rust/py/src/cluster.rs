@@ -203,7 +203,7 @@ impl Cluster {
             engine.create_table_with(name, &spec, exist_ok, now_us)
         })?;
         self.db.confirm(py, commit)?;
-        PyTable::new(self.db.clone(), table, &row, branch)?.declared_by(&declared)
+        PyTable::new(self.db.clone(), table, &row, &declared, branch)
     }
 
     fn _table_schema(&self, py: Python<'_>, name: &str) -> PyResult<PySchema> {
@@ -226,8 +226,8 @@ impl Cluster {
         let table = self.find_table(py, name)?;
         let schema = PySchema(Arc::new(table.schema.clone()));
         let class = class_of.call1((schema,))?.cast_into::<PyType>()?;
-        let table = PyTable::new(self.db.clone(), table, &class, branch)?;
-        table.declared_by(declared.unwrap_or(&class))
+        let declared = declared.unwrap_or(&class);
+        PyTable::new(self.db.clone(), table, &class, declared, branch)
     }
 
     /// Removes a table and gives its space free.

@@ -137,10 +137,15 @@ fn successor<'py>(
     // Making a class runs Python code, under which no lock may be held.
     drop(made);
     let class = class_for(py, this, &definition)?;
-    let mut handle = PyTable::new(this.db.clone(), definition, &class, branch)?;
-    if class.is(this.shape.class(py)) {
+    let is_kept = class.is(this.shape.class(py));
+    let declared = if is_kept {
+        this.declared.bind(py)
+    } else {
+        &class
+    };
+    let mut handle = PyTable::new(this.db.clone(), definition, &class, declared, branch)?;
+    if is_kept {
         handle.described = this.described.clone();
-        handle = handle.declared_by(this.declared.bind(py))?;
     }
     let handle = Bound::new(py, handle)?;
     this.successors.lock().push(handle.clone().unbind());

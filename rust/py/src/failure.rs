@@ -450,7 +450,9 @@ pub fn raise_engine(py: Python<'_>, error: &EngineError) -> PyErr {
             .with("key", key)
             .with("row", row)
             .err(),
-        EngineError::LoadOrder { table, last, got } => new("LoadOrder")
+        EngineError::LoadOrder {
+            table, last, got, ..
+        } => new("LoadOrder")
             .with("table", table)
             .with("last", last)
             .with("got", got)

@@ -81,7 +81,7 @@ pub fn view_of<'py>(
     let clone = Db::new(clone.map_err(|error| raise(py, error))?);
     let branch = clone.cluster(py)?.engine().branch();
     let (definition, class) = (table.table.clone(), table.shape.class(py));
-    let there = PyTable::new(clone.clone(), definition, class, branch)?;
+    let there = PyTable::new(clone.clone(), definition, class, class, branch)?;
     Ok((View::new(py, clone, None, None)?, Some(there)))
 }
 

@@ -34,8 +34,8 @@ pub fn push_row(
 ) -> PyResult<Result<(), EngineError>> {
     let columns = table.columns();
     let mut objects: SmallVec<[Bound<'_, PyAny>; 8]> = SmallVec::new();
-    if let Ok(row) = row.cast_exact::<PyTuple>() {
-        if row.len() == columns.len() {
+    if let Ok(row) = row.cast::<PyTuple>() {
+        if row.len() == columns.len() && named_columns(table, row).is_none() {
             objects.extend(row.iter());
         }
     } else if table.shape.is_row(row)? {
@@ -146,14 +146,19 @@ fn is_column(table: &PyTable, name: &Bound<'_, PyAny>) -> bool {
     name.is_ok_and(|name| table.table.schema.column_index(name).is_some())
 }
 
-/// The names of a named tuple, if all of them are columns: it goes by them, in whatever order.
+/// The names of a named tuple, if all of them are columns, and not in their order: it goes by them then.
 fn named_columns<'py>(table: &PyTable, row: &Bound<'py, PyAny>) -> Option<Bound<'py, PyAny>> {
     if row.is_exact_instance_of::<PyTuple>() {
         return None;
     }
     let names = row.getattr(intern!(row.py(), "_fields")).ok()?;
-    let mut each = names.cast::<PyTuple>().ok()?.iter();
-    each.all(|name| is_column(table, &name)).then_some(names)
+    let each = names.cast::<PyTuple>().ok()?;
+    // Both are interned as a rule; if not, the way by names comes to the same.
+    let is_in_place =
+        |(index, name): (usize, Bound<'_, PyAny>)| name.is(table.shape.name(row.py(), index));
+    let is_in_order =
+        each.len() == table.columns().len() && each.iter().enumerate().all(is_in_place);
+    (!is_in_order && each.iter().all(|name| is_column(table, &name))).then_some(names)
 }
 
 /// By attribute. Those that the table has no column for are refused, as in a dict.

@@ -216,7 +216,11 @@ impl Job<'_> {
             }
             for mut values in some {
                 self.load.number(&mut values, self.interrupt)?;
-                let key = table.key_of(&values).map_err(Error::from)?;
+                let key = aurora_page::encode_key(&table.schema, &values);
+                let key = key.map_err(|source| FromArrowError::Key {
+                    row: self.load.rows(),
+                    source,
+                })?;
                 let row = aurora_page::encode_row(&table.schema, &values);
                 self.load.push(&key, &row, self.interrupt)?;
             }

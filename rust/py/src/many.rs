@@ -21,7 +21,7 @@ use crate::table::PyTable;
 pub struct WriteMany {
     table: Py<PyTable>,
     rows: NewRows,
-    /// Rows that left columns to the table, before they have their numbers.
+    /// Rows of a table with an auto-increment column, before they have their numbers.
     unnumbered: VecDeque<Vec<Value>>,
     upsert: bool,
     count: usize,
@@ -90,8 +90,14 @@ impl WriteMany {
             if !left_out.is_nothing() {
                 for row in 0..rows.len() {
                     let mut values = rows.values(row).map_err(|error| unfit(&error))?;
-                    left_out.fill(py, &mut values, first + row as u64)?;
-                    self.unnumbered.push_back(values);
+                    let number = first + row as u64;
+                    left_out.fill(py, &mut values, number)?;
+                    if table.table.auto.is_some() {
+                        self.unnumbered.push_back(values);
+                    } else {
+                        let pushed = self.rows.push(values);
+                        pushed.map_err(|error| at_row(py, raise_engine(py, &error), number))?;
+                    }
                 }
             } else {
                 for (index, row) in rows.iter().enumerate() {

@@ -39,13 +39,17 @@ pub struct PyTable {
     parts: Mutex<Vec<Arc<RowShape>>>,
 }
 
-fn defaults_of(class: &Bound<'_, PyType>, schema: &Schema) -> PyResult<Vec<Option<Py<PyAny>>>> {
+/// The column that is numbered has none, whatever a class says.
+fn defaults_of(class: &Bound<'_, PyType>, table: &Table) -> PyResult<Vec<Option<Py<PyAny>>>> {
     let py = class.py();
     let rows = py.import(intern!(py, "aurora_engine.rows"))?;
     let makers = rows.call_method1(intern!(py, "default_makers"), (class,))?;
     let makers = makers.cast::<PyDict>()?;
-    let of = |column: &Column| Ok(makers.get_item(&column.name)?.map(Bound::unbind));
-    schema.columns().iter().map(of).collect()
+    let of = |(index, column): (u16, &Column)| {
+        let make = makers.get_item(&column.name)?.map(Bound::unbind);
+        Ok(make.filter(|_| table.auto != Some(index)))
+    };
+    (0..).zip(table.schema.columns()).map(of).collect()
 }
 
 /// Parts whose shapes are kept.
@@ -117,12 +121,13 @@ impl PyTable {
 }
 
 impl PyTable {
-    /// The table with rows of this class. The definition was asked for after the volume was known to be on this branch: it may
+    /// The table with rows of this class, and the defaults of `declared`. The definition was asked for after the volume was known to be on this branch: it may
     /// have gone over to another one since, and the handle finds out when it is used.
     pub fn new(
         db: Arc<Db>,
         table: Arc<Table>,
         class: &Bound<'_, PyType>,
+        declared: &Bound<'_, PyType>,
         branch: u64,
     ) -> PyResult<PyTable> {
         let shape = RowShape::new(class, &table.schema)?;
@@ -130,8 +135,8 @@ impl PyTable {
         let (branch, successors) = (AtomicU64::new(branch), Mutex::default());
         let parts = Mutex::default();
         Ok(PyTable {
-            declared: class.clone().unbind(),
-            defaults: defaults_of(class, &table.schema)?,
+            declared: declared.clone().unbind(),
+            defaults: defaults_of(declared, &table)?,
             db,
             table,
             shape,
@@ -210,13 +215,6 @@ impl PyTable {
         } else {
             to_value(column, object)
         }
-    }
-
-    /// Takes the defaults of another class than that of its rows.
-    pub fn declared_by(mut self, class: &Bound<'_, PyType>) -> PyResult<PyTable> {
-        self.defaults = defaults_of(class, &self.table.schema)?;
-        self.declared = class.clone().unbind();
-        Ok(self)
     }
 
     /// Places of the columns that have a default other than null.

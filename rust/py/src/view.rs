@@ -77,7 +77,7 @@ impl View {
         let table = found.ok_or_else(|| crate::cluster::unknown_table(py, name))?;
         let schema = PySchema(Arc::new(table.schema.clone()));
         let class = row_class(py, name, schema)?;
-        PyTable::new(self.core.db.clone(), table, &class, branch)
+        PyTable::new(self.core.db.clone(), table, &class, &class, branch)
     }
 
     /// The row of a key, or None.

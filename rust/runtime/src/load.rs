@@ -317,9 +317,15 @@ impl BulkLoad {
         }
         match (self.step(interrupt, step), number) {
             // Rows that were sorted have a key each, so these come as the caller has them.
-            (Err(Error::Engine(EngineError::LoadOrder { table, last, got })), Some(row))
-                if last == got =>
-            {
+            (
+                Err(Error::Engine(EngineError::LoadOrder {
+                    table,
+                    got,
+                    is_same: true,
+                    ..
+                })),
+                Some(row),
+            ) => {
                 self.blame
                     .note_numbered(row, || EngineError::LoadDuplicate {
                         table,

@@ -14,7 +14,7 @@
 //! | json | Utf8 with the extension arrow.json |
 //!
 //! What we take is wider: every type whose values all have a place in one of ours, and those where each value is
-//! checked (nanoseconds must be whole microseconds, Date64 whole days).
+//! checked (nanoseconds must be whole microseconds, Date64 whole days). Only Float64 is rounded, to a float32 whose range it is in.
 
 use std::collections::HashMap;
 

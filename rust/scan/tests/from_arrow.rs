@@ -281,16 +281,19 @@ fn dictionaries_with_null_values_and_slices() {
 }
 
 #[test]
-fn floats_widen_but_never_narrow() {
+fn floats_widen_and_are_rounded_but_never_to_infinity() {
     let narrow = Float32Array::from(vec![0.5]);
     assert_eq!(
         read(DataType::Float64, Arc::new(narrow)),
         Ok(vec![Value::Float64(0.5)])
     );
+    let wide = Float64Array::from(vec![0.1, f64::INFINITY]);
     assert_eq!(
-        message(DataType::Float32, Arc::new(Float64Array::from(vec![0.5]))),
-        "column \"c\": expected Arrow values for float32, got Float64"
+        read(DataType::Float32, Arc::new(wide)),
+        Ok(vec![Value::Float32(0.1), Value::Float32(f32::INFINITY)])
     );
+    let refused = message(DataType::Float32, Arc::new(Float64Array::from(vec![1e50])));
+    assert!(refused.ends_with("expected float32, got 1e50"), "{refused}");
 }
 
 #[test]

@@ -53,6 +53,7 @@ impl Tree {
                 table: self.table.name.clone(),
                 last: self.table.show_key(last),
                 got: self.table.show_key(key),
+                is_same: last == key,
             }),
             _ => Ok(()),
         }
