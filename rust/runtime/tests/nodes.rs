@@ -86,7 +86,12 @@ fn all_healthy(cluster: &Cluster, about: &str) {
 #[test]
 fn each_node_has_its_share_of_the_groups_and_of_the_bytes() {
     let dir = TempDir::new();
-    let cluster = Cluster::open(spread(&dir.0, [5, 3, 2])).unwrap();
+    let cluster = Cluster::open(OpenOptions {
+        // Images double a node's bytes, and those with few groups have theirs first.
+        background_bytes_per_s: 1 << 20,
+        ..spread(&dir.0, [5, 3, 2])
+    })
+    .unwrap();
     let rows = grow(&cluster, 0, 25);
     check_bulk(&cluster, rows, "while it is open");
     cluster.flush_now().unwrap();
