@@ -578,7 +578,7 @@ pub enum EngineError {
     },
     /// Rows of a bulk load out of order.
     #[error(
-        "table {table:?}: expected rows in ascending key order without duplicates, got key {got} after {last}: sort=True takes them in any order"
+        "table {table:?}: expected rows in ascending key order without duplicates, got key {got} after {last}"
     )]
     LoadOrder {
         /// The table.

@@ -452,11 +452,15 @@ pub fn raise_engine(py: Python<'_>, error: &EngineError) -> PyErr {
             .err(),
         EngineError::LoadOrder {
             table, last, got, ..
-        } => new("LoadOrder")
-            .with("table", table)
-            .with("last", last)
-            .with("got", got)
-            .err(),
+        } => Raise::new(
+            py,
+            "LoadOrder",
+            format!("{message}: sort=True takes them in any order"),
+        )
+        .with("table", table)
+        .with("last", last)
+        .with("got", got)
+        .err(),
         EngineError::LoadStep { .. } => new("InternalError").err(),
         EngineError::Volume(refused) => raise_refused(py, &message, refused),
         EngineError::Page(_)
