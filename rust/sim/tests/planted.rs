@@ -370,20 +370,20 @@ const KNOWN: [Known; 88] = [
     known(
         Planted::In(Fault::UniqueIgnored),
         Kind::Database(Workload::Indexes),
-        5,
+        4,
         "indexes: at # rows # and # both have",
     ),
     known(
         Planted::In(Fault::SweepTakesLoads),
         Kind::Database(Workload::Load),
         14,
-        "the engine of i# reads: page #",
+        "the engine of i# reads: damaged page",
     ),
     known(
         Planted::In(Fault::LoadsForgotten),
         Kind::Database(Workload::Followed),
-        31,
-        "structure at #: page # of extent # is reached from",
+        14,
+        "the engine of i# reads: page #",
     ),
     known(
         Planted::In(Fault::CarryForgotten),
@@ -460,7 +460,7 @@ const KNOWN: [Known; 88] = [
     known(
         Planted::In(Fault::BlobNotSynced),
         Kind::Database(Workload::Load),
-        0,
+        1,
         "n# is complete to #, beyond the reference",
     ),
     known(

@@ -301,7 +301,8 @@ fn one_seed_is_one_history() {
 
 #[test]
 fn copies_give_up_groups_that_nobody_uses() {
-    let worlds = (0..8).map(|seed| run(Config::database(seed, Workload::Load)));
-    let vacated: u64 = worlds.map(|report| report.vacated).sum();
-    assert!(vacated > 0, "no page was found given up");
+    // Few worlds come to it, and which ones changes with whatever changes a history.
+    let mut worlds = (8..64).map(|seed| run(Config::database(seed, Workload::Load)));
+    let is_seen = worlds.any(|report| report.vacated > 0);
+    assert!(is_seen, "no page was found given up");
 }
