@@ -29,7 +29,7 @@ ACCOUNTS = 400
 EACH = 100
 THREADS = 140
 TASKS = 80
-KINDS = (
+COUNTED = (
     "transfer",
     "transfer_by_expressions",
     "recode",
@@ -81,7 +81,7 @@ class Bank:
         self.codes = itertools.count(ACCOUNTS)
 
     def going(self) -> bool:
-        overtime = 0 if all(self.done[kind] for kind in KINDS) else 10 * SECONDS
+        overtime = 0 if all(self.done[what] for what in COUNTED) else 10 * SECONDS
         return time.monotonic() < self.until + overtime and not self.errors
 
     def count(self, what: str, by: int = 1) -> None:
@@ -319,7 +319,7 @@ def test_hundreds_of_threads_and_tasks_leave_everything_in_order(bank: Bank) -> 
     for account in dice_sample(rows):
         assert db.scan(bank.journal.index("account_fk"), prefix=account).count() == by_account[account]
     # Everything had its turn.
-    assert all(done[kind] for kind in KINDS), done
+    assert all(done[what] for what in COUNTED), done
 
 
 def dice_sample(rows: dict[int, Account]) -> list[int]:
