@@ -587,8 +587,14 @@ pub enum EngineError {
         last: String,
         /// The key that is not after it.
         got: String,
-        /// Whether the two are one key: long ones may only be shown alike.
-        is_same: bool,
+    },
+    /// A row of a bulk load with the key of the one before it. Who numbers the rows makes [`EngineError::LoadDuplicate`] of it.
+    #[error("table {table:?}: expected each key once, got key {key} twice in a row")]
+    LoadRepeat {
+        /// The table.
+        table: String,
+        /// The key.
+        key: String,
     },
     /// A step of a bulk load that is not due.
     #[error("load of table {table:?}: expected {expected}, got {got}")]

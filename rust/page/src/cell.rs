@@ -100,11 +100,11 @@ impl<'a> Cell<'a> {
     }
 
     /// Checks what the form alone does not guarantee: text is UTF-8, a bool is 0 or 1.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn check(self, column: usize, code: u8) -> Result<(), RowError> {
         match self {
             Cell::Fixed(_) if code != code::BOOL => Ok(()),
-            Cell::Var(_) if code == code::BYTES => Ok(()),
+            Cell::Var(bytes) if code == code::BYTES || bytes.is_ascii() => Ok(()),
             _ => self.value(column, code).map(|_| ()),
         }
     }
@@ -161,6 +161,7 @@ pub(crate) fn fixed_value(code: u8, bytes: &[u8], at: usize) -> ValueRef<'static
 ///
 /// # Panics
 /// If the value is not of the type.
+#[inline(always)]
 pub(crate) fn cell_of<'a>(
     data_type: DataType,
     value: ValueRef<'a>,
@@ -186,15 +187,18 @@ pub(crate) fn cell_of<'a>(
         (DataType::Time, ValueRef::Time(value)) => i128::from(value),
         (DataType::Timestamp { .. }, ValueRef::Timestamp(value)) => i128::from(value),
         (_, ValueRef::Int(value)) if fits_int(data_type, value) => i128::from(value),
-        _ => panic!(
-            "a value of kind {} for a column of type {data_type}",
-            value.kind_name()
-        ),
+        _ => not_of_type(data_type, value.kind_name()),
     };
     *fixed = source.to_le_bytes();
     Cell::Fixed(&fixed[..width.unwrap_or(0)])
 }
 
+#[cold]
+fn not_of_type(data_type: DataType, kind: &str) -> ! {
+    panic!("a value of kind {kind} for a column of type {data_type}")
+}
+
+#[inline(always)]
 fn fits_int(data_type: DataType, value: i64) -> bool {
     data_type
         .int_range()

@@ -33,6 +33,7 @@ mod page;
 pub mod planted;
 mod prefetch;
 mod row;
+mod row_batch;
 mod schema;
 mod sealed;
 mod shape;
@@ -67,6 +68,7 @@ pub use row::{
     Change, Changes, Columns, RowValues, decode_row, encode_changes, encode_row, encode_row_from,
     encode_row_into, read_changes, read_row, row_heap_bytes,
 };
+pub use row_batch::RowBatch;
 pub use schema::{
     COLUMN_NAME_BYTES_MAX, COLUMNS_MAX, Column, KeyPart, Schema, SchemaError, ValueError,
 };

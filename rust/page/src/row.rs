@@ -40,10 +40,12 @@ pub trait Columns {
 }
 
 impl Columns for Schema {
+    #[inline]
     fn column_count(&self) -> usize {
         self.columns().len()
     }
 
+    #[inline]
     fn column_type(&self, column: usize) -> DataType {
         self.columns()[column].data_type
     }
@@ -89,11 +91,7 @@ pub fn encode_row_into<'v>(
     row.resize(columns.column_count().div_ceil(8), 0);
     let mut count = 0;
     for (index, value) in values.into_iter().enumerate() {
-        if value.is_null() {
-            row[index / 8] |= 1 << (index % 8);
-        } else {
-            put_row_value(row, columns.column_type(index), value);
-        }
+        put_row_value(row, index, columns.column_type(index), value);
         count = index + 1;
     }
     assert_eq!(
@@ -103,10 +101,21 @@ pub fn encode_row_into<'v>(
     );
 }
 
-fn put_row_value(row: &mut Vec<u8>, data_type: DataType, value: ValueRef<'_>) {
+/// Appends the value of the next column to a row that begins with its null bitmap.
+#[inline(always)]
+pub(crate) fn put_row_value(
+    row: &mut Vec<u8>,
+    column: usize,
+    data_type: DataType,
+    value: ValueRef<'_>,
+) {
     let mut fixed = [0; 16];
     match cell_of(data_type, value, &mut fixed) {
-        Cell::Null => {}
+        Cell::Null => row[column / 8] |= 1 << (column % 8),
+        // A copy of a length that is known is one instruction; of any other, a call.
+        Cell::Fixed(bytes) if bytes.len() == 4 => row.extend_from_slice(&bytes[..4]),
+        Cell::Fixed(bytes) if bytes.len() == 8 => row.extend_from_slice(&bytes[..8]),
+        Cell::Fixed(bytes) if bytes.len() == 16 => row.extend_from_slice(&bytes[..16]),
         Cell::Fixed(bytes) => row.extend_from_slice(bytes),
         Cell::Var(bytes) => {
             put_varint(row, (bytes.len() as u64) << 1);
@@ -190,6 +199,7 @@ pub(crate) struct RowCursor<'r> {
 }
 
 impl<'r> RowCursor<'r> {
+    #[inline]
     pub(crate) fn new(column_count: usize, bytes: &'r [u8]) -> RowCursor<'r> {
         let bitmap_bytes = column_count.div_ceil(8);
         RowCursor {
@@ -201,7 +211,7 @@ impl<'r> RowCursor<'r> {
     }
 
     /// The cell of the next column, whose values have this width.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn next(&mut self, width: Option<usize>) -> Result<Cell<'r>, RowError> {
         let column = self.column;
         let Some(nulls) = self
@@ -225,6 +235,7 @@ impl<'r> RowCursor<'r> {
         }
     }
 
+    #[inline(always)]
     fn next_var(&mut self, column: usize) -> Result<Cell<'r>, RowError> {
         let tagged = read_varint(self.bytes, &mut self.at)?;
         let (len, in_overflow) = (tagged >> 1, tagged & 1 == 1);
@@ -242,6 +253,7 @@ impl<'r> RowCursor<'r> {
     }
 
     /// All columns were read: nothing may be left.
+    #[inline]
     pub(crate) fn finish(&self) -> Result<(), RowError> {
         if self.bytes.len() < self.bitmap_bytes {
             return Err(RowError::Truncated {
@@ -382,6 +394,7 @@ impl<'c> Iterator for Changes<'c> {
     }
 }
 
+#[inline(always)]
 fn take<'b>(bytes: &'b [u8], at: &mut usize, len: usize) -> Result<&'b [u8], RowError> {
     let rest = bytes.get(*at..).unwrap_or(&[]);
     let Some(taken) = rest.get(..len) else {
@@ -395,6 +408,7 @@ fn take<'b>(bytes: &'b [u8], at: &mut usize, len: usize) -> Result<&'b [u8], Row
     Ok(taken)
 }
 
+#[inline(always)]
 fn take_len<'b>(bytes: &'b [u8], at: &mut usize, len: u64) -> Result<&'b [u8], RowError> {
     take(bytes, at, usize::try_from(len).unwrap_or(usize::MAX))
 }

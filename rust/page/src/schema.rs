@@ -331,12 +331,17 @@ impl Schema {
 
 impl Column {
     /// Whether this value may be stored in the column.
-    pub fn check(&self, value: ValueRef<'_>) -> Result<(), ValueError> {
-        let fits = match value {
+    #[inline(always)]
+    pub fn takes(&self, value: ValueRef<'_>) -> bool {
+        match value {
             ValueRef::Null => self.nullable,
             value => fits(self.data_type, value),
-        };
-        if fits {
+        }
+    }
+
+    /// The same, with the reason why not.
+    pub fn check(&self, value: ValueRef<'_>) -> Result<(), ValueError> {
+        if self.takes(value) {
             return Ok(());
         }
         let or_null = if self.nullable { " or null" } else { "" };
@@ -349,6 +354,7 @@ impl Column {
 }
 
 /// Whether a value that is not null is one of the type.
+#[inline(always)]
 fn fits(data_type: DataType, value: ValueRef<'_>) -> bool {
     match (data_type, value) {
         (DataType::Bool, ValueRef::Bool(_))

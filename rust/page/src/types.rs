@@ -75,6 +75,7 @@ pub enum DataType {
 
 impl DataType {
     /// Bytes of one value in a page, or `None` where the length varies.
+    #[inline]
     pub const fn fixed_width(self) -> Option<usize> {
         match self {
             DataType::Bool | DataType::Int8 => Some(1),
@@ -159,6 +160,7 @@ impl DataType {
     }
 
     /// Smallest and largest value of an integer type.
+    #[inline]
     pub const fn int_range(self) -> Option<(i64, i64)> {
         match self {
             DataType::Int8 => Some((i8::MIN as i64, i8::MAX as i64)),
@@ -171,6 +173,7 @@ impl DataType {
 }
 
 /// The largest unscaled value of a decimal of this precision: 10^precision - 1.
+#[inline]
 pub const fn decimal_max(precision: u8) -> i128 {
     let digits = if precision > DECIMAL_PRECISION_MAX {
         DECIMAL_PRECISION_MAX

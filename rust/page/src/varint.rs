@@ -3,6 +3,7 @@
 use crate::error::RowError;
 
 /// Appends a number: 1 byte below 128, 2 below 16,384, 10 at the most.
+#[inline]
 pub fn put_varint(out: &mut Vec<u8>, mut value: u64) {
     while value >= 0x80 {
         out.push(value as u8 | 0x80);
@@ -13,7 +14,18 @@ pub fn put_varint(out: &mut Vec<u8>, mut value: u64) {
 
 /// Reads a number and moves `at` behind it. One that goes on after the ninth byte, or that ends with a byte it does not
 /// need, is refused: every number has one form.
+#[inline(always)]
 pub fn read_varint(bytes: &[u8], at: &mut usize) -> Result<u64, RowError> {
+    match bytes.get(*at) {
+        Some(&only) if only < 0x80 => {
+            *at += 1;
+            Ok(u64::from(only))
+        }
+        _ => read_long(bytes, at),
+    }
+}
+
+fn read_long(bytes: &[u8], at: &mut usize) -> Result<u64, RowError> {
     let start = *at;
     let mut value = 0;
     for (index, byte) in bytes.get(start..).unwrap_or(&[]).iter().enumerate() {

@@ -18,7 +18,7 @@ const SIGN: u64 = 1 << 63;
 ///
 /// Integers, dates and times as 64-bit integers; decimals too, those outside that range as its ends; floats in the order
 /// of keys; text, bytes, json and uuid by their first eight bytes.
-#[inline]
+#[inline(always)]
 pub fn zone_prefix(value: ValueRef<'_>) -> Option<u64> {
     let signed = |value: i64| Some(value as u64 ^ SIGN);
     match value {
@@ -38,7 +38,7 @@ pub fn zone_prefix(value: ValueRef<'_>) -> Option<u64> {
 }
 
 /// The zone of one value in its raw form; `None` for null.
-#[inline]
+#[inline(always)]
 pub(crate) fn cell_zone(code: u8, cell: Cell<'_>) -> Option<(u64, u64)> {
     let prefix = match cell {
         Cell::Null => return None,
@@ -50,11 +50,18 @@ pub(crate) fn cell_zone(code: u8, cell: Cell<'_>) -> Option<(u64, u64)> {
     Some((prefix, prefix))
 }
 
-fn bytes_prefix(bytes: &[u8]) -> u64 {
-    let mut prefix = [0; 8];
-    let len = bytes.len().min(8);
-    prefix[..len].copy_from_slice(&bytes[..len]);
-    u64::from_be_bytes(prefix)
+/// The first eight bytes, with zeros behind fewer. Loads that overlap take the place of a copy of any length, which is a call.
+#[inline(always)]
+pub(crate) fn bytes_prefix(bytes: &[u8]) -> u64 {
+    let len = bytes.len();
+    let four = |at: usize| u64::from(u32::from_be_bytes(array_at(bytes, at))) << (32 - 8 * at);
+    let one = |at: usize| u64::from(bytes[at]) << (56 - 8 * at);
+    match len {
+        0 => 0,
+        1..4 => one(0) | one(len / 2) | one(len - 1),
+        4..8 => four(0) | four(len - 4),
+        _ => u64::from_be_bytes(array_at(bytes, 0)),
+    }
 }
 
 #[cfg(test)]
@@ -64,6 +71,15 @@ mod tests {
     fn ascending(values: &[ValueRef<'_>]) {
         for pair in values.windows(2) {
             assert!(zone_prefix(pair[0]) <= zone_prefix(pair[1]), "{pair:?}");
+        }
+    }
+
+    #[test]
+    fn a_prefix_is_the_first_bytes_and_zeros() {
+        let bytes = [0xF1, 2, 0xE3, 4, 0xD5, 6, 0xC7, 8, 9];
+        for len in 0..=bytes.len() {
+            let padded = std::array::from_fn(|at| if at < len { bytes[at] } else { 0 });
+            assert_eq!(bytes_prefix(&bytes[..len]), u64::from_be_bytes(padded));
         }
     }
 

@@ -450,9 +450,11 @@ pub fn raise_engine(py: Python<'_>, error: &EngineError) -> PyErr {
             .with("key", key)
             .with("row", row)
             .err(),
-        EngineError::LoadOrder {
-            table, last, got, ..
-        } => Raise::new(
+        EngineError::LoadRepeat { table, key } => new("DuplicateKey")
+            .with("table", table)
+            .with("key", key)
+            .err(),
+        EngineError::LoadOrder { table, last, got } => Raise::new(
             py,
             "LoadOrder",
             format!("{message}: sort=True takes them in any order"),

@@ -186,8 +186,8 @@ impl Job<'_> {
                 continue;
             }
             let mut untold = 0;
-            rows.for_each(|row| {
-                self.load.push(&row.key, &row.row, self.interrupt)?;
+            rows.for_each(|key, row| {
+                self.load.push(key, row, self.interrupt)?;
                 untold += 1;
                 if untold == ROWS_UNTOLD {
                     untold = 0;

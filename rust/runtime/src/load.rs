@@ -317,32 +317,18 @@ impl BulkLoad {
         }
         match (self.step(interrupt, step), number) {
             // Rows that were sorted have a key each, so these come as the caller has them.
-            (
-                Err(Error::Engine(EngineError::LoadOrder {
+            (Err(Error::Engine(EngineError::LoadRepeat { table, key })), Some(row)) => {
+                let other = row.checked_sub(1);
+                let duplicate = EngineError::LoadDuplicate {
                     table,
-                    got,
-                    is_same: true,
-                    ..
-                })),
-                Some(row),
-            ) => {
-                self.blame
-                    .note_numbered(row, || EngineError::LoadDuplicate {
-                        table,
-                        key: got,
-                        row,
-                        other: row.checked_sub(1),
-                    });
+                    key,
+                    row,
+                    other,
+                };
+                self.blame.note_numbered(row, || duplicate);
                 Ok(())
             }
-            (
-                Err(Error::Engine(
-                    error @ (EngineError::CheckViolation { .. }
-                    | EngineError::RowTooLarge { .. }
-                    | EngineError::LoadOrder { .. }),
-                )),
-                _,
-            ) => self.refuse(number, |_| error),
+            (Err(Error::Engine(error)), _) if is_of_row(&error) => self.refuse(number, |_| error),
             (done, _) => done,
         }
     }
@@ -404,6 +390,16 @@ impl BulkLoad {
         }
         Ok(true)
     }
+}
+
+/// Whether it is the row that is wrong, and the load could go on without it.
+fn is_of_row(error: &EngineError) -> bool {
+    matches!(
+        error,
+        EngineError::CheckViolation { .. }
+            | EngineError::RowTooLarge { .. }
+            | EngineError::LoadOrder { .. }
+    )
 }
 
 impl Drop for BulkLoad {

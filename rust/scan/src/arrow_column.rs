@@ -5,15 +5,50 @@ use std::str::from_utf8;
 
 use arrow_array::cast::AsArray;
 use arrow_array::types::*;
-use arrow_array::{Array, ArrowPrimitiveType, GenericStringArray, OffsetSizeTrait, PrimitiveArray};
+use arrow_array::{
+    Array, ArrowPrimitiveType, GenericStringArray, OffsetSizeTrait, PrimitiveArray, StringViewArray,
+};
 use arrow_buffer::NullBuffer;
 use arrow_schema::{DataType as Arrow, TimeUnit};
-use aurora_page::{DATE_DAYS, DataType, TIMESTAMP_US, ValueRef};
+use aurora_page::{Column, DATE_DAYS, DataType, RowBatch, TIMESTAMP_US, ValueRef};
 
 use crate::json::check_json;
 
-/// Reads the value of a row that is not null; says what is there if it is no value of the type.
-type Read<'a> = Box<dyn Fn(usize) -> Result<ValueRef<'a>, String> + Send + Sync + 'a>;
+/// Reads an array. Every function of a row's number is one, and has a loop over many rows compiled for it alone.
+trait Reader<'a>: Send + Sync {
+    /// The value of a row that is not null; says what is there if it is no value of the type.
+    fn value(&self, row: usize) -> Result<ValueRef<'a>, String>;
+
+    /// See [`Source::put`].
+    fn put(
+        &self,
+        nulls: Option<&NullBuffer>,
+        first: usize,
+        column: &Column,
+        batch: &mut RowBatch,
+    ) -> bool;
+}
+
+impl<'a, F: Fn(usize) -> Result<ValueRef<'a>, String> + Send + Sync> Reader<'a> for F {
+    fn value(&self, row: usize) -> Result<ValueRef<'a>, String> {
+        self(row)
+    }
+
+    fn put(
+        &self,
+        nulls: Option<&NullBuffer>,
+        first: usize,
+        column: &Column,
+        batch: &mut RowBatch,
+    ) -> bool {
+        batch.put_column(column, |place| match nulls {
+            Some(nulls) if nulls.is_null(first + place) => Some(ValueRef::Null),
+            _ => self(first + place).ok(),
+        })
+    }
+}
+
+type Read<'a> = Box<dyn Reader<'a> + 'a>;
 
 /// A column bound to the type it is read as.
 pub(crate) struct Source<'a> {
@@ -35,8 +70,13 @@ impl<'a> Source<'a> {
     pub(crate) fn value(&self, row: usize) -> Result<ValueRef<'a>, String> {
         match self.nulls {
             Some(nulls) if nulls.is_null(row) => Ok(ValueRef::Null),
-            _ => (self.read)(row),
+            _ => self.read.value(row),
         }
+    }
+
+    /// Gives the rows of a batch the values from `first` on, as [`RowBatch::put_column`] does.
+    pub(crate) fn put(&self, first: usize, column: &Column, batch: &mut RowBatch) -> bool {
+        self.read.put(self.nulls, first, column, batch)
     }
 }
 
@@ -77,7 +117,7 @@ where
 {
     let array: &'a PrimitiveArray<T> = array.as_primitive();
     let values: &'a [T::Native] = array.values();
-    Box::new(move |row| convert(values[row]))
+    Box::new(move |row: usize| convert(values[row]))
 }
 
 fn dictionary<'a>(data_type: DataType, array: &'a dyn Array) -> Option<Read<'a>> {
@@ -85,7 +125,7 @@ fn dictionary<'a>(data_type: DataType, array: &'a dyn Array) -> Option<Read<'a>>
     let values = source(data_type, dictionary.values().as_ref())?;
     // One index per row, widened once; what a null row holds is not read.
     let keys = dictionary.normalized_keys();
-    Some(Box::new(move |row| values.value(keys[row])))
+    Some(Box::new(move |row: usize| values.value(keys[row])))
 }
 
 fn int<'a>(array: &'a dyn Array) -> Option<Read<'a>> {
@@ -153,6 +193,9 @@ fn decimal<'a>(array: &'a dyn Array, scale: u8) -> Option<Read<'a>> {
             let from = i16::from(*from);
             primitive::<Decimal64Type, _>(array, move |value| rescaled(value.into(), from))
         }
+        Arrow::Decimal128(_, from) if i16::from(*from) == to => {
+            primitive::<Decimal128Type, _>(array, |value| Ok(ValueRef::Decimal(value)))
+        }
         Arrow::Decimal128(_, from) => {
             let from = i16::from(*from);
             primitive::<Decimal128Type, _>(array, move |value| rescaled(value, from))
@@ -167,7 +210,7 @@ fn decimal<'a>(array: &'a dyn Array, scale: u8) -> Option<Read<'a>> {
         Arrow::UInt64 => primitive::<UInt64Type, _>(array, move |value| rescaled(value.into(), 0)),
         _ => {
             let ints = int(array)?;
-            Box::new(move |row| match ints(row)? {
+            Box::new(move |row| match ints.value(row)? {
                 ValueRef::Int(value) => rescaled(value.into(), 0),
                 other => Ok(other),
             })
@@ -202,6 +245,7 @@ fn date<'a>(array: &'a dyn Array) -> Option<Read<'a>> {
 }
 
 /// A date that readers have too.
+#[inline]
 fn day(days: i64) -> Result<ValueRef<'static>, String> {
     match i32::try_from(days) {
         Ok(days) if DATE_DAYS.contains(&days) => Ok(ValueRef::Date(days)),
@@ -275,35 +319,49 @@ fn microseconds(count: i64, unit: TimeUnit) -> Result<i64, String> {
 
 /// Texts. Arrays that came from elsewhere are of this type because they say so: their bytes are checked before any of them
 /// is looked at as a text.
-fn strings<'a>(array: &'a dyn Array, value: fn(&'a str) -> ValueRef<'a>) -> Option<Read<'a>> {
+fn strings<'a>(
+    array: &'a dyn Array,
+    value: impl Fn(&'a str) -> ValueRef<'a> + Send + Sync + 'a,
+) -> Option<Read<'a>> {
     Some(match array.data_type() {
         Arrow::Utf8 => offset_strings::<i32>(array.as_string(), value),
         Arrow::LargeUtf8 => offset_strings::<i64>(array.as_string(), value),
-        Arrow::Utf8View => {
-            let array = array.as_string_view();
-            let bytes = array.clone().to_binary_view();
-            let is_text = |row: usize| array.is_null(row) || from_utf8(bytes.value(row)).is_ok();
-            let wrong: Vec<usize> = (0..array.len()).filter(|row| !is_text(*row)).collect();
-            Box::new(move |row| match wrong.binary_search(&row) {
-                Ok(_) => Err(NOT_UTF8.to_owned()),
-                Err(_) => Ok(value(array.value(row))),
-            })
-        }
+        Arrow::Utf8View => view_strings(array.as_string_view(), value),
         _ => return None,
     })
 }
 
 const NOT_UTF8: &str = "bytes that are not UTF-8";
 
+fn view_strings<'a>(
+    array: &'a StringViewArray,
+    value: impl Fn(&'a str) -> ValueRef<'a> + Send + Sync + 'a,
+) -> Read<'a> {
+    let bytes = array.clone().to_binary_view();
+    Box::new(move |row| {
+        let bytes = bytes.value(row);
+        match bytes.is_ascii() || from_utf8(bytes).is_ok() {
+            true => Ok(value(array.value(row))),
+            false => Err(NOT_UTF8.to_owned()),
+        }
+    })
+}
+
 fn offset_strings<'a, O: OffsetSizeTrait>(
     array: &'a GenericStringArray<O>,
-    value: fn(&'a str) -> ValueRef<'a>,
+    value: impl Fn(&'a str) -> ValueRef<'a> + Send + Sync + 'a,
 ) -> Read<'a> {
     let (offsets, bytes) = (array.value_offsets(), array.value_data());
-    Box::new(move |row| {
-        let bytes = bytes.get(offsets[row].as_usize()..offsets[row + 1].as_usize());
-        let text = bytes.and_then(|bytes| from_utf8(bytes).ok());
-        text.map(value).ok_or_else(|| NOT_UTF8.to_owned())
+    let span = move |from: usize, to: usize| offsets[from].as_usize()..offsets[to].as_usize();
+    let text = move |span| bytes.get(span).and_then(|bytes| from_utf8(bytes).ok());
+    // One pass over all of them is several times as fast as one for each. A part of a text is one if it ends where characters do.
+    let whole = span(0, array.len());
+    let (base, whole) = (whole.start, text(whole));
+    Box::new(move |row: usize| {
+        let span = span(row, row + 1);
+        let within = span.start.wrapping_sub(base)..span.end.wrapping_sub(base);
+        let text = (whole.and_then(|whole| whole.get(within))).or_else(|| text(span));
+        text.map(&value).ok_or_else(|| NOT_UTF8.to_owned())
     })
 }
 
@@ -311,7 +369,7 @@ fn offset_strings<'a, O: OffsetSizeTrait>(
 fn json<'a>(array: &'a dyn Array) -> Option<Read<'a>> {
     let read = strings(array, ValueRef::Json)?;
     Some(Box::new(move |row| {
-        let value = read(row)?;
+        let value = read.value(row)?;
         if let ValueRef::Json(text) = value {
             check_json(text)?;
         }
@@ -345,7 +403,7 @@ fn bytes<'a>(array: &'a dyn Array) -> Option<Read<'a>> {
 fn uuid_text<'a>(array: &'a dyn Array) -> Option<Read<'a>> {
     let read = strings(array, ValueRef::Text)?;
     Some(Box::new(move |row| {
-        let ValueRef::Text(text) = read(row)? else {
+        let ValueRef::Text(text) = read.value(row)? else {
             return Ok(ValueRef::Null);
         };
         let digits: String = text.chars().filter(|digit| *digit != '-').collect();
@@ -364,7 +422,7 @@ fn uuid<'a>(array: &'a dyn Array) -> Option<Read<'a>> {
         return uuid_text(array);
     };
     Some(Box::new(move |row| {
-        let ValueRef::Bytes(bytes) = read(row)? else {
+        let ValueRef::Bytes(bytes) = read.value(row)? else {
             return Ok(ValueRef::Null);
         };
         let uuid = bytes

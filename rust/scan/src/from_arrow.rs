@@ -5,10 +5,13 @@
 //! error names row and column.
 
 use arrow_array::RecordBatch;
-use aurora_page::{Column, KeyBuf, KeyError, Schema, Value, ValueError, ValueRef};
+use aurora_page::{Column, KeyBuf, KeyError, RowBatch, Schema, Value, ValueError, ValueRef};
 use thiserror::Error;
 
 use crate::arrow_column::{Source, source};
+
+/// Rows that are encoded column by column: they stay in the processor's first cache meanwhile.
+const ROWS_AT_ONCE: usize = 128;
 
 /// Why a batch holds no rows of the table. Rows count from the first batch on.
 #[derive(Clone, PartialEq, Debug, Error)]
@@ -126,21 +129,29 @@ impl<'a> BatchRows<'a> {
         (0..self.rows).map(move |row| self.encode_with(row, &mut values))
     }
 
-    /// Gives key and bytes of each row in turn to `with`, from one place that is used again: nothing is allocated by the row.
+    /// Gives key and bytes of each row in turn to `with`, up to the first bad one. Nothing is allocated by the row.
     pub fn for_each<E: From<FromArrowError>>(
         &self,
-        mut with: impl FnMut(&EncodedRow) -> Result<(), E>,
+        mut with: impl FnMut(&KeyBuf, &[u8]) -> Result<(), E>,
     ) -> Result<(), E> {
-        let mut values = Vec::with_capacity(self.sources.len());
-        let mut encoded = EncodedRow {
-            key: KeyBuf::new(),
-            row: Vec::new(),
-        };
-        for row in 0..self.rows {
-            self.read(row, &mut values)?;
-            encoded.key = self.key(row, &values)?;
-            aurora_page::encode_row_into(&mut encoded.row, self.schema, values.iter().copied());
-            with(&encoded)?;
+        let mut values = vec![ValueRef::Null; self.sources.len()];
+        let (mut batch, mut single) = (RowBatch::default(), Vec::new());
+        for first in (0..self.rows).step_by(ROWS_AT_ONCE) {
+            let rows = first..self.rows.min(first + ROWS_AT_ONCE);
+            batch.begin(rows.len(), self.sources.len());
+            let mut columns = self.schema.columns().iter().zip(&self.sources);
+            if columns.all(|(column, source)| source.put(first, column, &mut batch)) {
+                for (row, bytes) in rows.zip(batch.rows()) {
+                    self.read_key(row, &mut values)?;
+                    with(&self.key(row, &values)?, bytes)?;
+                }
+                continue;
+            }
+            for row in rows {
+                self.read(row, &mut values)?;
+                aurora_page::encode_row_into(&mut single, self.schema, values.iter().copied());
+                with(&self.key(row, &values)?, &single)?;
+            }
         }
         Ok(())
     }
@@ -180,6 +191,16 @@ impl<'a> BatchRows<'a> {
                 return Err(self.refused(row, column, error));
             }
             values.push(value);
+        }
+        Ok(())
+    }
+
+    /// Reads the columns of the key into their places.
+    fn read_key(&self, row: usize, values: &mut [ValueRef<'a>]) -> Result<(), FromArrowError> {
+        for part in self.schema.key() {
+            let column = usize::from(part.column);
+            let wrong = |got| self.wrong(row, &self.schema.columns()[column], got);
+            values[column] = self.sources[column].value(row).map_err(wrong)?;
         }
         Ok(())
     }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use arrow_array::types::{Int8Type, Int32Type};
 use arrow_array::*;
 use aurora_page::{Column, DataType, KeyPart, Schema, Value, encode_key, encode_row};
-use aurora_scan::{BatchRows, FromArrowError};
+use aurora_scan::{BatchRows, EncodedRow, FromArrowError};
 
 fn schema(columns: &[(&str, DataType, bool)]) -> Schema {
     let columns = (0..)
@@ -37,9 +37,22 @@ fn read(data_type: DataType, array: ArrayRef) -> Result<Vec<Value>, FromArrowErr
     let schema = schema(&[("c", data_type, true)]);
     let batch = batch(vec![("c", array)]);
     let rows = BatchRows::new(&schema, &batch, 100)?;
+    assert_alike_in_both_ways(&rows);
     (0..rows.len())
         .map(|row| rows.values(row).map(|mut values| values.remove(0)))
         .collect()
+}
+
+/// Rows that are encoded column by column are those that are encoded one by one, and end with the same error.
+fn assert_alike_in_both_ways(rows: &BatchRows<'_>) {
+    let mut got = Vec::new();
+    let ended = rows.for_each(|key, row| {
+        let (key, row) = (key.clone(), row.to_vec());
+        got.push(EncodedRow { key, row });
+        Ok::<_, FromArrowError>(())
+    });
+    assert_eq!(got, Vec::from_iter(rows.iter().map_while(Result::ok)));
+    assert_eq!(ended.err(), rows.iter().find_map(Result::err));
 }
 
 fn message(data_type: DataType, array: ArrayRef) -> String {
@@ -404,4 +417,35 @@ fn json_is_checked() {
     );
     let dictionary: DictionaryArray<Int8Type> = vec!["NaN"].into_iter().collect();
     assert!(message(DataType::Json, Arc::new(dictionary)).contains("got \"NaN\""));
+}
+
+#[test]
+fn many_rows_end_at_the_first_bad_one_whatever_its_column() {
+    let schema = schema(&[
+        ("id", DataType::Int64, false),
+        ("small", DataType::Int8, true),
+        ("text", DataType::Text, false),
+    ]);
+    let small = |row: i64| (row % 7 != 0).then_some(if row == 701 { 128 } else { row % 100 });
+    // One is too long to be encoded with others.
+    let length = |row: i64| if row == 300 { 5_000 } else { row as usize % 9 };
+    let text = |row: i64| (row != 699).then(|| "é".repeat(length(row)));
+    let batch = batch(vec![
+        ("id", Arc::new(Int64Array::from_iter_values(0..1_000))),
+        (
+            "small",
+            Arc::new(Int64Array::from_iter((0..1_000).map(small))),
+        ),
+        (
+            "text",
+            Arc::new(StringArray::from_iter((0..1_000).map(text))),
+        ),
+    ]);
+    for (first, bad) in [(0, Some(699)), (5, Some(699)), (702, None)] {
+        let batch = batch.slice(first, 1_000 - first);
+        let rows = BatchRows::new(&schema, &batch, first as u64).unwrap();
+        assert_alike_in_both_ways(&rows);
+        let place = rows.iter().position(|row| row.is_err());
+        assert_eq!(place.map(|place| place + first), bad);
+    }
 }

@@ -328,7 +328,7 @@ impl<V: Volume> Engine<V> {
         now_us: i64,
     ) -> Attempt<()> {
         load.check_takes_rows("load_push_encoded")?;
-        let table = load.table().clone();
+        let table = load.table();
         let is_long = row.len() > aurora_page::row_heap_max(self.geometry.page_bytes);
         if is_long || !table.checks.is_empty() || table.auto.is_some() {
             // Only a row as long as this can have a value that belongs into overflow pages.

@@ -49,13 +49,17 @@ impl Tree {
     /// Keys ascend: pages are filled in this order.
     pub fn check_order(&self, key: &KeyBuf) -> Result<(), EngineError> {
         match &self.last_key {
-            Some(last) if last >= key => Err(EngineError::LoadOrder {
+            Some(last) if last < key => Ok(()),
+            Some(last) if last == key => Err(EngineError::LoadRepeat {
+                table: self.table.name.clone(),
+                key: self.table.show_key(key),
+            }),
+            Some(last) => Err(EngineError::LoadOrder {
                 table: self.table.name.clone(),
                 last: self.table.show_key(last),
                 got: self.table.show_key(key),
-                is_same: last == key,
             }),
-            _ => Ok(()),
+            None => Ok(()),
         }
     }
 

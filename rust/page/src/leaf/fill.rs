@@ -5,8 +5,9 @@ use super::layout::{
 };
 use super::write::check_cell;
 use crate::bytes_at::{put, put_bit, put_u16, put_u32, put_u64};
-use crate::cell::Cell;
+use crate::cell::{Cell, code, width_of};
 use crate::error::{PageError, RowError};
+use crate::ids::PageId;
 use crate::page::Page;
 use crate::row::RowCursor;
 use crate::zone::{ZONE_EMPTY, cell_zone};
@@ -78,19 +79,29 @@ impl<'p> LeafFiller<'p> {
 
     /// Fills a column cell by cell.
     pub(crate) fn cells(&mut self, column: usize, cells: &impl Cells) -> Result<(), PageError> {
-        let descriptor = self.shape.descriptor(self.page.bytes(), column);
+        let len = self.len;
+        self.column(column, |filler| {
+            let code = filler.descriptor.code;
+            (0..len)
+                .try_for_each(|rank| filler.put(code, rank, cells.cell(column, rank, &mut [0; 16])))
+        })
+    }
+
+    fn column(
+        &mut self,
+        column: usize,
+        fill: impl FnOnce(&mut ColumnFiller<'_>) -> Result<(), PageError>,
+    ) -> Result<(), PageError> {
         let mut filler = ColumnFiller {
-            page: self.page,
-            shape: self.shape,
-            descriptor,
+            page: self.page.id(),
+            descriptor: self.shape.descriptor(self.page.bytes(), column),
+            bytes: self.page.bytes_mut(),
+            heap_start: self.shape.heap_start,
             column,
             heap_low: self.heap_low,
             zone: ZONE_EMPTY,
         };
-        for rank in 0..self.len {
-            let mut fixed = [0; 16];
-            filler.put(rank, cells.cell(column, rank, &mut fixed))?;
-        }
+        fill(&mut filler)?;
         let (heap_low, zone) = (filler.heap_low, filler.zone);
         self.end_column(column, heap_low, zone);
         Ok(())
@@ -162,40 +173,31 @@ pub fn fill_rows<'r>(
     page: &mut Page,
     rows: impl ExactSizeIterator<Item = &'r [u8]>,
 ) -> Result<(), PageError> {
-    let shape = Shape::of(page)?;
     let id = page.id();
-    let wrong = |source| PageError::Row { page: id, source };
-    let widths: Vec<Option<usize>> = (0..shape.columns)
-        .map(|column| shape.descriptor(page.bytes(), column).width())
-        .collect();
-    let len = rows.len();
-    let mut cells = Vec::with_capacity(len * shape.columns);
-    for row in rows {
-        let mut cursor = RowCursor::new(shape.columns, row);
-        for width in &widths {
-            cells.push(cursor.next(*width).map_err(wrong)?);
-        }
-        cursor.finish().map_err(wrong)?;
+    let mut filler = LeafFiller::new(page, rows.len())?;
+    let columns = filler.shape.columns;
+    let mut rows: Vec<RowCursor<'_>> = rows.map(|row| RowCursor::new(columns, row)).collect();
+    for column in 0..columns {
+        // A loop of its own for each common way to be stored: with the code known, nothing in it asks for the type.
+        filler.column(column, |filler| match filler.descriptor.code {
+            code::INT64 | code::TIME | code::TIMESTAMP => filler.take(code::INT64, &mut rows),
+            code::INT32 | code::DATE => filler.take(code::INT32, &mut rows),
+            code::FLOAT64 => filler.take(code::FLOAT64, &mut rows),
+            code::DECIMAL => filler.take(code::DECIMAL, &mut rows),
+            code::TEXT | code::JSON => filler.take(code::TEXT, &mut rows),
+            other => filler.take(other, &mut rows),
+        })?;
     }
-    let columns = shape.columns;
-    fill_leaf(page, len, &EncodedRows { cells, columns })
-}
-
-/// The cells of encoded rows, row by row.
-struct EncodedRows<'r> {
-    cells: Vec<Cell<'r>>,
-    columns: usize,
-}
-
-impl Cells for EncodedRows<'_> {
-    fn cell<'c>(&'c self, column: usize, rank: usize, _: &'c mut [u8; 16]) -> Cell<'c> {
-        self.cells[rank * self.columns + column]
-    }
+    let ended = rows.iter().try_for_each(RowCursor::finish);
+    ended.map_err(|source| PageError::Row { page: id, source })?;
+    filler.finish();
+    Ok(())
 }
 
 struct ColumnFiller<'p> {
-    page: &'p mut Page,
-    shape: Shape,
+    page: PageId,
+    bytes: &'p mut [u8],
+    heap_start: usize,
     descriptor: Descriptor,
     column: usize,
     heap_low: usize,
@@ -203,9 +205,19 @@ struct ColumnFiller<'p> {
 }
 
 impl ColumnFiller<'_> {
-    fn put(&mut self, slot: usize, cell: Cell<'_>) -> Result<(), PageError> {
+    /// Takes the next cell of every row.
+    #[inline(always)]
+    fn take(&mut self, code: u8, rows: &mut [RowCursor<'_>]) -> Result<(), PageError> {
+        for (slot, row) in rows.iter_mut().enumerate() {
+            let cell = row.next(width_of(code));
+            self.put(code, slot, cell.map_err(|source| self.row_error(source))?)?;
+        }
+        Ok(())
+    }
+
+    #[inline(always)]
+    fn put(&mut self, code: u8, slot: usize, cell: Cell<'_>) -> Result<(), PageError> {
         let Descriptor {
-            code,
             nullable,
             values_at,
             nulls_at,
@@ -213,8 +225,8 @@ impl ColumnFiller<'_> {
         } = self.descriptor;
         check_cell(cell, self.column, code, nullable).map_err(|source| self.row_error(source))?;
         match cell {
-            Cell::Null => put_bit(self.page.bytes_mut(), nulls_at, slot, true),
-            Cell::Fixed(value) => put(self.page.bytes_mut(), values_at + slot * value.len(), value),
+            Cell::Null => put_bit(self.bytes, nulls_at, slot, true),
+            Cell::Fixed(value) => put(self.bytes, values_at + slot * value.len(), value),
             Cell::Var(value) => self.put_var(slot, value, 0)?,
             Cell::Overflow(reference) => self.put_var(slot, reference, OVERFLOW_FLAG)?,
         }
@@ -224,14 +236,15 @@ impl ColumnFiller<'_> {
         Ok(())
     }
 
+    #[inline(always)]
     fn put_var(&mut self, slot: usize, value: &[u8], flag: u16) -> Result<(), PageError> {
         if value.is_empty() {
             return Ok(());
         }
-        let free = self.heap_low - self.shape.heap_start;
+        let free = self.heap_low - self.heap_start;
         if value.len() > free {
             return Err(PageError::Full {
-                page: self.page.id(),
+                page: self.page,
                 what: "bytes",
                 needed: value.len(),
                 free,
@@ -242,16 +255,15 @@ impl ColumnFiller<'_> {
             self.heap_low,
             self.descriptor.values_at + slot * POINTER_BYTES,
         );
-        let bytes = self.page.bytes_mut();
-        put(bytes, offset, value);
-        put_u16(bytes, at, offset as u16);
-        put_u16(bytes, at + 2, value.len() as u16 | flag);
+        put(self.bytes, offset, value);
+        put_u16(self.bytes, at, offset as u16);
+        put_u16(self.bytes, at + 2, value.len() as u16 | flag);
         Ok(())
     }
 
     fn row_error(&self, source: RowError) -> PageError {
         PageError::Row {
-            page: self.page.id(),
+            page: self.page,
             source,
         }
     }

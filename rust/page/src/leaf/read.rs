@@ -177,6 +177,16 @@ impl<'a> LeafRef<'a> {
         ))
     }
 
+    /// The raw forms at these slots of a column of varying length.
+    pub(crate) fn var_cells(&self, column: usize, slots: &[u16]) -> Vec<Cell<'a>> {
+        let descriptor = self.descriptor(column);
+        let cell = |slot: usize| match descriptor.is_null(self.bytes, slot) {
+            true => Cell::Null,
+            false => self.var_cell(descriptor, slot),
+        };
+        slots.iter().map(|slot| cell(usize::from(*slot))).collect()
+    }
+
     #[inline]
     pub(super) fn var_cell(&self, descriptor: Descriptor, slot: usize) -> Cell<'a> {
         let (offset, len, in_overflow) = self.pointer(descriptor, slot);

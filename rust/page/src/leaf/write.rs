@@ -445,13 +445,14 @@ struct UpdatePlan {
     fresh: usize,
 }
 
+#[inline(always)]
 pub(super) fn check_cell(
     cell: Cell<'_>,
     column: usize,
     code: u8,
     nullable: bool,
 ) -> Result<(), RowError> {
-    if cell == Cell::Null && !nullable {
+    if matches!(cell, Cell::Null) && !nullable {
         return Err(RowError::Null { column });
     }
     if let Cell::Var(bytes) = cell

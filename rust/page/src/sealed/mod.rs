@@ -176,11 +176,11 @@ fn leaf_body(leaf: &LeafRef<'_>) -> Vec<u8> {
     put_u16(&mut body.bytes, CAPACITY_AT, leaf.capacity() as u16);
     put_u32(&mut body.bytes, LAYOUT_BYTES_AT, layout.len() as u32);
     body.bytes.extend_from_slice(&layout);
-    let mut cells: Vec<Cell<'_>> = Vec::with_capacity(leaf.len());
+    // A packed leaf is smaller than a plain one, as a rule.
+    body.bytes.reserve(leaf.live_bytes());
+    let slots: Vec<u16> = leaf.slots().collect();
     for column in 0..columns {
-        cells.clear();
-        cells.extend(leaf.slots().map(|slot| leaf.cell(slot.into(), column)));
-        let mut entry = pack(&mut body, leaf.column_type(column), &cells);
+        let mut entry = pack(&mut body, leaf, column, &slots);
         entry.id = leaf.column_id(column);
         entry.write(&mut body.bytes, entry_at(column));
     }

@@ -1,10 +1,11 @@
 //! Packing one column: the narrowest frame of reference or dictionary, never wider than the column itself.
 
 use super::entry::{Encoding, Entry};
-use crate::bytes_at::array_at;
+use crate::bytes_at::{array_at, bit_at};
 use crate::cell::Cell;
+use crate::leaf::LeafRef;
 use crate::types::DataType;
-use crate::zone::{ZONE_EMPTY, cell_zone};
+use crate::zone::{ZONE_EMPTY, bytes_prefix, cell_zone};
 
 /// Arrays begin at multiples of this, so that kernels load whole words.
 const ALIGNMENT: usize = 8;
@@ -77,23 +78,46 @@ fn put_each<const WIDTH: usize>(places: &mut [u8], elements: impl Iterator<Item 
         .for_each(|(place, element)| *place = element);
 }
 
-/// Packs a column of these cells, in key order.
-pub(super) fn pack(body: &mut Body, data_type: DataType, cells: &[Cell<'_>]) -> Entry {
-    let mut entry = match data_type.fixed_width() {
-        Some(16) => pack_fixed::<i128>(body, data_type, 16, cells),
-        Some(native) => pack_fixed::<i64>(body, data_type, native, cells),
-        None => pack_var(body, data_type, cells),
+/// Packs a column of a leaf; `slots` are those of its rows, in key order.
+pub(super) fn pack(body: &mut Body, leaf: &LeafRef<'_>, column: usize, slots: &[u16]) -> Entry {
+    let rows = Rows {
+        data_type: leaf.column_type(column),
+        slots,
+        nulls: (leaf.null_bitmap(column)).filter(|nulls| nulls.iter().any(|byte| *byte != 0)),
     };
-    entry.nulls_at = body.bitmap(cells.len(), |row| cells[row] == Cell::Null);
-    entry.overflow_at = body.bitmap(cells.len(), |row| matches!(cells[row], Cell::Overflow(_)));
-    entry.zone = zone(data_type, cells);
-    entry
+    let values = leaf.fixed_column(column);
+    match rows.data_type.fixed_width() {
+        Some(1) => pack_fixed::<i64, 1>(body, &rows, values),
+        Some(2) => pack_fixed::<i64, 2>(body, &rows, values),
+        Some(4) => pack_fixed::<i64, 4>(body, &rows, values),
+        Some(8) => pack_fixed::<i64, 8>(body, &rows, values),
+        Some(_) => pack_fixed::<i128, 16>(body, &rows, values),
+        None => pack_var(body, &rows, &leaf.var_cells(column, slots)),
+    }
 }
 
-fn zone(data_type: DataType, cells: &[Cell<'_>]) -> (u64, u64) {
-    let code = data_type.code();
-    let zones = cells.iter().filter_map(|cell| cell_zone(code, *cell));
-    zones.fold(ZONE_EMPTY, |(min, max), (low, high)| {
+/// The rows of a column that is packed.
+struct Rows<'l> {
+    data_type: DataType,
+    slots: &'l [u16],
+    /// By slot; `None` where no value is null.
+    nulls: Option<&'l [u8]>,
+}
+
+impl Rows<'_> {
+    fn is_null(&self, slot: u16) -> bool {
+        (self.nulls).is_some_and(|nulls| bit_at(nulls, 0, slot.into()))
+    }
+
+    /// Appends the bitmap of nulls.
+    fn put_nulls(&self, body: &mut Body) -> u32 {
+        let is_null = |row: usize| self.is_null(self.slots[row]);
+        (self.nulls).map_or(0, |_| body.bitmap(self.slots.len(), is_null))
+    }
+}
+
+fn zone(zones: impl Iterator<Item = Option<(u64, u64)>>) -> (u64, u64) {
+    (zones.flatten()).fold(ZONE_EMPTY, |(min, max), (low, high)| {
         (min.min(low), max.max(high))
     })
 }
@@ -107,6 +131,7 @@ trait Ordinal: Copy + Ord + Default + Into<i128> {
 }
 
 impl Ordinal for i64 {
+    #[inline(always)]
     fn of(bytes: &[u8]) -> i64 {
         match bytes.len() {
             1 => i8::from_le_bytes(array_at(bytes, 0)).into(),
@@ -131,18 +156,50 @@ impl Ordinal for i128 {
     }
 }
 
-fn pack_fixed<T: Ordinal>(
+fn pack_fixed<T: Ordinal, const NATIVE: usize>(
+    body: &mut Body,
+    rows: &Rows<'_>,
+    values: &[u8],
+) -> Entry {
+    let ordinal = |slot: u16| T::of(&array_at::<NATIVE>(values, usize::from(slot) * NATIVE));
+    let slots = || rows.slots.iter().copied();
+    let known = slots().find(|slot| !rows.is_null(*slot)).map(ordinal);
+    // A null has the ordinal of some other row, so that it widens nothing.
+    let filler = known.unwrap_or_default();
+    let ordinals: Vec<T> = slots()
+        .map(|slot| match rows.is_null(slot) {
+            true => filler,
+            false => ordinal(slot),
+        })
+        .collect();
+    let ends = (ordinals.iter()).fold([filler; 2], |[min, max], ordinal| {
+        [min.min(*ordinal), max.max(*ordinal)]
+    });
+    let mut entry = fixed_values(body, rows.data_type, NATIVE, &ordinals, ends);
+    entry.nulls_at = rows.put_nulls(body);
+    let bounding: &[T] = match rows.data_type {
+        _ if known.is_none() => &[],
+        // Their order is not that of their ordinals.
+        DataType::Float32 | DataType::Float64 | DataType::Uuid => &ordinals,
+        _ => &ends,
+    };
+    entry.zone = zone(bounding.iter().map(|ordinal| {
+        let bytes = Into::<i128>::into(*ordinal).to_le_bytes();
+        cell_zone(rows.data_type.code(), Cell::Fixed(&bytes[..NATIVE]))
+    }));
+    entry
+}
+
+fn fixed_values<T: Ordinal>(
     body: &mut Body,
     data_type: DataType,
     native: usize,
-    cells: &[Cell<'_>],
+    ordinals: &[T],
+    [min, max]: [T; 2],
 ) -> Entry {
-    let ordinals = ordinals::<T>(cells);
-    let min = ordinals.iter().copied().min().unwrap_or_default();
-    let max = ordinals.iter().copied().max().unwrap_or_default();
     let width = width_for(max.span_from(min)).min(native);
     if width >= DICTIONARY_WIDTH_MIN
-        && let Some(entry) = fixed_dictionary(body, data_type, native, &ordinals, width)
+        && let Some(entry) = fixed_dictionary(body, data_type, native, ordinals, width)
     {
         return entry;
     }
@@ -152,21 +209,8 @@ fn pack_fixed<T: Ordinal>(
     entry.base = base.into();
     entry.width = width as u8;
     let offsets = ordinals.iter().map(|ordinal| ordinal.span_from(base));
-    entry.data_at = body.array(entry.width, cells.len(), offsets);
+    entry.data_at = body.array(entry.width, ordinals.len(), offsets);
     entry
-}
-
-/// The ordinals of all rows; a null has that of some other row, so that it widens nothing.
-fn ordinals<T: Ordinal>(cells: &[Cell<'_>]) -> Vec<T> {
-    let known = |cell: &Cell<'_>| match cell {
-        Cell::Fixed(bytes) => Some(T::of(bytes)),
-        _ => None,
-    };
-    let filler = cells.iter().find_map(known).unwrap_or_default();
-    cells
-        .iter()
-        .map(|cell| known(cell).unwrap_or(filler))
-        .collect()
 }
 
 fn width_for(span: u128) -> usize {
@@ -265,36 +309,73 @@ fn fixed_dictionary<T: Ordinal>(
     Some(entry)
 }
 
-fn pack_var(body: &mut Body, data_type: DataType, cells: &[Cell<'_>]) -> Entry {
-    let values: Vec<Option<&[u8]>> = cells
+/// A value of varying length with its first bytes as a number, by which most comparisons are decided. In the order of its bytes.
+#[derive(Clone, Copy, Default, Eq, PartialOrd, Ord)]
+struct Prefixed<'l> {
+    prefix: u64,
+    bytes: &'l [u8],
+}
+
+impl<'l> Prefixed<'l> {
+    fn of(bytes: &'l [u8]) -> Prefixed<'l> {
+        let prefix = bytes_prefix(bytes);
+        Prefixed { prefix, bytes }
+    }
+
+    fn spread(self) -> u64 {
+        let first = mix(self.prefix ^ self.bytes.len() as u64);
+        let rest = self.bytes.chunks(8).skip(1);
+        rest.fold(first, |hash, word| {
+            mix(hash.rotate_left(5) ^ bytes_prefix(word))
+        })
+    }
+}
+
+impl PartialEq for Prefixed<'_> {
+    fn eq(&self, other: &Self) -> bool {
+        (self.prefix, self.bytes.len()) == (other.prefix, other.bytes.len())
+            && (self.bytes.len() <= 8 || self.bytes == other.bytes)
+    }
+}
+
+fn pack_var(body: &mut Body, rows: &Rows<'_>, cells: &[Cell<'_>]) -> Entry {
+    let values: Vec<Option<Prefixed<'_>>> = cells
         .iter()
         .map(|cell| match cell {
-            Cell::Var(bytes) => Some(*bytes),
-            Cell::Overflow(reference) => Some(&reference[..]),
+            Cell::Var(bytes) => Some(Prefixed::of(bytes)),
+            Cell::Overflow(reference) => Some(Prefixed::of(&reference[..])),
             Cell::Null | Cell::Fixed(_) => None,
         })
         .collect();
-    if let Some(entry) = var_dictionary(body, data_type, &values) {
-        return entry;
-    }
-    let values: Vec<&[u8]> = values.into_iter().map(Option::unwrap_or_default).collect();
-    let mut entry = Entry::new(data_type, Encoding::Var);
-    entry.width = offset_width(values.iter().map(|value| value.len()).sum());
-    entry.data_at = body.array(
-        entry.width,
-        values.len() + 1,
-        offsets(values.iter().copied()),
-    );
-    append_bytes(body, &mut entry, values.iter().copied());
+    let mut entry = var_dictionary(body, rows.data_type, &values)
+        .unwrap_or_else(|| var_values(body, rows.data_type, &values));
+    entry.nulls_at = rows.put_nulls(body);
+    entry.overflow_at = body.bitmap(cells.len(), |row| matches!(cells[row], Cell::Overflow(_)));
+    let code = rows.data_type.code();
+    entry.zone = zone(cells.iter().map(|cell| cell_zone(code, *cell)));
     entry
 }
 
-fn var_dictionary(body: &mut Body, data_type: DataType, values: &[Option<&[u8]>]) -> Option<Entry> {
+fn var_values(body: &mut Body, data_type: DataType, values: &[Option<Prefixed<'_>>]) -> Entry {
+    let bytes = || values.iter().map(|value| value.unwrap_or_default().bytes);
+    let mut entry = Entry::new(data_type, Encoding::Var);
+    entry.width = offset_width(bytes().map(<[u8]>::len).sum());
+    entry.data_at = body.array(entry.width, values.len() + 1, offsets(bytes()));
+    append_bytes(body, &mut entry, bytes());
+    entry
+}
+
+fn var_dictionary(
+    body: &mut Body,
+    data_type: DataType,
+    values: &[Option<Prefixed<'_>>],
+) -> Option<Entry> {
     let rows = values.len();
-    let codes = codes(values.iter().flatten().copied(), rows, hash_bytes)?;
+    let codes = codes(values.iter().flatten().copied(), rows, Prefixed::spread)?;
     let len = codes.values.len();
-    let plain_bytes: usize = values.iter().flatten().map(|value| value.len()).sum();
-    let dictionary_bytes: usize = codes.values.iter().map(|value| value.len()).sum();
+    let distinct = || codes.values.iter().map(|value| value.bytes);
+    let plain_bytes: usize = values.iter().flatten().map(|value| value.bytes.len()).sum();
+    let dictionary_bytes: usize = distinct().map(<[u8]>::len).sum();
     let width = code_width(len);
     let offset_width = offset_width(dictionary_bytes);
     let plain = (rows + 1) * usize::from(offset_width) + plain_bytes;
@@ -306,30 +387,20 @@ fn var_dictionary(body: &mut Body, data_type: DataType, values: &[Option<&[u8]>]
     entry.offset_width = offset_width;
     // Nulls have no codes of their own.
     let mut known = codes.rows.iter();
-    let code = |value: &Option<&[u8]>| {
+    let code = |value: &Option<Prefixed<'_>>| {
         let code = value.and_then(|_| known.next());
         code.map_or(0, |code| u128::from(*code))
     };
     entry.data_at = body.array(entry.width, rows, values.iter().map(code));
     entry.dictionary_len = len as u32;
-    entry.dictionary_at = body.array(offset_width, len + 1, offsets(codes.values.iter().copied()));
-    append_bytes(body, &mut entry, codes.values.iter().copied());
+    entry.dictionary_at = body.array(offset_width, len + 1, offsets(distinct()));
+    append_bytes(body, &mut entry, distinct());
     Some(entry)
 }
 
 /// Spreads a number over the high bits.
 fn mix(number: u64) -> u64 {
     (number ^ number >> 32).wrapping_mul(0x9E37_79B9_7F4A_7C15)
-}
-
-fn hash_bytes(bytes: &[u8]) -> u64 {
-    let (words, rest) = bytes.as_chunks::<8>();
-    let mut last = [0; 8];
-    last[..rest.len()].copy_from_slice(rest);
-    let words = words.iter().chain(std::iter::once(&last));
-    words.fold(bytes.len() as u64, |hash, word| {
-        mix(hash.rotate_left(5) ^ u64::from_le_bytes(*word))
-    })
 }
 
 /// Where each value begins, and where the last one ends.
