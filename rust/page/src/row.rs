@@ -13,7 +13,7 @@
 //! ```
 //! A row is read with the columns of a schema or of a leaf at hand. Changes carry type codes, so they are read alone.
 
-use crate::cell::{Cell, Storage, cell_of, storage_of};
+use crate::cell::{Cell, Storage, cell_of, storage_of, width_of};
 use crate::error::RowError;
 use crate::schema::Schema;
 use crate::types::DataType;
@@ -48,6 +48,12 @@ impl Columns for Schema {
     #[inline]
     fn column_type(&self, column: usize) -> DataType {
         self.columns()[column].data_type
+    }
+
+    /// From a table: a jump for each column of each row costs as much as the rest of reading it.
+    #[inline]
+    fn column_width(&self, column: usize) -> Option<usize> {
+        width_of(self.column_type(column).code())
     }
 }
 
@@ -413,6 +419,7 @@ fn take_len<'b>(bytes: &'b [u8], at: &mut usize, len: u64) -> Result<&'b [u8], R
     take(bytes, at, usize::try_from(len).unwrap_or(usize::MAX))
 }
 
+#[inline(always)]
 fn take_reference<'b>(
     bytes: &'b [u8],
     at: &mut usize,

@@ -90,6 +90,7 @@ impl DataType {
     }
 
     /// The code on disk.
+    #[inline]
     pub const fn code(self) -> u8 {
         match self {
             DataType::Bool => 1,

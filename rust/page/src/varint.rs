@@ -16,17 +16,16 @@ pub fn put_varint(out: &mut Vec<u8>, mut value: u64) {
 /// need, is refused: every number has one form.
 #[inline(always)]
 pub fn read_varint(bytes: &[u8], at: &mut usize) -> Result<u64, RowError> {
-    match bytes.get(*at) {
-        Some(&only) if only < 0x80 => {
-            *at += 1;
-            Ok(u64::from(only))
-        }
-        _ => read_long(bytes, at),
-    }
+    let (value, len) = match bytes.get(*at) {
+        Some(&only) if only < 0x80 => (u64::from(only), 1),
+        _ => read_long(bytes, *at)?,
+    };
+    *at += len;
+    Ok(value)
 }
 
-fn read_long(bytes: &[u8], at: &mut usize) -> Result<u64, RowError> {
-    let start = *at;
+/// The number that begins at `start`, and its bytes.
+fn read_long(bytes: &[u8], start: usize) -> Result<(u64, usize), RowError> {
     let mut value = 0;
     for (index, byte) in bytes.get(start..).unwrap_or(&[]).iter().enumerate() {
         let bits = u64::from(byte & 0x7F);
@@ -35,8 +34,7 @@ fn read_long(bytes: &[u8], at: &mut usize) -> Result<u64, RowError> {
         }
         value |= bits << (7 * index);
         if byte & 0x80 == 0 {
-            *at = start + index + 1;
-            return Ok(value);
+            return Ok((value, index + 1));
         }
     }
     Err(RowError::Truncated {

@@ -15,8 +15,8 @@ const PURGE_DELAY: c_int = 15;
 /// Memory is given back soon: what an opening or a flush has used would count towards the peak of whatever comes next.
 const PURGE_DELAY_MS: c_long = 10;
 /// A query that is asked again every second finds the memory of its groups still there. Taking 1.5 million groups' from the system costs as
-/// much as the query itself.
-const QUERY_PURGE_DELAY_MS: c_long = 2_000;
+/// much as the query itself. A load would take each of its pages from the system, which is a seventh of its time.
+const KEPT_PURGE_DELAY_MS: c_long = 2_000;
 
 /// `mi_option_generic_collect`: after how many allocations that find their page full a thread looks for pages that have become free.
 const GENERIC_COLLECT: c_int = 34;
@@ -33,13 +33,13 @@ pub fn configure() {
     set(PURGE_DELAY, PURGE_DELAY_MS);
 }
 
-/// Whether a query has begun since the last commit.
+/// Whether a query or a load has begun since the last commit.
 static IS_KEPT: AtomicBool = AtomicBool::new(false);
 
-/// A query begins: what it frees is kept for the next one.
-pub fn keep_for_queries() {
+/// A query or a load begins: what it frees is needed again soon.
+pub fn keep_a_while() {
     if !IS_KEPT.swap(true, Ordering::Relaxed) {
-        set(PURGE_DELAY, QUERY_PURGE_DELAY_MS);
+        set(PURGE_DELAY, KEPT_PURGE_DELAY_MS);
     }
 }
 

@@ -87,6 +87,7 @@ pub fn load(
     let (report, parts) = (report.clone().unbind(), parts.try_iter()?.unbind());
     let pending = Mutex::new(None);
     let failed = Mutex::new(None);
+    crate::allocator::keep_a_while();
     let loaded = py.detach(|| {
         let interrupt = || signalled(&pending);
         let mut job = Job {
@@ -112,6 +113,7 @@ pub fn load(
         };
         Ok(job.load.finish(&tell, &interrupt)?)
     });
+    crate::allocator::give_back_soon();
     if let Some(error) = pending.into_inner().or(failed.into_inner()) {
         return Err(error);
     }

@@ -66,7 +66,7 @@ impl Scan {
         mode: Option<PqMode>,
         (memory_bytes, progress): (Option<usize>, Option<bool>),
     ) -> PyResult<Scan> {
-        crate::allocator::keep_for_queries();
+        crate::allocator::keep_a_while();
         if let Some(got) = memory_bytes.filter(|bytes| *bytes < MEMORY_BYTES_MIN) {
             let expected = format!("at least {MEMORY_BYTES_MIN} bytes");
             let got = got.to_string();

@@ -178,9 +178,13 @@ impl BulkLoad {
         number: Option<u64>,
         interrupt: &dyn Fn() -> bool,
     ) -> Result<(), Error> {
-        self.step_of_row(number, interrupt, |engine, load| {
-            engine.load_push_encoded(load, key, row, wall_us())
-        })?;
+        let load = self.load.as_mut().filter(|_| self.blame.is_empty());
+        if !load.is_some_and(|load| load.push_within_leaf(key, row)) {
+            self.step_of_row(number, interrupt, |engine, load| {
+                engine.load_push_encoded(load, key, row, wall_us())
+            })?;
+            self.hand_over(interrupt)?;
+        }
         if let (Some(following), Some(load)) = (&mut self.following, &self.load) {
             let table = load.table();
             let named = |source| PageError::Row {
@@ -192,7 +196,7 @@ impl BulkLoad {
                 .map_err(|source| EngineError::from(named(source)))?;
             following.take(load, &values, number, &mut self.blame)?;
         }
-        self.hand_over(interrupt)
+        Ok(())
     }
 
     /// Adds an entry of an index; keys ascend.

@@ -337,14 +337,17 @@ fn view_strings<'a>(
     array: &'a StringViewArray,
     value: impl Fn(&'a str) -> ValueRef<'a> + Send + Sync + 'a,
 ) -> Read<'a> {
-    let bytes = array.clone().to_binary_view();
-    Box::new(move |row| {
-        let bytes = bytes.value(row);
-        match bytes.is_ascii() || from_utf8(bytes).is_ok() {
+    // A view has a length of 32 bits, and then the text itself if that has 12 bytes at the most.
+    const HIGH_BITS: u128 = 0x8080_8080_8080_8080_8080_8080 << 32;
+    let is_short_ascii = |view: u128| view as u32 <= 12 && view & HIGH_BITS == 0;
+    let (views, bytes): (&[u128], _) = (array.views(), array.clone().to_binary_view());
+    let is_text = |bytes: &[u8]| bytes.is_ascii() || from_utf8(bytes).is_ok();
+    Box::new(
+        move |row: usize| match is_short_ascii(views[row]) || is_text(bytes.value(row)) {
             true => Ok(value(array.value(row))),
             false => Err(NOT_UTF8.to_owned()),
-        }
-    })
+        },
+    )
 }
 
 fn offset_strings<'a, O: OffsetSizeTrait>(

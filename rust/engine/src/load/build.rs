@@ -6,7 +6,7 @@ use std::ops::Range;
 use aurora_page::{
     InnerMut, InnerRef, KeyBuf, LeafRef, Lsn, OverflowRef, Page, PageError, PageId, chunk_capacity,
     fill_rows, format_inner, format_leaf, format_overflow, leaf_capacity, leaf_layout,
-    row_heap_bytes,
+    row_heap_bytes, row_heap_max,
 };
 
 use crate::btree::{Root, first_layout, separator};
@@ -184,8 +184,26 @@ impl Builder {
             }
         };
         leaf.push(row, heap);
-        self.last_key.clone_from(key);
+        copy_key(&mut self.last_key, key);
         Ok(())
+    }
+
+    /// Adds a row after all others if the open leaf has room for it; whether it did.
+    pub fn push_within_leaf(&mut self, table: &Table, key: &KeyBuf, row: &[u8]) -> bool {
+        let (Some(leaf), Ok(heap)) = (&mut self.leaf, row_heap_bytes(&table.schema, row)) else {
+            return false;
+        };
+        if leaf.is_full(heap) {
+            return false;
+        }
+        leaf.push(row, heap);
+        copy_key(&mut self.last_key, key);
+        true
+    }
+
+    /// Whether a row so long has all its values within it.
+    pub fn is_short(&self, row: &[u8]) -> bool {
+        row.len() <= row_heap_max(self.page_bytes)
     }
 
     fn end_leaf(&mut self, table: &Table, ids: &mut Ids, done: &mut Vec<Page>) -> Attempt<()> {
@@ -270,6 +288,12 @@ impl Builder {
         }
         self.inner.pop().map(|top| Root::of(&top.page)).transpose()
     }
+}
+
+/// As `clone_from`, which goes byte by byte.
+pub(super) fn copy_key(to: &mut KeyBuf, key: &[u8]) {
+    to.clear();
+    to.extend_from_slice(key);
 }
 
 /// The overflow pages of a value.

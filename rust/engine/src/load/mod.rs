@@ -98,6 +98,22 @@ impl Load {
         self.rows
     }
 
+    /// Adds an encoded row if it is in order and goes into the open leaf as it is, as most do: that needs no engine, and no part
+    /// becomes due by it. Otherwise nothing is done, and the row is for [`Engine::load_push_encoded`].
+    #[must_use]
+    pub fn push_within_leaf(&mut self, key: &KeyBuf, row: &[u8]) -> bool {
+        let tree = &mut self.trees[0];
+        let is_pushed = self.state == State::Building
+            && tree.takes_as_it_is(row)
+            && tree.last_key.as_ref().is_some_and(|last| last < key)
+            && tree.builder.push_within_leaf(&tree.table, key, row);
+        if is_pushed {
+            tree.pass(key);
+            self.rows += 1;
+        }
+        is_pushed
+    }
+
     /// Finished pages that are in no blob yet.
     pub fn held_pages(&self) -> usize {
         self.parts.held_pages()
@@ -329,9 +345,7 @@ impl<V: Volume> Engine<V> {
     ) -> Attempt<()> {
         load.check_takes_rows("load_push_encoded")?;
         let table = load.table();
-        let is_long = row.len() > aurora_page::row_heap_max(self.geometry.page_bytes);
-        if is_long || !table.checks.is_empty() || table.auto.is_some() {
-            // Only a row as long as this can have a value that belongs into overflow pages.
+        if !load.trees[0].takes_as_it_is(row) {
             let named = |source| PageError::Row {
                 page: table.root,
                 source,

@@ -67,8 +67,6 @@ pub(super) struct Parts {
     held: BTreeMap<u64, Vec<Page>>,
     /// Where the last page came.
     newest: u64,
-    /// False from when nothing was due until a page comes: it is asked after every row.
-    may_be_due: bool,
     /// By segment.
     open: BTreeMap<u64, Open>,
     /// Blobs that went out as a whole, and that are not referred to yet.
@@ -82,7 +80,6 @@ impl Parts {
             begun: 0,
             held: BTreeMap::new(),
             newest: 0,
-            may_be_due: false,
             open: BTreeMap::new(),
             waiting: BTreeMap::new(),
         }
@@ -90,7 +87,6 @@ impl Parts {
 
     pub fn add(&mut self, pages: Vec<Page>, segment_pages: u64) {
         for page in pages {
-            self.may_be_due = true;
             self.newest = page.id().0 / segment_pages;
             self.held.entry(self.newest).or_default().push(page);
         }
@@ -108,12 +104,10 @@ impl Parts {
 
     /// The next part that is due; once no more pages come, `all` of them are.
     pub fn take(&mut self, all: bool) -> Option<LoadPart> {
-        let due = match all {
+        let (segment, ends) = match all {
             true => self.held.keys().next().map(|segment| (*segment, true)),
-            false => self.may_be_due.then(|| self.due()).flatten(),
-        };
-        self.may_be_due = due.is_some();
-        let (segment, ends) = due?;
+            false => self.due(),
+        }?;
         let mut pages = self.held.remove(&segment)?;
         let is_rest = pages.len() <= PART_PAGES;
         if !is_rest {

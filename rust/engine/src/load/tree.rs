@@ -6,7 +6,7 @@ use std::sync::Arc;
 use aurora_page::{KeyBuf, Page, ValueRef, encode_row};
 use aurora_proto::Volume;
 
-use super::build::{Builder, Ids};
+use super::build::{Builder, Ids, copy_key};
 use super::{Load, State, TAKE_EXTENTS_MAX};
 use crate::btree::Root;
 use crate::constraints::Reference;
@@ -71,10 +71,15 @@ impl Tree {
         Ok(())
     }
 
+    /// Whether an encoded row goes into a leaf as it is: no value of it belongs into overflow pages, and none has to be looked at.
+    pub fn takes_as_it_is(&self, row: &[u8]) -> bool {
+        self.builder.is_short(row) && self.table.checks.is_empty() && self.table.auto.is_none()
+    }
+
     /// The next key is to be above this one.
     pub fn pass(&mut self, key: &KeyBuf) {
         match &mut self.last_key {
-            Some(last) => last.clone_from(key),
+            Some(last) => copy_key(last, key),
             none => *none = Some(key.clone()),
         }
     }
