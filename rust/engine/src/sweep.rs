@@ -35,10 +35,7 @@ impl<V: Volume> Engine<V> {
     /// engine does not know, so that they ended with an earlier one. Each call is a step; `true` while there may be more. Call it after opening, after
     /// dropping a table, and from time to time.
     pub fn sweep(&self, now_us: i64) -> Attempt<bool> {
-        if self.sweep_builds(now_us)? || self.sweep_dropped(now_us)? {
-            return Ok(true);
-        }
-        Ok(self.sweep_loads(now_us)?.has_more)
+        Ok(self.sweep_builds(now_us)? || self.make_room(now_us)?.has_more)
     }
 
     /// One step that gives back extents of a dropped table, or of loads that have failed: the part of [`Engine::sweep`] for whoever
