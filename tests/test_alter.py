@@ -10,7 +10,7 @@ from typing import Annotated, Any
 import pytest
 
 import aurora_engine as au
-from aurora_engine import exceptions
+from aurora_engine import exceptions, tables
 
 
 class Account(au.Row, key="id"):
@@ -252,14 +252,14 @@ def test_a_table_that_changes_while_it_is_opened_is_opened_as_it_was(monkeypatch
     """
     with au.open(memory=True) as db:
         filled(db, 3)
-        make = au.cluster.row_class
+        make = tables.row_class
 
         def make_late(name: str, schema: au.Schema) -> type[au.Row]:
-            monkeypatch.setattr(au.cluster, "row_class", make)
+            monkeypatch.setattr(tables, "row_class", make)
             db.add_column(name, "mail", str | None)
             return make(name, schema)
 
-        monkeypatch.setattr(au.cluster, "row_class", make_late)
+        monkeypatch.setattr(tables, "row_class", make_late)
         opened = db.table("accounts")
         assert au.astuple(db.get(opened, 1)) == (1, "owner 1", 1, None)
 

@@ -95,6 +95,7 @@ def test_a_closed_cluster_is_read(cluster_dir: Path) -> None:
     assert done.returncode == 0, done.stderr
     assert "read-only" in done.stdout
     assert "replica added second" in done.stdout
+    assert "run again when it is opened: second (tier 1, large)" in done.stdout
     with au.open(cluster_dir) as db:
         assert [event.what for event in db.events()] == ["replica added"]
 

@@ -171,7 +171,7 @@ def test_what_cannot_come_or_go_is_refused(cluster_dir: Path, tmp_path: Path) ->
             db.drain_node("az1/node1")
         with pytest.raises(InvalidOption, match="drain_node"):
             db.remove_node("az1/node1")
-        with pytest.raises(InvalidOption, match="one of az1-a"):
+        with pytest.raises(InvalidOption, match=r"one node \(az1-a, .*az3-b\)"):
             db.drain_node("az9/node1")
         with pytest.raises(InvalidOption, match="one node"):
             db.drain_node("az1")

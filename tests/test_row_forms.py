@@ -99,7 +99,7 @@ def test_the_index_of_a_data_frame_counts_where_it_is_a_column(db: au.Cluster, w
     getattr(db, way)(items, frame[frame["count"] > 0])
     getattr(db, way)(items, frame.iloc[4:].set_index("id"))
     assert [row[:2] for row in stored(db)] == [(0, 1), (1, 1), (3, 1), (4, 0), (5, 0)]
-    with pytest.raises(ex.StreamFailed, match="column note"):
+    with pytest.raises(ex.StreamFailed, match='row 1, column "note"'):
         getattr(db, way)(items, pd.DataFrame({"id": [8, 9], "note": ["a", 5]}))
 
 

@@ -54,13 +54,14 @@ from aurora_engine.backup import (
     copy_snapshot,
     explain_restore,
 )
-from aurora_engine.cluster import Cluster, open  # noqa: A004 - `au.open` is meant
+from aurora_engine.cluster import Cluster
 from aurora_engine.drill import drill
 from aurora_engine.drop import drop_cluster
 from aurora_engine.endpoints import Endpoint, Failover, Reader
 from aurora_engine.exceptions import AuroraError, EnvironmentFault, OutcomeUnknown, Retryable, UsageError
 from aurora_engine.expressions import when
 from aurora_engine.history import Backtrack, BacktrackWindow, Change, Changes, Snapshot
+from aurora_engine.opening import open  # noqa: A004 - `au.open` is meant
 from aurora_engine.restore import RestoredCluster, RestoreProof, restore
 from aurora_engine.rows import Row, asdict, astuple, desc, replace
 from aurora_engine.rules import Check, ForeignKey, auto, check, default, foreign_key, index, now

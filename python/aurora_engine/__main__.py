@@ -15,9 +15,9 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
-from aurora_engine.cluster import open as open_cluster
 from aurora_engine.exceptions import AuroraError, MissingExtra
 from aurora_engine.live import look, view_of
+from aurora_engine.opening import open as open_cluster
 from aurora_engine.verification import verify
 
 _DAMAGED, _NOT_DONE = 1, 2
@@ -50,7 +50,11 @@ def _status(options: argparse.Namespace) -> int:
         # Nobody has it open: it is read, and nothing in it is changed.
         with open_cluster(options.directory, read_only=True) as db:
             view = json.loads(json.dumps(view_of(db), default=str))
-        view["text"] = f"Nobody has it open; its replicas do not run. As a reader finds it:\n{view['text']}"
+            kept = db._kept_replicas()  # noqa: SLF001 - made for this
+        view["kept_replicas"] = [dict(zip(("name", "tier", "instance_class"), one, strict=True)) for one in kept]
+        named = ", ".join(f"{name} (tier {tier}, {size})" for name, tier, size in kept)
+        waiting = f" Replicas that run again when it is opened: {named}." if kept else ""
+        view["text"] = f"Nobody has it open.{waiting} As a reader finds it:\n{view['text']}"
     if options.json:
         print(json.dumps(view, indent=2))  # noqa: T201 - a command talks
         return 0

@@ -70,6 +70,7 @@ __all__ = [
     "lit",
     "rename_column",
     "rename_table",
+    "set_default",
     "set_not_null",
     "statistics",
     "truncate",
@@ -117,7 +118,8 @@ class Table(Generic[_R_co]):
     def schema(self) -> Schema:
         """Its columns and key."""
     @property
-    def _declared(self) -> type[Any]: ...
+    def defaults(self) -> dict[str, Any]:
+        """The defaults that are kept with it, by column. Those that a function makes are its class's, and not here."""
     def _batches(self, kinds: list[str], rows: list[Any]) -> Batches: ...
     @property
     def indexes(self) -> tuple[Index[_R_co], ...]:
@@ -139,7 +141,8 @@ class Index(Generic[_R_co]):
     """An index of a table. ``range`` gives its rows in the order of the index, ``get`` one row by a unique index.
 
     Bounds and prefixes are values of its first columns, a tuple of them for several. ``None`` comes before all other
-    values, or after them in a column whose largest value comes first.
+    values, or after them in a column whose largest value comes first. ``get`` finds no row by ``None``, which any
+    number of them may have.
     """
 
     @property
@@ -404,6 +407,7 @@ def add_reference(
     report: Callable[..., None],
 ) -> None: ...
 def set_not_null(cluster: Cluster, table: Table[Any], column: str, report: Callable[..., None]) -> None: ...
+def set_default(cluster: Cluster, table: str, column: str, default: Any) -> None: ...
 def drop_not_null(cluster: Cluster, table: str, column: str) -> None: ...
 def drop_constraint(cluster: Cluster, table: Table[Any], name: str) -> None: ...
 def rename_column(cluster: Cluster, table: str, column: str, to: str) -> None: ...
@@ -1344,9 +1348,10 @@ class Cluster:
     def _create_table(
         self, name: str, schema: Schema, classes: tuple[type[Any], type[Any]], exist_ok: bool, extras: dict[str, Any]
     ) -> Table[Any]: ...
+    def _kept_replicas(self) -> list[tuple[str, int, str]]: ...
     def _table_schema(self, name: str) -> Schema: ...
     def _open_table(
-        self, name: str, class_of: Callable[[Schema], type[Any]], declared: type[Any] | None
+        self, name: str, class_of: Callable[[Schema], type[Any]], declared: type[Any] | Table[Any] | None
     ) -> Table[Any]: ...
     def _load(
         self,

@@ -19,18 +19,20 @@ from aurora_engine.exceptions import AsyncMisuse, AuroraError, CommitUnknown, Re
 from aurora_engine.exceptions import LockTimeout as LockTimeoutError
 from aurora_engine.isolation import LOCK_TIMEOUT_S, Isolation, LockTimeout
 from aurora_engine.rows import AnyRow, ArrowRows, Row, RowInput
+from aurora_engine.writing import check_retries, pause_s
 
 if TYPE_CHECKING:
     import datetime as dt
     import os
 
     from aurora_engine.backup import RestorePlan
-    from aurora_engine.cluster import Cluster, LoadSource
+    from aurora_engine.cluster import Cluster
     from aurora_engine.endpoints import Endpoint, Failover
     from aurora_engine.history import Backtrack, Changes, Snapshot
     from aurora_engine.rows import IndexColumn
     from aurora_engine.statistics import TableStatistics
     from aurora_engine.status import NodeStatus, Status
+    from aurora_engine.writing import LoadSource
 
     Moment = _engine.Commit | int | dt.datetime | Snapshot | str
 
@@ -81,8 +83,6 @@ class Aio(_engine.Aio):
         retries: int = RETRIES,
     ) -> T | None:
         """Runs ``await fn(tx)`` in a transaction and commits it, as ``Cluster.run`` does."""
-        from aurora_engine.cluster import check_retries, pause_s  # noqa: PLC0415 - cluster imports this module
-
         check_retries(retries)
         for attempt in range(retries + 1):
             if token is not None and await asyncio.to_thread(self.cluster.committed, token) is not None:
@@ -245,6 +245,10 @@ class Aio(_engine.Aio):
     ) -> _engine.Table[Any]:
         """As ``Cluster.add_column``."""
         return await self._definition("add_column", table, column, kind, default=default)
+
+    async def set_default(self, table: _engine.Table[Any] | str, column: str, default: Any) -> _engine.Table[Any]:
+        """As ``Cluster.set_default``."""
+        return await self._definition("set_default", table, column, default)
 
     async def drop_column(self, table: _engine.Table[Any] | str, column: str) -> _engine.Table[Any]:
         """As ``Cluster.drop_column``."""

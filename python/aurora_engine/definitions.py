@@ -7,23 +7,21 @@ against every row first, while others read and write.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, TypeVar, cast, overload
+from typing import Any, TypeVar, cast, overload
 
 from aurora_engine import _engine
 from aurora_engine.exceptions import SchemaError, SchemaMismatch
 from aurora_engine.progress import row_progress
 from aurora_engine.rows import AnyRow
-from aurora_engine.rules import OnDelete, foreign_key
+from aurora_engine.rules import OnDelete, check, foreign_key
 from aurora_engine.statistics import TableStatistics, statistics_of
+from aurora_engine.tables import Tables
 from aurora_engine.types import stored_type
-
-if TYPE_CHECKING:
-    from aurora_engine.cluster import Cluster
 
 A = TypeVar("A", bound=AnyRow)
 
 
-class Definitions(_engine.Cluster):
+class Definitions(Tables):
     """The part of a cluster that changes the definitions of tables.
 
     Each change returns the table as it is now. Its rows are of the class that the given handle has, as long as it
@@ -38,8 +36,9 @@ class Definitions(_engine.Cluster):
         Args:
             table: The table, or its name.
             column: The new column's name.
-            kind: Its type, as a row class would annotate it: ``str | None``, ````au.Int16``.
-            default: Its value in the rows that are there; needed where ``kind`` does not take ``None``.
+            kind: Its type, as a row class would annotate it: ``str | None``, ``au.Int16``.
+            default: Its value in the rows that are there, and in later ones that leave it out; needed where ``kind``
+                does not take ``None``.
 
         Returns:
             The table as it is now. Where your row class does not describe it any more, open it with another one:
@@ -52,6 +51,19 @@ class Definitions(_engine.Cluster):
         stored, nullable = stored_type(kind, column)
         name = self._name_of(table)
         _engine.add_column(self, name, column, stored, nullable, default)
+        return self._as_it_is(table)
+
+    def set_default(self, table: _engine.Table[Any] | str, column: str, default: Any) -> _engine.Table[Any]:
+        """Sets what a column is in rows that leave it out from now on; ``None`` takes its default away. No row changes.
+
+        It is kept with the table. A handle whose class has a default of its own for the column goes on with that.
+
+        Raises:
+            TypeMismatch, ValueOutOfRange: the column does not take the value.
+            SchemaError: the column numbers itself.
+            UnknownTable, UnknownColumn.
+        """
+        _engine.set_default(self, self._name_of(table), column, default)
         return self._as_it_is(table)
 
     def drop_column(self, table: _engine.Table[Any] | str, column: str) -> _engine.Table[Any]:
@@ -130,9 +142,9 @@ class Definitions(_engine.Cluster):
             SchemaError: the name is taken, or this is no condition on the table's columns.
             UnknownTable.
         """
-        handle = self._as_it_is(table)
+        handle, rule = self._as_it_is(table), check(name, condition)
         with row_progress(f"check {name}", shown=show_progress) as report:
-            _engine.add_check(self, handle, name, condition, report)
+            _engine.add_check(self, handle, rule.name, rule.condition, report)
         return self._as_it_is(handle)
 
     @overload
@@ -305,11 +317,11 @@ class Definitions(_engine.Cluster):
         return table.name
 
     def _as_it_is(self, table: _engine.Table[Any] | str, name: str | None = None) -> _engine.Table[Any]:
-        opened = cast("Cluster", self).table
+        opened = self.table
         name = self._name_of(table) if name is None else name
         row = None if isinstance(table, str) else table.row
         if row is dict or row is tuple:
-            return self._open_table(name, lambda _: row, cast("_engine.Table[Any]", table)._declared)  # noqa: SLF001
+            return self._open_table(name, lambda _: row, cast("_engine.Table[Any]", table))
         if row is None or hasattr(row, "__generated__"):
             return opened(name)
         try:

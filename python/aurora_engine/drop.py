@@ -9,8 +9,8 @@ import re
 import shutil
 from pathlib import Path
 
-from aurora_engine.cluster import open as open_cluster
 from aurora_engine.exceptions import InvalidOption
+from aurora_engine.opening import open as open_cluster
 
 OF_NODE = re.compile(
     r"(identity|state|creating)(\.new)?|layers(\.list)?|blobs|log|manifest(-\d+|\.tmp)",

@@ -21,10 +21,11 @@ from aurora_engine.backup import (
     place_of,
     plan_of,
 )
-from aurora_engine.cluster import MIB, Cluster
+from aurora_engine.cluster import Cluster
 from aurora_engine.digest import digests
 from aurora_engine.exceptions import InvalidOption, OutsideWindow
 from aurora_engine.history import plain
+from aurora_engine.options import MIB
 from aurora_engine.progress import byte_progress
 
 

@@ -17,10 +17,9 @@ from __future__ import annotations
 import functools
 import importlib
 import inspect
-import itertools
 import keyword
 import typing
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, ClassVar, NoReturn, Protocol, Self, TypeAlias, TypeVar, cast, dataclass_transform
 
@@ -161,21 +160,6 @@ def is_model(cls: Any) -> bool:
 def model_schema(cls: type[Model], key: Key) -> Schema:
     """The schema of a table whose rows a pydantic model describes."""
     return _schema_of(cls, cls.__pydantic_fields__, key)
-
-
-def default_makers(cls: Any) -> dict[str, Callable[[], Any]]:
-    """What makes the default of each column of a row class or a model that has one other than ``None``."""
-    if is_model(cls):
-        return {
-            name: functools.partial(field.get_default, call_default_factory=True)
-            for name, field in cls.__pydantic_fields__.items()
-            if not field.is_required() and field.default is not None
-        }
-    return {
-        name: default.make if isinstance(default, Default) else itertools.repeat(default).__next__
-        for name, default in getattr(cls, "__defaults__", {}).items()
-        if default is not None
-    }
 
 
 def _make_init(cls: RowType, annotations: dict[str, Any]) -> Any:

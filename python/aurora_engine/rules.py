@@ -21,14 +21,15 @@
 from __future__ import annotations
 
 import datetime as dt
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, Literal
+from typing import TYPE_CHECKING, Any, Literal, cast
 
+from aurora_engine._engine import Expr
 from aurora_engine.exceptions import SchemaError
 
 if TYPE_CHECKING:
-    from aurora_engine._engine import Expr, Table
+    from aurora_engine._engine import Table
     from aurora_engine.rows import IndexColumn
 
 OnDelete = Literal["restrict", "cascade", "set null"]
@@ -99,6 +100,8 @@ def check(name: str, condition: Expr) -> Check:
 
     A row for which it is unknown, because a value is ``None``, passes, as in SQL.
     """
+    if not isinstance(cast("object", condition), Expr):
+        raise _wrong(f"check {name}", "condition", 'an expression, such as col("balance") >= 0', condition)
     return Check(name, condition)
 
 
@@ -133,7 +136,13 @@ def foreign_key(
 Constraint = Check | ForeignKey
 
 
-def extras(of: str, indexes: Sequence[IndexOn], constraints: Sequence[Constraint], auto: str | None) -> dict[str, Any]:
+def extras(
+    of: str,
+    indexes: Sequence[IndexOn],
+    constraints: Sequence[Constraint],
+    auto: str | None,
+    defaults: Mapping[str, Any],
+) -> dict[str, Any]:
     """What the engine takes: plain lists."""
     from aurora_engine.rows import index_parts  # noqa: PLC0415 - rows imports this module
 
@@ -152,6 +161,7 @@ def extras(of: str, indexes: Sequence[IndexOn], constraints: Sequence[Constraint
             if isinstance(one, ForeignKey)
         ],
         "auto": auto,
+        "defaults": [(column, value) for column, value in defaults.items() if value is not None],
     }
 
 

@@ -74,10 +74,34 @@ def plain_stream(data: Any, columns: Sequence[str]) -> Any:
     arrow = _library("pyarrow")
     levels = [name for name in data.index.names if name in columns and name not in data.columns]
     try:
-        return arrow.Table.from_pandas(data.reset_index(levels) if levels else data, preserve_index=False)
-    except (arrow.ArrowException, ValueError) as error:
+        data = data.reset_index(levels) if levels else data
+        return arrow.Table.from_pandas(data, preserve_index=False)
+    except (arrow.ArrowException, ValueError, OverflowError) as error:
         said = "; ".join(map(str, error.args))
-        raise StreamFailed(f"the data frame could not be read: {said}; nothing was loaded") from error
+        unread = StreamFailed(f"the data frame could not be read: {said}; nothing was loaded")
+        raise _odd_value(arrow, data) or unread from error
+
+
+def _odd_value(arrow: Any, frame: Any) -> StreamFailed | None:
+    """The first value of a pandas frame that makes no Arrow column with those above it."""
+
+    def fails(values: Any) -> bool:
+        try:
+            arrow.array(values, from_pandas=True)
+        except (arrow.ArrowException, ValueError, OverflowError):
+            return True
+        return False
+
+    def first_odd(values: Any) -> int:
+        return bisect.bisect_left(range(len(values) + 1), True, key=lambda rows: fails(values.iloc[:rows])) - 1
+
+    odd = [(first_odd(values), name, values) for name, values in frame.items() if fails(values)]
+    if not (odd := [found for found in odd if found[0] >= 0]):
+        return None
+    row, column, values = min(odd, key=lambda found: found[0])
+    expected, got = "a value that Arrow can hold, of the type of those above it", repr(values.iloc[row])
+    message = f'the data frame: row {row}, column "{column}": expected {expected}, got {got}; nothing was loaded'
+    return StreamFailed(message, row=row, column=column, expected=expected, got=got)
 
 
 def row_count(data: Any) -> int | None:

@@ -67,6 +67,13 @@ pub enum Alter {
         /// Its name.
         name: String,
     },
+    /// Another default for a column. No row changes.
+    SetDefault {
+        /// Its name.
+        name: String,
+        /// What it is where a row does not say; null for no default.
+        to: Value,
+    },
     /// Another name for the table.
     Rename {
         /// The name that it gets.
@@ -87,7 +94,7 @@ impl Alter {
             Alter::RenameColumn { name, to } => schema.with_name(name, to),
             Alter::WidenColumn { name, to } => schema.with_type(name, *to),
             Alter::Nullable { name } => schema.with_nullable(name, true),
-            Alter::Rename { .. } => Ok(schema.next_version()),
+            Alter::SetDefault { .. } | Alter::Rename { .. } => Ok(schema.next_version()),
         }
     }
 }
@@ -192,7 +199,12 @@ impl<V: Volume> Engine<V> {
         // Any row must go on to fit a leaf beside another: with the new columns, and with their initial values.
         first_layout(&table, self.geometry.page_bytes)?;
         self.check_initials(&table)?;
-        Ok(table.defined(before.version + 1, before.definition.clone())?)
+        let mut definition = before.definition.clone();
+        definition.forget_dropped_defaults(&table);
+        if let Alter::SetDefault { name, to } = change {
+            definition.set_default(&table, name, to)?;
+        }
+        Ok(table.defined(before.version + 1, definition)?)
     }
 
     /// A row of the largest size grows by the initial values when its leaf is upgraded, and must still fit a leaf.

@@ -570,6 +570,8 @@ pub struct TableSpec {
     pub references: Vec<ReferenceSpec>,
     /// The position of the column that is numbered where a row does not say.
     pub auto: Option<u16>,
+    /// Names of columns with their defaults. A table that is there already keeps its own.
+    pub defaults: Vec<(String, Value)>,
 }
 
 impl TableSpec {
@@ -581,6 +583,7 @@ impl TableSpec {
             checks: Vec::new(),
             references: Vec::new(),
             auto: None,
+            defaults: Vec::new(),
         }
     }
 }

@@ -12,13 +12,14 @@
 //! tag 3        the auto-increment column: column id u16
 //! tag 4        a foreign key: name | parent's name | on delete u8 | columns u16 | column ids u16
 //! tag 5        a table with foreign keys to this one: name
+//! tag 6        a default: column id u16 | type code u8 | parameter u16 | length u32 | value, of that type
 //! tag 32       statistics: at u64 | time u64 | rows u64 | columns u16 | columns
 //!   column     id u16 | type code u8 | parameter u16 | nulls u64 | distinct u64 | least | greatest: length u32 | value
 //! name         length u16 | UTF-8
 //! ```
 //! A tag that is not known belongs to a newer version: the table is not touched by this one.
 
-use aurora_page::{DataType, Lsn, ObjectId, PageId};
+use aurora_page::{DataType, Lsn, ObjectId, PageId, decode_value};
 
 use crate::error::EngineError;
 use crate::statistics::{ColumnStatistics, Statistics};
@@ -31,6 +32,7 @@ mod tag {
     pub const AUTO: u8 = 3;
     pub const REFERENCE: u8 = 4;
     pub const REFERENCED: u8 = 5;
+    pub const DEFAULT: u8 = 6;
     pub const STATISTICS: u8 = 32;
 }
 
@@ -107,6 +109,17 @@ pub struct ReferenceDef {
     pub columns: Vec<u16>,
 }
 
+/// What a column is where a row does not say.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct DefaultDef {
+    /// The column's id.
+    pub column: u16,
+    /// The type that the column had when it got the default; it may be a wider one by now.
+    pub data_type: DataType,
+    /// The encoded value; null for none.
+    pub value: Vec<u8>,
+}
+
 /// Everything of a table beside columns and key.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Definition {
@@ -120,6 +133,8 @@ pub struct Definition {
     pub references: Vec<ReferenceDef>,
     /// Names of the tables with foreign keys to this one, each once.
     pub referenced: Vec<String>,
+    /// Defaults, of a column one at the most.
+    pub defaults: Vec<DefaultDef>,
     /// What the last analysis has found.
     pub statistics: Option<Statistics>,
 }
@@ -148,6 +163,9 @@ impl Definition {
         }
         for name in &self.referenced {
             section(&mut out, tag::REFERENCED, |out| put_name(out, name));
+        }
+        for default in &self.defaults {
+            section(&mut out, tag::DEFAULT, |out| default.encode(out));
         }
         if let Some(statistics) = &self.statistics {
             section(&mut out, tag::STATISTICS, |out| statistics.encode(out));
@@ -185,10 +203,11 @@ impl Definition {
                     .references
                     .push(ReferenceDef::decode(&mut reader)?),
                 tag::REFERENCED => definition.referenced.push(reader.name("a table's name")?),
+                tag::DEFAULT => definition.defaults.push(DefaultDef::decode(&mut reader)?),
                 tag::STATISTICS => definition.statistics = Some(Statistics::decode(&mut reader)?),
                 other => {
                     let got = format!("tag {other}, of a newer version of aurora-engine");
-                    return Err(reader.wrong(offset, "a tag from 1 to 5, or 32", got));
+                    return Err(reader.wrong(offset, "a tag from 1 to 6, or 32", got));
                 }
             }
             if reader.offset != end {
@@ -308,6 +327,31 @@ impl ReferenceDef {
     }
 }
 
+impl DefaultDef {
+    fn encode(&self, out: &mut Vec<u8>) {
+        out.extend_from_slice(&self.column.to_le_bytes());
+        put_type(out, self.data_type);
+        out.extend_from_slice(&(self.value.len() as u32).to_le_bytes());
+        out.extend_from_slice(&self.value);
+    }
+
+    fn decode(reader: &mut Reader<'_>) -> Result<DefaultDef, EngineError> {
+        let (column, data_type) = (reader.u16("a column id")?, reader.data_type()?);
+        let offset = reader.offset;
+        let length = reader.u32("the length of a value")? as usize;
+        let value = reader.take(length, "a value")?.to_vec();
+        if decode_value(data_type, &value).is_none() {
+            let expected = format!("a value of type {data_type}");
+            return Err(reader.wrong(offset, &expected, format!("{length} other bytes")));
+        }
+        Ok(DefaultDef {
+            column,
+            data_type,
+            value,
+        })
+    }
+}
+
 impl Statistics {
     fn encode(&self, out: &mut Vec<u8>) {
         out.extend_from_slice(&self.at.0.to_le_bytes());
@@ -316,8 +360,7 @@ impl Statistics {
         out.extend_from_slice(&(self.columns.len() as u16).to_le_bytes());
         for column in &self.columns {
             out.extend_from_slice(&column.column.to_le_bytes());
-            out.push(column.data_type.code());
-            out.extend_from_slice(&column.data_type.param().to_le_bytes());
+            put_type(out, column.data_type);
             out.extend_from_slice(&column.nulls.to_le_bytes());
             out.extend_from_slice(&column.distinct.to_le_bytes());
             for bound in [&column.bounds.0, &column.bounds.1] {
@@ -346,12 +389,7 @@ impl Statistics {
 impl ColumnStatistics {
     fn decode(reader: &mut Reader<'_>) -> Result<ColumnStatistics, EngineError> {
         let column = reader.u16("a column id")?;
-        let offset = reader.offset;
-        let (code, param) = (reader.u8("a type code")?, reader.u16("a type parameter")?);
-        let data_type = DataType::from_code(code, param).ok_or_else(|| {
-            let got = format!("code {code}, parameter {param}");
-            reader.wrong(offset, "a known type", got)
-        })?;
+        let data_type = reader.data_type()?;
         let nulls = reader.u64("a number of nulls")?;
         let distinct = reader.u64("a number of values")?;
         let mut bound = || {
@@ -376,6 +414,11 @@ fn section(out: &mut Vec<u8>, tag: u8, content: impl FnOnce(&mut Vec<u8>)) {
     content(out);
     let length = (out.len() - start - 4) as u32;
     out[start..start + 4].copy_from_slice(&length.to_le_bytes());
+}
+
+fn put_type(out: &mut Vec<u8>, data_type: DataType) {
+    out.push(data_type.code());
+    out.extend_from_slice(&data_type.param().to_le_bytes());
 }
 
 fn put_name(out: &mut Vec<u8>, name: &str) {
@@ -438,6 +481,15 @@ impl<'a> Reader<'a> {
             flags if flags <= max => Ok(flags),
             other => Err(self.wrong(offset, expected, other.to_string())),
         }
+    }
+
+    fn data_type(&mut self) -> Result<DataType, EngineError> {
+        let offset = self.offset;
+        let (code, param) = (self.u8("a type code")?, self.u16("a type parameter")?);
+        DataType::from_code(code, param).ok_or_else(|| {
+            let got = format!("code {code}, parameter {param}");
+            self.wrong(offset, "a known type", got)
+        })
     }
 
     fn name(&mut self, expected: &str) -> Result<String, EngineError> {
@@ -506,6 +558,11 @@ mod tests {
                 columns: vec![3],
             }],
             referenced: vec!["child".to_owned()],
+            defaults: vec![DefaultDef {
+                column: 3,
+                data_type: DataType::Int16,
+                value: vec![0, 7, 0],
+            }],
             statistics: Some(Statistics {
                 at: Lsn(9),
                 time_us: 10,
@@ -558,7 +615,7 @@ mod tests {
             let shorter = Definition::decode("t", &bytes[..cut]);
             // A cut between two sections leaves a definition with fewer of them.
             if let Ok(shorter) = shorter {
-                assert!(shorter.referenced.is_empty());
+                assert!(shorter.defaults.is_empty());
             }
         }
         assert!(Definition::decode("t", &[]).is_err());

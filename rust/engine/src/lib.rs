@@ -55,6 +55,7 @@ mod commit;
 mod conflicts;
 mod constraints;
 mod cursor;
+mod defaults;
 mod definition;
 mod derive;
 mod edit;
@@ -98,7 +99,7 @@ pub use catalogue::{TABLE_NAME_BYTES_MAX, TableSpec};
 pub use constraints::{Check, CheckSpec, Reference, ReferenceSpec};
 pub use cursor::{Block, Cursor, RangeSpec};
 pub use definition::{
-    CheckDef, Definition, IndexDef, IndexPart, IndexState, OnDelete, ReferenceDef,
+    CheckDef, DefaultDef, Definition, IndexDef, IndexPart, IndexState, OnDelete, ReferenceDef,
 };
 pub use engine::{Engine, EngineConfig};
 pub use error::{Attempt, EngineError, ErrorClass, Stop};

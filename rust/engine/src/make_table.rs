@@ -46,6 +46,9 @@ impl Edit<'_> {
             definition.checks.push(Check::def_of(&table, check)?);
         }
         definition.auto = spec.auto.map(|auto| check_auto(&table, auto)).transpose()?;
+        for (column, value) in &spec.defaults {
+            definition.set_default(&table, column, value)?;
+        }
         let indexes = spec.indexes.iter().cloned();
         let indexes = indexes.chain(spec.references.iter().map(index_for));
         for (index, number) in indexes.zip(1..) {

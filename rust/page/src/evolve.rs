@@ -86,7 +86,7 @@ pub fn widens(from: DataType, to: DataType) -> bool {
 
 /// A value of a column of type `from` in one of type `to`, which is the same type or one that it [`widens`] to.
 #[inline]
-pub(crate) fn widen(value: ValueRef<'_>, from: DataType, to: DataType) -> ValueRef<'_> {
+pub fn widen(value: ValueRef<'_>, from: DataType, to: DataType) -> ValueRef<'_> {
     match (value, from, to) {
         (ValueRef::Float32(value), _, DataType::Float64) => ValueRef::Float64(f64::from(value)),
         (
@@ -234,7 +234,8 @@ impl Schema {
         next
     }
 
-    fn find(&self, name: &str) -> Result<usize, EvolveError> {
+    /// The place of a column that is to be changed.
+    pub fn find(&self, name: &str) -> Result<usize, EvolveError> {
         self.column_index(name).ok_or_else(|| {
             let names = self
                 .columns()

@@ -14,6 +14,7 @@ use pyo3::intern;
 use pyo3::prelude::*;
 use pyo3::types::PyDict;
 
+use crate::arguments;
 use crate::cluster::Cluster;
 use crate::commit::PyCommit;
 use crate::db::Db;
@@ -111,7 +112,7 @@ impl Aio {
         py: Python<'_>,
         isolation: &str,
         read_only: bool,
-        token: Option<String>,
+        #[pyo3(from_py_with = arguments::token_if_any)] token: Option<String>,
         lock_timeout: LockTimeout,
     ) -> PyResult<AsyncTransaction> {
         let options = Options::new(py, isolation, read_only, lock_timeout)?;
@@ -149,7 +150,7 @@ impl Aio {
     fn get_many<'py>(
         &self,
         py: Python<'py>,
-        table: &Bound<'py, PyTable>,
+        #[pyo3(from_py_with = arguments::table)] table: &Bound<'py, PyTable>,
         keys: &Bound<'py, PyAny>,
         columns: Option<&Bound<'py, PyAny>>,
     ) -> PyResult<Bound<'py, PyAny>> {
@@ -317,7 +318,7 @@ impl AsyncTransaction {
     fn get_many<'py>(
         &self,
         py: Python<'py>,
-        table: &Bound<'py, PyTable>,
+        #[pyo3(from_py_with = arguments::table)] table: &Bound<'py, PyTable>,
         keys: &Bound<'py, PyAny>,
         columns: Option<&Bound<'py, PyAny>>,
     ) -> PyResult<Bound<'py, PyAny>> {
@@ -330,7 +331,7 @@ impl AsyncTransaction {
     fn insert<'py>(
         &self,
         py: Python<'py>,
-        table: &Bound<'py, PyTable>,
+        #[pyo3(from_py_with = arguments::table)] table: &Bound<'py, PyTable>,
         row: &Bound<'py, PyAny>,
     ) -> PyResult<Bound<'py, PyAny>> {
         self.run(py, || Insert::new(&self.0.core.table(table)?, row))
@@ -340,7 +341,7 @@ impl AsyncTransaction {
     fn upsert<'py>(
         &self,
         py: Python<'py>,
-        table: &Bound<'py, PyTable>,
+        #[pyo3(from_py_with = arguments::table)] table: &Bound<'py, PyTable>,
         row: &Bound<'py, PyAny>,
     ) -> PyResult<Bound<'py, PyAny>> {
         self.run(py, || Upsert::new(&self.0.core.table(table)?, row))
@@ -350,7 +351,7 @@ impl AsyncTransaction {
     fn insert_many<'py>(
         &self,
         py: Python<'py>,
-        table: &Bound<'py, PyTable>,
+        #[pyo3(from_py_with = arguments::table)] table: &Bound<'py, PyTable>,
         rows: &Bound<'py, PyAny>,
     ) -> PyResult<Bound<'py, PyAny>> {
         self.run(py, || WriteMany::insert(&self.0.core.table(table)?, rows))
@@ -360,7 +361,7 @@ impl AsyncTransaction {
     fn upsert_many<'py>(
         &self,
         py: Python<'py>,
-        table: &Bound<'py, PyTable>,
+        #[pyo3(from_py_with = arguments::table)] table: &Bound<'py, PyTable>,
         rows: &Bound<'py, PyAny>,
     ) -> PyResult<Bound<'py, PyAny>> {
         self.run(py, || WriteMany::upsert(&self.0.core.table(table)?, rows))
@@ -371,7 +372,7 @@ impl AsyncTransaction {
     fn update<'py>(
         &self,
         py: Python<'py>,
-        table: &Bound<'py, PyTable>,
+        #[pyo3(from_py_with = arguments::table)] table: &Bound<'py, PyTable>,
         key: &Bound<'py, PyAny>,
         changes: Option<&Bound<'py, PyDict>>,
     ) -> PyResult<Bound<'py, PyAny>> {
@@ -382,7 +383,7 @@ impl AsyncTransaction {
     fn delete<'py>(
         &self,
         py: Python<'py>,
-        table: &Bound<'py, PyTable>,
+        #[pyo3(from_py_with = arguments::table)] table: &Bound<'py, PyTable>,
         key: &Bound<'py, PyAny>,
     ) -> PyResult<Bound<'py, PyAny>> {
         self.run(py, || Delete::new(&self.0.core.table(table)?, key))
@@ -448,7 +449,7 @@ impl AsyncTransaction {
     #[pyo3(signature = (table, from_, r#where=None))]
     fn restore_rows<'py>(
         slf: &Bound<'py, Self>,
-        table: &Bound<'py, PyTable>,
+        #[pyo3(from_py_with = arguments::table)] table: &Bound<'py, PyTable>,
         from_: &Bound<'py, PyAny>,
         r#where: Option<&Bound<'py, PyAny>>,
     ) -> PyResult<Bound<'py, PyAny>> {
@@ -468,22 +469,34 @@ impl AsyncTransaction {
 
     /// A place to which the transaction can be rolled back: `async with tx.savepoint()`.
     #[pyo3(signature = (name=None))]
-    fn savepoint(&self, py: Python<'_>, name: Option<String>) -> PyResult<AsyncSavepoint> {
+    fn savepoint(
+        &self,
+        py: Python<'_>,
+        #[pyo3(from_py_with = arguments::savepoint_if_any)] name: Option<String>,
+    ) -> PyResult<AsyncSavepoint> {
         self.check_idle(py)?;
         AsyncSavepoint::new(py, &self.0, name)
     }
 
     /// Takes back what was changed since the newest savepoint of this name. The savepoint stays.
-    fn rollback_to<'py>(&self, py: Python<'py>, name: &str) -> PyResult<Bound<'py, PyAny>> {
+    fn rollback_to<'py>(
+        &self,
+        py: Python<'py>,
+        #[pyo3(from_py_with = arguments::savepoint)] name: String,
+    ) -> PyResult<Bound<'py, PyAny>> {
         self.check_idle(py)?;
-        savepoint::rollback_to(py, &self.0.core, name)?;
+        savepoint::rollback_to(py, &self.0.core, &name)?;
         Ready::nothing(py)
     }
 
     /// Forgets the newest savepoint of this name, and those made after it; the changes stay.
-    fn release<'py>(&self, py: Python<'py>, name: &str) -> PyResult<Bound<'py, PyAny>> {
+    fn release<'py>(
+        &self,
+        py: Python<'py>,
+        #[pyo3(from_py_with = arguments::savepoint)] name: String,
+    ) -> PyResult<Bound<'py, PyAny>> {
         self.check_idle(py)?;
-        savepoint::release(py, &self.0.core, name)?;
+        savepoint::release(py, &self.0.core, &name)?;
         Ready::nothing(py)
     }
 

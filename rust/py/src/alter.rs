@@ -6,9 +6,10 @@ use pyo3::prelude::*;
 use std::sync::Arc;
 
 use crate::cluster::Cluster;
-use crate::errors::Raise;
+use crate::errors::{Raise, in_table};
 use crate::failure::raise;
-use crate::from_py::to_value;
+use crate::from_py::{is_null, to_value};
+use crate::index::no_column;
 use crate::schema::parse_type;
 
 type Altered = (Arc<Table>, Option<Commit>);
@@ -63,6 +64,27 @@ pub fn add_column(
         initial,
     };
     alter(py, cluster, table, &change)
+}
+
+/// Another default for a column; `None` for none.
+#[pyfunction]
+pub fn set_default(
+    py: Python<'_>,
+    cluster: &Cluster,
+    table: &str,
+    column: &str,
+    default: &Bound<'_, PyAny>,
+) -> PyResult<()> {
+    let schema = &cluster.find_table(py, table)?.schema;
+    let index = schema.column_index(column);
+    let index = index.ok_or_else(|| no_column(py, table, schema, column))?;
+    let to = match is_null(default) {
+        true => Value::Null,
+        false => to_value(&schema.columns()[index], default)
+            .map_err(|error| in_table(py, error, table, None))?,
+    };
+    let name = column.to_owned();
+    alter(py, cluster, table, &Alter::SetDefault { name, to })
 }
 
 /// One column less.

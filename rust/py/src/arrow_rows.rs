@@ -56,9 +56,7 @@ impl<'t> LeftOut<'t> {
     pub fn fill(&self, py: Python<'_>, row: &mut [Value], number: u64) -> PyResult<()> {
         let table = self.table;
         for &index in &self.defaulted {
-            let made = table.default(py, index);
-            let value = made.and_then(|made| table.value(index, &table.columns()[index], &made));
-            row[index] = value.map_err(|error| {
+            row[index] = table.default(py, index).map_err(|error| {
                 in_table(py, at_row(py, error, number), &table.table.name, None)
             })?;
         }

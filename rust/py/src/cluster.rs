@@ -12,10 +12,12 @@ use parking_lot::Mutex;
 use pyo3::prelude::*;
 use pyo3::types::{PyDict, PyList, PyType};
 
+use crate::arguments;
 use crate::backup;
 use crate::choice::{mode_name, parse_mode};
 use crate::commit::PyCommit;
 use crate::db::{Db, Engine, interruptible};
+use crate::defaults::Declared;
 use crate::errors::{Raise, describe, invalid_option, is_a};
 use crate::failure::raise;
 use crate::from_py::datetime_us;
@@ -191,7 +193,7 @@ impl Cluster {
         py: Python<'_>,
         name: &str,
         schema: &Bound<'_, PySchema>,
-        classes: (Bound<'_, PyType>, Bound<'_, PyType>),
+        classes: (Bound<'_, PyType>, Declared<'_>),
         exist_ok: bool,
         extras: Extras,
     ) -> PyResult<PyTable> {
@@ -215,19 +217,19 @@ impl Cluster {
     /// A table with rows of the class that `class_of` gives for its schema. The definition is looked for once: between two
     /// looks another thread may alter it, and the class would describe other columns than the handle reads.
     #[pyo3(signature = (name, class_of, declared))]
-    fn _open_table(
+    fn _open_table<'py>(
         &self,
-        py: Python<'_>,
+        py: Python<'py>,
         name: &str,
-        class_of: &Bound<'_, PyAny>,
-        declared: Option<&Bound<'_, PyType>>,
+        class_of: &Bound<'py, PyAny>,
+        declared: Option<Declared<'py>>,
     ) -> PyResult<PyTable> {
         let branch = self.db.cluster(py)?.engine().branch();
         let table = self.find_table(py, name)?;
         let schema = PySchema(Arc::new(table.schema.clone()));
         let class = class_of.call1((schema,))?.cast_into::<PyType>()?;
-        let declared = declared.unwrap_or(&class);
-        PyTable::new(self.db.clone(), table, &class, declared, branch)
+        let declared = declared.unwrap_or_else(|| Declared::Class(class.clone()));
+        PyTable::new(self.db.clone(), table, &class, &declared, branch)
     }
 
     /// Removes a table and gives its space free.
@@ -254,7 +256,7 @@ impl Cluster {
         py: Python<'_>,
         isolation: &str,
         read_only: bool,
-        token: Option<String>,
+        #[pyo3(from_py_with = arguments::token_if_any)] token: Option<String>,
         lock_timeout: LockTimeout,
     ) -> PyResult<Transaction> {
         let options = Options::new(py, isolation, read_only, lock_timeout)?;
@@ -295,7 +297,7 @@ impl Cluster {
     pub fn get_many<'py>(
         &self,
         py: Python<'py>,
-        table: &Bound<'py, PyTable>,
+        #[pyo3(from_py_with = arguments::table)] table: &Bound<'py, PyTable>,
         keys: &Bound<'py, PyAny>,
         columns: Option<&Bound<'py, PyAny>>,
     ) -> PyResult<Bound<'py, PyList>> {
@@ -373,7 +375,12 @@ impl Cluster {
     }
 
     /// The commit that was made with a token, if one was in the last 24 hours.
-    fn committed(&self, py: Python<'_>, token: &str) -> PyResult<Option<PyCommit>> {
+    fn committed(
+        &self,
+        py: Python<'_>,
+        #[pyo3(from_py_with = arguments::token)] token: String,
+    ) -> PyResult<Option<PyCommit>> {
+        let token = token.as_str();
         let cluster = self.db.cluster(py)?;
         let found = loop {
             let status = |engine: &Engine| match engine.token_status(token) {
@@ -415,7 +422,7 @@ impl Cluster {
     fn _load(
         &self,
         py: Python<'_>,
-        table: &Bound<'_, PyTable>,
+        #[pyo3(from_py_with = arguments::table)] table: &Bound<'_, PyTable>,
         parts: &Bound<'_, PyAny>,
         report: &Bound<'_, PyAny>,
         sort: Option<bool>,
@@ -475,6 +482,12 @@ impl Cluster {
         let cluster = self.db.cluster(py)?;
         py.detach(|| cluster.remove_node(node))
             .map_err(|error| raise(py, error))
+    }
+
+    /// Name, tier and class of each replica that belongs to the cluster.
+    fn _kept_replicas(&self, py: Python<'_>) -> PyResult<Vec<(String, u8, String)>> {
+        let kept = self.db.cluster(py)?.kept_replicas().into_iter();
+        Ok(kept.map(|it| (it.name, it.tier, it.class)).collect())
     }
 
     fn _backup_status<'py>(&self, py: Python<'py>) -> PyResult<Option<Bound<'py, PyDict>>> {
@@ -712,7 +725,7 @@ impl Cluster {
         Instance::new(self.db.clone(), instance)
     }
 
-    fn find_table(&self, py: Python<'_>, name: &str) -> PyResult<Arc<aurora_engine::Table>> {
+    pub fn find_table(&self, py: Python<'_>, name: &str) -> PyResult<Arc<aurora_engine::Table>> {
         let found = self
             .db
             .call(py, |engine| engine.table(name, engine.readable()))?;

@@ -14,8 +14,10 @@ use pyo3::intern;
 use pyo3::prelude::*;
 use pyo3::types::PyType;
 
+use crate::arguments;
 use crate::cluster::Cluster;
 use crate::db::{Db, Engine};
+use crate::defaults::Declared;
 use crate::errors::{Raise, invalid_option};
 
 use crate::schema::PySchema;
@@ -32,7 +34,10 @@ pub fn check_owner(db: &Db, table: &Bound<'_, PyTable>) -> PyResult<()> {
 
 /// The same for what is asked for by the name that the handle has.
 #[pyfunction(name = "check_owner")]
-pub fn check_owner_of(cluster: &Cluster, table: &Bound<'_, PyTable>) -> PyResult<()> {
+pub fn check_owner_of(
+    cluster: &Cluster,
+    #[pyo3(from_py_with = arguments::table)] table: &Bound<'_, PyTable>,
+) -> PyResult<()> {
     check_owner(&cluster.db, table)
 }
 
@@ -139,11 +144,11 @@ fn successor<'py>(
     let class = class_for(py, this, &definition)?;
     let is_kept = class.is(this.shape.class(py));
     let declared = if is_kept {
-        this.declared.bind(py)
+        Declared::Before(table.clone())
     } else {
-        &class
+        Declared::Class(class.clone())
     };
-    let mut handle = PyTable::new(this.db.clone(), definition, &class, declared, branch)?;
+    let mut handle = PyTable::new(this.db.clone(), definition, &class, &declared, branch)?;
     if is_kept {
         handle.described = this.described.clone();
     }

@@ -14,13 +14,29 @@ use crate::to_py::EPOCH_ORDINAL;
 
 /// The value of an object in a column.
 pub fn to_value(column: &Column, object: &Bound<'_, PyAny>) -> PyResult<Value> {
-    if object.is_none() {
-        return if column.nullable {
-            Ok(Value::Null)
-        } else {
-            Err(null(column, object))
-        };
+    if !object.is_none() {
+        match of_type(column, object) {
+            Err(_) if is_null(object) => {}
+            value => return value,
+        }
     }
+    match column.nullable {
+        true => Ok(Value::Null),
+        false => Err(null(column, object)),
+    }
+}
+
+/// Whether an object stands for null: `None`, or what the rows of a pandas frame have in its place.
+pub fn is_null(object: &Bound<'_, PyAny>) -> bool {
+    if object.is_exact_instance_of::<PyInt>() || object.is_exact_instance_of::<PyString>() {
+        return false;
+    }
+    // Told by their names: pandas is no dependency.
+    let is_missing = |name: Bound<'_, PyString>| name == "NaTType" || name == "NAType";
+    object.is_none() || object.get_type().name().is_ok_and(is_missing)
+}
+
+fn of_type(column: &Column, object: &Bound<'_, PyAny>) -> PyResult<Value> {
     match column.data_type {
         DataType::Int8 | DataType::Int16 | DataType::Int32 | DataType::Int64 => {
             int(column, object).map(Value::Int)
@@ -87,10 +103,10 @@ pub fn push_key_part(
         encode_part(out, column.data_type, value, column.nullable, descending)
     };
     match column.data_type {
-        DataType::Int64 | DataType::Int32 if !object.is_none() => {
+        DataType::Int64 | DataType::Int32 if object.is_exact_instance_of::<PyInt>() => {
             push(ValueRef::Int(int(column, object)?))
         }
-        DataType::Text if !object.is_none() => push(ValueRef::Text(text(column, object)?)),
+        DataType::Text if object.is_instance_of::<PyString>() => push(ValueRef::Text(text(column, object)?)),
         _ => push(to_value(column, object)?.as_ref()),
     }
     Ok(())

@@ -11,12 +11,13 @@ use aurora_scan::expr::{ColumnName, Expr as Tree};
 use pyo3::prelude::*;
 use pyo3::types::PyTuple;
 
+use crate::arguments::{self, wrong_type};
 use crate::cluster::Cluster;
 use crate::db::{Db, Engine, Tried, interruptible};
-use crate::errors::{Raise, describe, invalid_option, is_a};
+use crate::errors::{Raise, describe, in_table, invalid_option, is_a};
 use crate::expr::{Expr, raise_expr};
 use crate::fork::ForkSafe;
-use crate::from_py::push_key_part;
+use crate::from_py::{is_null, push_key_part, to_value};
 use crate::ops::{Get, GetForUpdate, LongValues, Operation, found};
 use crate::signals::check_interrupted;
 use crate::table::{Part, PyTable};
@@ -160,6 +161,8 @@ pub struct IndexGet {
     table: Py<PyTable>,
     index: Arc<Index>,
     key: KeyBuf,
+    /// One of the values is `None`. Any number of rows may have that, so it is no row's own, as in SQL.
+    has_null: bool,
     part: Part,
     long: LongValues,
 }
@@ -177,6 +180,10 @@ impl IndexGet {
             table: table.clone().unbind(),
             index: index.index.clone(),
             key: index.exact(key)?,
+            has_null: match key.cast::<PyTuple>() {
+                Ok(values) => values.iter_borrowed().any(|value| is_null(&value)),
+                Err(_) => is_null(key),
+            },
             long: LongValues::default(),
         })
     }
@@ -192,6 +199,7 @@ impl Operation for IndexGet {
         let (table, part) = (self.table.get(), self.part.as_deref());
         let index = engine.index_as(txn, &table.table, &self.index)?;
         let row = engine.index_get(txn, &table.table, &index, &self.key)?;
+        let row = row.filter(|_| !self.has_null);
         found(py, engine, txn, table, part, row, &mut self.long)
     }
 }
@@ -274,7 +282,7 @@ impl IndexLock {
     fn lock(&mut self, engine: &Engine, txn: &mut Txn) -> Tried<Option<RowView>> {
         let (table, index) = (&self.get.table.get().table, &self.get.index);
         let spec = index.range_of(table, &self.get.key)?;
-        while self.row.is_none() {
+        while self.row.is_none() && !self.get.has_null {
             let (cursor, began) = self.cursor.get_or_insert_with(|| {
                 let cursor = LockingCursor::new(table.clone(), spec.clone(), self.waiting);
                 (
@@ -317,17 +325,8 @@ impl Operation for LockBy {
 
 /// The table that is read in the order of its key.
 pub fn table_of<'a, 'py>(of: &'a Bound<'py, PyAny>) -> PyResult<&'a Bound<'py, PyTable>> {
-    of.cast::<PyTable>().map_err(|_| {
-        let (expected, got) = ("a table or an index", describe(of));
-        Raise::new(
-            of.py(),
-            "TypeMismatch",
-            format!("expected {expected}, got {got}"),
-        )
-        .with("expected", expected)
-        .with("got", got)
-        .err()
-    })
+    of.cast::<PyTable>()
+        .map_err(|_| wrong_type("table", "a table or an index", of))
 }
 
 /// What a range goes over.
@@ -385,7 +384,7 @@ const STEPS: usize = 16;
 pub fn create_index(
     py: Python<'_>,
     cluster: &Bound<'_, Cluster>,
-    table: &Bound<'_, PyTable>,
+    #[pyo3(from_py_with = arguments::table)] table: &Bound<'_, PyTable>,
     name: String,
     columns: Vec<(IndexColumn, bool)>,
     unique: bool,
@@ -459,7 +458,7 @@ pub fn drive<T: Send>(
 pub fn drop_index(
     py: Python<'_>,
     cluster: &Bound<'_, Cluster>,
-    table: &Bound<'_, PyTable>,
+    #[pyo3(from_py_with = arguments::table)] table: &Bound<'_, PyTable>,
     name: &str,
 ) -> PyResult<()> {
     let db = &cluster.get().db;
@@ -591,6 +590,9 @@ pub struct Extras {
     /// The auto-increment column.
     #[pyo3(item)]
     auto: Option<String>,
+    /// Names of columns with their defaults.
+    #[pyo3(item)]
+    defaults: Vec<(String, Py<PyAny>)>,
 }
 
 impl Extras {
@@ -616,7 +618,16 @@ impl Extras {
                 on_delete: on_delete_of(py, on_delete)?,
             })
         };
+        let default = |(name, value): &(String, Py<PyAny>)| {
+            let column = &schema.columns()[usize::from(place(name)?)];
+            let value = to_value(column, value.bind(py));
+            Ok((
+                name.clone(),
+                value.map_err(|error| in_table(py, error, table, None))?,
+            ))
+        };
         Ok(TableSpec {
+            defaults: self.defaults.iter().map(default).collect::<PyResult<_>>()?,
             schema: schema.clone(),
             indexes: self.indexes.iter().map(index).collect::<PyResult<_>>()?,
             checks: self.checks.iter().map(check).collect(),

@@ -111,7 +111,7 @@ fn each<'py>(
     Ok(())
 }
 
-/// By column name. What is missing is numbered, has the default of the row class, or is null.
+/// By column name. What is missing is numbered, has its default, or is null.
 fn of_dict(table: &PyTable, row: &Bound<'_, PyDict>, values: &mut Vec<Value>) -> PyResult<()> {
     let py = row.py();
     let mut found = 0;
@@ -119,13 +119,13 @@ fn of_dict(table: &PyTable, row: &Bound<'_, PyDict>, values: &mut Vec<Value>) ->
         let value = match row.get_item(table.shape.name(py, index))? {
             Some(value) => {
                 found += 1;
-                value
+                table.value(index, column, &value)?
             }
             // A name that is misspelt says more than the column that it leaves without a value.
             None => (table.default(py, index))
                 .map_err(|error| check_names(table, row).err().unwrap_or(error))?,
         };
-        values.push(table.value(index, column, &value)?);
+        values.push(value);
     }
     match found == row.len() {
         true => Ok(()),

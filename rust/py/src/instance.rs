@@ -8,6 +8,7 @@ use aurora_runtime::{Choose, Connection};
 use pyo3::prelude::*;
 use pyo3::types::{PyDict, PyList};
 
+use crate::arguments;
 use crate::cluster::{lsn_of, moment_of, within_window};
 use crate::db::{Db, interruptible};
 use crate::definition::readable_on;
@@ -165,7 +166,7 @@ impl Instance {
     fn get_many<'py>(
         &self,
         py: Python<'py>,
-        table: &Bound<'py, PyTable>,
+        #[pyo3(from_py_with = arguments::table)] table: &Bound<'py, PyTable>,
         keys: &Bound<'py, PyAny>,
         columns: Option<&Bound<'py, PyAny>>,
     ) -> PyResult<Bound<'py, PyList>> {

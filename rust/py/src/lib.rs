@@ -17,14 +17,15 @@
 //! | `aio`, `pending`, `in_flight`, `ready` | the same for event loops |
 //! | `txn`, `ops`, `many`, `waiting` | what transactions do, written once for both |
 //! | `db`, `lock`, `fork`, `allocator` | trying, waiting, signals, forks, memory |
-//! | `shape`, `input`, `to_py`, `from_py`, `pytypes`, `schema`, `expr`, `expr_functions` | rows, values and keys across the border |
-//! | `alter`, `definition` | tables whose columns change |
+//! | `arguments`, `shape`, `input`, `to_py`, `from_py`, `pytypes`, `schema`, `expr`, `expr_functions` | rows, values and keys across the border |
+//! | `alter`, `definition`, `defaults` | tables whose columns change |
 //! | `errors`, `failure`, `status`, `commit` | what is reported |
 
 mod aio;
 mod allocator;
 mod alter;
 mod answer;
+mod arguments;
 mod arrow_rows;
 mod attach;
 mod backup;
@@ -36,6 +37,7 @@ mod cluster;
 mod commit;
 mod constrain;
 mod db;
+mod defaults;
 mod definition;
 mod errors;
 mod explain;
@@ -91,7 +93,7 @@ mod _engine {
     use super::aio::{Aio, AsyncRowIterator, AsyncTransaction};
     #[pymodule_export]
     use super::alter::{
-        add_column, drop_column, rename_column, rename_table, truncate, widen_column,
+        add_column, drop_column, rename_column, rename_table, set_default, truncate, widen_column,
     };
     #[pymodule_export]
     use super::backup::{backups, copy_snapshot, explain_restore};

@@ -7,6 +7,7 @@ use aurora_page::Value;
 use aurora_scan::{BatchRows, FromArrowError};
 use pyo3::intern;
 use pyo3::prelude::*;
+use pyo3::types::{PyDict, PyString};
 
 use crate::arrow_rows::LeftOut;
 use crate::db::{Engine, Tried};
@@ -63,7 +64,15 @@ impl WriteMany {
 
     fn take_objects(&mut self, table: &PyTable, objects: &Bound<'_, PyAny>) -> PyResult<()> {
         let py = objects.py();
-        let iterator = objects.try_iter().map_err(|_| no_rows(table, objects))?;
+        let iterator = match objects.try_iter() {
+            // These are iterables too, of characters or of the names of one row's columns.
+            Ok(rows)
+                if !objects.is_instance_of::<PyString>() && !objects.is_instance_of::<PyDict>() =>
+            {
+                rows
+            }
+            _ => return Err(no_rows(table, objects)),
+        };
         for (index, object) in iterator.enumerate() {
             let at = |error| in_table(py, at_row(py, error, index as u64), &table.table.name, None);
             let object = object?;
@@ -130,7 +139,10 @@ impl WriteMany {
 }
 
 fn no_rows(table: &PyTable, objects: &Bound<'_, PyAny>) -> PyErr {
-    let (expected, got) = ("an iterable of rows or an Arrow stream", describe(objects));
+    let (expected, got) = (
+        "an iterable of rows or an Arrow stream (load reads files)",
+        describe(objects),
+    );
     let message = format!(
         "table {:?}: expected {expected}, got {got}",
         table.table.name

@@ -7,11 +7,11 @@ use aurora_engine::Table;
 use aurora_page::{Column, DataType, KEY_BYTES_MAX, KeyBuf, Schema, Value};
 use aurora_scan::expr::BoundExpr;
 use parking_lot::Mutex;
-use pyo3::intern;
 use pyo3::prelude::*;
 use pyo3::types::{PyDict, PyList, PyString, PyTuple, PyType};
 
 use crate::db::Db;
+use crate::defaults::{ColumnDefault, Declared};
 use crate::errors::{Raise, describe, invalid_option, is_a};
 use crate::expr::Expr;
 use crate::from_py::{push_key_part, to_value};
@@ -27,29 +27,14 @@ pub struct PyTable {
     pub shape: RowShape,
     /// The schema that the row class describes: the table's, or one that allows more nulls.
     pub described: Arc<Schema>,
-    /// The class whose defaults it has: that of its rows, or the one that was given for dicts or tuples.
-    pub declared: Py<PyType>,
-    /// For each column, what makes its default.
-    defaults: Vec<Option<Py<PyAny>>>,
+    /// Of each column.
+    pub defaults: Vec<ColumnDefault>,
     /// The branch of the volume on which the definition was found.
     pub branch: AtomicU64,
     /// Handles like this one for definitions that came later.
     pub successors: Mutex<Vec<Py<PyTable>>>,
     /// Shapes of some of the columns, as they were asked for lately.
     parts: Mutex<Vec<Arc<RowShape>>>,
-}
-
-/// The column that is numbered has none, whatever a class says.
-fn defaults_of(class: &Bound<'_, PyType>, table: &Table) -> PyResult<Vec<Option<Py<PyAny>>>> {
-    let py = class.py();
-    let rows = py.import(intern!(py, "aurora_engine.rows"))?;
-    let makers = rows.call_method1(intern!(py, "default_makers"), (class,))?;
-    let makers = makers.cast::<PyDict>()?;
-    let of = |(index, column): (u16, &Column)| {
-        let make = makers.get_item(&column.name)?.map(Bound::unbind);
-        Ok(make.filter(|_| table.auto != Some(index)))
-    };
-    (0..).zip(table.schema.columns()).map(of).collect()
 }
 
 /// Parts whose shapes are kept.
@@ -73,9 +58,10 @@ impl PyTable {
         table.get().shape.class(slf.py()).clone()
     }
 
-    #[getter]
-    fn _declared(&self, py: Python<'_>) -> Py<PyType> {
-        self.declared.clone_ref(py)
+    /// The defaults that are kept with it, as they are now.
+    #[getter(defaults)]
+    fn stored_defaults<'py>(slf: &Bound<'py, PyTable>) -> PyResult<Bound<'py, PyDict>> {
+        crate::defaults::stored(slf.py(), &*PyTable::head(slf)?)
     }
 
     fn _batches(
@@ -127,7 +113,7 @@ impl PyTable {
         db: Arc<Db>,
         table: Arc<Table>,
         class: &Bound<'_, PyType>,
-        declared: &Bound<'_, PyType>,
+        declared: &Declared<'_>,
         branch: u64,
     ) -> PyResult<PyTable> {
         let shape = RowShape::new(class, &table.schema)?;
@@ -135,8 +121,7 @@ impl PyTable {
         let (branch, successors) = (AtomicU64::new(branch), Mutex::default());
         let parts = Mutex::default();
         Ok(PyTable {
-            declared: declared.clone().unbind(),
-            defaults: defaults_of(declared, &table)?,
+            defaults: declared.defaults(&table)?,
             db,
             table,
             shape,
@@ -219,17 +204,17 @@ impl PyTable {
 
     /// Places of the columns that have a default other than null.
     pub fn defaulted(&self) -> impl Iterator<Item = usize> {
-        (0..self.defaults.len()).filter(|index| self.defaults[*index].is_some())
+        (0..self.defaults.len()).filter(|index| !self.defaults[*index].is_null())
     }
 
-    /// What a column is where a row does not say it: the default of the class, or null.
-    pub fn default<'py>(&self, py: Python<'py>, index: usize) -> PyResult<Bound<'py, PyAny>> {
-        if let Some(make) = &self.defaults[index] {
-            return make.bind(py).call0();
-        }
+    /// What a column is where a row does not say it: its default, or null.
+    pub fn default(&self, py: Python<'_>, index: usize) -> PyResult<Value> {
         let column = &self.columns()[index];
-        if column.nullable || self.is_auto(index) {
-            return Ok(py.None().into_bound(py));
+        match &self.defaults[index] {
+            ColumnDefault::OfClass(Some(make)) => return to_value(column, &make.bind(py).call0()?),
+            ColumnDefault::Stored(value) if !value.is_null() => return Ok(value.clone()),
+            _ if column.nullable || self.is_auto(index) => return Ok(Value::Null),
+            _ => {}
         }
         let (expected, got) = (column.data_type.to_string(), "no value");
         let message = format!("column {:?}: expected {expected}, got {got}", column.name);

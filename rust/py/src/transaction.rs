@@ -9,6 +9,7 @@ use pyo3::prelude::*;
 use pyo3::sync::PyOnceLock;
 use pyo3::types::{PyDict, PyList, PyTuple};
 
+use crate::arguments;
 use crate::choice::parse_mode;
 use crate::commit::PyCommit;
 use crate::errors::Raise;
@@ -129,7 +130,7 @@ impl Transaction {
     fn get_many<'py>(
         &self,
         py: Python<'py>,
-        table: &Bound<'py, PyTable>,
+        #[pyo3(from_py_with = arguments::table)] table: &Bound<'py, PyTable>,
         keys: &Bound<'py, PyAny>,
         columns: Option<&Bound<'py, PyAny>>,
     ) -> PyResult<Bound<'py, PyList>> {
@@ -142,7 +143,7 @@ impl Transaction {
     fn insert<'py>(
         &self,
         py: Python<'py>,
-        table: &Bound<'py, PyTable>,
+        #[pyo3(from_py_with = arguments::table)] table: &Bound<'py, PyTable>,
         row: &Bound<'py, PyAny>,
     ) -> PyResult<Bound<'py, PyAny>> {
         self.run(py, Insert::new(&self.core.table(table)?, row)?)
@@ -152,7 +153,7 @@ impl Transaction {
     fn upsert(
         &self,
         py: Python<'_>,
-        table: &Bound<'_, PyTable>,
+        #[pyo3(from_py_with = arguments::table)] table: &Bound<'_, PyTable>,
         row: &Bound<'_, PyAny>,
     ) -> PyResult<()> {
         self.run(py, Upsert::new(&self.core.table(table)?, row)?)
@@ -163,7 +164,7 @@ impl Transaction {
     fn insert_many<'py>(
         &self,
         py: Python<'py>,
-        table: &Bound<'py, PyTable>,
+        #[pyo3(from_py_with = arguments::table)] table: &Bound<'py, PyTable>,
         rows: &Bound<'py, PyAny>,
     ) -> PyResult<Bound<'py, PyAny>> {
         self.run(py, WriteMany::insert(&self.core.table(table)?, rows)?)
@@ -173,7 +174,7 @@ impl Transaction {
     fn upsert_many<'py>(
         &self,
         py: Python<'py>,
-        table: &Bound<'py, PyTable>,
+        #[pyo3(from_py_with = arguments::table)] table: &Bound<'py, PyTable>,
         rows: &Bound<'py, PyAny>,
     ) -> PyResult<Bound<'py, PyAny>> {
         self.run(py, WriteMany::upsert(&self.core.table(table)?, rows)?)
@@ -184,7 +185,7 @@ impl Transaction {
     fn update(
         &self,
         py: Python<'_>,
-        table: &Bound<'_, PyTable>,
+        #[pyo3(from_py_with = arguments::table)] table: &Bound<'_, PyTable>,
         key: &Bound<'_, PyAny>,
         changes: Option<&Bound<'_, PyDict>>,
     ) -> PyResult<()> {
@@ -196,7 +197,7 @@ impl Transaction {
     fn delete<'py>(
         &self,
         py: Python<'py>,
-        table: &Bound<'py, PyTable>,
+        #[pyo3(from_py_with = arguments::table)] table: &Bound<'py, PyTable>,
         key: &Bound<'py, PyAny>,
     ) -> PyResult<Bound<'py, PyAny>> {
         self.run(py, Delete::new(&self.core.table(table)?, key)?)
@@ -243,21 +244,33 @@ impl Transaction {
 
     /// A place to which the transaction can be rolled back: `with tx.savepoint()`.
     #[pyo3(signature = (name=None))]
-    fn savepoint(&self, py: Python<'_>, name: Option<String>) -> PyResult<Savepoint> {
+    fn savepoint(
+        &self,
+        py: Python<'_>,
+        #[pyo3(from_py_with = arguments::savepoint_if_any)] name: Option<String>,
+    ) -> PyResult<Savepoint> {
         self.check_loop(py)?;
         Savepoint::new(py, &self.core, name)
     }
 
     /// Takes back what was changed since the newest savepoint of this name. The savepoint stays.
-    fn rollback_to(&self, py: Python<'_>, name: &str) -> PyResult<()> {
+    fn rollback_to(
+        &self,
+        py: Python<'_>,
+        #[pyo3(from_py_with = arguments::savepoint)] name: String,
+    ) -> PyResult<()> {
         self.check_loop(py)?;
-        savepoint::rollback_to(py, &self.core, name)
+        savepoint::rollback_to(py, &self.core, &name)
     }
 
     /// Forgets the newest savepoint of this name, and those made after it; the changes stay.
-    fn release(&self, py: Python<'_>, name: &str) -> PyResult<()> {
+    fn release(
+        &self,
+        py: Python<'_>,
+        #[pyo3(from_py_with = arguments::savepoint)] name: String,
+    ) -> PyResult<()> {
         self.check_loop(py)?;
-        savepoint::release(py, &self.core, name)
+        savepoint::release(py, &self.core, &name)
     }
 
     /// Its number in messages about locks; None before it was entered.
@@ -316,7 +329,7 @@ impl Transaction {
     #[pyo3(signature = (table, from_, r#where=None))]
     fn restore_rows<'py>(
         slf: &Bound<'py, Self>,
-        table: &Bound<'py, PyTable>,
+        #[pyo3(from_py_with = arguments::table)] table: &Bound<'py, PyTable>,
         from_: &Bound<'py, PyAny>,
         r#where: Option<&Bound<'py, PyAny>>,
     ) -> PyResult<Bound<'py, PyAny>> {
@@ -327,7 +340,7 @@ impl Transaction {
     /// What `restore_rows` has to change.
     fn _restoration<'py>(
         slf: &Bound<'py, Self>,
-        table: &Bound<'py, PyTable>,
+        #[pyo3(from_py_with = arguments::table)] table: &Bound<'py, PyTable>,
         from_: &Bound<'py, PyAny>,
         r#where: Option<&Bound<'py, PyAny>>,
     ) -> PyResult<Bound<'py, PyAny>> {

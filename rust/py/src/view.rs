@@ -7,8 +7,10 @@ use aurora_runtime::Connection;
 use pyo3::prelude::*;
 use pyo3::types::{PyList, PyTuple};
 
+use crate::arguments;
 use crate::choice::parse_mode;
 use crate::db::Db;
+use crate::defaults::Declared;
 use crate::definition::row_class;
 use crate::index::GetBy;
 use crate::ops::GetMany;
@@ -77,7 +79,13 @@ impl View {
         let table = found.ok_or_else(|| crate::cluster::unknown_table(py, name))?;
         let schema = PySchema(Arc::new(table.schema.clone()));
         let class = row_class(py, name, schema)?;
-        PyTable::new(self.core.db.clone(), table, &class, &class, branch)
+        PyTable::new(
+            self.core.db.clone(),
+            table,
+            &class,
+            &Declared::Class(class.clone()),
+            branch,
+        )
     }
 
     /// The row of a key, or None.
@@ -98,7 +106,7 @@ impl View {
     fn get_many<'py>(
         &self,
         py: Python<'py>,
-        table: &Bound<'py, PyTable>,
+        #[pyo3(from_py_with = arguments::table)] table: &Bound<'py, PyTable>,
         keys: &Bound<'py, PyAny>,
         columns: Option<&Bound<'py, PyAny>>,
     ) -> PyResult<Bound<'py, PyList>> {

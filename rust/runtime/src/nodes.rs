@@ -170,15 +170,14 @@ impl Shared {
 
     /// The one node that a name stands for.
     fn node_called(&self, name: &str) -> Result<NodeId, Error> {
-        let nodes = self.nodes_of(Some(name))?;
-        match nodes.first() {
-            Some(node) if nodes.len() == 1 => Ok(node),
-            _ => Err(refused(
-                "node",
-                "the name or directory of one node",
-                name.into(),
-            )),
-        }
+        let names = self.names();
+        let mut meant = names.iter();
+        let found = meant.find(|(_, node)| node.name == name || node.path == name);
+        found.map(|(id, _)| *id).ok_or_else(|| {
+            let there: Vec<&str> = names.iter().map(|(_, node)| node.name.as_str()).collect();
+            let expected = format!("the name or directory of one node ({})", there.join(", "));
+            refused("node", &expected, name.into())
+        })
     }
 
     fn add_node(

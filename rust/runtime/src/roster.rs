@@ -204,6 +204,11 @@ impl Shared {
 }
 
 impl Cluster {
+    /// The replicas that belong to the cluster, also where it is only read and they do not run.
+    pub fn kept_replicas(&self) -> Vec<InstanceSpec> {
+        self.shared().roster.replicas()
+    }
+
     /// The custom endpoints that belong to the cluster.
     pub fn endpoints(&self) -> Vec<EndpointRule> {
         self.shared().roster.lists.lock().endpoints.clone()

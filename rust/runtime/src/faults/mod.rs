@@ -348,7 +348,7 @@ impl Shared {
         !missed.is_empty()
     }
 
-    fn names(&self) -> Vec<(NodeId, NodeName)> {
+    pub(crate) fn names(&self) -> Vec<(NodeId, NodeName)> {
         let manifest = self.manifest();
         let name = |index: usize| {
             let info = &manifest.nodes[index];

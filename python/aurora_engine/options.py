@@ -1,0 +1,37 @@
+"""What several parts of a cluster ask of their arguments."""
+
+from __future__ import annotations
+
+from aurora_engine.exceptions import InvalidOption
+
+MIB = 1 << 20
+TIB = 1 << 40
+REPLICAS_MAX = 15
+"""Most replicas of a cluster."""
+_BYTES_MAX = 2**63 - 1
+
+
+def refused(option: str, expected: str, got: object) -> InvalidOption:
+    """The error for an option that is not what it should be."""
+    said = got if isinstance(got, str) else f"{type(got).__name__} {got!r}"
+    return InvalidOption(f"option {option}: expected {expected}, got {said}", option=option, expected=expected, got=got)
+
+
+def check_name(option: str, name: object) -> None:
+    """Refuses what is neither the name of an instance nor ``None``."""
+    if not isinstance(name, str | None):
+        raise refused(option, "the name of an instance, a str", name)
+
+
+def check_flag(option: str, flag: object) -> None:
+    """Refuses what is no ``bool``."""
+    if not isinstance(flag, bool):
+        raise refused(option, "True or False", repr(flag))
+
+
+def check_size(option: str, size: object) -> None:
+    """Refuses what is neither a number of bytes nor ``None``."""
+    if size is None:
+        return
+    if not isinstance(size, int) or isinstance(size, bool) or not 0 <= size <= _BYTES_MAX:
+        raise refused(option, "a number of bytes", size)

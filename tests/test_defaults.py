@@ -1,0 +1,131 @@
+"""Defaults that are values belong to the table: whoever writes to it gets them, with whatever class or none."""
+
+from __future__ import annotations
+
+import uuid
+from collections.abc import Iterator
+from decimal import Decimal
+from pathlib import Path
+from typing import Annotated, Any
+
+import pyarrow as pa
+import pydantic
+import pytest
+
+import aurora_engine as au
+from aurora_engine import exceptions as ex
+
+
+class Item(au.Row, key="id"):
+    id: int = au.auto()
+    count: au.Int16 = 7
+    price: Annotated[Decimal, au.precision(6, 1)] = Decimal("1.5")
+    note: str | None = "none given"
+    tag: uuid.UUID | None = au.default(uuid.uuid4)
+
+
+KEPT = {"count": 7, "price": Decimal("1.5"), "note": "none given"}
+
+
+@pytest.fixture
+def db() -> Iterator[au.Cluster]:
+    with au.open(memory=True) as cluster:
+        cluster.create_table("items", Item)
+        yield cluster
+
+
+def inserted(db: au.Cluster, table: Any = None, **row: Any) -> dict[str, Any]:
+    with db.transaction() as tx:
+        return tx.insert(db.table("items", rows="dict") if table is None else table, row)
+
+
+def test_they_are_there_for_a_program_without_the_class(tmp_path: Path) -> None:
+    """They were the class's alone: a load by a script that had only the table's name stored nulls, or was refused."""
+    with au.open(tmp_path) as db:
+        db.create_table("items", Item)
+    with au.open(tmp_path) as db:
+        items = db.table("items", rows="dict")
+        assert items.defaults == KEPT
+        db.load(items, pa.table({"id": [1]}))
+        db.insert_many(items, pa.table({"id": [2]}))
+        db.upsert_many(items, [{"id": 3}])
+        assert list(db.scan(items)) == [{"id": key, **KEPT, "tag": None} for key in (1, 2, 3)]
+
+
+def test_those_of_a_model_are_kept_too(db: au.Cluster) -> None:
+    class Model(pydantic.BaseModel):
+        id: int
+        count: int = 7
+        tag: uuid.UUID = pydantic.Field(default_factory=uuid.uuid4)
+
+    assert db.create_table("models", Model, key="id").defaults == {"count": 7}
+
+
+def test_they_follow_their_columns(db: au.Cluster) -> None:
+    db.rename_column("items", "count", "number")
+    db.alter_column("items", "number", int)
+    db.alter_column("items", "price", Annotated[Decimal, au.precision(10, 3)])
+    db.drop_column("items", "note")
+    db.add_column("items", "note", str | None)
+    db.add_column("items", "shelf", int, default=4)
+    db.truncate("items")
+    assert inserted(db) == {"id": 1, "number": 7, "price": Decimal("1.500"), "tag": None, "note": None, "shelf": 4}
+
+
+def test_a_default_is_set_and_taken_away_and_no_row_changes(db: au.Cluster) -> None:
+    items = db.table("items", rows="dict")
+    old = inserted(db)["id"]
+    db.add_column("items", "shelf", int, default=4)
+    before = db.vdl
+    db.set_default("items", "shelf", 5)
+    assert (db.get(items, old)["shelf"], inserted(db, items)["shelf"]) == (4, 5)
+    assert db.set_default("items", "shelf", None).defaults == KEPT
+    with pytest.raises(ex.NullViolation, match='column "shelf"'):
+        inserted(db, items)
+    db.backtrack(before)
+    assert inserted(db, items)["shelf"] == 4
+
+
+def test_what_a_class_says_comes_first(db: au.Cluster) -> None:
+    class Later(au.Row, key="id"):
+        id: int
+        count: au.Int16
+        price: Annotated[Decimal, au.precision(6, 1)] = Decimal(9)
+        note: str | None = None
+        tag: uuid.UUID | None = None
+
+    row = inserted(db, db.table("items", Later, rows="dict"))
+    assert (row["count"], row["price"], row["note"]) == (7, 9, None)
+    assert db.table("items").defaults == KEPT
+
+
+def test_a_function_of_the_class_stays_with_its_column(db: au.Cluster) -> None:
+    """It went by the name: a renamed column lost it, and a new column of the name got it."""
+    items = db.table("items", Item, rows="dict")
+    db.rename_column(items, "tag", "mark")
+    returned = db.add_column(items, "tag", uuid.UUID | None)
+    for handle in (items, returned):
+        row = inserted(db, handle)
+        assert (type(row["mark"]), row["tag"]) == (uuid.UUID, None)
+
+
+def test_a_default_that_its_column_does_not_take_is_refused(db: au.Cluster) -> None:
+    class Wrong(au.Row, key="id"):
+        id: int
+        count: au.Int8 = 300
+
+    with pytest.raises(ex.ValueOutOfRange, match='table "wrong": column "count"'):
+        db.create_table("wrong", Wrong)
+    with pytest.raises(ex.TypeMismatch, match='table "items": column "count"'):
+        db.set_default("items", "count", "seven")
+    with pytest.raises(ex.UnknownColumn):
+        db.set_default("items", "nothing", 1)
+    with pytest.raises(ex.SchemaError, match="auto-increment"):
+        db.set_default("items", "id", 1)
+    assert (db.tables(), db.table("items").defaults) == (["items"], KEPT)
+
+
+async def test_a_long_one_is_set_from_an_event_loop(db: au.Cluster) -> None:
+    long = "x" * 100_000
+    await db.aio.set_default("items", "note", long)
+    assert inserted(db)["note"] == long
