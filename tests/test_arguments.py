@@ -84,6 +84,15 @@ def test_what_pandas_has_for_null_is_null(db: au.Cluster) -> None:
         db.insert_many(users, [{"id": pd.NA}])
 
 
+def test_it_has_a_row_numbered(db: au.Cluster) -> None:
+    class Ticket(au.Row, key="id"):
+        id: int = au.auto()
+
+    tickets = db.create_table("tickets", Ticket)
+    db.insert_many(tickets, [{"id": pd.NA}])
+    assert list(db.scan(tickets)) == [Ticket(1)]
+
+
 def test_a_column_of_mixed_types_is_named_with_its_row(db: au.Cluster) -> None:
     frame = pd.DataFrame({"id": [3, 4, 5, "six"], "mail": ["c@x", None, 5, "f@x"]})
     with pytest.raises(ex.StreamFailed, match='row 2, column "mail"') as refused:

@@ -145,6 +145,7 @@ def test_a_data_frame_makes_a_table(frame: Any) -> None:
         ({"nodes": [("az1", "a")] * 6}, "nodes"),
         ({"window": dt.timedelta(seconds=-1)}, "window"),
         ({"background_bytes_per_s": 0}, "background_bytes_per_s"),
+        ({"repair_bytes_per_s": 0}, "repair_bytes_per_s"),
         ({"path": "x"}, "path"),
         ({"memory": False}, "path"),
         ({"path": "x\0y", "memory": False}, "path"),

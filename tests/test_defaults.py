@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import datetime as dt
 import uuid
 from collections.abc import Iterator
 from decimal import Decimal
@@ -57,6 +58,7 @@ def test_those_of_a_model_are_kept_too(db: au.Cluster) -> None:
         id: int
         count: int = 7
         tag: uuid.UUID = pydantic.Field(default_factory=uuid.uuid4)
+        day: dt.date = pydantic.Field(default="2020-01-01", validate_default=True)
 
     assert db.create_table("models", Model, key="id").defaults == {"count": 7}
 
@@ -86,7 +88,7 @@ def test_a_default_is_set_and_taken_away_and_no_row_changes(db: au.Cluster) -> N
     assert inserted(db, items)["shelf"] == 4
 
 
-def test_what_a_class_says_comes_first(db: au.Cluster) -> None:
+def test_a_default_of_the_class_comes_first_unless_it_is_none(db: au.Cluster) -> None:
     class Later(au.Row, key="id"):
         id: int
         count: au.Int16
@@ -95,18 +97,55 @@ def test_what_a_class_says_comes_first(db: au.Cluster) -> None:
         tag: uuid.UUID | None = None
 
     row = inserted(db, db.table("items", Later, rows="dict"))
-    assert (row["count"], row["price"], row["note"]) == (7, 9, None)
+    assert (row["count"], row["price"], row["note"]) == (7, 9, "none given")
     assert db.table("items").defaults == KEPT
 
 
-def test_a_function_of_the_class_stays_with_its_column(db: au.Cluster) -> None:
-    """It went by the name: a renamed column lost it, and a new column of the name got it."""
-    items = db.table("items", Item, rows="dict")
-    db.rename_column(items, "tag", "mark")
-    returned = db.add_column(items, "tag", uuid.UUID | None)
-    for handle in (items, returned):
-        row = inserted(db, handle)
-        assert (type(row["mark"]), row["tag"]) == (uuid.UUID, None)
+def test_a_default_of_a_class_goes_to_no_column_of_another_name(db: au.Cluster) -> None:
+    """Matched by the ids of columns, which are given again after a backtrack, a discount became a balance."""
+
+    class Discounted(au.Row, key="id"):
+        id: int
+        discount: int | None = 50
+
+    db.create_table("sales", pa.schema([pa.field("id", pa.int64(), nullable=False)]), key="id")
+    before = db.vdl
+    db.add_column("sales", "discount", int | None)
+    sales = db.table("sales", Discounted, rows="dict")
+    db.backtrack(before)
+    db.add_column("sales", "balance", int | None)
+    assert inserted(db, sales, id=1)["balance"] is None
+
+
+def test_a_backup_with_them_is_verified_and_restored(tmp_path: Path) -> None:
+    """The verifier did not know them, and called a sound backup damaged."""
+    with au.open(tmp_path / "cluster", backup=tmp_path / "backup") as db:
+        db.insert_many(db.create_table("items", Item), [Item()])
+        db.backup_now()
+    with au.verify(tmp_path / "backup") as report:
+        assert report.ok, str(report)
+    with au.restore(tmp_path / "backup", tmp_path / "restored") as restored:
+        assert restored.table("items").defaults == KEPT
+
+
+def test_a_replica_has_them_when_it_writes(db: au.Cluster) -> None:
+    db.add_replica("second")
+    db.set_default("items", "count", 8)
+    db.failover("second")
+    assert inserted(db)["count"] == 8
+
+
+def test_a_table_that_is_there_keeps_its_own_whatever_a_class_has(db: au.Cluster) -> None:
+    class Careful(au.Row, key="id"):
+        id: int
+        count: au.Int8 = 3
+
+    class Careless(au.Row, key="id"):
+        id: int
+        count: au.Int8 = 300
+
+    db.create_table("counts", Careful)
+    assert db.create_table("counts", Careless, exist_ok=True).defaults == {"count": 3}
 
 
 def test_a_default_that_its_column_does_not_take_is_refused(db: au.Cluster) -> None:

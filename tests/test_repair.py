@@ -155,7 +155,7 @@ def test_one_zone_after_the_other(tmp_path: Path):
 
 def test_progress_is_shown(tmp_path: Path):
     path = tmp_path / "cluster"
-    with au.open(path, background_bytes_per_s=2 << 20) as db:
+    with au.open(path, repair_bytes_per_s=2 << 20) as db:
         table = db.create_table("rows", Row)
         noise = os.urandom(1 << 20)
         for first in range(0, 640, 10):

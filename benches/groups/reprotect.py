@@ -26,7 +26,7 @@ LARGE_GB = 1.0
 """Of what is lost, unless a smaller volume is asked for."""
 NODE = "az3/node6"
 COMMITS_PER_S = 500
-LIMITS = {"by default (64 MiB/s)": 64 << 20, "without a limit": 4 << 30}
+LIMITS = {"by default (512 MiB/s at most)": 512 << 20, "held to 64 MiB/s": 64 << 20}
 QUIET_S = 3.0
 LIMIT_S = 600.0
 TURN_S = 0.01
@@ -102,10 +102,9 @@ def _round(cluster: Path, bytes_per_s: int) -> tuple[float, float, float, float,
     """Return MB/s of the repair and of `cp`, the p99 of commits beside the repair and quiet, seconds until whole."""
     moved_mb = _bytes(cluster / NODE) / 1e6
     copied_s = _copy(cluster / NODE, cluster.parent / "copied")
-    # Under the default limit: without one, scrub would make it far from quiet.
     with closing(Ours(cluster, rows=0)) as ours:
         quiet = p99_us(paced_ns(ours.committer(0, 1), COMMITS_PER_S, QUIET_S))
-    with closing(Ours(cluster, rows=0, background_bytes_per_s=bytes_per_s)) as ours:
+    with closing(Ours(cluster, rows=0, repair_bytes_per_s=bytes_per_s)) as ours:
         (filled_s, whole_s), beside = _while_it_is_repaired(ours, cluster / NODE, cluster.parent / "lost")
     return moved_mb / filled_s, moved_mb / copied_s, beside.p99_us, quiet, whole_s
 

@@ -119,7 +119,9 @@ class Table(Generic[_R_co]):
         """Its columns and key."""
     @property
     def defaults(self) -> dict[str, Any]:
-        """The defaults that are kept with it, by column. Those that a function makes are its class's, and not here."""
+        """The defaults that are kept with it, by column. Those of the handle's class come before them."""
+    @property
+    def _declared(self) -> type[Any]: ...
     def _batches(self, kinds: list[str], rows: list[Any]) -> Batches: ...
     @property
     def indexes(self) -> tuple[Index[_R_co], ...]:
@@ -1237,6 +1239,7 @@ class Cluster:
         window_s: float | None = None,
         nodes: Sequence[tuple[str, str | os.PathLike[str]]] | None = None,
         background_bytes_per_s: int | None = None,
+        repair_bytes_per_s: int | None = None,
         replicas: int = 0,
         detection_s: float | None = None,
         conflict_bytes: int | None = None,
@@ -1351,7 +1354,7 @@ class Cluster:
     def _kept_replicas(self) -> list[tuple[str, int, str]]: ...
     def _table_schema(self, name: str) -> Schema: ...
     def _open_table(
-        self, name: str, class_of: Callable[[Schema], type[Any]], declared: type[Any] | Table[Any] | None
+        self, name: str, class_of: Callable[[Schema], type[Any]], declared: type[Any] | None
     ) -> Table[Any]: ...
     def _load(
         self,

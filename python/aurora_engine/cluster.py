@@ -15,9 +15,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Literal, Self
 
 from aurora_engine.aio import Aio
-from aurora_engine.backup import (
-    DrillReport,
-)
+from aurora_engine.backup import DrillReport
 from aurora_engine.endpoints import Endpoint, Endpoints, Failover, Reader, failover_of
 from aurora_engine.faults import Faults
 from aurora_engine.indexing import Indexing

@@ -12,24 +12,32 @@ from aurora_engine.rules import Default
 
 
 def values(cls: Any) -> dict[str, Any]:
-    """The defaults that are the same for every row, ``None`` too, by column."""
+    """The defaults other than ``None`` that are the same for every row and are stored as they are, by column."""
     if is_model(cls):
-        fields = cls.__pydantic_fields__.items()
-        return {name: of.default for name, of in fields if not of.is_required() and of.default_factory is None}
-    return {name: of for name, of in getattr(cls, "__defaults__", {}).items() if not isinstance(of, Default)}
-
-
-def makers(cls: Any) -> dict[str, Callable[[], Any] | None]:
-    """What makes the default of each column that has one; ``None`` where that is ``None``."""
-    same = {name: None if of is None else itertools.repeat(of).__next__ for name, of in values(cls).items()}
-    return {**same, **_functions(cls)}
-
-
-def _functions(cls: Any) -> dict[str, Callable[[], Any]]:
-    if is_model(cls):
+        validates = cls.model_config.get("validate_default", False)
         return {
-            name: functools.partial(field.get_default, call_default_factory=True)
-            for name, field in cls.__pydantic_fields__.items()
-            if field.default_factory is not None
+            name: field.default
+            for name, field in _with_default(cls).items()
+            if field.default_factory is None and not (validates or field.validate_default)
         }
-    return {name: of.make for name, of in getattr(cls, "__defaults__", {}).items() if isinstance(of, Default)}
+    return {name: default for name, default in _declared(cls).items() if not isinstance(default, Default)}
+
+
+def makers(cls: Any) -> dict[str, Callable[[], Any]]:
+    """What makes the default of each column that has one other than ``None``."""
+    if is_model(cls):
+        fields = _with_default(cls).items()
+        return {name: functools.partial(field.get_default, call_default_factory=True) for name, field in fields}
+    return {
+        name: default.make if isinstance(default, Default) else itertools.repeat(default).__next__
+        for name, default in _declared(cls).items()
+    }
+
+
+def _with_default(model: Any) -> dict[str, Any]:
+    fields = model.__pydantic_fields__.items()
+    return {name: field for name, field in fields if not field.is_required() and field.default is not None}
+
+
+def _declared(cls: Any) -> dict[str, Any]:
+    return {name: default for name, default in getattr(cls, "__defaults__", {}).items() if default is not None}

@@ -56,7 +56,8 @@ class Definitions(Tables):
     def set_default(self, table: _engine.Table[Any] | str, column: str, default: Any) -> _engine.Table[Any]:
         """Sets what a column is in rows that leave it out from now on; ``None`` takes its default away. No row changes.
 
-        It is kept with the table. A handle whose class has a default of its own for the column goes on with that.
+        It is kept with the table. A handle whose class has a default other than ``None`` for the column goes on with
+        that. Open transactions that have changed the table get ``SchemaChanged``, as with every change of a column.
 
         Raises:
             TypeMismatch, ValueOutOfRange: the column does not take the value.
@@ -321,7 +322,7 @@ class Definitions(Tables):
         name = self._name_of(table) if name is None else name
         row = None if isinstance(table, str) else table.row
         if row is dict or row is tuple:
-            return self._open_table(name, lambda _: row, cast("_engine.Table[Any]", table))
+            return self._open_table(name, lambda _: row, cast("_engine.Table[Any]", table)._declared)  # noqa: SLF001
         if row is None or hasattr(row, "__generated__"):
             return opened(name)
         try:

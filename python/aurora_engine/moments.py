@@ -8,12 +8,7 @@ import os
 from typing import TYPE_CHECKING, Any, Self, cast
 
 from aurora_engine import _engine
-from aurora_engine.backup import (
-    Backup,
-    RestorePlan,
-    key_of,
-    plan_of,
-)
+from aurora_engine.backup import Backup, RestorePlan, key_of, plan_of
 from aurora_engine.backup import Key as BackupKey
 from aurora_engine.definitions import Definitions
 from aurora_engine.digest import digests

@@ -8,17 +8,10 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any, Literal
 
-from aurora_engine.backup import (
-    BYTES_PER_S,
-    RETENTION_DAYS,
-    place_of,
-    rest_of,
-)
+from aurora_engine.backup import BYTES_PER_S, RETENTION_DAYS, place_of, rest_of
 from aurora_engine.backup import Key as BackupKey
 from aurora_engine.cluster import Cluster
-from aurora_engine.exceptions import (
-    InvalidOption,
-)
+from aurora_engine.exceptions import InvalidOption
 from aurora_engine.instances import instance
 from aurora_engine.options import MIB, REPLICAS_MAX, TIB, check_flag, check_size, refused
 
@@ -45,6 +38,7 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
     nodes: Sequence[tuple[str, str | os.PathLike[str]]] | None = None,
     repair_across_zones: bool = False,
     background_bytes_per_s: int = 64 * MIB,
+    repair_bytes_per_s: int = 512 * MIB,
     parallel_query: Literal["off", "auto", "force"] = "auto",
     instance_class: str | None = None,
     replicas: int = 0,
@@ -84,7 +78,9 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
         repair_across_zones: Where a node is away for long and its zone has no other, a spare node of another zone takes
             its copies until it has. Writes then bear the loss of two nodes again, but not that of the zone with three
             copies, and with one node more a commit may be lost. ``status().fault_domains`` says so.
-        background_bytes_per_s: What compaction, scrub and repair may read and write per second.
+        background_bytes_per_s: What compaction and scrub may read and write per second.
+        repair_bytes_per_s: What may be moved per second to copies that are filled: lost ones, those that are behind,
+            those that go to another node. The lower, the less commits feel it, and the longer a copy is missing.
         parallel_query: Whether the storage nodes run queries: never, when it pays, or always.
         instance_class: What the instance is, such as ``db.r6g.large``: it gives ``cache_bytes`` unless that is given,
             and ``db.t2`` and ``db.t3`` run no parallel query.
@@ -130,6 +126,7 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
         ("background_bytes_per_s", background_bytes_per_s), ("conflict_bytes", conflict_bytes),
         ("backup_bytes_per_s", backup_bytes_per_s), ("restore_bytes_per_s", restore_bytes_per_s),
         ("volume_bytes_max", volume_bytes_max), ("scan_cache_bytes", scan_cache_bytes),
+        ("repair_bytes_per_s", repair_bytes_per_s),
     ):  # fmt: skip
         check_size(option, size)
     check_flag("tails", False if tails is None else tails)
@@ -158,6 +155,7 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
         nodes=placed,
         repair_across_zones=repair_across_zones,
         background_bytes_per_s=background_bytes_per_s,
+        repair_bytes_per_s=repair_bytes_per_s,
         replicas=replicas,
         detection_s=detection.total_seconds(),
         conflict_bytes=conflict_bytes,

@@ -161,7 +161,7 @@ def extras(
             if isinstance(one, ForeignKey)
         ],
         "auto": auto,
-        "defaults": [(column, value) for column, value in defaults.items() if value is not None],
+        "defaults": list(defaults.items()),
     }
 
 

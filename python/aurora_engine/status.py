@@ -134,7 +134,9 @@ class BackgroundStatus:
     repaired_records: int
     """Records given to copies that lacked them."""
     budget_bytes_per_s: int
-    """What compaction, scrub and repairs may move a second, over all nodes: ``background_bytes_per_s``."""
+    """What compaction and scrub may move a second, over all nodes: ``background_bytes_per_s``."""
+    repair_bytes_per_s: int
+    """What repairs and moves of copies may."""
     repairs_pending: int
     """Copies of groups that are to be filled yet, those of the groups with the fewest healthy copies first."""
     moves_pending: int

@@ -6,22 +6,9 @@ from collections.abc import Sequence
 from typing import Any, Literal, Protocol, TypeVar, overload
 
 from aurora_engine import _engine, defaults
-from aurora_engine.exceptions import (
-    SchemaError,
-    SchemaMismatch,
-)
+from aurora_engine.exceptions import InvalidValue, SchemaError, SchemaMismatch
 from aurora_engine.options import refused
-from aurora_engine.rows import (
-    Key,
-    Model,
-    Row,
-    RowType,
-    desc,
-    is_model,
-    key_parts,
-    model_schema,
-    row_class,
-)
+from aurora_engine.rows import Key, Model, Row, RowType, desc, is_model, key_parts, model_schema, row_class
 from aurora_engine.rules import Constraint, IndexOn, extras
 
 R = TypeVar("R", bound=Row)
@@ -138,6 +125,7 @@ class Tables(_engine.Cluster):
             TableExists: there is such a table (and not ``exist_ok``).
             SchemaMismatch: there is one with another schema.
             SchemaError: no table can have this schema, an index or a constraint.
+            InvalidValue: a column does not take its default.
             UnknownTable: a foreign key's parent is not there.
         """
         schema, cls = _schema_and_class(name, row, key)
@@ -151,6 +139,11 @@ class Tables(_engine.Cluster):
                 defaults.values(cls),
             )
             return self._create_table(name, schema, (made, cls or made), exist_ok, rules)
+        except InvalidValue:
+            # A default that its column does not take. A table that is there keeps its own.
+            if not exist_ok or name not in self.tables():
+                raise
+            return self._create_table(name, schema, (made, cls or made), exist_ok, {**rules, "defaults": []})
         except SchemaMismatch:
             there = self._table_schema(name)
             if there == schema:

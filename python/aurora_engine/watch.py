@@ -108,7 +108,8 @@ def _background(view: dict[str, Any], before: dict[str, Any] | None, since_s: fl
     rates = [f"{text} {size((now[name] - was[name]) / since_s)}/s" for name, text in names.items()]
     text = (
         f"background: {', '.join(rates)} of {size(now['budget_bytes_per_s'])}/s;"
-        f" {now['repairs_pending']:,} repairs to be done, {now['repaired_records']:,} records mended"
+        f" {now['repairs_pending']:,} repairs to be done at {size(now['repair_bytes_per_s'])}/s,"
+        f" {now['repaired_records']:,} records mended"
     )
     return Text.assemble(text, ("" if now["last_error"] is None else f"\nlast error: {now['last_error']}", "red"))
 

@@ -10,23 +10,12 @@ from concurrent.futures import CancelledError
 from typing import Any, Literal, TypeVar, overload
 
 from aurora_engine import _engine
-from aurora_engine.exceptions import (
-    AsyncMisuse,
-    AuroraError,
-    CommitUnknown,
-    LoadOrder,
-    Retryable,
-    TokenUsed,
-)
+from aurora_engine.exceptions import AsyncMisuse, AuroraError, CommitUnknown, LoadOrder, Retryable, TokenUsed
 from aurora_engine.exceptions import LockTimeout as LockTimeoutError
 from aurora_engine.isolation import LOCK_TIMEOUT_S, Isolation, LockTimeout
 from aurora_engine.options import MIB, check_size, refused
 from aurora_engine.progress import progress
-from aurora_engine.rows import (
-    AnyRow,
-    ArrowRows,
-    RowInput,
-)
+from aurora_engine.rows import AnyRow, ArrowRows, RowInput
 from aurora_engine.sources import StrPath, source_of
 
 A = TypeVar("A", bound=AnyRow)

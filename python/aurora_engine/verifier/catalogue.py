@@ -10,7 +10,7 @@
     definition      format u8 = 1 | sections: tag u8 | length u32 | content
     tag 1           an index: id u64 | root u64 | unique u8 | state u8 | ready after u64 | name | parts u16
                     | per part: column id u16 | descending u8
-    other tags      checks, the auto-increment column, foreign keys, statistics: nothing that rows depend on
+    other tags      checks, the auto-increment column, foreign keys, defaults, statistics: nothing that rows depend on
     name            length u16 | UTF-8
 
 An index is a tree of its own. Its columns are those that it is by and then those of the table's key that it lacks; all
@@ -34,7 +34,7 @@ TABLES: Final = 1
 FIRST_USER_OBJECT: Final = 16
 _LIVE: Final = 1
 _INDEX: Final = 1
-_KNOWN_TAGS: Final = frozenset((1, 2, 3, 4, 5, 32))
+_KNOWN_TAGS: Final = frozenset((1, 2, 3, 4, 5, 6, 32))
 _COLUMNS: Final = 8
 
 

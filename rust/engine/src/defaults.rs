@@ -17,7 +17,8 @@ impl Table {
         let Some(default) = defaults.find(|default| default.column == column.id) else {
             return self.schema.initial(index);
         };
-        let value = decode_value(default.data_type, &default.value).unwrap_or(Value::Null);
+        let value = decode_value(default.data_type, &default.value)
+            .expect("a default is checked when it is set, and when it is read");
         widen(value.as_ref(), default.data_type, column.data_type).to_owned()
     }
 }

@@ -615,7 +615,7 @@ mod tests {
             let shorter = Definition::decode("t", &bytes[..cut]);
             // A cut between two sections leaves a definition with fewer of them.
             if let Ok(shorter) = shorter {
-                assert!(shorter.defaults.is_empty());
+                assert_eq!(shorter.encode(), bytes[..cut]);
             }
         }
         assert!(Definition::decode("t", &[]).is_err());

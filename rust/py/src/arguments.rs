@@ -1,6 +1,7 @@
 //! Arguments that are easily of the wrong type, refused with what is expected in their place.
 
 use pyo3::prelude::*;
+use pyo3::types::PyString;
 
 use crate::errors::{Raise, describe};
 use crate::index::PyIndex;
@@ -39,8 +40,12 @@ pub fn savepoint_if_any(got: &Bound<'_, PyAny>) -> PyResult<Option<String>> {
 }
 
 fn text(argument: &str, got: &Bound<'_, PyAny>) -> PyResult<String> {
+    let expected = match got.is_instance_of::<PyString>() {
+        true => "a str without lone surrogates",
+        false => "a str",
+    };
     got.extract()
-        .map_err(|_| wrong_type(argument, "a str", got))
+        .map_err(|_| wrong_type(argument, expected, got))
 }
 
 /// An argument of another type than it should have.

@@ -17,7 +17,6 @@ use crate::backup;
 use crate::choice::{mode_name, parse_mode};
 use crate::commit::PyCommit;
 use crate::db::{Db, Engine, interruptible};
-use crate::defaults::Declared;
 use crate::errors::{Raise, describe, invalid_option, is_a};
 use crate::failure::raise;
 use crate::from_py::datetime_us;
@@ -54,7 +53,7 @@ impl Cluster {
     )]
     #[pyo3(signature = (
         path, *, create=true, read_only=false, takeover=false, region=None, cache_bytes=None, scan_cache_bytes=None,
-        page_bytes=None, segment_bytes=None, window_s=None, nodes=None, background_bytes_per_s=None, replicas=0, detection_s=None,
+        page_bytes=None, segment_bytes=None, window_s=None, nodes=None, background_bytes_per_s=None, repair_bytes_per_s=None, replicas=0, detection_s=None,
         conflict_bytes=None, volume_bytes_max=None, clone_of=None, clone_at=None, backup=None, restore_from=None,
         restore_at=None, restore_report=None, restore_at_once=false, restore_rest=None, restore_bytes_per_s=None,
         tails=None, repair_across_zones=false
@@ -73,6 +72,7 @@ impl Cluster {
         window_s: Option<f64>,
         nodes: Option<Vec<(String, PathBuf)>>,
         background_bytes_per_s: Option<u64>,
+        repair_bytes_per_s: Option<u64>,
         replicas: usize,
         detection_s: Option<f64>,
         conflict_bytes: Option<u64>,
@@ -119,6 +119,7 @@ impl Cluster {
         options.cache_bytes = cache_bytes.unwrap_or(options.cache_bytes);
         options.scan_cache_bytes = scan_cache_bytes;
         options.conflict_bytes = conflict_bytes.unwrap_or(options.conflict_bytes);
+        options.repair_bytes_per_s = repair_bytes_per_s.unwrap_or(options.repair_bytes_per_s);
         options.background_bytes_per_s =
             background_bytes_per_s.unwrap_or(options.background_bytes_per_s);
         options.volume_bytes_max = volume_bytes_max.unwrap_or(options.volume_bytes_max);
@@ -193,7 +194,7 @@ impl Cluster {
         py: Python<'_>,
         name: &str,
         schema: &Bound<'_, PySchema>,
-        classes: (Bound<'_, PyType>, Declared<'_>),
+        classes: (Bound<'_, PyType>, Bound<'_, PyType>),
         exist_ok: bool,
         extras: Extras,
     ) -> PyResult<PyTable> {
@@ -217,19 +218,19 @@ impl Cluster {
     /// A table with rows of the class that `class_of` gives for its schema. The definition is looked for once: between two
     /// looks another thread may alter it, and the class would describe other columns than the handle reads.
     #[pyo3(signature = (name, class_of, declared))]
-    fn _open_table<'py>(
+    fn _open_table(
         &self,
-        py: Python<'py>,
+        py: Python<'_>,
         name: &str,
-        class_of: &Bound<'py, PyAny>,
-        declared: Option<Declared<'py>>,
+        class_of: &Bound<'_, PyAny>,
+        declared: Option<&Bound<'_, PyType>>,
     ) -> PyResult<PyTable> {
         let branch = self.db.cluster(py)?.engine().branch();
         let table = self.find_table(py, name)?;
         let schema = PySchema(Arc::new(table.schema.clone()));
         let class = class_of.call1((schema,))?.cast_into::<PyType>()?;
-        let declared = declared.unwrap_or_else(|| Declared::Class(class.clone()));
-        PyTable::new(self.db.clone(), table, &class, &declared, branch)
+        let declared = declared.unwrap_or(&class);
+        PyTable::new(self.db.clone(), table, &class, declared, branch)
     }
 
     /// Removes a table and gives its space free.

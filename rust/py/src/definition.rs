@@ -17,7 +17,6 @@ use pyo3::types::PyType;
 use crate::arguments;
 use crate::cluster::Cluster;
 use crate::db::{Db, Engine};
-use crate::defaults::Declared;
 use crate::errors::{Raise, invalid_option};
 
 use crate::schema::PySchema;
@@ -144,11 +143,11 @@ fn successor<'py>(
     let class = class_for(py, this, &definition)?;
     let is_kept = class.is(this.shape.class(py));
     let declared = if is_kept {
-        Declared::Before(table.clone())
+        this.declared.bind(py)
     } else {
-        Declared::Class(class.clone())
+        &class
     };
-    let mut handle = PyTable::new(this.db.clone(), definition, &class, &declared, branch)?;
+    let mut handle = PyTable::new(this.db.clone(), definition, &class, declared, branch)?;
     if is_kept {
         handle.described = this.described.clone();
     }

@@ -106,7 +106,9 @@ pub fn push_key_part(
         DataType::Int64 | DataType::Int32 if object.is_exact_instance_of::<PyInt>() => {
             push(ValueRef::Int(int(column, object)?))
         }
-        DataType::Text if object.is_instance_of::<PyString>() => push(ValueRef::Text(text(column, object)?)),
+        DataType::Text if object.is_instance_of::<PyString>() => {
+            push(ValueRef::Text(text(column, object)?))
+        }
         _ => push(to_value(column, object)?.as_ref()),
     }
     Ok(())

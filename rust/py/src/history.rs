@@ -12,7 +12,6 @@ use pyo3::types::PyDict;
 
 use crate::commit::PyCommit;
 use crate::db::{Db, interruptible};
-use crate::defaults::Declared;
 use crate::errors::{describe, invalid_option, is_a};
 use crate::failure::raise;
 use crate::from_py::datetime_us;
@@ -82,13 +81,7 @@ pub fn view_of<'py>(
     let clone = Db::new(clone.map_err(|error| raise(py, error))?);
     let branch = clone.cluster(py)?.engine().branch();
     let (definition, class) = (table.table.clone(), table.shape.class(py));
-    let there = PyTable::new(
-        clone.clone(),
-        definition,
-        class,
-        &Declared::Class(class.clone()),
-        branch,
-    )?;
+    let there = PyTable::new(clone.clone(), definition, class, class, branch)?;
     Ok((View::new(py, clone, None, None)?, Some(there)))
 }
 

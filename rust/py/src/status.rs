@@ -139,6 +139,7 @@ fn background<'py>(py: Python<'py>, status: &Status) -> PyResult<Bound<'py, PyDi
     out.set_item("scrubbed_bytes", status.background.scrubbed_bytes)?;
     out.set_item("repaired_records", status.background.repaired_records)?;
     out.set_item("budget_bytes_per_s", status.background.budget_bytes_per_s)?;
+    out.set_item("repair_bytes_per_s", status.background.repair_bytes_per_s)?;
     out.set_item("repairs_pending", status.background.repairs_pending)?;
     out.set_item("moves_pending", status.background.moves_pending)?;
     out.set_item("segments_ahead", status.background.segments_ahead)?;

@@ -11,10 +11,10 @@ use pyo3::prelude::*;
 use pyo3::types::{PyDict, PyList, PyString, PyTuple, PyType};
 
 use crate::db::Db;
-use crate::defaults::{ColumnDefault, Declared};
+use crate::defaults::{self, ColumnDefault};
 use crate::errors::{Raise, describe, invalid_option, is_a};
 use crate::expr::Expr;
-use crate::from_py::{push_key_part, to_value};
+use crate::from_py::{is_null, push_key_part, to_value};
 use crate::input::row_values;
 use crate::schema::PySchema;
 use crate::shape::RowShape;
@@ -27,8 +27,10 @@ pub struct PyTable {
     pub shape: RowShape,
     /// The schema that the row class describes: the table's, or one that allows more nulls.
     pub described: Arc<Schema>,
+    /// The class whose defaults it has: that of its rows, or the one that was given for dicts or tuples.
+    pub declared: Py<PyType>,
     /// Of each column.
-    pub defaults: Vec<ColumnDefault>,
+    defaults: Vec<ColumnDefault>,
     /// The branch of the volume on which the definition was found.
     pub branch: AtomicU64,
     /// Handles like this one for definitions that came later.
@@ -58,10 +60,15 @@ impl PyTable {
         table.get().shape.class(slf.py()).clone()
     }
 
+    #[getter]
+    fn _declared(&self, py: Python<'_>) -> Py<PyType> {
+        self.declared.clone_ref(py)
+    }
+
     /// The defaults that are kept with it, as they are now.
     #[getter(defaults)]
     fn stored_defaults<'py>(slf: &Bound<'py, PyTable>) -> PyResult<Bound<'py, PyDict>> {
-        crate::defaults::stored(slf.py(), &*PyTable::head(slf)?)
+        defaults::stored(slf.py(), &*PyTable::head(slf)?)
     }
 
     fn _batches(
@@ -113,7 +120,7 @@ impl PyTable {
         db: Arc<Db>,
         table: Arc<Table>,
         class: &Bound<'_, PyType>,
-        declared: &Declared<'_>,
+        declared: &Bound<'_, PyType>,
         branch: u64,
     ) -> PyResult<PyTable> {
         let shape = RowShape::new(class, &table.schema)?;
@@ -121,7 +128,8 @@ impl PyTable {
         let (branch, successors) = (AtomicU64::new(branch), Mutex::default());
         let parts = Mutex::default();
         Ok(PyTable {
-            defaults: declared.defaults(&table)?,
+            declared: declared.clone().unbind(),
+            defaults: defaults::of_columns(declared, &table)?,
             db,
             table,
             shape,
@@ -195,7 +203,7 @@ impl PyTable {
         column: &Column,
         object: &Bound<'_, PyAny>,
     ) -> PyResult<Value> {
-        if object.is_none() && self.is_auto(index) {
+        if self.is_auto(index) && is_null(object) {
             Ok(Value::Null)
         } else {
             to_value(column, object)
@@ -211,7 +219,7 @@ impl PyTable {
     pub fn default(&self, py: Python<'_>, index: usize) -> PyResult<Value> {
         let column = &self.columns()[index];
         match &self.defaults[index] {
-            ColumnDefault::OfClass(Some(make)) => return to_value(column, &make.bind(py).call0()?),
+            ColumnDefault::OfClass(make) => return to_value(column, &make.bind(py).call0()?),
             ColumnDefault::Stored(value) if !value.is_null() => return Ok(value.clone()),
             _ if column.nullable || self.is_auto(index) => return Ok(Value::Null),
             _ => {}

@@ -10,7 +10,6 @@ use pyo3::types::{PyList, PyTuple};
 use crate::arguments;
 use crate::choice::parse_mode;
 use crate::db::Db;
-use crate::defaults::Declared;
 use crate::definition::row_class;
 use crate::index::GetBy;
 use crate::ops::GetMany;
@@ -79,13 +78,7 @@ impl View {
         let table = found.ok_or_else(|| crate::cluster::unknown_table(py, name))?;
         let schema = PySchema(Arc::new(table.schema.clone()));
         let class = row_class(py, name, schema)?;
-        PyTable::new(
-            self.core.db.clone(),
-            table,
-            &class,
-            &Declared::Class(class.clone()),
-            branch,
-        )
+        PyTable::new(self.core.db.clone(), table, &class, &class, branch)
     }
 
     /// The row of a key, or None.

@@ -129,7 +129,7 @@ impl BulkLoad {
     /// Adds a row; keys ascend.
     ///
     /// # Errors
-    /// `LoadOrder`, a value its column does not take, or what the disks answered. The load cannot go on after one.
+    /// `LoadOrder`, `LoadDuplicate`, a value its column does not take, or what the disks answered. The load cannot go on after one.
     pub fn push(&mut self, row: &[Value], interrupt: &dyn Fn() -> bool) -> Result<(), Error> {
         let number = self.pushed;
         self.pushed += 1;

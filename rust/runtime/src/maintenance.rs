@@ -140,6 +140,8 @@ struct Turn {
     room_seen: Instant,
     upkept: Instant,
     inflow: Inflow,
+    /// Records wait for a flush, which this thread does too.
+    is_pressed: bool,
     started: Instant,
     /// From the beginning of the last look to that of this one.
     last_look: Duration,
@@ -160,6 +162,7 @@ impl Shared {
             room_seen: now,
             upkept: now,
             inflow: Inflow::new(now),
+            is_pressed: false,
             started: now,
             last_look: Duration::ZERO,
             scrub_next: 0,
@@ -195,8 +198,9 @@ impl Shared {
         turn.last_look = turn.started.elapsed();
         let elapsed = turn.last_look.min(Duration::from_secs(1));
         turn.started = Instant::now();
-        let budget =
-            ((self.options.background_bytes_per_s as f64 * elapsed.as_secs_f64()) as u64).max(1);
+        let earned =
+            |bytes_per_s: u64| ((bytes_per_s as f64 * elapsed.as_secs_f64()) as u64).max(1);
+        let budget = earned(self.options.background_bytes_per_s);
         // First: it takes a moment, and somebody may wait for it before a long look is over.
         self.grow_ahead()
             .unwrap_or_else(|error| self.maintenance.note(error));
@@ -220,7 +224,12 @@ impl Shared {
             // Other groups may have the fewest copies now.
             self.queue(Vec::new());
         }
-        let repaired = pace.runs(|| self.repair_some(turn.repairs.grant(budget)));
+        let granted = turn.repairs.grant(earned(self.options.repair_bytes_per_s));
+        let repair_pace = match turn.is_pressed {
+            true => Pace::Hurried,
+            false => Pace::of_repairs(self.options.repair_bytes_per_s, turn.last_look),
+        };
+        let repaired = repair_pace.runs(|| self.repair_some(granted));
         turn.repairs.spend(repaired);
         self.warm_some();
         self.bring_blobs();
@@ -261,7 +270,9 @@ impl Shared {
             .map(|node| node.store.unflushed_bytes())
             .max();
         let bytes = bytes.unwrap_or(0);
-        match turn.inflow.presses(bytes, Instant::now()) || bytes >= 2 * FLUSH_AT_MEMORY_BYTES {
+        turn.is_pressed =
+            turn.inflow.presses(bytes, Instant::now()) || bytes >= 2 * FLUSH_AT_MEMORY_BYTES;
+        match turn.is_pressed {
             true => Pace::Hurried,
             false => Pace::within(self.options.background_bytes_per_s, turn.last_look),
         }

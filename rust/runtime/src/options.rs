@@ -76,6 +76,8 @@ pub struct OpenOptions {
     pub nodes: Option<Vec<NodePlacement>>,
     /// Background bytes per second that compaction and scrub may use, over all nodes.
     pub background_bytes_per_s: u64,
+    /// What may be moved a second to copies that are filled: lost ones, those that are behind, those that go to another node.
+    pub repair_bytes_per_s: u64,
     /// At least so many replicas: those that the cluster lacks are added for as long as it is open.
     pub replicas: usize,
     /// An instance that is silent for so long is taken for dead.
@@ -119,6 +121,7 @@ impl OpenOptions {
             window: None,
             nodes: None,
             background_bytes_per_s: 256 << 20,
+            repair_bytes_per_s: 512 << 20,
             replicas: 0,
             detection: DETECTION_DEFAULT,
             rebuild_after: REBUILD_AFTER_DEFAULT,
@@ -186,6 +189,9 @@ impl OpenOptions {
                 "0 to 72 hours".into(),
                 format!("{window:?}"),
             ));
+        }
+        if self.repair_bytes_per_s == 0 {
+            return Err(invalid("repair_bytes_per_s", "at least 1".into(), 0));
         }
         if self.background_bytes_per_s == 0 {
             return Err(invalid("background_bytes_per_s", "at least 1".into(), 0));

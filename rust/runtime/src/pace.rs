@@ -12,7 +12,9 @@ use crate::right_of_way::LOG_WRITES;
 const PRESSING_BYTES_PER_S: f64 = 1e6;
 /// What work that can wait gives the disk at once beside commits: it takes about as long as a commit does.
 const UNHURRIED_STEP_BYTES: usize = 64 << 10;
-/// So much a second gets to a disk in such steps. Who may write more is in a hurry.
+/// What a repair gives it at once: a third more bytes a second, for commits that wait a little longer. Larger steps gain nothing.
+const BRISK_STEP_BYTES: usize = 256 << 10;
+/// So much a second gets to a disk in unhurried steps. Who may write more is in a hurry.
 const UNHURRIED_BYTES_PER_S_MAX: u64 = 128 << 20;
 
 /// A look has a second's budget at the most. One that takes so long has got less than half of what it may.
@@ -22,6 +24,8 @@ const LOOK_OVERDUE: Duration = Duration::from_secs(2);
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Pace {
     Hurried,
+    /// That of repairs, which must not take long and must not be felt much.
+    Brisk,
     Unhurried,
 }
 
@@ -35,6 +39,14 @@ impl Pace {
         match bytes_per_s <= UNHURRIED_BYTES_PER_S_MAX && last_look < LOOK_OVERDUE {
             true => Pace::Unhurried,
             false => Pace::Hurried,
+        }
+    }
+
+    /// The same for repairs, which have a budget of their own.
+    pub(crate) fn of_repairs(bytes_per_s: u64, last_look: Duration) -> Pace {
+        match Pace::within(bytes_per_s, last_look) {
+            Pace::Hurried if last_look < LOOK_OVERDUE => Pace::Brisk,
+            pace => pace,
         }
     }
 
@@ -53,7 +65,12 @@ impl Pace {
 
     /// After how many bytes what is written is to be synced, where that is not up to the writer.
     pub(crate) fn step_bytes(self) -> Option<usize> {
-        (self == Pace::Unhurried && !LOG_WRITES.are_idle()).then_some(UNHURRIED_STEP_BYTES)
+        let bytes = match self {
+            Pace::Hurried => return None,
+            Pace::Brisk => BRISK_STEP_BYTES,
+            Pace::Unhurried => UNHURRIED_STEP_BYTES,
+        };
+        (!LOG_WRITES.are_idle()).then_some(bytes)
     }
 }
 
@@ -109,12 +126,16 @@ mod tests {
         assert_eq!(Pace::within(64 << 20, look), Pace::Unhurried);
         assert_eq!(Pace::within(64 << 20, look * 50), Pace::Hurried);
         assert_eq!(Pace::within(1 << 30, look), Pace::Hurried);
+        assert_eq!(Pace::of_repairs(64 << 20, look), Pace::Unhurried);
+        assert_eq!(Pace::of_repairs(1 << 30, look), Pace::Brisk);
+        assert_eq!(Pace::of_repairs(1 << 30, look * 50), Pace::Hurried);
     }
 
     #[test]
-    fn beside_commits_only_unhurried_work_goes_in_steps() {
+    fn beside_commits_all_but_hurried_work_goes_in_steps() {
         let step = || LOG_WRITES.run(|| Pace::current().step_bytes());
         assert_eq!(Pace::Unhurried.runs(step), Some(UNHURRIED_STEP_BYTES));
+        assert_eq!(Pace::Brisk.runs(step), Some(BRISK_STEP_BYTES));
         assert_eq!((step(), Pace::Hurried.runs(step)), (None, None));
     }
 }

@@ -102,8 +102,10 @@ pub struct BackgroundStatus {
     pub scrubbed_bytes: u64,
     /// Records given to copies that lacked them.
     pub repaired_records: u64,
-    /// What compaction, scrub and repairs may move a second, over all nodes.
+    /// What compaction and scrub may move a second, over all nodes.
     pub budget_bytes_per_s: u64,
+    /// What repairs and moves of copies may.
+    pub repair_bytes_per_s: u64,
     /// Copies of groups that are to be filled yet, by one node from others.
     pub repairs_pending: usize,
     /// Copies that are on their way from one node to another, or are to be.
@@ -322,6 +324,7 @@ impl Cluster {
                 .collect(),
             background: BackgroundStatus {
                 budget_bytes_per_s: shared.options.background_bytes_per_s,
+                repair_bytes_per_s: shared.options.repair_bytes_per_s,
                 segments_ahead: shared.growth.ahead(),
                 moves_pending: shared.moving(manifest),
                 ..shared.maintenance.status()

@@ -257,7 +257,7 @@ fn a_close_in_the_middle_of_the_filling_is_no_end() {
     let open = || {
         let options = OpenOptions {
             segment_bytes: Some(64 << 20),
-            background_bytes_per_s: 4 << 20,
+            repair_bytes_per_s: 4 << 20,
             rebuild_after: Duration::ZERO,
             ..OpenOptions::at("/c")
         };

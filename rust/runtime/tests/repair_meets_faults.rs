@@ -41,7 +41,7 @@ fn a_repair_goes_on_after_a_fault_that_kept_its_node_away() {
     let open = || {
         let options = OpenOptions {
             segment_bytes: Some(64 << 20),
-            background_bytes_per_s: 4 << 20,
+            repair_bytes_per_s: 4 << 20,
             ..OpenOptions::at("/c")
         };
         Cluster::open_on(options, Arc::new(disk.clone()) as Arc<dyn Disk>).unwrap()

@@ -21,7 +21,7 @@ fn a_large_repair_keeps_to_its_budget_and_ends_when_it_is_asked_to() {
         let segment_bytes = Some(64 << 20);
         let options = OpenOptions {
             segment_bytes,
-            background_bytes_per_s: BYTES_PER_S,
+            repair_bytes_per_s: BYTES_PER_S,
             ..OpenOptions::at("/c")
         };
         Cluster::open_on(options, Arc::new(disk.clone()) as Arc<dyn Disk>).unwrap()
