@@ -57,6 +57,9 @@ impl World {
                 self.count(Occurrence::FailoverInTime);
             }
             (self.managed.outages.writer, self.managed.outages.looks) = (Some(newest), 0);
+        } else if self.writer().is_some_and(|id| Some(id) < writer) {
+            // One that began earlier has started over and won: the volume has a writer.
+            self.managed.outages.writer = None;
         } else if let Some(old) = writer {
             let is_successor = newest.0 == old.0 + 1 && self.is_reachable(newest);
             self.managed.outages.looks += 1;
