@@ -111,7 +111,11 @@ impl World {
         let writing = self.instances[&writer].written()?;
         let scls = self.scls(nodes.mute);
         let has_all = |pg, id| scls.get(&(pg, id)) >= Some(&writing.writer().pgcl(pg));
-        match geometry(&manifest, self.away_for(NARROW_LOOKS), has_all) {
+        // Here a copy begins with the first message of its group, in the product with the segment.
+        let is_whole = |pg, id| {
+            has_all(pg, id) || writing.writer().pgcl(pg).is_none() && !nodes.mute.contains(id)
+        };
+        match geometry(&manifest, self.away_for(NARROW_LOOKS), is_whole) {
             Some(Geometry::Widen { .. }) => return Some(Change::Widen),
             Some(Geometry::Narrow { nodes, .. }) if self.may_narrow(nodes) => {
                 return Some(Change::Narrow(nodes));
