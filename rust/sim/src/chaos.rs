@@ -21,6 +21,7 @@ impl World {
         let is_managed = self.config.kind.is_managed();
         let regroups = self.config.regroup && !is_managed;
         match self.chaos.below(100) {
+            _ if self.config.kind.mends() && self.chaos.chance(300) => self.take_nodes(),
             _ if is_managed && self.chaos.chance(600) => self.managed_fault(),
             _ if regroups && self.chaos.chance(400) => self.begin_regrouping(),
             _ if regroups && self.chaos.chance(100) => self.cut_zone(),

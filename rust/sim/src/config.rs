@@ -28,6 +28,10 @@ pub enum Kind {
     Managed,
     /// A database with replicas in such a world.
     Service,
+    /// Bare pages in such a world with fewer nodes: lost ones are made anew beside the writer, and copies may leave their zone.
+    Mending,
+    /// A database in a world like that, which grows ahead of need and is read through its reader endpoint.
+    Elastic,
 }
 
 impl Kind {
@@ -44,6 +48,8 @@ impl Kind {
             Kind::WideTails,
             Kind::Managed,
             Kind::Service,
+            Kind::Mending,
+            Kind::Elastic,
         ])
     }
 
@@ -51,9 +57,10 @@ impl Kind {
     pub fn workload(self) -> Option<Workload> {
         match self {
             Kind::Pages | Kind::Backup | Kind::Wide | Kind::Managed => None,
-            Kind::Branches | Kind::Tails | Kind::WideTails => None,
+            Kind::Branches | Kind::Tails | Kind::WideTails | Kind::Mending => None,
             Kind::Database(workload) => Some(workload),
             Kind::Together | Kind::Service => Some(Workload::Replicas),
+            Kind::Elastic => Some(Workload::Endpoints),
         }
     }
 
@@ -67,7 +74,17 @@ impl Kind {
 
     /// Do failovers, moves and repairs come from `aurora-control`, and not from the seed?
     pub(crate) fn is_managed(self) -> bool {
-        matches!(self, Kind::Managed | Kind::Service)
+        matches!(self, Kind::Managed | Kind::Service) || self.mends()
+    }
+
+    /// Are zones short of nodes, and lost nodes made anew while the writer writes?
+    pub(crate) fn mends(self) -> bool {
+        matches!(self, Kind::Mending | Kind::Elastic)
+    }
+
+    /// Does the volume grow before anybody needs it? Bare pages are written anywhere, and would call for segments without end.
+    pub(crate) fn grows_ahead(self) -> bool {
+        self == Kind::Elastic
     }
 
     /// Are clones made of bare pages, and bulk loads into them?
@@ -92,6 +109,8 @@ impl Kind {
             Kind::WideTails => "widetails".to_owned(),
             Kind::Managed => "managed".to_owned(),
             Kind::Service => "service".to_owned(),
+            Kind::Mending => "mending".to_owned(),
+            Kind::Elastic => "elastic".to_owned(),
             Kind::Database(workload) => format!("{workload:?}").to_lowercase(),
         }
     }
@@ -108,6 +127,8 @@ pub struct Config {
     pub nodes: u16,
     /// Do zones go out, and copies move, while the writer writes?
     pub regroup: bool,
+    /// May a copy go to another zone when its own has no node for it?
+    pub across_zones: bool,
     /// Machines, each with one disk and one log; the nodes are spread over them. One is the embedded case.
     pub machines: usize,
     /// Bytes of a page.
@@ -158,6 +179,7 @@ impl Config {
             kind: Kind::Pages,
             nodes: NODES,
             regroup: false,
+            across_zones: false,
             machines: *rng.pick(&[1, 3, 6, 6]),
             page_bytes: *rng.pick(&[1024, 2048]),
             segment_pages: rng.between(2, 6),
@@ -235,6 +257,11 @@ impl Config {
                 ..Config::draw(seed).managed(kind, 16)
             },
             Kind::Service => Config::database(seed, Workload::Replicas).managed(kind, 4),
+            Kind::Mending => Config {
+                chaos_us: 20_000,
+                ..Config::draw(seed).managed(kind, 12)
+            },
+            Kind::Elastic => Config::database(seed, Workload::Endpoints).managed(kind, 2),
         }
     }
 
@@ -262,6 +289,7 @@ impl Config {
             regroup: true,
             segments: rng.between(segments_max / 2, segments_max),
             repair_bytes: self.give_bytes * rng.between(1, 4) / 2,
+            across_zones: kind.mends() && rng.chance(800),
             ..self
         }
     }

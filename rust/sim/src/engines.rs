@@ -67,7 +67,7 @@ impl World {
         if is_replicated {
             wake.push((keeper + 1, 0));
             keepers.push(match self.config.kind.is_managed() {
-                true => Box::pin(watch_engines(client, session.clone(), self.config.planted)),
+                true => Box::pin(watch_engines(client, session.clone(), self.config.clone())),
                 false => Box::pin(switch_writers(client, session.clone())),
             });
         }

@@ -81,6 +81,10 @@ impl World {
     fn cut(&mut self, nodes: NodeSet, ways: &[Way]) {
         let most = self.config.pace * 60_000;
         let delay = self.chaos.between(self.config.pace * 2_000, most);
+        self.cut_for(nodes, ways, delay);
+    }
+
+    pub(crate) fn cut_for(&mut self, nodes: NodeSet, ways: &[Way], delay: u64) {
         self.note(format_args!("{nodes} are cut off: {ways:?}"));
         for node in nodes {
             for way in ways {

@@ -15,13 +15,14 @@
 //! | `database`, `engines`, [`reads`], [`blobs`], `appended`, [`session`] | the driver of engines: what clients wait for, and clients |
 //! | `loads` | bulk loads of worlds without an engine |
 //! | [`members`], `switch` | replicas of an engine, and who becomes the writer |
+//! | `readers`, `check_readers` | which of them a reader goes to |
 //! | `clones` | volumes that begin with the layers of this one, and are deleted in any order |
 //! | `tails` | three nodes keep the end of the log only, and give up what the others have |
 //! | `travel` | the volume goes back, forward again, and to snapshots |
 //! | [`backup`] | owners of backups, an object store, and restores |
 //! | [`workloads`] | what clients do, and what must hold for them; `structure` trees and extents |
 //! | `regroup` | who holds the groups changes while the writer writes |
-//! | `managed` | heartbeats, silent disks, repairs, and nodes that come and go, as `aurora-control` decides |
+//! | `managed` | heartbeats, silent disks, repairs, growth, and nodes that come, go and are made anew, as `aurora-control` decides |
 //! | [`model`], [`workload`] | what must be there |
 //! | [`planted`] | mistakes that can be built in, to see the checkers notice |
 //! | [`scale`] | what a volume of many groups on many nodes costs |
@@ -36,6 +37,7 @@ pub mod backup;
 pub mod blobs;
 mod chaos;
 mod check;
+mod check_readers;
 mod clones;
 pub mod config;
 pub mod contents;
@@ -57,6 +59,7 @@ pub mod node;
 mod peers;
 pub mod planted;
 pub mod queue;
+mod readers;
 pub mod reads;
 mod regroup;
 mod repair;

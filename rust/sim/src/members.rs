@@ -34,6 +34,8 @@ pub struct Member {
     taken: Cell<Lsn>,
     /// The newest state that its readers were shown.
     shown: Cell<Lsn>,
+    /// Views that came by the reader endpoint and are open.
+    pub(crate) connections: Cell<usize>,
 }
 
 impl Deref for Member {
@@ -80,6 +82,7 @@ impl Members {
             engine,
             taken,
             shown: Cell::default(),
+            connections: Cell::default(),
         };
         Members {
             seats: RefCell::new(vec![Rc::new(first)]),
@@ -88,6 +91,11 @@ impl Members {
             config,
             planted,
         }
+    }
+
+    /// Is this mistake built in?
+    pub(crate) fn has(&self, planted: Planted) -> bool {
+        self.planted == Some(planted)
     }
 
     /// How many there are.
@@ -133,6 +141,7 @@ impl Members {
             engine,
             taken: Cell::new(joined),
             shown: Cell::default(),
+            connections: Cell::default(),
         });
         let mut seats = self.seats.borrow_mut();
         match seat {
@@ -264,6 +273,18 @@ impl Members {
 }
 
 impl Member {
+    /// The age of the oldest durable commit that it has not taken, as the redo log tells it.
+    pub(crate) fn lag_us(&self, now_us: i64) -> i64 {
+        let behind = self.volume().behind(self.taken.get());
+        behind.map_or(0, |time_us| (now_us - time_us).max(0))
+    }
+
+    /// Has the redo log forgotten something that it does not show? So it is until the look after the one at which it begins anew.
+    pub(crate) fn has_missed(&self) -> bool {
+        let next = self.volume().next_redo(self.taken.get(), Lsn::NONE, 0);
+        matches!(next, Next::Rejoin(_)) || self.published() < self.taken.get()
+    }
+
     /// Its readers see nothing that is not durable, and never go back [15].
     fn watch(&self) -> Option<String> {
         let (readable, vdl) = (self.readable(), self.volume().vdl());

@@ -95,13 +95,35 @@ pub enum Planted {
     RepairsOneByOne,
     /// What a round of repairs moves beyond its budget is not paid for.
     DebtForgotten,
+    /// Copies stay in their zone, though they may leave it.
+    ZoneNeverLeft,
+    /// Copies leave their zone, though nobody has allowed it.
+    ZoneLeftUnasked,
+    /// A lost node is left to the next recovery.
+    LossUnnoticed,
+    /// What a lost node has acknowledged counts for the one that is made in its place.
+    LostStillCounts,
+    /// A node is made anew before a quorum of the others has everything.
+    RenewedBeforeQuorum,
+    /// Nobody looks whether the last segment is nearly full.
+    GrowsOnDemandOnly,
+    /// A volume that has grown counts as nearly full still.
+    StaysNearlyFull,
+    /// All replicas count as keeping up.
+    LagIgnored,
+    /// All replicas count as idle.
+    ConnectionsIgnored,
+    /// Readers go to replicas that have broken down.
+    DeadReaderTaken,
+    /// A session does not wait for what it has seen.
+    SessionForgets,
     /// A mistake in the product itself.
     In(Fault),
 }
 
 impl Planted {
     /// Those of the shell.
-    pub const SHELL: [Planted; 41] = [
+    pub const SHELL: [Planted; 52] = [
         Planted::AcknowledgeBeforeSync,
         Planted::QuorumOfThree,
         Planted::FenceNotPersisted,
@@ -143,6 +165,17 @@ impl Planted {
         Planted::RepairsUnordered,
         Planted::RepairsOneByOne,
         Planted::DebtForgotten,
+        Planted::ZoneNeverLeft,
+        Planted::ZoneLeftUnasked,
+        Planted::LossUnnoticed,
+        Planted::LostStillCounts,
+        Planted::RenewedBeforeQuorum,
+        Planted::GrowsOnDemandOnly,
+        Planted::StaysNearlyFull,
+        Planted::LagIgnored,
+        Planted::ConnectionsIgnored,
+        Planted::DeadReaderTaken,
+        Planted::SessionForgets,
     ];
 
     /// All of them.
@@ -186,6 +219,17 @@ impl Planted {
             | Planted::RepairsUnordered
             | Planted::RepairsOneByOne
             | Planted::DebtForgotten => Some(Kind::Managed),
+            Planted::ZoneNeverLeft
+            | Planted::ZoneLeftUnasked
+            | Planted::LossUnnoticed
+            | Planted::LostStillCounts
+            | Planted::RenewedBeforeQuorum => Some(Kind::Mending),
+            Planted::GrowsOnDemandOnly
+            | Planted::StaysNearlyFull
+            | Planted::LagIgnored
+            | Planted::ConnectionsIgnored
+            | Planted::DeadReaderTaken
+            | Planted::SessionForgets => Some(Kind::Elastic),
             _ => None,
         }
     }

@@ -167,7 +167,7 @@ pub struct Hub {
     pub(crate) lock_waits: Cell<u64>,
     /// Waits for locks that ended without them: nobody gave them back in time, or never would have.
     pub(crate) lock_fails: Cell<u64>,
-    /// What became of silent engines.
+    /// What became of silent engines, and of readers.
     pub(crate) occurred: RefCell<BTreeMap<Occurrence, u64>>,
 }
 
@@ -319,6 +319,11 @@ impl Client {
     /// Something that must never happen.
     pub fn fail(&self, what: String) {
         self.hub.failure.borrow_mut().get_or_insert(what);
+    }
+
+    /// Something has happened that a test wants to see.
+    pub(crate) fn count(&self, what: Occurrence) {
+        *self.hub.occurred.borrow_mut().entry(what).or_default() += 1;
     }
 
     /// Is it time to stop?

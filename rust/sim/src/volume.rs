@@ -3,8 +3,9 @@
 //! Both drivers use it: worlds of bare pages append to it directly, worlds of a database through an engine.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
 
+use aurora_control::growth::ahead_from;
 use aurora_page::{Geometry, Lsn, VolumeId};
 use aurora_proto::{Next, Numbered, Redo, RedoLog, Refused, Volume, Writer};
 use aurora_redo::{History, Mtr, MtrRecord, Op, PgBatch, Record};
@@ -31,10 +32,14 @@ const STREAM_BYTES_MAX: usize = 48 << 10;
 pub struct SimVolume {
     writer: Mutex<Writer>,
     appended: Mutex<Vec<Appended>>,
+    /// The last LSN and the time of every MTR, for the checker of lags.
+    commits: Mutex<Vec<(Lsn, i64)>>,
     /// For replicas, once there are any.
     stream: Mutex<Option<RedoLog>>,
     geometry: Geometry,
     segments: AtomicU64,
+    /// Somebody has written to the end of the last segment.
+    nearly_full: AtomicBool,
     /// Below the first LSN that its writer may give out.
     spent: Lsn,
     planted: Option<Planted>,
@@ -56,7 +61,9 @@ impl SimVolume {
             segments: AtomicU64::new(writer.pgs() as u64),
             writer: Mutex::new(writer),
             appended: Mutex::default(),
+            commits: Mutex::default(),
             stream: Mutex::default(),
+            nearly_full: AtomicBool::new(false),
             geometry,
             spent: history.first_new_lsn().prev(),
             planted,
@@ -83,6 +90,21 @@ impl SimVolume {
     pub fn grown(&self) {
         let pgs = self.writer.lock().pgs() as u64;
         self.segments.store(pgs, Ordering::Relaxed);
+        if self.planted != Some(Planted::StaysNearlyFull) {
+            self.nearly_full.store(false, Ordering::Relaxed);
+        }
+    }
+
+    /// Whether the last segment will be full soon.
+    pub(crate) fn is_nearly_full(&self) -> bool {
+        self.nearly_full.load(Ordering::Relaxed)
+    }
+
+    /// The last LSN and the time of the first MTR that ends above an LSN.
+    pub(crate) fn commit_after(&self, lsn: Lsn) -> Option<(Lsn, i64)> {
+        let commits = self.commits.lock();
+        let next = commits.partition_point(|(last, _)| *last <= lsn);
+        commits.get(next).copied()
     }
 
     /// What was appended since the last call.
@@ -105,6 +127,12 @@ impl SimVolume {
             Some(log) => log.next(applied, vdl, count_max),
             None => Next::Nothing,
         }
+    }
+
+    /// The time of the oldest durable commit that the redo log has for a follower.
+    pub(crate) fn behind(&self, applied: Lsn) -> Option<i64> {
+        let vdl = self.vdl();
+        self.stream.lock().as_ref()?.behind(applied, vdl)
     }
 
     /// All followers have everything up to here.
@@ -142,6 +170,11 @@ impl SimVolume {
         let origin = writer.origin();
         self.tell(numbered, origin, copy.clone());
         drop(writer);
+        self.commits.lock().push((numbered.last, time_us));
+        let from = ahead_from(&self.geometry, self.segments());
+        if copy.records.iter().any(|record| record.page >= from) {
+            self.nearly_full.store(true, Ordering::Relaxed);
+        }
         let record = |index: usize| {
             let lsn = numbered.base.offset(index as u64);
             Record {

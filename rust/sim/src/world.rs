@@ -431,8 +431,12 @@ pub(crate) fn node_info(config: &Config, id: NodeId) -> NodeInfo {
 }
 
 fn first_manifest(config: &Config) -> Manifest {
-    // Where nodes are added, one machine of each zone is kept for that.
-    let is_kept = |n: u16| config.kind.is_managed() && n.is_multiple_of(config.nodes / 3);
+    // Where nodes are added, one machine of each zone is kept for that; and one more in two zones that are to have no spare node.
+    let is_kept = |n: u16| match (n / (config.nodes / 3), n % (config.nodes / 3)) {
+        (_, 0) => config.kind.is_managed(),
+        (0 | 1, 1) => config.kind.mends(),
+        _ => false,
+    };
     let ids = (0..config.nodes).filter(|n| !is_kept(*n)).map(NodeId);
     let mut manifest = Manifest::create(NewCluster {
         cluster: CLUSTER,

@@ -24,7 +24,73 @@ const fn known(planted: Planted, kind: Kind, seed: u64, says: &'static str) -> K
 
 /// One world for each mistake, found by `aurora-sim --mutations --planted NAME --kind KIND`. What a seed means changes with whatever
 /// changes a history: then another is looked for, and the checker that finds it is compared with the one that did.
-const KNOWN: [Known; 88] = [
+const KNOWN: [Known; 99] = [
+    known(
+        Planted::ZoneNeverLeft,
+        Kind::Mending,
+        1,
+        "moves: a copy is not replaced",
+    ),
+    known(
+        Planted::ZoneLeftUnasked,
+        Kind::Mending,
+        5,
+        "zones: a group lies as",
+    ),
+    known(
+        Planted::LossUnnoticed,
+        Kind::Mending,
+        0,
+        "renewal: nobody makes them anew",
+    ),
+    known(
+        Planted::LostStillCounts,
+        Kind::Mending,
+        1,
+        "renewal: a node counts for what it lacks",
+    ),
+    known(
+        Planted::RenewedBeforeQuorum,
+        Kind::Mending,
+        0,
+        "[10] renewal: no quorum of the others",
+    ),
+    known(
+        Planted::GrowsOnDemandOnly,
+        Kind::Elastic,
+        0,
+        "growth: too late",
+    ),
+    known(
+        Planted::StaysNearlyFull,
+        Kind::Elastic,
+        0,
+        "growth: without need",
+    ),
+    known(
+        Planted::LagIgnored,
+        Kind::Elastic,
+        0,
+        "readers: one that lags",
+    ),
+    known(
+        Planted::ConnectionsIgnored,
+        Kind::Elastic,
+        0,
+        "readers: a busier one",
+    ),
+    known(
+        Planted::DeadReaderTaken,
+        Kind::Elastic,
+        2,
+        "readers: no living replica",
+    ),
+    known(
+        Planted::SessionForgets,
+        Kind::Elastic,
+        0,
+        "endpoints: a session goes back",
+    ),
     known(
         Planted::SilenceUnnoticed,
         Kind::Managed,

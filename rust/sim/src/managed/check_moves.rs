@@ -1,40 +1,22 @@
 //! The checker of who has which copies: hangs are found, who is away for long is replaced and nobody else, and loads end up even.
 
-use std::collections::BTreeMap;
-
 use aurora_control::moves::Step;
 use aurora_proto::{Manifest, Membership, NodeId, NodeSet};
 use aurora_redo::PgId;
 
+use super::streaks::Streaks;
 use super::{REPLACE_LOOKS, SILENT_LOOKS};
 use crate::world::World;
 
 /// Groups that may move at once, as the design states it.
 const MOVING_MAX: usize = 8;
 
-/// At how many looks in a row something was true of each node.
-#[derive(Debug, Default)]
-struct Streaks(BTreeMap<NodeId, u64>);
-
-impl Streaks {
-    fn note(&mut self, nodes: NodeSet) {
-        let longer = |id| (id, self.0.get(&id).unwrap_or(&0) + 1);
-        self.0 = nodes.iter().map(longer).collect();
-    }
-
-    fn above(&self, looks: u64) -> NodeSet {
-        self.0
-            .keys()
-            .copied()
-            .filter(|id| self.0[id] > looks)
-            .collect()
-    }
-}
-
 #[derive(Debug, Default)]
 pub(super) struct Seen {
     hanging: Streaks,
     mute: Streaks,
+    /// A copy has been outside of its zone since nothing moved last. Plans count it where it is, and may level what its return levels too.
+    pub(super) was_displaced: bool,
 }
 
 /// Whether these nodes have as many copies as each other, but for one, once the moves under way are complete.
@@ -62,7 +44,7 @@ impl World {
     }
 
     /// The steps that were decided on just now.
-    pub(super) fn check_steps(&self, steps: &[Step]) -> Result<(), String> {
+    pub(super) fn check_steps(&mut self, steps: &[Step]) -> Result<(), String> {
         if steps.iter().any(|step| !step.is_begin) {
             return Ok(());
         }
@@ -73,23 +55,37 @@ impl World {
         if moving > MOVING_MAX {
             return Err(format!("too many at once, {moving}"));
         }
-        for (from, to) in steps.iter().flat_map(|step| step.next.moves()) {
+        let begun = steps
+            .iter()
+            .flat_map(|step| step.next.moves().map(|begun| (step.pg, begun)));
+        for (pg, (from, to)) in begun {
+            if self.zone_of(from) != self.zone_of(to) {
+                self.check_crossing(manifest.pgs[pg.0 as usize].nodes(), (from, to), leaving)?;
+                continue;
+            }
             let zone = self.present_in(self.zone_of(from));
             if !zone.difference(leaving).contains(to) {
                 return Err(format!(
                     "a wrong receiver, {to} for {from} while {leaving} leave"
                 ));
             }
-            if zone.intersection(leaving).is_empty() && is_even(&manifest, zone) {
+            let is_needless = zone.intersection(leaving).is_empty() && is_even(&manifest, zone);
+            if is_needless && !self.managed.seen.was_displaced {
                 return Err(format!("a copy is taken without need from {from}"));
             }
         }
         if !nodes.lost.is_subset(away) || !manifest.out().is_empty() {
             return Ok(());
         }
-        let can_go = |id: NodeId| {
+        if moving == 0 {
+            self.managed.seen.was_displaced = false;
+            self.check_idle(&manifest, away, leaving)?;
+        }
+        let can_go = |id: NodeId, members: NodeSet| {
             let others = self.present_in(self.zone_of(id)).difference(leaving);
-            others.len() >= 2 && others.intersection(nodes.mute).is_empty()
+            // A zone that has a third copy of the group needs a node more.
+            let has_room = others.len() >= 2 && !others.is_subset(members);
+            has_room && others.intersection(nodes.mute).is_empty()
         };
         let copies = |pg: PgId| {
             manifest.pgs[pg.0 as usize]
@@ -99,7 +95,8 @@ impl World {
         };
         for (pg, members) in (0..).map(PgId).zip(&manifest.pgs) {
             let waits = members.settled() && steps.iter().all(|step| step.pg != pg);
-            let is_due = members.nodes().intersection(leaving).iter().any(can_go);
+            let mut going = members.nodes().intersection(leaving).iter();
+            let is_due = going.any(|id| can_go(id, members.nodes()));
             let is_passed = steps.iter().any(|step| copies(step.pg) > copies(pg));
             if waits && is_due && (moving < MOVING_MAX || is_passed) {
                 return Err(format!(

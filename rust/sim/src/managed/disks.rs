@@ -116,7 +116,11 @@ impl World {
             mute: mute.intersection(self.meta.nodes()),
             lost,
             away,
-            across_zones: false,
+            across_zones: match self.config.planted {
+                Some(Planted::ZoneNeverLeft) => false,
+                Some(Planted::ZoneLeftUnasked) => true,
+                _ => self.config.across_zones,
+            },
         }
     }
 
@@ -124,7 +128,7 @@ impl World {
         self.managed.disks.absences.at_least(self.looks(looks))
     }
 
-    fn looks(&self, count: u64) -> Duration {
+    pub(super) fn looks(&self, count: u64) -> Duration {
         Duration::from_micros(count * self.config.look_us())
     }
 }

@@ -5,30 +5,41 @@
 //! | `heartbeats` | `Detector`: a writer's process is silent, and another one recovers the volume | `outages` |
 //! | `promotions` | `Detector` and `choose`: an engine is silent, and a replica takes its place | itself |
 //! | `disks` | `Calls` and `Absences`: who hangs, and who is away for long | `check_moves` |
-//! | `nodes` | `Mover` and `geometry`, and an operator who adds, drains and removes nodes | `check_moves` |
+//! | `nodes` | `Mover` and `geometry`, and an operator who adds, drains and removes nodes | `check_moves`, `check_zones` |
 //! | `repairs` | `by_need` and `Budget`: which copies are filled when | `check_repairs` |
+//! | `renewals` | `renewals` and `Writer::forget`: a lost node is made anew in its place | `check_renewals` |
+//! | `growth` | `ahead_from`: the next segment comes before anybody needs it | itself |
 //!
 //! The checkers call nothing of `aurora-control`. Times are counted in looks, so that they hold at every pace.
 
 mod check_moves;
+mod check_renewals;
 mod check_repairs;
+mod check_zones;
 mod disks;
+mod growth;
 mod heartbeats;
 mod nodes;
 mod outages;
 pub(crate) mod promotions;
+mod renewals;
 mod repairs;
+mod streaks;
 
 use aurora_control::moves::Mover;
+use aurora_proto::NodeSet;
 
 use crate::config::Config;
-use crate::messages::Event;
+use crate::messages::{Event, InstanceId};
+use crate::net::Way;
 use crate::world::World;
 
 /// Silence after which an instance is taken for dead.
 const DETECTION_LOOKS: u64 = 10;
 /// The age of a call at which its disk is taken for hung.
 const SILENT_LOOKS: u64 = 5;
+/// Loss after which a node is made anew.
+const RENEW_LOOKS: u64 = 2;
 /// Absence after which the copies of a node go to others.
 const REPLACE_LOOKS: u64 = 15;
 /// Absence after which a zone goes out.
@@ -73,6 +84,36 @@ pub enum Occurrence {
     NodeRemoved,
     /// The volume grew while copies moved.
     GrowthWhileMoving,
+    /// A copy has gone to another zone.
+    CopyDisplaced,
+    /// A group has two copies in each zone again.
+    CopyBack,
+    /// A lost node was made anew beside the writer.
+    NodeRenewed,
+    /// It had everything again, under the same writer.
+    RenewedNodeFilled,
+    /// A lost node had to wait until a quorum of the others had everything.
+    RenewalWaited,
+    /// The writer died when a node was made, and not yet in the manifest.
+    RenewalCutShort,
+    /// The writer was replaced before a node that it had made was filled.
+    FailoverWhileRenewing,
+    /// The volume grew before anybody needed it.
+    GrownAhead,
+    /// It did so under a writer that had recovered it.
+    GrownAheadAfterFailover,
+    /// It did so while a node did not answer.
+    GrownAheadWithoutNode,
+    /// A replica got a reader because another one was further behind.
+    ReaderByLag,
+    /// One got it for having fewer connections.
+    ReaderByConnections,
+    /// One got it among equals.
+    ReaderByTurn,
+    /// The writer got it, as no replica lived.
+    ReadAtWriter,
+    /// A session came to a replica that did not show yet what it had seen.
+    SessionWaited,
 }
 
 /// What the drivers and their checkers remember. It outlives writers.
@@ -85,6 +126,8 @@ pub(crate) struct Managed {
     seen: check_moves::Seen,
     repairs: repairs::Repairs,
     meter: check_repairs::Meter,
+    losses: renewals::Losses,
+    renewed: check_renewals::Renewed,
 }
 
 impl Managed {
@@ -97,6 +140,8 @@ impl Managed {
             seen: check_moves::Seen::default(),
             repairs: repairs::Repairs::default(),
             meter: check_repairs::Meter::default(),
+            losses: renewals::Losses::default(),
+            renewed: check_renewals::Renewed::default(),
         }
     }
 }
@@ -115,15 +160,42 @@ impl World {
         self.harmed = self.harmed.intersection(self.meta.nodes());
         self.listen_to_writer();
         self.check_outage();
+        // Before absences are counted: who is made anew is not away any more.
+        if self.config.kind.mends() {
+            self.check_losses(self.writer_at_work());
+            self.renew_lost(self.writer_at_work());
+        }
         self.listen_to_disks();
         self.check_silences();
-        let writer = self.writer().filter(|id| self.is_reachable(*id));
+        self.check_zones();
+        let writer = self.writer_at_work();
         if let Some(writer) = writer {
+            if self.config.kind.grows_ahead() {
+                self.grow_ahead(writer);
+            }
             self.remove_drained();
             self.rearrange(writer);
         }
         self.repair_some(writer);
         self.queue.after(self.config.look_us(), Event::Look);
+    }
+
+    fn writer_at_work(&self) -> Option<InstanceId> {
+        self.writer().filter(|id| self.is_reachable(*id))
+    }
+
+    /// A node is lost; or it is away for so long that the next one may go meanwhile, or a zone is.
+    pub(crate) fn take_nodes(&mut self) {
+        let Some(node) = self.any_of(self.meta.nodes()) else {
+            return;
+        };
+        let nodes = match self.chaos.below(100) {
+            0..50 => return self.wipe_node(node),
+            50..85 => NodeSet::one(node),
+            _ => self.zone_around(node),
+        };
+        let looks = self.chaos.between(NARROW_LOOKS, 4 * NARROW_LOOKS);
+        self.cut_for(nodes, &[Way::In, Way::Out], looks * self.config.look_us());
     }
 
     /// One of the things that happen to these worlds beside the faults of all others.
@@ -132,6 +204,8 @@ impl World {
             0..30 => self.hang_disk(),
             30..50 => self.add_node(),
             50..70 => self.drain_node(),
+            // Segments for no reason would keep the last one from filling.
+            70..80 if self.config.kind.grows_ahead() => self.writer_dies(),
             70..80 => self.grow(),
             80..87 => self.isolate_writer(),
             87..92 => self.pause(),

@@ -77,7 +77,7 @@ impl World {
     }
 
     /// The writer, if there is one, writes the next manifest.
-    fn advance(&mut self, next: Manifest) -> bool {
+    pub(super) fn advance(&mut self, next: Manifest) -> bool {
         let writer = self.writer().and_then(|id| self.instances.get_mut(&id));
         let Some(writing) = writer.and_then(Instance::writing) else {
             return false;
@@ -133,8 +133,9 @@ impl World {
     pub(crate) fn count_moves(&mut self, before: &Manifest, steps: &[Step]) {
         for step in steps {
             let mut moves = before.pgs[step.pg.0 as usize].moves();
-            if moves.any(|(from, _)| from == step.leaves) {
+            if let Some(moved) = moves.find(|(from, _)| *from == step.leaves) {
                 self.count(Occurrence::CopyMoved);
+                self.count_crossing(step.next.nodes(), moved);
                 if self.is_given_up(step.leaves) && self.presence().away.contains(step.leaves) {
                     self.count(Occurrence::SilentCopyReplaced);
                 }

@@ -7,7 +7,7 @@ use std::rc::Rc;
 use aurora_control::{Candidate, Detector, choose};
 
 use super::{DETECTION_LOOKS, Occurrence};
-use crate::config::Planted;
+use crate::config::{Config, Kind, Planted};
 use crate::session::{Client, Session};
 use crate::switch::force;
 
@@ -32,7 +32,7 @@ struct Watch {
 }
 
 /// Has engines fall silent now and then, and looks after them, as long as their process lives.
-pub(crate) async fn watch_engines(client: Client, session: Rc<Session>, planted: Option<Planted>) {
+pub(crate) async fn watch_engines(client: Client, session: Rc<Session>, config: Config) {
     let rank = |_| Rank {
         tier: client.below(2) as u8,
         class: client.below(4) as u8,
@@ -43,7 +43,7 @@ pub(crate) async fn watch_engines(client: Client, session: Rc<Session>, planted:
         missed: BTreeMap::new(),
         client: client.clone(),
         session: session.clone(),
-        planted,
+        planted: config.planted,
     };
     while session.alive.get() && !(client.ending() && watch.missed.is_empty()) {
         let now_us = client.hub.now_us.get();
@@ -52,6 +52,9 @@ pub(crate) async fn watch_engines(client: Client, session: Rc<Session>, planted:
         }
         if !client.ending() && client.chance(40) {
             watch.silence_one();
+        }
+        if config.kind == Kind::Elastic && !client.ending() && client.chance(5) {
+            watch.break_replicas();
         }
         client.sleep(LOOK_US).await;
         // The process may have stood still, or waited for a failover: nobody listened then.
@@ -76,6 +79,19 @@ impl Watch {
             if self.client.chance(500) {
                 members.at(seat).crash();
             }
+        }
+    }
+
+    /// All replicas break down at once, so that readers have only the writer.
+    fn break_replicas(&mut self) {
+        let members = &self.session.members;
+        if !self.missed.is_empty() {
+            return;
+        }
+        self.client.note(format_args!("all replicas break down"));
+        for seat in (0..members.count()).filter(|seat| *seat != members.writer()) {
+            self.missed.insert(seat, 0);
+            members.at(seat).crash();
         }
     }
 
@@ -106,7 +122,7 @@ impl Watch {
             } else {
                 members.at(seat).crash();
                 members.add_follower(Some(seat))?;
-                self.count(Occurrence::ReplicaRestarted);
+                self.client.count(Occurrence::ReplicaRestarted);
             }
             self.missed.remove(&seat);
             self.detector.watch(&members.at(seat).name, now_us);
@@ -136,22 +152,12 @@ impl Watch {
 
     fn check_rank(&self, chosen: Rank, other: Rank) -> Result<(), String> {
         if chosen.tier < other.tier {
-            self.count(Occurrence::PromotedByTier);
+            self.client.count(Occurrence::PromotedByTier);
         } else if chosen.tier > other.tier || chosen.class < other.class {
             return Err(format!("the wrong replica, {chosen:?} before {other:?}"));
         } else if chosen.class > other.class {
-            self.count(Occurrence::PromotedByClass);
+            self.client.count(Occurrence::PromotedByClass);
         }
         Ok(())
-    }
-
-    fn count(&self, what: Occurrence) {
-        *self
-            .client
-            .hub
-            .occurred
-            .borrow_mut()
-            .entry(what)
-            .or_default() += 1;
     }
 }

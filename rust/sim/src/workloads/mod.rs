@@ -6,6 +6,7 @@
 mod append;
 mod bank;
 mod ddl;
+mod endpoints;
 mod followed;
 mod graph;
 mod indexes;
@@ -58,11 +59,13 @@ pub enum Workload {
     Undo,
     /// Parallel queries over tables that are loaded and changed.
     Scans,
+    /// Sessions at the reader endpoint, and a journal that fills segments.
+    Endpoints,
 }
 
 impl Workload {
     /// All of them.
-    pub const ALL: [Workload; 13] = [
+    pub const ALL: [Workload; 14] = [
         Workload::Ring,
         Workload::Bank,
         Workload::Append,
@@ -76,11 +79,15 @@ impl Workload {
         Workload::Undo,
         Workload::Scans,
         Workload::Followed,
+        Workload::Endpoints,
     ];
 
     /// Do replicas follow the writer, and take its place?
     pub(crate) fn has_replicas(self) -> bool {
-        matches!(self, Workload::Replicas | Workload::Followed)
+        matches!(
+            self,
+            Workload::Replicas | Workload::Followed | Workload::Endpoints
+        )
     }
 
     /// The setup first, then the clients.
@@ -99,6 +106,7 @@ impl Workload {
             Workload::Undo => undo::start(hub),
             Workload::Scans => scans::start(hub),
             Workload::Followed => followed::start(hub),
+            Workload::Endpoints => endpoints::start(hub),
         }
     }
 }

@@ -1,0 +1,106 @@
+//! The checker of copies outside of their zone: one of a group at the most, only where that was asked for and its zone has no node
+//! for it, and no longer than that.
+
+use aurora_proto::{Manifest, NodeId, NodeSet};
+use aurora_redo::PgId;
+
+use super::Occurrence;
+use crate::world::World;
+
+impl World {
+    /// No zone has a write quorum of a group or nothing of it, however its moves end.
+    pub(super) fn check_zones(&mut self) {
+        let manifest = self.meta.latest();
+        let may_be_uneven = self.config.across_zones && manifest.out().is_empty();
+        for (pg, members) in (0..).map(PgId).zip(&manifest.pgs) {
+            for group in members.groups() {
+                let mut copies = self.copies_by_zone(group.union(members.out()));
+                copies.sort_unstable();
+                self.managed.seen.was_displaced |= copies != [2, 2, 2];
+                if copies != [2, 2, 2] && !(may_be_uneven && copies == [1, 2, 3]) {
+                    self.fail(format!(
+                        "zones: a group lies as {copies:?}, {pg} {members:?}"
+                    ));
+                }
+            }
+        }
+    }
+
+    /// A copy of a group with these members begins to move to another zone.
+    pub(super) fn check_crossing(
+        &self,
+        members: NodeSet,
+        (from, to): (NodeId, NodeId),
+        leaving: NodeSet,
+    ) -> Result<(), String> {
+        let free = self.free_for(members, leaving);
+        if !free.contains(to) {
+            return Err(format!("a wrong receiver, {to} is none of {free}"));
+        }
+        let copies = self.copies_by_zone(members);
+        let [source, target] = [from, to].map(|id| copies[usize::from(self.zone_of(id))]);
+        if (source, target) == (3, 1) {
+            return Ok(());
+        }
+        let is_copy_still = source == 2 && !self.presence().mute.contains(from);
+        let has_room = !free.intersection(self.zone_around(from)).is_empty();
+        if !leaving.contains(from) || is_copy_still || has_room {
+            return Err(format!(
+                "a copy leaves its zone without need, {from} for {to} while {leaving} leave"
+            ));
+        }
+        Ok(())
+    }
+
+    /// Nothing moves and nothing is to begin: then no copy may have a reason to change its zone.
+    pub(super) fn check_idle(
+        &self,
+        manifest: &Manifest,
+        away: NodeSet,
+        leaving: NodeSet,
+    ) -> Result<(), String> {
+        for (pg, members) in (0..).map(PgId).zip(&manifest.pgs) {
+            let members = members.nodes();
+            let free = self.free_for(members, leaving);
+            let neighbours = |id| members.intersection(self.zone_around(id)).without(id);
+            if let Some(alone) = members.iter().find(|id| neighbours(*id).is_empty()) {
+                let home = free.intersection(self.zone_around(alone));
+                if !home.is_empty() {
+                    return Err(format!("a copy does not come back, {pg} to {home}"));
+                }
+                continue;
+            }
+            // A zone that is away as a whole goes out instead.
+            let is_due = |id: &NodeId| !neighbours(*id).is_subset(leaving);
+            let due = members.intersection(away).iter().find(is_due);
+            if let Some(id) = due.filter(|_| self.config.across_zones && !free.is_empty()) {
+                return Err(format!("a copy is not replaced, {pg} of {id} by {free}"));
+            }
+        }
+        Ok(())
+    }
+
+    /// A copy of a group that has these members now has come to its node.
+    pub(super) fn count_crossing(&mut self, members: NodeSet, (from, to): (NodeId, NodeId)) {
+        if self.zone_of(from) != self.zone_of(to) {
+            self.count(match self.copies_by_zone(members) {
+                [2, 2, 2] => Occurrence::CopyBack,
+                _ => Occurrence::CopyDisplaced,
+            });
+        }
+    }
+
+    /// The nodes that could take a copy of a group with these members.
+    fn free_for(&self, members: NodeSet, leaving: NodeSet) -> NodeSet {
+        let taken = members.union(leaving).union(self.presence().mute);
+        self.meta.nodes().difference(taken)
+    }
+
+    pub(super) fn zone_around(&self, node: NodeId) -> NodeSet {
+        self.nodes_of_zone(self.zone_of(node))
+    }
+
+    fn copies_by_zone(&self, members: NodeSet) -> [usize; 3] {
+        [0, 1, 2].map(|zone| self.nodes_of_zone(zone).intersection(members).len())
+    }
+}

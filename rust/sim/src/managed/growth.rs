@@ -1,0 +1,50 @@
+//! The volume gets its next segment when the last one is nearly full, as in `runtime::growth`; and the checker of that.
+
+use aurora_page::Lsn;
+
+use super::Occurrence;
+use crate::config::Planted;
+use crate::messages::InstanceId;
+use crate::world::World;
+
+impl World {
+    /// The volume grows at the first look after its writer came into the last quarter of the last segment, and at no other.
+    pub(super) fn grow_ahead(&mut self, writer: InstanceId) {
+        let (is_due, before) = (
+            self.is_in_last_quarter(writer),
+            self.meta.latest().pgs.len(),
+        );
+        let writing = self.instances[&writer].written();
+        let is_nearly_full = writing.is_some_and(|writing| writing.volume.is_nearly_full());
+        if is_nearly_full && !self.config.has(Planted::GrowsOnDemandOnly) {
+            self.grow();
+        }
+        match (is_due, self.meta.latest().pgs.len() > before) {
+            (true, true) => self.count_growth(writer),
+            (true, false) => self.fail(format!("growth: too late, {before} are nearly full")),
+            (false, true) => self.fail(format!("growth: without need, {before} have room")),
+            (false, false) => {}
+        }
+    }
+
+    /// By the model. What an earlier writer wrote there does not count: as in the product, nobody tells the next one.
+    fn is_in_last_quarter(&self, writer: InstanceId) -> bool {
+        let Some(writing) = self.instances[&writer].written() else {
+            return false;
+        };
+        let end = self.meta.latest().pgs.len() as u64 * self.config.segment_pages;
+        let quarter = end - self.config.segment_pages / 4..end;
+        let newest = self.model.tail(quarter, Lsn::MAX, &writing.history);
+        !newest.is_none() && newest >= writing.history.first_new_lsn()
+    }
+
+    fn count_growth(&mut self, writer: InstanceId) {
+        self.count(Occurrence::GrownAhead);
+        if writer != InstanceId(1) {
+            self.count(Occurrence::GrownAheadAfterFailover);
+        }
+        if !self.presence().mute.is_empty() {
+            self.count(Occurrence::GrownAheadWithoutNode);
+        }
+    }
+}

@@ -1,0 +1,136 @@
+//! Sessions at the reader endpoint, while a bank and a journal are written and the writer changes its place.
+//!
+//! The journal only gets longer, and so fills segments. No session ever finds it shorter than before, whoever answers; and whoever
+//! answers shows a constant sum.
+
+use std::cell::Cell;
+use std::rc::Rc;
+
+use aurora_engine::{Isolation, Mode};
+use aurora_page::{DataType, Lsn, Value};
+use aurora_proto::Volume;
+
+use super::{bank, client, first, get, int, make_table, schema, table};
+use crate::config::Planted;
+use crate::managed::Occurrence;
+use crate::readers::{Connection, Endpoint};
+use crate::session::{Client, Fail, Hub, Session, Task};
+
+/// The row of the journal that has its length.
+const HEAD: i64 = 0;
+
+/// What a session has been shown. It outlives writers and their processes.
+#[derive(Default)]
+struct Shown {
+    /// What the session goes by.
+    lsn: Cell<Lsn>,
+    /// What it is checked by.
+    length: Cell<i64>,
+}
+
+pub(super) fn start(hub: &Rc<Hub>) -> Vec<Task> {
+    let verify =
+        |client: Client, session: Rc<Session>| async move { bank::look(&client, &session).await };
+    let mut tasks = vec![first(hub, setup, verify)];
+    tasks.push(client(hub, 1, |client| async move {
+        let session = client.session().await;
+        judge(&client, bank::transfer(&client, &session).await);
+    }));
+    tasks.push(client(hub, 2, |client| async move {
+        let session = client.session().await;
+        judge(&client, append(&client, &session).await);
+    }));
+    let endpoint = Rc::new(Endpoint::default());
+    for number in 3..=6 {
+        let (endpoint, shown) = (endpoint.clone(), Rc::new(Shown::default()));
+        tasks.push(client(hub, number, move |client| {
+            let (endpoint, shown) = (endpoint.clone(), shown.clone());
+            async move {
+                let session = client.session().await;
+                let reader = session.by(endpoint.pick(&client, &session));
+                judge(&client, view(&client, &reader, &shown).await);
+            }
+        }));
+    }
+    tasks
+}
+
+fn judge(client: &Client, done: Result<(), Fail>) {
+    match done {
+        // A writer that has just been replaced says so.
+        Err(Fail::Refused(aurora_engine::EngineError::ReadOnlyInstance { .. })) => {}
+        Err(Fail::Refused(error)) => client.fail(format!("endpoints: refused: {error}")),
+        _ => {}
+    }
+}
+
+async fn setup(client: Client, session: Rc<Session>) -> Result<(), Fail> {
+    bank::setup(client.clone(), session.clone()).await?;
+    let columns = [("length", DataType::Int64), ("body", DataType::Bytes)];
+    let made = make_table(&client, &session, "journal", schema(&columns));
+    made.await.map(drop)
+}
+
+/// One entry more, now and then of some pages.
+async fn append(client: &Client, session: &Rc<Session>) -> Result<(), Fail> {
+    let mut txn = client.begin(session, Mode::ReadWrite).await?;
+    let journal = table(client, session, &txn, "journal").await?;
+    let head = get(client, session, &txn, &journal, HEAD).await?;
+    let length = head.map_or(0, |row| int(&row, 1)) + 1;
+    let bytes = match client.chance(300) {
+        true => client.below(4 * session.volume.geometry().page_bytes as u64),
+        false => 0,
+    };
+    for (id, bytes) in [(HEAD, 0), (length, bytes as usize)] {
+        let body = Value::Bytes(vec![length as u8; bytes]);
+        let row = vec![Value::Int(id), Value::Int(length), body];
+        client
+            .step(session, |engine| {
+                engine.upsert(&mut txn, &journal, row.clone())
+            })
+            .await?;
+    }
+    client.commit(session, &mut txn, None).await.map(drop)
+}
+
+/// Waits until the member shows what the session has seen, as Python's `Endpoint` does. False if it goes first.
+async fn catch_up(client: &Client, reader: &Session, shown: &Shown) -> bool {
+    let member = reader.engine();
+    let seen = match reader.members.has(Planted::SessionForgets) {
+        true => Lsn::NONE,
+        false => shown.lsn.get(),
+    };
+    if member.readable() < seen {
+        client.count(Occurrence::SessionWaited);
+    }
+    while member.readable() < seen.max(client.hub.ready_at.get()) {
+        client.sleep(20_000).await;
+        let is_gone = member.is_crashed() || !Rc::ptr_eq(&member, &reader.engine());
+        if is_gone || !reader.alive.get() || client.ending() {
+            return false;
+        }
+    }
+    true
+}
+
+async fn view(client: &Client, reader: &Rc<Session>, shown: &Shown) -> Result<(), Fail> {
+    if !catch_up(client, reader, shown).await {
+        return Ok(());
+    }
+    let _open = Connection::new(reader.engine());
+    let txn = client.begin_at(reader, Isolation::Snapshot, false).await?;
+    shown.lsn.set(txn.snapshot());
+    let journal = table(client, reader, &txn, "journal").await?;
+    let head = get(client, reader, &txn, &journal, HEAD).await?;
+    let length = head.map_or(0, |row| int(&row, 1));
+    let before = shown.length.replace(length);
+    if length < before {
+        let member = reader.engine();
+        client.fail(format!(
+            "endpoints: a session goes back, from {before} entries to {length} of {member:?}"
+        ));
+    }
+    // Views overlap, so that replicas differ in their connections.
+    client.pause(1_000, 200_000).await;
+    bank::look_in(client, reader, &txn).await
+}
