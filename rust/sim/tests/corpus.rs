@@ -212,6 +212,13 @@ const CORPUS: &[Past] = &[
         end_us: None,
         story: "a recovery planned with too few copies to open, three times, and nobody wrote for ten seconds",
     },
+    Past {
+        kind: Kind::Mending,
+        seed: 81,
+        faults: None,
+        end_us: None,
+        story: "a recovery started over and overtook a later one, and the checker of outages saw no writer",
+    },
 ];
 
 #[test]

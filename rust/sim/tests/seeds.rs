@@ -1,6 +1,7 @@
 //! Worlds with everything that can go wrong, and the promise that it ends well.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 
 use aurora_sim::{Config, Kind, Occurrence, Report, Workload, World};
 
@@ -186,10 +187,10 @@ fn groups_move_and_nothing_is_lost() {
     );
 }
 
-/// In so many worlds of a kind, each of these happens three times at the least.
-fn occur(kind: Kind, worlds: u64, expected: &[Occurrence]) {
+/// In these worlds of a kind, each of these happens three times at the least.
+fn occur(kind: Kind, seeds: Range<u64>, expected: &[Occurrence]) {
     let mut counts: BTreeMap<Occurrence, u64> = BTreeMap::new();
-    for (what, count) in (0..worlds).flat_map(|seed| run(Config::of(seed, kind)).occurred) {
+    for (what, count) in seeds.flat_map(|seed| run(Config::of(seed, kind)).occurred) {
         *counts.entry(what).or_default() += count;
     }
     println!("{counts:?}");
@@ -202,7 +203,7 @@ fn occur(kind: Kind, worlds: u64, expected: &[Occurrence]) {
 fn a_cluster_finds_its_failures_and_heals_while_nodes_come_and_go() {
     occur(
         Kind::Managed,
-        8,
+        0..8,
         &[
             Occurrence::WriterDead,
             Occurrence::WriterSuspected,
@@ -226,7 +227,7 @@ fn a_cluster_finds_its_failures_and_heals_while_nodes_come_and_go() {
 fn a_database_in_such_a_cluster_promotes_by_tier_and_class() {
     occur(
         Kind::Service,
-        4,
+        0..4,
         &[
             Occurrence::PromotedByTier,
             Occurrence::PromotedByClass,
@@ -237,6 +238,62 @@ fn a_database_in_such_a_cluster_promotes_by_tier_and_class() {
             Occurrence::NodeAdded,
             Occurrence::NodeRemoved,
         ],
+    );
+}
+
+#[test]
+fn lost_nodes_are_made_anew_and_copies_leave_their_zone_and_come_back() {
+    occur(
+        Kind::Mending,
+        20..26,
+        &[
+            Occurrence::CopyDisplaced,
+            Occurrence::CopyBack,
+            Occurrence::NodeRenewed,
+            Occurrence::RenewedNodeFilled,
+            Occurrence::RenewalWaited,
+            Occurrence::RenewalCutShort,
+            Occurrence::FailoverWhileRenewing,
+        ],
+    );
+}
+
+#[test]
+fn a_database_in_such_a_cluster_grows_ahead_and_balances_its_readers() {
+    occur(
+        Kind::Elastic,
+        0..4,
+        &[
+            Occurrence::GrownAhead,
+            Occurrence::GrownAheadAfterFailover,
+            Occurrence::GrownAheadWithoutNode,
+            Occurrence::ReaderByLag,
+            Occurrence::ReaderByConnections,
+            Occurrence::ReaderByTurn,
+            Occurrence::ReadAtWriter,
+            Occurrence::SessionWaited,
+            Occurrence::NodeRenewed,
+            Occurrence::CopyDisplaced,
+        ],
+    );
+}
+
+/// The same readers where the writer also hands over as planned.
+#[test]
+fn sessions_never_go_back() {
+    let kind = Kind::Database(Workload::Endpoints);
+    occur(kind, 0..1, &[Occurrence::SessionWaited]);
+}
+
+/// The volume grew ahead while a zone was out. Nobody wrote to the new group, so the simulator's nodes had no copy of it, and the zone
+/// never counted again.
+#[test]
+fn an_empty_group_keeps_no_zone_out() {
+    let report = run(Config::of(39, Kind::Elastic));
+    assert!(
+        report
+            .occurred
+            .contains_key(&Occurrence::GrownAheadWithoutNode)
     );
 }
 
