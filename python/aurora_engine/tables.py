@@ -138,12 +138,13 @@ class Tables(_engine.Cluster):
                 getattr(row, "__auto__", None),
                 defaults.values(cls),
             )
-            return self._create_table(name, schema, (made, cls or made), exist_ok, rules)
-        except InvalidValue:
-            # A default that its column does not take. A table that is there keeps its own.
-            if not exist_ok or name not in self.tables():
-                raise
-            return self._create_table(name, schema, (made, cls or made), exist_ok, {**rules, "defaults": []})
+            try:
+                return self._create_table(name, schema, (made, cls or made), exist_ok, rules)
+            except InvalidValue:
+                # A default that its column does not take. A table that is there keeps its own.
+                if not exist_ok or name not in self.tables():
+                    raise
+                return self._create_table(name, schema, (made, cls or made), exist_ok, {**rules, "defaults": []})
         except SchemaMismatch:
             there = self._table_schema(name)
             if there == schema:

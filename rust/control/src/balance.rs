@@ -8,8 +8,8 @@ pub const LAG_US_MAX: i64 = 1_000_000;
 pub struct Reader {
     /// Views and transactions that are open there.
     pub connections: usize,
-    /// How far it is behind.
-    pub lag_us: i64,
+    /// How far it is behind; `None` for so far that the redo log does not tell any more.
+    pub lag_us: Option<i64>,
 }
 
 /// The reader to take: of those that keep up the one with the fewest connections; among equals the one after `turn`, so that they
@@ -18,12 +18,9 @@ pub fn pick(readers: &[Reader], turn: usize) -> Option<usize> {
     let count = readers.len();
     let order = (0..count).map(|n| (turn % count.max(1) + n) % count);
     order.min_by_key(|&n| {
-        let behind = readers[n].lag_us > LAG_US_MAX;
-        (
-            behind,
-            if behind { readers[n].lag_us } else { 0 },
-            readers[n].connections,
-        )
+        let lag_us = readers[n].lag_us.unwrap_or(i64::MAX);
+        let behind_us = (lag_us > LAG_US_MAX).then_some(lag_us);
+        (behind_us, readers[n].connections)
     })
 }
 
@@ -34,8 +31,19 @@ mod tests {
     fn reader(connections: usize, lag_us: i64) -> Reader {
         Reader {
             connections,
-            lag_us,
+            lag_us: Some(lag_us),
         }
+    }
+
+    /// Its lag was taken to be the age of the oldest redo that was left, so the stalest replica could pass for the freshest.
+    #[test]
+    fn one_that_has_fallen_out_of_the_redo_log_comes_last() {
+        let fallen = Reader {
+            connections: 0,
+            lag_us: None,
+        };
+        assert_eq!(pick(&[fallen, reader(9, 5 * LAG_US_MAX)], 0), Some(1));
+        assert_eq!(pick(&[fallen], 0), Some(0));
     }
 
     #[test]

@@ -455,7 +455,8 @@ impl Shared {
             .iter()
             .map(|instance| Reader {
                 connections: instance.connections(),
-                lag_us: self.lag_us(instance),
+                lag_us: (instance.is_writer() || !self.volume.stream.has_missed(instance.taken()))
+                    .then(|| self.lag_us(instance)),
             })
             .collect();
         let turn = self.instances.turn.fetch_add(1, Ordering::Relaxed);

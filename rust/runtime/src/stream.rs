@@ -121,6 +121,12 @@ impl Stream {
         self.inner.lock().log.behind(applied, vdl)
     }
 
+    /// Whether the log has forgotten something that a follower lacks.
+    pub(crate) fn has_missed(&self, applied: Lsn) -> bool {
+        let next = self.inner.lock().log.next(applied, Lsn::NONE, 0);
+        matches!(next, Next::Rejoin(_))
+    }
+
     /// Wakes one who sleeps, if anybody does.
     pub(crate) fn wake(&self) {
         if self.is_on()

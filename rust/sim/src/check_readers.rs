@@ -13,7 +13,7 @@ const LAG_US_MAX: i64 = 1_000_000;
 /// How a replica is, by what it shows and the times of all commits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Standing {
-    /// Its lag, unless it keeps up.
+    /// Its lag, unless it keeps up; the most there is where it has fallen out of the redo log.
     behind_us: Option<i64>,
     connections: usize,
 }
@@ -43,8 +43,8 @@ impl Choices {
         if !replicas.contains(&chosen) {
             return Err(format!("no living replica, {:?}", members.at(chosen)));
         }
-        // The product knows the lag of such a one only as far back as its redo log goes.
-        if replicas.iter().any(|seat| members.at(*seat).has_missed()) {
+        // For that moment such a one counts as having what it has skipped.
+        if replicas.iter().any(|seat| members.at(*seat).is_rejoining()) {
             return Ok(());
         }
         let of = |seat: usize| standing(client, session, seat);
@@ -67,6 +67,11 @@ fn standing(client: &Client, session: &Session, seat: usize) -> Standing {
     let unshown = session.volume.commit_after(member.readable());
     let durable = unshown.filter(|(last, _)| *last <= session.volume.vdl());
     let lag_us = durable.map(|(_, time_us)| client.now_us(session) - time_us);
+    let lag_us = if member.has_missed() {
+        Some(i64::MAX)
+    } else {
+        lag_us
+    };
     Standing {
         behind_us: lag_us.filter(|lag_us| *lag_us > LAG_US_MAX),
         connections: member.connections.get(),

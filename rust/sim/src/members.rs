@@ -279,10 +279,15 @@ impl Member {
         behind.map_or(0, |time_us| (now_us - time_us).max(0))
     }
 
-    /// Has the redo log forgotten something that it does not show? So it is until the look after the one at which it begins anew.
+    /// Has the redo log forgotten something that it has not taken?
     pub(crate) fn has_missed(&self) -> bool {
         let next = self.volume().next_redo(self.taken.get(), Lsn::NONE, 0);
-        matches!(next, Next::Rejoin(_)) || self.published() < self.taken.get()
+        matches!(next, Next::Rejoin(_))
+    }
+
+    /// Has it begun anew, and does not show the place yet at which it did? So it is until its next look.
+    pub(crate) fn is_rejoining(&self) -> bool {
+        self.published() < self.taken.get()
     }
 
     /// Its readers see nothing that is not durable, and never go back [15].

@@ -30,8 +30,10 @@ impl Endpoint {
                 false => members.at(*seat).connections.get(),
             },
             lag_us: match members.has(Planted::LagIgnored) {
-                true => 0,
-                false => members.at(*seat).lag_us(now_us),
+                true => Some(0),
+                false => {
+                    (!members.at(*seat).has_missed()).then(|| members.at(*seat).lag_us(now_us))
+                }
             },
         };
         let readers: Vec<Reader> = seats.iter().map(reader).collect();

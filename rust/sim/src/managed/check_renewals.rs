@@ -58,7 +58,8 @@ impl World {
         let mut groups = (0..).map(PgId).zip(self.meta.latest().pgs);
         let is_safe = groups.all(|(pg, members)| {
             let pgcl = writing.writer().pgcl(pg);
-            let has_all = |id: &NodeId| writing.scls.get(&(pg, *id)) >= Some(&pgcl);
+            let has_all =
+                |id: &NodeId| pgcl.is_none() || writing.scls.get(&(pg, *id)) >= Some(&pgcl);
             let others = members.nodes().difference(lost).iter().filter(has_all);
             members.settled() && members.write_quorum().satisfied(others.collect())
         });
@@ -78,8 +79,11 @@ impl World {
         let vdl = writing.writer().vdl();
         for (pg, members) in (0..).map(PgId).zip(self.meta.latest().pgs) {
             let tail = self.model.tail(self.pages_of(pg), vdl, &writing.history);
-            // What is lost after it was told is the fault of whatever lost it.
-            let has_all = |id: &NodeId| self.harmed.contains(*id) || self.told(*id, pg) >= tail;
+            // What is lost after it was told is the fault of whatever lost it. One that is being filled has told what it has.
+            let is_excused = |id: &NodeId| {
+                self.harmed.contains(*id) && !self.managed.renewed.filling.contains_key(id)
+            };
+            let has_all = |id: &NodeId| is_excused(id) || self.told(*id, pg) >= tail;
             let others = members.nodes().difference(ids);
             let having: NodeSet = others.iter().filter(has_all).collect();
             if !members.write_quorum().satisfied(having) {
