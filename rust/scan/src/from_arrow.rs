@@ -291,10 +291,15 @@ fn bind<'a>(column: &Column, batch: &'a RecordBatch) -> Result<Source<'a>, FromA
             column: column.name.clone(),
         }),
         Some(array) => {
-            source(column.data_type, array.as_ref()).ok_or_else(|| FromArrowError::Type {
-                column: column.name.clone(),
-                expected: column.data_type.to_string(),
-                got: array.data_type().to_string(),
+            // A column without any value has whatever type its producer has guessed.
+            let is_all_null = !array.is_empty() && array.null_count() == array.len();
+            let source = source(column.data_type, array.as_ref());
+            (source.or_else(|| is_all_null.then(Source::nothing))).ok_or_else(|| {
+                FromArrowError::Type {
+                    column: column.name.clone(),
+                    expected: column.data_type.to_string(),
+                    got: array.data_type().to_string(),
+                }
             })
         }
     }
