@@ -168,3 +168,24 @@ async def test_a_long_one_is_set_from_an_event_loop(db: au.Cluster) -> None:
     long = "x" * 100_000
     await db.aio.set_default("items", "note", long)
     assert inserted(db)["note"] == long
+
+
+def test_one_that_rows_would_share_or_that_is_no_function_is_refused() -> None:
+    """What was put into the dict of one row was stored with every later one."""
+    with pytest.raises(ex.SchemaError, match="which all rows share"):
+
+        class Shared(au.Row, key="id"):
+            id: int
+            tags: au.Json = {}  # noqa: RUF012 - the mistake
+
+    with pytest.raises(ex.SchemaError, match="a function"):
+        au.default(au.now())
+
+
+def test_one_that_a_model_makes_of_its_other_fields_is_missing_in_a_dict(db: au.Cluster) -> None:
+    class Twice(pydantic.BaseModel):
+        id: int
+        twice: int = pydantic.Field(default_factory=lambda fields: fields["id"] * 2)
+
+    with pytest.raises(ex.NullViolation, match='column "twice"'):
+        inserted(db, db.create_table("twice", Twice, key="id"), id=1)

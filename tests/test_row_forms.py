@@ -10,6 +10,7 @@ from typing import Any
 
 import numpy as np
 import pandas as pd
+import polars as pl
 import pyarrow as pa
 import pydantic
 import pytest
@@ -144,3 +145,17 @@ def test_a_field_too_large_for_its_float_is_refused(
     path.write_text("id,value\n1,0.1\n2,inf\n")
     db.load(readings, path)
     assert [row.value for row in db.scan(readings)] == [float(np.float32(0.1)), float("inf")]
+
+
+@pytest.mark.parametrize("way", WAYS)
+@pytest.mark.parametrize(
+    "frame", [pl.DataFrame({"id": [1], "note": [None]}), pd.DataFrame({"id": [1], "note": [np.nan]})]
+)
+def test_a_column_of_nothing_but_nulls_has_any_type(db: au.Cluster, way: str, frame: Any) -> None:
+    getattr(db, way)(db.create_table("items", Item), frame)
+    assert stored(db) == [(1, 7, None)]
+
+
+def test_the_nameless_index_in_a_parquet_file_of_pandas_is_no_column(db: au.Cluster, tmp_path: Path) -> None:
+    pd.DataFrame({"id": [3, 1, 2]}).sort_values("id").to_parquet(tmp_path / "items.parquet", index=True)
+    assert db.load(db.create_table("items", Item), tmp_path / "items.parquet") == 3

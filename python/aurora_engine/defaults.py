@@ -26,7 +26,8 @@ def values(cls: Any) -> dict[str, Any]:
 def makers(cls: Any) -> dict[str, Callable[[], Any]]:
     """What makes the default of each column that has one other than ``None``."""
     if is_model(cls):
-        fields = _with_default(cls).items()
+        # One that is made of the other fields is for the model alone to make.
+        fields = [(name, of) for name, of in _with_default(cls).items() if not of.default_factory_takes_validated_data]
         return {name: functools.partial(field.get_default, call_default_factory=True) for name, field in fields}
     return {
         name: default.make if isinstance(default, Default) else itertools.repeat(default).__next__

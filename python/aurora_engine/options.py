@@ -34,4 +34,4 @@ def check_size(option: str, size: object) -> None:
     if size is None:
         return
     if not isinstance(size, int) or isinstance(size, bool) or not 0 <= size <= _BYTES_MAX:
-        raise refused(option, "a number of bytes", size)
+        raise refused(option, "a number of bytes, an int", size)

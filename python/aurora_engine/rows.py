@@ -272,6 +272,11 @@ class RowType(type):
             raise SchemaError(f"row class {name}: expected {expected}, got {', '.join(sorted(extra))}")
         own = _own_columns(namespace)
         defaults = {column: namespace.pop(column) for column in own if column in namespace}
+        for column, default in defaults.items():
+            if isinstance(default, (dict, list, set, bytearray)):
+                expected, got = "a default that cannot be changed, or au.default(function)", repr(default)
+                message = f'row class {name}, column "{column}": expected {expected}, got {got}, which all rows share'
+                raise SchemaError(message, column=column, expected=expected, got=got)
         slots = _slot_names(own)
         namespace["__slots__"] = tuple(slots.values())
         made = super().__new__(cls, name, bases, namespace)

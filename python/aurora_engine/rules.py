@@ -49,6 +49,8 @@ def default(make: Callable[[], Any]) -> Any:
 
     It is called where the row is made, before it is inserted: ``uuid.uuid4``, ``au.now``, ``list`` for ``Json``.
     """
+    if not callable(cast("object", make)):
+        raise _wrong("default", "make", "a function, such as au.now without ()", make)
     return Default(make)
 
 

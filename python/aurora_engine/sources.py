@@ -68,7 +68,11 @@ def _library_of(data: Any) -> str:
 
 
 def plain_stream(data: Any, columns: Sequence[str]) -> Any:
-    """A data frame of pandas as Arrow, with those levels of its index that are named as columns. Others as they are."""
+    """A data frame as Arrow takes it; of pandas', the levels of its index count that are named as columns."""
+    if _library_of(data) == "polars" and hasattr(data, "height"):
+        polars = _library("polars")
+        # A column without a type is exported with a buffer, which Arrow refuses.
+        return data.with_columns(polars.col(polars.Null).cast(polars.Boolean))
     if _library_of(data) != "pandas" or not hasattr(data, "columns"):
         return data
     arrow = _library("pyarrow")
@@ -119,7 +123,7 @@ def _as_stream(data: Any) -> Any:
     """A lazy frame, a dataset: each by its own way to Arrow. Others as they are."""
     module = _library_of(data)
     if module == "polars" and hasattr(data, "collect"):
-        return data.collect()
+        return plain_stream(data.collect(), ())
     if module == "pyarrow" and hasattr(data, "scanner"):
         return data.scanner().to_reader()
     if module == "pyarrow" and hasattr(data, "to_reader"):
@@ -240,7 +244,11 @@ class _Pyarrow:
         """The rows of a file."""
         arrow, parquet = _library("pyarrow"), _library("pyarrow.parquet")
         file = parquet.ParquetFile(path)
-        return arrow.RecordBatchReader.from_batches(file.schema_arrow, file.iter_batches())
+        # pandas writes an index that has no name so.
+        fields = [field for field in file.schema_arrow if not re.fullmatch(r"__index_level_\d+__", field.name)]
+        names = [field.name for field in fields]
+        batches = (batch.select(names) for batch in file.iter_batches())
+        return arrow.RecordBatchReader.from_batches(arrow.schema(fields), batches)
 
     @staticmethod
     def csv(path: Path, schema: Schema, delimiter: str, read: _Read) -> Iterator[Any]:

@@ -69,8 +69,8 @@ class Directory:
     def best(self) -> tuple[Contents | None, list[str]]:
         """What tables are rebuilt from, and what is to be said of the nodes.
 
-        Of six nodes it is the first without damage of those that have the newest commits. Of more none has everything:
-        it is what all of them have together, without those that are damaged if it is whole without them.
+        Of six nodes it is the first without damage of those that are filled and have the newest commits. Of more none
+        has everything: it is what all of them have together, without damaged ones if it is whole without them.
 
         Tails keep the end of the log and no pages: there is nothing where only they are looked at.
         """
@@ -82,7 +82,8 @@ class Directory:
         ends = {node.name: node.contents.latest_lsn() for node in full}
         newest = max(ends.values())
         behind = [f"node {name} ends at LSN {lsn:,}: it is behind" for name, lsn in ends.items() if lsn < newest]
-        best = max(full, key=lambda node: (node.sound, ends[node.name]))
+        # One that is being filled has the newest commits too.
+        best = max(full, key=lambda node: (node.sound, ends[node.name], node.filled))
         return best.contents, behind
 
     def _together(self, full: list[NodeDirectory]) -> tuple[Contents | None, list[str]]:

@@ -49,7 +49,7 @@ class NodeDirectory:
             self._file("state", "state", self._read_state)
         layers, blobs = self._layers(), self._open_blobs()
         recent = [record for batch in log.batches_of(node.id) for record in batch.records]
-        floor, floor_commit = self._state
+        floor, floor_commit, _ = self._state
         self.contents = Contents(
             name=name,
             manifest=manifest,
@@ -71,6 +71,11 @@ class NodeDirectory:
         """The protection groups of which it has a copy."""
         members = enumerate(self._manifest.members)
         return frozenset(group for group, nodes in members if self._node.id in nodes)
+
+    @property
+    def filled(self) -> int:
+        """Of how many groups it is known to have the beginning. One that is made anew notes each that is filled."""
+        return len(self.groups if self._node.incarnation == 1 else self.groups & self._state.begun)
 
     def _path_name(self, *parts: str) -> str:
         return "/".join((self.name, *parts)) if self.name else "/".join(parts)

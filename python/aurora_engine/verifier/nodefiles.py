@@ -39,6 +39,8 @@ class State(NamedTuple):
 
     floor: int
     floor_commit: Commit | None
+    begun: frozenset[int] = frozenset()
+    """The groups of which it has the beginning: a copy that is being filled has an SCL of 0."""
 
 
 def read_identity(data: bytes) -> Identity:
@@ -57,8 +59,11 @@ def read_state(data: bytes) -> State:
     if number():
         commit = Commit(number(), number(), cursor.zigzag())
     histories = [History.decode(cursor.sized()) for _ in range(number())]
+    begun = set()
     for _ in range(number()):
-        _, _, _, _, history, _, _ = (number() for _ in range(7))
+        group, _, _, _, history, scl, _ = (number() for _ in range(7))
+        if scl:
+            begun.add(group)
         check(history < len(histories), f"a History below {len(histories)}", history)
     if cursor:
         number()
@@ -66,7 +71,7 @@ def read_state(data: bytes) -> State:
         for _ in range(number()):
             number(), number()
     cursor.end()
-    return State(floor, commit)
+    return State(floor, commit, frozenset(begun))
 
 
 def read_layer_list(data: bytes) -> list[int]:
