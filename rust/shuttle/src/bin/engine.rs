@@ -33,6 +33,8 @@ mod conflicts;
 mod constraints;
 #[path = "../../../engine/src/cursor.rs"]
 mod cursor;
+#[path = "../../../engine/src/defaults.rs"]
+mod defaults;
 #[path = "../../../engine/src/definition.rs"]
 mod definition;
 #[path = "../../../engine/src/derive.rs"]
