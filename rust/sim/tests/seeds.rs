@@ -273,9 +273,11 @@ fn a_database_in_such_a_cluster_grows_ahead_and_balances_its_readers() {
             Occurrence::ReadAtWriter,
             Occurrence::SessionWaited,
             Occurrence::NodeRenewed,
-            Occurrence::CopyDisplaced,
         ],
     );
+    // Rare here, and which worlds come to it changes with every choice of a reader: it is looked for.
+    let occurred = |seed| run(Config::of(seed, Kind::Elastic)).occurred;
+    assert!((0..60).any(|seed| occurred(seed).contains_key(&Occurrence::CopyDisplaced)));
 }
 
 /// The same readers where the writer also hands over as planned.
