@@ -589,7 +589,9 @@ pub enum EngineError {
         got: String,
     },
     /// A row of a bulk load with the key of the one before it. Who numbers the rows makes [`EngineError::LoadDuplicate`] of it.
-    #[error("table {table:?}: expected each key once, got key {key} twice in a row")]
+    #[error(
+        "table {table:?}: expected rows in ascending key order without duplicates, got key {key} after {key}"
+    )]
     LoadRepeat {
         /// The table.
         table: String,
