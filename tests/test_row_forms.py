@@ -159,3 +159,12 @@ def test_a_column_of_nothing_but_nulls_has_any_type(db: au.Cluster, way: str, fr
 def test_the_nameless_index_in_a_parquet_file_of_pandas_is_no_column(db: au.Cluster, tmp_path: Path) -> None:
     pd.DataFrame({"id": [3, 1, 2]}).sort_values("id").to_parquet(tmp_path / "items.parquet", index=True)
     assert db.load(db.create_table("items", Item), tmp_path / "items.parquet") == 3
+
+
+def test_that_index_is_loaded_where_the_table_has_a_column_for_it(db: au.Cluster, tmp_path: Path) -> None:
+    """It was left out there too, and nulls were stored."""
+    pd.DataFrame({"id": [3, 1]}, index=[7, 9]).to_parquet(tmp_path / "items.parquet", index=True)
+    schema = pa.schema([pa.field("id", pa.int64(), nullable=False), ("__index_level_0__", pa.int64())])
+    items = db.create_table("items", schema, key="id", rows="dict")
+    db.load(items, tmp_path / "items.parquet")
+    assert [row["__index_level_0__"] for row in db.scan(items)] == [9, 7]

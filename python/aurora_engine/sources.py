@@ -183,7 +183,7 @@ def _parts(paths: list[Path], reader: Any, schema: Schema, read: _Read) -> Itera
     for path in paths:
         with _reading(path):
             if _kind(path) == "parquet":
-                yield reader.parquet(path)
+                yield reader.parquet(path, schema)
                 read.rows += reader.parquet_rows(path)
             else:
                 yield from reader.csv(path, schema, "\t" if ".tsv" in path.suffixes else ",", read)
@@ -240,12 +240,14 @@ class _Pyarrow:
         return int(_library("pyarrow.parquet").read_metadata(path).num_rows)
 
     @staticmethod
-    def parquet(path: Path) -> Any:
+    def parquet(path: Path, schema: Schema) -> Any:
         """The rows of a file."""
         arrow, parquet = _library("pyarrow"), _library("pyarrow.parquet")
         file = parquet.ParquetFile(path)
-        # pandas writes an index that has no name so.
-        fields = [field for field in file.schema_arrow if not re.fullmatch(r"__index_level_\d+__", field.name)]
+        # pandas writes an index that has no name so. It counts where the table has such a column.
+        indexes = {name for name in file.schema_arrow.names if re.fullmatch(r"__index_level_\d+__", name)}
+        unwanted = indexes - {name for name, _, _ in schema.columns}
+        fields = [field for field in file.schema_arrow if field.name not in unwanted]
         names = [field.name for field in fields]
         batches = (batch.select(names) for batch in file.iter_batches())
         return arrow.RecordBatchReader.from_batches(arrow.schema(fields), batches)
@@ -340,7 +342,7 @@ class _Polars:
         return int(polars.scan_parquet(path).select(polars.len()).collect().item())
 
     @staticmethod
-    def parquet(path: Path) -> Any:
+    def parquet(path: Path, _schema: Schema) -> Any:
         """The rows of a file."""
         return _library("polars").read_parquet(path)
 
