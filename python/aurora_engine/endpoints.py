@@ -22,7 +22,8 @@ from threading import Lock
 from typing import TYPE_CHECKING, Any, Literal, TypeVar
 
 from aurora_engine import _engine
-from aurora_engine.exceptions import InstanceGone, InvalidOption, UnknownEndpoint, UnknownInstance
+from aurora_engine.exceptions import InstanceGone, UnknownEndpoint, UnknownInstance
+from aurora_engine.options import refused
 from aurora_engine.rows import Row
 
 if TYPE_CHECKING:
@@ -75,7 +76,7 @@ class Endpoint:
             InvalidOption: it is none of these.
         """
         if mode not in ("off", "auto", "force", None):
-            raise _refused("parallel_query", '"off", "auto" or "force"', repr(mode))
+            raise refused("parallel_query", '"off", "auto" or "force"', repr(mode))
         self._parallel_query = mode
 
     def pick(self) -> _engine.Instance:
@@ -233,20 +234,20 @@ class Endpoints(Mapping[str, Endpoint]):
             UnknownInstance: an instance of the list is not there.
         """
         if kind not in _KINDS:
-            raise _refused("kind", " or ".join(_KINDS), repr(kind))
+            raise refused("kind", " or ".join(_KINDS), repr(kind))
         for option, names in (("static", static), ("exclude", exclude)):
             if isinstance(names, str):
-                raise _refused(option, "a list of instances", f"the one name {names!r}")
+                raise refused(option, "a list of instances", f"the one name {names!r}")
         members = None if static is None else tuple(static)
         excluded = tuple(exclude)
         with self._changing:
             if not isinstance(name, str) or not name or (name in self._rules and not exist_ok):
-                raise _refused("name", "a name that no endpoint has", repr(name))
+                raise refused("name", "a name that no endpoint has", repr(name))
             if name not in self._rules and len(self._rules) >= ENDPOINTS_MAX:
-                raise _refused("endpoints", f"at most {ENDPOINTS_MAX}", str(ENDPOINTS_MAX + 1))
+                raise refused("endpoints", f"at most {ENDPOINTS_MAX}", str(ENDPOINTS_MAX + 1))
             if (members is not None and excluded) or members == ():
                 got = "both" if members else "an empty list"
-                raise _refused("static", "a list of instances, or exclude= with one", got)
+                raise refused("static", "a list of instances, or exclude= with one", got)
             for member in (members or ()) + excluded:
                 self._cluster._instance(member)
             self._keep({**self._rules, name: Rule(kind, members, excluded)})
@@ -294,7 +295,3 @@ class Endpoints(Mapping[str, Endpoint]):
 
     def __repr__(self) -> str:
         return f"<Endpoints {', '.join(self._rules) or 'none'}>"
-
-
-def _refused(option: str, expected: str, got: str) -> InvalidOption:
-    return InvalidOption(f"option {option}: expected {expected}, got {got}", option=option, expected=expected, got=got)

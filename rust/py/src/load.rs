@@ -12,9 +12,10 @@ use pyo3::intern;
 use pyo3::prelude::*;
 use pyo3_arrow::PyRecordBatchReader;
 
+use crate::arguments::wrong_type;
 use crate::arrow_rows::LeftOut;
 use crate::db::Db;
-use crate::errors::{Raise, at_row, describe, in_table, invalid_option, with_detail};
+use crate::errors::{Raise, at_row, in_table, invalid_option, with_detail};
 use crate::failure::{raise, raise_engine, raise_key};
 use crate::input::row_values;
 use crate::signals::signalled;
@@ -153,12 +154,7 @@ impl Part {
 
 fn no_source(got: &Bound<'_, PyAny>) -> PyErr {
     let expected = "an Arrow stream, an iterable of rows, or paths of files";
-    let got_text = describe(got);
-    let message = format!("load: expected {expected}, got {got_text}");
-    Raise::new(got.py(), "TypeMismatch", message)
-        .with("expected", expected)
-        .with("got", got_text)
-        .err()
+    wrong_type("load", expected, got)
 }
 
 struct Job<'a> {
@@ -314,15 +310,11 @@ pub fn stream(
 ) -> PyResult<Box<dyn RecordBatchReader + Send>> {
     let py = data.py();
     if !data.hasattr(intern!(py, "__arrow_c_stream__"))? {
-        let (expected, got) = ("an object with __arrow_c_stream__", describe(data));
-        return Err(Raise::new(
-            py,
-            "TypeMismatch",
-            format!("load: expected {expected}, got {got}"),
-        )
-        .with("expected", expected)
-        .with("got", got)
-        .err());
+        return Err(wrong_type(
+            "load",
+            "an object with __arrow_c_stream__",
+            data,
+        ));
     }
     let names: Vec<&str> = (table.columns().iter().map(|column| &*column.name)).collect();
     let sources = py.import(intern!(py, "aurora_engine.sources"))?;
