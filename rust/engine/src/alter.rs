@@ -73,6 +73,8 @@ pub enum Alter {
         name: String,
         /// What it is where a row does not say; null for no default.
         to: Value,
+        /// The type of the column when the value was made. It may be widened before this change has its turn.
+        made_for: DataType,
     },
     /// Another name for the table.
     Rename {
@@ -201,8 +203,8 @@ impl<V: Volume> Engine<V> {
         self.check_initials(&table)?;
         let mut definition = before.definition.clone();
         definition.forget_dropped_defaults(&table);
-        if let Alter::SetDefault { name, to } = change {
-            definition.set_default(&table, name, to)?;
+        if let Alter::SetDefault { name, to, made_for } = change {
+            definition.set_default(&table, name, to, Some(*made_for))?;
         }
         Ok(table.defined(before.version + 1, definition)?)
     }

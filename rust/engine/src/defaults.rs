@@ -3,7 +3,7 @@
 //! The engine takes whole rows only. It keeps the defaults for whoever makes them, as a part of the definition, so that they change
 //! with it. An added column has its initial value as its default until it is given another one, as in PostgreSQL.
 
-use aurora_page::{Value, decode_value, encode_value, widen};
+use aurora_page::{DataType, EvolveError, Value, decode_value, encode_value, widen, widens};
 
 use crate::definition::{DefaultDef, Definition};
 use crate::error::EngineError;
@@ -24,20 +24,19 @@ impl Table {
 }
 
 impl Definition {
-    /// Gives a column of the table a default; null takes it away.
+    /// Gives a column of the table a default; null takes it away. `made_for` is the type that the value has, if it may be an earlier one.
     pub(crate) fn set_default(
         &mut self,
         table: &Table,
         name: &str,
         value: &Value,
+        made_for: Option<DataType>,
     ) -> Result<(), EngineError> {
-        let index = table
-            .schema
-            .find(name)
-            .map_err(|source| EngineError::Alter {
-                table: table.name.clone(),
-                source,
-            })?;
+        let refused = |source| EngineError::Alter {
+            table: table.name.clone(),
+            source,
+        };
+        let index = table.schema.find(name).map_err(refused)?;
         let column = &table.schema.columns()[index];
         if self.auto == Some(column.id) {
             return Err(EngineError::ColumnInUse {
@@ -46,6 +45,16 @@ impl Definition {
                 by: "auto-increment".to_owned(),
             });
         }
+        let made_for = made_for.unwrap_or(column.data_type);
+        if made_for != column.data_type && !widens(made_for, column.data_type) {
+            // Another column has got the name meanwhile.
+            return Err(refused(EvolveError::NotWider {
+                column: column.name.clone(),
+                have: made_for,
+                got: column.data_type,
+            }));
+        }
+        let value = widen(value.as_ref(), made_for, column.data_type).to_owned();
         if !value.is_null() {
             column
                 .check(value.as_ref())

@@ -47,7 +47,7 @@ impl Edit<'_> {
         }
         definition.auto = spec.auto.map(|auto| check_auto(&table, auto)).transpose()?;
         for (column, value) in &spec.defaults {
-            definition.set_default(&table, column, value)?;
+            definition.set_default(&table, column, value, None)?;
         }
         let indexes = spec.indexes.iter().cloned();
         let indexes = indexes.chain(spec.references.iter().map(index_for));

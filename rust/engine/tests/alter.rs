@@ -559,3 +559,31 @@ fn indexes_follow_rows_of_earlier_definitions() {
     assert_eq!(find(&table, "text 042").unwrap(), stays);
     check::everything(&db);
 }
+
+/// The binding makes a default for the column as it finds it. One that was widened before the change had its turn took 1.50 for 0.0150.
+/// Found in review.
+#[test]
+fn a_default_keeps_its_value_when_its_column_is_widened_first() {
+    let db = Db::new(Geometry::new(1024, 64));
+    let spec = TableSpec::new(schema());
+    db.run(|engine| engine.create_table_with("t", &spec, false, db.now()))
+        .unwrap();
+    let decimal = |precision, scale| DataType::Decimal { precision, scale };
+    let alter = |change: Alter| db.run(|engine| engine.alter_table("t", &change, db.now()));
+    alter(Alter::AddColumn {
+        name: "price".into(),
+        data_type: decimal(12, 4),
+        nullable: true,
+        initial: Value::Null,
+    })
+    .unwrap();
+    let default = |made_for| Alter::SetDefault {
+        name: "price".into(),
+        to: Value::Decimal(150),
+        made_for,
+    };
+    let (table, _) = alter(default(decimal(10, 2))).unwrap();
+    assert_eq!(table.default_of(3), Value::Decimal(15_000));
+    let refused = alter(default(decimal(14, 6)));
+    assert!(matches!(refused, Err(EngineError::Alter { .. })));
+}

@@ -83,8 +83,13 @@ pub fn set_default(
         false => to_value(&schema.columns()[index], default)
             .map_err(|error| in_table(py, error, table, None))?,
     };
-    let name = column.to_owned();
-    alter(py, cluster, table, &Alter::SetDefault { name, to })
+    let (name, made_for) = (column.to_owned(), schema.columns()[index].data_type);
+    alter(
+        py,
+        cluster,
+        table,
+        &Alter::SetDefault { name, to, made_for },
+    )
 }
 
 /// One column less.
