@@ -2,16 +2,16 @@
 
 from __future__ import annotations
 
+import re
 import shutil
 import subprocess
-import threading
 import time
 from contextlib import closing
 from typing import TYPE_CHECKING
 
 import aurora_engine as au
 from benches.groups.busy import p99_us, paced_ns
-from benches.measure import Sample, median, paired_ratio
+from benches.measure import median, paired_ratio
 from benches.ours import Ours
 from benches.report import Budget, Row
 from benches.volumes import fill
@@ -29,7 +29,10 @@ COMMITS_PER_S = 500
 LIMITS = {"by default (512 MiB/s at most)": 512 << 20, "held to 64 MiB/s": 64 << 20}
 QUIET_S = 3.0
 LIMIT_S = 600.0
-TURN_S = 0.01
+WAITED_S = 1.0
+"""A lost node may come back for so long: nothing is done, and commits count for neither side."""
+SLOT_S = 0.2
+FILLED = re.compile(r"filled with \d+ bytes in (?P<seconds>[\d.]+) s")
 
 
 def _bytes(folder: Path) -> int:
@@ -39,6 +42,7 @@ def _bytes(folder: Path) -> int:
 def _copy(source: Path, target: Path) -> float:
     """Return how long the disk takes to copy a node's directory, until it is as durable as a repair."""
     shutil.rmtree(target, ignore_errors=True)
+    _read(source)
     subprocess.run(["sync", "--file-system", source], check=True)
     begin = time.perf_counter()
     subprocess.run(["cp", "-r", source, target], check=True)
@@ -46,12 +50,16 @@ def _copy(source: Path, target: Path) -> float:
     return time.perf_counter() - begin
 
 
-def _repaired(db: au.Cluster) -> int:
-    return sum(event.what == "node repaired" for event in db.events())
+def _read(folder: Path) -> None:
+    """Have the files in the page cache, for `cp` and the repair alike: what is compared is how fast they write."""
+    for path in folder.rglob("blob-*"):
+        with path.open("rb", buffering=0) as file:
+            while file.read(1 << 20):
+                pass
 
 
-def _state(db: au.Cluster) -> str:
-    return next(node.state for node in db.status().nodes if node.path == NODE)
+def _repairs(db: au.Cluster) -> list[au.Event]:
+    return [event for event in db.events() if event.what == "node repaired"]
 
 
 def _lose(folder: Path, aside: Path) -> None:
@@ -61,52 +69,47 @@ def _lose(folder: Path, aside: Path) -> None:
     (aside / "identity").unlink()
 
 
-def _until_whole(db: au.Cluster, before: int) -> tuple[float, float]:
-    """Return how long the node was filled, and how long until it was whole since it was gone."""
-    lost, filling = time.perf_counter(), float("nan")
-    while _repaired(db) == before:
-        # Not asked once it is known: a hundred statuses a second would take a good part of a core.
-        if filling != filling and _state(db) == "repairing":
-            filling = time.perf_counter()
-        if time.perf_counter() - lost > LIMIT_S:
-            raise TimeoutError(f"expected {NODE} whole within {LIMIT_S:.0f} s, got it {_state(db)}")
-        time.sleep(TURN_S)
-    done = time.perf_counter()
-    return done - (lost if filling != filling else filling), done - lost
+def _filled_s(repair: au.Event) -> float:
+    filled = FILLED.search(repair.detail or "")
+    if filled is None:
+        raise AssertionError(f"expected how long the node was filled, got {repair}")
+    return float(filled["seconds"])
 
 
-def _commits_until(stop: threading.Event, ours: Ours) -> Sample:
-    """Commit at the same rate until told to stop, in slots that are put together."""
-    latencies: list[int] = []
-    step, begin = ours.committer(0, 1), time.perf_counter()
-    while not stop.is_set():
-        latencies += paced_ns(step, COMMITS_PER_S, 0.1)
-    return Sample.of(latencies, time.perf_counter() - begin)
+def _while_it_is_repaired(ours: Ours, folder: Path, aside: Path) -> tuple[float, float, list[int]]:
+    """Lose a node and commit; return seconds of filling, seconds until whole, and the latencies beside the repair.
 
+    This thread looks for the end itself, between two commits. Another one would hold the interpreter's lock while it
+    looks, for longer than a commit takes: the p99 would be that of looking.
+    """
+    commit, before = ours.committer(0, 1), len(_repairs(ours.db))
+    begun, latencies = list[float](), list[int]()
 
-def _while_it_is_repaired(ours: Ours, folder: Path, aside: Path) -> tuple[tuple[float, float], Sample]:
-    stop, beside, before = threading.Event(), list[Sample](), _repaired(ours.db)
-    thread = threading.Thread(target=lambda: beside.append(_commits_until(stop, ours)))
-    thread.start()
-    try:
-        _lose(folder, aside)
-        taken = _until_whole(ours.db, before)
-    finally:
-        stop.set()
-        thread.join()
+    def step(n: int) -> None:
+        begun.append(time.time())
+        commit(n)
+
+    _lose(folder, aside)
+    lost = time.time()
+    while not (done := _repairs(ours.db)[before:]):
+        if time.time() - lost > LIMIT_S:
+            raise TimeoutError(f"expected {NODE} whole within {LIMIT_S:.0f} s, got {ours.db.status()}")
+        latencies += paced_ns(step, COMMITS_PER_S, SLOT_S)
     shutil.rmtree(aside)
-    return taken, beside[0]
+    whole = done[0].time.timestamp()
+    beside = [ns for at, ns in zip(begun, latencies, strict=True) if lost + WAITED_S <= at <= whole]
+    return _filled_s(done[0]), whole - lost, beside
 
 
 def _round(cluster: Path, bytes_per_s: int) -> tuple[float, float, float, float, float]:
     """Return MB/s of the repair and of `cp`, the p99 of commits beside the repair and quiet, seconds until whole."""
     moved_mb = _bytes(cluster / NODE) / 1e6
     copied_s = _copy(cluster / NODE, cluster.parent / "copied")
-    with closing(Ours(cluster, rows=0)) as ours:
-        quiet = p99_us(paced_ns(ours.committer(0, 1), COMMITS_PER_S, QUIET_S))
+    _read(cluster)
     with closing(Ours(cluster, rows=0, repair_bytes_per_s=bytes_per_s)) as ours:
-        (filled_s, whole_s), beside = _while_it_is_repaired(ours, cluster / NODE, cluster.parent / "lost")
-    return moved_mb / filled_s, moved_mb / copied_s, beside.p99_us, quiet, whole_s
+        quiet = paced_ns(ours.committer(0, 1), COMMITS_PER_S, QUIET_S)
+        filled_s, whole_s, beside = _while_it_is_repaired(ours, cluster / NODE, cluster.parent / "lost")
+    return moved_mb / filled_s, moved_mb / copied_s, p99_us(beside), p99_us(quiet), whole_s
 
 
 def run(context: Context) -> Iterator[Row]:
