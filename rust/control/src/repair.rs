@@ -158,11 +158,6 @@ impl Budget {
     pub fn spend(&mut self, moved: u64) {
         self.debt += moved.saturating_sub(std::mem::take(&mut self.granted));
     }
-
-    /// Whether more has been moved than was granted.
-    pub fn is_overdrawn(&self) -> bool {
-        self.debt > 0
-    }
 }
 
 #[cfg(test)]
@@ -318,7 +313,7 @@ mod tests {
             budget.spend(chunks * 190);
             moved += chunks * 190;
         }
-        assert_eq!((moved, budget.is_overdrawn()), (190 * 100, false));
+        assert_eq!((moved, budget.debt), (190 * 100, 0));
     }
 
     #[test]

@@ -2,7 +2,6 @@
 
 use aurora_redo::BlobId;
 use aurora_store::{BlobLayout, NodeStore, StoreError};
-use parking_lot::Mutex;
 
 use crate::courtesy::give_way;
 use crate::pace::Pace;
@@ -43,32 +42,22 @@ pub(crate) fn copy_blob(
     blob: BlobId,
     epoch: u64,
 ) -> Result<u64, Uncopied> {
-    copy_blob_in_turn((from, to), blob, epoch, &Mutex::new(()))
-}
-
-/// The same beside others that write to that disk: all read and write at once, and whoever has the turn syncs.
-pub(crate) fn copy_blob_in_turn(
-    (from, to): (&NodeStore, &NodeStore),
-    blob: BlobId,
-    epoch: u64,
-    turn: &Mutex<()>,
-) -> Result<u64, Uncopied> {
     if to.keeps_blob(blob).map_err(Uncopied::Taker)? {
         return Ok(0);
     }
     // Nothing is made where there is nothing to copy.
     let mut pages = from.blob_part(blob, 0).map_err(Uncopied::Giver)?;
-    let writer = to.begin_blob(blob).map_err(Uncopied::Taker)?;
-    let (mut layout, mut bytes, mut synced) = (BlobLayout::default(), 0, 0);
+    let mut writer = to.begin_blob(blob).map_err(Uncopied::Taker)?;
+    let (mut layout, mut bytes, mut written_back) = (BlobLayout::default(), 0, 0);
     while !pages.is_empty() {
         for some in pages.chunks(PAGES_AT_ONCE) {
             give_way();
             writer.write(&layout.add(some)).map_err(Uncopied::Taker)?;
             bytes += some.iter().map(|page| page.len() as u64).sum::<u64>();
-            if bytes - synced >= step_bytes() {
-                let _syncing = turn.lock();
-                writer.sync().map_err(Uncopied::Taker)?;
-                synced = bytes;
+            if bytes - written_back >= step_bytes() {
+                writer.write_back().map_err(Uncopied::Taker)?;
+                writer.read_back(&layout).map_err(Uncopied::Taker)?;
+                written_back = bytes;
             }
         }
         pages = from

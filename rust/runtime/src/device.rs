@@ -43,8 +43,6 @@ pub(crate) struct Device {
     nodes: RwLock<NodeSet>,
     /// Held from the append to the end of the ingest: a position read under it has everything before it in the page stores.
     pub(crate) io: Mutex<()>,
-    /// Held while a repair writes to the disk: a commit waits for all that is on its way there, so repairs take turns.
-    pub(crate) repair_turn: Mutex<()>,
     /// The cluster was closed: the log may have another owner by now.
     closed: AtomicBool,
     /// An injected fault: there is no room.
@@ -66,7 +64,6 @@ impl Device {
             log: RwLock::new(Arc::new(log)),
             nodes: RwLock::new(nodes),
             io: Mutex::new(()),
-            repair_turn: Mutex::new(()),
             closed: AtomicBool::new(false),
             full: AtomicBool::new(false),
             unflushed: AtomicBool::new(false),

@@ -10,7 +10,7 @@ use aurora_store::{Export, LogEntry, PageChain, StoreError, Ticket};
 use parking_lot::MutexGuard;
 
 use crate::Error;
-use crate::blobs::{Uncopied, copy_blob_in_turn};
+use crate::blobs::{Uncopied, copy_blob};
 use crate::courtesy::give_way;
 use crate::device::Device;
 use crate::node::Node;
@@ -250,9 +250,7 @@ impl Hydration<'_> {
             return Ok((Next::Blobs(page, missing), 0));
         }
         let blobs = self.copy_blobs(missing.into_iter())?;
-        let writing = self.device.repair_turn.lock();
         let bytes = self.to.store.import(&export)?;
-        drop(writing);
         if !self.fenced {
             self.compare(pg, &export, at)?;
         }
@@ -427,12 +425,7 @@ impl Hydration<'_> {
     }
 
     fn copy_blob(&self, from: &Node, blob: BlobId) -> Result<u64, Uncopied> {
-        copy_blob_in_turn(
-            (&from.store, &self.to.store),
-            blob,
-            self.epoch,
-            &self.device.repair_turn,
-        )
+        copy_blob(&from.store, &self.to.store, blob, self.epoch)
     }
 
     /// No SCL passes a reference without its blob.

@@ -133,6 +133,7 @@ mod silence;
 mod smallfile;
 mod sort;
 mod status;
+mod step_size;
 mod stored;
 mod stream;
 mod sync;
@@ -146,6 +147,7 @@ mod waiters;
 mod warm;
 mod watchdog;
 mod watched;
+mod writeback;
 
 pub use aurora_control::{CLASSES, Candidate};
 pub use backtrack::{Backtracked, SnapshotInfo, Target, WINDOW_MAX, Window};

@@ -193,7 +193,7 @@ impl Shared {
         }
     }
 
-    /// One look; true where the next one should follow at once: copies are being filled, and the budget allows more.
+    /// One look; true where the next one should follow at once: copies are being filled.
     fn maintain_once(&self, turn: &mut Turn) -> bool {
         turn.last_look = turn.started.elapsed();
         let elapsed = turn.last_look.min(Duration::from_secs(1));
@@ -259,7 +259,8 @@ impl Shared {
             // A copy that is known to be missing comes before the search for damage.
             self.scrub(budget / SCRUB_SHARE, turn);
         }
-        !turn.repairs.is_overdrawn() && repaired > 0
+        // Also in debt: the time that this look has taken may have paid it.
+        repaired > 0
     }
 
     /// The background takes its time, unless records come so fast that they would pile up meanwhile, or it falls behind its budget.

@@ -129,6 +129,13 @@ impl DiskFile for MakingFile {
         Ok(())
     }
 
+    fn write_back(&self) -> io::Result<()> {
+        match self.due.is_finished() {
+            true => self.inner.write_back(),
+            false => Ok(()),
+        }
+    }
+
     fn write_durable_at(&self, buf: &[u8], offset: u64) -> io::Result<()> {
         if self.due.is_finished() {
             return self.inner.write_durable_at(buf, offset);

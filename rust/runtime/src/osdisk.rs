@@ -3,11 +3,13 @@
 use std::fs::{self, File, OpenOptions};
 use std::io;
 use std::os::unix::fs::{FileExt, MetadataExt};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Instant;
 
 use aurora_store::{Disk, DiskFile, OpenMode};
+use parking_lot::Mutex;
 use rustix::fs::{AtFlags, StatxFlags, statx};
 
 use crate::courtesy::give_way;
@@ -15,6 +17,7 @@ use crate::direct::Direct;
 use crate::pace::Pace;
 use crate::right_of_way::LOG_WRITES;
 use crate::watched::Caller;
+use crate::writeback::WriteBack;
 
 /// Who writes so much at once, and does not wait for it to be durable, is in the background.
 const MUCH_BYTES: usize = 128 << 10;
@@ -27,15 +30,21 @@ pub struct OsDisk;
 struct OsFile {
     file: File,
     direct: Direct,
-    unsynced_bytes: AtomicUsize,
+    /// Bytes of the present step: written, and not handed to the disk.
+    step_bytes: AtomicUsize,
+    dir: PathBuf,
+    /// Held from the first step to the sync: a layer stays open for long after that.
+    way: Mutex<Option<WriteBack>>,
 }
 
 impl OsFile {
-    fn new(file: File) -> OsFile {
+    fn new(file: File, path: &Path) -> OsFile {
         OsFile {
             file,
             direct: Direct::default(),
-            unsynced_bytes: AtomicUsize::new(0),
+            step_bytes: AtomicUsize::new(0),
+            dir: path.parent().unwrap_or(path).to_path_buf(),
+            way: Mutex::new(None),
         }
     }
 }
@@ -47,7 +56,7 @@ impl Disk for OsDisk {
             .read(true)
             .write(mode != OpenMode::Read)
             .create_new(mode == OpenMode::Create);
-        Ok(Arc::new(OsFile::new(options.open(path)?)))
+        Ok(Arc::new(OsFile::new(options.open(path)?, path)))
     }
 
     fn create_dir_all(&self, path: &Path) -> io::Result<()> {
@@ -105,16 +114,16 @@ impl DiskFile for OsFile {
     }
 
     fn write_all_at(&self, buf: &[u8], offset: u64) -> io::Result<()> {
-        let unsynced = self.unsynced_bytes.load(Ordering::Relaxed);
+        let written = self.step_bytes.load(Ordering::Relaxed);
         if Pace::current()
             .step_bytes()
-            .is_some_and(|step| unsynced >= step)
+            .is_some_and(|step| written >= step)
         {
-            self.sync_data()?;
+            self.write_back()?;
         }
         give_way_in_background();
         self.file.write_all_at(buf, offset)?;
-        self.unsynced_bytes.fetch_add(buf.len(), Ordering::Relaxed);
+        self.step_bytes.fetch_add(buf.len(), Ordering::Relaxed);
         give_way_in_background();
         if buf.len() >= MUCH_BYTES {
             give_way();
@@ -123,11 +132,28 @@ impl DiskFile for OsFile {
     }
 
     fn sync_data(&self) -> io::Result<()> {
-        if Caller::current() == Caller::Background {
-            LOG_WRITES.let_pass();
-        }
-        self.unsynced_bytes.store(0, Ordering::Relaxed);
+        let_log_pass_in_background();
+        self.step_bytes.store(0, Ordering::Relaxed);
+        *self.way.lock() = None;
         self.file.sync_data()
+    }
+
+    fn write_back(&self) -> io::Result<()> {
+        let held = self.way.lock().take();
+        let way = held.map_or_else(|| WriteBack::of(&self.file, &self.dir), Ok)?;
+        let is_beside_commits = !LOG_WRITES.are_idle();
+        let turn = is_beside_commits.then(|| way.turn());
+        let_log_pass_in_background();
+        let (bytes, began) = (self.step_bytes.swap(0, Ordering::Relaxed), Instant::now());
+        way.write(&self.file)?;
+        let_log_pass_in_background();
+        drop(turn);
+        way.flush()?;
+        if is_beside_commits {
+            LOG_WRITES.note_step(Pace::current(), bytes, began);
+        }
+        *self.way.lock() = Some(way);
+        Ok(())
     }
 
     fn write_durable_at(&self, buf: &[u8], offset: u64) -> io::Result<()> {
@@ -157,8 +183,52 @@ impl DiskFile for OsFile {
     }
 }
 
+fn let_log_pass_in_background() {
+    if Caller::current() == Caller::Background {
+        LOG_WRITES.let_pass();
+    }
+}
+
 fn give_way_in_background() {
     if Caller::current() == Caller::Background {
         give_way();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn created(name: &str) -> (PathBuf, OsFile) {
+        let dir = std::env::temp_dir().join(format!("aurora-{name}-{}", std::process::id()));
+        fs::create_dir(&dir).unwrap();
+        let path = dir.join("file");
+        (dir, OsFile::new(File::create_new(&path).unwrap(), &path))
+    }
+
+    #[test]
+    fn steps_leave_nothing_but_the_file() {
+        let (dir, file) = created("steps");
+        for step in 0..3 {
+            file.write_all_at(&[step; 5_000], u64::from(step) * 5_000)
+                .unwrap();
+            Caller::Background.runs(|| file.write_back()).unwrap();
+            assert_eq!(file.step_bytes.load(Ordering::Relaxed), 0);
+        }
+        assert_eq!(OsDisk.list(&dir).unwrap(), ["file"]);
+        file.sync_data().unwrap();
+        assert!(file.way.lock().is_none(), "a descriptor for each layer");
+        let written = [[0; 5_000], [1; 5_000], [2; 5_000]].concat();
+        assert!(fs::read(dir.join("file")).unwrap() == written);
+        fs::remove_dir_all(dir).unwrap();
+    }
+
+    #[test]
+    fn a_step_is_a_sync_where_no_file_can_be_made_beside_it() {
+        let (dir, file) = created("no-directory");
+        fs::remove_dir_all(dir).unwrap();
+        file.write_all_at(&[7; 5_000], 0).unwrap();
+        file.write_back().unwrap();
+        assert_eq!(file.step_bytes.load(Ordering::Relaxed), 0);
     }
 }

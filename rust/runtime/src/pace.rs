@@ -12,8 +12,6 @@ use crate::right_of_way::LOG_WRITES;
 const PRESSING_BYTES_PER_S: f64 = 1e6;
 /// What work that can wait gives the disk at once beside commits: it takes about as long as a commit does.
 const UNHURRIED_STEP_BYTES: usize = 64 << 10;
-/// What a repair gives it at once: a third more bytes a second, for commits that wait a little longer. Larger steps gain nothing.
-const BRISK_STEP_BYTES: usize = 256 << 10;
 /// So much a second gets to a disk in unhurried steps. Who may write more is in a hurry.
 const UNHURRIED_BYTES_PER_S_MAX: u64 = 128 << 20;
 
@@ -24,7 +22,7 @@ const LOOK_OVERDUE: Duration = Duration::from_secs(2);
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Pace {
     Hurried,
-    /// That of repairs, which must not take long and must not be felt much.
+    /// That of repairs, which must not take long and must not be felt much: [`crate::step_size`].
     Brisk,
     Unhurried,
 }
@@ -63,11 +61,11 @@ impl Pace {
         done
     }
 
-    /// After how many bytes what is written is to be synced, where that is not up to the writer.
+    /// After how many bytes what is written is to go to the disk, where that is not up to the writer.
     pub(crate) fn step_bytes(self) -> Option<usize> {
         let bytes = match self {
             Pace::Hurried => return None,
-            Pace::Brisk => BRISK_STEP_BYTES,
+            Pace::Brisk => LOG_WRITES.brisk_step_bytes(),
             Pace::Unhurried => UNHURRIED_STEP_BYTES,
         };
         (!LOG_WRITES.are_idle()).then_some(bytes)
@@ -135,7 +133,7 @@ mod tests {
     fn beside_commits_all_but_hurried_work_goes_in_steps() {
         let step = || LOG_WRITES.run(|| Pace::current().step_bytes());
         assert_eq!(Pace::Unhurried.runs(step), Some(UNHURRIED_STEP_BYTES));
-        assert_eq!(Pace::Brisk.runs(step), Some(BRISK_STEP_BYTES));
+        assert!(Pace::Brisk.runs(step) > Some(UNHURRIED_STEP_BYTES));
         assert_eq!((step(), Pace::Hurried.runs(step)), (None, None));
     }
 }

@@ -8,10 +8,15 @@ use std::time::{Duration, Instant};
 
 use parking_lot::{Condvar, Mutex};
 
+use crate::pace::Pace;
+use crate::step_size::StepSize;
+
 /// A log that takes longer is on a disk that hangs, and perhaps not on this one.
 const WAIT_MAX: Duration = Duration::from_millis(2);
 /// After so long without a commit the next one is not expected at once.
 const IDLE_AFTER: Duration = Duration::from_secs(1);
+/// So long after a step of the background the next one may be under way.
+const STEPS_END_AFTER: Duration = Duration::from_millis(50);
 
 /// The writes to all logs of the process: clusters share disks.
 pub(crate) static LOG_WRITES: LogWrites = LogWrites::new();
@@ -25,6 +30,8 @@ pub(crate) struct LogWrites {
 struct State {
     under_way: usize,
     last_began: Option<Instant>,
+    brisk: StepSize,
+    last_step: Option<Instant>,
 }
 
 impl LogWrites {
@@ -33,6 +40,8 @@ impl LogWrites {
             state: Mutex::new(State {
                 under_way: 0,
                 last_began: None,
+                brisk: StepSize::new(),
+                last_step: None,
             }),
             ended: Condvar::new(),
         }
@@ -40,13 +49,35 @@ impl LogWrites {
 
     /// Does a write that commits wait for.
     pub(crate) fn run<T>(&self, write: impl FnOnce() -> T) -> T {
-        let mut state = self.state.lock();
-        (state.under_way, state.last_began) = (state.under_way + 1, Some(Instant::now()));
+        let (began, mut state) = (Instant::now(), self.state.lock());
+        (state.under_way, state.last_began) = (state.under_way + 1, Some(began));
         drop(state);
         let written = write();
-        self.state.lock().under_way -= 1;
+        let (took, mut state) = (began.elapsed(), self.state.lock());
+        state.under_way -= 1;
+        if state
+            .last_step
+            .is_none_or(|step| step + STEPS_END_AFTER < began)
+        {
+            state.brisk.log_wrote(took);
+        }
+        drop(state);
         self.ended.notify_all();
         written
+    }
+
+    /// How large the next step of a repair is.
+    pub(crate) fn brisk_step_bytes(&self) -> usize {
+        self.state.lock().brisk.bytes()
+    }
+
+    /// A step of any work, of so many bytes and begun then, has just ended.
+    pub(crate) fn note_step(&self, pace: Pace, bytes: usize, began: Instant) {
+        let (now, mut state) = (Instant::now(), self.state.lock());
+        state.last_step = Some(now);
+        if pace == Pace::Brisk {
+            state.brisk.stepped(bytes, now - began);
+        }
     }
 
     /// Waits until a write has ended, if one is under way.

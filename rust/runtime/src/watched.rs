@@ -205,6 +205,10 @@ impl DiskFile for WatchedFile {
         self.call(&[], |file, _| file.sync_data())
     }
 
+    fn write_back(&self) -> io::Result<()> {
+        self.call(&[], |file, _| file.write_back())
+    }
+
     fn write_durable_at(&self, buf: &[u8], offset: u64) -> io::Result<()> {
         self.call(buf, move |file, buf| file.write_durable_at(buf, offset))
     }

@@ -141,13 +141,14 @@ impl Blob {
     }
 
     pub(crate) fn page(&self, index: u32) -> Option<Result<Bytes, StoreError>> {
-        let at = index as usize * TABLE_ENTRY_BYTES;
-        let entry = self.table.get(at..at + TABLE_ENTRY_BYTES)?;
-        Some(frame::read_block(
-            &*self.file,
-            &self.path,
-            u64_at(entry, 0),
-            u32_at(entry, 8) as usize,
-        ))
+        let (offset, len) = place_in(&self.table, index)?;
+        Some(frame::read_block(&*self.file, &self.path, offset, len))
     }
+}
+
+/// Offset and length of a page's block by a table; none behind the last.
+pub(crate) fn place_in(table: &[u8], index: u32) -> Option<(u64, usize)> {
+    let at = index as usize * TABLE_ENTRY_BYTES;
+    let entry = table.get(at..at + TABLE_ENTRY_BYTES)?;
+    Some((u64_at(entry, 0), u32_at(entry, 8) as usize))
 }

@@ -16,7 +16,7 @@ use aurora_redo::BlobId;
 use bytes::Bytes;
 
 use crate::blob::Blobs;
-use crate::blobfile::{Blob, HEAD_BYTES, Head};
+use crate::blobfile::{Blob, HEAD_BYTES, Head, place_in};
 use crate::disk::{DiskFile, OpenMode};
 use crate::error::StoreError;
 use crate::layer::frame;
@@ -84,6 +84,8 @@ pub struct BlobWriter {
     id: BlobId,
     temp: PathBuf,
     file: Arc<dyn DiskFile>,
+    /// Pages that were found as they were written.
+    pages_read_back: u32,
     has_name: bool,
 }
 
@@ -102,6 +104,7 @@ impl BlobWriter {
             node,
             id,
             temp,
+            pages_read_back: 0,
             has_name: false,
         })
     }
@@ -117,8 +120,18 @@ impl BlobWriter {
     }
 
     /// Has the disk take what was written so far. Who is in no hurry does so in small steps, between which commits come through.
-    pub fn sync(&self) -> Result<(), StoreError> {
-        self.file.sync_data().map_err(StoreError::io(&self.temp))
+    pub fn write_back(&self) -> Result<(), StoreError> {
+        self.file.write_back().map_err(StoreError::io(&self.temp))
+    }
+
+    /// Reads the pages back that have come since the last time, once all that was laid out is written. Who does so while the disk is
+    /// busy with a step leaves little to [`BlobWriter::finish_checked`], during which it would stand still.
+    pub fn read_back(&mut self, layout: &BlobLayout) -> Result<(), StoreError> {
+        while let Some((offset, len)) = place_in(&layout.table, self.pages_read_back) {
+            frame::read_block(&*self.file, &self.temp, offset, len)?;
+            self.pages_read_back += 1;
+        }
+        Ok(())
     }
 
     /// Makes the blob durable and gives it its name, once everything that was laid out is written. `epoch` is the volume epoch of the load,
@@ -128,16 +141,15 @@ impl BlobWriter {
         self.publish()
     }
 
-    /// The same, but it gets no name unless every page is read back with its checksum.
+    /// The same, but it gets no name unless head, table and every page were read back with their checksums.
     pub fn finish_checked(
-        self,
+        mut self,
         layout: &BlobLayout,
         epoch: u64,
     ) -> Result<PersistedBlob, StoreError> {
         self.put_ends(layout, epoch)?;
-        let blob = Blob::open(&**self.blobs.disk(), self.temp.clone())?;
-        let mut pages = (0..layout.pages).filter_map(|index| blob.page(index));
-        pages.try_for_each(|page| page.map(drop))?;
+        Blob::open(&**self.blobs.disk(), self.temp.clone())?;
+        self.read_back(layout)?;
         self.publish()
     }
 
@@ -160,7 +172,7 @@ impl BlobWriter {
     fn publish(mut self) -> Result<PersistedBlob, StoreError> {
         let durable = !planted::is(Fault::BlobNotSynced);
         if durable {
-            self.sync()?;
+            self.file.sync_data().map_err(StoreError::io(&self.temp))?;
         }
         self.blobs.take(self.id, &self.temp, durable)?;
         self.has_name = true;
@@ -189,11 +201,16 @@ mod tests {
         disk.create_dir_all(&dir).unwrap();
         let blobs = Arc::new(Blobs::new(disk, dir));
         for is_sound in [false, true] {
-            let writer = BlobWriter::new(blobs.clone(), NodeId(0), BlobId(1)).unwrap();
+            let mut writer = BlobWriter::new(blobs.clone(), NodeId(0), BlobId(1)).unwrap();
             let mut layout = BlobLayout::default();
+            writer
+                .write(&layout.add(&[Bytes::from(vec![6; 100])]))
+                .unwrap();
+            writer.read_back(&layout).unwrap();
             let mut part = layout.add(&[Bytes::from(vec![7; 100])]);
             part.bytes[50] ^= u8::from(!is_sound);
             writer.write(&part).unwrap();
+            assert_eq!(writer.read_back(&layout).is_ok(), is_sound);
             assert_eq!(writer.finish_checked(&layout, 1).is_ok(), is_sound);
             assert_eq!(blobs.has(BlobId(1)), is_sound);
         }

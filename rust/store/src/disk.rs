@@ -62,6 +62,11 @@ pub trait DiskFile: Send + Sync + fmt::Debug {
         self.write_all_at(buf, offset)?;
         self.sync_data()
     }
+    /// Has the disk take what was written so far, so that no later sync, of whichever file, finds much to do. Nothing is durable by it,
+    /// and a disk may have a shorter way than a sync. After a failure the file must not be trusted again.
+    fn write_back(&self) -> io::Result<()> {
+        self.sync_data()
+    }
     /// Length in bytes.
     fn len(&self) -> io::Result<u64>;
     /// Whether the file has no bytes.
@@ -169,6 +174,11 @@ macro_rules! forward {
     (@sync_data $to:tt) => {
         fn sync_data(&self) -> std::io::Result<()> {
             self.$to.sync_data()
+        }
+    };
+    (@write_back $to:tt) => {
+        fn write_back(&self) -> std::io::Result<()> {
+            self.$to.write_back()
         }
     };
     (@len $to:tt) => {

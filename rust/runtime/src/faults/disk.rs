@@ -157,6 +157,11 @@ impl DiskFile for FaultFile {
         self.inner.sync_data()
     }
 
+    fn write_back(&self) -> io::Result<()> {
+        self.faults.check(&self.path, false)?;
+        self.inner.write_back()
+    }
+
     fn write_durable_at(&self, buf: &[u8], offset: u64) -> io::Result<()> {
         self.faults.check(&self.path, true)?;
         self.inner.write_durable_at(buf, offset)

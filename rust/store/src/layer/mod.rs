@@ -25,4 +25,4 @@ pub(crate) mod writer;
 pub(crate) use entry::ImageEntry;
 pub(crate) use footer::Meta;
 pub(crate) use reader::Layer;
-pub(crate) use writer::{DeltaWriter, ImageWriter, LayerDir, SYNC_BYTES};
+pub(crate) use writer::{DeltaWriter, ImageWriter, LayerDir, STEP_BYTES};

@@ -24,7 +24,7 @@ const COMMITS_PER_BLOCK: usize = 4096;
 /// Small, as the shell lets commits have the processor between two writes.
 const BUFFER_BYTES: usize = 32 << 10;
 /// What is written goes to the disk in steps of this size: a commit that comes meanwhile waits for the whole of one.
-pub(crate) const SYNC_BYTES: u64 = 256 << 10;
+pub(crate) const STEP_BYTES: u64 = 256 << 10;
 const TEMP: &str = "new-";
 const NAME: &str = "layer-";
 
@@ -103,13 +103,13 @@ impl NewFile {
         })
     }
 
-    fn write(&self, bytes: &[u8], at: u64, syncs: bool) -> Result<(), StoreError> {
+    fn write(&self, bytes: &[u8], at: u64, ends_step: bool) -> Result<(), StoreError> {
         let written = self.file.write_all_at(bytes, at);
-        let synced = written.and_then(|()| match syncs {
-            true => self.file.sync_data(),
+        let taken = written.and_then(|()| match ends_step {
+            true => self.file.write_back(),
             false => Ok(()),
         });
-        synced.map_err(StoreError::io(&self.temp))
+        taken.map_err(StoreError::io(&self.temp))
     }
 
     /// Durable, and under its name.
@@ -156,7 +156,7 @@ struct Output {
     files: Vec<Result<NewFile, StoreError>>,
     buf: Vec<u8>,
     flushed: u64,
-    synced: u64,
+    written_back: u64,
 }
 
 impl Output {
@@ -168,7 +168,7 @@ impl Output {
             files: vec![Ok(file)],
             buf,
             flushed: 0,
-            synced: 0,
+            written_back: 0,
         })
     }
 
@@ -188,10 +188,10 @@ impl Output {
 
     /// Fails with the error of the first file once all have failed; the others keep theirs.
     fn flush(&mut self) -> Result<(), StoreError> {
-        let syncs = self.at() - self.synced >= SYNC_BYTES;
+        let ends_step = self.at() - self.written_back >= STEP_BYTES;
         for file in &mut self.files {
             let written = match file {
-                Ok(file) => file.write(&self.buf, self.flushed, syncs),
+                Ok(file) => file.write(&self.buf, self.flushed, ends_step),
                 Err(_) => continue,
             };
             if let Err(error) = written {
@@ -199,7 +199,9 @@ impl Output {
             }
         }
         self.flushed += self.buf.len() as u64;
-        self.synced = if syncs { self.flushed } else { self.synced };
+        if ends_step {
+            self.written_back = self.flushed;
+        }
         self.buf.clear();
         match self.files.iter().any(Result::is_ok) {
             true => Ok(()),

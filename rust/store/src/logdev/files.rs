@@ -12,7 +12,7 @@ use parking_lot::Mutex;
 
 use crate::disk::{Disk, DiskFile, OpenMode};
 use crate::error::{LogError, is_full};
-use crate::layer::SYNC_BYTES;
+use crate::layer::STEP_BYTES;
 
 const NAME: &str = "log-";
 const TEMP: &str = "new-";
@@ -151,7 +151,7 @@ impl LogFiles {
             return Ok(false);
         } else {
             // All of it, or nothing.
-            let file = self.make(self.file_bytes, SYNC_BYTES)?;
+            let file = self.make(self.file_bytes, STEP_BYTES)?;
             self.state.lock().free.push(file);
         }
         Ok(true)
