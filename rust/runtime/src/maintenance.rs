@@ -540,18 +540,18 @@ impl Shared {
         let scl = |peer: &Arc<Node>| self.scl(peer, pg);
         let whole = peers.iter().find(|peer| scl(peer) >= complete);
         let from = whole.or_else(|| peers.iter().max_by_key(|peer| scl(peer)))?;
+        let vdl = self.volume.vdl();
         let job = Job {
             pg,
             from: from.id(),
             to: node.id(),
             after: self.scl(node, pg),
-            upto: scl(from)
-                .min(self.volume.vdl())
-                .min(self.passed_by(node, pg)),
+            upto: scl(from).min(vdl).min(self.passed_by(node, pg)),
             pages: true,
         };
         if self.volume.is_tail(node.id()) {
-            let passes = (job.upto > job.after).then_some(job);
+            let upto = job.upto.min(self.last_record(from, pg, vdl));
+            let passes = (upto > job.after).then_some(Job { upto, ..job });
             return passes.or_else(|| self.kept_by_tail(node, pg, complete));
         }
         // The floor is the volume's, and a group that is idle ends far below it.

@@ -468,8 +468,8 @@ impl Shared {
     pub(crate) fn jobs_for(&self, node: &Node) -> Vec<Job> {
         let mut jobs = Vec::new();
         for pg in node.groups() {
-            let upto = self.volume.pgcl(pg).min(self.volume.vdl());
-            let upto = upto.min(self.passed_by(node, pg));
+            let vdl = self.volume.vdl();
+            let mut upto = self.volume.pgcl(pg).min(vdl).min(self.passed_by(node, pg));
             if upto.is_none() || !self.scl(node, pg).is_none() {
                 continue;
             }
@@ -478,6 +478,9 @@ impl Shared {
             let Some(from) = sources.get(pg.0 as usize % sources.len().max(1)) else {
                 continue;
             };
+            if self.volume.is_tail(node.id()) {
+                upto = upto.min(self.last_record(from, pg, vdl));
+            }
             jobs.push(Job {
                 pg,
                 from: from.id(),

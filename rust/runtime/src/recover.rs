@@ -678,8 +678,11 @@ pub(crate) fn first_acks(writer: &mut Writer, nodes: &[Arc<Node>]) {
 }
 
 fn refused(manifest: &Manifest, nodes: &[Arc<Node>], error: RecoveryError) -> Error {
+    let lacks_full = !manifest.tails().is_empty() && !manifest.full().is_subset(ids(nodes));
     match error {
         RecoveryError::NotEnough { .. } => too_few(manifest, ids(nodes)),
+        // Tails and a full copy that was being filled are a read quorum, and have no pages.
+        RecoveryError::Hole { .. } if lacks_full => no_full_copy(manifest, ids(nodes)),
         other => Error::Corrupt {
             detail: other.to_string(),
         },
@@ -689,19 +692,8 @@ fn refused(manifest: &Manifest, nodes: &[Arc<Node>], error: RecoveryError) -> Er
 /// The error that names the missing nodes, when these are there.
 pub(crate) fn too_few(manifest: &Manifest, living: NodeSet) -> Error {
     let missing = |info: &&NodeInfo| !living.contains(info.id);
-    let tails = manifest.tails();
-    if !living.is_empty() && living.is_subset(tails) {
-        let full = manifest
-            .nodes
-            .iter()
-            .filter(|info| !tails.contains(info.id));
-        return Error::QuorumLost {
-            have: 0,
-            of: full.clone().count(),
-            need: 1,
-            missing: full.map(|info| info.path.clone()).collect(),
-            hint: "the nodes that are left are tails, which keep the end of the log and no pages: bring one of these back and open the cluster again".into(),
-        };
+    if !living.is_empty() && living.is_subset(manifest.tails()) {
+        return no_full_copy(manifest, living);
     }
     // Of the group that has the fewest.
     let left = |pg: &Membership| (pg.nodes().intersection(living).len(), pg.places.len());
@@ -712,5 +704,22 @@ pub(crate) fn too_few(manifest: &Manifest, living: NodeSet) -> Error {
         need: of / 2 + 1,
         missing: manifest.nodes.iter().filter(missing).map(|info| info.path.clone()).collect(),
         hint: "bring the directories back (mount their disks, restore them) and open the cluster again".into(),
+    }
+}
+
+/// The same where none of these has the pages.
+fn no_full_copy(manifest: &Manifest, living: NodeSet) -> Error {
+    let tails = manifest.tails();
+    let full = manifest
+        .nodes
+        .iter()
+        .filter(|info| !tails.contains(info.id));
+    let missing = full.clone().filter(|info| !living.contains(info.id));
+    Error::QuorumLost {
+        have: 0,
+        of: full.count(),
+        need: 1,
+        missing: missing.map(|info| info.path.clone()).collect(),
+        hint: "the nodes that are left are tails, which keep the end of the log and no pages, or were not filled yet: bring one of these back and open the cluster again".into(),
     }
 }

@@ -206,6 +206,14 @@ impl Shared {
             }
         }
         let sources = self.sources(&repair.job);
+        if sources.is_empty()
+            && self.has_tails()
+            && by_pages(&repair.job, volume.tails())
+            && !volume.is_tail(job.to)
+        {
+            // Tails may have what no full copy has, and gossip brings nothing to a copy that has a repair.
+            return Outcome::Over;
+        }
         if sources.is_empty() {
             return waits(repair, "no other copy has all of what it lacks");
         }

@@ -66,6 +66,24 @@ impl Shared {
         shared_by_full(awaited.map(scl), given_up)
     }
 
+    /// The newest record of a group up to an LSN, as the next one at a full copy names it; nothing where that cannot be read.
+    ///
+    /// A tail passes over to this record, and not to a VDL that lies behind it. If the next one is cut off, full copies end here, and
+    /// nobody could give them what the tail says that it has beyond: no recovery would find a plan.
+    pub(crate) fn last_record(&self, full: &Node, pg: PgId, upto: Lsn) -> Lsn {
+        let (scl, history) = (self.scl(full, pg), self.volume.history());
+        if scl <= upto {
+            return scl;
+        }
+        let Ok(above) = full.store.links(pg, upto) else {
+            return Lsn::NONE;
+        };
+        let next = above
+            .iter()
+            .find(|link| history.contains(link.origin, link.lsn));
+        next.map_or(Lsn::NONE, |next| next.prev.min(upto))
+    }
+
     /// A bulk load has come to its end: tails keep its blobs until the records that refer to them are in layers.
     pub(crate) fn loaded(&self) {
         if self.has_tails() {
@@ -147,5 +165,78 @@ impl Shared {
             got: "damage".into(),
         });
         self.give_up_or_not(node, refused);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use aurora_proto::Job;
+
+    use super::*;
+    use crate::testing::ids;
+    use crate::{Cluster, OpenOptions};
+
+    fn tailed() -> Cluster {
+        Cluster::open(OpenOptions {
+            tails: Some(true),
+            segment_bytes: Some(4 << 20),
+            ..OpenOptions::memory()
+        })
+        .unwrap()
+    }
+
+    /// A tail passed over to the VDL, which was no record of its group; the next one was cut off, and the volume did not open any more
+    /// (the simulator's `embedded` 1018).
+    #[test]
+    fn a_tail_passes_over_to_a_record_of_its_group() {
+        let cluster = tailed();
+        let (shared, pg) = (cluster.shared(), PgId(0));
+        let is_in_two_groups =
+            || shared.volume.segments() > 1 && !shared.volume.pgcl(PgId(1)).is_none();
+        for number in 0.. {
+            let (name, is_last) = (format!("t{number}"), is_in_two_groups());
+            let made = cluster.run(&|| false, |engine| {
+                engine.create_table(&name, ids(), false, cluster.now_us())
+            });
+            cluster
+                .wait_durable(made.unwrap().1.unwrap().lsn, &|| false)
+                .unwrap();
+            if is_last {
+                break;
+            }
+        }
+        let _work = shared.working().unwrap();
+        let full = shared.full().swap_remove(0);
+        let links = full.store.links(pg, Lsn::NONE).unwrap();
+        let gap = links.windows(2).find(|two| two[0].lsn < two[1].lsn.prev());
+        let (before, after) = gap
+            .map(|two| (two[0].lsn, two[1].lsn))
+            .expect("another group's records");
+        assert_eq!(shared.last_record(&full, pg, after.prev()), before);
+        assert_eq!(shared.last_record(&full, pg, after), after);
+        assert_eq!(
+            shared.last_record(&full, pg, Lsn::MAX),
+            shared.scl(&full, pg)
+        );
+    }
+
+    /// Two full copies waited for ever for the third, which was lost while it filled them. Tails had what they lacked, but gossip leaves
+    /// a copy alone that has a repair (the simulator's `mendingtails` 2).
+    #[test]
+    fn a_repair_that_no_full_copy_can_serve_is_left_to_gossip() {
+        let cluster = tailed();
+        let shared = cluster.shared();
+        let _work = shared.working().unwrap();
+        let (pg, full) = (PgId(0), shared.full());
+        shared.queue(vec![Job {
+            pg,
+            from: full[0].id(),
+            to: full[1].id(),
+            after: Lsn::NONE,
+            upto: Lsn(shared.volume.vdl().0 + 1_000),
+            pages: true,
+        }]);
+        shared.repair_pending().unwrap();
+        assert!(!shared.maintenance.repairs_group(full[1].id(), pg));
     }
 }
