@@ -21,6 +21,9 @@ impl World {
         let is_managed = self.config.kind.is_managed();
         let regroups = self.config.regroup && !is_managed;
         match self.chaos.below(100) {
+            _ if is_managed && self.config.tails && self.chaos.chance(200) => {
+                self.leave_full_behind()
+            }
             _ if self.config.kind.mends() && self.chaos.chance(300) => self.take_nodes(),
             _ if is_managed && self.chaos.chance(600) => self.managed_fault(),
             _ if regroups && self.chaos.chance(400) => self.begin_regrouping(),
@@ -182,7 +185,7 @@ impl World {
     }
 
     /// Older versions need not be kept any more.
-    fn raise_floor(&mut self) {
+    pub(crate) fn raise_floor(&mut self) {
         let session = self.session();
         let open_reads = session.map(|session| vec![session.members.oldest_read_point()]);
         if self.is_database() && open_reads.is_none() {

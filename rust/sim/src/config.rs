@@ -32,6 +32,8 @@ pub enum Kind {
     Mending,
     /// A database in a world like that, which grows ahead of need and is read through its reader endpoint.
     Elastic,
+    /// A world like `Mending` in which half of the copies are tails.
+    MendingTails,
 }
 
 impl Kind {
@@ -50,6 +52,7 @@ impl Kind {
             Kind::Service,
             Kind::Mending,
             Kind::Elastic,
+            Kind::MendingTails,
         ])
     }
 
@@ -58,6 +61,7 @@ impl Kind {
         match self {
             Kind::Pages | Kind::Backup | Kind::Wide | Kind::Managed => None,
             Kind::Branches | Kind::Tails | Kind::WideTails | Kind::Mending => None,
+            Kind::MendingTails => None,
             Kind::Database(workload) => Some(workload),
             Kind::Together | Kind::Service => Some(Workload::Replicas),
             Kind::Elastic => Some(Workload::Endpoints),
@@ -79,7 +83,7 @@ impl Kind {
 
     /// Are zones short of nodes, and lost nodes made anew while the writer writes?
     pub(crate) fn mends(self) -> bool {
-        matches!(self, Kind::Mending | Kind::Elastic)
+        matches!(self, Kind::Mending | Kind::Elastic | Kind::MendingTails)
     }
 
     /// Does the volume grow before anybody needs it? Bare pages are written anywhere, and would call for segments without end.
@@ -111,6 +115,7 @@ impl Kind {
             Kind::Service => "service".to_owned(),
             Kind::Mending => "mending".to_owned(),
             Kind::Elastic => "elastic".to_owned(),
+            Kind::MendingTails => "mendingtails".to_owned(),
             Kind::Database(workload) => format!("{workload:?}").to_lowercase(),
         }
     }
@@ -125,6 +130,8 @@ pub struct Config {
     pub kind: Kind,
     /// Storage nodes, in three zones.
     pub nodes: u16,
+    /// Does one copy of a group in each zone keep the end of the log only?
+    pub tails: bool,
     /// Do zones go out, and copies move, while the writer writes?
     pub regroup: bool,
     /// May a copy go to another zone when its own has no node for it?
@@ -178,6 +185,7 @@ impl Config {
             seed,
             kind: Kind::Pages,
             nodes: NODES,
+            tails: false,
             regroup: false,
             across_zones: false,
             machines: *rng.pick(&[1, 3, 6, 6]),
@@ -239,6 +247,7 @@ impl Config {
             Kind::Pages => Config::draw(seed),
             Kind::Tails => Config {
                 kind,
+                tails: true,
                 // Two full copies that were lost together are filled by one and three tails.
                 give_bytes: 16 << 10,
                 ..Config::draw(seed)
@@ -262,6 +271,10 @@ impl Config {
                 ..Config::draw(seed).managed(kind, 12)
             },
             Kind::Elastic => Config::database(seed, Workload::Endpoints).managed(kind, 2),
+            Kind::MendingTails => Config {
+                chaos_us: 20_000,
+                ..Config::of(seed, Kind::Tails).managed(kind, 12)
+            },
         }
     }
 

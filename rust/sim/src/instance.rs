@@ -243,6 +243,10 @@ impl Instance {
             return Step::Nothing;
         };
         let waits = self.awaits_quorum && now_us - *since < COPYING_US_MAX;
+        let awaits_full = |of: PgId| {
+            let mut open = recovery.fences();
+            !self.tails.is_empty() && open.any(|(pg, node)| pg == of && !self.tails.contains(node))
+        };
         match recovery.plan() {
             Ok(plan) if waits && !plan.can_open() => Step::Nothing,
             Ok(mut plan) => {
@@ -267,6 +271,8 @@ impl Instance {
                 Step::Note(note)
             }
             Err(RecoveryError::NotEnough { .. }) => Step::Nothing,
+            // Tails and a full copy that is being filled are a read quorum, and have no pages.
+            Err(RecoveryError::Hole { pg, .. }) if awaits_full(pg) => Step::Nothing,
             Err(error) => Step::Violation(format!("[10] {} cannot recover: {error}", self.id)),
         }
     }

@@ -105,6 +105,8 @@ pub enum Planted {
     LostStillCounts,
     /// A node is made anew before a quorum of the others has everything.
     RenewedBeforeQuorum,
+    /// The repair of a full copy waits for a source, though only tails have what it lacks.
+    LostSourceAwaited,
     /// Nobody looks whether the last segment is nearly full.
     GrowsOnDemandOnly,
     /// A volume that has grown counts as nearly full still.
@@ -123,7 +125,7 @@ pub enum Planted {
 
 impl Planted {
     /// Those of the shell.
-    pub const SHELL: [Planted; 52] = [
+    pub const SHELL: [Planted; 53] = [
         Planted::AcknowledgeBeforeSync,
         Planted::QuorumOfThree,
         Planted::FenceNotPersisted,
@@ -170,6 +172,7 @@ impl Planted {
         Planted::LossUnnoticed,
         Planted::LostStillCounts,
         Planted::RenewedBeforeQuorum,
+        Planted::LostSourceAwaited,
         Planted::GrowsOnDemandOnly,
         Planted::StaysNearlyFull,
         Planted::LagIgnored,
@@ -224,6 +227,7 @@ impl Planted {
             | Planted::LossUnnoticed
             | Planted::LostStillCounts
             | Planted::RenewedBeforeQuorum => Some(Kind::Mending),
+            Planted::LostSourceAwaited => Some(Kind::MendingTails),
             Planted::GrowsOnDemandOnly
             | Planted::StaysNearlyFull
             | Planted::LagIgnored

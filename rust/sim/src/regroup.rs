@@ -116,7 +116,9 @@ impl World {
     /// Where there are tails, not any three nodes may go: those of a zone, and one more.
     pub(crate) fn leaves_full(&self, harmed: NodeSet) -> bool {
         let one_more = |zone: u16| harmed.difference(self.nodes_of_zone(zone)).len() <= 1;
-        self.tails.is_empty() || (0..3).any(one_more)
+        // Once a full copy has left its zone, those may be all three.
+        let may_be_all = self.config.across_zones && harmed.difference(self.tails).len() > 2;
+        self.tails.is_empty() || (0..3).any(one_more) && !may_be_all
     }
 
     /// Who is to hold a new group.
@@ -278,7 +280,10 @@ impl World {
     }
 
     pub(crate) fn may_narrow(&self, zone: NodeSet) -> bool {
-        self.config.beyond || self.harmed.difference(zone).len() <= 2
+        // Tails do not keep for a zone that is out what it lacks.
+        let keeps_full =
+            !self.config.kind.is_managed() || self.leaves_full(self.harmed.union(zone));
+        self.config.beyond || self.harmed.difference(zone).len() <= 2 && keeps_full
     }
 
     /// Goes on with the change that waits: the writer's periodic work.

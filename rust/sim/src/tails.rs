@@ -11,7 +11,9 @@
 use std::sync::Arc;
 
 use aurora_page::Lsn;
-use aurora_proto::{Ask, Copy, Inventory, Manifest, Membership, NodeId, Summary, shared_by_full};
+use aurora_proto::{
+    Ask, Copy, Inventory, Manifest, Membership, NodeId, NodeSet, Summary, shared_by_full,
+};
 use aurora_redo::{History, PgBatch, PgId};
 use aurora_store::{LogEntry, NodeStore, StoreError, Ticket};
 
@@ -28,13 +30,24 @@ use crate::world::World;
 const LOOKS: u32 = 10;
 
 impl World {
+    /// Nodes have come or gone, and these are the tails now.
+    pub(crate) fn set_tails(&mut self, tails: NodeSet) {
+        self.tails = tails;
+        for machine in &mut self.machines {
+            machine.tails = tails;
+        }
+    }
+
     /// The tails of a machine give up what all full members have.
     pub(crate) fn tend_tails(&mut self, machine: usize) {
         if self.tails.is_empty() {
             return;
         }
         let Some(id) = self.writer() else { return };
-        self.pass_collected(machine, id);
+        // Where there are repairs, that is one of them.
+        if !self.config.kind.is_managed() {
+            self.pass_collected(machine, id);
+        }
         if self.loads.as_ref().is_some_and(Loads::is_loading) {
             return;
         }
@@ -147,7 +160,9 @@ impl World {
                 *looks = 0;
                 self.note(format_args!("{id} is given up: its damage stays"));
                 self.lose(id);
-                self.start_instance();
+                if !self.config.kind.mends() {
+                    self.start_instance();
+                }
             }
         }
     }
@@ -207,7 +222,7 @@ impl World {
     }
 
     /// A node of the manifest that runs and has its epoch: what its copies say is of the present History.
-    fn present(&self, id: NodeId, latest: &Manifest) -> Option<&Node> {
+    pub(crate) fn present(&self, id: NodeId, latest: &Manifest) -> Option<&Node> {
         let machine = &self.machines[self.home[&id]];
         let node = machine
             .nodes
@@ -271,7 +286,7 @@ impl Machine {
     }
 
     /// A tail counts as having a stretch that all full copies have.
-    fn pass(
+    pub(crate) fn pass(
         &mut self,
         id: NodeId,
         writer: InstanceId,

@@ -449,7 +449,7 @@ fn first_manifest(config: &Config) -> Manifest {
         config: BTreeMap::new(),
         created_us: 0,
     });
-    if let Kind::Tails | Kind::WideTails = config.kind {
+    if config.tails {
         manifest = manifest.with_tails();
     }
     let placed = Placement::of_volume(&manifest, NodeSet::EMPTY);

@@ -219,6 +219,20 @@ const CORPUS: &[Past] = &[
         end_us: None,
         story: "a recovery started over and overtook a later one, and the checker of outages saw no writer",
     },
+    Past {
+        kind: Kind::MendingTails,
+        seed: 2,
+        faults: None,
+        end_us: None,
+        story: "two full copies waited for pages of the third, which was lost, and gossip did not bring them what the tails had",
+    },
+    Past {
+        kind: Kind::MendingTails,
+        seed: 47,
+        faults: None,
+        end_us: None,
+        story: "a recovery heard two tails and an empty full copy, and took for lost what a full copy had that was cut off",
+    },
 ];
 
 #[test]

@@ -24,7 +24,13 @@ const fn known(planted: Planted, kind: Kind, seed: u64, says: &'static str) -> K
 
 /// One world for each mistake, found by `aurora-sim --mutations --planted NAME --kind KIND`. What a seed means changes with whatever
 /// changes a history: then another is looked for, and the checker that finds it is compared with the one that did.
-const KNOWN: [Known; 99] = [
+const KNOWN: [Known; 100] = [
+    known(
+        Planted::LostSourceAwaited,
+        Kind::MendingTails,
+        2,
+        "[14] repairs: all full copies wait for each other",
+    ),
     known(
         Planted::ZoneNeverLeft,
         Kind::Mending,
@@ -641,9 +647,9 @@ fn without_numbers(text: &str) -> String {
 }
 
 /// Each is found in its one world, by the checker that is known to see it.
-fn are_found(is_meant: impl Fn(&Planted) -> bool) {
+fn are_found(known: &[Known], is_meant: impl Fn(&Planted) -> bool) {
     let mut wrong = Vec::new();
-    for one in KNOWN.iter().filter(|one| is_meant(&one.planted)) {
+    for one in known.iter().filter(|one| is_meant(&one.planted)) {
         let report = World::run(Config::of(one.seed, one.kind).with(one.planted));
         let failure = report.failure.unwrap_or_default();
         if !without_numbers(&failure).starts_with(one.says) {
@@ -675,12 +681,24 @@ fn every_mistake_has_a_world_that_shows_it() {
 
 #[test]
 fn mistakes_of_the_shell_are_found() {
-    are_found(|planted| !matches!(planted, Planted::In(_)));
+    are_found(&KNOWN, |planted| !matches!(planted, Planted::In(_)));
 }
 
 #[test]
 fn mistakes_of_the_product_are_found() {
-    are_found(|planted| matches!(planted, Planted::In(_)));
+    are_found(&KNOWN, |planted| matches!(planted, Planted::In(_)));
+}
+
+/// Checkers that were made for other worlds see as much in these.
+#[test]
+fn mistakes_are_found_in_clusters_that_look_after_themselves() {
+    let worlds = [known(
+        Planted::TailReleasesAll,
+        Kind::MendingTails,
+        0,
+        "[10] n# has given up",
+    )];
+    are_found(&worlds, |_| true);
 }
 
 /// The story of such a world was empty, and the smaller world that was shown for it had never been run: a panic lost what had happened before

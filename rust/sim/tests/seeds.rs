@@ -280,6 +280,25 @@ fn a_database_in_such_a_cluster_grows_ahead_and_balances_its_readers() {
     assert!((0..60).any(|seed| occurred(seed).contains_key(&Occurrence::CopyDisplaced)));
 }
 
+#[test]
+fn a_cluster_with_tails_heals_and_moves_both_kinds_of_copies() {
+    occur(
+        Kind::MendingTails,
+        0..7,
+        &[
+            Occurrence::TailAdded,
+            Occurrence::TailMoved,
+            Occurrence::TailRenewed,
+            Occurrence::TailPassedOver,
+            Occurrence::RepairLeftToTails,
+            Occurrence::RenewedNodeFilled,
+            Occurrence::CopyDisplaced,
+            Occurrence::DiskSilent,
+            Occurrence::RepairsThrottled,
+        ],
+    );
+}
+
 /// The same readers where the writer also hands over as planned.
 #[test]
 fn sessions_never_go_back() {

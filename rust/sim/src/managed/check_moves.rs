@@ -63,7 +63,7 @@ impl World {
                 self.check_crossing(manifest.pgs[pg.0 as usize].nodes(), (from, to), leaving)?;
                 continue;
             }
-            let zone = self.present_in(self.zone_of(from));
+            let zone = self.mates_of(from);
             if !zone.difference(leaving).contains(to) {
                 return Err(format!(
                     "a wrong receiver, {to} for {from} while {leaving} leave"
@@ -82,9 +82,9 @@ impl World {
             self.check_idle(&manifest, away, leaving)?;
         }
         let can_go = |id: NodeId, members: NodeSet| {
-            let others = self.present_in(self.zone_of(id)).difference(leaving);
+            let others = self.mates_of(id).difference(leaving);
             // A zone that has a third copy of the group needs a node more.
-            let has_room = others.len() >= 2 && !others.is_subset(members);
+            let has_room = others.len() >= self.copies_among_mates() && !others.is_subset(members);
             has_room && others.intersection(nodes.mute).is_empty()
         };
         let copies = |pg: PgId| {
@@ -114,16 +114,29 @@ impl World {
             return Some(format!("{} still drain", manifest.draining()));
         }
         let is_right = |zone: &NodeSet| {
-            let has_two = |pg: &Membership| pg.nodes().intersection(*zone).len() == 2;
-            manifest.pgs.iter().all(has_two) && is_even(&manifest, *zone)
+            let copies = self.copies_among_mates();
+            let has_all = |pg: &Membership| pg.nodes().intersection(*zone).len() == copies;
+            manifest.pgs.iter().all(has_all) && is_even(&manifest, *zone)
         };
-        let wrong = (0..3)
-            .map(|zone| self.present_in(zone))
-            .find(|zone| !is_right(zone))?;
+        let mut zones = self.meta.nodes().iter().map(|id| self.mates_of(id));
+        let wrong = zones.find(|zone| !is_right(zone))?;
         Some(format!("{wrong} are not balanced: {:?}", manifest.pgs))
     }
 
-    fn present_in(&self, zone: u16) -> NodeSet {
-        self.nodes_of_zone(zone).intersection(self.meta.nodes())
+    /// The nodes of a node's zone that are of its kind, and itself.
+    fn mates_of(&self, id: NodeId) -> NodeSet {
+        self.zone_around(id).intersection(self.like(id))
+    }
+
+    /// The nodes that are tails if this one is, and full if it is.
+    pub(super) fn like(&self, id: NodeId) -> NodeSet {
+        match self.tails.contains(id) {
+            true => self.tails,
+            false => self.meta.nodes().difference(self.tails),
+        }
+    }
+
+    fn copies_among_mates(&self) -> usize {
+        if self.config.tails { 1 } else { 2 }
     }
 }

@@ -97,9 +97,15 @@ impl World {
     /// A node has been made anew, and is in the manifest.
     pub(super) fn watch_renewed(&mut self, writer: InstanceId, info: &NodeInfo) {
         self.count(Occurrence::NodeRenewed);
+        self.count_if_tail(info.id, Occurrence::TailRenewed);
         let filling = &mut self.managed.renewed.filling;
         filling.insert(info.id, (writer, info.incarnation));
         self.check_counted(writer, info.id);
+    }
+
+    /// Whether a node was made anew beside the writer, and is not whole yet.
+    pub(super) fn is_being_filled(&self, id: NodeId) -> bool {
+        self.harmed.contains(id) && self.managed.renewed.filling.contains_key(&id)
     }
 
     /// The writer takes a node for complete only as far as this making of it has said so.

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
 use aurora_page::Lsn;
+use aurora_proto::NodeSet;
 use aurora_redo::PgId;
 
 use super::Occurrence;
@@ -52,6 +53,25 @@ impl World {
             (pg, having(writer.pgcl(pg))..=having(durable))
         };
         repairs.iter().map(|repair| health(repair.pg)).collect()
+    }
+
+    /// No group has all its full copies lost, or kept from gossip by repairs that none of them can serve: it would stay so [14].
+    pub(super) fn check_sources(&mut self, repairs: &[Repair]) {
+        if self.tails.is_empty() {
+            return;
+        }
+        let no_source = self.presence().lost.union(self.tails);
+        for (pg, members) in (0..).map(PgId).zip(self.meta.latest().pgs) {
+            let full = members.nodes().difference(no_source);
+            let most = full.iter().filter_map(|id| self.scl(pg, id)).max();
+            let in_vain = |repair: &&Repair| repair.pg == pg && most < Some(repair.upto);
+            let waiting: NodeSet = repairs.iter().filter(in_vain).map(|r| r.to).collect();
+            if !full.is_empty() && full.is_subset(waiting) {
+                return self.fail(format!(
+                    "[14] repairs: all full copies wait for each other, {full} of {pg}"
+                ));
+            }
+        }
     }
 
     /// Some repairs are about to move a chunk each, while the others wait.

@@ -22,8 +22,22 @@ impl World {
                         "zones: a group lies as {copies:?}, {pg} {members:?}"
                     ));
                 }
+                if self.config.tails && !self.has_both_kinds(group.union(members.out())) {
+                    self.fail(format!(
+                        "zones: tails are misplaced, {} in {pg} {members:?}",
+                        self.tails
+                    ));
+                }
             }
         }
+    }
+
+    /// Three of them are tails, and a zone with more than one copy has a full one and a tail.
+    fn has_both_kinds(&self, members: NodeSet) -> bool {
+        let tails = members.intersection(self.tails);
+        let zones = self.copies_by_zone(members).into_iter();
+        let mut zones = zones.zip(self.copies_by_zone(tails));
+        tails.len() == 3 && zones.all(|(all, tails)| all == 1 || (1..all).contains(&tails))
     }
 
     /// A copy of a group with these members begins to move to another zone.
@@ -33,7 +47,9 @@ impl World {
         (from, to): (NodeId, NodeId),
         leaving: NodeSet,
     ) -> Result<(), String> {
-        let free = self.free_for(members, leaving);
+        let free = self
+            .free_for(members, leaving)
+            .intersection(self.like(from));
         if !free.contains(to) {
             return Err(format!("a wrong receiver, {to} is none of {free}"));
         }
@@ -64,7 +80,10 @@ impl World {
             let free = self.free_for(members, leaving);
             let neighbours = |id| members.intersection(self.zone_around(id)).without(id);
             if let Some(alone) = members.iter().find(|id| neighbours(*id).is_empty()) {
-                let home = free.intersection(self.zone_around(alone));
+                let mut home = free.intersection(self.zone_around(alone));
+                if self.config.tails {
+                    home = home.difference(self.like(alone));
+                }
                 if !home.is_empty() {
                     return Err(format!("a copy does not come back, {pg} to {home}"));
                 }
@@ -72,8 +91,13 @@ impl World {
             }
             // A zone that is away as a whole goes out instead.
             let is_due = |id: &NodeId| !neighbours(*id).is_subset(leaving);
-            let due = members.intersection(away).iter().find(is_due);
-            if let Some(id) = due.filter(|_| self.config.across_zones && !free.is_empty()) {
+            let has_heir = |id: &NodeId| !free.intersection(self.like(*id)).is_empty();
+            let due = members
+                .intersection(away)
+                .iter()
+                .filter(is_due)
+                .find(has_heir);
+            if let Some(id) = due.filter(|_| self.config.across_zones) {
                 return Err(format!("a copy is not replaced, {pg} of {id} by {free}"));
             }
         }

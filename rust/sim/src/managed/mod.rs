@@ -8,6 +8,7 @@
 //! | `nodes` | `Mover` and `geometry`, and an operator who adds, drains and removes nodes | `check_moves`, `check_zones` |
 //! | `repairs` | `by_need` and `Budget`: which copies are filled when | `check_repairs` |
 //! | `renewals` | `renewals` and `Writer::forget`: a lost node is made anew in its place | `check_renewals` |
+//! | `tails` | `shared_by_full`: what a repair brings to a full copy, and what a tail passes over | `check_repairs`, `check_given_up` |
 //! | `growth` | `ahead_from`: the next segment comes before anybody needs it | itself |
 //!
 //! The checkers call nothing of `aurora-control`. Times are counted in looks, so that they hold at every pace.
@@ -25,6 +26,7 @@ pub(crate) mod promotions;
 mod renewals;
 mod repairs;
 mod streaks;
+mod tails;
 
 use aurora_control::moves::Mover;
 use aurora_proto::NodeSet;
@@ -114,6 +116,16 @@ pub enum Occurrence {
     ReadAtWriter,
     /// A session came to a replica that did not show yet what it had seen.
     SessionWaited,
+    /// A node was added as a tail.
+    TailAdded,
+    /// The copy of a tail has gone to another one.
+    TailMoved,
+    /// A lost tail was made anew beside the writer.
+    TailRenewed,
+    /// The repair of a tail passed over what full copies have.
+    TailPassedOver,
+    /// The repair of a full copy had no source any more, and ended.
+    RepairLeftToTails,
 }
 
 /// What the drivers and their checkers remember. It outlives writers.

@@ -35,9 +35,11 @@ impl World {
             incarnation,
             ..node_info(&self.config, id)
         });
-        if self.advance(latest.with_nodes(nodes)) {
+        let tails = self.tails_with(&latest, id);
+        if self.advance(latest.with_nodes(nodes).with_tail_nodes(tails)) {
             self.note(format_args!("{id} is added"));
             self.count(Occurrence::NodeAdded);
+            self.count_if_tail(id, Occurrence::TailAdded);
         }
     }
 
@@ -68,6 +70,7 @@ impl World {
         };
         let others = latest.nodes.iter().filter(|info| info.id != id);
         let next = latest.with_nodes(others.cloned().collect());
+        let next = next.with_tail_nodes(self.tails.without(id));
         if self.advance(next.with_draining(latest.draining().without(id))) {
             self.note(format_args!("{id} is removed"));
             self.count(Occurrence::NodeRemoved);
@@ -84,7 +87,9 @@ impl World {
         };
         let is_done = self.meta.cas(next.version - 1, &next).is_ok();
         if is_done {
+            let tails = next.tails();
             writing.manifest = next;
+            self.set_tails(tails);
         }
         is_done
     }
@@ -135,6 +140,7 @@ impl World {
             let mut moves = before.pgs[step.pg.0 as usize].moves();
             if let Some(moved) = moves.find(|(from, _)| *from == step.leaves) {
                 self.count(Occurrence::CopyMoved);
+                self.count_if_tail(step.leaves, Occurrence::TailMoved);
                 self.count_crossing(step.next.nodes(), moved);
                 if self.is_given_up(step.leaves) && self.presence().away.contains(step.leaves) {
                     self.count(Occurrence::SilentCopyReplaced);

@@ -18,8 +18,8 @@ use crate::world::World;
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Repair {
     pub(super) pg: PgId,
-    to: NodeId,
-    upto: Lsn,
+    pub(super) to: NodeId,
+    pub(super) upto: Lsn,
 }
 
 #[derive(Debug, Default)]
@@ -67,7 +67,9 @@ impl World {
         let allowed = self.managed.repairs.budget.grant(self.config.repair_bytes);
         let Some(writer) = writer else { return };
         let mut ready = self.find_repairs(writer);
+        self.check_sources(&ready);
         let health = self.health_of(&ready, writer);
+        self.lose_only_source(&ready);
         let at_once = match self.config.has(Planted::RepairsOneByOne) {
             true => 1,
             false => AT_ONCE_MAX,
@@ -104,12 +106,14 @@ impl World {
         if std::mem::replace(&mut repairs.epoch, manifest.epoch) != manifest.epoch {
             repairs.pending.clear();
         }
-        repairs.pending.retain(|repair| {
-            scls.get(&(repair.pg, repair.to))
-                .is_some_and(|scl| *scl < repair.upto)
+        let mut pending = std::mem::take(&mut repairs.pending);
+        pending.retain(|repair| {
+            let scl = scls.get(&(repair.pg, repair.to));
+            scl.is_some_and(|scl| *scl < repair.upto && self.goes_on(repair, *scl, &scls))
         });
+        self.managed.repairs.pending = pending;
         for (&(pg, to), &scl) in &scls {
-            let upto = durable[pg.0 as usize];
+            let upto = self.reach(&manifest, (pg, to), durable[pg.0 as usize], &scls);
             let is_far_behind = scl.is_none() || scl < manifest.collection_floor;
             if scl < upto && is_far_behind && !self.is_filled(pg, to) {
                 self.managed.repairs.pending.push(Repair { pg, to, upto });
@@ -127,7 +131,7 @@ impl World {
         pending.clone()
     }
 
-    /// Reads a chunk at any peer that has everything, and writes it at the copy; gives its bytes. As in the product, no network is between.
+    /// Reads a chunk at any full copy that has everything, and writes it at the copy; gives its bytes. As in the product, no network is between.
     fn move_chunk(&mut self, &Repair { pg, to, upto }: &Repair, writer: InstanceId) -> Option<u64> {
         let out_of_reach = self.presence().mute.union(self.hanging());
         let after = self
@@ -138,8 +142,12 @@ impl World {
             .latest()
             .membership(pg)?
             .nodes()
-            .difference(out_of_reach);
+            .difference(out_of_reach.union(self.tails));
         let sources = peers.iter().filter(|id| self.scl(pg, *id) >= Some(upto));
+        if self.tails.contains(to) {
+            let passed = self.pass_over(to, (pg, after, upto), sources.collect(), writer);
+            return passed.map(|()| 0);
+        }
         let from = self.any_of(sources.collect())?;
         let ask = Ask {
             pg,
