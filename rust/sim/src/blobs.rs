@@ -18,9 +18,10 @@ use aurora_redo::{BlobId, Op, PgId, Record};
 use aurora_store::{Export, NodeStore};
 use bytes::Bytes;
 
-use crate::config::{NODES, Planted};
+use crate::config::Planted;
 use crate::database::TaskId;
 use crate::machine::{Machine, Out};
+use crate::managed::Occurrence;
 use crate::messages::{Event, InstanceId, ToInstance, ToNode};
 use crate::session::{Response, Session};
 use crate::world::World;
@@ -63,6 +64,13 @@ pub(crate) fn reference(record: &Record) -> Option<(BlobId, usize)> {
         Ok(Op::Reference { blob, index, .. }) => Some((blob, index as usize)),
         _ => None,
     }
+}
+
+/// The blobs that records and pages refer to.
+pub(crate) fn referred_to(records: &[Record], exports: &[Export]) -> BTreeSet<BlobId> {
+    let referred = records.iter().filter_map(reference).map(|(blob, _)| blob);
+    let exported = exports.iter().flat_map(|export| &export.blobs).copied();
+    referred.chain(exported).collect()
 }
 
 impl World {
@@ -126,8 +134,15 @@ impl World {
             }
         }
         if let Some(ticket) = due {
+            self.count_if_moving(Occurrence::LoadWhileMoving);
             self.end_store(ticket, Response::Done);
         }
+    }
+
+    /// These nodes are made anew: no blob counts as stored there any more.
+    pub(crate) fn forget_stored(&mut self, ids: NodeSet) {
+        let stores = self.base.iter_mut().flat_map(|base| &mut base.stores);
+        stores.for_each(|(_, storing)| storing.stored = storing.stored.difference(ids));
     }
 
     /// References were numbered: a write quorum of their group must have said before that it has their blob.
@@ -197,7 +212,7 @@ impl World {
                     let Some(store) = node.store.as_ref().filter(|store| store.is_alive()) else {
                         continue;
                     };
-                    let is_sound = !self.harmed.contains(node.id);
+                    let is_sound = !self.harmed.union(self.tails).contains(node.id);
                     if passed
                         && is_sound
                         && node.installed == latest.epoch
@@ -281,9 +296,7 @@ impl Machine {
         (records, exports): (&[Record], &[Export]),
         outs: &mut Vec<Out>,
     ) -> bool {
-        let referred = records.iter().filter_map(reference).map(|(blob, _)| blob);
-        let exported = exports.iter().flat_map(|export| &export.blobs).copied();
-        let wanted: BTreeSet<BlobId> = referred.chain(exported).collect();
+        let (wanted, nodes) = (referred_to(records, exports), self.config.nodes);
         let Some(node) = self.alive(id) else {
             return false;
         };
@@ -297,8 +310,8 @@ impl Machine {
         if missing.is_empty() {
             return true;
         }
-        node.asked = (node.asked + 1) % (NODES - 1);
-        let to = giver.unwrap_or(NodeId((id.0 + 1 + node.asked) % NODES));
+        node.asked = (node.asked + 1) % (nodes - 1);
+        let to = giver.unwrap_or(NodeId((id.0 + 1 + node.asked) % nodes));
         for blob in missing {
             outs.push(Out::Note(format!("{id} lacks blob {blob} of {pg}")));
             let message = ToNode::WantBlob {

@@ -34,6 +34,8 @@ pub enum Kind {
     Elastic,
     /// A world like `Mending` in which half of the copies are tails.
     MendingTails,
+    /// A database with replicas and bulk loads in a world like `Mending`, with tails or without.
+    Loading,
 }
 
 impl Kind {
@@ -53,6 +55,7 @@ impl Kind {
             Kind::Mending,
             Kind::Elastic,
             Kind::MendingTails,
+            Kind::Loading,
         ])
     }
 
@@ -65,6 +68,7 @@ impl Kind {
             Kind::Database(workload) => Some(workload),
             Kind::Together | Kind::Service => Some(Workload::Replicas),
             Kind::Elastic => Some(Workload::Endpoints),
+            Kind::Loading => Some(Workload::Followed),
         }
     }
 
@@ -83,7 +87,10 @@ impl Kind {
 
     /// Are zones short of nodes, and lost nodes made anew while the writer writes?
     pub(crate) fn mends(self) -> bool {
-        matches!(self, Kind::Mending | Kind::Elastic | Kind::MendingTails)
+        matches!(
+            self,
+            Kind::Mending | Kind::Elastic | Kind::MendingTails | Kind::Loading
+        )
     }
 
     /// Does the volume grow before anybody needs it? Bare pages are written anywhere, and would call for segments without end.
@@ -116,6 +123,7 @@ impl Kind {
             Kind::Mending => "mending".to_owned(),
             Kind::Elastic => "elastic".to_owned(),
             Kind::MendingTails => "mendingtails".to_owned(),
+            Kind::Loading => "loading".to_owned(),
             Kind::Database(workload) => format!("{workload:?}").to_lowercase(),
         }
     }
@@ -274,6 +282,12 @@ impl Config {
             Kind::MendingTails => Config {
                 chaos_us: 20_000,
                 ..Config::of(seed, Kind::Tails).managed(kind, 12)
+            },
+            Kind::Loading => Config {
+                tails: Rng::new(seed ^ 0x7a11).chance(400),
+                // A node has megabytes of blobs, and several may have to move in the time that a world has to come to rest.
+                repair_bytes: 512 << 10,
+                ..Config::database(seed, Workload::Followed).managed(kind, 2)
             },
         }
     }

@@ -136,6 +136,9 @@ impl ToNode {
             ToNode::Answer(answer) => (&answer.batch, &[]),
             ToNode::Hydrate { answer, exports } => (&answer.batch, exports),
             ToNode::Replicate { batch, exports, .. } => (batch, exports),
+            ToNode::PutBlob { blob, .. } => {
+                return blob.pages.iter().map(|page| page.len() as u64).sum();
+            }
             _ => return 0,
         };
         let mut packed = Vec::new();

@@ -57,7 +57,7 @@ impl World {
         let writer = read.session.volume.writer();
         let candidates = match anywhere {
             true => writer.membership(pg).map_or(NodeSet::EMPTY, |m| m.nodes()),
-            false => writer.readable(pg, read.at),
+            false => writer.readable(pg, read.at).difference(self.tails),
         };
         let epoch = writer.epoch();
         drop(writer);

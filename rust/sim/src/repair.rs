@@ -71,7 +71,7 @@ impl World {
         lacking.iter().all(|blob| store.has_blob(*blob))
     }
 
-    fn store_of(&self, id: NodeId) -> Option<&NodeStore> {
+    pub(crate) fn store_of(&self, id: NodeId) -> Option<&NodeStore> {
         let machine = self.machines.get(*self.home.get(&id)?)?;
         let node = machine.nodes.get(&id).filter(|_| machine.up)?;
         node.store.as_ref().filter(|store| store.is_alive())

@@ -48,7 +48,7 @@ impl World {
         if !self.config.kind.is_managed() {
             self.pass_collected(machine, id);
         }
-        if self.loads.as_ref().is_some_and(Loads::is_loading) {
+        if self.is_loading() {
             return;
         }
         let latest = self.meta.latest();
@@ -70,6 +70,16 @@ impl World {
                     return self.route(machine, None, vec![Out::Failed(error.to_string())]);
                 }
             }
+        }
+    }
+
+    /// While a load is under way, a blob that is given up may be one to which more references come.
+    fn is_loading(&self) -> bool {
+        match self.is_database() {
+            true => self
+                .session()
+                .is_none_or(|session| session.engine().is_loading()),
+            false => self.loads.as_ref().is_some_and(Loads::is_loading),
         }
     }
 

@@ -692,12 +692,20 @@ fn mistakes_of_the_product_are_found() {
 /// Checkers that were made for other worlds see as much in these.
 #[test]
 fn mistakes_are_found_in_clusters_that_look_after_themselves() {
-    let worlds = [known(
-        Planted::TailReleasesAll,
-        Kind::MendingTails,
-        0,
-        "[10] n# has given up",
-    )];
+    let worlds = [
+        known(
+            Planted::TailReleasesAll,
+            Kind::MendingTails,
+            0,
+            "[10] n# has given up",
+        ),
+        known(
+            Planted::GossipWithoutBlob,
+            Kind::Loading,
+            0,
+            "n# cannot read page # at #: page #: blob",
+        ),
+    ];
     are_found(&worlds, |_| true);
 }
 

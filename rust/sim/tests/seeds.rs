@@ -299,6 +299,22 @@ fn a_cluster_with_tails_heals_and_moves_both_kinds_of_copies() {
     );
 }
 
+/// The first world has tails, the second has none.
+#[test]
+fn blobs_come_before_their_references_when_copies_are_repaired_and_moved() {
+    occur(
+        Kind::Loading,
+        0..2,
+        &[
+            Occurrence::BlobRepaired,
+            Occurrence::BlobMoved,
+            Occurrence::LoadWhileMoving,
+            Occurrence::NodeRenewed,
+            Occurrence::TailPassedOver,
+        ],
+    );
+}
+
 /// The same readers where the writer also hands over as planned.
 #[test]
 fn sessions_never_go_back() {

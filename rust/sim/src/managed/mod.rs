@@ -9,10 +9,12 @@
 //! | `repairs` | `by_need` and `Budget`: which copies are filled when | `check_repairs` |
 //! | `renewals` | `renewals` and `Writer::forget`: a lost node is made anew in its place | `check_renewals` |
 //! | `tails` | `shared_by_full`: what a repair brings to a full copy, and what a tail passes over | `check_repairs`, `check_given_up` |
+//! | `blobs` | the blobs of a chunk go before it | `check_references` |
 //! | `growth` | `ahead_from`: the next segment comes before anybody needs it | itself |
 //!
 //! The checkers call nothing of `aurora-control`. Times are counted in looks, so that they hold at every pace.
 
+mod blobs;
 mod check_moves;
 mod check_renewals;
 mod check_repairs;
@@ -126,6 +128,12 @@ pub enum Occurrence {
     TailPassedOver,
     /// The repair of a full copy had no source any more, and ended.
     RepairLeftToTails,
+    /// A repair brought a blob to a member of its group.
+    BlobRepaired,
+    /// One brought it to a node that the group moves to.
+    BlobMoved,
+    /// A blob of a load got to its quorum while copies moved.
+    LoadWhileMoving,
 }
 
 /// What the drivers and their checkers remember. It outlives writers.

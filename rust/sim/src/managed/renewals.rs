@@ -96,11 +96,12 @@ impl World {
             acknowledge_again(writing, ids);
         }
         writing.scls.retain(|(_, node), _| !ids.contains(*node));
+        self.forget_stored(ids);
         // In the product these are calls to the node that is lost, and none gets to its successor. A message names no incarnation.
         self.queue.cancel(|event| match event {
             Event::ToInstance {
                 node,
-                message: ToInstance::Ack(_),
+                message: ToInstance::Ack(_) | ToInstance::BlobStored { .. },
                 ..
             }
             | Event::ToNode {

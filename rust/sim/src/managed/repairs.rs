@@ -159,7 +159,8 @@ impl World {
         let Out::Peer { message, .. } = outs.pop()? else {
             return None;
         };
-        let (bytes, home) = (message.payload_bytes(), self.home[&to]);
+        let of_blobs = self.bring_blobs_for(&message, (pg, from, to), writer);
+        let (bytes, home) = (of_blobs + message.payload_bytes(), self.home[&to]);
         self.managed.meter.add(bytes);
         self.on_node_message(to, writer, message);
         self.on_sync(home, self.machines[home].boot);

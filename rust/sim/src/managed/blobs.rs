@@ -1,0 +1,51 @@
+//! Blobs go before the chunk of a repair that refers to them, from the same source, as in `runtime::hydrate`.
+
+use aurora_proto::NodeId;
+use aurora_redo::PgId;
+
+use super::Occurrence;
+use crate::blobs::referred_to;
+use crate::config::Planted;
+use crate::machine::Out;
+use crate::messages::{InstanceId, ToNode};
+use crate::world::World;
+
+impl World {
+    /// Brings the blobs that a copy lacks for a chunk; gives their bytes. Without one that the source cannot give, the chunk is not taken.
+    pub(super) fn bring_blobs_for(
+        &mut self,
+        chunk: &ToNode,
+        (pg, from, to): (PgId, NodeId, NodeId),
+        writer: InstanceId,
+    ) -> u64 {
+        let blobs = match chunk {
+            _ if self.config.has(Planted::GossipWithoutBlob) => return 0,
+            ToNode::Answer(answer) => referred_to(&answer.batch.records, &[]),
+            ToNode::Hydrate { answer, exports } => referred_to(&answer.batch.records, exports),
+            _ => return 0,
+        };
+        let mut bytes = 0;
+        for blob in blobs {
+            if self.store_of(to).is_none_or(|store| store.has_blob(blob)) {
+                continue;
+            }
+            let asker = to;
+            let want = ToNode::WantBlob { asker, pg, blob };
+            let mut outs = self.machines[self.home[&from]].handle(from, writer, want);
+            if let Some(Out::Peer { message, .. }) = outs.pop() {
+                bytes += message.payload_bytes();
+                self.on_node_message(to, writer, message);
+                self.count(self.occasion_of_blob(pg, to));
+            }
+        }
+        bytes
+    }
+
+    fn occasion_of_blob(&self, pg: PgId, to: NodeId) -> Occurrence {
+        let members = &self.meta.latest().pgs[pg.0 as usize];
+        match members.moves().any(|(_, newcomer)| newcomer == to) {
+            true => Occurrence::BlobMoved,
+            false => Occurrence::BlobRepaired,
+        }
+    }
+}
