@@ -141,6 +141,7 @@ impl World {
 
     /// These nodes are made anew: no blob counts as stored there any more.
     pub(crate) fn forget_stored(&mut self, ids: NodeSet) {
+        self.loads.iter_mut().for_each(|loads| loads.forget(ids));
         let stores = self.base.iter_mut().flat_map(|base| &mut base.stores);
         stores.for_each(|(_, storing)| storing.stored = storing.stored.difference(ids));
     }

@@ -36,6 +36,8 @@ pub enum Kind {
     MendingTails,
     /// A database with replicas and bulk loads in a world like `Mending`, with tails or without.
     Loading,
+    /// Bare pages and bulk loads in such a world, where nodes share a machine and its log.
+    Embedded,
 }
 
 impl Kind {
@@ -56,6 +58,7 @@ impl Kind {
             Kind::Elastic,
             Kind::MendingTails,
             Kind::Loading,
+            Kind::Embedded,
         ])
     }
 
@@ -64,7 +67,7 @@ impl Kind {
         match self {
             Kind::Pages | Kind::Backup | Kind::Wide | Kind::Managed => None,
             Kind::Branches | Kind::Tails | Kind::WideTails | Kind::Mending => None,
-            Kind::MendingTails => None,
+            Kind::MendingTails | Kind::Embedded => None,
             Kind::Database(workload) => Some(workload),
             Kind::Together | Kind::Service => Some(Workload::Replicas),
             Kind::Elastic => Some(Workload::Endpoints),
@@ -89,7 +92,7 @@ impl Kind {
     pub(crate) fn mends(self) -> bool {
         matches!(
             self,
-            Kind::Mending | Kind::Elastic | Kind::MendingTails | Kind::Loading
+            Kind::Mending | Kind::Elastic | Kind::MendingTails | Kind::Loading | Kind::Embedded
         )
     }
 
@@ -98,7 +101,12 @@ impl Kind {
         self == Kind::Elastic
     }
 
-    /// Are clones made of bare pages, and bulk loads into them?
+    /// Are there bulk loads into bare pages?
+    pub(crate) fn loads(self) -> bool {
+        self.clones() || self == Kind::Embedded
+    }
+
+    /// Are clones made of bare pages?
     pub(crate) fn clones(self) -> bool {
         matches!(self, Kind::Backup | Kind::Branches)
     }
@@ -124,6 +132,7 @@ impl Kind {
             Kind::Elastic => "elastic".to_owned(),
             Kind::MendingTails => "mendingtails".to_owned(),
             Kind::Loading => "loading".to_owned(),
+            Kind::Embedded => "embedded".to_owned(),
             Kind::Database(workload) => format!("{workload:?}").to_lowercase(),
         }
     }
@@ -289,6 +298,15 @@ impl Config {
                 repair_bytes: 512 << 10,
                 ..Config::database(seed, Workload::Followed).managed(kind, 2)
             },
+            Kind::Embedded => {
+                let mut rng = Rng::new(seed ^ 0xe3be);
+                Config {
+                    kind,
+                    machines: *rng.pick(&[1, 1, 3, 6]),
+                    tails: rng.chance(400),
+                    ..Config::of(seed, Kind::MendingTails)
+                }
+            }
         }
     }
 

@@ -50,6 +50,13 @@ impl Loads {
         }
     }
 
+    /// These nodes have no blob any more.
+    pub(crate) fn forget(&mut self, ids: NodeSet) {
+        for load in self.open.values_mut() {
+            load.stored = load.stored.difference(ids);
+        }
+    }
+
     /// Is a load under way?
     pub(crate) fn is_loading(&self) -> bool {
         !self.open.is_empty()

@@ -277,6 +277,7 @@ impl World {
         }
         self.note_lost(machine);
         self.check_told(machine);
+        self.count_replay(machine);
         let boot = self.machines[machine].boot;
         self.queue
             .after(self.config.net.delay_us_max, Event::Tend { machine, boot });

@@ -183,6 +183,8 @@ impl World {
         }
         if world.config.kind.clones() {
             world.clones = Some(Clones::new(rng.fork()));
+        }
+        if world.config.kind.loads() {
             world.loads = Some(Loads::new(rng.fork()));
         }
         if world.config.kind.is_managed() {

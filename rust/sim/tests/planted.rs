@@ -705,6 +705,12 @@ fn mistakes_are_found_in_clusters_that_look_after_themselves() {
             0,
             "n# cannot read page # at #: page #: blob",
         ),
+        known(
+            Planted::TrimBeforeFlush,
+            Kind::Embedded,
+            0,
+            "[8] n# told that",
+        ),
     ];
     are_found(&worlds, |_| true);
 }

@@ -315,6 +315,24 @@ fn blobs_come_before_their_references_when_copies_are_repaired_and_moved() {
     );
 }
 
+#[test]
+fn nodes_that_share_a_log_come_and_go_and_are_made_anew() {
+    occur(
+        Kind::Embedded,
+        0..10,
+        &[
+            Occurrence::SharedLogReplayed,
+            Occurrence::NodeRenewed,
+            Occurrence::NodeAdded,
+            Occurrence::NodeRemoved,
+            Occurrence::DiskSilent,
+            Occurrence::BlobRepaired,
+            Occurrence::BlobMoved,
+            Occurrence::TailPassedOver,
+        ],
+    );
+}
+
 /// The same readers where the writer also hands over as planned.
 #[test]
 fn sessions_never_go_back() {

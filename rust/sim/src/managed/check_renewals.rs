@@ -103,6 +103,15 @@ impl World {
         self.check_counted(writer, info.id);
     }
 
+    /// A machine has started, and has read its log.
+    pub(crate) fn count_replay(&mut self, machine: usize) {
+        let ids = self.machines[machine].ids;
+        let mut there = ids.intersection(self.meta.nodes()).iter();
+        if ids.len() > 1 && there.any(|id| self.incarnations[&id] > 1) {
+            self.count(Occurrence::SharedLogReplayed);
+        }
+    }
+
     /// Whether a node was made anew beside the writer, and is not whole yet.
     pub(super) fn is_being_filled(&self, id: NodeId) -> bool {
         self.harmed.contains(id) && self.managed.renewed.filling.contains_key(&id)

@@ -1,6 +1,6 @@
 //! Disks that neither answer nor fail, as `runtime::silence` deals with them.
 //!
-//! Each node has a machine of its own. While its disk hangs, everything that the machine is asked for waits, and is done late.
+//! While the disk of a machine hangs, everything that any of its nodes is asked for waits, and is done late.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

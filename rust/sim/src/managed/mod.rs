@@ -134,6 +134,8 @@ pub enum Occurrence {
     BlobMoved,
     /// A blob of a load got to its quorum while copies moved.
     LoadWhileMoving,
+    /// A machine started from a log that several nodes share, of which one was added or made anew.
+    SharedLogReplayed,
 }
 
 /// What the drivers and their checkers remember. It outlives writers.

@@ -14,7 +14,7 @@ use crate::regroup::Change;
 use crate::world::{World, node_info};
 
 impl World {
-    /// A machine that is not part of the cluster gets an empty node, which joins it.
+    /// An empty node joins the cluster, in a place that was kept for it.
     pub(super) fn add_node(&mut self) {
         let all: NodeSet = self.home.keys().copied().collect();
         let Some(id) = self.any_of(all.difference(self.meta.nodes())) else {
