@@ -304,6 +304,8 @@ impl Config {
                     kind,
                     machines: *rng.pick(&[1, 1, 3, 6]),
                     tails: rng.chance(400),
+                    // Repairs last, so that more can happen in the middle of them.
+                    repair_bytes: 4 << 10,
                     ..Config::of(seed, Kind::MendingTails)
                 }
             }

@@ -233,6 +233,13 @@ const CORPUS: &[Past] = &[
         end_us: None,
         story: "a recovery heard two tails and an empty full copy, and took for lost what a full copy had that was cut off",
     },
+    Past {
+        kind: Kind::Embedded,
+        seed: 1018,
+        faults: None,
+        end_us: None,
+        story: "a tail passed over to the VDL, which was no record of its group; the next one was cut off, and the volume did not open",
+    },
 ];
 
 #[test]

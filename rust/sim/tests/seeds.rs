@@ -219,6 +219,7 @@ fn a_cluster_finds_its_failures_and_heals_while_nodes_come_and_go() {
             Occurrence::NodeAdded,
             Occurrence::NodeRemoved,
             Occurrence::GrowthWhileMoving,
+            Occurrence::SecondFailureInStep,
         ],
     );
 }
@@ -291,6 +292,7 @@ fn a_cluster_with_tails_heals_and_moves_both_kinds_of_copies() {
             Occurrence::TailRenewed,
             Occurrence::TailPassedOver,
             Occurrence::RepairLeftToTails,
+            Occurrence::SecondFailureInStep,
             Occurrence::RenewedNodeFilled,
             Occurrence::CopyDisplaced,
             Occurrence::DiskSilent,
@@ -329,6 +331,7 @@ fn nodes_that_share_a_log_come_and_go_and_are_made_anew() {
             Occurrence::BlobRepaired,
             Occurrence::BlobMoved,
             Occurrence::TailPassedOver,
+            Occurrence::FailoverInRepairInGrowth,
         ],
     );
 }

@@ -5,7 +5,7 @@ use aurora_proto::{Manifest, Membership, NodeId, NodeSet};
 use aurora_redo::PgId;
 
 use super::streaks::Streaks;
-use super::{REPLACE_LOOKS, SILENT_LOOKS};
+use super::{Occurrence, REPLACE_LOOKS, SILENT_LOOKS};
 use crate::world::World;
 
 /// Groups that may move at once, as the design states it.
@@ -40,6 +40,18 @@ impl World {
             self.fail(format!(
                 "silence: the disks of {due} hang, those of {silent} are given up"
             ));
+        }
+    }
+
+    /// Counts the groups of which a member has failed since the last look, while one that failed earlier is being replaced.
+    pub(super) fn count_second_failures(&mut self) {
+        let earlier = self.managed.seen.mute.above(1);
+        let now = self.managed.seen.mute.above(0).difference(earlier);
+        for members in self.meta.latest().pgs {
+            let replaces = members.moves().any(|(from, _)| earlier.contains(from));
+            if replaces && !members.nodes().intersection(now).is_empty() {
+                self.count(Occurrence::SecondFailureInStep);
+            }
         }
     }
 

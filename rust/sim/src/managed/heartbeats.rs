@@ -82,6 +82,9 @@ impl World {
             self.count(Occurrence::WriterDead);
         }
         self.count_if_moving(Occurrence::FailoverWhileMoving);
+        if self.has_grown_in_repair() {
+            self.count(Occurrence::FailoverInRepairInGrowth);
+        }
         let next = self.start_instance();
         self.note(format_args!(
             "{id} was silent for {silence_us} us, {next} takes over"

@@ -136,6 +136,10 @@ pub enum Occurrence {
     LoadWhileMoving,
     /// A machine started from a log that several nodes share, of which one was added or made anew.
     SharedLogReplayed,
+    /// While a member that had failed was being replaced, another one of its group failed.
+    SecondFailureInStep,
+    /// A failover began in the middle of a repair during which the volume had grown.
+    FailoverInRepairInGrowth,
 }
 
 /// What the drivers and their checkers remember. It outlives writers.
@@ -189,6 +193,7 @@ impl World {
         }
         self.listen_to_disks();
         self.check_silences();
+        self.count_second_failures();
         self.check_zones();
         let writer = self.writer_at_work();
         if let Some(writer) = writer {

@@ -9,7 +9,7 @@ use aurora_proto::{Ask, Gap, NodeId, NodeSet};
 use aurora_redo::PgId;
 
 use super::Occurrence;
-use crate::config::Planted;
+use crate::config::{Kind, Planted};
 use crate::machine::Out;
 use crate::messages::{InstanceId, ToNode};
 use crate::world::World;
@@ -20,6 +20,8 @@ pub(super) struct Repair {
     pub(super) pg: PgId,
     pub(super) to: NodeId,
     pub(super) upto: Lsn,
+    /// How many groups the volume had when it was found.
+    groups: usize,
 }
 
 #[derive(Debug, Default)]
@@ -35,6 +37,14 @@ impl World {
     pub(crate) fn is_filled(&self, pg: PgId, node: NodeId) -> bool {
         let mut pending = self.managed.repairs.pending.iter();
         pending.any(|repair| (repair.pg, repair.to) == (pg, node))
+    }
+
+    /// Whether a repair of this epoch is under way during which the volume has grown.
+    pub(super) fn has_grown_in_repair(&self) -> bool {
+        let (repairs, latest) = (&self.managed.repairs, self.meta.latest());
+        let is_open = |repair: &&Repair| self.scl(repair.pg, repair.to) < Some(repair.upto);
+        let mut open = repairs.pending.iter().filter(is_open);
+        repairs.epoch == latest.epoch && open.any(|repair| repair.groups < latest.pgs.len())
     }
 
     /// The SCL of a copy that takes part in the present epoch.
@@ -92,6 +102,19 @@ impl World {
         }
         if !ready.is_empty() {
             self.count(Occurrence::RepairsThrottled);
+            self.disturb_repairs();
+        }
+    }
+
+    /// The volume grows in the middle of repairs, and then its writer dies. They are over too soon for both to meet them by chance.
+    fn disturb_repairs(&mut self) {
+        if self.config.kind != Kind::Embedded || self.ending {
+            return;
+        }
+        match self.has_grown_in_repair() {
+            true if self.chaos.chance(500) => self.writer_dies(),
+            false if self.chaos.chance(100) => self.grow(),
+            _ => {}
         }
     }
 
@@ -112,11 +135,17 @@ impl World {
             scl.is_some_and(|scl| *scl < repair.upto && self.goes_on(repair, *scl, &scls))
         });
         self.managed.repairs.pending = pending;
+        let groups = manifest.pgs.len();
         for (&(pg, to), &scl) in &scls {
             let upto = self.reach(&manifest, (pg, to), durable[pg.0 as usize], &scls);
             let is_far_behind = scl.is_none() || scl < manifest.collection_floor;
             if scl < upto && is_far_behind && !self.is_filled(pg, to) {
-                self.managed.repairs.pending.push(Repair { pg, to, upto });
+                self.managed.repairs.pending.push(Repair {
+                    pg,
+                    to,
+                    upto,
+                    groups,
+                });
             }
         }
         let pending = &mut self.managed.repairs.pending;
@@ -132,7 +161,11 @@ impl World {
     }
 
     /// Reads a chunk at any full copy that has everything, and writes it at the copy; gives its bytes. As in the product, no network is between.
-    fn move_chunk(&mut self, &Repair { pg, to, upto }: &Repair, writer: InstanceId) -> Option<u64> {
+    fn move_chunk(
+        &mut self,
+        &Repair { pg, to, upto, .. }: &Repair,
+        writer: InstanceId,
+    ) -> Option<u64> {
         let out_of_reach = self.presence().mute.union(self.hanging());
         let after = self
             .scl(pg, to)

@@ -83,7 +83,7 @@ impl World {
     /// its copy alone: and where the only full copy with everything is gone, the others get it from tails or not at all.
     pub(super) fn goes_on(
         &mut self,
-        &Repair { pg, to, upto }: &Repair,
+        &Repair { pg, to, upto, .. }: &Repair,
         scl: Lsn,
         scls: &BTreeMap<(PgId, NodeId), Lsn>,
     ) -> bool {
