@@ -481,6 +481,9 @@ impl Shared {
             if self.volume.is_tail(node.id()) {
                 upto = upto.min(self.last_record(from, pg, vdl));
             }
+            if upto.is_none() {
+                continue;
+            }
             jobs.push(Job {
                 pg,
                 from: from.id(),

@@ -678,11 +678,19 @@ pub(crate) fn first_acks(writer: &mut Writer, nodes: &[Arc<Node>]) {
 }
 
 fn refused(manifest: &Manifest, nodes: &[Arc<Node>], error: RecoveryError) -> Error {
-    let lacks_full = !manifest.tails().is_empty() && !manifest.full().is_subset(ids(nodes));
+    let (living, tails) = (ids(nodes), manifest.tails());
+    let lacks_full =
+        |pg: &Membership| !tails.is_empty() && !pg.nodes().difference(tails).is_subset(living);
     match error {
-        RecoveryError::NotEnough { .. } => too_few(manifest, ids(nodes)),
+        RecoveryError::NotEnough { .. } => too_few(manifest, living),
         // Tails and a full copy that was being filled are a read quorum, and have no pages.
-        RecoveryError::Hole { .. } if lacks_full => no_full_copy(manifest, ids(nodes)),
+        RecoveryError::Hole { pg, .. } if manifest.membership(pg).is_some_and(lacks_full) => {
+            no_full_copy(
+                manifest,
+                living,
+                &format!("{error}, and a full copy that is missing may"),
+            )
+        }
         other => Error::Corrupt {
             detail: other.to_string(),
         },
@@ -693,7 +701,8 @@ fn refused(manifest: &Manifest, nodes: &[Arc<Node>], error: RecoveryError) -> Er
 pub(crate) fn too_few(manifest: &Manifest, living: NodeSet) -> Error {
     let missing = |info: &&NodeInfo| !living.contains(info.id);
     if !living.is_empty() && living.is_subset(manifest.tails()) {
-        return no_full_copy(manifest, living);
+        let why = "the nodes that are left are tails, which keep the end of the log and no pages";
+        return no_full_copy(manifest, living, why);
     }
     // Of the group that has the fewest.
     let left = |pg: &Membership| (pg.nodes().intersection(living).len(), pg.places.len());
@@ -707,8 +716,8 @@ pub(crate) fn too_few(manifest: &Manifest, living: NodeSet) -> Error {
     }
 }
 
-/// The same where none of these has the pages.
-fn no_full_copy(manifest: &Manifest, living: NodeSet) -> Error {
+/// The same where none of these has all pages.
+fn no_full_copy(manifest: &Manifest, living: NodeSet, why: &str) -> Error {
     let tails = manifest.tails();
     let full = manifest
         .nodes
@@ -720,6 +729,6 @@ fn no_full_copy(manifest: &Manifest, living: NodeSet) -> Error {
         of: full.count(),
         need: 1,
         missing: missing.map(|info| info.path.clone()).collect(),
-        hint: "the nodes that are left are tails, which keep the end of the log and no pages, or were not filled yet: bring one of these back and open the cluster again".into(),
+        hint: format!("{why}: bring one of these back and open the cluster again"),
     }
 }

@@ -1,6 +1,7 @@
 //! Filling copies that a recovery left behind: several side by side, a chunk of each at a time, so that the rest of the background has its
 //! turn, and from another copy where one cannot give what it has.
 
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use aurora_control::repair::AT_ONCE_MAX;
@@ -206,12 +207,7 @@ impl Shared {
             }
         }
         let sources = self.sources(&repair.job);
-        if sources.is_empty()
-            && self.has_tails()
-            && by_pages(&repair.job, volume.tails())
-            && !volume.is_tail(job.to)
-        {
-            // Tails may have what no full copy has, and gossip brings nothing to a copy that has a repair.
+        if sources.is_empty() && self.is_left_to_tails(&repair.job) {
             return Outcome::Over;
         }
         if sources.is_empty() {
@@ -259,6 +255,15 @@ impl Shared {
                 (Outcome::Failed(repair, error), 0)
             }
         }
+    }
+
+    /// Whether a full copy waits for pages that no other has any more, not even one that is mute for now. Tails may have the records,
+    /// and gossip brings nothing to a copy that has a repair.
+    fn is_left_to_tails(&self, job: &Job) -> bool {
+        let tails = self.volume.tails();
+        let wants_pages = by_pages(job, tails) && !tails.contains(job.to);
+        let has_all = |node: &Arc<Node>| node.id() != job.to && node.has_upto(job.pg, job.upto);
+        !tails.is_empty() && wants_pages && !self.full().iter().any(has_all)
     }
 
     /// The nodes that have all of what a job brings.

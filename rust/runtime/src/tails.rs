@@ -193,7 +193,7 @@ mod tests {
         let (shared, pg) = (cluster.shared(), PgId(0));
         let is_in_two_groups =
             || shared.volume.segments() > 1 && !shared.volume.pgcl(PgId(1)).is_none();
-        for number in 0.. {
+        for number in 0..1_000 {
             let (name, is_last) = (format!("t{number}"), is_in_two_groups());
             let made = cluster.run(&|| false, |engine| {
                 engine.create_table(&name, ids(), false, cluster.now_us())
