@@ -78,6 +78,15 @@ pub enum Step {
         /// The VDL.
         to: Lsn,
     },
+    /// A recovery has ended, as nobody has the records of a group above an LSN.
+    Hole {
+        /// The group.
+        pg: PgId,
+        /// Everything up to here is there.
+        after: Lsn,
+        /// What it says.
+        what: String,
+    },
     /// Something that must never happen.
     Violation(String),
 }
@@ -273,6 +282,10 @@ impl Instance {
             Err(RecoveryError::NotEnough { .. }) => Step::Nothing,
             // Tails and a full copy that is being filled are a read quorum, and have no pages.
             Err(RecoveryError::Hole { pg, .. }) if awaits_full(pg) => Step::Nothing,
+            Err(error @ RecoveryError::Hole { pg, after, .. }) => {
+                let what = format!("[10] {} cannot recover: {error}", self.id);
+                Step::Hole { pg, after, what }
+            }
             Err(error) => Step::Violation(format!("[10] {} cannot recover: {error}", self.id)),
         }
     }

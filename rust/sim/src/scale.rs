@@ -412,7 +412,7 @@ impl<'a> Volume<'a> {
 
 fn checked(step: Step) -> Result<(), String> {
     match step {
-        Step::Violation(what) => Err(what),
+        Step::Violation(what) | Step::Hole { what, .. } => Err(what),
         _ => Ok(()),
     }
 }

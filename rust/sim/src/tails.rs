@@ -206,6 +206,22 @@ impl World {
         }
     }
 
+    /// A recovery refuses the volume. So it must beyond the promise, once the full copies that had what tails have given up are lost.
+    pub(crate) fn on_hole(&mut self, pg: PgId, after: Lsn, what: String) {
+        let nodes = self
+            .machines
+            .iter()
+            .flat_map(|machine| machine.nodes.values());
+        let members = self.meta.latest().pgs[pg.0 as usize].nodes();
+        let mut full = nodes.filter(|node| members.difference(self.tails).contains(node.id));
+        let is_lost = !full.any(|node| node.alive() && scl(node, pg) > after);
+        if !(self.config.beyond && self.config.tails && is_lost) {
+            return self.fail(what);
+        }
+        self.note(format_args!("stopped: {what}"));
+        self.report.stopped = Some(what);
+    }
+
     /// At rest tails have nothing that all full members have.
     pub(crate) fn why_not_released(&self) -> String {
         if self.tails.is_empty() {

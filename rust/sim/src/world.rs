@@ -113,7 +113,7 @@ impl World {
             self.open_session(InstanceId(1));
             self.start_clients();
         }
-        while self.failure.is_none() {
+        while self.failure.is_none() && self.report.stopped.is_none() {
             let Some(event) = self.queue.pop() else {
                 break;
             };
@@ -280,6 +280,7 @@ impl World {
         match step {
             Step::Nothing => {}
             Step::Note(what) => self.note(format_args!("{what}")),
+            Step::Hole { pg, after, what } => self.on_hole(pg, after, what),
             Step::Violation(what) => self.fail(what),
             Step::Opened { vdl } => self.on_opened(id, vdl),
             Step::Durable { from, to } => self.on_durable(id, from, to),
