@@ -224,9 +224,11 @@ fn a_full_device_is_passed_over_and_too_many_say_so() {
         commit_some(&cluster, 0, 5);
         caught_up(&cluster);
         disk.full.store(true, Ordering::Release);
-        // More than a log file and its spare hold.
+        // More than a log file and its spare hold. The second time the log has what the first has left, which may be four spares: once
+        // it had so many that everything fitted.
+        let rows = if blocked { 1_500 } else { 620 };
         let large = bulky(&cluster);
-        let outcome = (0..620).try_for_each(|id| put_bulk(&cluster, &large, id % 40));
+        let outcome = (0..rows).try_for_each(|id| put_bulk(&cluster, &large, id % 40));
         match blocked {
             false => outcome.unwrap(),
             true => assert!(
