@@ -40,6 +40,13 @@ pub struct Link {
     pub cpl: bool,
 }
 
+impl Link {
+    /// The last record of the group up to an LSN, if this one is the next after that.
+    pub fn last_upto(&self, lsn: Lsn) -> Option<Lsn> {
+        (self.prev..self.lsn).contains(&lsn).then_some(self.prev)
+    }
+}
+
 impl From<&Record> for Link {
     fn from(record: &Record) -> Link {
         Link {

@@ -14,9 +14,10 @@
 //! 6. Before the log is given up, write the states of all copies. A node that has promised or installed an epoch and has no
 //!    copy yet needs one for that: what it promised would go with the log.
 //!
-//! The SCL is an LSN up to which the copy lacks nothing: mostly that of a record, but after a deep cut of the History
-//! it may lie between two. So a record follows when its link to the record before it in its group does not reach above
-//! the SCL.
+//! The SCL is an LSN up to which the copy lacks nothing: mostly that of a record, but after a deep cut of the History, or
+//! where it was filled up to a VDL, it may lie between two. So a record follows when its link to the record before it in its
+//! group does not reach above the SCL. And a copy whose next record is cut off falls back to the one that this links to, below
+//! such an SCL: nothing may come to depend on the stretch between the two.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -130,6 +131,12 @@ impl Copy {
         self.held
             .back()
             .map_or(self.state.scl, |held| held.link.lsn.max(self.state.scl))
+    }
+
+    /// The last record of the group up to an LSN, if the link of the next one is known here.
+    pub fn last_upto(&self, lsn: Lsn) -> Option<Lsn> {
+        let next = self.held.partition_point(|held| held.link.lsn <= lsn);
+        self.held.get(next)?.link.last_upto(lsn)
     }
 
     /// The oldest record that is here, or on its way to disk, above the lower of SCL and VDL hint. What a copy is restored

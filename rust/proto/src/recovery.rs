@@ -28,7 +28,7 @@ use crate::answer::{Ack, Inventory};
 use crate::manifest::{EditError, Manifest, NodeInfo, VolumeState};
 use crate::membership::{Membership, MembershipError};
 use crate::quorum::{NodeId, NodeSet};
-use crate::replicate::{Holding, jobs_for, jobs_for_tail};
+use crate::replicate::{Holding, end_of, jobs_for, jobs_for_tail};
 use crate::tails::shared_by_full;
 use crate::writer::WriterStart;
 
@@ -309,11 +309,7 @@ impl Recovery {
                 .iter()
                 .map(|inv| self.holding(pg, inv, vdl))
                 .collect();
-            let tail = holdings
-                .iter()
-                .map(Holding::newest)
-                .max()
-                .unwrap_or(Lsn::NONE);
+            let tail = end_of(&holdings);
             let members = self.opening[index].nodes();
             let targets = holdings
                 .iter()

@@ -18,6 +18,8 @@ pub(crate) struct Holding {
     is_tail: bool,
     /// The newest record that it has given up was cut off since: it cannot tell where the group ends now.
     was_cut: bool,
+    /// The group's last record up to the VDL, if this copy has the next one.
+    last: Option<Lsn>,
     /// The newest records, as (LSN, previous LSN in the group), ascending: all above the SCL, and some below it.
     links: Vec<(Lsn, Lsn)>,
 }
@@ -25,14 +27,15 @@ pub(crate) struct Holding {
 impl Holding {
     pub(crate) fn of(inventory: &Inventory, history: &History, vdl: Lsn) -> Holding {
         let counts = |lsn: Lsn| history.origin_of(lsn).is_some();
+        // The first record beyond the VDL links to the last one that stays.
+        let beyond = inventory
+            .records
+            .iter()
+            .find(|(lsn, ..)| *lsn > vdl && counts(*lsn));
+        let last = beyond.map(|(_, prev, _)| *prev).filter(|prev| *prev <= vdl);
         let mut scl = history.floor(inventory.scl);
         if scl > vdl {
-            // The first record beyond the VDL links to the last one that stays.
-            let beyond = inventory
-                .records
-                .iter()
-                .find(|(lsn, ..)| *lsn > vdl && counts(*lsn));
-            scl = beyond.map_or(vdl, |(_, prev, _)| (*prev).min(vdl));
+            scl = last.unwrap_or(vdl);
         }
         let links = inventory
             .records
@@ -44,6 +47,7 @@ impl Holding {
             from: Lsn::NONE,
             is_tail: false,
             was_cut: false,
+            last,
             links: links.map(|(lsn, prev, _)| (*lsn, *prev)).collect(),
         }
     }
@@ -71,7 +75,7 @@ impl Holding {
 
     /// The newest LSN of which this copy knows that it is, or must be, complete. Where all that it had was given up and then cut, full copies
     /// know: they have the record before the cut.
-    pub(crate) fn newest(&self) -> Lsn {
+    fn newest(&self) -> Lsn {
         match self.links.last() {
             Some((lsn, _)) if *lsn > self.scl => *lsn,
             _ if self.was_cut && self.from >= self.scl => Lsn::NONE,
@@ -102,6 +106,14 @@ impl Holding {
     }
 }
 
+/// Where a group ends once it is cut at the VDL: what its next record will link to. A copy may be complete beyond the last record.
+/// Who has the next one falls back behind that with the cut, whatever it is given before, so the group ends where that one says.
+pub(crate) fn end_of(holdings: &[Holding]) -> Lsn {
+    let newest = holdings.iter().map(Holding::newest).max();
+    let named = holdings.iter().filter_map(|holding| holding.last);
+    named.fold(newest.unwrap_or(Lsn::NONE), Lsn::min)
+}
+
 /// The jobs that bring `target` from its SCL to `tail`: at each point the source that reaches furthest, and none where
 /// the target has the records itself.
 pub(crate) fn jobs_for(
@@ -120,7 +132,7 @@ pub(crate) fn jobs_for(
         }
         let giving = sources.iter().filter(|source| source.from <= at);
         let best = giving
-            .filter_map(|source| Some((source.reach(at)?, source)))
+            .filter_map(|source| Some((source.reach(at)?.min(tail), source)))
             .max_by_key(|(upto, source)| (*upto, !source.is_tail));
         let (upto, source) = best.ok_or(RecoveryError::Hole {
             pg,
@@ -164,7 +176,7 @@ pub(crate) fn jobs_for_tail(
         };
         let giving = sources.iter().filter(has_records);
         let best = giving
-            .filter_map(|source| Some((source.reach(at)?, source)))
+            .filter_map(|source| Some((source.reach(at)?.min(tail), source)))
             .max_by_key(|(upto, source)| (*upto, !source.is_tail));
         let passes = passed > at && (at.is_none() || best.is_none());
         let (from, upto) = match (best, full) {

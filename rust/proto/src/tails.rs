@@ -4,6 +4,9 @@
 //! never makes pages. Any four of six have a full one among them, and so do the three that a lost zone and one node more leave; so
 //! whatever was acknowledged is at a full member, or at tails that have not given it up [10].
 //!
+//! A tail that passes over a stretch notes as given up the group's last *record* in it. Were it an LSN between two records, and the
+//! second were cut off, full copies would end with the first and nobody could give them what the tail says that there is.
+//!
 //! Who is a tail belongs to the volume: it is a setting of the manifest, chosen when the cluster is made.
 
 use aurora_page::Lsn;

@@ -17,7 +17,7 @@ use aurora_page::planted::{self, Fault};
 use aurora_page::{Lsn, VolumeId};
 use aurora_redo::{History, Mtr, PgBatch, PgId, Prev, Record};
 
-use crate::answer::Ack;
+use crate::answer::{Ack, Link};
 use crate::group::Pg;
 use crate::manifest::Manifest;
 use crate::membership::Membership;
@@ -286,6 +286,16 @@ impl Writer {
             .filter(|batch| batch.last_lsn() > scl)
             .cloned()
             .collect()
+    }
+
+    /// The last record of a group up to an LSN that has been numbered. `None` if the next one has reached the PGCL: copies know it then.
+    pub fn last_upto(&self, pg: PgId, lsn: Lsn) -> Option<Lsn> {
+        let pg = self.pgs.get(pg.0 as usize)?;
+        let sent = pg.sent.iter().flat_map(|batch| &batch.records);
+        match sent.chain(&pg.pending).find(|record| record.lsn > lsn) {
+            Some(next) => Link::from(next).last_upto(lsn),
+            None => Some(pg.tail).filter(|tail| *tail <= lsn),
+        }
     }
 
     /// A member's answer. Gives the new VDL if it has moved. Answers of other epochs count nothing [12].

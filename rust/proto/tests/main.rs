@@ -3,6 +3,7 @@
 
 mod common;
 
+mod complete_beyond_a_record;
 mod copy_model;
 mod floor_above_every_hint;
 mod forward_after_crash;

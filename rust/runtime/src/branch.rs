@@ -331,10 +331,18 @@ fn install(
     nodes: &[Arc<Node>],
 ) -> Writer {
     let mut tails = vec![Lsn::NONE; manifest.pgs.len()];
+    // Who falls back to the link of a record that is cut off says where its group ends, though others are complete beyond that.
+    let mut ends = vec![Lsn::MAX; manifest.pgs.len()];
     for (node, known) in nodes.iter().zip(known) {
         node.with_copies(|copies| {
             for (copy, known) in copies.iter_mut().zip(known) {
-                let epoch = manifest.epoch;
+                let (epoch, index) = (manifest.epoch, copy.state().pg.0 as usize);
+                let falls = matches!(known, Known::Links(_)) && copy.agreed(history) >= at;
+                if let (true, Some(last), Some(end)) =
+                    (falls, copy.last_upto(at), ends.get_mut(index))
+                {
+                    *end = last;
+                }
                 // A copy that has promised a newer epoch stays with it, and is refused by the writer.
                 let _ = match known {
                     Known::Everything(upto) if upto > copy.agreed(history) => {
@@ -350,11 +358,14 @@ fn install(
                     Known::Links(links) => copy.install_with(epoch, history, links),
                 };
                 copy.hear_vdl(at);
-                if let Some(tail) = tails.get_mut(copy.state().pg.0 as usize) {
+                if let Some(tail) = tails.get_mut(index) {
                     *tail = (*tail).max(copy.scl());
                 }
             }
         });
+    }
+    for (tail, end) in tails.iter_mut().zip(ends) {
+        *tail = end.min(*tail);
     }
     let start = WriterStart::of_branch(manifest, at, &tails, BYTES_IN_FLIGHT_MAX);
     let mut writer = Writer::new(start);

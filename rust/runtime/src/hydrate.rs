@@ -62,6 +62,8 @@ pub(crate) struct Hydration<'a> {
     pub(crate) device: &'a Device,
     pub(crate) epoch: u64,
     pub(crate) vdl: Lsn,
+    /// The group's last record up to where the job ends, if a writer knows it.
+    pub(crate) last: Option<Lsn>,
     /// Whom to compare with.
     pub(crate) nodes: &'a [Arc<Node>],
     /// Those that keep the end of the log and no pages.
@@ -123,8 +125,9 @@ impl Hydration<'_> {
     }
 
     fn end(&self, job: &Job) -> Result<Ack, Error> {
+        let is_linked = self.to.has_upto(job.pg, job.upto);
         let ack = self.complete(job)?;
-        if by_pages(job, self.tails) {
+        if by_pages(job, self.tails) || !is_linked && ack.scl >= job.upto {
             self.keep_states()?;
         }
         // A node whose directory is gone is a lost copy, whatever was written.
@@ -196,7 +199,8 @@ impl Hydration<'_> {
         }
     }
 
-    /// How far a copy is complete that was made from pages, no record in its log tells: it is written down before it counts.
+    /// How far a copy is complete that was made from pages, or was told that there is nothing in a stretch, no record in its log tells:
+    /// it is written down before it counts.
     fn keep_states(&self) -> Result<(), Error> {
         let (states, unsettled) = {
             let _io = self.device.io_unless_stalled()?;
@@ -221,7 +225,9 @@ impl Hydration<'_> {
                 job.upto
             )));
         }
-        self.to.store.release_group(job.pg, job.upto)?;
+        self.to
+            .store
+            .release_group(job.pg, self.last_record(job)?)?;
         if !self.fenced {
             // No link of a record leads from what it had heard of to there.
             self.to.with_copies(|copies| {
@@ -230,6 +236,19 @@ impl Hydration<'_> {
             });
         }
         Ok((Next::Complete, 0))
+    }
+
+    /// The last record of a job's stretch. The writer knows it until the next one is at a write quorum; where no copy has that one any
+    /// more, it is collected and will never be cut off, so the end of the stretch does as well.
+    fn last_record(&self, job: &Job) -> Result<Lsn, Error> {
+        let history = self.history(job.pg)?;
+        let answering = self.nodes.iter().filter(|node| node.answers());
+        let mut known = answering.filter(|node| node.holds(job.pg));
+        let named = |node: &Arc<Node>| node.store.last_upto(job.pg, job.upto, &history).ok()?;
+        Ok(self
+            .last
+            .or_else(|| known.find_map(named))
+            .unwrap_or(job.upto))
     }
 
     /// One chunk of a group's pages, from one page on, unless more than so many of its blobs are missing.

@@ -550,8 +550,7 @@ impl Shared {
             pages: true,
         };
         if self.volume.is_tail(node.id()) {
-            let upto = job.upto.min(self.last_record(from, pg, vdl));
-            let passes = (upto > job.after).then_some(Job { upto, ..job });
+            let passes = (job.upto > job.after).then_some(job);
             return passes.or_else(|| self.kept_by_tail(node, pg, complete));
         }
         // The floor is the volume's, and a group that is idle ends far below it.
@@ -596,8 +595,9 @@ impl Shared {
                 if gap.after < floor && self.has_tails() {
                     continue;
                 }
-                // Above the VDL the writer's own batches may still be on their way.
-                let upto = gap.upto.min(self.volume.vdl());
+                // Above the VDL the writer's own batches may still be on their way. To end between two records costs a flush.
+                let vdl = self.volume.vdl();
+                let upto = gap.upto.min(self.volume.last_upto(pg, vdl).unwrap_or(vdl));
                 // And a peer speaks only for what it has on disk.
                 let vouched =
                     peer.with_copies(|copies| copies.get(pg).and_then(|copy| copy.vouches(&gap)));

@@ -469,7 +469,7 @@ impl Shared {
         let mut jobs = Vec::new();
         for pg in node.groups() {
             let vdl = self.volume.vdl();
-            let mut upto = self.volume.pgcl(pg).min(vdl).min(self.passed_by(node, pg));
+            let upto = self.volume.pgcl(pg).min(vdl).min(self.passed_by(node, pg));
             if upto.is_none() || !self.scl(node, pg).is_none() {
                 continue;
             }
@@ -478,12 +478,6 @@ impl Shared {
             let Some(from) = sources.get(pg.0 as usize % sources.len().max(1)) else {
                 continue;
             };
-            if self.volume.is_tail(node.id()) {
-                upto = upto.min(self.last_record(from, pg, vdl));
-            }
-            if upto.is_none() {
-                continue;
-            }
             jobs.push(Job {
                 pg,
                 from: from.id(),

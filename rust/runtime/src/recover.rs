@@ -60,6 +60,7 @@ pub(crate) fn recover(
         }
         Opening::Refuse { .. } => return Err(too_few(&manifest, ids(&found))),
     };
+    check_pages(&manifest, &found)?;
     let mut recovering = manifest.recovering();
     home::note_recovering(&mut recovering, &site.dir, &logs);
     meta.cas(manifest.version, &recovering)?;
@@ -69,18 +70,15 @@ pub(crate) fn recover(
         .iter()
         .filter(|node| device_of(&devices, node.id()).is_none())
         .for_each(|node| node.silence("its log is gone"));
-    let mut recovery = Recovery::new(&recovering, &replace)
-        .map_err(|error| refused(&recovering, &nodes, error))?;
+    let made_anew: NodeSet = replace.iter().map(|made| made.with.id).collect();
+    let refused = |error| refused(&recovering, ids(&nodes).difference(made_anew), error);
+    let mut recovery = Recovery::new(&recovering, &replace).map_err(refused)?;
     for inventory in fence(&recovering, &nodes, &devices, &replace, &mut failed)? {
-        recovery
-            .on_inventory(inventory)
-            .map_err(|error| refused(&recovering, &nodes, error))?;
+        recovery.on_inventory(inventory).map_err(refused)?;
     }
     tell_released(&mut recovery, &recovering, &nodes);
-    let mut plan = recovery.plan().map_err(|error| {
-        let refused = || refused(&recovering, &nodes, error);
-        failed.take().unwrap_or_else(refused)
-    })?;
+    let planned = recovery.plan();
+    let mut plan = planned.map_err(|error| failed.take().unwrap_or_else(|| refused(error)))?;
     if !plan.can_open() {
         if let Some(error) = failed {
             return Err(error);
@@ -569,6 +567,7 @@ pub(crate) fn hydration<'a>(
         device,
         epoch,
         vdl,
+        last: None,
         nodes,
         tails: manifest.tails(),
         segment_pages: manifest.segment_pages,
@@ -610,6 +609,33 @@ fn install(manifest: &Manifest, nodes: &[Arc<Node>], devices: &[Arc<Device>]) ->
     Ok(())
 }
 
+/// What a recovery would find at these nodes, without their promises.
+fn foresee(recovering: &Manifest, nodes: &[Arc<Node>]) -> Result<Plan, RecoveryError> {
+    let mut recovery = Recovery::new(recovering, &[])?;
+    for node in nodes {
+        let survey = |copy: &Copy| copy.survey(recovering.epoch);
+        let inventories: Vec<_> = node.with_copies(|copies| copies.iter().map(survey).collect());
+        for inventory in inventories {
+            recovery.on_inventory(inventory)?;
+        }
+    }
+    tell_released(&mut recovery, recovering, nodes);
+    recovery.plan()
+}
+
+/// Tails and a full copy that was being filled are a read quorum, and have no pages: nobody is made anew in the place of those who have.
+/// After a way forward, copies know what they have only once they are fenced.
+fn check_pages(manifest: &Manifest, found: &[Arc<Node>]) -> Result<(), Error> {
+    let lacks_full = !manifest.tails().is_empty() && !manifest.full().is_subset(ids(found));
+    if !lacks_full || !manifest.resumed().is_none() {
+        return Ok(());
+    }
+    match foresee(&manifest.recovering(), found) {
+        Err(hole @ RecoveryError::Hole { .. }) => Err(refused(manifest, ids(found), hole)),
+        _ => Ok(()),
+    }
+}
+
 /// Opens what is there for reading: nothing is fenced or written, and another owner may open the cluster afterwards.
 fn open_for_reading(
     site: Site,
@@ -620,24 +646,8 @@ fn open_for_reading(
     reason: String,
 ) -> Result<Opened, Error> {
     let recovering = manifest.recovering();
-    let mut recovery =
-        Recovery::new(&recovering, &[]).map_err(|error| refused(&manifest, &nodes, error))?;
-    for node in &nodes {
-        for inventory in node.with_copies(|copies| {
-            copies
-                .iter()
-                .map(|copy| copy.survey(recovering.epoch))
-                .collect::<Vec<_>>()
-        }) {
-            recovery
-                .on_inventory(inventory)
-                .map_err(|error| refused(&manifest, &nodes, error))?;
-        }
-    }
-    tell_released(&mut recovery, &manifest, &nodes);
-    let plan = recovery
-        .plan()
-        .map_err(|error| refused(&manifest, &nodes, error))?;
+    let plan =
+        foresee(&recovering, &nodes).map_err(|error| refused(&manifest, ids(&nodes), error))?;
     let writer = plan.writer_start(&manifest, BYTES_IN_FLIGHT_MAX);
     let devices = logs
         .into_iter()
@@ -677,13 +687,12 @@ pub(crate) fn first_acks(writer: &mut Writer, nodes: &[Arc<Node>]) {
     }
 }
 
-fn refused(manifest: &Manifest, nodes: &[Arc<Node>], error: RecoveryError) -> Error {
-    let (living, tails) = (ids(nodes), manifest.tails());
+fn refused(manifest: &Manifest, living: NodeSet, error: RecoveryError) -> Error {
+    let tails = manifest.tails();
     let lacks_full =
         |pg: &Membership| !tails.is_empty() && !pg.nodes().difference(tails).is_subset(living);
     match error {
         RecoveryError::NotEnough { .. } => too_few(manifest, living),
-        // Tails and a full copy that was being filled are a read quorum, and have no pages.
         RecoveryError::Hole { pg, .. } if manifest.membership(pg).is_some_and(lacks_full) => {
             no_full_copy(
                 manifest,

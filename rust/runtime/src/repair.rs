@@ -227,7 +227,8 @@ impl Shared {
             let meta = self.meta.lock();
             recover::hydration(&meta.manifest, &nodes, &devices, &job, volume.vdl(), false)
         };
-        let stepped = hydration.and_then(|hydration| {
+        let stepped = hydration.and_then(|mut hydration| {
+            hydration.last = volume.last_upto(job.pg, job.upto);
             let progress = repair.progress.get_or_insert_with(|| hydration.begin(&job));
             let before = progress.bytes;
             Ok((hydration.step(&job, progress)?, progress.bytes - before))

@@ -66,24 +66,6 @@ impl Shared {
         shared_by_full(awaited.map(scl), given_up)
     }
 
-    /// The newest record of a group up to an LSN, as the next one at a full copy names it; nothing where that cannot be read.
-    ///
-    /// A tail passes over to this record, and not to a VDL that lies behind it. If the next one is cut off, full copies end here, and
-    /// nobody could give them what the tail says that it has beyond: no recovery would find a plan.
-    pub(crate) fn last_record(&self, full: &Node, pg: PgId, upto: Lsn) -> Lsn {
-        let (scl, history) = (self.scl(full, pg), self.volume.history());
-        if scl <= upto {
-            return scl;
-        }
-        let Ok(above) = full.store.links(pg, upto) else {
-            return Lsn::NONE;
-        };
-        let next = above
-            .iter()
-            .find(|link| history.contains(link.origin, link.lsn));
-        next.map_or(Lsn::NONE, |next| next.prev.min(upto))
-    }
-
     /// A bulk load has come to its end: tails keep its blobs until the records that refer to them are in layers.
     pub(crate) fn loaded(&self) {
         if self.has_tails() {
@@ -173,6 +155,7 @@ mod tests {
     use aurora_proto::Job;
 
     use super::*;
+    use crate::recover::hydrate;
     use crate::testing::ids;
     use crate::{Cluster, OpenOptions};
 
@@ -185,39 +168,76 @@ mod tests {
         .unwrap()
     }
 
+    /// A cluster whose first group has records before and after those of another.
+    fn in_two_groups() -> Cluster {
+        let cluster = tailed();
+        let volume = &cluster.shared().volume;
+        let make_table = |number| {
+            let made = cluster.run(&|| false, |engine| {
+                engine.create_table(&format!("t{number}"), ids(), false, cluster.now_us())
+            });
+            let lsn = made.unwrap().1.unwrap().lsn;
+            cluster.wait_durable(lsn, &|| false).unwrap();
+        };
+        let mut numbers = 0..1_000;
+        while volume.segments() == 1 || volume.pgcl(PgId(1)).is_none() {
+            make_table(numbers.next().unwrap());
+        }
+        make_table(numbers.next().unwrap());
+        cluster
+    }
+
     /// A tail passed over to the VDL, which was no record of its group; the next one was cut off, and the volume did not open any more
     /// (the simulator's `embedded` 1018).
     #[test]
-    fn a_tail_passes_over_to_a_record_of_its_group() {
-        let cluster = tailed();
+    fn a_tail_that_passes_over_gives_up_a_record_of_its_group() {
+        let cluster = in_two_groups();
         let (shared, pg) = (cluster.shared(), PgId(0));
-        let is_in_two_groups =
-            || shared.volume.segments() > 1 && !shared.volume.pgcl(PgId(1)).is_none();
-        for number in 0..1_000 {
-            let (name, is_last) = (format!("t{number}"), is_in_two_groups());
-            let made = cluster.run(&|| false, |engine| {
-                engine.create_table(&name, ids(), false, cluster.now_us())
-            });
-            cluster
-                .wait_durable(made.unwrap().1.unwrap().lsn, &|| false)
-                .unwrap();
-            if is_last {
-                break;
-            }
-        }
         let _work = shared.working().unwrap();
-        let full = shared.full().swap_remove(0);
+        let (full, tail) = (shared.full().swap_remove(0), shared.tails().swap_remove(0));
         let links = full.store.links(pg, Lsn::NONE).unwrap();
-        let gap = links.windows(2).find(|two| two[0].lsn < two[1].lsn.prev());
-        let (before, after) = gap
+        let gap = links.windows(2).rfind(|two| two[0].lsn < two[1].lsn.prev());
+        let (last, next) = gap
             .map(|two| (two[0].lsn, two[1].lsn))
             .expect("another group's records");
-        assert_eq!(shared.last_record(&full, pg, after.prev()), before);
-        assert_eq!(shared.last_record(&full, pg, after), after);
-        assert_eq!(
-            shared.last_record(&full, pg, Lsn::MAX),
-            shared.scl(&full, pg)
-        );
+        assert!(tail.store.released(pg) < last);
+        for (upto, released) in [(next.prev(), last), (next, next)] {
+            shared.queue(vec![Job {
+                pg,
+                from: full.id(),
+                to: tail.id(),
+                after: Lsn::NONE,
+                upto,
+                pages: true,
+            }]);
+            shared.repair_pending().unwrap();
+            assert_eq!(tail.store.released(pg), released);
+        }
+    }
+
+    /// Only its memory knew that there is nothing in a stretch. After a crash it had a gap before the next record, which linked to the
+    /// end of that stretch, and depended on the one copy that had told it. Found in review.
+    #[test]
+    fn a_copy_writes_down_what_no_record_proves() {
+        let cluster = in_two_groups();
+        let shared = cluster.shared();
+        let _work = shared.working().unwrap();
+        let (volume, full) = (&shared.volume, shared.full());
+        let vdl = volume.vdl();
+        let is_idle = |pg: &PgId| volume.tail(*pg) < vdl;
+        let pg = [PgId(0), PgId(1)].into_iter().find(is_idle).unwrap();
+        let job = Job {
+            pg,
+            from: full[0].id(),
+            to: full[1].id(),
+            after: volume.tail(pg),
+            upto: vdl,
+            pages: false,
+        };
+        let (nodes, devices) = (volume.nodes(), volume.devices());
+        hydrate(&shared.manifest(), &nodes, &devices, &job, vdl, false).unwrap();
+        let written = full[1].store.states().into_iter().find(|of| of.pg == pg);
+        assert_eq!(written.map(|state| state.scl), Some(vdl));
     }
 
     /// Two full copies waited for ever for the third, which was lost while it filled them. Tails had what they lacked, but gossip leaves

@@ -318,6 +318,11 @@ impl EmbeddedVolume {
         self.writer.lock().tail(pg)
     }
 
+    /// The last record of a group up to an LSN, unless the next one has reached its quorum.
+    pub(crate) fn last_upto(&self, pg: PgId, lsn: Lsn) -> Option<Lsn> {
+        self.writer.lock().last_upto(pg, lsn)
+    }
+
     /// Sets how many segments it may have.
     pub(crate) fn set_segments_max(&self, segments: u64) {
         self.segments_max.store(segments, Ordering::Release);

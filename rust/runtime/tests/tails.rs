@@ -147,6 +147,31 @@ fn tails_alone_are_refused_until_a_full_copy_is_back() {
     check(&Cluster::open(tailed(&dir)).unwrap(), 120, "one is back");
 }
 
+/// Tails and a full copy that has nothing yet are a read quorum. They were reported as corrupt, and empty nodes were made in the place of
+/// the full ones, which were only away (the simulator's `mendingtails` 47).
+#[test]
+fn tails_and_an_empty_full_copy_say_who_is_missing() {
+    let dir = TempDir::new();
+    filled(&dir).close().unwrap();
+    remove_dir(node_dir(&dir, FULL[0]));
+    let unfilled = OpenOptions {
+        repair_bytes_per_s: 1,
+        ..tailed(&dir)
+    };
+    Cluster::open(unfilled).unwrap().close().unwrap();
+    let aside = |node: usize| dir.0.join(format!("aside{node}"));
+    for node in [FULL[1], FULL[2]] {
+        std::fs::rename(node_dir(&dir, node), aside(node)).unwrap();
+    }
+    match Cluster::open(tailed(&dir)).map(drop) {
+        Err(Error::QuorumLost { missing, .. }) => assert_eq!(missing, ["az2/node3", "az3/node5"]),
+        other => panic!("expected QuorumLost, got {other:?}"),
+    }
+    assert!(!node_dir(&dir, 2).exists(), "nobody has taken its place");
+    std::fs::rename(aside(2), node_dir(&dir, 2)).unwrap();
+    check(&Cluster::open(tailed(&dir)).unwrap(), 120, "one is back");
+}
+
 /// The only full copy that is left lacks what was committed last: the tails have it, for they give up nothing that one full copy lacks.
 #[test]
 fn a_full_copy_that_was_behind_gets_the_rest_from_tails() {

@@ -107,6 +107,8 @@ pub enum Planted {
     RenewedBeforeQuorum,
     /// The repair of a full copy waits for a source, though only tails have what it lacks.
     LostSourceAwaited,
+    /// A tail that passes over a stretch notes its end as given up, though that is no record of the group.
+    GivenUpBetweenRecords,
     /// Nobody looks whether the last segment is nearly full.
     GrowsOnDemandOnly,
     /// A volume that has grown counts as nearly full still.
@@ -125,7 +127,7 @@ pub enum Planted {
 
 impl Planted {
     /// Those of the shell.
-    pub const SHELL: [Planted; 53] = [
+    pub const SHELL: [Planted; 54] = [
         Planted::AcknowledgeBeforeSync,
         Planted::QuorumOfThree,
         Planted::FenceNotPersisted,
@@ -173,6 +175,7 @@ impl Planted {
         Planted::LostStillCounts,
         Planted::RenewedBeforeQuorum,
         Planted::LostSourceAwaited,
+        Planted::GivenUpBetweenRecords,
         Planted::GrowsOnDemandOnly,
         Planted::StaysNearlyFull,
         Planted::LagIgnored,
@@ -227,7 +230,7 @@ impl Planted {
             | Planted::LossUnnoticed
             | Planted::LostStillCounts
             | Planted::RenewedBeforeQuorum => Some(Kind::Mending),
-            Planted::LostSourceAwaited => Some(Kind::MendingTails),
+            Planted::LostSourceAwaited | Planted::GivenUpBetweenRecords => Some(Kind::MendingTails),
             Planted::GrowsOnDemandOnly
             | Planted::StaysNearlyFull
             | Planted::LagIgnored

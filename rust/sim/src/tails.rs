@@ -12,7 +12,7 @@ use std::sync::Arc;
 
 use aurora_page::Lsn;
 use aurora_proto::{
-    Ask, Copy, Inventory, Manifest, Membership, NodeId, NodeSet, Summary, shared_by_full,
+    Ask, Copy, Inventory, Manifest, Membership, NodeId, NodeSet, Summary, Writer, shared_by_full,
 };
 use aurora_redo::{History, PgBatch, PgId};
 use aurora_store::{LogEntry, NodeStore, StoreError, Ticket};
@@ -142,17 +142,36 @@ impl World {
                 if after >= latest.collection_floor || upto <= after {
                     continue;
                 }
+                let Some(writing) = self.writing() else {
+                    continue;
+                };
+                let last = self.last_record(writing.writer(), pg, upto);
                 self.note(format_args!(
                     "{tail} need not have {pg} from {after} to {upto}"
                 ));
                 if let Err(error) =
-                    self.machines[machine].pass(tail, writer, (pg, after, upto), vdl)
+                    self.machines[machine].pass(tail, writer, (pg, after, upto), (last, vdl))
                 {
                     return self.route(machine, None, vec![Out::Failed(error)]);
                 }
             }
         }
         self.schedule_sync(machine);
+    }
+
+    /// The last record of a group up to an LSN, as the writer knows it or the next one names it.
+    pub(crate) fn last_record(&self, writer: &Writer, pg: PgId, upto: Lsn) -> Lsn {
+        if self.config.has(Planted::GivenUpBetweenRecords) {
+            return upto;
+        }
+        let latest = self.meta.latest();
+        let named = |id| {
+            let store = self.present(id, &latest)?.store.as_ref()?;
+            store.last_upto(pg, upto, &latest.history).ok()?
+        };
+        let known = writer.last_upto(pg, upto);
+        let known = known.or_else(|| writer.recipients(pg).iter().find_map(named));
+        known.unwrap_or(upto)
     }
 
     /// Damage at a tail goes with its layer. One that stays has the tail made anew.
@@ -311,15 +330,15 @@ impl Machine {
             .map_err(|error| error.to_string())
     }
 
-    /// A tail counts as having a stretch that all full copies have.
+    /// A tail counts as having a stretch that all full copies have, and as having given up the `last` record in it.
     pub(crate) fn pass(
         &mut self,
         id: NodeId,
         writer: InstanceId,
         (pg, after, upto): (PgId, Lsn, Lsn),
-        vdl: Lsn,
+        (last, vdl): (Lsn, Lsn),
     ) -> Result<(), String> {
-        self.give_up(id, pg, upto)?;
+        self.give_up(id, pg, last)?;
         let copy = self.copy(id, pg);
         copy.hear_vdl(vdl);
         let number = copy.hydrating(after, upto);

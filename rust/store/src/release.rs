@@ -64,7 +64,7 @@ impl NodeStore {
         Ok(bytes)
     }
 
-    /// From now on the records of a group up to an LSN count as given up, whether they ever were here: full copies have them.
+    /// From now on the records of a group up to this one count as given up, whether they ever were here: full copies have them.
     pub fn release_group(&self, pg: PgId, upto: Lsn) -> Result<(), StoreError> {
         self.give_up(&BTreeMap::from([(pg, upto)]))
     }

@@ -55,6 +55,22 @@ impl NodeStore {
         Ok(found.into_values().collect())
     }
 
+    /// The last record of a protection group up to an LSN in a History, if the next one is here.
+    pub fn last_upto(
+        &self,
+        pg: PgId,
+        lsn: Lsn,
+        history: &History,
+    ) -> Result<Option<Lsn>, StoreError> {
+        let mut last = None;
+        self.visit(pg, lsn, |record| {
+            if history.contains(record.origin, record.lsn) {
+                last = last.or(Link::from(record).last_upto(lsn));
+            }
+        })?;
+        Ok(last)
+    }
+
     /// Links of all records of a protection group above `above`: what a copy is restored with.
     pub fn links(&self, pg: PgId, above: Lsn) -> Result<Vec<Link>, StoreError> {
         let mut links: BTreeMap<(Lsn, VolumeId), Link> = BTreeMap::new();

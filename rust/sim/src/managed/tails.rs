@@ -49,34 +49,15 @@ impl World {
         }
         let members = manifest.pgs[pg.0 as usize].nodes();
         let full = members.difference(self.tails).without(to).iter();
-        let Some((most, from)) = full
-            .filter_map(|id| Some((*scls.get(&(pg, id))?, id)))
-            .max()
-        else {
+        let Some(most) = full.filter_map(|id| scls.get(&(pg, id)).copied()).max() else {
             return Lsn::NONE;
         };
         let upto = most.min(durable);
         match self.tails.contains(to) {
-            true => {
-                let upto = upto.min(self.passed_by(manifest, pg, to));
-                self.last_record(manifest, (pg, from), upto)
-            }
+            true => upto.min(self.passed_by(manifest, pg, to)),
             false if upto >= manifest.collection_floor.min(durable) => upto,
             false => Lsn::NONE,
         }
-    }
-
-    /// The newest record of a group up to an LSN, as the next one at a full copy names it. A tail passes over to a record and no further:
-    /// when the next one is cut off, full copies end there, and nobody could give them what the tail says that it has beyond.
-    fn last_record(&self, manifest: &Manifest, (pg, from): (PgId, NodeId), upto: Lsn) -> Lsn {
-        let node = self.present(from, manifest);
-        let store = node.and_then(|node| node.store.as_ref());
-        let Some(Ok(above)) = store.map(|store| store.records(pg, upto, Lsn::MAX, u64::MAX)) else {
-            return Lsn::NONE;
-        };
-        let mut above = above.iter();
-        let next = above.find(|record| manifest.history.contains(record.origin, record.lsn));
-        next.map_or(upto, |next| next.prev_pg.min(upto))
     }
 
     /// Whether the repair of a copy that is complete so far still has something to bring. One that has not must end, for gossip leaves
@@ -125,12 +106,13 @@ impl World {
         if upto <= after || having.len() < FULL_MIN {
             return None;
         }
-        let vdl = self.instances[&writer].written()?.writer().vdl();
+        let writing = self.instances[&writer].written()?.writer();
+        let (vdl, last) = (writing.vdl(), self.last_record(writing, pg, upto));
         self.note(format_args!(
             "{tail} need not have {pg} from {after} to {upto}"
         ));
         let home = self.home[&tail];
-        if let Err(error) = self.machines[home].pass(tail, writer, (pg, after, upto), vdl) {
+        if let Err(error) = self.machines[home].pass(tail, writer, (pg, after, upto), (last, vdl)) {
             self.route(home, None, vec![Out::Failed(error)]);
             return None;
         }
