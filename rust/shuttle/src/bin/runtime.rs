@@ -59,7 +59,7 @@ mod scan_cache;
 mod scan_runs;
 #[path = "../../../runtime/src/stream.rs"]
 mod stream;
-#[path = "../../../runtime/src/volume.rs"]
+#[path = "../../../runtime/src/volume/mod.rs"]
 mod volume;
 #[path = "../../../runtime/src/waiters.rs"]
 mod waiters;
