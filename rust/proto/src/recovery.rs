@@ -28,7 +28,7 @@ use crate::answer::{Ack, Inventory};
 use crate::manifest::{EditError, Manifest, NodeInfo, VolumeState};
 use crate::membership::{Membership, MembershipError};
 use crate::quorum::{NodeId, NodeSet};
-use crate::replicate::{Holding, end_of, jobs_for, jobs_for_tail};
+use crate::replicate::{Holding, end_of, given_up_unseen, jobs_for, jobs_for_tail};
 use crate::tails::shared_by_full;
 use crate::writer::WriterStart;
 
@@ -309,6 +309,15 @@ impl Recovery {
                 .iter()
                 .map(|inv| self.holding(pg, inv, vdl))
                 .collect();
+            let full = self.manifest.pgs[index]
+                .nodes()
+                .intersection(self.manifest.full());
+            if !full.is_subset(fence.counted)
+                && let Some(upto) = given_up_unseen(&holdings)
+            {
+                let after = Lsn::NONE;
+                return Err(RecoveryError::Hole { pg, after, upto });
+            }
             let tail = end_of(&holdings);
             let members = self.opening[index].nodes();
             let targets = holdings
@@ -468,7 +477,7 @@ impl Plan {
         self.vdl
     }
 
-    /// The last record of a group at or below the VDL.
+    /// What a group's next record links to: its last one at or below the VDL, or an LSN behind that to which copies are complete.
     pub fn tail(&self, pg: PgId) -> Lsn {
         self.tails.get(pg.0 as usize).copied().unwrap_or(Lsn::NONE)
     }

@@ -107,11 +107,18 @@ impl Holding {
 }
 
 /// Where a group ends once it is cut at the VDL: what its next record will link to. A copy may be complete beyond the last record.
-/// Who has the next one falls back behind that with the cut, whatever it is given before, so the group ends where that one says.
+/// Who has the next one falls back behind that with the cut, whatever it is given before, so the group ends no later than that one says.
 pub(crate) fn end_of(holdings: &[Holding]) -> Lsn {
     let newest = holdings.iter().map(Holding::newest).max();
     let named = holdings.iter().filter_map(|holding| holding.last);
     named.fold(newest.unwrap_or(Lsn::NONE), Lsn::min)
+}
+
+/// Up to where tails have given up a group of which no full copy here has anything. Those that were cut cannot say what it had.
+pub(crate) fn given_up_unseen(holdings: &[Holding]) -> Option<Lsn> {
+    let is_seen = holdings.iter().any(|of| !of.is_tail && !of.scl.is_none());
+    let given_up = holdings.iter().map(Holding::kept_above).max();
+    given_up.filter(|upto| !is_seen && !upto.is_none())
 }
 
 /// The jobs that bring `target` from its SCL to `tail`: at each point the source that reaches furthest, and none where

@@ -181,6 +181,9 @@ impl Branching<'_> {
         let prepared = self.prepare((&next, &history), at, known, in_flight);
         let common = shared.volume.history().common_prefix(&history);
         let kept = (at <= common).then_some(at);
+        let groups = (0..next.pgs.len() as u32).map(PgId);
+        let end = |pg| shared.volume.last_upto(pg, kept?);
+        let ends: Vec<Option<Lsn>> = groups.map(end).collect();
         // Also those that were removed: a cache that stays behind takes in nothing that is fetched, and who reads there asks
         // without end.
         let others = shared.instances.caches_beside_writer();
@@ -195,7 +198,13 @@ impl Branching<'_> {
                     other.take(at);
                 }
                 shared.volume.switch(history.clone(), || {
-                    install(&next, &history, at, prepared, &shared.volume.nodes())
+                    install(
+                        &next,
+                        &history,
+                        at,
+                        (prepared, ends),
+                        &shared.volume.nodes(),
+                    )
                 });
             });
         shared.volume.stream.rebranch(at);
@@ -323,25 +332,24 @@ enum Known {
 }
 
 /// Has every copy take the epoch with its History, and makes the writer that they acknowledge to.
+///
+/// A group ends where the old writer says (`ends`), or a copy that falls back to the link of a record that is cut off. One copy may be
+/// complete beyond that, and a record that linked to there would be acknowledged by that one alone.
 fn install(
     manifest: &Manifest,
     history: &Arc<History>,
     at: Lsn,
-    known: Vec<Vec<Known>>,
+    (known, mut ends): (Vec<Vec<Known>>, Vec<Option<Lsn>>),
     nodes: &[Arc<Node>],
 ) -> Writer {
     let mut tails = vec![Lsn::NONE; manifest.pgs.len()];
-    // Who falls back to the link of a record that is cut off says where its group ends, though others are complete beyond that.
-    let mut ends = vec![Lsn::MAX; manifest.pgs.len()];
     for (node, known) in nodes.iter().zip(known) {
         node.with_copies(|copies| {
             for (copy, known) in copies.iter_mut().zip(known) {
                 let (epoch, index) = (manifest.epoch, copy.state().pg.0 as usize);
                 let falls = matches!(known, Known::Links(_)) && copy.agreed(history) >= at;
-                if let (true, Some(last), Some(end)) =
-                    (falls, copy.last_upto(at), ends.get_mut(index))
-                {
-                    *end = last;
+                if falls && let Some(end) = ends.get_mut(index) {
+                    *end = end.or(copy.last_upto(at));
                 }
                 // A copy that has promised a newer epoch stays with it, and is refused by the writer.
                 let _ = match known {
@@ -365,7 +373,7 @@ fn install(
         });
     }
     for (tail, end) in tails.iter_mut().zip(ends) {
-        *tail = end.min(*tail);
+        *tail = end.unwrap_or(Lsn::MAX).min(*tail);
     }
     let start = WriterStart::of_branch(manifest, at, &tails, BYTES_IN_FLIGHT_MAX);
     let mut writer = Writer::new(start);

@@ -15,6 +15,7 @@ use crate::courtesy::give_way;
 use crate::device::Device;
 use crate::node::Node;
 use crate::side_by_side::side_by_side;
+use crate::sync::atomic::Ordering;
 
 /// Bytes of records or pages moved at a time.
 const CHUNK_BYTES: u64 = 8 << 20;
@@ -127,8 +128,12 @@ impl Hydration<'_> {
     fn end(&self, job: &Job) -> Result<Ack, Error> {
         let is_linked = self.to.has_upto(job.pg, job.upto);
         let ack = self.complete(job)?;
-        if by_pages(job, self.tails) || !is_linked && ack.scl >= job.upto {
+        // It stays owed where writing fails: the next attempt finds the copy complete.
+        let is_owed = &self.to.owes_state;
+        is_owed.fetch_or(!is_linked && ack.scl >= job.upto, Ordering::Relaxed);
+        if by_pages(job, self.tails) || is_owed.load(Ordering::Relaxed) {
             self.keep_states()?;
+            is_owed.store(false, Ordering::Relaxed);
         }
         // A node whose directory is gone is a lost copy, whatever was written.
         if !self.to.is_alive() {
@@ -238,17 +243,22 @@ impl Hydration<'_> {
         Ok((Next::Complete, 0))
     }
 
-    /// The last record of a job's stretch. The writer knows it until the next one is at a write quorum; where no copy has that one any
-    /// more, it is collected and will never be cut off, so the end of the stretch does as well.
+    /// The last record of a job's stretch. The writer knows it until the next one is at a write quorum. Where no record links to
+    /// below the end of the stretch, no copy can fall back to there, and the end does as well.
     fn last_record(&self, job: &Job) -> Result<Lsn, Error> {
-        let history = self.history(job.pg)?;
-        let answering = self.nodes.iter().filter(|node| node.answers());
-        let mut known = answering.filter(|node| node.holds(job.pg));
-        let named = |node: &Arc<Node>| node.store.last_upto(job.pg, job.upto, &history).ok()?;
-        Ok(self
-            .last
-            .or_else(|| known.find_map(named))
-            .unwrap_or(job.upto))
+        if let Some(last) = self.last {
+            return Ok(last);
+        }
+        let (history, mut unread) = (self.history(job.pg)?, None);
+        let knows = |node: &&Arc<Node>| node.answers() && node.holds(job.pg);
+        for node in self.nodes.iter().filter(knows) {
+            match node.store.last_upto(job.pg, job.upto, &history) {
+                Ok(Some(last)) => return Ok(last),
+                Ok(None) => {}
+                Err(error) => unread = Some(error),
+            }
+        }
+        unread.map_or(Ok(job.upto), |error| Err(error.into()))
     }
 
     /// One chunk of a group's pages, from one page on, unless more than so many of its blobs are missing.

@@ -484,7 +484,7 @@ impl Shared {
     }
 
     /// Gives each copy that lacks records what a peer has of them. Where these may have been collected it takes the pages of the whole
-    /// group, which is left to the repairs: nothing is flushed while this goes on.
+    /// group, which is left to the repairs: the log is not given up while this goes on.
     fn gossip(&self) {
         // The one on record: a node that was away has perhaps not heard of it yet.
         let (floor, mut by_pages) = (self.floor(), Vec::new());
@@ -597,7 +597,9 @@ impl Shared {
                 }
                 // Above the VDL the writer's own batches may still be on their way. To end between two records costs a flush.
                 let vdl = self.volume.vdl();
-                let upto = gap.upto.min(self.volume.last_upto(pg, vdl).unwrap_or(vdl));
+                let named = || peer.with_copies(|copies| copies.get(pg)?.last_upto(vdl));
+                let last = self.volume.last_upto(pg, vdl).or_else(named);
+                let upto = gap.upto.min(last.unwrap_or(vdl));
                 // And a peer speaks only for what it has on disk.
                 let vouched =
                     peer.with_copies(|copies| copies.get(pg).and_then(|copy| copy.vouches(&gap)));

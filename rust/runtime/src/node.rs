@@ -52,6 +52,8 @@ pub(crate) struct Node {
     loss: OnceLock<Loss>,
     /// Its log takes nothing more: it is read, and acknowledges nothing.
     silent: AtomicBool,
+    /// A copy is complete further than its records prove, and no state says so yet.
+    pub(crate) owes_state: AtomicBool,
     /// Blobs to which it was offered references, and that it has not. Their batches did not reach it.
     lacking: Mutex<BTreeSet<BlobId>>,
     /// What of its traffic comes through, while faults are injected.
@@ -78,6 +80,7 @@ impl Node {
             look: Mutex::default(),
             loss: OnceLock::new(),
             silent: AtomicBool::new(false),
+            owes_state: AtomicBool::new(false),
             lacking: Mutex::default(),
             gate: Arc::default(),
         }

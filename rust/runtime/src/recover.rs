@@ -9,7 +9,7 @@ use aurora_control::{Opening, Policy, Seen, opening};
 use aurora_page::Lsn;
 use aurora_proto::{
     Ack, Copy, Inventory, Job, Manifest, Membership, MetaStore, NodeId, NodeInfo, NodeSet, Plan,
-    Recovery, RecoveryError, Refuse, Replacement, Writer,
+    Recovery, RecoveryError, Refuse, Replacement, Writer, kept_at_cut,
 };
 use aurora_redo::History;
 use aurora_store::{Disk, LogEntry, NodeIdentity, NodeStore, StoreError, Ticket};
@@ -412,14 +412,18 @@ fn fence_device(
 ) -> Result<Vec<Inventory>, Error> {
     let mut tickets = Vec::new();
     let mut recalling = Vec::new();
+    let tails = manifest.tails();
+    let kept = |copy: &Copy| kept_at_cut(copy, history, tails);
     for node in nodes {
         let recalled = manifest.recalled(node.id(), node.info.incarnation);
         let fenced = node.with_copies(|copies| {
-            if copies.iter().any(|copy| copy.agreed(history) < recalled) {
+            let is_told = |copy: &Copy| copy.agreed(history) < recalled || !kept(copy).is_none();
+            if copies.iter().any(is_told) {
                 recalling.push(*node);
             }
             let fence = |copy: &mut Copy| {
-                let fenced = copy.fence_complete(manifest.epoch, history, recalled)?;
+                let upto = recalled.max(kept(copy));
+                let fenced = copy.fence_complete(manifest.epoch, history, upto)?;
                 Ok((copy.state().pg, fenced.ticket))
             };
             copies
@@ -453,9 +457,8 @@ fn fence_device(
         epoch: manifest.epoch,
         history: manifest.history.clone(),
     });
-    let tokens = device.append(&entries)?.tokens;
     for node in recalling {
-        // No record says what they have been told that they have.
+        // No record says what they have been told that they have, and with the fence in the log the links say less.
         let (states, unsettled) = node.states();
         match node.store.flush_settled(&states, unsettled) {
             Ok(_) => {}
@@ -468,6 +471,7 @@ fn fence_device(
             }
         }
     }
+    let tokens = device.append(&entries)?.tokens;
     let answers = tokens.into_iter().filter_map(|token| {
         let mut answering = nodes.iter().filter(|node| !node.is_lost());
         let node = answering.find(|node| node.id() == token.node())?;

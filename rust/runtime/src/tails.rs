@@ -187,6 +187,26 @@ mod tests {
         cluster
     }
 
+    /// Tells one copy of a group that ends below the VDL that it has everything up to there.
+    fn fill_up_to_the_vdl(shared: &Shared) -> Job {
+        let _work = shared.working().unwrap();
+        let (volume, full) = (&shared.volume, shared.full());
+        let vdl = volume.vdl();
+        let is_idle = |pg: &PgId| volume.tail(*pg) < vdl;
+        let pg = [PgId(0), PgId(1)].into_iter().find(is_idle).unwrap();
+        let job = Job {
+            pg,
+            from: full[0].id(),
+            to: full[1].id(),
+            after: volume.tail(pg),
+            upto: vdl,
+            pages: false,
+        };
+        let (nodes, devices) = (volume.nodes(), volume.devices());
+        hydrate(&shared.manifest(), &nodes, &devices, &job, vdl, false).unwrap();
+        job
+    }
+
     /// A tail passed over to the VDL, which was no record of its group; the next one was cut off, and the volume did not open any more
     /// (the simulator's `embedded` 1018).
     #[test]
@@ -215,29 +235,32 @@ mod tests {
         }
     }
 
+    /// One copy had been filled up to the VDL. The next writer let the group go on from there, and only that copy acknowledged it; had it
+    /// been lost, the volume would not have opened again. Found in review.
+    #[test]
+    fn a_new_writer_goes_on_from_the_last_record_of_a_group() {
+        let cluster = in_two_groups();
+        let volume = &cluster.shared().volume;
+        let Job { pg, after, .. } = fill_up_to_the_vdl(cluster.shared());
+        cluster.crash_writer().unwrap();
+        cluster.failover(None, true, &|| false).unwrap();
+        let full = cluster.shared().full().swap_remove(0);
+        let next = full.store.links(pg, after).unwrap();
+        assert_eq!(
+            next.first().map_or(volume.tail(pg), |next| next.prev),
+            after
+        );
+    }
+
     /// Only its memory knew that there is nothing in a stretch. After a crash it had a gap before the next record, which linked to the
     /// end of that stretch, and depended on the one copy that had told it. Found in review.
     #[test]
     fn a_copy_writes_down_what_no_record_proves() {
         let cluster = in_two_groups();
-        let shared = cluster.shared();
-        let _work = shared.working().unwrap();
-        let (volume, full) = (&shared.volume, shared.full());
-        let vdl = volume.vdl();
-        let is_idle = |pg: &PgId| volume.tail(*pg) < vdl;
-        let pg = [PgId(0), PgId(1)].into_iter().find(is_idle).unwrap();
-        let job = Job {
-            pg,
-            from: full[0].id(),
-            to: full[1].id(),
-            after: volume.tail(pg),
-            upto: vdl,
-            pages: false,
-        };
-        let (nodes, devices) = (volume.nodes(), volume.devices());
-        hydrate(&shared.manifest(), &nodes, &devices, &job, vdl, false).unwrap();
-        let written = full[1].store.states().into_iter().find(|of| of.pg == pg);
-        assert_eq!(written.map(|state| state.scl), Some(vdl));
+        let job = fill_up_to_the_vdl(cluster.shared());
+        let filled = cluster.shared().volume.node(job.to).unwrap();
+        let written = filled.store.states().into_iter().find(|of| of.pg == job.pg);
+        assert_eq!(written.map(|state| state.scl), Some(job.upto));
     }
 
     /// Two full copies waited for ever for the third, which was lost while it filled them. Tails had what they lacked, but gossip leaves

@@ -145,7 +145,7 @@ impl World {
                 let Some(writing) = self.writing() else {
                     continue;
                 };
-                let last = self.last_record(writing.writer(), pg, upto);
+                let last = self.last_record(&writing.writer(), pg, upto);
                 self.note(format_args!(
                     "{tail} need not have {pg} from {after} to {upto}"
                 ));

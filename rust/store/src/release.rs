@@ -1,4 +1,4 @@
-//! What a tail gives up: everything that all full copies have. It never makes pages, and from its first release on it has none to give.
+//! What a tail gives up: everything that all full copies have. It never makes pages, and once a record of a group is gone it has none of that to give.
 //!
 //! ```text
 //!   released(group)   the newest record of the group that may be gone here; in the state file before anything goes
@@ -94,8 +94,8 @@ impl NodeStore {
             return Ok(());
         }
         match state.released.get(&self.group_of(page)) {
-            Some(&released) => Err(StoreError::Released { page, released }),
-            None => Ok(()),
+            Some(&released) if !released.is_none() => Err(StoreError::Released { page, released }),
+            _ => Ok(()),
         }
     }
 
@@ -106,7 +106,9 @@ impl NodeStore {
         last: PageId,
     ) -> Result<(), StoreError> {
         let (from, to) = (self.group_of(first), self.group_of(last));
-        match self.state().released.range(from..=to).next() {
+        let state = self.state();
+        let mut groups = state.released.range(from..=to);
+        match groups.find(|(_, released)| !released.is_none()) {
             Some((_, &released)) => Err(StoreError::Released {
                 page: first,
                 released,

@@ -124,3 +124,13 @@ fn a_crash_at_any_moment_leaves_all_that_was_not_given_up() {
         }
     }
 }
+
+/// A tail that had passed over a stretch without records refused the group's pages, also to a full copy that nobody else could fill.
+/// Found in review.
+#[test]
+fn who_has_given_up_no_record_still_gives_pages() {
+    let node = filled(&MemDisk::new());
+    node.release_group(PgId(0), Lsn::NONE).unwrap();
+    let export = node.export(PageId(0)..=PageId(1), u64::MAX).unwrap();
+    assert!(!export.chains.is_empty());
+}

@@ -107,7 +107,8 @@ impl World {
             return None;
         }
         let writing = self.instances[&writer].written()?.writer();
-        let (vdl, last) = (writing.vdl(), self.last_record(writing, pg, upto));
+        let (vdl, last) = (writing.vdl(), self.last_record(&writing, pg, upto));
+        drop(writing);
         self.note(format_args!(
             "{tail} need not have {pg} from {after} to {upto}"
         ));
