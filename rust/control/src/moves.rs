@@ -55,7 +55,7 @@ impl Step {
 }
 
 /// What a plan was made for.
-#[derive(Debug, Default, PartialEq)]
+#[derive(Debug, PartialEq)]
 struct Facts {
     nodes: NodeSet,
     leaving: NodeSet,
@@ -68,7 +68,8 @@ struct Facts {
 #[derive(Debug, Default)]
 pub struct Mover {
     planned: Vec<Move>,
-    facts: Facts,
+    /// None while no plan holds.
+    facts: Option<Facts>,
     /// Groups that the plan leaves out, because they were moving.
     left_out: Vec<PgId>,
     /// The sum of the membership epochs when the plan was made: every step raises it.
@@ -92,6 +93,10 @@ impl Mover {
     ) -> Vec<Step> {
         let ends = moving(manifest).filter_map(|(pg, members)| end(pg, members, nodes, &has_all));
         let mut steps: Vec<Step> = ends.collect();
+        // A plan counts every move that has begun as complete. What makes one go back may be over before the facts are looked at again.
+        if steps.iter().any(|step| reverts(manifest, step)) {
+            self.facts = None;
+        }
         let room = MOVING_MAX.saturating_sub(moving(manifest).count());
         // Who was lost just now is made anew first, which takes groups that stand still.
         let is_waited_for = !nodes.lost.is_subset(nodes.away);
@@ -131,7 +136,7 @@ impl Mover {
             .filter_map(|pg| manifest.membership(*pg));
         let misses_one =
             left_out.any(|pg| pg.settled() && !pg.nodes().intersection(facts.leaving).is_empty());
-        if facts == self.facts && !is_used_up && !misses_one {
+        if self.facts.as_ref() == Some(&facts) && !is_used_up && !misses_one {
             return;
         }
         let mut planned = rebalance_volume(manifest, facts.leaving)
@@ -149,7 +154,7 @@ impl Mover {
         planned.extend(others.into_iter().filter(|next| !busy.contains(&next.pg)));
         *self = Mover {
             planned,
-            facts,
+            facts: Some(facts),
             left_out: moving(manifest).map(|(pg, _)| pg).collect(),
             epochs,
         };
@@ -165,6 +170,12 @@ fn moving(manifest: &Manifest) -> impl Iterator<Item = (PgId, &Membership)> {
 fn is_open(manifest: &Manifest, next: &Move) -> bool {
     let members = manifest.membership(next.pg);
     members.is_some_and(|pg| pg.places.contains(&Place::Held(next.from)) && !pg.holds(next.to))
+}
+
+/// Whether a step ends a move without its newcomer.
+fn reverts(manifest: &Manifest, step: &Step) -> bool {
+    let members = manifest.membership(step.pg);
+    members.is_some_and(|pg| pg.moves().any(|(_, to)| to == step.leaves))
 }
 
 fn begin(manifest: &Manifest, &Move { pg, from, to }: &Move) -> Option<Step> {

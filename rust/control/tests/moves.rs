@@ -232,3 +232,25 @@ fn a_copy_goes_on_to_the_third_zone_when_its_host_drains() {
     cluster.finish();
     assert_eq!(displaced_groups(&cluster.manifest), 8);
 }
+
+/// A node came back while its copies were moving to its mate. The next plan counted those moves as complete, and had as many others go the
+/// opposite way. Both nodes were cut off and all moves reverted, which left the zone even; when they were back, the plan seemed to be
+/// made for the same facts, and was followed. Found by the simulator (`mendingtails`, seed 2049).
+#[test]
+fn a_plan_does_not_outlive_the_moves_that_it_counted_on() {
+    let mut cluster = Cluster::new(12);
+    let absent = |away| Presence {
+        mute: away,
+        away,
+        ..Presence::default()
+    };
+    cluster.presence = absent(NodeSet::one(NodeId(0)));
+    let begun = cluster.step(false).len();
+    cluster.presence = Presence::default();
+    let opposite = cluster.step(false).len();
+    assert!(opposite > 0);
+    cluster.presence = absent((0..4).map(NodeId).collect());
+    assert_eq!(cluster.step(false).len(), begun + opposite);
+    cluster.presence = Presence::default();
+    assert_eq!(cluster.finish(), []);
+}

@@ -234,6 +234,13 @@ const CORPUS: &[Past] = &[
         story: "a recovery heard two tails and an empty full copy, and took for lost what a full copy had that was cut off",
     },
     Past {
+        kind: Kind::MendingTails,
+        seed: 2049,
+        faults: None,
+        end_us: None,
+        story: "a plan was followed after the moves that it had counted on were reverted, and took copies from a zone that was even",
+    },
+    Past {
         kind: Kind::Embedded,
         seed: 1018,
         faults: None,
