@@ -11,7 +11,7 @@
 //! | [`moves`] | which copies begin to move next, and how moves end |
 //! | [`placement`] | which nodes hold a protection group, and what moves when nodes come or go |
 //! | [`promotion`] | who is silent for too long, and who becomes the writer |
-//! | [`repair`] | what to do about node directories that are gone: at opening, and while running; order and budget of repairs |
+//! | [`repair`] | what to do about node directories that are gone: at opening, and while running; order, budget and back-off of repairs |
 //! | [`retention`] | below which LSN versions may be collected, and which abandoned Histories are kept |
 //! | [`silence`] | whose disk hangs, and who has been away for long |
 

@@ -3,6 +3,8 @@
 //! At opening nothing runs, so lost members are replaced in one step under the recovery's fence. While running,
 //! they are made anew in their places, and writes never wait [14]. Which copies go to other nodes, [`crate::placement`] says.
 
+use std::time::Duration;
+
 use aurora_proto::{Manifest, Membership, NodeId, NodeInfo, NodeSet, Replacement};
 
 /// What was found where a node should be.
@@ -160,6 +162,50 @@ impl Budget {
     }
 }
 
+/// A repair that failed waits this long, twice as long each time, up to [`BACK_OFF_MAX`].
+pub const BACK_OFF: Duration = Duration::from_millis(200);
+/// The longest wait of a repair.
+pub const BACK_OFF_MAX: Duration = Duration::from_secs(30);
+
+/// When a repair is tried again, and from where. Times are since any one moment.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct BackOff {
+    failures: u32,
+    until: Duration,
+}
+
+impl BackOff {
+    /// Whether the repair may take a step.
+    pub fn is_ready(&self, now: Duration) -> bool {
+        self.until <= now
+    }
+
+    /// How often it has failed.
+    pub fn failures(&self) -> u32 {
+        self.failures
+    }
+
+    /// Failures are counted from none again. A wait that has begun goes on.
+    pub fn forget_failures(&mut self) {
+        self.failures = 0;
+    }
+
+    /// A step from a source has failed, and the repair waits. Gives the source that it goes on with: see [`next_source`].
+    #[must_use]
+    pub fn failed(&mut self, from: NodeId, sources: &[NodeId], now: Duration) -> NodeId {
+        let wait = BACK_OFF.saturating_mul(1 << self.failures.min(16));
+        self.failures += 1;
+        self.until = now + wait.min(BACK_OFF_MAX);
+        next_source(from, sources)
+    }
+}
+
+/// Whose turn it is after a node, of sources in ascending order; its own again where there is no other.
+pub fn next_source(from: NodeId, sources: &[NodeId]) -> NodeId {
+    let next = sources.iter().find(|id| **id > from).or(sources.first());
+    next.copied().unwrap_or(from)
+}
+
 #[cfg(test)]
 mod tests {
     use std::collections::BTreeMap;
@@ -314,6 +360,24 @@ mod tests {
             moved += chunks * 190;
         }
         assert_eq!((moved, budget.debt), (190 * 100, 0));
+    }
+
+    #[test]
+    fn what_failed_waits_longer_each_time_and_asks_another_source() {
+        let (mut back_off, mut from) = (BackOff::default(), NodeId(5));
+        assert!(back_off.is_ready(Duration::ZERO));
+        let (sources, now) = ([2, 4, 5].map(NodeId), Duration::from_secs(7));
+        for (times, next) in [(1, 2), (2, 4), (4, 5), (8, 2)] {
+            from = back_off.failed(from, &sources, now);
+            assert_eq!(from, NodeId(next));
+            let due = now + BACK_OFF * times;
+            assert!(!back_off.is_ready(due - Duration::from_nanos(1)) && back_off.is_ready(due));
+        }
+        for _ in 0..40 {
+            assert_eq!(back_off.failed(from, &[], now), from, "there is no other");
+        }
+        assert!(!back_off.is_ready(now + BACK_OFF_MAX / 2));
+        assert!(back_off.is_ready(now + BACK_OFF_MAX));
     }
 
     #[test]

@@ -2,9 +2,9 @@
 //! turn, and from another copy where one cannot give what it has.
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
-use aurora_control::repair::AT_ONCE_MAX;
+use aurora_control::repair::{AT_ONCE_MAX, BackOff, next_source};
 use aurora_proto::{Job, NodeId, NodeSet, Volume};
 
 use crate::Error;
@@ -15,10 +15,6 @@ use crate::node::Node;
 use crate::rebuild::failure;
 use crate::recover;
 use crate::side_by_side::side_by_side;
-
-/// A job that failed waits this long, twice as long each time, up to [`BACK_OFF_MAX`].
-const BACK_OFF: Duration = Duration::from_millis(200);
-const BACK_OFF_MAX: Duration = Duration::from_secs(30);
 
 /// What a step leaves of a repair.
 enum Outcome {
@@ -34,9 +30,9 @@ enum Outcome {
 pub(crate) struct Repair {
     pub(crate) job: Job,
     progress: Option<Progress>,
-    failures: u32,
-    /// Not before this moment, after a failure.
-    after: Option<Instant>,
+    back_off: BackOff,
+    /// The times of `back_off` are since this moment.
+    made: Instant,
 }
 
 impl Repair {
@@ -44,13 +40,13 @@ impl Repair {
         Repair {
             job,
             progress: None,
-            failures: 0,
-            after: None,
+            back_off: BackOff::default(),
+            made: Instant::now(),
         }
     }
 
     fn is_ready(&self, now: Instant) -> bool {
-        self.after.is_none_or(|after| after <= now)
+        self.back_off.is_ready(now.duration_since(self.made))
     }
 
     /// Whether its next step may go beside those of other copies. One that ends a repair writes the states of all copies of its node,
@@ -64,25 +60,16 @@ impl Repair {
 
     /// Goes on with the next of these sources.
     fn turn(&mut self, sources: &[NodeId]) {
-        let next = sources
-            .iter()
-            .find(|id| **id > self.job.from)
-            .or(sources.first());
-        self.job.from = next.copied().unwrap_or(self.job.from);
+        self.job.from = next_source(self.job.from, sources);
     }
 
     /// It waits, and begins again from the next of these sources; where there is none, it goes on with the one that it has.
     fn failed(&mut self, sources: &[NodeId], now: Instant) {
-        let from = self.job.from;
-        self.turn(sources);
+        let (from, now) = (self.job.from, now.duration_since(self.made));
+        self.job.from = self.back_off.failed(from, sources, now);
         if self.job.from != from {
             self.progress = None;
         }
-        let wait = BACK_OFF
-            .saturating_mul(1 << self.failures.min(16))
-            .min(BACK_OFF_MAX);
-        self.failures += 1;
-        self.after = Some(now + wait);
     }
 }
 
@@ -116,7 +103,7 @@ impl Shared {
             .jobs
             .lock()
             .iter_mut()
-            .for_each(|repair| repair.failures = 0);
+            .for_each(|repair| repair.back_off.forget_failures());
         let attempts = self.volume.nodes().len() as u32;
         let first = || self.maintenance.jobs.lock().front().cloned();
         while let Some(repair) = first() {
@@ -129,7 +116,7 @@ impl Shared {
                     .jobs
                     .lock()
                     .iter()
-                    .any(|repair| repair.failures >= attempts)
+                    .any(|repair| repair.back_off.failures() >= attempts)
             {
                 return Err(error);
             }
@@ -241,7 +228,7 @@ impl Shared {
             Ok((None, bytes)) => {
                 self.rebuilds.moved(job.to, bytes);
                 // Of several that have everything, each gives a part.
-                if repair.failures == 0 {
+                if repair.back_off.failures() == 0 {
                     repair.turn(&self.sources(&job));
                 }
                 (Outcome::GoesOn(repair), bytes)
@@ -308,6 +295,7 @@ fn next_steps<'r>(
 
 #[cfg(test)]
 mod tests {
+    use aurora_control::repair::{BACK_OFF, BACK_OFF_MAX};
     use aurora_page::Lsn;
     use aurora_redo::PgId;
 
