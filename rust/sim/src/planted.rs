@@ -95,6 +95,10 @@ pub enum Planted {
     RepairsOneByOne,
     /// What a round of repairs moves beyond its budget is not paid for.
     DebtForgotten,
+    /// A repair that has failed is never tried again.
+    FailedRepairForgotten,
+    /// A repair that has failed asks the same source again.
+    FailedSourceKept,
     /// Copies stay in their zone, though they may leave it.
     ZoneNeverLeft,
     /// Copies leave their zone, though nobody has allowed it.
@@ -127,7 +131,7 @@ pub enum Planted {
 
 impl Planted {
     /// Those of the shell.
-    pub const SHELL: [Planted; 54] = [
+    pub const SHELL: [Planted; 56] = [
         Planted::AcknowledgeBeforeSync,
         Planted::QuorumOfThree,
         Planted::FenceNotPersisted,
@@ -169,6 +173,8 @@ impl Planted {
         Planted::RepairsUnordered,
         Planted::RepairsOneByOne,
         Planted::DebtForgotten,
+        Planted::FailedRepairForgotten,
+        Planted::FailedSourceKept,
         Planted::ZoneNeverLeft,
         Planted::ZoneLeftUnasked,
         Planted::LossUnnoticed,
@@ -224,7 +230,9 @@ impl Planted {
             | Planted::DrainIgnored
             | Planted::RepairsUnordered
             | Planted::RepairsOneByOne
-            | Planted::DebtForgotten => Some(Kind::Managed),
+            | Planted::DebtForgotten
+            | Planted::FailedRepairForgotten
+            | Planted::FailedSourceKept => Some(Kind::Managed),
             Planted::ZoneNeverLeft
             | Planted::ZoneLeftUnasked
             | Planted::LossUnnoticed

@@ -24,7 +24,19 @@ const fn known(planted: Planted, kind: Kind, seed: u64, says: &'static str) -> K
 
 /// One world for each mistake, found by `aurora-sim --mutations --planted NAME --kind KIND`. What a seed means changes with whatever
 /// changes a history: then another is looked for, and the checker that finds it is compared with the one that did.
-const KNOWN: [Known; 100] = [
+const KNOWN: [Known; 102] = [
+    known(
+        Planted::FailedRepairForgotten,
+        Kind::Managed,
+        2,
+        "[14] repairs: not tried again",
+    ),
+    known(
+        Planted::FailedSourceKept,
+        Kind::Managed,
+        2,
+        "repairs: the source that failed is asked again",
+    ),
     known(
         Planted::LostSourceAwaited,
         Kind::MendingTails,

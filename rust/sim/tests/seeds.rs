@@ -215,6 +215,7 @@ fn a_cluster_finds_its_failures_and_heals_while_nodes_come_and_go() {
             Occurrence::SilentCopyReplaced,
             Occurrence::RepairsAtOnce,
             Occurrence::RepairPreferred,
+            Occurrence::RepairTurned,
             Occurrence::RepairsThrottled,
             Occurrence::NodeAdded,
             Occurrence::NodeRemoved,
@@ -285,13 +286,14 @@ fn a_database_in_such_a_cluster_grows_ahead_and_balances_its_readers() {
 fn a_cluster_with_tails_heals_and_moves_both_kinds_of_copies() {
     occur(
         Kind::MendingTails,
-        0..7,
+        0..24,
         &[
             Occurrence::TailAdded,
             Occurrence::TailMoved,
             Occurrence::TailRenewed,
             Occurrence::TailPassedOver,
             Occurrence::RepairLeftToTails,
+            Occurrence::RepairBackedOff,
             Occurrence::SecondFailureInStep,
             Occurrence::RenewedNodeFilled,
             Occurrence::CopyDisplaced,
@@ -306,7 +308,7 @@ fn a_cluster_with_tails_heals_and_moves_both_kinds_of_copies() {
 fn blobs_come_before_their_references_when_copies_are_repaired_and_moved() {
     occur(
         Kind::Loading,
-        0..2,
+        0..4,
         &[
             Occurrence::BlobRepaired,
             Occurrence::BlobMoved,

@@ -1,10 +1,11 @@
-//! The checker of repairs: their order by what the model says a copy must have, how many go at once, and their bytes over time.
+//! The checker of repairs: their order by what the model says a copy must have, how many go at once, their bytes over time, and
+//! when and from where one that has failed is tried again.
 
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
 use aurora_page::Lsn;
-use aurora_proto::NodeSet;
+use aurora_proto::{NodeId, NodeSet};
 use aurora_redo::PgId;
 
 use super::Occurrence;
@@ -14,6 +15,8 @@ use crate::world::World;
 
 /// Copies that are filled at once, as the design states it.
 const AT_ONCE: usize = 4;
+/// The longest wait after a failure, as the design states it. The first is one look.
+const WAIT_LOOKS_MAX: u64 = 150;
 
 /// Healthy copies by group: from those with all that a quorum has, to those with all that is durable. Either may be counted.
 type Health = BTreeMap<PgId, RangeInclusive<usize>>;
@@ -29,6 +32,15 @@ impl Meter {
     pub(super) fn add(&mut self, bytes: u64) {
         self.bytes += bytes;
     }
+}
+
+/// The last failure of a repair.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Failure {
+    at_us: u64,
+    wait_looks: u64,
+    /// Who was asked in vain, and who could have been, until the next step.
+    asked: Option<(NodeId, NodeSet)>,
 }
 
 impl World {
@@ -71,6 +83,51 @@ impl World {
                     "[14] repairs: all full copies wait for each other, {full} of {pg}"
                 ));
             }
+        }
+    }
+
+    /// Of the repairs that are pending, those take part in a round that have not failed or have waited for long enough, and no others.
+    pub(super) fn check_back_offs(&mut self, pending: &[Repair], ready: &[Repair]) {
+        for &Repair { pg, to, .. } in pending {
+            let failure = self.managed.failures.get(&(pg, to));
+            let due_us = failure.map_or(0, |f| f.at_us + f.wait_looks * self.config.look_us());
+            let is_ready = ready.iter().any(|other| (other.pg, other.to) == (pg, to));
+            match (is_ready, due_us <= self.queue.now_us()) {
+                (true, true) => {}
+                (false, false) => self.count(Occurrence::RepairBackedOff),
+                (true, false) => self.fail(format!("repairs: tried again too soon, {pg} at {to}")),
+                (false, true) => self.fail(format!("[14] repairs: not tried again, {pg} at {to}")),
+            }
+        }
+    }
+
+    /// A repair has taken a step. A source that has failed is not the next to be asked while there has been another one all along.
+    pub(super) fn check_step(
+        &mut self,
+        &Repair { pg, to, .. }: &Repair,
+        (from, sources): (Option<NodeId>, NodeSet),
+        has_failed: bool,
+    ) {
+        let mut last = self.managed.failures.get_mut(&(pg, to));
+        let asked = last.as_mut().and_then(|last| last.asked.take());
+        let wait_looks = last.map_or(1, |last| WAIT_LOOKS_MAX.min(2 * last.wait_looks));
+        if let Some((failed, earlier)) = asked {
+            let others = sources.intersection(earlier).without(failed);
+            if from == Some(failed) && !others.is_empty() {
+                self.fail(format!(
+                    "repairs: the source that failed is asked again, {failed} for {pg} at {to} and none of {others}"
+                ));
+            } else if from != Some(failed) && !has_failed {
+                self.count(Occurrence::RepairTurned);
+            }
+        }
+        if has_failed {
+            let failure = Failure {
+                at_us: self.queue.now_us(),
+                wait_looks,
+                asked: from.map(|from| (from, sources)),
+            };
+            self.managed.failures.insert((pg, to), failure);
         }
     }
 

@@ -6,7 +6,7 @@
 //! | `promotions` | `Detector` and `choose`: an engine is silent, and a replica takes its place | itself |
 //! | `disks` | `Calls` and `Absences`: who hangs, and who is away for long | `check_moves` |
 //! | `nodes` | `Mover` and `geometry`, and an operator who adds, drains and removes nodes | `check_moves`, `check_zones` |
-//! | `repairs` | `by_need` and `Budget`: which copies are filled when | `check_repairs` |
+//! | `repairs` | `by_need`, `Budget` and `BackOff`: which copies are filled when | `check_repairs` |
 //! | `renewals` | `renewals` and `Writer::forget`: a lost node is made anew in its place | `check_renewals` |
 //! | `tails` | `shared_by_full`: what a repair brings to a full copy, and what a tail passes over | `check_repairs`, `check_given_up` |
 //! | `blobs` | the blobs of a chunk go before it | `check_references` |
@@ -30,8 +30,11 @@ mod repairs;
 mod streaks;
 mod tails;
 
+use std::collections::BTreeMap;
+
 use aurora_control::moves::Mover;
-use aurora_proto::NodeSet;
+use aurora_proto::{NodeId, NodeSet};
+use aurora_redo::PgId;
 
 use crate::config::Config;
 use crate::messages::{Event, InstanceId};
@@ -82,6 +85,10 @@ pub enum Occurrence {
     RepairPreferred,
     /// Repairs waited for their budget.
     RepairsThrottled,
+    /// A repair that had failed was left out of a round.
+    RepairBackedOff,
+    /// One got from another source what the first had failed to give.
+    RepairTurned,
     /// A node was added.
     NodeAdded,
     /// A node was drained and removed.
@@ -152,6 +159,7 @@ pub(crate) struct Managed {
     seen: check_moves::Seen,
     repairs: repairs::Repairs,
     meter: check_repairs::Meter,
+    failures: BTreeMap<(PgId, NodeId), check_repairs::Failure>,
     losses: renewals::Losses,
     renewed: check_renewals::Renewed,
 }
@@ -166,6 +174,7 @@ impl Managed {
             seen: check_moves::Seen::default(),
             repairs: repairs::Repairs::default(),
             meter: check_repairs::Meter::default(),
+            failures: BTreeMap::new(),
             losses: renewals::Losses::default(),
             renewed: check_renewals::Renewed::default(),
         }

@@ -1,9 +1,10 @@
 //! Copies that are empty, or behind the collection floor, are filled a chunk at a time and not by gossip: what `runtime::repair` does.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use aurora_control::by_need;
-use aurora_control::repair::{AT_ONCE_MAX, Budget};
+use aurora_control::repair::{AT_ONCE_MAX, BackOff, Budget, next_source};
 use aurora_page::Lsn;
 use aurora_proto::{Ask, Gap, NodeId, NodeSet};
 use aurora_redo::PgId;
@@ -14,6 +15,9 @@ use crate::machine::Out;
 use crate::messages::{InstanceId, ToNode};
 use crate::world::World;
 
+/// What a look counts for in a back-off, at every pace: its length in worlds with a database.
+const LOOK: Duration = Duration::from_millis(200);
+
 /// A copy that is to be filled.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Repair {
@@ -22,6 +26,9 @@ pub(super) struct Repair {
     pub(super) upto: Lsn,
     /// How many groups the volume had when it was found.
     groups: usize,
+    back_off: BackOff,
+    /// The source that it goes on with, once one has failed. Until then any gives a chunk.
+    from: Option<NodeId>,
 }
 
 #[derive(Debug, Default)]
@@ -80,6 +87,12 @@ impl World {
         self.check_sources(&ready);
         let health = self.health_of(&ready, writer);
         self.lose_only_source(&ready);
+        let (pending, now) = (ready.clone(), self.back_off_time());
+        ready.retain(|repair| repair.back_off.is_ready(now));
+        if self.config.has(Planted::FailedRepairForgotten) {
+            ready.retain(|repair| repair.back_off.failures() == 0);
+        }
+        self.check_back_offs(&pending, &ready);
         let at_once = match self.config.has(Planted::RepairsOneByOne) {
             true => 1,
             false => AT_ONCE_MAX,
@@ -88,12 +101,10 @@ impl World {
         while moved < allowed && !ready.is_empty() {
             let waiting = ready.split_off(at_once.min(ready.len()));
             self.check_repairs(&ready, &waiting, &health);
-            // One that gets no further is tried again in the next round.
-            ready.retain(|repair| {
-                let before = self.scl(repair.pg, repair.to);
-                moved += self.move_chunk(repair, writer).unwrap_or(0);
-                let scl = self.scl(repair.pg, repair.to);
-                before < scl && scl < Some(repair.upto)
+            ready.retain_mut(|repair| {
+                let (bytes, has_more) = self.step_repair(repair, writer);
+                moved += bytes;
+                has_more
             });
             ready.extend(waiting);
         }
@@ -104,6 +115,48 @@ impl World {
             self.count(Occurrence::RepairsThrottled);
             self.disturb_repairs();
         }
+    }
+
+    fn back_off_time(&self) -> Duration {
+        LOOK * (self.queue.now_us() / self.config.look_us()) as u32
+    }
+
+    /// Moves a chunk; gives its bytes, and whether the repair goes on in this round. One that gets no further has failed, and backs off.
+    fn step_repair(&mut self, repair: &mut Repair, writer: InstanceId) -> (u64, bool) {
+        let Repair { pg, to, upto, .. } = *repair;
+        let (before, sources) = (self.scl(pg, to), self.sources_of(repair));
+        let in_turn: Vec<NodeId> = sources.iter().collect();
+        let from = match repair.from {
+            _ if sources.is_empty() || self.tails.contains(to) => None,
+            Some(from) if sources.contains(from) => Some(from),
+            Some(from) => Some(next_source(from, &in_turn)),
+            None => self.any_of(sources),
+        };
+        let bytes = self.move_chunk(repair, (from, sources), writer);
+        let scl = self.scl(pg, to);
+        let has_failed = scl <= before;
+        self.check_step(repair, (from, sources), has_failed);
+        if has_failed {
+            let asked = from.or(repair.from);
+            let now = self.back_off_time();
+            let next = repair.back_off.failed(asked.unwrap_or(to), &in_turn, now);
+            repair.from = match self.config.has(Planted::FailedSourceKept) {
+                true => asked,
+                false => asked.and(Some(next)),
+            };
+            let pending = self.managed.repairs.pending.iter_mut();
+            let same = pending.filter(|other| (other.pg, other.to) == (pg, to));
+            same.for_each(|other| *other = *repair);
+        }
+        (bytes.unwrap_or(0), !has_failed && scl < Some(upto))
+    }
+
+    /// The full copies that have everything. Among them are those whose disks hang, as long as nobody has found that.
+    fn sources_of(&self, &Repair { pg, upto, .. }: &Repair) -> NodeSet {
+        let members = self.meta.latest().pgs[pg.0 as usize].nodes();
+        let peers = members.difference(self.presence().mute.union(self.tails));
+        let has_all = |id: &NodeId| self.scl(pg, *id) >= Some(upto);
+        peers.iter().filter(has_all).collect()
     }
 
     /// The volume grows in the middle of repairs, and then its writer dies. They are over too soon for both to meet them by chance.
@@ -145,7 +198,10 @@ impl World {
                     to,
                     upto,
                     groups,
+                    back_off: BackOff::default(),
+                    from: None,
                 });
+                self.managed.failures.remove(&(pg, to));
             }
         }
         let pending = &mut self.managed.repairs.pending;
@@ -160,28 +216,23 @@ impl World {
         pending.clone()
     }
 
-    /// Reads a chunk at any full copy that has everything, and writes it at the copy; gives its bytes. As in the product, no network is between.
+    /// Reads a chunk at one of the sources, and writes it at the copy; gives its bytes. As in the product, no network is between.
     fn move_chunk(
         &mut self,
         &Repair { pg, to, upto, .. }: &Repair,
+        (from, sources): (Option<NodeId>, NodeSet),
         writer: InstanceId,
     ) -> Option<u64> {
         let out_of_reach = self.presence().mute.union(self.hanging());
         let after = self
             .scl(pg, to)
             .filter(|scl| *scl < upto && !out_of_reach.contains(to))?;
-        let peers = self
-            .meta
-            .latest()
-            .membership(pg)?
-            .nodes()
-            .difference(out_of_reach.union(self.tails));
-        let sources = peers.iter().filter(|id| self.scl(pg, *id) >= Some(upto));
+        let sources = sources.difference(out_of_reach);
         if self.tails.contains(to) {
-            let passed = self.pass_over(to, (pg, after, upto), sources.collect(), writer);
+            let passed = self.pass_over(to, (pg, after, upto), sources, writer);
             return passed.map(|()| 0);
         }
-        let from = self.any_of(sources.collect())?;
+        let from = from.filter(|from| sources.contains(*from))?;
         let ask = Ask {
             pg,
             epoch: self.meta.epoch(),
