@@ -15,7 +15,7 @@ use std::sync::Arc;
 
 use aurora_proto::{NodeId, NodeSet};
 use aurora_redo::{BlobId, Op, PgId, Record};
-use aurora_store::{Export, NodeStore};
+use aurora_store::{Export, NodeStore, StoreError};
 use bytes::Bytes;
 
 use crate::config::Planted;
@@ -192,20 +192,23 @@ impl World {
         is_sound && store.is_some_and(|store| store.is_alive() && !store.has_blob(blob))
     }
 
-    /// A copy that is complete beyond a reference can show the page [no SCL passes a reference without its blob].
+    /// A copy that is complete beyond a reference can show the page [no SCL passes a reference without its blob]. A tail shows no
+    /// pages: it has the blob, unless it has given up the reference.
     pub(crate) fn check_references(&mut self) {
         let latest = self.meta.latest();
         let floor = latest.collection_floor;
         let mut open: Vec<_> = self
             .model
             .references()
-            .filter(|(lsn, _)| *lsn >= floor && latest.history.contains(crate::world::ORIGIN, *lsn))
+            .filter(|(lsn, ..)| {
+                *lsn >= floor && latest.history.contains(crate::world::ORIGIN, *lsn)
+            })
             .collect();
         // No random number is drawn where there was no load: other worlds go on as they did.
         while open.len() > SAMPLE {
             open.swap_remove(self.chaos.index(open.len()));
         }
-        for (lsn, page) in open {
+        for (lsn, page, blob) in open {
             let pg = PgId((page.0 / self.config.segment_pages) as u32);
             for machine in self.machines.iter().filter(|machine| machine.up) {
                 for node in machine.nodes.values() {
@@ -213,16 +216,22 @@ impl World {
                     let Some(store) = node.store.as_ref().filter(|store| store.is_alive()) else {
                         continue;
                     };
-                    let is_sound = !self.harmed.union(self.tails).contains(node.id);
-                    if passed
-                        && is_sound
-                        && node.installed == latest.epoch
-                        && let Err(aurora_store::StoreError::BlobMissing { blob, .. }) =
-                            store.materialise(page, lsn, &node.history)
-                    {
+                    if !passed || self.harmed.contains(node.id) || node.installed != latest.epoch {
+                        continue;
+                    }
+                    let is_tail = self.tails.contains(node.id);
+                    let lacking = match is_tail {
+                        true => (lsn > store.released(pg) && !store.has_blob(blob)).then_some(blob),
+                        false => match store.materialise(page, lsn, &node.history) {
+                            Err(StoreError::BlobMissing { blob, .. }) => Some(blob),
+                            _ => None,
+                        },
+                    };
+                    if let Some(blob) = lacking {
                         let (id, scl) = (node.id, node.copies[&pg].scl());
+                        let who = if is_tail { "the tail " } else { "" };
                         let what = format!(
-                            "{id} is complete to {scl}, beyond the reference {lsn} of page {page}, and lacks blob {blob}"
+                            "{who}{id} is complete to {scl}, beyond the reference {lsn} of page {page}, and lacks blob {blob}"
                         );
                         return self.fail(what);
                     }

@@ -349,13 +349,18 @@ impl Model {
         self.changes.keys().copied()
     }
 
-    /// Every reference to a blob that was ever numbered, with its page.
-    pub fn references(&self) -> impl Iterator<Item = (Lsn, PageId)> + '_ {
-        let of = |(lsn, (_, change)): (&Lsn, &(VolumeId, Change))| {
-            matches!(change, Change::Loaded(..) | Change::Refer(..)).then_some(*lsn)
+    /// Every reference to a blob that was ever numbered, with its page and its blob.
+    pub fn references(&self) -> impl Iterator<Item = (Lsn, PageId, BlobId)> + '_ {
+        let of = |(lsn, (_, change)): (&Lsn, &(VolumeId, Change))| match change {
+            Change::Loaded(record, _) => Some((*lsn, crate::blobs::reference(record)?.0)),
+            Change::Refer(_, blob, _) => Some((*lsn, *blob)),
+            _ => None,
         };
         self.changes.iter().flat_map(move |(page, changes)| {
-            changes.iter().filter_map(of).map(move |lsn| (lsn, *page))
+            changes
+                .iter()
+                .filter_map(of)
+                .map(move |(lsn, blob)| (lsn, *page, blob))
         })
     }
 

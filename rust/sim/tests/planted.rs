@@ -718,6 +718,12 @@ fn mistakes_are_found_in_clusters_that_look_after_themselves() {
             "n# cannot read page # at #: page #: blob",
         ),
         known(
+            Planted::GossipWithoutBlob,
+            Kind::Embedded,
+            8,
+            "the tail n# is complete to #, beyond the reference",
+        ),
+        known(
             Planted::TrimBeforeFlush,
             Kind::Embedded,
             0,
