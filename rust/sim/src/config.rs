@@ -38,6 +38,8 @@ pub enum Kind {
     Loading,
     /// Bare pages and bulk loads in such a world, where nodes share a machine and its log.
     Embedded,
+    /// The database of `Loading` above nodes like those.
+    EmbeddedLoading,
 }
 
 impl Kind {
@@ -59,6 +61,7 @@ impl Kind {
             Kind::MendingTails,
             Kind::Loading,
             Kind::Embedded,
+            Kind::EmbeddedLoading,
         ])
     }
 
@@ -71,7 +74,7 @@ impl Kind {
             Kind::Database(workload) => Some(workload),
             Kind::Together | Kind::Service => Some(Workload::Replicas),
             Kind::Elastic => Some(Workload::Endpoints),
-            Kind::Loading => Some(Workload::Followed),
+            Kind::Loading | Kind::EmbeddedLoading => Some(Workload::Followed),
         }
     }
 
@@ -92,8 +95,13 @@ impl Kind {
     pub(crate) fn mends(self) -> bool {
         matches!(
             self,
-            Kind::Mending | Kind::Elastic | Kind::MendingTails | Kind::Loading | Kind::Embedded
-        )
+            Kind::Mending | Kind::Elastic | Kind::MendingTails | Kind::Loading
+        ) || self.is_embedded()
+    }
+
+    /// Do the nodes of a cluster that looks after itself share logs?
+    pub(crate) fn is_embedded(self) -> bool {
+        matches!(self, Kind::Embedded | Kind::EmbeddedLoading)
     }
 
     /// Does the volume grow before anybody needs it? Bare pages are written anywhere, and would call for segments without end.
@@ -133,6 +141,7 @@ impl Kind {
             Kind::MendingTails => "mendingtails".to_owned(),
             Kind::Loading => "loading".to_owned(),
             Kind::Embedded => "embedded".to_owned(),
+            Kind::EmbeddedLoading => "embeddedloading".to_owned(),
             Kind::Database(workload) => format!("{workload:?}").to_lowercase(),
         }
     }
@@ -309,6 +318,11 @@ impl Config {
                     ..Config::of(seed, Kind::MendingTails)
                 }
             }
+            Kind::EmbeddedLoading => Config {
+                kind,
+                machines: Config::of(seed, Kind::Embedded).machines,
+                ..Config::of(seed, Kind::Loading)
+            },
         }
     }
 

@@ -338,6 +338,25 @@ fn nodes_that_share_a_log_come_and_go_and_are_made_anew() {
     );
 }
 
+#[test]
+fn a_database_loads_and_fails_over_above_nodes_that_share_a_log() {
+    occur(
+        Kind::EmbeddedLoading,
+        0..4,
+        &[
+            Occurrence::SharedLogReplayed,
+            Occurrence::NodeRenewed,
+            Occurrence::NodeAdded,
+            Occurrence::CopyMoved,
+            Occurrence::BlobRepaired,
+            Occurrence::BlobMoved,
+            Occurrence::LoadWhileMoving,
+            Occurrence::PromotedByTier,
+            Occurrence::WriterDead,
+        ],
+    );
+}
+
 /// The same readers where the writer also hands over as planned.
 #[test]
 fn sessions_never_go_back() {

@@ -10,7 +10,7 @@ use aurora_proto::{Ask, Gap, NodeId, NodeSet};
 use aurora_redo::PgId;
 
 use super::Occurrence;
-use crate::config::{Kind, Planted};
+use crate::config::Planted;
 use crate::machine::Out;
 use crate::messages::{InstanceId, ToNode};
 use crate::world::World;
@@ -161,7 +161,7 @@ impl World {
 
     /// The volume grows in the middle of repairs, and then its writer dies. They are over too soon for both to meet them by chance.
     fn disturb_repairs(&mut self) {
-        if self.config.kind != Kind::Embedded || self.ending {
+        if !self.config.kind.is_embedded() || self.ending {
             return;
         }
         match self.has_grown_in_repair() {
