@@ -67,6 +67,6 @@ pub use quorum::{NodeId, NodeSet, Quorum};
 pub use reads::ReadRouter;
 pub use recovery::{Job, Plan, Recovery, RecoveryError, Replacement};
 pub use replica::{Next, Redo, RedoLog};
-pub use tails::{kept_at_cut, shared_by_full};
+pub use tails::shared_by_full;
 pub use volume::{Numbered, Refused, Volume};
 pub use writer::{PgStart, Writer, WriterStart};

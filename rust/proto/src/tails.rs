@@ -7,13 +7,14 @@
 //! A tail that passes over a stretch notes as given up the group's last *record* in it. Were it an LSN between two records, and the
 //! second were cut off, full copies would end with the first and nobody could give them what the tail says that there is.
 //!
+//! For the same reason full copies hear of the VDL, and write that into their states, before a tail gives anything up: they forget the
+//! links below it, so one that misses a backtrack to there stays complete up to the cut.
+//!
 //! Who is a tail belongs to the volume: it is a setting of the manifest, chosen when the cluster is made.
 
 use aurora_page::Lsn;
-use aurora_redo::History;
 
 use crate::codec::ManifestError;
-use crate::copy::Copy;
 use crate::manifest::{Abandoned, Manifest, NodeInfo};
 use crate::quorum::{NodeId, NodeSet};
 
@@ -28,16 +29,6 @@ pub fn shared_by_full(
 ) -> Lsn {
     let at_all = full.min().flatten();
     at_all.max(given_up.max()).unwrap_or(Lsn::NONE)
-}
-
-/// Up to where a copy stays complete that hears late of a cut in a History, whatever the links of its records say; nothing if it loses
-/// nothing by it. Tails may have given up everything up to the cut: if it fell back behind that, nobody could give it the stretch.
-pub fn kept_at_cut(copy: &Copy, history: &History, tails: NodeSet) -> Lsn {
-    let agreed = copy.agreed(history);
-    match agreed < copy.scl() && !tails.is_empty() {
-        true => agreed,
-        false => Lsn::NONE,
-    }
 }
 
 impl Manifest {

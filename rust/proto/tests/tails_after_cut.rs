@@ -73,35 +73,3 @@ fn a_group_is_not_empty_because_an_unfilled_copy_says_so() {
         .unwrap();
     assert_eq!(recovery.plan().unwrap().tail(PG), Lsn(5));
 }
-
-/// The only full copy that was left had missed the way back to 7, and fell back to 5 when it heard of it. The next record linked to 7,
-/// and tails had given up everything up to there. Found in review.
-#[test]
-fn a_full_copy_that_has_missed_the_cut_stays_complete_up_to_it() {
-    let created = manifest(1, 100).with_tails();
-    let recovering = created.backtracked(Lsn(7), Lsn(9), 2).unwrap().recovering();
-    let mut recovery = Recovery::new(&recovering, &[]).unwrap();
-    let next = recovering.history.first_new_lsn().0;
-    for tail in [1, 3].map(NodeId) {
-        recovery
-            .on_inventory(inventory(&recovery, tail, next, next))
-            .unwrap();
-        recovery.on_released(PG, tail, Lsn(9));
-    }
-    let mut full = Replica::new(PG, NodeId(0), created.epoch, &created.history);
-    let records = vec![record(0, 5, 0, true), record(0, 9, 5, true)];
-    full.receive(&batch(0, created.epoch, records)).unwrap();
-    full.sync();
-    let (copy, history) = (&mut full.copy, recovery.history());
-    let kept = kept_at_cut(copy, &history, recovering.tails());
-    let promise = copy.fence_complete(recovery.epoch(), &history, kept);
-    let answer = copy.fenced(Token(promise.unwrap().ticket)).unwrap();
-    recovery.on_inventory(answer).unwrap();
-    let plan = recovery.plan().unwrap();
-    let stretches: Vec<_> = plan
-        .jobs()
-        .iter()
-        .map(|job| (job.after, job.upto))
-        .collect();
-    assert_eq!(stretches, [(Lsn(7), Lsn(next))]);
-}

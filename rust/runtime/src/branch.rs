@@ -261,7 +261,8 @@ impl Branching<'_> {
                     Known::Links(Vec::new())
                 } else if tail.is_none() && known.is_empty() {
                     Known::Everything(Lsn::NONE)
-                } else if agreed >= at || (scl >= tail && tail <= at && agreed >= tail) {
+                } else if agreed >= at || (backward && scl >= tail && tail <= at && agreed >= tail)
+                {
                     Known::Everything(at.min(agreed))
                 } else if known.contains(&node.id()) && holds(pg, node.id()) {
                     Known::Everything(at)

@@ -157,6 +157,13 @@ impl Shared {
     /// The body of the maintenance thread.
     pub(crate) fn maintain(&self) {
         let now = Instant::now();
+        if self.has_tails()
+            && let Ok(_work) = self.working()
+        {
+            // A tail may have passed over something in the recovery, whose VDL nobody was to believe yet.
+            self.settle_full()
+                .unwrap_or_else(|error| self.maintenance.note(error));
+        }
         let mut turn = Turn {
             floor_moved: now,
             room_seen: now,

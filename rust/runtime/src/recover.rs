@@ -9,7 +9,7 @@ use aurora_control::{Opening, Policy, Seen, opening};
 use aurora_page::Lsn;
 use aurora_proto::{
     Ack, Copy, Inventory, Job, Manifest, Membership, MetaStore, NodeId, NodeInfo, NodeSet, Plan,
-    Recovery, RecoveryError, Refuse, Replacement, Writer, kept_at_cut,
+    Recovery, RecoveryError, Refuse, Replacement, Writer,
 };
 use aurora_redo::History;
 use aurora_store::{Disk, LogEntry, NodeIdentity, NodeStore, StoreError, Ticket};
@@ -412,18 +412,14 @@ fn fence_device(
 ) -> Result<Vec<Inventory>, Error> {
     let mut tickets = Vec::new();
     let mut recalling = Vec::new();
-    let tails = manifest.tails();
-    let kept = |copy: &Copy| kept_at_cut(copy, history, tails);
     for node in nodes {
         let recalled = manifest.recalled(node.id(), node.info.incarnation);
         let fenced = node.with_copies(|copies| {
-            let is_told = |copy: &Copy| copy.agreed(history) < recalled || !kept(copy).is_none();
-            if copies.iter().any(is_told) {
+            if copies.iter().any(|copy| copy.agreed(history) < recalled) {
                 recalling.push(*node);
             }
             let fence = |copy: &mut Copy| {
-                let upto = recalled.max(kept(copy));
-                let fenced = copy.fence_complete(manifest.epoch, history, upto)?;
+                let fenced = copy.fence_complete(manifest.epoch, history, recalled)?;
                 Ok((copy.state().pg, fenced.ticket))
             };
             copies
@@ -457,8 +453,9 @@ fn fence_device(
         epoch: manifest.epoch,
         history: manifest.history.clone(),
     });
+    let tokens = device.append(&entries)?.tokens;
     for node in recalling {
-        // No record says what they have been told that they have, and with the fence in the log the links say less.
+        // No record says what they have been told that they have.
         let (states, unsettled) = node.states();
         match node.store.flush_settled(&states, unsettled) {
             Ok(_) => {}
@@ -471,7 +468,6 @@ fn fence_device(
             }
         }
     }
-    let tokens = device.append(&entries)?.tokens;
     let answers = tokens.into_iter().filter_map(|token| {
         let mut answering = nodes.iter().filter(|node| !node.is_lost());
         let node = answering.find(|node| node.id() == token.node())?;

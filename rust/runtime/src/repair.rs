@@ -192,6 +192,12 @@ impl Shared {
             if repair.job.upto <= job.after {
                 return Outcome::Over;
             }
+            if repair.progress.is_none()
+                && let Err(error) = self.settle_full()
+            {
+                repair.failed(&[], Instant::now());
+                return Outcome::Failed(repair, error);
+            }
         }
         let sources = self.sources(&repair.job);
         if sources.is_empty() && self.is_left_to_tails(&repair.job) {

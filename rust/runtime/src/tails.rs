@@ -88,7 +88,14 @@ impl Shared {
         if self.serve(|engine| Ok(engine.is_loading())).unwrap_or(true) {
             return;
         }
-        for node in tails.iter().filter(|node| node.store.holds_upto(upto)) {
+        tails.retain(|node| node.store.holds_upto(upto));
+        if tails.is_empty() {
+            return;
+        }
+        if let Err(error) = self.settle_full() {
+            return self.maintenance.note(error);
+        }
+        for node in &tails {
             let settled = self.settle_state(node);
             let released = settled.and_then(|()| Ok(node.store.release(upto, &histories)?));
             if let Err(error) = released {
@@ -105,7 +112,7 @@ impl Shared {
             let meta = self.meta.lock();
             (meta.manifest.full(), meta.manifest.full_know())
         };
-        let here = |id: NodeId| self.volume.node(id).filter(|node| node.has_log());
+        let here = |id: NodeId| self.volume.node(id).filter(|node| node.acknowledges());
         let Some(full) = full.iter().map(here).collect::<Option<Vec<_>>>() else {
             return Lsn::NONE;
         };
@@ -118,6 +125,13 @@ impl Shared {
             behind.unwrap_or(Lsn::MAX)
         };
         groups.map(at_all).fold(vdl.min(known), Lsn::min)
+    }
+
+    /// What has to be done before a tail gives anything up: see `proto::tails`.
+    pub(crate) fn settle_full(&self) -> Result<(), Error> {
+        let mut full = self.full();
+        full.retain(|node| node.acknowledges());
+        full.iter().try_for_each(|node| self.settle_state(node))
     }
 
     /// Writes down what a node's copies have by now: no layer is needed any more to find it out.
@@ -157,7 +171,7 @@ mod tests {
     use super::*;
     use crate::recover::hydrate;
     use crate::testing::ids;
-    use crate::{Cluster, OpenOptions};
+    use crate::{Cluster, OpenOptions, Target};
 
     fn tailed() -> Cluster {
         Cluster::open(OpenOptions {
@@ -250,6 +264,43 @@ mod tests {
             next.first().map_or(volume.tail(pg), |next| next.prev),
             after
         );
+    }
+
+    /// Where nothing had been written to a group since the way back, it ended there after the way forward too. Its records above were
+    /// read, but no copy counted them, and one that lacked them passed for complete. Found in review.
+    #[test]
+    fn a_group_that_was_idle_in_between_goes_forward_too() {
+        let cluster = in_two_groups();
+        let (volume, pg) = (&cluster.shared().volume, PgId(1));
+        let full = cluster.shared().full().swap_remove(0);
+        let first = full.store.links(pg, Lsn::NONE).unwrap()[0].lsn;
+        let (last, end) = (volume.tail(pg), volume.vdl());
+        for to in [first.prev(), end] {
+            cluster
+                .backtrack(&Target::Lsn(to), false, &|| false)
+                .unwrap();
+        }
+        assert!(volume.tail(pg) >= last && full.has_upto(pg, last));
+    }
+
+    /// A full copy that missed a backtrack fell back to the record before the cut, by a link that it still held, and tails had given up
+    /// the stretch from there to the cut. Found in review.
+    #[test]
+    fn full_copies_have_written_down_a_vdl_above_what_tails_give_up() {
+        let cluster = in_two_groups();
+        let (shared, pg) = (cluster.shared(), PgId(0));
+        let _work = shared.working().unwrap();
+        let tail = shared.tails().swap_remove(0);
+        // As where it has a log of its own.
+        let (states, unsettled) = tail.states();
+        tail.store.flush_settled(&states, unsettled).unwrap();
+        shared.release_tails();
+        let released = tail.store.released(pg);
+        assert!(!released.is_none());
+        for full in shared.full() {
+            let written = &full.store.states()[0];
+            assert!(written.scl.min(written.vdl_hint) >= released, "{written:?}");
+        }
     }
 
     /// Only its memory knew that there is nothing in a stretch. After a crash it had a gap before the next record, which linked to the

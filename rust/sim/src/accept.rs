@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use aurora_page::{Lsn, VolumeId};
-use aurora_proto::{Ack, Copy, NodeId, NodeSet, Refuse, gossip, kept_at_cut};
+use aurora_proto::{Ack, Copy, NodeId, NodeSet, Refuse, gossip};
 use aurora_redo::{History, PgBatch, PgId};
 use aurora_store::{LogEntry, PersistedToken, Ticket};
 
@@ -207,10 +207,8 @@ impl Machine {
         outs: &mut Vec<Out>,
     ) {
         let forgetful = self.config.has(Planted::FenceNotPersisted);
-        let tails = self.tails;
         let copy = self.copy(id, pg);
         let (before, recalls) = (copy.scl(), copy.agreed(history) < recalled);
-        let recalled = recalled.max(kept_at_cut(copy, history, tails));
         match copy.fence_complete(epoch, history, recalled) {
             Ok(promise) => {
                 let scl = copy.scl();
@@ -271,12 +269,10 @@ impl Machine {
             history
         };
         let known = self.nodes.get(&id).map_or(0, |node| node.installed);
-        let tails = self.tails;
         for pg in pgs {
             let copy = self.copy(id, *pg);
-            let (before, kept) = (copy.scl(), kept_at_cut(copy, &history, tails));
-            let is_told = copy.agreed(&history) < recalled || !kept.is_none();
-            let (recalls, recalled) = (copy.state().epoch < epoch && is_told, recalled.max(kept));
+            let before = copy.scl();
+            let recalls = copy.state().epoch < epoch && copy.agreed(&history) < recalled;
             if recalls && copy.fence_complete(epoch, &history, recalled).is_err() {
                 return;
             }

@@ -56,7 +56,17 @@ impl World {
             return;
         };
         let histories: Vec<_> = latest.histories().cloned().map(Arc::new).collect();
-        for tail in self.tails.intersection(self.machines[machine].ids) {
+        let here = self.tails.intersection(self.machines[machine].ids);
+        let holds = |id| {
+            let store = self
+                .present(id, &latest)
+                .and_then(|node| node.store.as_ref());
+            store.is_some_and(|store| store.holds_upto(upto))
+        };
+        if !here.iter().any(holds) || !self.settle_full(&latest, vdl) {
+            return;
+        }
+        for tail in here {
             match self.machines[machine].release(tail, latest.epoch, (vdl, upto), &histories) {
                 Ok(0) => {}
                 Ok(bytes) => {
@@ -71,6 +81,26 @@ impl World {
                 }
             }
         }
+    }
+
+    /// Full copies hear of the VDL and write it down, before a tail gives anything up; whether all that are there have.
+    pub(crate) fn settle_full(&mut self, latest: &Manifest, vdl: Lsn) -> bool {
+        latest.full().iter().all(|id| {
+            let Some(&home) = self
+                .home
+                .get(&id)
+                .filter(|_| self.present(id, latest).is_some())
+            else {
+                return true;
+            };
+            match self.machines[home].alive(id).map(|node| settle(node, vdl)) {
+                Some(Err(error)) if !error.other_copy_may_have_it() => {
+                    self.route(home, None, vec![Out::Failed(error.to_string())]);
+                    false
+                }
+                settled => settled.is_some_and(|settled| settled.is_ok()),
+            }
+        })
     }
 
     /// While a load is under way, a blob that is given up may be one to which more references come.
@@ -149,6 +179,9 @@ impl World {
                 self.note(format_args!(
                     "{tail} need not have {pg} from {after} to {upto}"
                 ));
+                if !self.settle_full(&latest, vdl) {
+                    return;
+                }
                 if let Err(error) =
                     self.machines[machine].pass(tail, writer, (pg, after, upto), (last, vdl))
                 {
@@ -384,15 +417,18 @@ impl Machine {
         if !holds {
             return Ok(0);
         }
-        node.copies.values_mut().for_each(|copy| copy.hear_vdl(vdl));
-        // Nothing at or below it is in a layer and needed to start again.
-        let unsettled = node.copies.values().filter_map(Copy::unsettled).min();
-        let quiet = unsettled.map_or(vdl, |lsn| lsn.prev().min(vdl));
-        let states = node.states();
-        let Some(store) = &node.store else {
-            return Ok(0);
-        };
-        store.write_states(&states, quiet)?;
-        store.release(upto, histories)
+        settle(node, vdl)?;
+        let store = node.store.as_ref();
+        store.map_or(Ok(0), |store| store.release(upto, histories))
     }
+}
+
+/// Writes down what a node's copies have by now.
+fn settle(node: &mut Node, vdl: Lsn) -> Result<(), StoreError> {
+    node.copies.values_mut().for_each(|copy| copy.hear_vdl(vdl));
+    // Nothing at or below it is in a layer and needed to start again.
+    let unsettled = node.copies.values().filter_map(Copy::unsettled).min();
+    let quiet = unsettled.map_or(vdl, |lsn| lsn.prev().min(vdl));
+    let store = node.store.as_ref();
+    store.map_or(Ok(()), |store| store.write_states(&node.states(), quiet))
 }

@@ -109,6 +109,9 @@ impl World {
         let writing = self.instances[&writer].written()?.writer();
         let (vdl, last) = (writing.vdl(), self.last_record(&writing, pg, upto));
         drop(writing);
+        if !self.settle_full(&self.meta.latest(), vdl) {
+            return None;
+        }
         self.note(format_args!(
             "{tail} need not have {pg} from {after} to {upto}"
         ));
