@@ -129,3 +129,21 @@ def test_endpoints_are_a_mapping(db: au.Cluster) -> None:
     assert db.endpoints.get("reports") is None
     with pytest.raises(ex.UnknownEndpoint, match=r"^endpoint 'reports'"):
         db.endpoints["reports"]
+
+
+def test_every_wait_for_a_replica_takes_a_timeout(db: au.Cluster) -> None:
+    """Only a view did: the others waited for as long as the replica stood still."""
+    readings = db.create_table("readings", Reading)
+    db.add_replica("slow")
+    db._instance("slow")._pause(True)
+    with db.transaction() as tx:
+        tx.insert(readings, Reading(1, 1))
+    with pytest.raises(ex.ReplicaLag):
+        db.reader.get(readings, 1, after=tx.committed, timeout=0.01)
+    with pytest.raises(ex.ReplicaLag):
+        db.reader.get_many(readings, [1], after=tx.committed, timeout=0.01)
+    session = db.endpoints.create("session", static=[db.instances[0]], kind="ANY")
+    assert session.get(readings, 1) == Reading(1, 1)
+    db.endpoints.create("session", static=["slow"], exist_ok=True)
+    with pytest.raises(ex.ReplicaLag), session.transaction(timeout=0.01):
+        pass

@@ -76,6 +76,7 @@ def test_failover(tmp_path: Path) -> None:
     assert "every acknowledged commit is there, exactly once" in out
     assert "was silent for" in out
     assert "lost az3/node5, az3/node6" in out
+    assert (tmp_path / "failover.png").read_bytes().startswith(b"\x89PNG")
 
 
 @pytest.mark.parametrize("path", [(), ("accounts",)])

@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import asyncio
 import datetime as dt
+import re
 import threading
 import time
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 import pytest
@@ -65,7 +67,9 @@ def test_a_crash_is_found_and_work_goes_on(db: au.Cluster, counters: au.Table[Co
     put(db, counters, 1, 2)  # Waits for the new writer.
     assert db.instances[0] != "instance-1"
     event = next(event for event in db.events() if event.what == "failover")
-    assert "instance-1 was silent for" in str(event.detail)
+    silent_ms = re.search(r"instance-1 was silent for (\d+) ms", str(event.detail))
+    assert silent_ms is not None
+    assert (event.took_s or 0) * 1000 >= int(silent_ms[1]), "nobody could write during the detection either"
     # The crashed one is made anew and follows.
     commit = put(db, counters, 1, 3)
     deadline = time.monotonic() + 10
@@ -82,6 +86,20 @@ def test_without_a_replica_the_writer_is_made_anew() -> None:
         put(db, counters, 1, 2)
         assert db.get(counters, 1) == Counter(1, 2)
         assert db.instances == ("instance-1",)
+
+
+def test_a_planned_failover_without_a_replica_ends_no_transaction() -> None:
+    """It went the way of a forced one: the new writer did not know what had changed, and said SnapshotTooOld."""
+    with au.open(memory=True) as db:
+        counters = db.create_table("counters", Counter)
+        put(db, counters, 1, 1)
+        put(db, counters, 2, 1)
+        with ThreadPoolExecutor(1) as other, db.transaction() as tx:
+            assert tx.get(counters, 1) == Counter(1, 1)
+            other.submit(put, db, counters, 2, 2).result()
+            assert other.submit(db.failover).result().target == "instance-1"
+            tx.update(counters, 1, value=5)
+        assert db.get_many(counters, [1, 2]) == [Counter(1, 5), Counter(2, 2)]
 
 
 def test_the_policy_chooses_within_a_tenth_of_a_second(db: au.Cluster, counters: au.Table[Counter]) -> None:
@@ -102,7 +120,9 @@ def test_the_policy_chooses_within_a_tenth_of_a_second(db: au.Cluster, counters:
     release.set()
     db.set_choose(lambda _candidates: "nobody")
     assert db.failover().target in {"instance-2", "instance-3"}
-    assert any(event.what == "policy ignored" for event in db.events())
+    late, wrong = [str(event.detail) for event in db.events() if event.what == "policy ignored"][-2:]
+    assert "no answer within 100ms" in late
+    assert "no candidate" in wrong
     db.set_choose(None)
     put(db, counters, 1, 1)
 

@@ -201,6 +201,11 @@ def test_a_page_that_rots_is_read_elsewhere_and_mended(db: au.Cluster, counters:
         assert [row.value for row in view.range(counters)] == list(range(2_000))
     eventually(lambda: caught_up(db))
     assert [event.who for event in db.events() if event.what == "page corrupted"] == ["az1-a", "az2-b", "az3-a"]
+    # It was mended without a word: nobody learnt that a disk rots.
+    nodes = ["az1/node1", "az2/node4", "az3/node5"]
+    for what in ("damage found", "damage mended"):
+        eventually(lambda what=what: sorted(event.who for event in db.events() if event.what == what) == nodes)
+    assert db.status().background.mended_parts >= len(nodes)
 
 
 # ------------------------------------------------------------------------------------------- the writer

@@ -60,6 +60,13 @@ def test_commits_reads_writes_and_history_are_counted() -> None:
         assert db.parallel_query_counters().items() <= after.items()
 
 
+def test_a_zone_that_cannot_be_reached_shows() -> None:
+    """Only nodes that were lost or silent were counted."""
+    with au.open(memory=True) as db, db.faults.az_down("az3"):
+        nodes = next(metric for metric in db.metrics() if metric.name == "aurora_engine_nodes")
+        assert nodes.values == {"healthy": 4, "unreachable": 2, "repairing": 0, "lost": 0, "silent": 0}
+
+
 def test_the_bytes_left_heed_the_limit_of_the_volume() -> None:
     """They were counted from 128 TiB, also where the volume was about to be full."""
     with au.open(memory=True, segment_bytes=16 << 20, volume_bytes_max=70 << 20) as db:

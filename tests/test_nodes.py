@@ -114,6 +114,7 @@ def test_nodes_come_and_go_while_a_thread_commits(cluster_dir: Path, tmp_path: P
             db.drain_node("az2/node4")
             drained = ["az1/node1", "az2/node4"]
             assert eventually(lambda: drained == sorted(e.who for e in db.events() if e.what == "node drained"))
+            assert set(drained) <= {event.who for event in db.events() if event.what == "copy moved"}
             for node in drained:
                 db.remove_node(node)
                 assert not any((cluster_dir / node).iterdir())

@@ -1,8 +1,7 @@
-"""Commits/s with one availability zone's directories gone, beside a healthy cluster in the same run."""
+"""Commits/s with one availability zone down, beside a healthy cluster in the same run."""
 
 from __future__ import annotations
 
-import shutil
 from functools import partial
 from typing import TYPE_CHECKING
 
@@ -19,15 +18,18 @@ THREADS = 16
 
 
 def run(context: Context) -> Iterator[Row]:
-    """Remove az3 under a running cluster, and compare it with one that has all its directories."""
+    """Take az3 down under a running cluster. Were its directories removed, they would be back within seconds."""
     healthy, wounded = Ours(context.folder / "healthy"), Ours(context.folder / "wounded")
     try:
-        shutil.rmtree(context.folder / "wounded" / "az3")
+        wounded.db.faults.az_down("az3")
         slots = {
             name: partial(run_threads, [ours.committer(i, THREADS) for i in range(THREADS)], context.seconds)
             for name, ours in (("healthy", healthy), ("wounded", wounded))
         }
         results = interleave(slots, 2 * context.rounds)
+        down = [node.az for node in wounded.db.status().nodes if node.state != "healthy"]
+        if down != ["az3", "az3"]:
+            raise AssertionError(f"expected az3 down to the end, got {wounded.db.status()}")
     finally:
         healthy.close()
         wounded.close()

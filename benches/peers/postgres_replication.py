@@ -12,7 +12,6 @@ All servers are private and lie on one disk, as our six nodes do.
 from __future__ import annotations
 
 import argparse
-import asyncio
 import contextlib
 import tempfile
 import threading
@@ -23,13 +22,13 @@ from typing import TYPE_CHECKING, Any
 
 import aurora_engine as au
 from benches.groups.failover import DETECTION, Cell, _crash_gap_ms
-from benches.groups.replica_lag import ROWS, _commits
+from benches.groups.replica_lag import ROWS
 from benches.measure import median
 from benches.peers.sysbench import Missing, Postgres, program
 
 if TYPE_CHECKING:
     import subprocess
-    from collections.abc import Sequence
+    from collections.abc import Callable, Sequence
 
 STANDBYS = 5
 QUORUM = 3
@@ -39,6 +38,40 @@ SETTLE_S = 0.5
 SAMPLE_S = 0.01
 LIMIT_S = 180.0
 MS = 1e3
+
+
+def lag_of(
+    put: Callable[[int, int, int], None], shown: Callable[[], int], rate: int, seconds: float
+) -> tuple[float, float, float]:
+    """Return median and p99 in ms from a commit's begin until a client reads it at a replica, and the rate reached.
+
+    `put(client, row, value)` commits; `shown()` reads row 0 at the replica. Other clients commit at `rate` meanwhile.
+    """
+    stop, counts, begin = threading.Event(), [0] * THREADS, time.perf_counter()
+
+    def pace(client: int) -> None:
+        while not stop.wait(max(0.0, begin + counts[client] * THREADS / rate - time.perf_counter())):
+            counts[client] += 1
+            put(client, 1 + (counts[client] * THREADS + client) % (ROWS - 1), counts[client])
+
+    threads = [threading.Thread(target=pace, args=(client,)) for client in range(THREADS)]
+    for thread in threads:
+        thread.start()
+    lags = list[float]()
+    try:
+        while (before := time.perf_counter()) - begin < seconds:
+            put(THREADS, 0, len(lags) + 1)
+            while shown() <= len(lags):
+                pass
+            lags.append((time.perf_counter() - before) * MS)
+            time.sleep(SAMPLE_S)
+        reached = sum(counts) / (time.perf_counter() - begin)
+    finally:
+        stop.set()
+        for thread in threads:
+            thread.join()
+    lags.sort()
+    return median(lags), lags[len(lags) * 99 // 100], reached
 
 
 class Replicated(Postgres):
@@ -125,38 +158,20 @@ class Replicated(Postgres):
         connection.execute("SELECT pg_reload_conf()")
 
     def lag(self, rate: int, seconds: float) -> tuple[float, float, float]:
-        """Return median and p99 in ms from a commit's begin to its row at a standby, and the rate reached."""
-        stop, counts = threading.Event(), [0] * THREADS
-        threads = [threading.Thread(target=self._pace, args=(n, rate, stop, counts)) for n in range(THREADS)]
-        begin, shown = time.perf_counter(), list[float]()
-        for thread in threads:
-            thread.start()
-        writer, reader, n = self.connect(), self.at("s1"), 0
-        while time.perf_counter() - begin < seconds:
-            n += 1
-            before = time.perf_counter()
-            writer.execute("UPDATE cells SET value = %s WHERE id = 0", (n,))
-            while reader.execute("SELECT value FROM cells WHERE id = 0").fetchone()[0] < n:
-                pass
-            shown.append((time.perf_counter() - before) * MS)
-            time.sleep(SAMPLE_S)
-        reached = sum(counts) / (time.perf_counter() - begin)
-        stop.set()
-        for thread in threads:
-            thread.join()
-        shown.sort()
-        return median(shown), shown[len(shown) * 99 // 100], reached
+        """See `lag_of`; the row is looked for at the first standby."""
+        writers, reader = [self.connect() for _ in range(THREADS + 1)], self.at("s1")
 
-    def _pace(self, thread: int, rate: int, stop: threading.Event, counts: list[int]) -> None:
-        connection, begin = self.connect(), time.perf_counter()
-        while not stop.is_set():
-            counts[thread] += 1
-            row = 1 + (counts[thread] * THREADS + thread) % (ROWS - 1)
-            connection.execute("UPDATE cells SET value = value + 1 WHERE id = %s", (row,))
-            ahead = begin + counts[thread] * THREADS / rate - time.perf_counter()
-            if ahead > 0:
-                time.sleep(ahead)
-        connection.close()
+        def put(client: int, row: int, value: int) -> None:
+            writers[client].execute("UPDATE cells SET value = %s WHERE id = %s", (value, row))
+
+        def shown() -> int:
+            return int(reader.execute("SELECT value FROM cells WHERE id = 0").fetchone()[0])
+
+        try:
+            return lag_of(put, shown, rate, seconds)
+        finally:
+            for connection in (*writers, reader):
+                connection.close()
 
     def gap(self) -> float:
         """Kill the primary under load and promote a standby; return the longest gap between two commits in ms."""
@@ -223,15 +238,23 @@ class Replicated(Postgres):
 
 
 def ours(folder: Path, rate: int, seconds: float, rounds: int) -> tuple[tuple[float, float, float], list[float]]:
-    """Measure the same of ours with five replicas: lag as `status()` says it, and gaps when the writer crashes."""
+    """Measure the same of ours with five replicas: lag, and gaps when the writer crashes."""
     with au.open(folder, replicas=STANDBYS, detection=DETECTION) as db:
         table = db.create_table("cells", Cell)
         db.load(table, (Cell(n, 0) for n in range(ROWS)), show_progress=False)
         for name in db.instances[1:]:
             db.instance(name).get_many(table, range(ROWS), after=db.vdl)
-        reached = asyncio.run(_commits(db, table, rate, seconds))
-        status = db.status().instances[1:]
-        lag = max(s.shown_ms_p50 for s in status), max(s.shown_ms_p99 for s in status), reached
+        replica = db.instance(db.instances[1])
+
+        def put(_client: int, row: int, value: int) -> None:
+            with db.transaction(isolation="read committed") as tx:
+                tx.update(table, row, value=value)
+
+        def shown() -> int:
+            cell = replica.get(table, 0)
+            return 0 if cell is None else cell.value
+
+        lag = lag_of(put, shown, rate, seconds)
         gaps = [_crash_gap_ms(db, table) for _ in range(rounds)]
         return lag, gaps
 

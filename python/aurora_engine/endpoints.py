@@ -4,7 +4,7 @@
 Endpoint           Who answers
 =================  ==========================================================================================
 the cluster itself the writer, whoever that is: ``db.transaction()``, ``db.run()``, ``db.get()``
-``db.reader``      the replica with the fewest connections that keeps up; the writer where there is no replica
+``db.reader``      the replica with the fewest connections that keeps up, or the least behind; else the writer
 ``db.instance(n)`` that instance, whatever its role
 custom             those of a list, or all but those of a list: ``db.endpoints.create(...)``, at most 5
 =================  ==========================================================================================
@@ -123,39 +123,55 @@ class Endpoint:
         seen = min(self._seen, self._cluster.vdl)  # What a backtrack has taken back, nobody will show again.
         return seen if instance.lsn < seen else 0
 
-    def _caught_up(self) -> _engine.Instance:
+    def _caught_up(self, timeout: float | None) -> _engine.Instance:
         """An instance that shows all that this session has seen."""
         while True:
             instance = self.pick()
             owed = self._owed(instance)
             if not owed:
                 return instance
-            with suppress(InstanceGone), instance.view(after=owed):
+            with suppress(InstanceGone), instance.view(after=owed, timeout_s=timeout):
                 return instance
 
-    def get(self, table: _engine.Table[R], key: Any, *, after: _engine.Commit | int | None = None) -> R | None:
-        """The row of a key, or ``None``."""
-        with self.view(after=after) as view:
+    def get(
+        self,
+        table: _engine.Table[R],
+        key: Any,
+        *,
+        after: _engine.Commit | int | None = None,
+        timeout: float | None = None,
+    ) -> R | None:
+        """The row of a key, or ``None``. ``after``, ``timeout`` and what is raised are as of :meth:`view`."""
+        with self.view(after=after, timeout=timeout) as view:
             return view.get(table, key)
 
     def get_many(
-        self, table: _engine.Table[R], keys: Iterable[Any], *, after: _engine.Commit | int | None = None
+        self,
+        table: _engine.Table[R],
+        keys: Iterable[Any],
+        *,
+        after: _engine.Commit | int | None = None,
+        timeout: float | None = None,
     ) -> list[R | None]:
-        """The rows of many keys, all of one moment."""
-        with self.view(after=after) as view:
+        """The rows of many keys, all of one moment; the rest is as of :meth:`get`."""
+        with self.view(after=after, timeout=timeout) as view:
             return view.get_many(table, keys)
 
     @contextmanager
-    def transaction(self, *, read_only: bool = True, token: str | None = None) -> Iterator[_engine.Transaction]:
+    def transaction(
+        self, *, read_only: bool = True, token: str | None = None, timeout: float | None = None
+    ) -> Iterator[_engine.Transaction]:
         """A transaction at one of the instances, for a ``with`` statement. A replica takes only ``read_only`` ones.
 
-        Entering it waits until the instance shows what this session has seen or written.
+        Entering it waits until the instance shows what this session has seen or written, for ``timeout`` seconds
+        at the most.
 
         Raises:
+            ReplicaLag: the instance does not show that in time.
             ReadOnlyInstance: at a replica, when it writes or is entered with ``read_only=False``; it names the writer.
         """
         # The writer has everything, and a replica need not catch up in order to refuse.
-        instance = self._caught_up() if read_only else self.pick()
+        instance = self._caught_up(timeout) if read_only else self.pick()
         transaction = instance.transaction(read_only=read_only, token=token)
         transaction.set_parallel_query(self._parallel_query)
         try:

@@ -23,6 +23,7 @@ if TYPE_CHECKING:
 INSTANCE = "DBInstanceIdentifier"
 """The label that names an instance."""
 _MINUTE_S = 60
+_NODE_STATES = ("healthy", "repairing", "lost", "silent", "unreachable")
 _PQ_GAUGES = ("Aurora_pq_request_in_progress", "Aurora_pq_scan_cache_bytes")
 
 
@@ -47,6 +48,7 @@ def metrics_of(cluster: Cluster) -> list[Metric]:
     status, events = cluster.status(), Counter(event.what for event in cluster.events())
     replicas = [instance for instance in status.instances if instance.role == "replica"]
     lags = {instance.name: instance.lag_ms for instance in replicas}
+    states = {state: float(sum(node.state == state for node in status.nodes)) for state in _NODE_STATES}
     left = max(0, status.volume_bytes_max - status.volume_bytes)
 
     def one(name: str, text: str, value: float, *, total: bool = False) -> Metric:
@@ -85,11 +87,16 @@ def metrics_of(cluster: Cluster) -> list[Metric]:
             "aurora_engine_repaired_records", "Records given to copies that lacked them",
             float(status.background.repaired_records), total=True,
         ),
+        one(
+            "aurora_engine_mended_parts", "Parts of layers, pages and blobs that were damaged, and came from a peer",
+            float(status.background.mended_parts), total=True,
+        ),
+        Metric("aurora_engine_nodes", "Storage nodes in each state", "state", states),
         one("aurora_engine_repairs_pending", "Copies to be filled yet", float(status.background.repairs_pending)),
         one("aurora_engine_moves_pending", "Copies to go to another node yet", float(status.background.moves_pending)),
         one(
             "aurora_engine_nodes_silent", "Storage nodes whose disks do not answer",
-            float(sum(node.state == "silent" for node in status.nodes)),
+            states["silent"],
         ),
         *(one(*figure) for figure in (*_rates(cluster), *_backtrack_window(cluster))),
         *(

@@ -16,7 +16,7 @@ from aurora_engine.instances import instance
 from aurora_engine.options import MIB, REPLICAS_MAX, TIB, check_flag, check_size, refused
 
 DETECTION = dt.timedelta(seconds=1)
-"""A writer that is silent for so long is taken for dead."""
+"""A writer that has crashed is waited for so long."""
 DETECTION_MIN = dt.timedelta(milliseconds=10)
 """A shorter silence happens to the living."""
 
@@ -86,7 +86,7 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
             and ``db.t2`` and ``db.t3`` run no parallel query.
         replicas: How many replicas there are at least, up to 15. Those that the cluster lacks are added for as long as
             it is open; one that stays is made by ``Cluster.add_replica``.
-        detection: A writer that is silent for so long is taken for dead, and a replica takes its place.
+        detection: So long after the writer has crashed, a replica takes its place.
         conflict_bytes: Budget for remembering which keys were changed since the oldest transaction began; over it, old
             transactions that write get ``SnapshotTooOld``.
         volume_bytes_max: The volume is not to become larger than this, nor than 128 TiB: writes that need more raise

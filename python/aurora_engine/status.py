@@ -133,6 +133,8 @@ class BackgroundStatus:
     """Bytes read by scrub."""
     repaired_records: int
     """Records given to copies that lacked them."""
+    mended_parts: int
+    """Parts of layers, pages and blobs that were damaged, and have come from a peer."""
     budget_bytes_per_s: int
     """What compaction and scrub may move a second, over all nodes: ``background_bytes_per_s``."""
     repair_bytes_per_s: int

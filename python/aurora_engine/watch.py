@@ -109,7 +109,7 @@ def _background(view: dict[str, Any], before: dict[str, Any] | None, since_s: fl
     text = (
         f"background: {', '.join(rates)} of {size(now['budget_bytes_per_s'])}/s;"
         f" {now['repairs_pending']:,} repairs to be done at {size(now['repair_bytes_per_s'])}/s,"
-        f" {now['repaired_records']:,} records mended"
+        f" {now['repaired_records']:,} records caught up, {now.get('mended_parts', 0):,} damaged parts mended"
     )
     return Text.assemble(text, ("" if now["last_error"] is None else f"\nlast error: {now['last_error']}", "red"))
 

@@ -17,6 +17,8 @@ use crate::eventfile::EventFile;
 
 /// Events that are kept; the oldest go first.
 pub(crate) const EVENTS_MAX: usize = 1000;
+/// See [`Events::note_rarely`].
+const RARELY_US: i64 = 60_000_000;
 
 /// One thing that happened.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -96,6 +98,19 @@ impl Events {
             took,
         });
         kept.unwritten = (kept.unwritten + 1).min(EVENTS_MAX);
+    }
+
+    /// The same of what may happen a thousand times in a row, which would leave no other event: once a minute for each who.
+    pub(crate) fn note_rarely(&self, what: &'static str, who: &str, detail: String) {
+        let since_us = wall_us() - RARELY_US;
+        let kept = self.kept.lock();
+        let latest = kept.events.iter().rev();
+        let mut latest = latest.take_while(|event| event.time_us > since_us);
+        let is_noted = latest.any(|event| event.what == what && event.who == who);
+        drop(kept);
+        if !is_noted {
+            self.note(what, who, Some(detail), None);
+        }
     }
 
     /// Writes down what was not. A disk that refuses keeps nobody from anything: it is tried again with the next event.

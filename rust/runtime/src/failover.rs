@@ -49,6 +49,16 @@ pub struct Failover {
     pub gap: Duration,
 }
 
+/// Why another instance is to write.
+#[derive(Clone, Copy)]
+struct Cause<'a> {
+    text: &'a str,
+    /// Whether the old writer is not asked.
+    forced: bool,
+    /// For how long nobody has been able to write already.
+    silence: Duration,
+}
+
 impl Shared {
     fn candidates(&self) -> Vec<Candidate> {
         let living = self.instances.replicas();
@@ -66,38 +76,37 @@ impl Shared {
     fn chosen(&self) -> Option<String> {
         let candidates = self.candidates();
         let hook = self.instances.choose.lock().clone();
-        let answer = hook.and_then(|hook| ask(hook, candidates.clone()));
-        match answer {
-            Some(name) if candidates.iter().any(|c| c.name == name) => Some(name),
-            Some(name) => {
-                let detail = format!("choose() named {name:?}, which is no candidate");
-                let events = &self.instances.events;
-                events.note("policy ignored", &name, Some(detail), None);
-                choose(&candidates).map(|c| c.name.clone())
-            }
-            None => choose(&candidates).map(|c| c.name.clone()),
+        let ignored = |who: &str, why: String| {
+            let events = &self.instances.events;
+            events.note("policy ignored", who, Some(format!("choose() {why}")), None);
+        };
+        match hook.map_or(Some(None), |hook| ask(hook, candidates.clone())) {
+            Some(Some(name)) if candidates.iter().any(|c| c.name == name) => return Some(name),
+            Some(Some(name)) => ignored(&name, format!("named {name:?}, which is no candidate")),
+            Some(None) => {}
+            None => ignored("cluster", format!("gave no answer within {CHOOSE_MAX:?}")),
         }
+        choose(&candidates).map(|c| c.name.clone())
     }
 
     /// Has another instance write. One failover at a time.
     fn failover(
         self: &Arc<Self>,
         to: Option<&str>,
-        forced: bool,
-        cause: &str,
+        cause: Cause<'_>,
         interrupt: &dyn Fn() -> bool,
     ) -> Result<Failover, Error> {
         let old = self.instances.writer();
         loop {
             let changing = self.changing(interrupt)?;
-            match self.change_writer(to, forced, cause, interrupt) {
+            match self.change_writer(to, cause, interrupt) {
                 // The writer is to crash at a commit that was made: nothing becomes durable before it has, and it cannot meanwhile.
                 Err(Error::Interrupted) if self.volume.is_halted() => {
                     drop(changing);
                     self.wait_crash(&|| interrupt() || self.is_closed())?;
                 }
                 Err(error) => {
-                    let detail = format!("{cause}: {error}");
+                    let detail = format!("{}: {error}", cause.text);
                     let events = &self.instances.events;
                     events.note("failover failed", old.name(), Some(detail), None);
                     return Err(error);
@@ -131,8 +140,7 @@ impl Shared {
     fn change_writer(
         self: &Arc<Self>,
         to: Option<&str>,
-        forced: bool,
-        cause: &str,
+        cause: Cause<'_>,
         interrupt: &dyn Fn() -> bool,
     ) -> Result<Failover, Error> {
         if self.is_closed() {
@@ -145,7 +153,7 @@ impl Shared {
         if let Some(target) = &target {
             check_target(&old, target)?;
         }
-        match (target, forced) {
+        match (target, cause.forced) {
             (Some(target), false) => self.hand_over(&old, target, cause, interrupt),
             (target, _) => self.take_over(&old, target, cause, interrupt),
         }
@@ -167,7 +175,7 @@ impl Shared {
         self: &Arc<Self>,
         old: &Arc<Instance>,
         target: Arc<Instance>,
-        cause: &str,
+        cause: Cause<'_>,
         interrupt: &dyn Fn() -> bool,
     ) -> Result<Failover, Error> {
         // While the old one still writes, so that little is left to be done when nobody does. Of a writer that dies meanwhile
@@ -205,12 +213,12 @@ impl Shared {
         Ok(done)
     }
 
-    /// Forced: the old writer is not asked. Without a target the writer is made anew.
+    /// The old writer does not follow afterwards. Without a target the writer is made anew.
     fn take_over(
         self: &Arc<Self>,
         old: &Arc<Instance>,
         target: Option<Arc<Instance>>,
-        cause: &str,
+        cause: Cause<'_>,
         interrupt: &dyn Fn() -> bool,
     ) -> Result<Failover, Error> {
         let begun = Instant::now();
@@ -221,13 +229,13 @@ impl Shared {
         self.succeed(old, handed, target, (cause, begun), interrupt)
     }
 
-    /// The rest of a forced one: what the old writer would hand over is not trusted. Its time is, as times must rise.
+    /// The rest of that. Of what a writer hands over that was forced or had broken down, only its time is trusted, as times must rise.
     fn succeed(
         self: &Arc<Self>,
         old: &Arc<Instance>,
         handed: HandOver,
         target: Option<Arc<Instance>>,
-        why: (&str, Instant),
+        why: (Cause<'_>, Instant),
         interrupt: &dyn Fn() -> bool,
     ) -> Result<Failover, Error> {
         let settled = self.settle_numbered(interrupt);
@@ -247,7 +255,9 @@ impl Shared {
                 return Err(error);
             }
         };
-        target.promote(None, handed.last_time_us());
+        let (is_trusted, last_time_us) =
+            (!why.0.forced && handed.is_trusted(), handed.last_time_us());
+        target.promote(is_trusted.then_some(handed), last_time_us);
         self.instances.drop_replica(target.id);
         let done = self.crown(old, target, why);
         self.instances.remove(old);
@@ -299,7 +309,7 @@ impl Shared {
         &self,
         old: &Arc<Instance>,
         target: Arc<Instance>,
-        (cause, begun): (&str, Instant),
+        (cause, begun): (Cause<'_>, Instant),
     ) -> Failover {
         for replica in self.instances.replicas() {
             if replica.id != target.id && replica.id != old.id {
@@ -310,9 +320,12 @@ impl Shared {
         let done = Failover {
             from: old.name().to_owned(),
             to: target.name().to_owned(),
-            gap: begun.elapsed(),
+            gap: cause.silence + begun.elapsed(),
         };
-        let detail = format!("{cause}: {} writes in the place of {}", done.to, done.from);
+        let detail = format!(
+            "{}: {} writes in the place of {}",
+            cause.text, done.to, done.from
+        );
         self.roster.set_writer(target.spec());
         self.instances.set_writer(target, |events| {
             events.note("failover", &done.to, Some(detail), Some(done.gap));
@@ -360,10 +373,14 @@ impl Shared {
         }
         let writer = self.instances.writer();
         if let Some(silence_us) = detector.silent(writer.name(), now_us) {
-            let cause = format!("{} was silent for {} ms", writer.name(), silence_us / 1000);
+            let cause = Cause {
+                text: &format!("{} was silent for {} ms", writer.name(), silence_us / 1000),
+                forced: true,
+                silence: Duration::from_micros(silence_us.unsigned_abs()),
+            };
             // Success or not, the next try comes after another detection time.
             detector.forget(writer.name());
-            let _ = self.failover(None, true, &cause, &|| self.is_closed());
+            let _ = self.failover(None, cause, &|| self.is_closed());
         }
         for replica in self.instances.replicas() {
             if detector.silent(replica.name(), now_us).is_some() {
@@ -415,8 +432,8 @@ fn check_target(old: &Instance, target: &Instance) -> Result<(), Error> {
     })
 }
 
-/// Asks the hook in a thread of its own: one that stands still keeps nobody.
-fn ask(hook: Choose, candidates: Vec<Candidate>) -> Option<String> {
+/// Asks the hook in a thread of its own: one that stands still keeps nobody. `None` without an answer in time.
+fn ask(hook: Choose, candidates: Vec<Candidate>) -> Option<Option<String>> {
     let (answer, answered) = sync_channel(1);
     let body = move || {
         let _ = answer.send(hook(&candidates));
@@ -425,7 +442,7 @@ fn ask(hook: Choose, candidates: Vec<Candidate>) -> Option<String> {
         .name("aurora-choose".into())
         .spawn(body)
         .ok()?;
-    answered.recv_timeout(CHOOSE_MAX).ok().flatten()
+    answered.recv_timeout(CHOOSE_MAX).ok()
 }
 
 impl Cluster {
@@ -442,11 +459,13 @@ impl Cluster {
         interrupt: &dyn Fn() -> bool,
     ) -> Result<Failover, Error> {
         self.check_open()?;
-        let cause = if forced { "forced" } else { "planned" };
+        let cause = Cause {
+            text: if forced { "forced" } else { "planned" },
+            forced,
+            silence: Duration::ZERO,
+        };
         // Nobody else changes the instances meanwhile, and a cluster that closes waits for it.
-        ask_beside(interrupt, |ends| {
-            self.shared().failover(to, forced, cause, ends)
-        })
+        ask_beside(interrupt, |ends| self.shared().failover(to, cause, ends))
     }
 
     /// Who is asked which replica becomes the writer; `None` for the built-in rule.

@@ -65,6 +65,7 @@ pub(crate) struct Maintenance {
     compacted_bytes: AtomicU64,
     scrubbed_bytes: AtomicU64,
     repaired_records: AtomicU64,
+    mended_parts: AtomicU64,
     last_error: Mutex<Option<String>>,
 }
 
@@ -78,6 +79,7 @@ impl Maintenance {
             compacted_bytes: AtomicU64::new(0),
             scrubbed_bytes: AtomicU64::new(0),
             repaired_records: AtomicU64::new(0),
+            mended_parts: AtomicU64::new(0),
             last_error: Mutex::new(None),
         }
     }
@@ -122,10 +124,16 @@ impl Maintenance {
             compacted_bytes: get(&self.compacted_bytes),
             scrubbed_bytes: get(&self.scrubbed_bytes),
             repaired_records: get(&self.repaired_records),
+            mended_parts: get(&self.mended_parts),
             repairs_pending: self.jobs.lock().len(),
             last_error: self.last_error.lock().clone(),
             ..BackgroundStatus::default()
         }
+    }
+
+    /// Something that was damaged has come from a peer.
+    pub(crate) fn count_mended(&self) {
+        self.mended_parts.fetch_add(1, Ordering::Relaxed);
     }
 
     pub(crate) fn note(&self, error: impl ToString) {
@@ -483,7 +491,7 @@ impl Shared {
                     turn.scrub_next += 1;
                 }
                 for blob in report.blobs {
-                    self.refetch_blob(node, blob);
+                    self.mend_blob(node, blob);
                 }
             }
             Err(error) => self.maintenance.note(error),

@@ -1,6 +1,7 @@
 //! Damage at a node is mended from its peers; a node that cannot be mended is lost.
 
 use std::collections::BTreeSet;
+use std::fmt::Display;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -55,6 +56,9 @@ impl Shared {
         }
         self.fetcher.put_back_damaged(pages);
         for node in self.living() {
+            if let Some(damage) = node.store.damage().first() {
+                self.tell_damage(&node, &damage.path.display());
+            }
             if self.volume.is_tail(node.id()) {
                 self.mend_tail(&node);
                 continue;
@@ -92,10 +96,28 @@ impl Shared {
         if damage.iter().any(|damage| damage.pages.contains(&page)) {
             return;
         }
-        let refetched = self.fetch_from_peers(&node, &(page..=page), |_| true, &|| false);
-        refetched
-            .map(drop)
-            .unwrap_or_else(|error| self.maintenance.note(error.into_error()));
+        let what = format!("page {page}");
+        self.tell_damage(&node, &what);
+        match self.fetch_from_peers(&node, &(page..=page), |_| true, &|| false) {
+            Ok(_) => self.tell_mended(&node, &what),
+            Err(error) => self.maintenance.note(error.into_error()),
+        }
+    }
+
+    /// A disk that rots is worth knowing of, though its peers make up for it.
+    fn tell_damage(&self, node: &Node, what: &dyn Display) {
+        let events = &self.instances.events;
+        events.note_rarely("damage found", &node.info.path, format!("in {what}"));
+    }
+
+    fn tell_mended(&self, node: &Node, what: &dyn Display) {
+        self.maintenance.count_mended();
+        let events = &self.instances.events;
+        events.note_rarely(
+            "damage mended",
+            &node.info.path,
+            format!("{what}, from a peer"),
+        );
     }
 
     /// Mends a part, or brings some of what it takes: it may be of many pages, and an earlier round may have brought those before `from`.
@@ -117,7 +139,7 @@ impl Shared {
             Err(error) => Err(error),
         };
         let Err(error) = mended else {
-            return;
+            return self.tell_mended(node, &damage.path.display());
         };
         look.left += 1;
         match error {
@@ -167,23 +189,33 @@ impl Shared {
             if let Ok(file) = checked_blob(&peer.store, blob) {
                 let (events, who) = (&self.instances.events, format!("node {}", node.id().0));
                 events.note("backup found damage", &who, Some(first.to_string()), None);
-                self.refetch_blob(node, blob);
+                self.mend_blob(node, blob);
                 return Ok(file);
             }
         }
         Err(first.into())
     }
 
-    /// Brings a blob that scrub found damaged from a peer.
-    pub(crate) fn refetch_blob(&self, node: &Node, blob: BlobId) {
+    /// Brings a blob that was found damaged from a peer.
+    pub(crate) fn mend_blob(&self, node: &Node, blob: BlobId) {
+        let what = format!("blob {blob}");
+        self.tell_damage(node, &what);
+        if self.refetch_blob(node, blob) {
+            self.tell_mended(node, &what);
+        }
+    }
+
+    /// Brings a blob from a peer; whether the node has it now.
+    fn refetch_blob(&self, node: &Node, blob: BlobId) -> bool {
         for peer in self.peers(node) {
             match copy_blob(&peer.store, &node.store, blob, self.volume.epoch()) {
-                Ok(_) => return,
+                Ok(_) => return true,
                 // Another one may have it.
                 Err(Uncopied::Giver(_)) => {}
                 Err(Uncopied::Taker(error)) => self.maintenance.note(error),
             }
         }
+        false
     }
 
     /// Brings the blobs to nodes that lack them, and then has sent again what passed them by.
@@ -193,9 +225,9 @@ impl Shared {
             if lacking.is_empty() {
                 continue;
             }
-            lacking
-                .into_iter()
-                .for_each(|blob| self.refetch_blob(node, blob));
+            for blob in lacking {
+                self.refetch_blob(node, blob);
+            }
             // What could not be brought, it is found to lack again.
             self.faults.look_again();
         }

@@ -72,6 +72,17 @@ impl Shared {
             .filter(|id| holds(manifest, *id) && !holds(&next, *id))
             .collect();
         let displaced = [manifest, &next].map(|manifest| displaced_groups(manifest) > 0);
+        let ends = state.steps.iter().filter(|step| !step.is_begin);
+        let moved = |step: &Step| {
+            let mut moves = manifest.membership(step.pg)?.moves();
+            let (from, to) = moves.find(|(from, _)| *from == step.leaves)?;
+            Some((
+                step.pg,
+                manifest.node(from)?.path.clone(),
+                manifest.node(to)?.path.clone(),
+            ))
+        };
+        let moved: Vec<_> = ends.filter_map(moved).collect();
         state.in_doubt = true;
         let begin = state.steps.iter().filter(|step| step.is_begin);
         let newcomers = begin.map(|step| step.leaves);
@@ -79,6 +90,10 @@ impl Shared {
         self.volume.set_members(&members);
         for step in state.steps.drain(..).filter(|step| !step.is_begin) {
             self.drop_copy(step.pg, step.leaves);
+        }
+        for (pg, from, to) in moved {
+            let events = &self.instances.events;
+            events.note_rarely("copy moved", &from, format!("that of {pg}, to {to}"));
         }
         drained.into_iter().for_each(|id| self.tell_drained(id));
         self.tell_displaced(displaced);

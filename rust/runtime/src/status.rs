@@ -102,6 +102,8 @@ pub struct BackgroundStatus {
     pub scrubbed_bytes: u64,
     /// Records given to copies that lacked them.
     pub repaired_records: u64,
+    /// Parts of layers, pages and blobs that were damaged, and have come from a peer.
+    pub mended_parts: u64,
     /// What compaction and scrub may move a second, over all nodes.
     pub budget_bytes_per_s: u64,
     /// What repairs and moves of copies may.
