@@ -241,6 +241,13 @@ const CORPUS: &[Past] = &[
         story: "a plan was followed after the moves that it had counted on were reverted, and took copies from a zone that was even",
     },
     Past {
+        kind: Kind::MendingTails,
+        seed: 2016,
+        faults: None,
+        end_us: None,
+        story: "the same, where one move was reverted because its newcomer was lost, and that node was made anew at once",
+    },
+    Past {
         kind: Kind::Embedded,
         seed: 1018,
         faults: None,
