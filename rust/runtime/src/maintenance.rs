@@ -236,8 +236,13 @@ impl Shared {
             .unwrap_or_else(|error| self.maintenance.note(error));
         let mute = self.volume.mute();
         if std::mem::replace(&mut turn.mute, mute) != mute {
-            // Other groups may have the fewest copies now.
+            // Other groups may have the fewest copies now, and what a repair has waited for may be back.
             self.queue(Vec::new());
+            self.maintenance
+                .jobs
+                .lock()
+                .iter_mut()
+                .for_each(Repair::wait_no_more);
         }
         let granted = turn.repairs.grant(earned(self.options.repair_bytes_per_s));
         let repair_pace = match turn.is_pressed {

@@ -49,6 +49,11 @@ impl Repair {
         self.back_off.is_ready(now.duration_since(self.made))
     }
 
+    /// It is tried at once, as if it had never failed.
+    pub(crate) fn wait_no_more(&mut self) {
+        self.back_off = BackOff::default();
+    }
+
     /// Whether its next step may go beside those of other copies. One that ends a repair writes the states of all copies of its node,
     /// and one of records its log.
     fn moves_pages(&self, tails: NodeSet) -> bool {
@@ -357,6 +362,8 @@ mod tests {
         assert!(!repair.is_ready(now + BACK_OFF * 7) && repair.is_ready(now + BACK_OFF * 8));
         (0..40).for_each(|_| repair.failed(&[], now));
         assert_eq!(repair.job.from, NodeId(2), "there is no other");
-        assert!(repair.is_ready(now + BACK_OFF_MAX));
+        assert!(repair.is_ready(now + BACK_OFF_MAX) && !repair.is_ready(now));
+        repair.wait_no_more();
+        assert!(repair.is_ready(now));
     }
 }
