@@ -179,6 +179,7 @@ impl World {
                 self.note(format_args!(
                     "{tail} need not have {pg} from {after} to {upto}"
                 ));
+                self.check_passed(pg, last, upto);
                 if !self.settle_full(&latest, vdl) {
                     return;
                 }
@@ -205,6 +206,20 @@ impl World {
         let known = writer.last_upto(pg, upto);
         let known = known.or_else(|| writer.recipients(pg).iter().find_map(named));
         known.unwrap_or(upto)
+    }
+
+    /// What a tail notes as given up is the last record of the stretch. Only an LSN that a branch has left may lie behind that, for the next
+    /// record links to it; or one below the floor, where nothing is cut.
+    pub(crate) fn check_passed(&mut self, pg: PgId, last: Lsn, upto: Lsn) {
+        let (latest, pages) = (self.meta.latest(), self.config.segment_pages);
+        let first = u64::from(pg.0) * pages;
+        let record = self.model.tail(first..first + pages, upto, &latest.history);
+        let stays = last < latest.history.first_new_lsn() || last <= latest.collection_floor;
+        if last < record || (last > record && !stays) {
+            self.fail(format!(
+                "tails: {pg} is given up to {last}, and ends with {record} there"
+            ));
+        }
     }
 
     /// Damage at a tail goes with its layer. One that stays has the tail made anew.

@@ -109,6 +109,7 @@ impl World {
         let writing = self.instances[&writer].written()?.writer();
         let (vdl, last) = (writing.vdl(), self.last_record(&writing, pg, upto));
         drop(writing);
+        self.check_passed(pg, last, upto);
         if !self.settle_full(&self.meta.latest(), vdl) {
             return None;
         }
