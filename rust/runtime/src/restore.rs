@@ -47,7 +47,8 @@ pub(crate) fn restore_copies(
         states.entry(pg).or_insert_with(begun);
     }
     let incarnation = manifest.node(node).map_or(0, |info| info.incarnation);
-    for entry in since(entries, node, incarnation, epoch)
+    let made_under = (installed == 0).then_some(epoch);
+    for entry in since(entries, node, incarnation, made_under)
         .iter()
         .filter(|entry| entry.nodes().contains(node))
     {
@@ -79,12 +80,16 @@ fn in_their_places(states: &[CopyState]) -> Vec<CopyState> {
     places
 }
 
-/// States that were written under an epoch come after its fence, and so does everything that is not in layers. What is before
-/// it in the log is of the copy that was in the place of a node made anew under that epoch, and was lost: its records came with
-/// blobs that are not here. A node that was made anew while the log went on begins at the entry that says so, and one that was lost
-/// ends there.
-fn since(entries: &[LogEntry], node: NodeId, incarnation: u64, epoch: u64) -> &[LogEntry] {
-    let fence = |entry: &LogEntry| matches!(entry, LogEntry::Fence { nodes, epoch: e, .. } if *e == epoch && nodes.contains(node));
+/// The part of the log that is a node's own. What comes before is of the one that was lost in its place: its records came with blobs
+/// that are not here. A node begins at the entry that says so, or at the fence of the recovery under which it was made, and one that
+/// was lost ends where the next begins. Other fences say nothing: states may be written while older records are in the log alone.
+fn since(
+    entries: &[LogEntry],
+    node: NodeId,
+    incarnation: u64,
+    made_under: Option<u64>,
+) -> &[LogEntry] {
+    let fence = |entry: &LogEntry| matches!(entry, LogEntry::Fence { nodes, epoch: e, .. } if Some(*e) == made_under && nodes.contains(node));
     let begins = |entry: &LogEntry| matches!(entry, LogEntry::Anew { node: n, incarnation: i } if (*n, *i) == (node, incarnation));
     let ends = |entry: &LogEntry| matches!(entry, LogEntry::Anew { node: n, incarnation: i } if *n == node && *i > incarnation);
     let begin = entries.iter().rposition(begins);
@@ -261,7 +266,7 @@ mod tests {
             batch(4, 5),
         ];
         let of = |incarnation, epoch| {
-            let part = since(&log, NODE, incarnation, epoch);
+            let part = since(&log, NODE, incarnation, Some(epoch));
             let batches = part.iter().filter_map(|entry| match entry {
                 LogEntry::Batch { batch, .. } => Some(batch.last_lsn().0),
                 _ => None,

@@ -172,6 +172,23 @@ fn tails_and_an_empty_full_copy_say_who_is_missing() {
     check(&Cluster::open(tailed(&dir)).unwrap(), 120, "one is back");
 }
 
+/// A node whose states were written without a flush skipped what the log had of it from before that opening, and said that it had it.
+/// Tails did so whenever they gave something up; it showed when full copies began to.
+#[test]
+fn what_is_in_the_log_alone_outlives_states_that_are_written() {
+    let dir = TempDir::new();
+    filled(&dir).close().unwrap();
+    for opening in ["second", "third"] {
+        let cluster = Cluster::open(tailed(&dir)).unwrap();
+        // Scrub comes after the states are written.
+        eventually("the background has had a look", || {
+            cluster.status().background.scrubbed_bytes > 0
+        });
+        check(&cluster, 120, opening);
+        cluster.close().unwrap();
+    }
+}
+
 /// The only full copy that is left lacks what was committed last: the tails have it, for they give up nothing that one full copy lacks.
 #[test]
 fn a_full_copy_that_was_behind_gets_the_rest_from_tails() {
