@@ -156,9 +156,9 @@ def test_a_transaction_waits_for_what_its_session_has_seen(
     class CatchesUpWhenWaitedFor:
         lsn, transaction = behind.lsn, behind.transaction
 
-        def view(self, *, after: int) -> au.View:
+        def view(self, *, after: int, timeout_s: float | None) -> au.View:
             behind._pause(False)
-            return behind.view(after=after)
+            return behind.view(after=after, timeout_s=timeout_s)
 
     session, picks = db.reader, iter([ahead, CatchesUpWhenWaitedFor()])
     monkeypatch.setattr(type(session), "pick", lambda _: next(picks))
