@@ -24,7 +24,13 @@ const fn known(planted: Planted, kind: Kind, seed: u64, says: &'static str) -> K
 
 /// One world for each mistake, found by `aurora-sim --mutations --planted NAME --kind KIND`. What a seed means changes with whatever
 /// changes a history: then another is looked for, and the checker that finds it is compared with the one that did.
-const KNOWN: [Known; 102] = [
+const KNOWN: [Known; 103] = [
+    known(
+        Planted::GivenUpBetweenRecords,
+        Kind::MendingTails,
+        1,
+        "tails: pg# is given up to #, and ends with # there",
+    ),
     known(
         Planted::FailedRepairForgotten,
         Kind::Managed,
