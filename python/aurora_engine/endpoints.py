@@ -285,8 +285,8 @@ class Endpoints(Mapping[str, Endpoint]):
 
     def _rule(self, name: str) -> Rule:
         if name not in self._rules:
-            there = ", ".join(self._rules) or "none at all"
-            raise UnknownEndpoint(f"endpoint {name!r}: expected one of {there}, got none of this name", endpoint=name)
+            there = f"one of {', '.join(self._rules)}" if self._rules else "one that was created"
+            raise UnknownEndpoint(f"endpoint {name!r}: expected {there}, got none of this name", endpoint=name)
         return self._rules[name]
 
     def _members(self, name: str) -> list[str]:

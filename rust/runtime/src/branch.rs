@@ -368,7 +368,8 @@ fn install(
                 };
                 copy.hear_vdl(at);
                 if let Some(tail) = tails.get_mut(index) {
-                    *tail = (*tail).max(copy.scl());
+                    // A copy ends where the two Histories part, which may be far behind the last LSN of an interval.
+                    *tail = (*tail).max(history.floor(copy.scl()));
                 }
             }
         });
@@ -380,4 +381,38 @@ fn install(
     let mut writer = Writer::new(start);
     first_acks(&mut writer, nodes);
     writer
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::testing::ids;
+    use crate::{Cluster, OpenOptions, Target};
+
+    /// No commit became durable after a backtrack that took back the first one since an opening. Copies that had heard of its VDL ended
+    /// between the two intervals of the History, the next record linked to there, and the others waited for what does not exist.
+    #[test]
+    fn no_record_links_to_between_two_intervals() {
+        let cluster = Cluster::open(OpenOptions::memory()).unwrap();
+        let make_table = |name: &str| {
+            let made = cluster.run(&|| false, |engine| {
+                engine.create_table(name, ids(), false, cluster.now_us())
+            });
+            let lsn = made.unwrap().1.unwrap().lsn;
+            cluster.wait_durable(lsn, &|| false).unwrap();
+            lsn
+        };
+        let before = make_table("before");
+        cluster.crash_writer().unwrap();
+        cluster.failover(None, true, &|| false).unwrap();
+        let (first, shared) = (make_table("first"), cluster.shared());
+        for node in &shared.living()[..3] {
+            node.with_copies(|copies| copies.iter_mut().for_each(|copy| copy.hear_vdl(first)));
+        }
+        cluster
+            .backtrack(&Target::Lsn(before), false, &|| false)
+            .unwrap();
+        assert_eq!(shared.volume.tail(PgId(0)), before);
+        make_table("after");
+    }
 }
