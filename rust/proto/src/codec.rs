@@ -8,7 +8,7 @@
 
 use std::collections::BTreeMap;
 
-use aurora_page::{Lsn, VolumeId};
+use aurora_page::{Lsn, VolumeId, crc32c};
 use aurora_redo::{History, RedoError};
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
@@ -139,8 +139,8 @@ impl Manifest {
         out.extend_from_slice(&MAGIC);
         out.extend_from_slice(&format_of(self).to_le_bytes());
         out.extend_from_slice(&(body.len() as u32).to_le_bytes());
-        out.extend_from_slice(&crc32c::crc32c(&body).to_le_bytes());
-        out.extend_from_slice(&crc32c::crc32c(&out).to_le_bytes());
+        out.extend_from_slice(&crc32c(&body).to_le_bytes());
+        out.extend_from_slice(&crc32c(&out).to_le_bytes());
         out.extend_from_slice(&body);
         out
     }
@@ -205,7 +205,7 @@ fn u32_at(bytes: &[u8], at: usize) -> u32 {
 }
 
 fn check_crc(part: &'static str, expected: u32, bytes: &[u8]) -> Result<(), ManifestError> {
-    let got = crc32c::crc32c(bytes);
+    let got = crc32c(bytes);
     if got == expected {
         Ok(())
     } else {

@@ -4,7 +4,7 @@ use crate::common;
 
 use std::collections::BTreeMap;
 
-use aurora_page::Lsn;
+use aurora_page::{Lsn, crc32c};
 use aurora_proto::*;
 use aurora_redo::PgId;
 use common::*;
@@ -95,7 +95,7 @@ fn bytes_that_are_no_manifest() {
     ));
     let newer = decode(&|b| {
         b[8] = 5;
-        let crc = crc32c::crc32c(&b[..20]).to_le_bytes();
+        let crc = crc32c(&b[..20]).to_le_bytes();
         b[20..24].copy_from_slice(&crc);
     });
     assert_eq!(
