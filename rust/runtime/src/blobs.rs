@@ -1,19 +1,16 @@
 //! Blobs from one node to another, some pages at a time: a blob may have more of them than belong into memory.
 
 use aurora_redo::BlobId;
-use aurora_store::{BlobLayout, NodeStore, StoreError};
+use aurora_store::{BlobLayout, BlobRun, BlobWriter, NodeStore, StoreError};
 
 use crate::courtesy::give_way;
 use crate::pace::Pace;
 use crate::right_of_way::LOG_WRITES;
 
-/// Pages that are laid out and written between two turns of a commit.
-const PAGES_AT_ONCE: usize = 2;
-
 /// What the disk gets at once: a commit that comes meanwhile waits for the whole of it.
-fn step_bytes() -> u64 {
+fn step_bytes() -> usize {
     match Pace::current().step_bytes() {
-        Some(bytes) => bytes as u64,
+        Some(bytes) => bytes,
         None if LOG_WRITES.are_idle() => 4 << 20,
         None => 512 << 10,
     }
@@ -45,27 +42,37 @@ pub(crate) fn copy_blob(
     if to.keeps_blob(blob).map_err(Uncopied::Taker)? {
         return Ok(0);
     }
+    let (mut layout, mut run) = (BlobLayout::default(), BlobRun::default());
+    let read = |first, wanted_bytes, run: &mut BlobRun| {
+        let read = from.read_blob_run(blob, first, wanted_bytes, run);
+        read.map_err(Uncopied::Giver)
+    };
+    let (mut bytes, mut step_left) = (0, step_bytes());
     // Nothing is made where there is nothing to copy.
-    let mut pages = from.blob_part(blob, 0).map_err(Uncopied::Giver)?;
+    read(0, step_left, &mut run)?;
     let mut writer = to.begin_blob(blob).map_err(Uncopied::Taker)?;
-    let (mut layout, mut bytes, mut written_back) = (BlobLayout::default(), 0, 0);
-    while !pages.is_empty() {
-        for some in pages.chunks(PAGES_AT_ONCE) {
-            give_way();
-            writer.write(&layout.add(some)).map_err(Uncopied::Taker)?;
-            bytes += some.iter().map(|page| page.len() as u64).sum::<u64>();
-            if bytes - written_back >= step_bytes() {
-                writer.write_back().map_err(Uncopied::Taker)?;
-                writer.read_back(&layout).map_err(Uncopied::Taker)?;
-                written_back = bytes;
-            }
+    while !run.is_empty() {
+        give_way();
+        writer.append(&mut layout, &run).map_err(Uncopied::Taker)?;
+        let run_bytes: usize = run.pages().map(<[u8]>::len).sum();
+        bytes += run_bytes as u64;
+        step_left = step_left.saturating_sub(run_bytes);
+        if step_left == 0 {
+            end_step(&mut writer, &layout).map_err(Uncopied::Taker)?;
+            step_left = step_bytes();
         }
-        pages = from
-            .blob_part(blob, layout.pages())
-            .map_err(Uncopied::Giver)?;
+        read(layout.pages(), step_left, &mut run)?;
     }
     writer
         .finish_checked(&layout, epoch)
         .map_err(Uncopied::Taker)?;
     Ok(bytes)
+}
+
+fn end_step(writer: &mut BlobWriter, layout: &BlobLayout) -> Result<(), StoreError> {
+    writer.write_back()?;
+    writer.read_back(layout)?;
+    // A node's worth of pages would push what is in use out of the system's cache. So the next step gets the memory of this one.
+    writer.evict(layout);
+    Ok(())
 }

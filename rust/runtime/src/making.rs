@@ -113,7 +113,7 @@ struct MakingFile {
 }
 
 impl DiskFile for MakingFile {
-    forward!(inner: read_exact_at, write_all_at, len, set_len, is_linked, allocate);
+    forward!(inner: read_exact_at, write_all_at, len, set_len, is_linked, allocate, evict);
 
     fn sync_data(&self) -> io::Result<()> {
         if self.due.is_finished() {

@@ -2,6 +2,8 @@
 
 use std::fs::{self, File, OpenOptions};
 use std::io;
+use std::num::NonZero;
+use std::ops::Range;
 use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -10,7 +12,7 @@ use std::time::Instant;
 
 use aurora_store::{Disk, DiskFile, OpenMode};
 use parking_lot::Mutex;
-use rustix::fs::{AtFlags, StatxFlags, statx};
+use rustix::fs::{Advice, AtFlags, StatxFlags, fadvise, statx};
 
 use crate::courtesy::give_way;
 use crate::direct::Direct;
@@ -156,6 +158,14 @@ impl DiskFile for OsFile {
         Ok(())
     }
 
+    fn evict(&self, bytes: Range<u64>) {
+        // No length would mean all that follows.
+        if let Some(len) = NonZero::new(bytes.end.saturating_sub(bytes.start)) {
+            // Advice that is refused costs memory only.
+            let _ = fadvise(&self.file, bytes.start, Some(len), Advice::DontNeed);
+        }
+    }
+
     fn write_durable_at(&self, buf: &[u8], offset: u64) -> io::Result<()> {
         LOG_WRITES.run(|| {
             if self.direct.write(&self.file, buf, offset)? {
@@ -219,6 +229,21 @@ mod tests {
         file.sync_data().unwrap();
         assert!(file.way.lock().is_none(), "a descriptor for each layer");
         let written = [[0; 5_000], [1; 5_000], [2; 5_000]].concat();
+        assert!(fs::read(dir.join("file")).unwrap() == written);
+        fs::remove_dir_all(dir).unwrap();
+    }
+
+    #[test]
+    fn what_is_evicted_is_still_there_and_can_be_written_to() {
+        let (dir, file) = created("evicted");
+        let mut written = vec![7; 50_000];
+        file.write_all_at(&written, 0).unwrap();
+        file.write_back().unwrap();
+        file.evict(64..49_999);
+        file.write_all_at(&[8; 100], 20_000).unwrap();
+        // Also what the disk has not got yet.
+        file.evict(0..50_000);
+        written[20_000..20_100].fill(8);
         assert!(fs::read(dir.join("file")).unwrap() == written);
         fs::remove_dir_all(dir).unwrap();
     }

@@ -209,6 +209,14 @@ impl DiskFile for WatchedFile {
         self.call(&[], |file, _| file.write_back())
     }
 
+    fn evict(&self, bytes: Range<u64>) {
+        // A disk that hangs says so at the next call.
+        let _ = self.call(&[], move |file, _| {
+            file.evict(bytes);
+            Ok(())
+        });
+    }
+
     fn write_durable_at(&self, buf: &[u8], offset: u64) -> io::Result<()> {
         self.call(buf, move |file, buf| file.write_durable_at(buf, offset))
     }

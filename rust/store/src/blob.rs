@@ -13,11 +13,9 @@ use bytes::Bytes;
 use parking_lot::{Mutex, RwLock};
 
 use crate::blobfile::Blob;
+use crate::blobrun::BlobRun;
 use crate::disk::{Disk, OpenMode};
 use crate::error::StoreError;
-
-/// Pages that are read together for another copy: so few stay in the processor's cache, and their memory is used again for the next.
-const READ_PAGES: u32 = 8;
 
 const NAME: &str = "blob-";
 const TEMP: &str = "new-";
@@ -326,11 +324,16 @@ impl Blobs {
         })
     }
 
-    /// Some pages of a blob, from one on; none behind the last.
-    pub(crate) fn part(&self, id: BlobId, first: u32) -> Result<Vec<Bytes>, StoreError> {
+    /// See [`BlobRun::read`].
+    pub(crate) fn read_run(
+        &self,
+        id: BlobId,
+        first: u32,
+        wanted_bytes: usize,
+        run: &mut BlobRun,
+    ) -> Result<(), StoreError> {
         let blob = self.get(id)?;
-        let pages = first..blob.head.pages.min(first.saturating_add(READ_PAGES));
-        pages.filter_map(|index| blob.page(index)).collect()
+        run.read((&*blob.file, &blob.path), &blob.table, first, wanted_bytes)
     }
 
     pub(crate) fn pages(&self, id: BlobId) -> Result<Vec<Bytes>, StoreError> {

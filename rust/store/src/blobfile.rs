@@ -1,7 +1,7 @@
 //! A blob as a file.
 //!
 //! ```text
-//!   blob    | head, 64 | block of page 0 | block of page 1 | ... | table |       blocks as in layers: each has its CRC
+//!   blob    | head, 64 | block of page 0 | block of page 1 | ... | table |       blocks as in layers, those of pages not compressed
 //!   head    magic "AUbl" | crc u32 of what follows | format u16 | zero u16 | pages u32 | id u128 | epoch u64
 //!           | table offset u64 | table length u32 | digest u32 | zeros
 //!   table   one block: offset u64, length u32 for each page
@@ -30,7 +30,7 @@ pub(crate) struct Blob {
     pub(crate) path: PathBuf,
     pub(crate) file: Arc<dyn DiskFile>,
     pub(crate) head: Head,
-    table: Bytes,
+    pub(crate) table: Bytes,
 }
 
 #[derive(Clone, Copy, Debug)]

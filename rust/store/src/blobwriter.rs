@@ -16,7 +16,8 @@ use aurora_redo::BlobId;
 use bytes::Bytes;
 
 use crate::blob::Blobs;
-use crate::blobfile::{Blob, HEAD_BYTES, Head, place_in};
+use crate::blobfile::{Blob, HEAD_BYTES, Head};
+use crate::blobrun::BlobRun;
 use crate::disk::{DiskFile, OpenMode};
 use crate::error::StoreError;
 use crate::layer::frame;
@@ -58,16 +59,20 @@ impl BlobLayout {
         let room = pages.iter().map(|page| page.len() + frame::FRAME_BYTES);
         let (at, mut bytes) = (self.end, Vec::with_capacity(room.sum()));
         for page in pages {
-            let before = bytes.len();
             frame::put_block(&mut bytes, page, false);
-            let len = (bytes.len() - before) as u32;
-            self.table.extend_from_slice(&self.end.to_le_bytes());
-            self.table.extend_from_slice(&len.to_le_bytes());
-            self.end += u64::from(len);
-            self.digest = crc32c_append(self.digest, page);
+            self.place(page);
         }
-        self.pages += pages.len() as u32;
         BlobPart { at, bytes }
+    }
+
+    /// Gives the block of the next page its place.
+    fn place(&mut self, page: &[u8]) {
+        let len = (frame::FRAME_BYTES + page.len()) as u32;
+        self.table.extend_from_slice(&self.end.to_le_bytes());
+        self.table.extend_from_slice(&len.to_le_bytes());
+        self.end += u64::from(len);
+        self.digest = crc32c_append(self.digest, page);
+        self.pages += 1;
     }
 
     /// Pages so far: the index of the next one.
@@ -86,6 +91,8 @@ pub struct BlobWriter {
     file: Arc<dyn DiskFile>,
     /// Pages that were found as they were written.
     pages_read_back: u32,
+    /// The last of them.
+    read: BlobRun,
     has_name: bool,
 }
 
@@ -105,6 +112,7 @@ impl BlobWriter {
             id,
             temp,
             pages_read_back: 0,
+            read: BlobRun::default(),
             has_name: false,
         })
     }
@@ -119,6 +127,13 @@ impl BlobWriter {
         self.put(&part.bytes, part.at)
     }
 
+    /// Lays out the pages that come next, which another copy has given, and writes them.
+    pub fn append(&self, layout: &mut BlobLayout, run: &BlobRun) -> Result<(), StoreError> {
+        let at = layout.end;
+        run.pages().for_each(|page| layout.place(page));
+        self.put(run.bytes(), at)
+    }
+
     /// Has the disk take what was written so far. Who is in no hurry does so in small steps, between which commits come through.
     pub fn write_back(&self) -> Result<(), StoreError> {
         self.file.write_back().map_err(StoreError::io(&self.temp))
@@ -127,11 +142,18 @@ impl BlobWriter {
     /// Reads the pages back that have come since the last time, once all that was laid out is written. Who does so while the disk is
     /// busy with a step leaves little to [`BlobWriter::finish_checked`], during which it would stand still.
     pub fn read_back(&mut self, layout: &BlobLayout) -> Result<(), StoreError> {
-        while let Some((offset, len)) = place_in(&layout.table, self.pages_read_back) {
-            frame::read_block(&*self.file, &self.temp, offset, len)?;
-            self.pages_read_back += 1;
+        while self.pages_read_back < layout.pages {
+            let (file, first) = ((&*self.file, &*self.temp), self.pages_read_back);
+            self.read.read(file, &layout.table, first, usize::MAX)?;
+            self.pages_read_back += self.read.pages().len() as u32;
         }
         Ok(())
+    }
+
+    /// Lets the disk give up what it keeps of the pages in memory, once they are written back.
+    pub fn evict(&self, layout: &BlobLayout) {
+        // Not the blocks of the head and of the last byte: they are written to again, and would have to be read first.
+        self.file.evict(HEAD_BYTES as u64..layout.end - 1);
     }
 
     /// Makes the blob durable and gives it its name, once everything that was laid out is written. `epoch` is the volume epoch of the load,

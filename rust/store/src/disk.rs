@@ -67,6 +67,8 @@ pub trait DiskFile: Send + Sync + fmt::Debug {
     fn write_back(&self) -> io::Result<()> {
         self.sync_data()
     }
+    /// Says that these bytes are written back and will not be read soon: a cache may give them up. Nothing else changes.
+    fn evict(&self, _bytes: Range<u64>) {}
     /// Length in bytes.
     fn len(&self) -> io::Result<u64>;
     /// Whether the file has no bytes.
@@ -179,6 +181,11 @@ macro_rules! forward {
     (@write_back $to:tt) => {
         fn write_back(&self) -> std::io::Result<()> {
             self.$to.write_back()
+        }
+    };
+    (@evict $to:tt) => {
+        fn evict(&self, bytes: std::ops::Range<u64>) {
+            self.$to.evict(bytes)
         }
     };
     (@len $to:tt) => {

@@ -14,7 +14,7 @@
 //! | [`memdisk`] | a file system in memory: `memory=True`, and all faults for tests |
 //! | [`logdev`] | one log for all nodes of a disk: one write and one sync for six copies |
 //! | `layer` | immutable files of records or sealed pages |
-//! | `blob` | pages of bulk loads, in files of their own; `blobwriter`: written part by part |
+//! | `blob` | pages of bulk loads, in files of their own; `blobwriter`: written part by part; `blobrun`: read so, for another copy |
 //! | [`node`] | one node's memory, layers and identity; what its driver has to do |
 //! | `flush` | from memory into layers, once for all nodes that have the same |
 //! | `materialise` | a page as of any LSN at or above the floor |
@@ -32,6 +32,7 @@
 mod backup;
 mod blob;
 mod blobfile;
+mod blobrun;
 mod blobwriter;
 mod cache;
 mod collect;
@@ -64,6 +65,7 @@ pub mod types;
 mod vacant;
 
 pub use backup::{LogRange, Sealed, SealedFile, blob_path, layer_path, replaced_by};
+pub use blobrun::BlobRun;
 pub use blobwriter::{BlobLayout, BlobPart, BlobWriter};
 pub use disk::{Disk, DiskFile, OpenMode};
 pub use error::{LogError, NotHere, StoreError, is_full};

@@ -27,6 +27,7 @@ use bytes::Bytes;
 use parking_lot::{Mutex, RwLock};
 
 use crate::blob::Blobs;
+use crate::blobrun::BlobRun;
 use crate::blobwriter::{BlobLayout, BlobWriter, PART_PAGES};
 use crate::compact::Background;
 use crate::disk::{Disk, DiskFile};
@@ -304,9 +305,16 @@ impl NodeStore {
         self.blobs.name_for_readers()
     }
 
-    /// Some sealed pages of a blob, from one on, for another copy: a large one is more than belongs into memory. None behind the last.
-    pub fn blob_part(&self, id: BlobId, first: u32) -> Result<Vec<Bytes>, StoreError> {
-        self.blobs.part(id, first)
+    /// Makes `run` some pages of a blob, from `first` on, for another copy: a large one is more than belongs into memory. They end with
+    /// the one that makes them `wanted_bytes`, or earlier; there are none only behind the last.
+    pub fn read_blob_run(
+        &self,
+        id: BlobId,
+        first: u32,
+        wanted_bytes: usize,
+        run: &mut BlobRun,
+    ) -> Result<(), StoreError> {
+        self.blobs.read_run(id, first, wanted_bytes, run)
     }
 
     /// All sealed pages of a blob.

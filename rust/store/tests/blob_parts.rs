@@ -2,11 +2,10 @@
 
 use crate::common;
 
-use std::path::Path;
 use std::sync::Arc;
 
 use aurora_redo::BlobId;
-use aurora_store::{BlobLayout, BlobPart, Disk, MemDisk, NodeStore, OpenMode};
+use aurora_store::{BlobLayout, BlobPart, BlobRun, Disk, MemDisk, NodeStore, OpenMode};
 use bytes::Bytes;
 use common::*;
 
@@ -33,8 +32,9 @@ fn files(disk: &MemDisk) -> usize {
     disk.files(&node_dir().join("blobs")).len()
 }
 
-fn content(disk: &MemDisk, path: &Path) -> Vec<u8> {
-    let file = disk.open(path, OpenMode::Read).expect("open");
+fn blob_file(disk: &MemDisk) -> Vec<u8> {
+    let path = node_dir().join(format!("blobs/blob-{:032x}", BLOB.0));
+    let file = disk.open(&path, OpenMode::Read).expect("open");
     let mut bytes = vec![0; file.len().expect("len") as usize];
     file.read_exact_at(&mut bytes, 0).expect("read");
     bytes
@@ -63,23 +63,28 @@ fn parts_in_any_order_make_the_same_file_as_all_pages_at_once() {
     }
     let stored = writer.finish(&layout, 1).expect("finished");
     assert_eq!(stored.blob(), BLOB);
-    let [one, other] = disks.each_ref().map(|disk| {
-        let path = node_dir().join(format!("blobs/blob-{:032x}", BLOB.0));
-        content(disk, &path)
-    });
+    let [one, other] = disks.each_ref().map(blob_file);
     assert!(one == other);
     assert_eq!(parted.blob_pages(BLOB).expect("pages"), all());
-    // It is read in parts, too.
-    let (mut read, mut first) = (Vec::new(), 0);
-    loop {
-        let part = parted.blob_part(BLOB, first).expect("a part");
-        if part.is_empty() {
-            break;
-        }
-        first += part.len() as u32;
-        read.extend(part);
+}
+
+#[test]
+fn runs_of_another_copy_make_the_same_file() {
+    let disks = [MemDisk::new(), MemDisk::new()];
+    let [giver, taker] = disks.each_ref().map(|disk| new_node(disk, config()));
+    giver.put_blob(BLOB, 1, &all()).expect("stored");
+    let writer = taker.begin_blob(BLOB).expect("begun");
+    let (mut layout, mut run, mut runs) = (BlobLayout::default(), BlobRun::default(), 0);
+    while runs == 0 || !run.is_empty() {
+        let read = giver.read_blob_run(BLOB, layout.pages(), 5_000, &mut run);
+        read.expect("a run");
+        writer.append(&mut layout, &run).expect("written");
+        runs += 1;
     }
-    assert_eq!(read, all());
+    assert!(runs > 10, "{runs}");
+    writer.finish_checked(&layout, 1).expect("finished");
+    let [one, other] = disks.each_ref().map(blob_file);
+    assert!(one == other);
 }
 
 #[test]

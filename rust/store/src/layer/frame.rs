@@ -46,6 +46,27 @@ pub(crate) fn read_block(
     offset: u64,
     len: usize,
 ) -> Result<Bytes, StoreError> {
+    let mut bytes = Vec::new();
+    read_stretch(file, path, offset, len, &mut bytes)?;
+    let (codec, raw_len) = check_block(&bytes, path, offset)?;
+    let stored = Bytes::from(bytes).slice(FRAME_BYTES..);
+    match codec {
+        PLAIN => Ok(stored),
+        LZ4 => lz4_flex::block::decompress(&stored, raw_len)
+            .map(Bytes::from)
+            .map_err(|e| StoreError::corrupt(path, offset, format!("{raw_len} bytes of LZ4"), e)),
+        other => Err(StoreError::corrupt(path, offset, "codec 0 or 1", other)),
+    }
+}
+
+/// Reads one block, or some that follow one another, to the beginning of a buffer, which grows where it has to. Nothing is checked yet.
+pub(crate) fn read_stretch(
+    file: &dyn DiskFile,
+    path: &Path,
+    offset: u64,
+    len: usize,
+    buffer: &mut Vec<u8>,
+) -> Result<(), StoreError> {
     if !(FRAME_BYTES..=BLOCK_BYTES_MAX).contains(&len) {
         return Err(StoreError::corrupt(
             path,
@@ -64,20 +85,35 @@ pub(crate) fn read_block(
             return Err(cut());
         }
     }
-    let mut bytes = vec![0; len];
-    file.read_exact_at(&mut bytes, offset)
+    if buffer.len() < len {
+        *buffer = vec![0; len];
+    }
+    file.read_exact_at(&mut buffer[..len], offset)
         .map_err(|source| match source.kind() {
             std::io::ErrorKind::UnexpectedEof => cut(),
             _ => StoreError::io(path)(source),
-        })?;
+        })
+}
+
+/// Checks a block that was read at `offset`, and that was put without compression.
+pub(crate) fn check_plain(block: &[u8], path: &Path, offset: u64) -> Result<(), StoreError> {
+    match check_block(block, path, offset)? {
+        (PLAIN, _) => Ok(()),
+        (other, _) => Err(StoreError::corrupt(path, offset, "codec 0", other)),
+    }
+}
+
+/// Checks a block that is at least a head long; gives its codec and the length of what it holds.
+fn check_block(bytes: &[u8], path: &Path, offset: u64) -> Result<(u32, usize), StoreError> {
+    let len = bytes.len();
     let (raw_len, stored_len, codec) = (
-        u32_at(&bytes, 0) as usize,
-        u32_at(&bytes, 4) as usize,
-        u32_at(&bytes, 8),
+        u32_at(bytes, 0) as usize,
+        u32_at(bytes, 4) as usize,
+        u32_at(bytes, 8),
     );
     let (got, expected) = (
         crc32c_append(crc32c(&bytes[..12]), &bytes[FRAME_BYTES..]),
-        u32_at(&bytes, 12),
+        u32_at(bytes, 12),
     );
     let differs = got != expected && !planted::is(Fault::CrcIgnored);
     if differs || stored_len != len - FRAME_BYTES {
@@ -89,14 +125,7 @@ pub(crate) fn read_block(
         let expected = format!("at most {raw_max} bytes in a block of {len}");
         return Err(StoreError::corrupt(path, offset, expected, raw_len));
     }
-    let stored = Bytes::from(bytes).slice(FRAME_BYTES..);
-    match codec {
-        PLAIN => Ok(stored),
-        LZ4 => lz4_flex::block::decompress(&stored, raw_len)
-            .map(Bytes::from)
-            .map_err(|e| StoreError::corrupt(path, offset, format!("{raw_len} bytes of LZ4"), e)),
-        other => Err(StoreError::corrupt(path, offset, "codec 0 or 1", other)),
-    }
+    Ok((codec, raw_len))
 }
 
 #[cfg(test)]

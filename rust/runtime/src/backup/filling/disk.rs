@@ -102,7 +102,7 @@ impl Disk for FillDisk {
 }
 
 impl DiskFile for FillFile {
-    forward!(inner: write_all_at, sync_data, write_back, len, set_len, is_linked);
+    forward!(inner: write_all_at, sync_data, write_back, len, set_len, is_linked, evict);
 
     fn read_exact_at(&self, buf: &mut [u8], offset: u64) -> io::Result<()> {
         if !self.coming.is_whole() {
