@@ -386,7 +386,7 @@ fn install(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::testing::ids;
+    use crate::testing::make_table;
     use crate::{Cluster, OpenOptions, Target};
 
     /// No commit became durable after a backtrack that took back the first one since an opening. Copies that had heard of its VDL ended
@@ -394,18 +394,10 @@ mod tests {
     #[test]
     fn no_record_links_to_between_two_intervals() {
         let cluster = Cluster::open(OpenOptions::memory()).unwrap();
-        let make_table = |name: &str| {
-            let made = cluster.run(&|| false, |engine| {
-                engine.create_table(name, ids(), false, cluster.now_us())
-            });
-            let lsn = made.unwrap().1.unwrap().lsn;
-            cluster.wait_durable(lsn, &|| false).unwrap();
-            lsn
-        };
-        let before = make_table("before");
+        let before = make_table(&cluster, "before");
         cluster.crash_writer().unwrap();
         cluster.failover(None, true, &|| false).unwrap();
-        let (first, shared) = (make_table("first"), cluster.shared());
+        let (first, shared) = (make_table(&cluster, "first"), cluster.shared());
         for node in &shared.living()[..3] {
             node.with_copies(|copies| copies.iter_mut().for_each(|copy| copy.hear_vdl(first)));
         }
@@ -413,6 +405,6 @@ mod tests {
             .backtrack(&Target::Lsn(before), false, &|| false)
             .unwrap();
         assert_eq!(shared.volume.tail(PgId(0)), before);
-        make_table("after");
+        make_table(&cluster, "after");
     }
 }

@@ -3,15 +3,14 @@
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
-use aurora_page::{Lsn, PageId, canonical};
+use aurora_page::{Lsn, PageId};
 use aurora_proto::{Accepted, Ack, Job, NodeSet, Refuse};
 use aurora_redo::{BlobId, History, Op, PgBatch, PgId, Record};
-use aurora_store::{Export, LogEntry, PageChain, StoreError, Ticket};
+use aurora_store::{LogEntry, StoreError, Ticket};
 use parking_lot::MutexGuard;
 
 use crate::Error;
 use crate::blobs::{Uncopied, copy_blob};
-use crate::courtesy::give_way;
 use crate::device::Device;
 use crate::node::Node;
 use crate::side_by_side::side_by_side;
@@ -23,10 +22,6 @@ const CHUNK_BYTES: u64 = 8 << 20;
 const PEERS_MAX: usize = 3;
 /// A tail counts as having what so many full copies have; until then it would be one of too few.
 const FULL_MIN: usize = 2;
-/// Pages of a chunk that are compared with a peer's: all of them, unless they are nearly empty.
-const COMPARED_MAX: usize = 4096;
-/// Of pages that are nothing but a part of a blob, which is read back and compared as a whole, one in so many.
-const LOADED_COMPARED_EVERY: usize = 16;
 
 /// How far a hydration is.
 #[derive(Clone)]
@@ -289,73 +284,8 @@ impl Hydration<'_> {
         ))
     }
 
-    /// What has come is read back, from disk and with its checksums, and compared with what a peer makes of the same pages at the same
-    /// LSN: another peer than the one that it came from, if there is one.
-    fn compare(&self, pg: PgId, export: &Export, at: Lsn) -> Result<(), Error> {
-        let complete = |node: &&Arc<Node>| {
-            let is_other = node.id() != self.to.id() && !self.tails.contains(node.id());
-            is_other && !node.is_lost() && node.has_upto(pg, at)
-        };
-        let mut peers = self.nodes.iter().filter(complete);
-        let other = peers.find(|node| node.id() != self.from.id());
-        let peer = other.map_or(self.from, |node| &**node);
-        let history = self.history(pg)?;
-        export
-            .blobs
-            .iter()
-            .try_for_each(|blob| self.compare_blob(*blob))?;
-        let (loaded, changed): (Vec<_>, Vec<_>) =
-            export.chains.iter().partition(|chain| is_as_loaded(chain));
-        // Pages with hardly anything on them are many to a chunk: some of those, evenly.
-        let every = changed.len().div_ceil(COMPARED_MAX).max(1);
-        let loaded = loaded.into_iter().step_by(LOADED_COMPARED_EVERY);
-        for chain in changed.into_iter().step_by(every).chain(loaded) {
-            give_way();
-            let page = chain.page;
-            let ours = self.to.store.materialise(page, at, &history);
-            let theirs = peer.store.materialise(page, at, &history);
-            // Each copy gives up the pages of a released group in its own time.
-            let is_free = || peer.store.is_free(page, at, &history);
-            match (ours, theirs) {
-                (Err(StoreError::Gap { .. }), _) if is_free() => {}
-                (Ok(ours), Ok(theirs))
-                    if ours != theirs && canonical(&ours) != canonical(&theirs) && !is_free() =>
-                {
-                    return Err(unexpected(format!(
-                        "page {page} at {at} is another one at {} than at {}: it came from {}",
-                        self.to.id(),
-                        peer.id(),
-                        self.from.id()
-                    )));
-                }
-                // Collected since, or not there at that LSN, or damaged at the peer, which then is mended.
-                (Ok(_), _) | (_, Err(_)) | (Err(StoreError::BelowFloor { .. }), _) => {}
-                (Err(error), Ok(_)) => return Err(error.into()),
-            }
-        }
-        Ok(())
-    }
-
-    /// A blob may have come from any peer, so all that have it must have the same.
-    fn compare_blob(&self, blob: BlobId) -> Result<(), Error> {
-        let (ours, _) = self.to.store.blob_digest(blob)?;
-        let differs = |peer: &&Node| {
-            peer.store
-                .blob_digest(blob)
-                .is_ok_and(|(theirs, _)| theirs != ours)
-        };
-        match self.peers_with(blob).into_iter().find(differs) {
-            None => Ok(()),
-            Some(peer) => Err(unexpected(format!(
-                "blob {blob} is another one at {} than at {}",
-                self.to.id(),
-                peer.id()
-            ))),
-        }
-    }
-
     /// The History of the copy that is filled.
-    fn history(&self, pg: PgId) -> Result<Arc<History>, Error> {
+    pub(crate) fn history(&self, pg: PgId) -> Result<Arc<History>, Error> {
         let history = self
             .to
             .with_copies(|copies| copies.get(pg).map(|copy| copy.state().history.clone()));
@@ -447,7 +377,8 @@ impl Hydration<'_> {
         Ok(copied.into_iter().sum::<Result<u64, StoreError>>()?)
     }
 
-    fn peers_with(&self, blob: BlobId) -> Vec<&Node> {
+    /// The other nodes that answer and have a blob.
+    pub(crate) fn peers_with(&self, blob: BlobId) -> Vec<&Node> {
         let has =
             |node: &&Node| node.id() != self.to.id() && node.answers() && node.store.has_blob(blob);
         self.nodes.iter().map(|node| &**node).filter(has).collect()
@@ -475,12 +406,6 @@ pub(crate) fn by_pages(job: &Job, tails: NodeSet) -> bool {
     job.pages || job.after.is_none() && !tails.contains(job.to)
 }
 
-/// Whether all that there is of a page is its place in a blob.
-fn is_as_loaded(chain: &PageChain) -> bool {
-    chain.images.is_empty()
-        && matches!(&chain.records[..], [only] if Op::blob_in(&only.op).is_some())
-}
-
 /// The blobs that records refer to, each once where its references follow one another.
 pub(crate) fn referenced(records: &[Record]) -> impl Iterator<Item = BlobId> + '_ {
     let mut last = None;
@@ -490,6 +415,7 @@ pub(crate) fn referenced(records: &[Record]) -> impl Iterator<Item = BlobId> + '
         .filter(move |blob| last.replace(*blob) != Some(*blob))
 }
 
-fn unexpected(detail: String) -> Error {
+/// The error of a copy that is not what its job takes it for.
+pub(crate) fn unexpected(detail: String) -> Error {
     Error::Corrupt { detail }
 }

@@ -32,7 +32,7 @@
 //! | `scan`, `scan_reads`, `scan_cache`, `scan_room`, `changes` | parallel query: plans on the storage nodes |
 //! | `ordered`, `ordered_pages`, `parts` | rows in the order of the key, made into batches some parts ahead |
 //! | `warm` | caches that are filled again after a restart |
-//! | `background`, `maintenance`, `flush`, `repair`, `hydrate` | the background |
+//! | `background`, `maintenance`, `flush`, `repair`, `hydrate`, `hydrate_check` | the background |
 //! | `tails` | copies that keep the end of the log and no pages |
 //! | `membership`, `rearrange` | which nodes hold a group, where there are more than six; copies that go from one to another |
 //! | `nodes` | nodes that are added, drained and removed |
@@ -78,6 +78,7 @@ mod geometry;
 mod growth;
 mod home;
 mod hydrate;
+mod hydrate_check;
 mod ingest;
 mod instance;
 mod instances;

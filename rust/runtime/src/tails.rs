@@ -170,7 +170,7 @@ mod tests {
 
     use super::*;
     use crate::recover::hydrate;
-    use crate::testing::ids;
+    use crate::testing::make_table;
     use crate::{Cluster, OpenOptions, Target};
 
     fn tailed() -> Cluster {
@@ -186,18 +186,11 @@ mod tests {
     fn in_two_groups() -> Cluster {
         let cluster = tailed();
         let volume = &cluster.shared().volume;
-        let make_table = |number| {
-            let made = cluster.run(&|| false, |engine| {
-                engine.create_table(&format!("t{number}"), ids(), false, cluster.now_us())
-            });
-            let lsn = made.unwrap().1.unwrap().lsn;
-            cluster.wait_durable(lsn, &|| false).unwrap();
-        };
-        let mut numbers = 0..1_000;
+        let mut names = (0..1_000).map(|number| format!("t{number}"));
         while volume.segments() == 1 || volume.pgcl(PgId(1)).is_none() {
-            make_table(numbers.next().unwrap());
+            make_table(&cluster, &names.next().unwrap());
         }
-        make_table(numbers.next().unwrap());
+        make_table(&cluster, &names.next().unwrap());
         cluster
     }
 
