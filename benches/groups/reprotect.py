@@ -26,7 +26,11 @@ LARGE_GB = 1.0
 """Of what is lost, unless a smaller volume is asked for."""
 NODE = "az3/node6"
 COMMITS_PER_S = 500
-LIMITS = {"by default (512 MiB/s at most)": 512 << 20, "held to 64 MiB/s": 64 << 20}
+SETTINGS: list[tuple[str, dict[str, int], Budget | None]] = [
+    ("by default", {}, Budget(">=", 0.5)),
+    ("held to 64 MiB/s", {"repair_bytes_per_s": 64 << 20}, None),
+]
+"""Options of the cluster, and the budget of the speed: one that is held back has none."""
 QUIET_S = 3.0
 LIMIT_S = 600.0
 WAITED_S = 1.0
@@ -101,12 +105,12 @@ def _while_it_is_repaired(ours: Ours, folder: Path, aside: Path) -> tuple[float,
     return _filled_s(done[0]), whole - lost, beside
 
 
-def _round(cluster: Path, bytes_per_s: int) -> tuple[float, float, float, float, float]:
+def _round(cluster: Path, options: dict[str, int]) -> tuple[float, float, float, float, float]:
     """Return MB/s of the repair and of `cp`, the p99 of commits beside the repair and quiet, seconds until whole."""
     moved_mb = _bytes(cluster / NODE) / 1e6
     copied_s = _copy(cluster / NODE, cluster.parent / "copied")
     _read(cluster)
-    with closing(Ours(cluster, rows=0, repair_bytes_per_s=bytes_per_s)) as ours:
+    with closing(Ours(cluster, rows=0, **options)) as ours:
         quiet = paced_ns(ours.committer(0, 1), COMMITS_PER_S, QUIET_S)
         filled_s, whole_s, beside = _while_it_is_repaired(ours, cluster / NODE, cluster.parent / "lost")
     return moved_mb / filled_s, moved_mb / copied_s, p99_us(beside), p99_us(quiet), whole_s
@@ -117,13 +121,11 @@ def run(context: Context) -> Iterator[Row]:
     cluster, size = context.folder / "ours", min(LARGE_GB, context.volume_gb)
     fill(cluster, int(size * 1e9))
     Ours(cluster).close()
-    for limit, bytes_per_s in LIMITS.items():
-        rounds = [_round(cluster, bytes_per_s) for _ in range(context.rounds)]
+    for limit, options, budget in SETTINGS:
+        rounds = [_round(cluster, options) for _ in range(context.rounds)]
         speeds, copies, busy, quiet, whole = zip(*rounds, strict=True)
         what, ratio = f"re-protection of a node of {size:g} GB, {limit}", paired_ratio(speeds, copies)
         note = f"{median(whole):.1f} s from the loss to whole, a second of it waited"
-        yield Row(
-            "reprotect", what, median(speeds), "MB/s", "cp and sync", median(copies), ratio, Budget(">=", 0.5), note
-        )
+        yield Row("reprotect", what, median(speeds), "MB/s", "cp and sync", median(copies), ratio, budget, note)
         what, ratio = f"commit p99 at {COMMITS_PER_S:,}/s during re-protection, {limit}", paired_ratio(busy, quiet)
         yield Row("reprotect", what, median(busy), "us", "quiet", median(quiet), ratio, Budget("<=", 2))

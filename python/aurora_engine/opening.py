@@ -38,7 +38,7 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
     nodes: Sequence[tuple[str, str | os.PathLike[str]]] | None = None,
     repair_across_zones: bool = False,
     background_bytes_per_s: int = 64 * MIB,
-    repair_bytes_per_s: int = 512 * MIB,
+    repair_bytes_per_s: int = 2048 * MIB,
     parallel_query: Literal["off", "auto", "force"] = "auto",
     instance_class: str | None = None,
     replicas: int = 0,

@@ -121,7 +121,7 @@ impl OpenOptions {
             window: None,
             nodes: None,
             background_bytes_per_s: 256 << 20,
-            repair_bytes_per_s: 512 << 20,
+            repair_bytes_per_s: 2 << 30,
             replicas: 0,
             detection: DETECTION_DEFAULT,
             rebuild_after: REBUILD_AFTER_DEFAULT,
