@@ -56,7 +56,8 @@ impl Shared {
         }
         self.fetcher.put_back_damaged(pages);
         for node in self.living() {
-            if let Some(damage) = node.store.damage().first() {
+            let damages = node.store.damage();
+            if let Some(damage) = damages.first() {
                 self.tell_damage(&node, &damage.path.display());
             }
             if self.volume.is_tail(node.id()) {
@@ -69,7 +70,7 @@ impl Shared {
                 None => Look::default(),
             };
             let mut unfinished = look.begun.take();
-            let mut damages = node.store.damage().into_iter().skip(look.left);
+            let mut damages = damages.into_iter().skip(look.left);
             for damage in damages.by_ref() {
                 let before = unfinished.take_if(|(of, _)| *of == damage);
                 let from = before.map_or(*damage.pages.start(), |(_, next)| next);
