@@ -531,7 +531,7 @@ class ReadOnlyCluster(EnvironmentFault):
 
 
 class QuorumLost(EnvironmentFault):
-    """Too few copies are left to write. Reads are still answered where they can be."""
+    """Too few copies are left to write, or none that has what is asked for. Reads are answered where they can be."""
 
     have: int
     of: int

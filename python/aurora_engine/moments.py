@@ -48,6 +48,7 @@ class Moments(Definitions):
         Raises:
             OutsideWindow: a time in the future, or before the window; the message names the limits.
             UnknownSnapshot: there is none of this name.
+            QuorumLost: the way is forward, and of some group each full copy that had it is away or was made anew since.
         """
         if to is None:
             if not use_earliest:
@@ -166,6 +167,7 @@ class Moments(Definitions):
         Raises:
             OutsideWindow, UnknownSnapshot: there is no such moment.
             NotACluster: the directory holds something. DiskFailed: it is on another file system.
+            QuorumLost: of some group no copy answers that has all of that moment.
         """
         if memory == (path is not None):
             raise refused("path", "a path or memory=True", "both" if memory else "neither")

@@ -230,8 +230,8 @@ impl Shared {
             .map_err(edit_error)?
             .with_complete(branching.complete());
         let known = self.known_of(manifest, &place);
-        if known.is_empty() && matches!(place, Place::Abandoned(_)) {
-            return Err(self.volume.quorum_lost());
+        if let (Place::Abandoned(past), []) = (&place, &known[..]) {
+            return Err(self.volume.unknown_way(&manifest.abandoned[*past]));
         }
         let epoch = next.epoch;
         branching.finish(next, lsn, &known)?;

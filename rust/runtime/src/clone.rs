@@ -197,7 +197,10 @@ impl Shared {
         };
         let sources = self.covers(&self.full(), tails.len(), has);
         if sources.is_empty() {
-            return Err(self.volume.quorum_lost());
+            return Err(match place {
+                Place::Abandoned(past) => self.volume.unknown_way(&parent.abandoned[past]),
+                _ => self.volume.quorum_lost(),
+            });
         }
         Ok(Seed {
             history: history_of(parent, &place).clone(),

@@ -57,7 +57,7 @@ pub enum Error {
         got: u32,
     },
     /// Too few copies are left for the operation.
-    #[error("{have} of {of} copies left, {need} needed: missing {}; {hint}", missing.join(", "))]
+    #[error("{have} of {of} copies left, {need} needed: {}{hint}", named(missing))]
     QuorumLost {
         /// Living copies.
         have: usize,
@@ -283,6 +283,14 @@ impl Error {
                 source,
             },
         }
+    }
+}
+
+/// Missing nodes as a part of a sentence, if there are any.
+fn named(missing: &[String]) -> String {
+    match missing {
+        [] => String::new(),
+        nodes => format!("missing {}; ", nodes.join(", ")),
     }
 }
 

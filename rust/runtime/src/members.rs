@@ -4,7 +4,7 @@ use std::path::Path;
 use std::sync::{Arc, Weak};
 
 use aurora_page::Lsn;
-use aurora_proto::{Manifest, NodeId, NodeInfo, NodeSet, Writer};
+use aurora_proto::{Abandoned, Manifest, NodeId, NodeInfo, NodeSet, Writer};
 use aurora_redo::PgId;
 use aurora_store::{IDENTITY_FILE, LogError};
 
@@ -73,7 +73,7 @@ impl EmbeddedVolume {
     pub(crate) fn unreadable(&self, at: Lsn) -> Error {
         Error::QuorumLost {
             have: 0,
-            of: COPIES / if self.tails().is_empty() { 1 } else { 2 },
+            of: self.copies_with_pages(),
             need: 1,
             missing: self.paths_of(self.lost()),
             hint: format!(
@@ -81,6 +81,34 @@ impl EmbeddedVolume {
                 self.way_back()
             ),
         }
+    }
+
+    /// The error of a way into a History that was left, where some group has no copy that answers and is known to have all of it. It
+    /// names the nodes whose return may help.
+    pub(crate) fn unknown_way(&self, past: &Abandoned) -> Error {
+        let may_return = |node: &&Arc<Node>| {
+            let had_it = past.complete.contains(&(node.id(), node.info.incarnation));
+            had_it && !self.is_tail(node.id()) && !node.acknowledges()
+        };
+        let nodes = self.nodes();
+        let away: NodeSet = nodes.iter().filter(may_return).map(|n| n.id()).collect();
+        let remedy = match away.is_empty() {
+            true => "those were made anew or replaced since, so only a backup has that moment",
+            false => "it can be reached when they are back",
+        };
+        Error::QuorumLost {
+            have: 0,
+            of: self.copies_with_pages(),
+            need: 1,
+            missing: self.paths_of(away),
+            hint: format!(
+                "a moment that a backtrack has undone needs, of each group, a copy with pages that was there at that backtrack; {remedy}"
+            ),
+        }
+    }
+
+    fn copies_with_pages(&self) -> usize {
+        COPIES / if self.tails().is_empty() { 1 } else { 2 }
     }
 
     fn paths_of(&self, nodes: NodeSet) -> Vec<String> {
