@@ -10,7 +10,7 @@ from typing import Any
 from rich.console import Console, Group, RenderableType
 from rich.live import Live
 from rich.progress_bar import ProgressBar
-from rich.table import Table
+from rich.table import Column, Table
 from rich.text import Text
 
 from aurora_engine.live import look
@@ -65,8 +65,13 @@ def _copies(view: dict[str, Any]) -> str:
     return f"groups by healthy copies of {len(view['nodes'])}: {copies}"
 
 
+def _whole(title: str) -> Column:
+    """A column of names: in a narrow terminal the others give way, as two names that are cut look the same."""
+    return Column(title, no_wrap=True)
+
+
 def _nodes(view: dict[str, Any]) -> Table:
-    table = Table("node", "zone", "state", "bytes", "layers", "behind", "filled", expand=True)
+    table = Table(_whole("node"), "zone", "state", "bytes", "layers", "behind", "filled", expand=True)
     for node in view["nodes"]:
         filled: RenderableType = ""
         if node["progress"] is not None:
@@ -84,7 +89,8 @@ def _nodes(view: dict[str, Any]) -> Table:
 
 
 def _instances(view: dict[str, Any]) -> Table:
-    table = Table("instance", "role", "tier", "lag ms", "LSNs", "p99 ms", "open", "cache", "hits", expand=True)
+    figures = ("tier", "lag ms", "LSNs", "p99 ms", "open", "cache", "hits")
+    table = Table(_whole("instance"), _whole("role"), *figures, expand=True)
     for one in view["instances"]:
         cache = one["cache"]
         table.add_row(
@@ -115,7 +121,7 @@ def _background(view: dict[str, Any], before: dict[str, Any] | None, since_s: fl
 
 
 def _events(view: dict[str, Any]) -> Table:
-    table = Table("time", "event", "who", "took", "detail", expand=True)
+    table = Table("time", "event", _whole("who"), "took", "detail", expand=True)
     for event in reversed(view["events"][-EVENTS_SHOWN:]):
         moment = dt.datetime.fromisoformat(str(event["time"])).astimezone()
         took = "" if event["took_s"] is None else f"{event['took_s'] * 1000:.1f} ms"
