@@ -3,9 +3,13 @@
 from __future__ import annotations
 
 import collections
+import datetime as dt
+import itertools
+import math
 from collections.abc import Iterator
 from pathlib import Path
 
+import numpy as np
 import pytest
 
 import aurora_engine as au
@@ -65,7 +69,7 @@ def test_custom_endpoints_by_list_and_by_exclusion(db: au.Cluster) -> None:
     assert set(names(pair)) == {"b"}  # A reader endpoint leaves its members out while they write.
     assert set(names(writer)) == {"a"}
     db.remove_replica("b")
-    with pytest.raises(ex.UnknownInstance, match=r"endpoint .pair.: expected an instance of its list"):
+    with pytest.raises(ex.UnknownInstance, match=r"endpoint .pair.: expected a replica among a, b, got a .writer."):
         db.endpoints["pair"].view()
     assert list(db.endpoints) == ["pair", "rest", "writer"]
     assert db.endpoints.rule("pair").static == ("a", "b")
@@ -147,3 +151,54 @@ def test_every_wait_for_a_replica_takes_a_timeout(db: au.Cluster) -> None:
     db.endpoints.create("session", static=["slow"], exist_ok=True)
     with pytest.raises(ex.ReplicaLag), session.transaction(timeout=0.01):
         pass
+
+
+def test_who_reads_its_writes_is_not_sent_to_a_replica_that_stands_still(db: au.Cluster) -> None:
+    """For its first second a stalled replica passed for one that keeps up, and who got it waited there for good."""
+    readings = db.create_table("readings", Reading)
+    for name in ("slow", "quick", "outside"):
+        db.add_replica(name)
+    db._instance("slow")._pause(True)
+    for endpoint in (db.reader, db.endpoints.create("pair", static=["slow", "quick"])):
+        for value in range(6):
+            with db.transaction() as tx:
+                tx.upsert(readings, Reading(1, value))
+            assert endpoint.get(readings, 1, after=tx.committed, timeout=30) == Reading(1, value)
+            with endpoint.view(at=tx.committed) as view:
+                assert view.get(readings, 1) == Reading(1, value)
+            with endpoint.transaction(timeout=0) as reading:
+                assert reading.get(readings, 1) == Reading(1, value)
+    db._instance("quick")._pause(True)
+    with db.transaction() as tx:
+        tx.delete(readings, 1)
+    assert db.reader.get(readings, 1, after=tx.committed, timeout=30) is None
+    with pytest.raises(ex.ReplicaLag):
+        db.endpoints["pair"].view(after=tx.committed, timeout=dt.timedelta(milliseconds=50))
+    with pytest.raises(ex.ReplicaLag):
+        db.endpoints["pair"].view(after=np.int64(db.vdl), timeout=np.float32(0))  # type: ignore[arg-type]
+
+
+def test_a_wait_at_a_replica_that_stands_still_ends_when_another_has_the_commit(
+    db: au.Cluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    readings = db.create_table("readings", Reading)
+    slow, late = (db._instance(db.add_replica(name)) for name in ("slow", "late"))
+    for replica in (slow, late):
+        replica._pause(True)
+    with db.transaction() as tx:
+        tx.insert(readings, Reading(1, 1))
+    picks = itertools.count()
+
+    def pick(_endpoint: au.Endpoint) -> object:
+        late._pause(next(picks) == 0)
+        return slow
+
+    monkeypatch.setattr(au.Endpoint, "pick", pick)
+    assert db.reader.get(readings, 1, after=tx.committed, timeout=30) == Reading(1, 1)
+
+
+@pytest.mark.parametrize("timeout", [-1, math.nan, "1", True, dt.timedelta(seconds=-1)])
+def test_a_timeout_is_a_time(db: au.Cluster, timeout: float) -> None:
+    db.reader.view(timeout=math.inf).close()
+    with pytest.raises(ex.InvalidOption, match="timeout: expected seconds or a timedelta, not negative"):
+        db.reader.view(timeout=timeout)

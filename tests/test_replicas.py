@@ -149,7 +149,7 @@ def test_a_transaction_waits_for_what_its_session_has_seen(
     db: au.Cluster, readings: au.Table[Reading], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """It began at once at a replica that was behind."""
-    behind, ahead = db._instance("instance-2"), db._instance("instance-3")
+    behind = db._instance("instance-2")
     db.instance("instance-2").get(readings, 1, after=put(db, readings, 1, 1))
     behind._pause(True)
 
@@ -160,9 +160,10 @@ def test_a_transaction_waits_for_what_its_session_has_seen(
             behind._pause(False)
             return behind.view(after=after, timeout_s=timeout_s)
 
-    session, picks = db.reader, iter([ahead, CatchesUpWhenWaitedFor()])
-    monkeypatch.setattr(type(session), "pick", lambda _: next(picks))
+    session = db.reader
     assert session.get(readings, 1, after=put(db, readings, 1, 2)) == Reading(1, 2)
+    db.remove_replica("instance-3")
+    monkeypatch.setattr(type(session), "pick", lambda _: CatchesUpWhenWaitedFor())
     with session.transaction() as tx:
         assert tx.get(readings, 1) == Reading(1, 2)
 

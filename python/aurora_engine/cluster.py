@@ -213,7 +213,7 @@ class Cluster(Writing, Indexing, Moments):
 
         Raises:
             UnknownInstance: there is no ``to``.
-            ReplicaLag: the target does not catch up; the old writer goes on.
+            ReplicaLag: the target has not caught up within 10 s; the old writer goes on.
         """
         check_name("to", to)
         return failover_of(self._failover(to, force))

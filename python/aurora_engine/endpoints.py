@@ -15,15 +15,17 @@ Custom endpoints belong to the cluster, as its instances do: they are there afte
 # ruff: noqa: SLF001 - the cluster and its endpoints are one thing in two files
 from __future__ import annotations
 
+import operator
+import time
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from threading import Lock
-from typing import TYPE_CHECKING, Any, Literal, TypeVar
+from typing import TYPE_CHECKING, Any, Literal, SupportsIndex, TypeVar
 
 from aurora_engine import _engine
-from aurora_engine.exceptions import InstanceGone, UnknownEndpoint, UnknownInstance
-from aurora_engine.options import refused
+from aurora_engine.exceptions import InstanceGone, ReplicaLag, UnknownEndpoint, UnknownInstance
+from aurora_engine.options import refused, seconds_of
 from aurora_engine.rows import Row
 
 if TYPE_CHECKING:
@@ -37,6 +39,8 @@ Kind = Literal["READER", "WRITER", "ANY"]
 ENDPOINTS_MAX = 5
 """Most custom endpoints of a cluster."""
 _KINDS = ("READER", "WRITER", "ANY")
+_PICK_AGAIN_S = 0.02
+"""So long one instance is waited for before the others are asked: one that keeps up shows a commit sooner."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -54,6 +58,13 @@ class Failover:
 def failover_of(raw: tuple[str, str, float]) -> Failover:
     """A failover as the engine reports it."""
     return Failover(*raw)
+
+
+def _lsn_of(moment: object) -> int | None:
+    """The LSN of a commit or of an integer of any kind."""
+    if isinstance(moment, _engine.Commit):
+        return moment.lsn
+    return operator.index(moment) if isinstance(moment, SupportsIndex) else None
 
 
 class Endpoint:
@@ -88,50 +99,63 @@ class Endpoint:
         *,
         after: _engine.Commit | int | None = None,
         at: _engine.Commit | int | dt.datetime | None = None,
-        timeout: float | None = None,
+        timeout: float | dt.timedelta | None = None,
     ) -> _engine.View:
         """A consistent view at one of the instances.
 
         Args:
-            after: Read your writes: waits until the instance shows this commit.
+            after: Read your writes: the view is at an instance that shows this commit, and waits until one does.
             at: Everything as it was at this LSN, commit or time instead.
-            timeout: Seconds to wait for ``after``; for ever if it is not given.
+            timeout: How long to wait for ``after``, in seconds or as a ``timedelta``; for ever if it is not given.
 
         Raises:
-            ReplicaLag: the instance does not show ``after`` in time.
+            ReplicaLag: no instance of the endpoint shows ``after`` in time.
+            OutsideWindow: ``after`` or ``at`` is before the window, or beyond the newest commit.
+            UnknownInstance: a custom endpoint has no instance left.
         """
+        lsn, timeout_s = 0 if after is None else _lsn_of(after), seconds_of("timeout", timeout)
+        if at is None and lsn is not None:
+            _, view = self._caught_up(lsn, timeout_s)
+            self._saw(view.lsn)
+        else:
+            view = self._view_at(at, after)
+        view.set_parallel_query(self._parallel_query)
+        return view
+
+    def _view_at(self, at: Any, after: Any) -> _engine.View:
+        """A view of a moment; what is none the instance refuses, with what was expected."""
         while True:
-            instance = self.pick()
-            wanted = after.lsn if isinstance(after, _engine.Commit) else after
-            if at is None and isinstance(wanted, int | None):  # Anything else is refused below, with what was expected.
-                wanted = max(wanted or 0, self._owed(instance)) or None
-            try:
-                view = instance.view(at=at, after=wanted, timeout_s=timeout)
-            except InstanceGone:
-                continue  # It was removed while it was waited for: another one answers.
-            if at is None:
-                self._saw(view.lsn)
-            view.set_parallel_query(self._parallel_query)
-            return view
+            with suppress(InstanceGone):
+                return self._pick_showing(_lsn_of(at) or 0).view(at=at, after=after)
 
     def _saw(self, lsn: int) -> None:
         with self._seeing:
             self._seen = max(self._seen, lsn)
 
-    def _owed(self, instance: _engine.Instance) -> int:
-        """The LSN that an instance has yet to reach before it answers this session, or 0."""
-        seen = min(self._seen, self._cluster.vdl)  # What a backtrack has taken back, nobody will show again.
-        return seen if instance.lsn < seen else 0
-
-    def _caught_up(self, timeout: float | None) -> _engine.Instance:
-        """An instance that shows all that this session has seen."""
+    def _caught_up(self, after: int, timeout_s: float) -> tuple[_engine.Instance, _engine.View]:
+        """An instance that shows an LSN and all that this session has seen, and a view there."""
+        deadline = time.monotonic() + timeout_s
         while True:
-            instance = self.pick()
-            owed = self._owed(instance)
-            if not owed:
-                return instance
-            with suppress(InstanceGone), instance.view(after=owed, timeout_s=timeout):
-                return instance
+            seen = min(self._seen, self._cluster.vdl)  # What a backtrack has taken back, nobody will show again.
+            instance = self._pick_showing(max(after, seen))
+            owed = max(after, seen if instance.lsn < seen else 0)
+            wait_s = min(max(deadline - time.monotonic(), 0), _PICK_AGAIN_S)
+            try:
+                return instance, instance.view(after=owed or None, timeout_s=wait_s)
+            except InstanceGone:
+                continue  # It was removed while it was waited for: another one answers.
+            except ReplicaLag:
+                if not wait_s:
+                    raise
+
+    def _pick_showing(self, lsn: int) -> _engine.Instance:
+        """As :meth:`pick`, but an instance that shows an LSN comes before one that has to be waited for."""
+        picked = self.pick()
+        if picked.lsn >= lsn:
+            return picked
+        names, showing = self._names(), [i for i in self._cluster._instances() if i.lsn >= lsn and i.role != "crashed"]
+        showing = [i for i in showing if (i.role == "replica" if names is None else i.name in names)]
+        return min(showing, key=lambda instance: instance.connections, default=picked)
 
     def get(
         self,
@@ -139,7 +163,7 @@ class Endpoint:
         key: Any,
         *,
         after: _engine.Commit | int | None = None,
-        timeout: float | None = None,
+        timeout: float | dt.timedelta | None = None,
     ) -> R | None:
         """The row of a key, or ``None``. ``after``, ``timeout`` and what is raised are as of :meth:`view`."""
         with self.view(after=after, timeout=timeout) as view:
@@ -151,7 +175,7 @@ class Endpoint:
         keys: Iterable[Any],
         *,
         after: _engine.Commit | int | None = None,
-        timeout: float | None = None,
+        timeout: float | dt.timedelta | None = None,
     ) -> list[R | None]:
         """The rows of many keys, all of one moment; the rest is as of :meth:`get`."""
         with self.view(after=after, timeout=timeout) as view:
@@ -159,19 +183,21 @@ class Endpoint:
 
     @contextmanager
     def transaction(
-        self, *, read_only: bool = True, token: str | None = None, timeout: float | None = None
+        self, *, read_only: bool = True, token: str | None = None, timeout: float | dt.timedelta | None = None
     ) -> Iterator[_engine.Transaction]:
         """A transaction at one of the instances, for a ``with`` statement. A replica takes only ``read_only`` ones.
 
-        Entering it waits until the instance shows what this session has seen or written, for ``timeout`` seconds
-        at the most.
+        Entering it waits until an instance shows what this session has seen or written, for ``timeout`` at the most.
 
         Raises:
-            ReplicaLag: the instance does not show that in time.
+            ReplicaLag: none shows that in time.
             ReadOnlyInstance: at a replica, when it writes or is entered with ``read_only=False``; it names the writer.
         """
+        instance, timeout_s = self.pick(), seconds_of("timeout", timeout)
         # The writer has everything, and a replica need not catch up in order to refuse.
-        instance = self._caught_up(timeout) if read_only else self.pick()
+        if read_only and instance.lsn < self._seen:
+            instance, view = self._caught_up(0, timeout_s)
+            view.close()
         transaction = instance.transaction(read_only=read_only, token=token)
         transaction.set_parallel_query(self._parallel_query)
         try:
@@ -290,12 +316,16 @@ class Endpoints(Mapping[str, Endpoint]):
         return self._rules[name]
 
     def _members(self, name: str) -> list[str]:
-        names = self._rule(name).names(self._cluster._instances())
+        rule, instances = self._rule(name), self._cluster._instances()
+        names = rule.names(instances)
         if not names:
-            there = [instance.name for instance in self._cluster._instances()]
+            role = {"READER": "a replica", "WRITER": "the writer", "ANY": "a running instance"}[rule.kind]
+            among = f" among {', '.join(rule.static)}" if rule.static else ""
+            but = f" other than {', '.join(rule.exclude)}" if rule.exclude else ""
+            got = ", ".join(f"{instance.name} ({instance.role})" for instance in instances)
             raise UnknownInstance(
-                f"endpoint {name!r}: expected an instance of its list, got none that is there and has the role",
-                instance=name, there=there,
+                f"endpoint {name!r}: expected {role}{among}{but}, got {got}",
+                instance=name, there=[instance.name for instance in instances],
             )  # fmt: skip
         return names
 

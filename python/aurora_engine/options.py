@@ -2,6 +2,10 @@
 
 from __future__ import annotations
 
+import datetime as dt
+import math
+from typing import SupportsFloat
+
 from aurora_engine.exceptions import InvalidOption
 
 MIB = 1 << 20
@@ -35,3 +39,13 @@ def check_size(option: str, size: object) -> None:
         return
     if not isinstance(size, int) or isinstance(size, bool) or not 0 <= size <= _BYTES_MAX:
         raise refused(option, "a number of bytes, an int", size)
+
+
+def seconds_of(option: str, limit: object) -> float:
+    """A time limit in seconds, which was given so or as a ``timedelta``; infinite for ``None``."""
+    if limit is None:
+        return math.inf
+    seconds = limit.total_seconds() if isinstance(limit, dt.timedelta) else limit
+    if not isinstance(seconds, SupportsFloat) or isinstance(seconds, bool) or not float(seconds) >= 0:
+        raise refused(option, "seconds or a timedelta, not negative, or None to wait for ever", repr(limit))
+    return float(seconds)
