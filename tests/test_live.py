@@ -15,6 +15,7 @@ import sys
 import time
 from collections.abc import Callable
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 from rich.console import Console
@@ -43,9 +44,9 @@ def eventually(holds: Callable[[], bool], seconds: float = 30) -> None:
         time.sleep(0.01)
 
 
-def drawn(directory: Path, looks: int = 1) -> str:
+def drawn(directory: Path, looks: int = 1, width: int = 200) -> str:
     text = io.StringIO()
-    console = Console(file=text, width=200, force_terminal=False)
+    console = Console(file=text, width=width, force_terminal=False)
     watch(directory, every_s=0.01, looks=looks, console=console)
     return text.getvalue()
 
@@ -77,7 +78,7 @@ def test_the_view_shows_what_is_repaired(cluster_dir: Path) -> None:
         counters = db.create_table("counters", Counter)
         db.insert_many(counters, [Counter(n, n) for n in range(1000)])
         before = drawn(cluster_dir, looks=3)
-        assert "groups by healthy copies of 6: 1 with 6" in before
+        assert "healthy copies: 6 in 1 of 1 protection groups" in before
         assert "instance-2" in before
         shutil.rmtree(cluster_dir / "az2" / "node3")
         eventually(lambda: "node lost" in drawn(cluster_dir))
@@ -148,7 +149,7 @@ def test_watching_ends_after_its_looks(cluster_dir: Path) -> None:
     with au.open(cluster_dir, detection=dt.timedelta(milliseconds=50)):
         done = status(str(cluster_dir), "--watch", "--looks", "2", "--interval", "0.01")
     assert done.returncode == 0, done.stderr
-    assert "groups by healthy copies of 6: 1 with 6" in done.stdout
+    assert "healthy copies: 6 in 1 of 1 protection groups" in done.stdout
 
 
 @pytest.mark.filterwarnings("ignore:This process .* is multi-threaded:DeprecationWarning")
@@ -160,3 +161,31 @@ def test_a_fork_leaves_the_socket_of_its_parent(cluster_dir: Path) -> None:
             os._exit(0)
         assert os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]) == 0
         assert look(cluster_dir) is not None
+
+
+@pytest.mark.parametrize("is_terminal", [True, False])
+def test_watching_rests_between_its_looks_and_shows_each(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, *, is_terminal: bool
+) -> None:
+    """Without `--looks` it never rested, and took a core; into a file it wrote nothing until it was ended."""
+    text, rests, looks = io.StringIO(), list[tuple[float, int]](), iter([None] * 3)
+    monkeypatch.setattr("aurora_engine.watch.look", lambda _: next(looks))
+
+    def rest(seconds: float) -> None:
+        rests.append((seconds, text.getvalue().count("nobody has it open")))
+        if len(rests) == 3:
+            raise KeyboardInterrupt
+
+    monkeypatch.setattr("aurora_engine.watch.time", SimpleNamespace(sleep=rest))
+    with pytest.raises(KeyboardInterrupt):
+        watch(tmp_path, every_s=7, looks=None, console=Console(file=text, width=500, force_terminal=is_terminal))
+    assert rests == [(7, 1), (7, 2), (7, 3)]
+
+
+def test_the_view_fits_a_small_terminal_and_marks_tails(cluster_dir: Path) -> None:
+    with au.open(cluster_dir, replicas=1, tails=True) as db:
+        db.failover()
+        frame = drawn(cluster_dir, width=80)
+    assert len(frame.splitlines()) <= 24, frame
+    assert "…" not in frame, frame
+    assert frame.count("a tail") == 3

@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import datetime as dt
+import itertools
 import os
 import time
+from collections.abc import Iterator
 from typing import Any
 
 from rich.console import Console, Group, RenderableType
@@ -24,24 +26,29 @@ _ROLES = {"writer": "bold", "crashed": "red", "fenced": "red"}
 
 def watch(directory: str | os.PathLike[str], *, every_s: float, looks: int | None, console: Console) -> None:
     """Draws what the owner of a directory tells, again and again, for as many looks or until Ctrl-C."""
-    before: dict[str, Any] | None = None
+    frames = itertools.islice(_frames(directory, every_s), looks)
+    if not console.is_terminal:
+        # Nothing is drawn over in a file or a pipe, where a live view would show its last frame only, at its end.
+        for frame in frames:
+            console.print(frame, "")
+        return
     with Live(console=console, auto_refresh=False) as live:
-        for number in _numbers(looks):
-            if number:
-                time.sleep(every_s)
-            view = look(directory)
-            drawn = _nobody(directory) if view is None else draw(view, before, every_s)
-            live.update(drawn, refresh=True)
-            before = view
+        for frame in frames:
+            live.update(frame, refresh=True)
+
+
+def _frames(directory: str | os.PathLike[str], every_s: float) -> Iterator[RenderableType]:
+    before: dict[str, Any] | None = None
+    while True:
+        view = look(directory)
+        yield _nobody(directory) if view is None else draw(view, before, every_s)
+        before = view
+        time.sleep(every_s)
 
 
 def draw(view: dict[str, Any], before: dict[str, Any] | None, since_s: float) -> RenderableType:
     """A status and the events; with the one before it, how fast things move."""
     return Group(_head(view), _nodes(view), _instances(view), _background(view, before, since_s), _events(view))
-
-
-def _numbers(looks: int | None) -> Any:
-    return range(looks) if looks is not None else iter(int, 1)
 
 
 def _nobody(directory: str | os.PathLike[str]) -> Text:
@@ -61,8 +68,13 @@ def _head(view: dict[str, Any]) -> Text:
 
 def _copies(view: dict[str, Any]) -> str:
     """How many healthy copies the groups have."""
-    copies = ", ".join(f"{groups:,} with {healthy}" for healthy, groups in view["copies"].items())
-    return f"groups by healthy copies of {len(view['nodes'])}: {copies}"
+    copies = ", ".join(f"{healthy} in {groups:,}" for healthy, groups in view["copies"].items())
+    return f"healthy copies: {copies} of {sum(view['copies'].values()):,} protection groups"
+
+
+def _table(*columns: Column | str) -> Table:
+    """Without frames: six nodes, two instances and the latest events fit into 80 by 24."""
+    return Table(*columns, box=None, header_style="bold underline", pad_edge=False)
 
 
 def _whole(title: str) -> Column:
@@ -71,26 +83,30 @@ def _whole(title: str) -> Column:
 
 
 def _nodes(view: dict[str, Any]) -> Table:
-    table = Table(_whole("node"), "zone", "state", "bytes", "layers", "behind", "filled", expand=True)
+    table = _table(_whole("node"), "zone", "keeps", "state", "bytes", "layers", "behind", "filled")
     for node in view["nodes"]:
-        filled: RenderableType = ""
-        if node["progress"] is not None:
-            filled = Group(ProgressBar(total=1.0, completed=node["progress"], width=24), f"{node['progress']:.0%}")
         table.add_row(
             node["path"],
             node["az"],
+            "a tail" if node["tail"] else "pages",
             Text(node["state"], style=_COLOURS[node["state"]]),
             size(node["bytes"]),
             str(node["layers"]),
             f"{max(view['points']['vdl'] - node['complete_to'], 0):,}",
-            filled,
+            "" if node["progress"] is None else _filled(node["progress"]),
         )
     return table
 
 
+def _filled(part: float) -> Table:
+    both = Table.grid(padding=(0, 1))
+    both.add_row(f"{part:4.0%}", ProgressBar(total=1.0, completed=part, width=10))
+    return both
+
+
 def _instances(view: dict[str, Any]) -> Table:
     figures = ("tier", "lag ms", "LSNs", "p99 ms", "open", "cache", "hits")
-    table = Table(_whole("instance"), _whole("role"), *figures, expand=True)
+    table = _table(_whole("instance"), _whole("role"), *figures)
     for one in view["instances"]:
         cache = one["cache"]
         table.add_row(
@@ -101,7 +117,7 @@ def _instances(view: dict[str, Any]) -> Table:
             f"{one['lag_lsns']:,}",
             f"{one['shown_ms_p99']:.1f}",
             str(one["connections"]),
-            f"{size(cache['bytes'])} of {size(cache['bytes_max'])}",
+            size(cache["bytes"]),
             f"{cache['hit_ratio']:.1%}",
         )
     return table
@@ -121,7 +137,7 @@ def _background(view: dict[str, Any], before: dict[str, Any] | None, since_s: fl
 
 
 def _events(view: dict[str, Any]) -> Table:
-    table = Table("time", "event", _whole("who"), "took", "detail", expand=True)
+    table = _table(_whole("time"), _whole("event"), _whole("who"), "took", "detail")
     for event in reversed(view["events"][-EVENTS_SHOWN:]):
         moment = dt.datetime.fromisoformat(str(event["time"])).astimezone()
         took = "" if event["took_s"] is None else f"{event['took_s'] * 1000:.1f} ms"
