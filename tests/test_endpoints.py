@@ -202,3 +202,13 @@ def test_a_timeout_is_a_time(db: au.Cluster, timeout: float) -> None:
     db.reader.view(timeout=math.inf).close()
     with pytest.raises(ex.InvalidOption, match="timeout: expected seconds or a timedelta, not negative"):
         db.reader.view(timeout=timeout)
+
+
+def test_an_endpoint_whose_instances_have_crashed_can_be_asked_again() -> None:
+    """It raised a `UsageError`, after which nobody tries again, for the second until its replica was back."""
+    with au.open(memory=True, detection=dt.timedelta(minutes=1)) as db:
+        reports = db.endpoints.create("reports", static=[db.add_replica("only")])
+        db.faults.crash_replica("only")
+        for at in (None, db.vdl):
+            with pytest.raises(ex.InstanceGone, match=r"only \(crashed\)"):
+                reports.view(at=at)

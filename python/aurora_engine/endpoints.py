@@ -111,7 +111,8 @@ class Endpoint:
         Raises:
             ReplicaLag: no instance of the endpoint shows ``after`` in time.
             OutsideWindow: ``after`` or ``at`` is before the window, or beyond the newest commit.
-            UnknownInstance: a custom endpoint has no instance left.
+            InstanceGone: the instances of a custom endpoint have crashed, and are not back yet; ask again.
+            UnknownInstance: it has none, or none of its kind: a failover changes their roles.
         """
         lsn, timeout_s = 0 if after is None else _lsn_of(after), seconds_of("timeout", timeout)
         if at is None and lsn is not None:
@@ -125,8 +126,9 @@ class Endpoint:
     def _view_at(self, at: Any, after: Any) -> _engine.View:
         """A view of a moment; what is none the instance refuses, with what was expected."""
         while True:
+            instance = self._pick_showing(_lsn_of(at) or 0)
             with suppress(InstanceGone):
-                return self._pick_showing(_lsn_of(at) or 0).view(at=at, after=after)
+                return instance.view(at=at, after=after)
 
     def _saw(self, lsn: int) -> None:
         with self._seeing:
@@ -237,9 +239,12 @@ class Rule:
 
     def names(self, instances: Iterable[_engine.Instance]) -> list[str]:
         """The names of those that belong to it now."""
-        listed = [i for i in instances if (i.name in self.static if self.static else i.name not in self.exclude)]
         roles = {"READER": ("replica",), "WRITER": ("writer",), "ANY": ("writer", "replica")}[self.kind]
-        return [instance.name for instance in listed if instance.role in roles]
+        return [instance.name for instance in instances if self.lists(instance.name) and instance.role in roles]
+
+    def lists(self, name: str) -> bool:
+        """Whether the instance of this name belongs to it while it has the role."""
+        return name in self.static if self.static else name not in self.exclude
 
 
 class Endpoints(Mapping[str, Endpoint]):
@@ -318,16 +323,17 @@ class Endpoints(Mapping[str, Endpoint]):
     def _members(self, name: str) -> list[str]:
         rule, instances = self._rule(name), self._cluster._instances()
         names = rule.names(instances)
-        if not names:
-            role = {"READER": "a replica", "WRITER": "the writer", "ANY": "a running instance"}[rule.kind]
-            among = f" among {', '.join(rule.static)}" if rule.static else ""
-            but = f" other than {', '.join(rule.exclude)}" if rule.exclude else ""
-            got = ", ".join(f"{instance.name} ({instance.role})" for instance in instances)
-            raise UnknownInstance(
-                f"endpoint {name!r}: expected {role}{among}{but}, got {got}",
-                instance=name, there=[instance.name for instance in instances],
-            )  # fmt: skip
-        return names
+        if names:
+            return names
+        role = {"READER": "a replica", "WRITER": "the writer", "ANY": "a running instance"}[rule.kind]
+        among = f" among {', '.join(rule.static)}" if rule.static else ""
+        but = f" other than {', '.join(rule.exclude)}" if rule.exclude else ""
+        got = ", ".join(f"{instance.name} ({instance.role})" for instance in instances)
+        told = f"endpoint {name!r}: expected {role}{among}{but}, got {got}"
+        for instance in instances:
+            if rule.lists(instance.name) and instance.role == "crashed":
+                raise InstanceGone(f"{told}; what has crashed is started again", instance=instance.name)
+        raise UnknownInstance(told, instance=name, there=[instance.name for instance in instances])
 
     def __getitem__(self, name: str) -> Endpoint:
         self._rule(name)

@@ -146,7 +146,7 @@ class ReplicaLag(Retryable):
 
 
 class InstanceGone(Retryable):
-    """The instance was removed; another one can be asked."""
+    """The instance was removed, or has crashed; another one can be asked, or the same endpoint again."""
 
     instance: str
 
