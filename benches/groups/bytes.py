@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from benches.groups.commit_async import IN_FLIGHT
+from benches.measure import median
 from benches.ours import Ours
 from benches.report import Budget, Row
 from benches.volumes import fill
@@ -20,8 +21,10 @@ if TYPE_CHECKING:
 
 ROWS = 100_000
 COPIES = 6
-LONE_UPDATES = 2_000
-LOG_UPDATES = 20_000
+SLICES = 9
+"""Of the two short runs: a flush comes every some ten thousand updates, and spoils the slice that it falls into."""
+LONE_UPDATES = 500
+LOG_UPDATES = 5_000
 FULL_UPDATES = 10_000_000
 STORED_BYTES = 200_000_000
 STORED_UPDATES = 1_000_000
@@ -50,20 +53,26 @@ def _layer_bytes(status: Status) -> int:
     return status.background.flushed_bytes + status.background.compacted_bytes
 
 
-def _log_bytes(ours: Ours, updates: int, work: Callable[[], None]) -> float:
-    """Return the bytes that the work adds to each copy's log; NaN if some went into layers meanwhile."""
-    before = ours.db.status()
-    work()
-    after = ours.db.status()
-    if after.background.flushed_bytes != before.background.flushed_bytes:
-        return float("nan")
-    return (after.log_bytes - before.log_bytes) / COPIES / updates
+def _log_bytes(ours: Ours, updates: int, work: Callable[[Ours, int], None]) -> float:
+    """Return the bytes that an update adds to each copy's log, by the slices in which none went into layers."""
+    added = []
+    for number in range(SLICES):
+        before = ours.db.status()
+        work(ours, number)
+        after = ours.db.status()
+        if after.background.flushed_bytes == before.background.flushed_bytes and after.log_bytes > before.log_bytes:
+            added.append((after.log_bytes - before.log_bytes) / COPIES / updates)
+    return median(added) if added else float("nan")
 
 
-def _one_at_a_time(ours: Ours) -> None:
+def _one_at_a_time(ours: Ours, number: int) -> None:
     commit = ours.committer(0, 1)
     for n in range(1, LONE_UPDATES + 1):
-        commit(n)
+        commit(number * LONE_UPDATES + n)
+
+
+def _in_flight(ours: Ours, number: int) -> None:
+    asyncio.run(_update(ours, LOG_UPDATES, number * LOG_UPDATES // IN_FLIGHT))
 
 
 def _stored(folder: Path, updates: int, *, tails: bool) -> int:
@@ -97,10 +106,10 @@ def run(context: Context) -> Iterator[Row]:
     """Count two short runs that stay in the log, then a long one that is flushed and compacted meanwhile."""
     ours = Ours(context.folder, rows=ROWS)
     try:
-        lone = _log_bytes(ours, LONE_UPDATES, lambda: _one_at_a_time(ours))
-        grouped = _log_bytes(ours, LOG_UPDATES, lambda: asyncio.run(_update(ours, LOG_UPDATES, 0)))
+        lone = _log_bytes(ours, LONE_UPDATES, _one_at_a_time)
+        grouped = _log_bytes(ours, LOG_UPDATES, _in_flight)
         layers, written = ours.db.status(), _written_bytes()
-        asyncio.run(_update(ours, context.updates, LOG_UPDATES // IN_FLIGHT))
+        asyncio.run(_update(ours, context.updates, SLICES * LOG_UPDATES // IN_FLIGHT))
         end, written = ours.db.status(), _written_bytes() - written
     finally:
         ours.close()
