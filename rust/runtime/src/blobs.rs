@@ -72,7 +72,7 @@ pub(crate) fn copy_blob(
 fn end_step(writer: &mut BlobWriter, layout: &BlobLayout) -> Result<(), StoreError> {
     writer.write_back()?;
     writer.read_back(layout)?;
-    // A node's worth of pages would push what is in use out of the system's cache. So the next step gets the memory of this one.
+    // Nobody is about to read these pages here, and the next step gets their memory: new memory costs more than the copy.
     writer.evict(layout);
     Ok(())
 }

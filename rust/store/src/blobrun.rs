@@ -1,6 +1,6 @@
 //! Pages of a blob that follow one another, as they lie in its file: what goes from copy to copy, and is read back there.
 //!
-//! A blob's blocks are the same at all copies, so they are checked and passed on as they are. One buffer serves a whole blob.
+//! A blob's blocks are the same at all copies, so they are checked and passed on as they are. A run keeps its memory for the next.
 
 use std::path::Path;
 

@@ -163,7 +163,8 @@ impl BlobWriter {
         self.publish()
     }
 
-    /// The same, but it gets no name unless head, table and every page were read back with their checksums.
+    /// The same, but it gets no name unless head, table and every page were read back with their checksums. Whoever reads a
+    /// page after that gets it from the disk, not from what was written to its cache.
     pub fn finish_checked(
         mut self,
         layout: &BlobLayout,
@@ -172,7 +173,8 @@ impl BlobWriter {
         self.put_ends(layout, epoch)?;
         Blob::open(&**self.blobs.disk(), self.temp.clone())?;
         self.read_back(layout)?;
-        self.publish()
+        let file = self.file.clone();
+        self.publish().inspect(|_| file.evict(0..layout.end))
     }
 
     /// Writes the table behind the pages, and the head before them.
