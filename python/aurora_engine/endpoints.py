@@ -105,16 +105,18 @@ class Endpoint:
 
         Args:
             after: Read your writes: the view is at an instance that shows this commit, and waits until one does.
-            at: Everything as it was at this LSN, commit or time instead.
+            at: Everything as it was at this LSN, commit or time instead. Where no instance shows that yet, one is
+                waited for without a limit.
             timeout: How long to wait for ``after``, in seconds or as a ``timedelta``; for ever if it is not given.
 
         Raises:
             ReplicaLag: no instance of the endpoint shows ``after`` in time.
             OutsideWindow: ``after`` or ``at`` is before the window, or beyond the newest commit.
-            InstanceGone: the instances of a custom endpoint have crashed, and are not back yet; ask again.
+            InstanceGone: the instances of a custom endpoint have crashed or are in a failover; ask again.
             UnknownInstance: it has none, or none of its kind: a failover changes their roles.
         """
-        lsn, timeout_s = 0 if after is None else _lsn_of(after), seconds_of("timeout", timeout)
+        timeout_s = seconds_of("timeout", timeout)
+        lsn = 0 if after is None else _lsn_of(after)
         if at is None and lsn is not None:
             _, view = self._caught_up(lsn, timeout_s)
             self._saw(view.lsn)
@@ -126,7 +128,7 @@ class Endpoint:
     def _view_at(self, at: Any, after: Any) -> _engine.View:
         """A view of a moment; what is none the instance refuses, with what was expected."""
         while True:
-            instance = self._pick_showing(_lsn_of(at) or 0)
+            instance = self._pick_showing(_lsn_of(at) or self._cluster.vdl)
             with suppress(InstanceGone):
                 return instance.view(at=at, after=after)
 
@@ -155,7 +157,8 @@ class Endpoint:
         picked = self.pick()
         if picked.lsn >= lsn:
             return picked
-        names, showing = self._names(), [i for i in self._cluster._instances() if i.lsn >= lsn and i.role != "crashed"]
+        names = self._names()
+        showing = [i for i in self._cluster._instances() if i.lsn >= lsn and i.role != "crashed"]
         showing = [i for i in showing if (i.role == "replica" if names is None else i.name in names)]
         return min(showing, key=lambda instance: instance.connections, default=picked)
 
@@ -195,7 +198,8 @@ class Endpoint:
             ReplicaLag: none shows that in time.
             ReadOnlyInstance: at a replica, when it writes or is entered with ``read_only=False``; it names the writer.
         """
-        instance, timeout_s = self.pick(), seconds_of("timeout", timeout)
+        timeout_s = seconds_of("timeout", timeout)
+        instance = self.pick()
         # The writer has everything, and a replica need not catch up in order to refuse.
         if read_only and instance.lsn < self._seen:
             instance, view = self._caught_up(0, timeout_s)
@@ -331,8 +335,8 @@ class Endpoints(Mapping[str, Endpoint]):
         got = ", ".join(f"{instance.name} ({instance.role})" for instance in instances)
         told = f"endpoint {name!r}: expected {role}{among}{but}, got {got}"
         for instance in instances:
-            if rule.lists(instance.name) and instance.role == "crashed":
-                raise InstanceGone(f"{told}; what has crashed is started again", instance=instance.name)
+            if rule.lists(instance.name) and instance.role in ("crashed", "fenced"):
+                raise InstanceGone(f"{told}; {instance.name} will be back", instance=instance.name)
         raise UnknownInstance(told, instance=name, there=[instance.name for instance in instances])
 
     def __getitem__(self, name: str) -> Endpoint:

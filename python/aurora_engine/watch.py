@@ -26,7 +26,7 @@ _ROLES = {"writer": "bold", "crashed": "red", "fenced": "red"}
 
 def watch(directory: str | os.PathLike[str], *, every_s: float, looks: int | None, console: Console) -> None:
     """Draws what the owner of a directory tells, again and again, for as many looks or until Ctrl-C."""
-    frames = itertools.islice(_frames(directory, every_s), looks)
+    frames = itertools.islice(_frames(directory, every_s), None if looks is None else max(looks, 0))
     if not console.is_terminal:
         # Nothing is drawn over in a file or a pipe, where a live view would show its last frame only, at its end.
         for frame in frames:
@@ -73,7 +73,7 @@ def _copies(view: dict[str, Any]) -> str:
 
 
 def _table(*columns: Column | str) -> Table:
-    """Without frames: six nodes, two instances and the latest events fit into 80 by 24."""
+    """Without frames: six nodes, two instances and a few events fit into 80 by 24."""
     return Table(*columns, box=None, header_style="bold underline", pad_edge=False)
 
 

@@ -94,7 +94,7 @@ impl EmbeddedVolume {
         let away: NodeSet = nodes.iter().filter(may_return).map(|n| n.id()).collect();
         let remedy = match away.is_empty() {
             true => "those were made anew or replaced since, so only a backup has that moment",
-            false => "it can be reached when they are back",
+            false => "try again when they are back with their directories",
         };
         Error::QuorumLost {
             have: 0,
