@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 ROWS = 100_000
 COPIES = 6
 SLICES = 9
-"""Of the two short runs: a flush comes every some ten thousand updates, and spoils the slice that it falls into."""
+"""Of the two short runs: a flush comes now and then, and spoils the slice that it falls into."""
 LONE_UPDATES = 500
 LOG_UPDATES = 5_000
 FULL_UPDATES = 10_000_000
