@@ -5,10 +5,11 @@ use crate::common;
 use aurora_engine::{Mode, RangeSpec};
 use aurora_page::Value;
 use aurora_runtime::{Cluster, OpenOptions};
-use common::{TempDir, accounts, never, put, small};
+use common::{TempDir, accounts, eventually, never, put, small};
 
 const ROWS: i64 = 40_000;
 
+/// Reads a range. After its first block it is at work until pages have come ahead: busy readers may leave those threads no core.
 fn read(cluster: &Cluster, spec: &RangeSpec) -> Vec<i64> {
     let table = accounts(cluster);
     let txn = cluster
@@ -17,7 +18,7 @@ fn read(cluster: &Cluster, spec: &RangeSpec) -> Vec<i64> {
     let mut cursor = cluster
         .run(&never, |engine| engine.range(&txn, &table, spec.clone()))
         .unwrap();
-    let mut ids = Vec::new();
+    let (mut ids, mut is_first) = (Vec::new(), true);
     while let Some(block) = cluster
         .run(&never, |engine| cursor.next_block(engine))
         .unwrap()
@@ -27,6 +28,11 @@ fn read(cluster: &Cluster, spec: &RangeSpec) -> Vec<i64> {
                 panic!("no id")
             };
             ids.push(id);
+        }
+        if std::mem::take(&mut is_first) {
+            eventually("pages are fetched ahead", || {
+                cluster.status().cache.prefetched > 10
+            });
         }
     }
     ids
@@ -59,8 +65,6 @@ fn a_cold_range_is_fetched_ahead_by_several_readers_at_once() {
             scope.spawn(move || assert!(read(cluster, &spec) == *expected, "reverse: {reverse}"));
         }
     });
-    let prefetched = cluster.status().cache.prefetched;
-    assert!(prefetched > 10, "{prefetched} pages were fetched ahead");
     // Closing while pages are still being fetched ends that first.
     cluster.close().unwrap();
 }
