@@ -32,6 +32,15 @@ fn open(disk: &MemDisk, objects: &Arc<Objects>) -> Cluster {
     Cluster::open_on(options, Arc::new(disk.clone())).unwrap()
 }
 
+/// Waits for the look of the background that is under way, and two whole ones: each compacts, and scrubs after that.
+fn wait_for_compaction(cluster: &Cluster) {
+    let scrubbed = || cluster.status().background.scrubbed_bytes;
+    for _ in 0..3 {
+        let before = scrubbed();
+        eventually("the background goes on", || scrubbed() > before);
+    }
+}
+
 #[test]
 fn a_full_disk_beside_a_store_that_is_away_loses_nothing_and_both_come_back() {
     let (disk, objects) = (MemDisk::faulty(), Arc::new(Objects::default()));
@@ -66,6 +75,8 @@ fn a_full_disk_beside_a_store_that_is_away_loses_nothing_and_both_come_back() {
     (0..IDS).for_each(|id| versions.next(&cluster, id).unwrap());
     assert_eq!(cluster.backup_status().unwrap().state, "failing");
     cluster.flush_now().unwrap();
+    // A snapshot keeps the records since the last image of each page. Where the next commit came before the images, that was all of them.
+    wait_for_compaction(&cluster);
     let kept = cluster.snapshot("kept").unwrap();
     let most = node_bytes(&cluster);
     assert!(most > 50 * IDS as u64 * ROW_BYTES as u64, "{most}");
