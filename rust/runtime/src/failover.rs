@@ -57,6 +57,8 @@ struct Cause<'a> {
     forced: bool,
     /// For how long nobody has been able to write already.
     silence: Duration,
+    /// The writer that was found silent: no other one is to be replaced for that.
+    silent: Option<u64>,
 }
 
 impl Shared {
@@ -99,6 +101,15 @@ impl Shared {
         let old = self.instances.writer();
         loop {
             let changing = self.changing(interrupt)?;
+            let writer = self.instances.writer();
+            if cause.silent.is_some_and(|silent| silent != writer.id) {
+                // The failover that this one has waited for has replaced it.
+                return Ok(Failover {
+                    from: old.name().to_owned(),
+                    to: writer.name().to_owned(),
+                    gap: cause.silence,
+                });
+            }
             match self.change_writer(to, cause, interrupt) {
                 // The writer is to crash at a commit that was made: nothing becomes durable before it has, and it cannot meanwhile.
                 Err(Error::Interrupted) if self.volume.is_halted() => {
@@ -377,6 +388,7 @@ impl Shared {
                 text: &format!("{} was silent for {} ms", writer.name(), silence_us / 1000),
                 forced: true,
                 silence: Duration::from_micros(silence_us.unsigned_abs()),
+                silent: Some(writer.id),
             };
             // Success or not, the next try comes after another detection time.
             detector.forget(writer.name());
@@ -463,6 +475,7 @@ impl Cluster {
             text: if forced { "forced" } else { "planned" },
             forced,
             silence: Duration::ZERO,
+            silent: None,
         };
         // Nobody else changes the instances meanwhile, and a cluster that closes waits for it.
         ask_beside(interrupt, |ends| self.shared().failover(to, cause, ends))
@@ -476,5 +489,31 @@ impl Cluster {
     /// What happened, the oldest first.
     pub fn events(&self) -> Vec<Event> {
         self.shared().instances.events.list()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::OpenOptions;
+
+    /// A writer died during a planned failover, and was found silent before that was over. The second failover waited for the first,
+    /// and then replaced the new writer, which was well.
+    #[test]
+    fn the_silence_of_a_writer_costs_its_successor_nothing() {
+        let cluster = Cluster::open(OpenOptions::memory()).unwrap();
+        let cause = Cause {
+            text: "it was silent",
+            forced: true,
+            silence: Duration::ZERO,
+            silent: Some(cluster.writer().id),
+        };
+        let writer_after_failover = || {
+            cluster.shared().failover(None, cause, &|| false).unwrap();
+            cluster.writer().id
+        };
+        let successor = writer_after_failover();
+        assert_ne!(Some(successor), cause.silent);
+        assert_eq!(writer_after_failover(), successor);
     }
 }
