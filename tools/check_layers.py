@@ -22,7 +22,7 @@ from typing import TYPE_CHECKING, Any
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
 
-# What each layer may depend on: page <- redo <- proto, control <- store, engine <- runtime <- py; scan needs only page.
+# What each layer may depend on: page <- redo <- proto, control <- store, engine <- runtime <- session <- py.
 _BELOW_SHELL = {"page", "redo", "proto", "control", "store", "scan", "engine"}
 ALLOWED: dict[str, set[str]] = {
     "page": set(),
@@ -36,9 +36,10 @@ ALLOWED: dict[str, set[str]] = {
     "sim": _BELOW_SHELL,
     "fuzz": _BELOW_SHELL | {"sim"},
     "shuttle": _BELOW_SHELL | {"runtime"},
-    "py": _BELOW_SHELL | {"runtime"},
+    "session": _BELOW_SHELL | {"runtime"},
+    "py": _BELOW_SHELL | {"runtime", "session"},
 }
-SHELLS = {"runtime", "shuttle", "py"}
+SHELLS = {"runtime", "session", "shuttle", "py"}
 
 # Crates that bring randomness, a clock, threads or an executor of their own.
 BANNED_CRATES = set(
