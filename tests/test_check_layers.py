@@ -126,9 +126,9 @@ def test_what_is_allowed_passes(source):
 
 def test_a_program_takes_arguments_in_its_main_file_only():
     source = "use std::process::ExitCode;\nfn main() -> ExitCode { run(std::env::args()); ExitCode::SUCCESS }\n"
-    assert list(check_layers.check_source(source, "rust/sim/src/main.rs")) == []
-    assert len(list(check_layers.check_source(source, "rust/sim/src/world.rs"))) == 2
-    assert list(check_layers.check_source("use std::process::abort;", "rust/sim/src/main.rs"))
+    assert list(check_layers.check_source(source, "rust/testing/sim/src/main.rs")) == []
+    assert len(list(check_layers.check_source(source, "rust/testing/sim/src/world.rs"))) == 2
+    assert list(check_layers.check_source("use std::process::abort;", "rust/testing/sim/src/main.rs"))
 
 
 def test_lines_are_counted_as_in_the_file():

@@ -1,10 +1,10 @@
-//! Where this crate takes its locks and atomics from. `rust/shuttle` compiles the same modules with another `sync`, whose locks are a
+//! Where this crate takes its locks and atomics from. `rust/testing/shuttle` compiles the same modules with another `sync`, whose locks are a
 //! scheduler's: it decides which thread goes on wherever one takes a lock, and tries thousands of such orders.
 
 pub(crate) use parking_lot::{Mutex, RwLock};
 pub(crate) use std::sync::atomic;
 
-/// Whether a mistake is planted here: never. In `rust/shuttle` one can be, to see that its scenarios find it.
+/// Whether a mistake is planted here: never. In `rust/testing/shuttle` one can be, to see that its scenarios find it.
 #[inline(always)]
 pub(crate) const fn planted(_mistake: &str) -> bool {
     false

@@ -1,4 +1,4 @@
-//! Where the code that threads meet in takes its locks, atomics, threads and clock from. `rust/shuttle` compiles the same modules with
+//! Where the code that threads meet in takes its locks, atomics, threads and clock from. `rust/testing/shuttle` compiles the same modules with
 //! another `sync`, whose locks are a scheduler's: it decides which thread goes on wherever one takes a lock or parks, and tries
 //! thousands of such orders.
 
@@ -8,7 +8,7 @@ pub(crate) use std::thread;
 pub(crate) use std::thread_local;
 pub(crate) use std::time::Instant;
 
-/// Whether a mistake is planted here: never. In `rust/shuttle` one can be, to see that its scenarios find it.
+/// Whether a mistake is planted here: never. In `rust/testing/shuttle` one can be, to see that its scenarios find it.
 #[inline(always)]
 pub(crate) const fn planted(_mistake: &str) -> bool {
     false

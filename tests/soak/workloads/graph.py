@@ -14,7 +14,7 @@ ww, wr, rt and one rw          G-single     only if the rw is of one at READ COM
 with several rw                G2           not if serializable
 =============================  ===========  =============================================
 
-The simulator asks the same of the histories of its worlds (``rust/sim/src/workloads/graph.rs``).
+The simulator asks the same of the histories of its worlds (``rust/testing/sim/src/workloads/graph.rs``).
 """
 
 from __future__ import annotations

@@ -17,51 +17,51 @@ mod sync {
 }
 
 // The product's files.
-#[path = "../../../runtime/src/background.rs"]
+#[path = "../../../../runtime/src/background.rs"]
 mod background;
-#[path = "../../../runtime/src/changes.rs"]
+#[path = "../../../../runtime/src/changes.rs"]
 mod changes;
-#[path = "../../../runtime/src/completions.rs"]
+#[path = "../../../../runtime/src/completions.rs"]
 mod completions;
-#[path = "../../../runtime/src/copies.rs"]
+#[path = "../../../../runtime/src/copies.rs"]
 mod copies;
-#[path = "../../../runtime/src/device.rs"]
+#[path = "../../../../runtime/src/device.rs"]
 mod device;
-#[path = "../../../runtime/src/flush.rs"]
+#[path = "../../../../runtime/src/flush.rs"]
 mod flush;
-#[path = "../../../runtime/src/gather.rs"]
+#[path = "../../../../runtime/src/gather.rs"]
 mod gather;
-#[path = "../../../runtime/src/lockwait.rs"]
+#[path = "../../../../runtime/src/lockwait.rs"]
 mod lockwait;
-#[path = "../../../runtime/src/members.rs"]
+#[path = "../../../../runtime/src/members.rs"]
 mod members;
-#[path = "../../../runtime/src/membership.rs"]
+#[path = "../../../../runtime/src/membership.rs"]
 mod membership;
-#[path = "../../../runtime/src/meter.rs"]
+#[path = "../../../../runtime/src/meter.rs"]
 mod meter;
-#[path = "../../../runtime/src/node.rs"]
+#[path = "../../../../runtime/src/node.rs"]
 mod node;
-#[path = "../../../runtime/src/parts.rs"]
+#[path = "../../../../runtime/src/parts.rs"]
 mod parts;
-#[path = "../../../runtime/src/prefetch.rs"]
+#[path = "../../../../runtime/src/prefetch.rs"]
 mod prefetch;
 /// Which thread runs is up to the scenario.
 mod courtesy {
     pub(crate) fn give_way() {}
 }
-#[path = "../../../runtime/src/removals.rs"]
+#[path = "../../../../runtime/src/removals.rs"]
 mod removals;
-#[path = "../../../runtime/src/restore.rs"]
+#[path = "../../../../runtime/src/restore.rs"]
 mod restore;
-#[path = "../../../runtime/src/scan_cache.rs"]
+#[path = "../../../../runtime/src/scan_cache.rs"]
 mod scan_cache;
-#[path = "../../../runtime/src/scan_runs.rs"]
+#[path = "../../../../runtime/src/scan_runs.rs"]
 mod scan_runs;
-#[path = "../../../runtime/src/stream.rs"]
+#[path = "../../../../runtime/src/stream.rs"]
 mod stream;
-#[path = "../../../runtime/src/volume/mod.rs"]
+#[path = "../../../../runtime/src/volume/mod.rs"]
 mod volume;
-#[path = "../../../runtime/src/waiters.rs"]
+#[path = "../../../../runtime/src/waiters.rs"]
 mod waiters;
 
 // What they need of others.

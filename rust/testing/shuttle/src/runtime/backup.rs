@@ -15,7 +15,7 @@ use crate::world::{Commits, never, together, volume};
 use place::ObjectPlace;
 use progress::{Ended, Progress, Reached};
 
-#[path = "../../../runtime/src/backup/progress.rs"]
+#[path = "../../../../runtime/src/backup/progress.rs"]
 mod progress;
 
 mod place {

@@ -17,7 +17,7 @@ use crate::sync::Mutex;
 use crate::sync::thread::{self, JoinHandle};
 use crate::volume::EmbeddedVolume;
 
-#[path = "../../../engine/tests/common/mod.rs"]
+#[path = "../../../../engine/tests/common/mod.rs"]
 mod common;
 
 pub(crate) use common::{Db, MemVolume as StillVolume, people};

@@ -15,98 +15,98 @@ mod sync {
 }
 
 // The product's files, as lib.rs of the engine has them.
-#[path = "../../../engine/src/ahead.rs"]
+#[path = "../../../../engine/src/ahead.rs"]
 mod ahead;
-#[path = "../../../engine/src/alter.rs"]
+#[path = "../../../../engine/src/alter.rs"]
 mod alter;
-#[path = "../../../engine/src/btree/mod.rs"]
+#[path = "../../../../engine/src/btree/mod.rs"]
 mod btree;
-#[path = "../../../engine/src/cascade.rs"]
+#[path = "../../../../engine/src/cascade.rs"]
 mod cascade;
-#[path = "../../../engine/src/catalogue.rs"]
+#[path = "../../../../engine/src/catalogue.rs"]
 mod catalogue;
-#[path = "../../../engine/src/commit.rs"]
+#[path = "../../../../engine/src/commit.rs"]
 mod commit;
-#[path = "../../../engine/src/conflicts.rs"]
+#[path = "../../../../engine/src/conflicts.rs"]
 mod conflicts;
-#[path = "../../../engine/src/constraints.rs"]
+#[path = "../../../../engine/src/constraints.rs"]
 mod constraints;
-#[path = "../../../engine/src/cursor.rs"]
+#[path = "../../../../engine/src/cursor.rs"]
 mod cursor;
-#[path = "../../../engine/src/defaults.rs"]
+#[path = "../../../../engine/src/defaults.rs"]
 mod defaults;
-#[path = "../../../engine/src/definition.rs"]
+#[path = "../../../../engine/src/definition.rs"]
 mod definition;
-#[path = "../../../engine/src/derive.rs"]
+#[path = "../../../../engine/src/derive.rs"]
 mod derive;
-#[path = "../../../engine/src/edit.rs"]
+#[path = "../../../../engine/src/edit.rs"]
 mod edit;
-#[path = "../../../engine/src/engine.rs"]
+#[path = "../../../../engine/src/engine.rs"]
 mod engine;
-#[path = "../../../engine/src/error.rs"]
+#[path = "../../../../engine/src/error.rs"]
 mod error;
-#[path = "../../../engine/src/extents.rs"]
+#[path = "../../../../engine/src/extents.rs"]
 mod extents;
-#[path = "../../../engine/src/follow.rs"]
+#[path = "../../../../engine/src/follow.rs"]
 mod follow;
-#[path = "../../../engine/src/index.rs"]
+#[path = "../../../../engine/src/index.rs"]
 mod index;
-#[path = "../../../engine/src/index_build.rs"]
+#[path = "../../../../engine/src/index_build.rs"]
 mod index_build;
-#[path = "../../../engine/src/index_cursor.rs"]
+#[path = "../../../../engine/src/index_cursor.rs"]
 mod index_cursor;
-#[path = "../../../engine/src/leaf_walk.rs"]
+#[path = "../../../../engine/src/leaf_walk.rs"]
 mod leaf_walk;
-#[path = "../../../engine/src/load/mod.rs"]
+#[path = "../../../../engine/src/load/mod.rs"]
 mod load;
-#[path = "../../../engine/src/locking.rs"]
+#[path = "../../../../engine/src/locking.rs"]
 mod locking;
-#[path = "../../../engine/src/locking_cursor.rs"]
+#[path = "../../../../engine/src/locking_cursor.rs"]
 mod locking_cursor;
-#[path = "../../../engine/src/locks/mod.rs"]
+#[path = "../../../../engine/src/locks/mod.rs"]
 mod locks;
-#[path = "../../../engine/src/make_table.rs"]
+#[path = "../../../../engine/src/make_table.rs"]
 mod make_table;
-#[path = "../../../engine/src/overflow.rs"]
+#[path = "../../../../engine/src/overflow.rs"]
 mod overflow;
-#[path = "../../../engine/src/pool/mod.rs"]
+#[path = "../../../../engine/src/pool/mod.rs"]
 mod pool;
-#[path = "../../../engine/src/read.rs"]
+#[path = "../../../../engine/src/read.rs"]
 mod read;
-#[path = "../../../engine/src/readpoints.rs"]
+#[path = "../../../../engine/src/readpoints.rs"]
 mod readpoints;
-#[path = "../../../engine/src/reads.rs"]
+#[path = "../../../../engine/src/reads.rs"]
 mod reads;
-#[path = "../../../engine/src/replica.rs"]
+#[path = "../../../../engine/src/replica.rs"]
 mod replica;
-#[path = "../../../engine/src/row.rs"]
+#[path = "../../../../engine/src/row.rs"]
 mod row;
-#[path = "../../../engine/src/rules.rs"]
+#[path = "../../../../engine/src/rules.rs"]
 mod rules;
-#[path = "../../../engine/src/savepoint.rs"]
+#[path = "../../../../engine/src/savepoint.rs"]
 mod savepoint;
-#[path = "../../../engine/src/sequence.rs"]
+#[path = "../../../../engine/src/sequence.rs"]
 mod sequence;
-#[path = "../../../engine/src/space.rs"]
+#[path = "../../../../engine/src/space.rs"]
 mod space;
-#[path = "../../../engine/src/statistics.rs"]
+#[path = "../../../../engine/src/statistics.rs"]
 mod statistics;
-#[path = "../../../engine/src/sweep.rs"]
+#[path = "../../../../engine/src/sweep.rs"]
 mod sweep;
-#[path = "../../../engine/src/table.rs"]
+#[path = "../../../../engine/src/table.rs"]
 mod table;
-#[path = "../../../engine/src/tokens.rs"]
+#[path = "../../../../engine/src/tokens.rs"]
 mod tokens;
-#[path = "../../../engine/src/txn.rs"]
+#[path = "../../../../engine/src/txn.rs"]
 mod txn;
-#[path = "../../../engine/src/work.rs"]
+#[path = "../../../../engine/src/work.rs"]
 mod work;
-#[path = "../../../engine/src/write.rs"]
+#[path = "../../../../engine/src/write.rs"]
 mod write;
-#[path = "../../../engine/src/write_many.rs"]
+#[path = "../../../../engine/src/write_many.rs"]
 mod write_many;
 
-#[path = "../../../engine/tests/common/mod.rs"]
+#[path = "../../../../engine/tests/common/mod.rs"]
 mod common;
 #[path = "../engine/scenarios.rs"]
 mod scenarios;
