@@ -68,7 +68,7 @@ test-python: engine-for-tests ## Python tests and the examples; PYTEST_ARGS="-k 
 
 .PHONY: test-scans
 test-scans: engine-for-tests ## CASES=n new random tables and queries against DuckDB and pyarrow; SEED=n draws the same again
-	SCAN_CASES=$(CASES) $(PY) -m pytest tests/test_scan_differential.py --numprocesses=2 \
+	SCAN_CASES=$(CASES) $(PY) -m pytest tests/query/test_scan_differential.py --numprocesses=2 \
 		--timeout=0 -o faulthandler_timeout=0 $(if $(SEED),--hypothesis-seed=$(SEED)) $(PYTEST_ARGS)
 
 .PHONY: sim

@@ -1,6 +1,6 @@
 //! The bytes of pages, as files: a change of the format must be meant. `AURORA_BLESS=1` writes them anew.
 //!
-//! `tests/test_page_golden.py` reads the same files with another CRC implementation.
+//! `tests/verifier/test_page_golden.py` reads the same files with another CRC implementation.
 
 use crate::common;
 

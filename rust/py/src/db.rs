@@ -237,7 +237,7 @@ impl Db {
 
 impl Db {
     /// Waits until what a call has committed by itself is durable; there may be nothing. A failure leaves the outcome open, and
-    /// says so: whoever took it for undone would be wrong (`tests/test_definition_in_doubt.py`).
+    /// says so: whoever took it for undone would be wrong (`tests/schema/test_ddl_outcome_unknown.py`).
     pub fn confirm(&self, py: Python<'_>, commit: Option<Commit>) -> PyResult<()> {
         let Some(commit) = commit else {
             return Ok(());

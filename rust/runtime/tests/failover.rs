@@ -275,7 +275,7 @@ fn failovers_in_a_row_lose_nothing() {
 
 /// A replica crashes, and before its silence is found another instance becomes the writer. That told every replica whom it follows
 /// now, and so made a living one of the dead one: it beat again, and its thread was gone. It was never made anew, and its readers
-/// saw the same moment for ever. Found by failovers that overlap, in `tests/test_failovers_in_a_row.py`.
+/// saw the same moment for ever. Found by failovers that overlap, in `tests/replication/test_repeated_failovers.py`.
 #[test]
 fn a_failover_does_not_bring_a_crashed_replica_back() {
     let (cluster, table) = open_with(2, Duration::from_millis(300));
@@ -370,7 +370,7 @@ fn a_writer_that_dies_while_its_target_catches_up_is_replaced_at_once() {
 
 /// A crash was bound to a commit that does not reach storage, so nothing becomes durable until the writer has crashed. A failover
 /// that began a moment before waited for just that, and kept the crash from coming: one change of instances follows another. It
-/// stood still until the cluster was closed. Found by failovers that overlap, in `tests/test_failovers_in_a_row.py`.
+/// stood still until the cluster was closed. Found by failovers that overlap, in `tests/replication/test_repeated_failovers.py`.
 #[test]
 fn a_failover_gives_way_to_a_crash_that_is_bound_to_a_commit() {
     for forced in [false, true] {
