@@ -11,10 +11,10 @@ use aurora_runtime::{Cluster, EmbeddedVolume, Error, Instance, NotChosen, PqMode
 use parking_lot::Mutex;
 use pyo3::prelude::*;
 
-use crate::errors::Raise;
-use crate::failure::raise;
-use crate::fork::ForkSafe;
-use crate::signals::signalled;
+use crate::convert::errors::raise;
+use crate::exceptions::Raise;
+use crate::interpreter::fork::ForkSafe;
+use crate::interpreter::signals::signalled;
 
 /// The engine of an embedded cluster.
 pub type Engine = aurora_engine::Engine<EmbeddedVolume>;

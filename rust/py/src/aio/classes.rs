@@ -1,0 +1,582 @@
+//! The cluster for asyncio: awaitable operations, and commits that wait without a thread.
+//!
+//! - An operation is tried at once, on the loop's thread. If it is done, its awaitable is complete ([`Ready`]) and the
+//!   loop is not involved; what it does otherwise is in `pending`.
+//! - A commit is numbered at once and registered with the volume under an id. The volume's eventfd is a reader of
+//!   the loop: one wake-up takes every commit that the VDL has passed and resolves their futures.
+
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use pyo3::exceptions::PyRuntimeError;
+use pyo3::gc::{PyTraverseError, PyVisit};
+use pyo3::intern;
+use pyo3::prelude::*;
+use pyo3::types::PyDict;
+
+use crate::aio::in_flight::InFlight;
+use crate::aio::pending::{AsyncCore, require_loop};
+use crate::aio::ready::Ready;
+use crate::cluster::handle::Cluster;
+use crate::db::Db;
+use crate::exceptions::{Raise, is_a};
+use crate::statement::commit::PyCommit;
+use crate::statement::many::WriteMany;
+use crate::statement::ops::{Delete, Get, GetMany, Insert, Operation, Update, Upsert, listed};
+use crate::statement::range::{NextRow, RangeArgs, RowIterator};
+use crate::statement::txn::{AnyCall, Call, Core, Progress};
+use crate::statement::waiting::{LockTimeout, Options, isolation_name, locking};
+use crate::table::arguments;
+use crate::table::handle::PyTable;
+use crate::table::index::{GetBy, IndexGet, LockBy, PyIndex, table_of};
+use crate::transaction::blocking::Transaction;
+use crate::transaction::savepoint::{self, AsyncSavepoint};
+
+type Job = Box<dyn FnOnce(Python<'_>) -> PyResult<Py<PyAny>> + Send>;
+
+/// An operation that goes on in the loop's thread pool.
+#[pyclass(module = "aurora_engine._engine", frozen)]
+struct Later(Mutex<Option<Job>>);
+
+#[pymethods]
+impl Later {
+    fn __call__(&self, py: Python<'_>) -> PyResult<Py<PyAny>> {
+        match self.0.lock().take() {
+            Some(job) => job(py),
+            None => Err(PyRuntimeError::new_err("an operation runs once")),
+        }
+    }
+}
+
+fn later<'py>(
+    py: Python<'py>,
+    job: impl FnOnce(Python<'_>) -> PyResult<Py<PyAny>> + Send + 'static,
+) -> PyResult<Bound<'py, PyAny>> {
+    let event_loop = require_loop(py)?;
+    let later = Bound::new(py, Later(Mutex::new(Some(Box::new(job)))))?;
+    event_loop.call_method1(intern!(py, "run_in_executor"), (py.None(), later))
+}
+
+/// A function of Python's that blocks, and waits for no row's lock.
+struct InThread(Py<PyAny>);
+
+impl AnyCall for InThread {
+    fn try_once<'py>(&mut self, _: Python<'py>, _: &Core) -> PyResult<Progress<Bound<'py, PyAny>>> {
+        Ok(Progress::Blocked)
+    }
+
+    fn run_to_lock<'py>(
+        &mut self,
+        py: Python<'py>,
+        _: &Core,
+    ) -> PyResult<Progress<Bound<'py, PyAny>>> {
+        self.0.bind(py).call0().map(Progress::Done)
+    }
+}
+
+/// The asynchronous side of a cluster.
+#[pyclass(module = "aurora_engine._engine", subclass, frozen)]
+pub struct Aio {
+    cluster: Py<Cluster>,
+    db: Arc<Db>,
+    in_flight: Arc<InFlight>,
+}
+
+#[pymethods]
+impl Aio {
+    #[new]
+    fn new(cluster: &Bound<'_, Cluster>) -> Aio {
+        let this = cluster.get();
+        Aio {
+            cluster: cluster.clone().unbind(),
+            db: this.db.clone(),
+            in_flight: this.in_flight.clone(),
+        }
+    }
+
+    /// The cluster keeps its asynchronous side, which keeps the cluster: the collector must see that.
+    fn __traverse__(&self, visit: PyVisit<'_>) -> Result<(), PyTraverseError> {
+        visit.call(&self.cluster)
+    }
+
+    /// The cluster.
+    #[getter]
+    fn cluster<'py>(&self, py: Python<'py>) -> Bound<'py, Cluster> {
+        self.cluster.bind(py).clone()
+    }
+
+    /// A transaction: `async with db.aio.transaction() as tx`.
+    #[pyo3(signature = (*, isolation="snapshot", read_only=false, token=None, lock_timeout=LockTimeout::default()))]
+    fn transaction(
+        &self,
+        py: Python<'_>,
+        isolation: &str,
+        read_only: bool,
+        #[pyo3(from_py_with = arguments::token_if_any)] token: Option<String>,
+        lock_timeout: LockTimeout,
+    ) -> PyResult<AsyncTransaction> {
+        let options = Options::new(py, isolation, read_only, lock_timeout)?;
+        let core = Core::new(self.db.clone(), token, options, None);
+        Ok(AsyncTransaction(AsyncCore::new(
+            core,
+            self.in_flight.clone(),
+        )))
+    }
+
+    /// The row of a key as it is durable now, or None.
+    #[pyo3(signature = (table, key, *, columns=None))]
+    fn get<'py>(
+        &self,
+        py: Python<'py>,
+        table: &Bound<'py, PyAny>,
+        key: &Bound<'py, PyAny>,
+        columns: Option<&Bound<'py, PyAny>>,
+    ) -> PyResult<Bound<'py, PyAny>> {
+        if let Ok(index) = table.cast::<PyIndex>() {
+            let handle = crate::table::definition::readable(&self.db, &index.get().handle(py))?;
+            let get = IndexGet::new(&handle, index.get(), key, columns)?;
+            return self.read(py, get, get_again(table, key, columns));
+        }
+        let handle = crate::table::definition::readable(&self.db, table_of(table)?)?;
+        let get = Get::new(&handle, key, columns)?;
+        match get.quick(py, &self.db.cluster(py)?.engine())? {
+            Some(row) => Ready::with(py, row),
+            None => self.read(py, get, get_again(table, key, columns)),
+        }
+    }
+
+    /// The rows of many keys as they are durable now.
+    #[pyo3(signature = (table, keys, *, columns=None))]
+    fn get_many<'py>(
+        &self,
+        py: Python<'py>,
+        #[pyo3(from_py_with = arguments::table)] table: &Bound<'py, PyTable>,
+        keys: &Bound<'py, PyAny>,
+        columns: Option<&Bound<'py, PyAny>>,
+    ) -> PyResult<Bound<'py, PyAny>> {
+        let keys = listed(keys)?;
+        let handle = crate::table::definition::readable(&self.db, table)?;
+        let get = GetMany::new(&handle, &keys, columns)?;
+        let (table, keys) = (table.clone().unbind(), keys.unbind());
+        let columns = columns.map(|columns| columns.clone().unbind());
+        self.read(py, get, move |py, cluster| {
+            let columns = columns.as_ref().map(|columns| columns.bind(py));
+            let rows = cluster.get_many(py, table.bind(py), keys.bind(py), columns);
+            rows.map(|rows| rows.into_any().unbind())
+        })
+    }
+}
+
+/// The same look-up from its beginning.
+fn get_again(
+    table: &Bound<'_, PyAny>,
+    key: &Bound<'_, PyAny>,
+    columns: Option<&Bound<'_, PyAny>>,
+) -> impl FnOnce(Python<'_>, &Cluster) -> PyResult<Py<PyAny>> + Send + 'static {
+    let (table, key) = (table.clone().unbind(), key.clone().unbind());
+    let columns = columns.map(|columns| columns.clone().unbind());
+    move |py, cluster| {
+        let columns = columns.as_ref().map(|columns| columns.bind(py));
+        let row = cluster.get(py, table.bind(py), key.bind(py), columns);
+        row.map(Bound::unbind)
+    }
+}
+
+impl Aio {
+    /// Reads what is durable now, in the pool if not at once. If the cluster goes back meanwhile, `again` asks it anew.
+    fn read<'py>(
+        &self,
+        py: Python<'py>,
+        op: impl Operation,
+        again: impl FnOnce(Python<'_>, &Cluster) -> PyResult<Py<PyAny>> + Send + 'static,
+    ) -> PyResult<Bound<'py, PyAny>> {
+        let (core, _) = Core::view(py, self.db.clone(), None, None)?;
+        let mut call = Call::new(op);
+        match core.try_call(py, &mut call) {
+            Ok(Progress::Done(row)) => return Ready::with(py, row),
+            Err(error) if !is_a(py, &error, "HistoryChanged") => return Err(error),
+            _ => {}
+        }
+        let cluster = self.cluster.clone_ref(py);
+        later(py, move |py| match core.run_call(py, &mut call) {
+            Err(error) if is_a(py, &error, "HistoryChanged") => again(py, cluster.get()),
+            read => read.map(Bound::unbind),
+        })
+    }
+}
+
+/// A transaction on an event loop. Leaving its `async with` statement commits it, or rolls it back on an error.
+#[pyclass(module = "aurora_engine._engine", frozen)]
+pub struct AsyncTransaction(Arc<AsyncCore>);
+
+impl AsyncTransaction {
+    fn run<'py, O: Operation>(
+        &self,
+        py: Python<'py>,
+        make: impl FnOnce() -> PyResult<O>,
+    ) -> PyResult<Bound<'py, PyAny>> {
+        self.0.run(py, make)
+    }
+
+    fn finish<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyAny>> {
+        self.0.check_loop(py)?;
+        let core = &self.0.core;
+        if self.0.is_busy() {
+            self.0.roll_back(py)?;
+            let message = "an operation of the transaction was not awaited before its end; it was rolled back";
+            return Err(Raise::new(py, "AsyncMisuse", message).err());
+        }
+        if let Err(error) = self.0.check_block(py) {
+            self.0.roll_back(py)?;
+            return Err(error);
+        }
+        if let Some(unseen) = self.0.unseen(py) {
+            self.0.roll_back(py)?;
+            let message = "an operation of the transaction failed, and was not awaited before its end; it was rolled back";
+            let error = Raise::new(py, "AsyncMisuse", message).err();
+            error.set_cause(py, Some(unseen));
+            return Err(error);
+        }
+        match core.try_number(py)? {
+            Some(numbered) if core.db.cluster(py)?.is_told(numbered.after) => {
+                core.acknowledged(numbered);
+                Ready::nothing(py)
+            }
+            Some(numbered) => self
+                .0
+                .in_flight
+                .wait(&self.0.event_loop(py)?, core, numbered),
+            None => {
+                let core = core.clone();
+                later(py, move |py| core.commit(py).map(|()| py.None()))
+            }
+        }
+    }
+}
+
+#[pymethods]
+impl AsyncTransaction {
+    fn __repr__(&self) -> String {
+        self.0.core.describe("AsyncTransaction")
+    }
+
+    fn __aenter__<'py>(slf: Bound<'py, Self>) -> PyResult<Bound<'py, PyAny>> {
+        let (py, this) = (slf.py(), slf.get());
+        this.0.settle_here(py)?;
+        if this.0.core.try_begin(py)? {
+            return Ready::with(py, slf.into_any());
+        }
+        let (core, entered) = (this.0.core.clone(), slf.unbind().into_any());
+        later(py, move |py| {
+            core.begin(py)?;
+            Ok(entered)
+        })
+    }
+
+    #[pyo3(signature = (kind, error, traceback, /))]
+    fn __aexit__<'py>(
+        &self,
+        py: Python<'py>,
+        kind: &Bound<'py, PyAny>,
+        error: &Bound<'py, PyAny>,
+        traceback: &Bound<'py, PyAny>,
+    ) -> PyResult<Bound<'py, PyAny>> {
+        let _ = (error, traceback);
+        if !kind.is_none() {
+            self.0.roll_back(py)?;
+            return Ready::nothing(py);
+        }
+        if self.0.core.is_open() {
+            self.finish(py)
+        } else {
+            Ready::nothing(py)
+        }
+    }
+
+    /// The row of a key, or None; locked if it is for an update.
+    #[expect(clippy::too_many_arguments, reason = "each is an argument of Python's")]
+    #[pyo3(signature = (table, key, *, columns=None, for_update=false, nowait=false, skip_locked=false))]
+    fn get<'py>(
+        &self,
+        py: Python<'py>,
+        table: &Bound<'py, PyAny>,
+        key: &Bound<'py, PyAny>,
+        columns: Option<&Bound<'py, PyAny>>,
+        for_update: bool,
+        nowait: bool,
+        skip_locked: bool,
+    ) -> PyResult<Bound<'py, PyAny>> {
+        let core = &self.0.core;
+        match locking(py, for_update, nowait, skip_locked)? {
+            None => self.run(py, || GetBy::new(core, table, key, columns)),
+            Some(waiting) => self.run(py, || LockBy::new(core, table, key, columns, waiting)),
+        }
+    }
+
+    /// The rows of many keys.
+    #[pyo3(signature = (table, keys, *, columns=None))]
+    fn get_many<'py>(
+        &self,
+        py: Python<'py>,
+        #[pyo3(from_py_with = arguments::table)] table: &Bound<'py, PyTable>,
+        keys: &Bound<'py, PyAny>,
+        columns: Option<&Bound<'py, PyAny>>,
+    ) -> PyResult<Bound<'py, PyAny>> {
+        self.run(py, || {
+            GetMany::new(&self.0.core.table(table)?, keys, columns)
+        })
+    }
+
+    /// Adds a row.
+    fn insert<'py>(
+        &self,
+        py: Python<'py>,
+        #[pyo3(from_py_with = arguments::table)] table: &Bound<'py, PyTable>,
+        row: &Bound<'py, PyAny>,
+    ) -> PyResult<Bound<'py, PyAny>> {
+        self.run(py, || Insert::new(&self.0.core.table(table)?, row))
+    }
+
+    /// Adds a row, or replaces the one with its key.
+    fn upsert<'py>(
+        &self,
+        py: Python<'py>,
+        #[pyo3(from_py_with = arguments::table)] table: &Bound<'py, PyTable>,
+        row: &Bound<'py, PyAny>,
+    ) -> PyResult<Bound<'py, PyAny>> {
+        self.run(py, || Upsert::new(&self.0.core.table(table)?, row))
+    }
+
+    /// Adds rows, all of them or none; how many.
+    fn insert_many<'py>(
+        &self,
+        py: Python<'py>,
+        #[pyo3(from_py_with = arguments::table)] table: &Bound<'py, PyTable>,
+        rows: &Bound<'py, PyAny>,
+    ) -> PyResult<Bound<'py, PyAny>> {
+        self.run(py, || WriteMany::insert(&self.0.core.table(table)?, rows))
+    }
+
+    /// Adds rows, or replaces those with their keys; how many.
+    fn upsert_many<'py>(
+        &self,
+        py: Python<'py>,
+        #[pyo3(from_py_with = arguments::table)] table: &Bound<'py, PyTable>,
+        rows: &Bound<'py, PyAny>,
+    ) -> PyResult<Bound<'py, PyAny>> {
+        self.run(py, || WriteMany::upsert(&self.0.core.table(table)?, rows))
+    }
+
+    /// Changes columns of a row.
+    #[pyo3(signature = (table, key, /, **changes))]
+    fn update<'py>(
+        &self,
+        py: Python<'py>,
+        #[pyo3(from_py_with = arguments::table)] table: &Bound<'py, PyTable>,
+        key: &Bound<'py, PyAny>,
+        changes: Option<&Bound<'py, PyDict>>,
+    ) -> PyResult<Bound<'py, PyAny>> {
+        self.run(py, || Update::new(&self.0.core.table(table)?, key, changes))
+    }
+
+    /// Removes the row of a key; whether there was one.
+    fn delete<'py>(
+        &self,
+        py: Python<'py>,
+        #[pyo3(from_py_with = arguments::table)] table: &Bound<'py, PyTable>,
+        key: &Bound<'py, PyAny>,
+    ) -> PyResult<Bound<'py, PyAny>> {
+        self.run(py, || Delete::new(&self.0.core.table(table)?, key))
+    }
+
+    /// The rows from one key up to another: `async for row in tx.range(...)`.
+    #[expect(clippy::too_many_arguments, reason = "each is an argument of Python's")]
+    #[pyo3(signature = (
+        table, lo=None, hi=None, *, prefix=None, limit=None, reverse=false, columns=None, r#where=None,
+        for_update=false, nowait=false, skip_locked=false
+    ))]
+    fn range<'py>(
+        &self,
+        py: Python<'py>,
+        table: &Bound<'py, PyAny>,
+        lo: Option<&Bound<'py, PyAny>>,
+        hi: Option<&Bound<'py, PyAny>>,
+        prefix: Option<&Bound<'py, PyAny>>,
+        limit: Option<&Bound<'py, PyAny>>,
+        reverse: bool,
+        columns: Option<&Bound<'py, PyAny>>,
+        r#where: Option<&Bound<'py, PyAny>>,
+        for_update: bool,
+        nowait: bool,
+        skip_locked: bool,
+    ) -> PyResult<AsyncRowIterator> {
+        let args = RangeArgs {
+            lo,
+            hi,
+            prefix,
+            limit,
+            reverse,
+            columns,
+            condition: r#where,
+        };
+        let locking = locking(py, for_update, nowait, skip_locked)?;
+        let rows = RowIterator::new(self.0.core.clone(), table, args)?;
+        Ok(AsyncRowIterator {
+            rows: Arc::new(rows.locking(locking)),
+            txn: self.0.clone(),
+        })
+    }
+
+    /// Says where its queries run unless they say otherwise.
+    fn set_parallel_query(&self, py: Python<'_>, mode: Option<&str>) -> PyResult<()> {
+        self._blocking().set_parallel_query(py, mode)
+    }
+
+    /// A query over the rows as the transaction sees them, its own changes among them.
+    #[pyo3(signature = (table, lo=None, hi=None, **options))]
+    fn scan<'py>(
+        slf: &Bound<'py, Self>,
+        table: &Bound<'py, PyAny>,
+        lo: Option<&Bound<'py, PyAny>>,
+        hi: Option<&Bound<'py, PyAny>>,
+        options: Option<&Bound<'py, PyDict>>,
+    ) -> PyResult<Bound<'py, PyAny>> {
+        let reads = slf.py().import("aurora_engine.aio_reads")?;
+        reads.call_method("scan_in", (slf, table, lo, hi), options)
+    }
+
+    /// Makes rows of a table what they were at a moment.
+    #[pyo3(signature = (table, from_, r#where=None))]
+    fn restore_rows<'py>(
+        slf: &Bound<'py, Self>,
+        #[pyo3(from_py_with = arguments::table)] table: &Bound<'py, PyTable>,
+        from_: &Bound<'py, PyAny>,
+        r#where: Option<&Bound<'py, PyAny>>,
+    ) -> PyResult<Bound<'py, PyAny>> {
+        let reads = slf.py().import("aurora_engine.aio_reads")?;
+        reads.call_method1("restore_in", (slf, table, from_, r#where))
+    }
+
+    /// The same transaction as a thread uses it.
+    fn _blocking(&self) -> Transaction {
+        Transaction::new(self.0.core.clone())
+    }
+
+    /// Calls a function that only reads in the loop's thread pool, in its turn among the operations.
+    fn _in_thread<'py>(&self, py: Python<'py>, read: Py<PyAny>) -> PyResult<Bound<'py, PyAny>> {
+        self.0.start(py, InThread(read))
+    }
+
+    /// A place to which the transaction can be rolled back: `async with tx.savepoint()`.
+    #[pyo3(signature = (name=None))]
+    fn savepoint(
+        &self,
+        py: Python<'_>,
+        #[pyo3(from_py_with = arguments::savepoint_if_any)] name: Option<String>,
+    ) -> PyResult<AsyncSavepoint> {
+        self.check_idle(py)?;
+        AsyncSavepoint::new(py, &self.0, name)
+    }
+
+    /// Takes back what was changed since the newest savepoint of this name. The savepoint stays.
+    fn rollback_to<'py>(
+        &self,
+        py: Python<'py>,
+        #[pyo3(from_py_with = arguments::savepoint)] name: String,
+    ) -> PyResult<Bound<'py, PyAny>> {
+        self.check_idle(py)?;
+        savepoint::rollback_to(py, &self.0.core, &name)?;
+        Ready::nothing(py)
+    }
+
+    /// Forgets the newest savepoint of this name, and those made after it; the changes stay.
+    fn release<'py>(
+        &self,
+        py: Python<'py>,
+        #[pyo3(from_py_with = arguments::savepoint)] name: String,
+    ) -> PyResult<Bound<'py, PyAny>> {
+        self.check_idle(py)?;
+        savepoint::release(py, &self.0.core, &name)?;
+        Ready::nothing(py)
+    }
+
+    /// Its number in messages about locks; None before it was entered.
+    #[getter]
+    fn id(&self) -> Option<u64> {
+        self.0.core.id()
+    }
+
+    /// What it is kept apart from.
+    #[getter]
+    fn isolation(&self) -> &'static str {
+        isolation_name(self.0.core.options.isolation)
+    }
+
+    /// Gives up every change. The transaction ends.
+    fn rollback<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyAny>> {
+        self.0.check_loop(py)?;
+        self.0.roll_back(py)?;
+        Ready::nothing(py)
+    }
+
+    /// Commits now, instead of at the end of the async with statement.
+    fn commit<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyAny>> {
+        self.finish(py)
+    }
+
+    /// The commit, once it is durable.
+    #[getter]
+    fn committed(&self) -> Option<PyCommit> {
+        self.0.core.committed()
+    }
+}
+
+impl AsyncTransaction {
+    /// Refuses what is done at once while operations are under way: it would overtake them.
+    fn check_idle(&self, py: Python<'_>) -> PyResult<()> {
+        self.0.check_loop(py)?;
+        self.0.check_block(py)?;
+        if !self.0.is_busy() {
+            return Ok(());
+        }
+        let message = "expected every operation before a savepoint to have been awaited, got one that is under way";
+        Err(Raise::new(py, "AsyncMisuse", message).err())
+    }
+}
+
+/// The rows of a range, on an event loop.
+#[pyclass(module = "aurora_engine._engine", frozen, generic)]
+pub struct AsyncRowIterator {
+    rows: Arc<RowIterator>,
+    txn: Arc<AsyncCore>,
+}
+
+#[pymethods]
+impl AsyncRowIterator {
+    fn __aiter__(slf: PyRef<'_, Self>) -> PyRef<'_, Self> {
+        slf
+    }
+
+    fn __anext__<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyAny>> {
+        self.txn.run(py, || Ok(NextRow(self.rows.clone())))
+    }
+
+    fn __aenter__<'py>(slf: &Bound<'py, Self>) -> PyResult<Bound<'py, PyAny>> {
+        Ready::with(slf.py(), slf.clone().into_any())
+    }
+
+    #[pyo3(signature = (*_exc))]
+    fn __aexit__<'py>(
+        &self,
+        py: Python<'py>,
+        _exc: &Bound<'py, pyo3::types::PyTuple>,
+    ) -> PyResult<Bound<'py, PyAny>> {
+        self.aclose(py)
+    }
+
+    /// Ends the iteration and frees the pages it holds.
+    fn aclose<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyAny>> {
+        self.rows.close(py);
+        Ready::with(py, py.None().into_bound(py))
+    }
+}

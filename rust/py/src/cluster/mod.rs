@@ -1,0 +1,8 @@
+//! The cluster, its instances and their administration.
+
+pub(crate) mod backup;
+pub(crate) mod faults;
+pub(crate) mod handle;
+pub(crate) mod history;
+pub(crate) mod instance;
+pub(crate) mod status;

@@ -1,0 +1,4 @@
+//! Expressions as Python classes.
+
+pub(crate) mod expression;
+pub(crate) mod functions;

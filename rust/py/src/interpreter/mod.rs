@@ -1,0 +1,8 @@
+//! Cooperation with the Python process: the GIL, signals, forks and the allocator.
+
+pub(crate) mod allocator;
+pub(crate) mod attach;
+pub(crate) mod fork;
+pub(crate) mod lock;
+pub(crate) mod progress_bar;
+pub(crate) mod signals;

@@ -1,0 +1,10 @@
+//! The operations of a transaction, shared by the blocking and the asyncio classes.
+
+pub(crate) mod commit;
+pub(crate) mod filter;
+pub(crate) mod load;
+pub(crate) mod many;
+pub(crate) mod ops;
+pub(crate) mod range;
+pub(crate) mod txn;
+pub(crate) mod waiting;

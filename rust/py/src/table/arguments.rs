@@ -1,0 +1,60 @@
+//! Arguments that are easily of the wrong type, refused with what is expected in their place.
+
+use pyo3::prelude::*;
+use pyo3::types::PyString;
+
+use crate::exceptions::{Raise, describe};
+use crate::table::handle::PyTable;
+use crate::table::index::PyIndex;
+
+/// The handle of a table.
+#[inline]
+pub fn table<'a, 'py>(got: &'a Bound<'py, PyAny>) -> PyResult<&'a Bound<'py, PyTable>> {
+    got.cast().map_err(|_| {
+        let expected = match got.is_instance_of::<PyIndex>() {
+            true => "a table (an index is for get and range)",
+            false => "a table, as create_table or table gives it",
+        };
+        wrong_type("table", expected, got)
+    })
+}
+
+/// The name of a piece of work that is to be done once.
+pub fn token(got: &Bound<'_, PyAny>) -> PyResult<String> {
+    text("token", got)
+}
+
+/// The same, or `None`.
+pub fn token_if_any(got: &Bound<'_, PyAny>) -> PyResult<Option<String>> {
+    (!got.is_none()).then(|| token(got)).transpose()
+}
+
+/// The name of a savepoint.
+pub fn savepoint(got: &Bound<'_, PyAny>) -> PyResult<String> {
+    text("savepoint", got)
+}
+
+/// The same, or `None`.
+pub fn savepoint_if_any(got: &Bound<'_, PyAny>) -> PyResult<Option<String>> {
+    (!got.is_none()).then(|| savepoint(got)).transpose()
+}
+
+fn text(argument: &str, got: &Bound<'_, PyAny>) -> PyResult<String> {
+    let expected = match got.is_instance_of::<PyString>() {
+        true => "a str without lone surrogates",
+        false => "a str",
+    };
+    got.extract()
+        .map_err(|_| wrong_type(argument, expected, got))
+}
+
+/// An argument of another type than it should have.
+#[cold]
+pub fn wrong_type(argument: &str, expected: &str, got: &Bound<'_, PyAny>) -> PyErr {
+    let said = describe(got);
+    let message = format!("{argument}: expected {expected}, got {said}");
+    Raise::new(got.py(), "TypeMismatch", message)
+        .with("expected", expected)
+        .with("got", said)
+        .err()
+}

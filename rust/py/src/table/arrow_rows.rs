@@ -1,0 +1,65 @@
+//! The rows of an Arrow batch that leaves columns to the table: the one that is numbered, and those with a default.
+
+use std::borrow::Cow;
+
+use arrow_array::RecordBatch;
+use aurora_page::{Schema, Value};
+use pyo3::prelude::*;
+
+use crate::exceptions::{at_row, in_table};
+use crate::table::handle::PyTable;
+
+/// What a batch leaves to its table.
+pub struct LeftOut<'t> {
+    table: &'t PyTable,
+    /// Places of the columns that it lacks, and that have a default.
+    defaulted: Vec<usize>,
+}
+
+impl<'t> LeftOut<'t> {
+    /// Needs no interpreter.
+    pub fn of(table: &'t PyTable, batch: &RecordBatch) -> LeftOut<'t> {
+        let lacks = |index: &usize| {
+            batch
+                .column_by_name(&table.columns()[*index].name)
+                .is_none()
+        };
+        let defaulted = table.defaulted().filter(lacks).collect();
+        LeftOut { table, defaulted }
+    }
+
+    /// Whether the rows are stored as they come.
+    pub fn is_nothing(&self) -> bool {
+        !self.has_defaults() && self.table.table.auto.is_none()
+    }
+
+    /// Whether [`LeftOut::fill`] has something to do.
+    pub fn has_defaults(&self) -> bool {
+        !self.defaulted.is_empty()
+    }
+
+    /// The schema by which the batch is read: what is left out is null at first.
+    pub fn schema(&self) -> Cow<'t, Schema> {
+        let table = &self.table.table;
+        if self.is_nothing() {
+            return Cow::Borrowed(&table.schema);
+        }
+        let mut columns = table.schema.columns().to_vec();
+        for index in (self.defaulted.iter().copied()).chain(table.auto.map(usize::from)) {
+            columns[index].nullable = true;
+        }
+        Schema::new(1, columns, table.schema.key().to_vec())
+            .map_or(Cow::Borrowed(&table.schema), Cow::Owned)
+    }
+
+    /// Gives a row its defaults. `number` is its place in the stream, for errors.
+    pub fn fill(&self, py: Python<'_>, row: &mut [Value], number: u64) -> PyResult<()> {
+        let table = self.table;
+        for &index in &self.defaulted {
+            row[index] = table.default(py, index).map_err(|error| {
+                in_table(py, at_row(py, error, number), &table.table.name, None)
+            })?;
+        }
+        Ok(())
+    }
+}

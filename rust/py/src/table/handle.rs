@@ -1,0 +1,418 @@
+//! A table: its place in the engine, its row class, and keys from Python objects.
+
+use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
+
+use aurora_engine::Table;
+use aurora_page::{Column, DataType, KEY_BYTES_MAX, KeyBuf, Schema, Value};
+use aurora_scan::expr::BoundExpr;
+use parking_lot::Mutex;
+use pyo3::prelude::*;
+use pyo3::types::{PyDict, PyList, PyString, PyTuple, PyType};
+
+use crate::convert::from_py::{is_null, push_key_part, to_value};
+use crate::convert::row_shape::RowShape;
+use crate::convert::schema::PySchema;
+use crate::db::Db;
+use crate::exceptions::{Raise, describe, invalid_option, is_a};
+use crate::expr::expression::Expr;
+use crate::table::defaults::{self, ColumnDefault};
+use crate::table::input::row_values;
+
+/// A table of rows of one class.
+#[pyclass(name = "Table", module = "aurora_engine._engine", frozen, generic)]
+pub struct PyTable {
+    pub db: Arc<Db>,
+    pub table: Arc<Table>,
+    pub shape: RowShape,
+    /// The schema that the row class describes: the table's, or one that allows more nulls.
+    pub described: Arc<Schema>,
+    /// The class whose defaults it has: that of its rows, or the one that was given for dicts or tuples.
+    pub declared: Py<PyType>,
+    /// Of each column.
+    defaults: Vec<ColumnDefault>,
+    /// The branch of the volume on which the definition was found.
+    pub branch: AtomicU64,
+    /// Handles like this one for definitions that came later.
+    pub successors: Mutex<Vec<Py<PyTable>>>,
+    /// Shapes of some of the columns, as they were asked for lately.
+    parts: Mutex<Vec<Arc<RowShape>>>,
+}
+
+/// Parts whose shapes are kept.
+const PARTS_MAX: usize = 32;
+
+/// Columns that are asked for: all of them where none are named.
+pub type Part = Option<Arc<RowShape>>;
+
+#[pymethods]
+impl PyTable {
+    #[getter]
+    fn name(slf: &Bound<'_, PyTable>) -> PyResult<String> {
+        Ok(PyTable::head(slf)?.name.clone())
+    }
+
+    #[getter]
+    fn row<'py>(slf: &Bound<'py, PyTable>) -> Bound<'py, PyType> {
+        let this = slf.get();
+        // A closed cluster's table has the class that it had; so has one whose class does not fit any more.
+        let table = crate::table::definition::newest(&this.db, slf).unwrap_or_else(|_| slf.clone());
+        table.get().shape.class(slf.py()).clone()
+    }
+
+    #[getter]
+    fn _declared(&self, py: Python<'_>) -> Py<PyType> {
+        self.declared.clone_ref(py)
+    }
+
+    /// The defaults that are kept with it, as they are now.
+    #[getter(defaults)]
+    fn stored_defaults<'py>(slf: &Bound<'py, PyTable>) -> PyResult<Bound<'py, PyDict>> {
+        defaults::stored(slf.py(), &*PyTable::head(slf)?)
+    }
+
+    fn _batches(
+        &self,
+        kinds: Vec<String>,
+        rows: &Bound<'_, PyList>,
+    ) -> PyResult<crate::table::batches::Batches> {
+        crate::table::batches::batches(self, kinds, rows)
+    }
+
+    #[getter]
+    fn schema(slf: &Bound<'_, PyTable>) -> PyResult<PySchema> {
+        let head = PyTable::head(slf)?;
+        Ok(PySchema(Arc::new(head.schema.clone())))
+    }
+
+    /// Its indexes as they are now.
+    #[getter]
+    fn indexes<'py>(slf: &Bound<'py, PyTable>) -> PyResult<Bound<'py, PyTuple>> {
+        let indexes = crate::table::index::indexes(slf)?;
+        let handles = indexes.into_iter().map(|index| Bound::new(slf.py(), index));
+        PyTuple::new(slf.py(), handles.collect::<PyResult<Vec<_>>>()?)
+    }
+
+    /// Its checks and foreign keys as they are now.
+    #[getter]
+    fn constraints<'py>(slf: &Bound<'py, PyTable>) -> PyResult<Bound<'py, PyTuple>> {
+        crate::ddl::constraints::constraints(slf)
+    }
+
+    /// Its index of a name.
+    fn index(slf: &Bound<'_, PyTable>, name: &str) -> PyResult<crate::table::index::PyIndex> {
+        crate::table::index::index(slf, name)
+    }
+
+    fn __repr__(slf: &Bound<'_, PyTable>) -> PyResult<String> {
+        Ok(format!(
+            "<Table {:?} of {}>",
+            PyTable::head(slf)?.name,
+            slf.get().shape.class(slf.py()).name()?
+        ))
+    }
+}
+
+impl PyTable {
+    /// The table with rows of this class, and the defaults of `declared`. The definition was asked for after the volume was known to be on this branch: it may
+    /// have gone over to another one since, and the handle finds out when it is used.
+    pub fn new(
+        db: Arc<Db>,
+        table: Arc<Table>,
+        class: &Bound<'_, PyType>,
+        declared: &Bound<'_, PyType>,
+        branch: u64,
+    ) -> PyResult<PyTable> {
+        let shape = RowShape::new(class, &table.schema)?;
+        let described = Arc::new(table.schema.clone());
+        let (branch, successors) = (AtomicU64::new(branch), Mutex::default());
+        let parts = Mutex::default();
+        Ok(PyTable {
+            declared: declared.clone().unbind(),
+            defaults: defaults::of_columns(declared, &table)?,
+            db,
+            table,
+            shape,
+            described,
+            branch,
+            successors,
+            parts,
+        })
+    }
+
+    /// The shape of the columns that are named, all of them if none are.
+    pub fn part(&self, columns: Option<&Bound<'_, PyAny>>) -> PyResult<Part> {
+        let Some(columns) = columns else {
+            return Ok(None);
+        };
+        let py = columns.py();
+        let names: Vec<String> = match columns.extract() {
+            Ok(names) => names,
+            Err(_) => return Err(no_columns(columns)),
+        };
+        if names.is_empty() {
+            return Err(no_columns(columns));
+        }
+        let mut places = Vec::with_capacity(names.len());
+        for name in &names {
+            let place = self.schema_ref().column_index(name);
+            let place = place.ok_or_else(|| self.no_column(py, name))? as u16;
+            if places.contains(&place) {
+                return Err(no_columns(columns));
+            }
+            places.push(place);
+        }
+        let known = |parts: &Vec<Arc<RowShape>>| {
+            let found = parts.iter().find(|part| part.columns() == places);
+            found.cloned()
+        };
+        if let Some(part) = known(&self.parts.lock()) {
+            return Ok(Some(part));
+        }
+        let part = Arc::new(self.shape.part(py, self.schema_ref(), places.clone())?);
+        let mut parts = self.parts.lock();
+        if parts.len() == PARTS_MAX {
+            parts.remove(0);
+        }
+        parts.push(part.clone());
+        Ok(Some(part))
+    }
+
+    /// The table as it is now; of one that is gone, or of a closed cluster, as it was.
+    fn head(slf: &Bound<'_, PyTable>) -> PyResult<Arc<Table>> {
+        let this = slf.get();
+        let Some(cluster) = this.db.cluster_unattached() else {
+            return Ok(this.table.clone());
+        };
+        let head = cluster.engine().published();
+        match crate::table::definition::definition(&this.db, slf, head) {
+            Err(error) if is_a(slf.py(), &error, "UnknownTable") => Ok(this.table.clone()),
+            found => found,
+        }
+    }
+
+    /// Whether the column is numbered where a row does not say.
+    pub fn is_auto(&self, index: usize) -> bool {
+        self.table.auto == Some(index as u16)
+    }
+
+    /// The value of an object for a column. None in an auto-increment column stands for the next number.
+    pub fn value(
+        &self,
+        index: usize,
+        column: &Column,
+        object: &Bound<'_, PyAny>,
+    ) -> PyResult<Value> {
+        if self.is_auto(index) && is_null(object) {
+            Ok(Value::Null)
+        } else {
+            to_value(column, object)
+        }
+    }
+
+    /// Places of the columns that have a default other than null.
+    pub fn defaulted(&self) -> impl Iterator<Item = usize> {
+        (0..self.defaults.len()).filter(|index| !self.defaults[*index].is_null())
+    }
+
+    /// What a column is where a row does not say it: its default, or null.
+    pub fn default(&self, py: Python<'_>, index: usize) -> PyResult<Value> {
+        let column = &self.columns()[index];
+        match &self.defaults[index] {
+            ColumnDefault::OfClass(make) => return to_value(column, &make.bind(py).call0()?),
+            ColumnDefault::Stored(value) if !value.is_null() => return Ok(value.clone()),
+            _ if column.nullable || self.is_auto(index) => return Ok(Value::Null),
+            _ => {}
+        }
+        let (expected, got) = (column.data_type.to_string(), "no value");
+        let message = format!("column {:?}: expected {expected}, got {got}", column.name);
+        Err(Raise::new(py, "NullViolation", message)
+            .with("column", &column.name)
+            .with("expected", expected)
+            .with("got", got)
+            .err())
+    }
+
+    /// The columns.
+    pub fn columns(&self) -> &[Column] {
+        self.table.schema.columns()
+    }
+
+    fn schema_ref(&self) -> &Schema {
+        &self.table.schema
+    }
+
+    /// The encoded key of a value, or of a tuple of values for a key of several columns.
+    pub fn key(&self, object: &Bound<'_, PyAny>) -> PyResult<KeyBuf> {
+        let parts = self.schema_ref().key();
+        if let [part] = parts {
+            let json = self.schema_ref().key_column(*part).data_type == DataType::Json;
+            if object.is_instance_of::<PyTuple>() && !json {
+                return Err(self.wrong_key(object, "the value itself, of"));
+            }
+            let mut key = KeyBuf::new();
+            push_key_part(
+                &mut key,
+                self.schema_ref().key_column(*part),
+                part.descending,
+                object,
+            )?;
+            return self.check_length(object.py(), key);
+        }
+        match object.cast::<PyTuple>() {
+            Ok(values) if values.len() == parts.len() => self.prefix_of(values),
+            _ => Err(self.wrong_key(object, "a tuple of")),
+        }
+    }
+
+    /// The encoded bound of a range: the values of the key's first columns.
+    pub fn bound(&self, object: &Bound<'_, PyAny>) -> PyResult<KeyBuf> {
+        match object.cast::<PyTuple>() {
+            Ok(values) if (1..=self.schema_ref().key().len()).contains(&values.len()) => {
+                self.prefix_of(values)
+            }
+            Ok(_) => Err(self.wrong_key(object, "a tuple of at most")),
+            Err(_) => self.prefix_of(&PyTuple::new(object.py(), [object])?),
+        }
+    }
+
+    fn prefix_of(&self, values: &Bound<'_, PyTuple>) -> PyResult<KeyBuf> {
+        let mut key = KeyBuf::new();
+        for (part, value) in self.schema_ref().key().iter().zip(values.iter_borrowed()) {
+            push_key_part(
+                &mut key,
+                self.schema_ref().key_column(*part),
+                part.descending,
+                &value,
+            )?;
+        }
+        self.check_length(values.py(), key)
+    }
+
+    fn check_length(&self, py: Python<'_>, key: KeyBuf) -> PyResult<KeyBuf> {
+        if key.len() <= KEY_BYTES_MAX {
+            return Ok(key);
+        }
+        let message = format!(
+            "table {:?}: expected a key of at most {KEY_BYTES_MAX} bytes when encoded, got {}",
+            self.table.name,
+            key.len()
+        );
+        let got = key.len().to_string();
+        Err(Raise::new(py, "KeyTooLong", message)
+            .with("limit", KEY_BYTES_MAX)
+            .with("got", got)
+            .err())
+    }
+
+    fn no_keys(&self, objects: &Bound<'_, PyAny>) -> PyErr {
+        let (expected, got) = ("an iterable of keys", describe(objects));
+        let message = format!(
+            "table {:?}: expected {expected}, got {got}",
+            self.table.name
+        );
+        Raise::new(objects.py(), "TypeMismatch", message)
+            .with("expected", expected)
+            .with("got", got)
+            .err()
+    }
+
+    fn wrong_key(&self, object: &Bound<'_, PyAny>, how: &str) -> PyErr {
+        let schema = self.schema_ref();
+        let names: Vec<&str> = schema
+            .key()
+            .iter()
+            .map(|part| schema.key_column(*part).name.as_str())
+            .collect();
+        let values = if names.len() == 1 { "value" } else { "values" };
+        let expected = format!("{how} {} key {values} ({})", names.len(), names.join(", "));
+        let got = describe(object);
+        let message = format!(
+            "table {:?}: expected {expected}, got {got}",
+            self.table.name
+        );
+        Raise::new(object.py(), "TypeMismatch", message)
+            .with("expected", expected)
+            .with("got", got)
+            .err()
+    }
+
+    /// The values of a row object, each checked against its column.
+    pub fn values(&self, row: &Bound<'_, PyAny>) -> PyResult<Vec<Value>> {
+        row_values(self, row)
+    }
+
+    /// The encoded keys of an iterable of keys.
+    pub fn keys(&self, objects: &Bound<'_, PyAny>) -> PyResult<Vec<KeyBuf>> {
+        let iterator = match objects.try_iter() {
+            // A text is an iterable of its characters, and nobody's list of keys.
+            Ok(iterator) if !objects.is_instance_of::<PyString>() => iterator,
+            _ => return Err(self.no_keys(objects)),
+        };
+        iterator.map(|object| self.key(&object?)).collect()
+    }
+
+    /// The changes that keyword arguments ask for: values, and expressions to be evaluated on the row.
+    pub fn changes(&self, py: Python<'_>, named: Option<&Bound<'_, PyDict>>) -> PyResult<Changes> {
+        let Some(named) = named else {
+            return Err(invalid_option(
+                py,
+                "update",
+                "at least one column to change",
+                "none",
+            ));
+        };
+        let mut changes = Changes {
+            values: Vec::with_capacity(named.len()),
+            expressions: Vec::new(),
+        };
+        for (name, object) in named.iter() {
+            let name: &str = name.extract()?;
+            let Some(index) = self.schema_ref().column_index(name) else {
+                return Err(self.no_column(py, name));
+            };
+            match object.cast::<Expr>() {
+                Ok(expr) => {
+                    let column = &self.columns()[index];
+                    let bound = expr.get().bind_for(py, self.schema_ref(), column)?;
+                    changes.expressions.push((index as u16, bound));
+                }
+                Err(_) => changes
+                    .values
+                    .push((index as u16, to_value(&self.columns()[index], &object)?)),
+            }
+        }
+        Ok(changes)
+    }
+
+    /// A column that the table does not have.
+    pub fn no_column(&self, py: Python<'_>, name: &str) -> PyErr {
+        let names: Vec<&str> = self
+            .columns()
+            .iter()
+            .map(|column| column.name.as_str())
+            .collect();
+        let expected = format!("a column among {}", names.join(", "));
+        let message = format!(
+            "table {:?}: expected {expected}, got {name}",
+            self.table.name
+        );
+        Raise::new(py, "UnknownColumn", message)
+            .with("table", &self.table.name)
+            .with("column", name)
+            .with("expected", expected)
+            .with("got", name)
+            .err()
+    }
+}
+
+fn no_columns(got: &Bound<'_, PyAny>) -> PyErr {
+    let expected = "names of columns, each once";
+    invalid_option(got.py(), "columns", expected, &describe(got))
+}
+
+/// What an update changes.
+pub struct Changes {
+    pub values: Vec<(u16, Value)>,
+    pub expressions: Vec<(u16, Arc<BoundExpr>)>,
+}

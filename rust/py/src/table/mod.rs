@@ -1,0 +1,10 @@
+//! Table and index handles, and the rows that Python passes to them.
+
+pub(crate) mod arguments;
+pub(crate) mod arrow_rows;
+pub(crate) mod batches;
+pub(crate) mod defaults;
+pub(crate) mod definition;
+pub(crate) mod handle;
+pub(crate) mod index;
+pub(crate) mod input;

@@ -1,0 +1,5 @@
+//! Transactions, savepoints and read-only views for threads.
+
+pub(crate) mod blocking;
+pub(crate) mod savepoint;
+pub(crate) mod view;
