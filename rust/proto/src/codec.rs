@@ -1,10 +1,10 @@
 //! The manifest's bytes.
 //!
 //! ```text
-//!   magic 8 "AURORAMF" | format u32 | body length u32 | body CRC-32C u32 | header CRC-32C u32 | body (postcard)
+//!   magic 8 "AURORAMF" | feature level u32 | body length u32 | body CRC-32C u32 | header CRC-32C u32 | body (postcard)
 //! ```
-//! The header has a CRC of its own, so that format and length are trusted before the body is looked at, and a newer
-//! format is told apart from damage. Equal memberships in a row are stored once with their count.
+//! The header has a CRC of its own, so that level and length are trusted before the body is read, and a higher
+//! [`FeatureLevel`] is not mistaken for corruption. Equal memberships in a row are stored once with their count.
 
 use std::collections::BTreeMap;
 
@@ -13,23 +13,16 @@ use aurora_redo::{History, RedoError};
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
+use crate::feature_level::FeatureLevel;
 use crate::manifest::{Abandoned, ClusterId, Manifest, NodeInfo, Snapshot, VolumeState};
 use crate::membership::Membership;
 use crate::quorum::{NodeId, NodeSet};
 
 /// First bytes of every manifest.
 pub const MAGIC: [u8; 8] = *b"AURORAMF";
-/// The newest format that this version reads: that of a volume whose groups lie on different nodes.
-pub const FORMAT: u32 = 4;
-/// The format of a manifest with tails, in which every node is a member of every group.
-const FORMAT_ALL_HOLD: u32 = 3;
-/// The format of a manifest without tails, with places that are out.
-const FORMAT_ALL_FULL: u32 = 2;
-/// The format of a manifest in which all places count: what it writes as long as it can, so that versions before it read it.
-const FORMAT_ALL_COUNT: u32 = 1;
 
-const FORMAT_AT: usize = MAGIC.len();
-const LENGTH_AT: usize = FORMAT_AT + 4;
+const LEVEL_AT: usize = MAGIC.len();
+const LENGTH_AT: usize = LEVEL_AT + 4;
 const BODY_CRC_AT: usize = LENGTH_AT + 4;
 const HEADER_CRC_AT: usize = BODY_CRC_AT + 4;
 const HEADER_BYTES: usize = HEADER_CRC_AT + 4;
@@ -137,7 +130,7 @@ impl Manifest {
             .expect("a Vec takes every byte and the body has plain types");
         let mut out = Vec::with_capacity(HEADER_BYTES + body.len());
         out.extend_from_slice(&MAGIC);
-        out.extend_from_slice(&format_of(self).to_le_bytes());
+        out.extend_from_slice(&self.feature_level().number().to_le_bytes());
         out.extend_from_slice(&(body.len() as u32).to_le_bytes());
         out.extend_from_slice(&crc32c(&body).to_le_bytes());
         out.extend_from_slice(&crc32c(&out).to_le_bytes());
@@ -165,11 +158,11 @@ impl Manifest {
             u32_at(header, HEADER_CRC_AT),
             &header[..HEADER_CRC_AT],
         )?;
-        let format = u32_at(header, FORMAT_AT);
-        if format > FORMAT {
+        let (level, supported) = (u32_at(header, LEVEL_AT), FeatureLevel::SUPPORTED.number());
+        if level > supported {
             return Err(ManifestError::NewerFormat {
-                expected: FORMAT,
-                got: format,
+                expected: supported,
+                got: level,
             });
         }
         let expected = u32_at(header, LENGTH_AT) as usize;
@@ -185,18 +178,6 @@ impl Manifest {
         )?;
         manifest.check_tails()?;
         Ok(manifest)
-    }
-}
-
-fn format_of(m: &Manifest) -> u32 {
-    if m.is_spread() {
-        return FORMAT;
-    }
-    match (m.tails().is_empty(), m.out().is_empty()) {
-        (true, true) => FORMAT_ALL_COUNT,
-        (true, false) => FORMAT_ALL_FULL,
-        // To a version that knows no tails they would pass for copies with pages.
-        (false, _) => FORMAT_ALL_HOLD,
     }
 }
 

@@ -35,6 +35,7 @@
 pub mod answer;
 pub mod codec;
 pub mod copy;
+mod feature_level;
 pub mod gossip;
 mod group;
 pub mod manifest;
@@ -56,6 +57,7 @@ pub use answer::{
 };
 pub use codec::ManifestError;
 pub use copy::Copy;
+pub use feature_level::FeatureLevel;
 pub use gossip::{Answer, Ask, Summary};
 pub use manifest::{
     Abandoned, ClusterId, EditError, Manifest, MetaError, MetaStore, NewCluster, NodeInfo,

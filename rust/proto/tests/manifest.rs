@@ -35,7 +35,7 @@ fn the_golden_file() {
     assert_eq!(
         rich().encode(),
         GOLDEN,
-        "the format changed: raise FORMAT and keep reading the old one"
+        "the format changed: add a FeatureLevel and keep reading the old one"
     );
     assert_eq!(Manifest::decode(GOLDEN).unwrap(), rich());
 }
@@ -278,4 +278,27 @@ fn groups_on_different_nodes_raise_the_format_for_good() {
     assert_eq!((spread.is_spread(), format(&spread)), (true, 4));
     assert_eq!(format(&spread.recovering().with_tails()), 4);
     assert_eq!(Manifest::decode(&spread.encode()).unwrap(), spread);
+}
+
+#[test]
+fn the_header_carries_the_lowest_feature_level_that_covers_the_volume() {
+    use aurora_proto::FeatureLevel;
+    let base = manifest(3, 100);
+    for (manifest, level, number) in [
+        (base.clone(), FeatureLevel::Base, 1),
+        (
+            base.without_zone(nodes([2, 3])).unwrap(),
+            FeatureLevel::DegradedQuorum,
+            2,
+        ),
+        (base.clone().with_tails(), FeatureLevel::LogOnlyCopies, 3),
+        (
+            base.clone().with_tails().spread(),
+            FeatureLevel::SpreadGroups,
+            4,
+        ),
+    ] {
+        assert_eq!(manifest.feature_level(), level);
+        assert_eq!(manifest.encode()[8..12], u32::to_le_bytes(number));
+    }
 }

@@ -1,0 +1,51 @@
+//! The feature level: the oldest code that can use a volume safely.
+//!
+//! Every manifest carries its level in its header, under the header's own checksum. A release reads the level before the body, and
+//! refuses a volume above [`FeatureLevel::SUPPORTED`] before it writes anything.
+//!
+//! A volume has the lowest level that covers what it uses, so older releases keep opening it for as long as they safely can. To add a
+//! feature that older releases would misread, in the manifest or in any other file:
+//!
+//! 1. Add a level, and make it [`FeatureLevel::SUPPORTED`].
+//! 2. Record the feature in the manifest, and return the level for it from [`Manifest::feature_level`].
+//! 3. Store that manifest before the first byte that needs the feature.
+
+use crate::manifest::Manifest;
+
+/// What a release must understand to open a volume. Each level includes those below it.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub enum FeatureLevel {
+    /// Six nodes, each with a full copy of every protection group.
+    Base = 1,
+    /// A zone is excluded from the quorum. Older code would count its nodes.
+    DegradedQuorum = 2,
+    /// Some copies are log-only. Older code would expect pages in them.
+    LogOnlyCopies = 3,
+    /// Protection groups are spread over more than six nodes. Older code would take a node without a group for one that lost it.
+    SpreadGroups = 4,
+}
+
+impl FeatureLevel {
+    /// The highest level that this release opens.
+    pub const SUPPORTED: FeatureLevel = FeatureLevel::SpreadGroups;
+
+    /// The level as the manifest's header stores it.
+    pub const fn number(self) -> u32 {
+        self as u32
+    }
+}
+
+impl Manifest {
+    /// The lowest level that covers every feature that the volume uses.
+    pub fn feature_level(&self) -> FeatureLevel {
+        if self.is_spread() {
+            FeatureLevel::SpreadGroups
+        } else if !self.tails().is_empty() {
+            FeatureLevel::LogOnlyCopies
+        } else if !self.out().is_empty() {
+            FeatureLevel::DegradedQuorum
+        } else {
+            FeatureLevel::Base
+        }
+    }
+}
