@@ -13,6 +13,8 @@ export CARGO_TARGET_DIR := $(CURDIR)/target
 export VIRTUAL_ENV := $(CURDIR)/$(VENV)
 # One interpreter for every build of pyo3, so that cargo and maturin do not undo each other's work.
 export PYO3_PYTHON := $(CURDIR)/$(PY)
+# The extension module takes libpython's symbols from the interpreter that loads it.
+export PYO3_BUILD_EXTENSION_MODULE := 1
 
 # The first Python on PATH that is new enough; `make PYTHON=/path/to/python setup` names another.
 PYTHON ?= $(shell for p in python3 python3.14 python3.13 python3.12 python3.11; do \
@@ -20,13 +22,11 @@ PYTHON ?= $(shell for p in python3 python3.14 python3.13 python3.12 python3.11; 
 
 # What a person may set.
 ONLY ?=
+CRATE ?=
+TEST_ARGS ?=
 BENCH_ARGS ?=
 PYTEST_ARGS ?=
 DEMO_ARGS ?=
-SEEDS_IN_TEST := 200
-SEEDS ?= $(SEEDS_IN_TEST)
-# Worlds in which more is lost than the promise bears.
-SEEDS_BEYOND ?= 60
 SEED ?=
 KIND ?=
 MINUTES ?= 1
@@ -34,7 +34,22 @@ INPUTS ?= 10000000
 ORDERS ?= 20000
 CASES ?= 5000
 
+# How many cases the random tests run: "quick" or "full". The tests read it too, and default to "full" without make.
+export AURORA_TEST_TIER ?= quick
+ifeq ($(AURORA_TEST_TIER),quick)
+export PROPTEST_CASES ?= 24
+export PROPTEST_RNG_SEED ?= 1
+SEEDS ?= 30
+SEEDS_BEYOND ?= 10
+else
+SEEDS ?= 200
+SEEDS_BEYOND ?= 60
+endif
+
 RUST_SOURCES := $(shell find rust -name '*.rs' -o -name Cargo.toml) Cargo.toml Cargo.lock
+EXTENSION := python/aurora_engine/_engine.abi3.so
+# Naming any test makes cargo resolve features as `make build` does, so nothing is compiled a second time.
+AS_IN_TESTS := --workspace --test scale
 PROBE := benches/peers/probe
 PROBE_SOURCES := $(wildcard $(PROBE)/src/*.rs) $(PROBE)/Cargo.toml $(PROBE)/Cargo.lock $(PROBE)/pyproject.toml
 PYTHON_PATHS := $(wildcard python tests tools examples benches)
@@ -56,31 +71,46 @@ demo: $(VENV)/.engine ## Load TPC-H data, commit from threads, lose an AZ, kill 
 
 ##@ Check it
 .PHONY: test
-test: lint test-rust sim test-python ## Everything that must hold before a change lands (what CI runs)
+test: ## Lints and every test, the random ones with small, seeded counts (what CI runs)
+	@tools/run_steps.sh build lint test-rust sim test-python
+
+.PHONY: test-full
+test-full: ## The same tests with the full counts of random cases
+	@AURORA_TEST_TIER=full tools/run_steps.sh build test-rust sim test-python
+
+.PHONY: test-long
+test-long: ## Hours: 10,000 simulator seeds, a 30-minute soak, fuzzing, thread interleavings, AddressSanitizer
+	@AURORA_TEST_TIER=full SEEDS=10000 SEEDS_BEYOND=1000 SIM_PROFILE=release MINUTES=30 \
+		tools/run_steps.sh sim soak fuzz shuttle test-scans asan
+
+# One build serves the Rust tests, the simulator and the Python tests. The simulator's injected bugs are compiled into
+# it, switched off. `make setup` and the wheel build the binding alone, so they have none.
+.PHONY: build
+build: $(VENV)/.dev ## Debug build of the workspace and its tests
+	cargo build --workspace --locked --lib --bins --tests
 
 .PHONY: test-rust
-test-rust: $(VENV)/.dev ## Rust tests of the workspace
-	cargo test --workspace --locked --exclude aurora-sim --exclude aurora-fuzz
+test-rust: $(VENV)/.dev ## Rust tests; CRATE=store for one crate, TEST_ARGS=name for some tests
+	cargo test --locked $(if $(CRATE),-p aurora-$(CRATE),--workspace) --no-fail-fast -- --test-threads=4 $(TEST_ARGS)
 
 .PHONY: test-python
-test-python: engine-for-tests ## Python tests and the examples; PYTEST_ARGS="-k name"
-	$(PY) -m pytest --numprocesses=2 --dist=loadfile $(PYTEST_ARGS)
+test-python: debug-engine ## Python tests, examples and docs; PYTEST_ARGS="tests/query -k name"
+	$(PY) -m pytest --numprocesses=3 --dist=worksteal $(PYTEST_ARGS)
 
 .PHONY: test-scans
-test-scans: engine-for-tests ## CASES=n new random tables and queries against DuckDB and pyarrow; SEED=n draws the same again
-	SCAN_CASES=$(CASES) $(PY) -m pytest tests/query/test_scan_differential.py --numprocesses=2 \
+test-scans: debug-engine ## CASES=n new random tables and queries against DuckDB and pyarrow; SEED=n draws the same again
+	AURORA_TEST_TIER=full SCAN_CASES=$(CASES) $(PY) -m pytest tests/query/test_scan_differential.py --numprocesses=2 \
 		--timeout=0 -o faulthandler_timeout=0 $(if $(SEED),--hypothesis-seed=$(SEED)) $(PYTEST_ARGS)
 
+SIM_PROFILE ?= debug
+SIM = target/$(SIM_PROFILE)/aurora-sim $(if $(KIND),--kind $(KIND))
+
 .PHONY: sim
-sim: ## The simulator and the fuzz targets: their tests, then SEEDS=n worlds from 0, or the one SEED=n; KIND=name
-	@# Both build mistakes in, which nothing else may have.
-	cargo test --locked -p aurora-sim -p aurora-fuzz
-	@# Some hundreds of worlds are over before a release build is.
-	cargo run --locked $(if $(filter $(SEEDS),$(SEEDS_IN_TEST)),,--release) -p aurora-sim -- \
-		$(if $(KIND),--kind $(KIND)) $(if $(SEED),--trace --seeds $(SEED),--seeds 0..$(SEEDS))
-	@# More is lost than a volume promises to bear: it may stop, and must say so.
-	$(if $(SEED),,cargo run --locked $(if $(filter $(SEEDS),$(SEEDS_IN_TEST)),,--release) -p aurora-sim -- \
-		$(if $(KIND),--kind $(KIND)) --beyond --seeds 0..$(SEEDS_BEYOND))
+sim: $(VENV)/.dev ## SEEDS=n simulator runs from seed 0, or a trace of SEED=n; KIND=name; SIM_PROFILE=release for many
+	cargo build --locked $(if $(filter release,$(SIM_PROFILE)),--release -p aurora-sim,$(AS_IN_TESTS) --bin aurora-sim)
+	$(SIM) $(if $(SEED),--trace --seeds $(SEED),--seeds 0..$(SEEDS))
+	@# Faults outside the fault model: the volume may stop, but it must say so.
+	$(if $(SEED),,$(SIM) --beyond --seeds 0..$(SEEDS_BEYOND))
 
 .PHONY: sim-scale
 sim-scale: ## What volumes of 13,107 groups on 6, 60 and 1,000 nodes cost, as tables
@@ -88,13 +118,11 @@ sim-scale: ## What volumes of 13,107 groups on 6, 60 and 1,000 nodes cost, as ta
 	cargo test --locked --release -p aurora-runtime --lib the_status_of_the_largest_volume -- --nocapture
 
 .PHONY: sim-mutations
-sim-mutations: ## Each planted mistake until the simulator catches it, as a table
+sim-mutations: ## Each injected bug until the simulator catches it, as a table
 	cargo run --locked --release -p aurora-sim -- --mutations --seeds 0..2000
 
 .PHONY: shuttle
-shuttle: ## ORDERS=n orders of threads for each scenario of latches and locks, and each planted mistake; SEED=n for others
-	@# With the features of the whole workspace, as its tests are built: nothing is compiled twice.
-	cargo build --workspace --locked --exclude aurora-sim --exclude aurora-fuzz --exclude aurora-py
+shuttle: build ## ORDERS=n thread interleavings for each scenario of latches and locks, and each injected bug; SEED=n for others
 	for program in target/debug/shuttle-engine target/debug/shuttle-runtime; do \
 		$$program --iterations $(ORDERS) $(if $(SEED),--seed $(SEED)); $$program --mistakes; done
 
@@ -150,7 +178,7 @@ docs: $(VENV)/.docs ## Render docs/ into site/
 	$(PY) -m mkdocs build --strict
 
 .PHONY: lock
-lock: $(VENV)/.lock ## Resolve requirements/*.in anew into exact versions
+lock: $(VENV)/.lock ## Resolve requirements/*.in into exact versions
 	for set in requirements/dev requirements/docs benches/peers/requirements; do \
 		$(VENV)/bin/uv pip compile --quiet --upgrade --universal --python-version 3.11 --no-emit-index-url \
 			--no-emit-find-links --custom-compile-command 'make lock' $$set.in -o $$set.txt; done
@@ -168,24 +196,27 @@ $(PY):
 	"$(PYTHON)" -m venv $(VENV)
 
 $(VENV)/.dev: requirements/dev.txt | $(PY)
-	$(PY) -m pip install --quiet --disable-pip-version-check -r requirements/dev.txt
+	$(PY) -m pip install --quiet --disable-pip-version-check --no-compile -r requirements/dev.txt
 	@touch $@
 
-# One engine is installed at a time, and one of the two stamps says which.
-$(VENV)/.engine: $(VENV)/.dev pyproject.toml $(RUST_SOURCES)
-	$(VENV)/bin/maturin develop --release --locked
-	@rm -f $(VENV)/.engine-dev
+# The package is installed in place: a .pth file names python/, and the extension module is copied there.
+$(VENV)/.package: $(VENV)/.dev pyproject.toml
+	site=$$($(PY) -c 'import site; print(site.getsitepackages()[0])'); \
+		$(VENV)/bin/maturin pep517 write-dist-info --metadata-directory "$$site" -i $(PY) >/dev/null; \
+		echo "$(CURDIR)/python" > "$$site/aurora_engine.pth"
 	@touch $@
 
-$(VENV)/.engine-dev: $(VENV)/.dev pyproject.toml $(RUST_SOURCES)
-	$(VENV)/bin/maturin develop --locked
+# `install` replaces the file, so processes that have the old one mapped keep running.
+$(VENV)/.engine: $(VENV)/.package $(RUST_SOURCES)
+	cargo build --release --locked -p aurora-py
+	install target/release/lib_engine.so $(EXTENSION)
+	@touch $@
+
+.PHONY: debug-engine
+debug-engine: $(VENV)/.package
+	cargo build --locked $(AS_IN_TESTS) --lib
+	install target/debug/lib_engine.so $(EXTENSION)
 	@rm -f $(VENV)/.engine
-	@touch $@
-
-# Tests take the release build where it is there. Where it is not, a development build is there much sooner, and asserts more.
-.PHONY: engine-for-tests
-engine-for-tests: $(VENV)/.dev
-	@$(MAKE) --question $(VENV)/.engine || $(MAKE) $(VENV)/.engine-dev
 
 $(VENV)/.peers: benches/peers/requirements.txt | $(PY)
 	$(PY) -m pip install --quiet --disable-pip-version-check -r benches/peers/requirements.txt

@@ -1,6 +1,6 @@
 """Makes the backups in ``tests/data/backups``: so that later releases, and other readers, read earlier backups.
 
-``python tests/verifier/make_backups.py DIRECTORY`` writes ``plain/``, ``encrypted/`` and ``expected.json`` there: for moments
+``python -m tests.verifier.make_backups DIR`` writes ``plain/``, ``encrypted/`` and ``expected.json``: for moments
 of the backup (LSNs and a snapshot) which ``state`` each table was in, and the rows of each state as text.
 """
 
