@@ -16,8 +16,7 @@ import sys
 import threading
 
 import aurora_engine as au
-from aurora_engine import col
-from aurora_engine.partitions import Partition
+from aurora_engine import Partition, col
 
 MESSAGES = 40_000
 PROCESSES = 4

@@ -14,8 +14,7 @@ import dask
 import pandas as pd
 
 import aurora_engine as au
-from aurora_engine import col
-from aurora_engine.partitions import Partition
+from aurora_engine import Partition, col
 
 TRIPS = 60_000
 PARTS = 4

@@ -17,7 +17,7 @@
 
 from __future__ import annotations
 
-from aurora_engine import exceptions, faults
+from aurora_engine import _compat, exceptions, faults
 from aurora_engine._engine import (
     Agg,
     AsyncSavepoint,
@@ -39,8 +39,27 @@ from aurora_engine._engine import (
     count,
     lit,
 )
+from aurora_engine._query.expressions import when
+from aurora_engine._query.isolation import Isolation
+from aurora_engine._query.partitions import Partition, Partitions
+from aurora_engine._schema.constraints import Check, ForeignKey, auto, check, default, foreign_key, index, now
+from aurora_engine._schema.keys import desc
+from aurora_engine._schema.rows import Row, asdict, astuple, replace
+from aurora_engine._schema.statistics import ColumnStatistics, TableStatistics
+from aurora_engine._schema.types import (
+    Float32,
+    Float64,
+    Instant,
+    Int8,
+    Int16,
+    Int32,
+    Int64,
+    Json,
+    precision,
+    zoned,
+)
 from aurora_engine.aio import Aio
-from aurora_engine.aio_reads import AsyncScan, AsyncView
+from aurora_engine.aio.reads import AsyncScan, AsyncView
 from aurora_engine.backup import (
     Backups,
     BackupSnapshot,
@@ -54,32 +73,16 @@ from aurora_engine.backup import (
     copy_snapshot,
     explain_restore,
 )
+from aurora_engine.backup.verify import verify
 from aurora_engine.cluster import Cluster
-from aurora_engine.drill import drill
-from aurora_engine.drop import drop_cluster
+from aurora_engine.cluster.drill import drill
+from aurora_engine.cluster.drop import drop_cluster
+from aurora_engine.cluster.open import open  # noqa: A004 - `au.open` is meant
+from aurora_engine.cluster.restore import RestoredCluster, RestoreProof, restore
 from aurora_engine.endpoints import Endpoint, Failover, Reader
 from aurora_engine.exceptions import AuroraError, EnvironmentFault, OutcomeUnknown, Retryable, UsageError
-from aurora_engine.expressions import when
 from aurora_engine.history import Backtrack, BacktrackWindow, Change, Changes, Snapshot
-from aurora_engine.opening import open  # noqa: A004 - `au.open` is meant
-from aurora_engine.restore import RestoredCluster, RestoreProof, restore
-from aurora_engine.rows import Row, asdict, astuple, desc, replace
-from aurora_engine.rules import Check, ForeignKey, auto, check, default, foreign_key, index, now
-from aurora_engine.statistics import ColumnStatistics, TableStatistics
 from aurora_engine.status import Event, InstanceStatus, NodeStatus, Status
-from aurora_engine.types import (
-    Float32,
-    Float64,
-    Instant,
-    Int8,
-    Int16,
-    Int32,
-    Int64,
-    Json,
-    precision,
-    zoned,
-)
-from aurora_engine.verification import verify
 
 __all__ = [
     "Agg",
@@ -117,9 +120,12 @@ __all__ = [
     "Int16",
     "Int32",
     "Int64",
+    "Isolation",
     "Json",
     "NodeStatus",
     "OutcomeUnknown",
+    "Partition",
+    "Partitions",
     "Reader",
     "RestorePlan",
     "RestoreProof",
@@ -169,3 +175,5 @@ __all__ = [
     "when",
     "zoned",
 ]
+
+_compat.install()

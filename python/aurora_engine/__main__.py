@@ -15,10 +15,10 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
+from aurora_engine.backup.verify import verify
+from aurora_engine.cluster.open import open as open_cluster
 from aurora_engine.exceptions import AuroraError, MissingExtra
-from aurora_engine.live import look, view_of
-from aurora_engine.opening import open as open_cluster
-from aurora_engine.verification import verify
+from aurora_engine.status.server import fetch_status, view_of
 
 _DAMAGED, _NOT_DONE = 1, 2
 
@@ -45,7 +45,7 @@ def _verify(options: argparse.Namespace) -> int:
 def _status(options: argparse.Namespace) -> int:
     if options.watch:
         return _watch(options)
-    view = look(options.directory)
+    view = fetch_status(options.directory)
     if view is None:
         # Nobody has it open: it is read, and nothing in it is changed.
         with open_cluster(options.directory, read_only=True) as db:

@@ -11,13 +11,14 @@ from typing import Any, ClassVar, Generic, Literal, Self, TypeAlias, TypeVar, fi
 
 from typing_extensions import disjoint_base
 
-from aurora_engine.aio_reads import AsyncScan
+from aurora_engine._query.isolation import Isolation, LockTimeout
+from aurora_engine._query.partitions import Partitions
+from aurora_engine._schema.constraints import Constraint
+from aurora_engine._schema.keys import Descending
+from aurora_engine._schema.rows import AnyRow, ArrowArray, ArrowRows, RowInput
+from aurora_engine.aio.reads import AsyncScan
 from aurora_engine.history import Snapshot
-from aurora_engine.isolation import Isolation, LockTimeout
-from aurora_engine.partitions import Partitions
-from aurora_engine.restoration import Restoration
-from aurora_engine.rows import AnyRow, ArrowArray, ArrowRows, Descending, RowInput
-from aurora_engine.rules import Constraint
+from aurora_engine.history.restore_rows import Restoration
 
 _R = TypeVar("_R", bound=AnyRow)
 _R_co = TypeVar("_R_co", bound=AnyRow, covariant=True)

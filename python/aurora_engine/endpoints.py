@@ -12,7 +12,7 @@ custom             those of a list, or all but those of a list: ``db.endpoints.c
 Custom endpoints belong to the cluster, as its instances do: they are there after the next opening.
 """
 
-# ruff: noqa: SLF001 - the cluster and its endpoints are one thing in two files
+# ruff: noqa: SLF001 - endpoints use the binding's private methods
 from __future__ import annotations
 
 import operator
@@ -24,14 +24,12 @@ from threading import Lock
 from typing import TYPE_CHECKING, Any, Literal, SupportsIndex, TypeVar
 
 from aurora_engine import _engine
+from aurora_engine._schema.rows import Row
+from aurora_engine._util.arguments import invalid_option, seconds_of
 from aurora_engine.exceptions import InstanceGone, ReplicaLag, UnknownEndpoint, UnknownInstance
-from aurora_engine.options import refused, seconds_of
-from aurora_engine.rows import Row
 
 if TYPE_CHECKING:
     import datetime as dt
-
-    from aurora_engine.cluster import Cluster
 
 R = TypeVar("R", bound=Row)
 
@@ -72,7 +70,7 @@ class Endpoint:
 
     __slots__ = ("_cluster", "_names", "_parallel_query", "_seeing", "_seen", "name")
 
-    def __init__(self, cluster: Cluster, name: str, names: Callable[[], list[str] | None]) -> None:
+    def __init__(self, cluster: _engine.Cluster, name: str, names: Callable[[], list[str] | None]) -> None:
         self._cluster = cluster
         self._names = names
         self._seen = 0
@@ -87,7 +85,7 @@ class Endpoint:
             InvalidOption: it is none of these.
         """
         if mode not in ("off", "auto", "force", None):
-            raise refused("parallel_query", '"off", "auto" or "force"', repr(mode))
+            raise invalid_option("parallel_query", '"off", "auto" or "force"', repr(mode))
         self._parallel_query = mode
 
     def pick(self) -> _engine.Instance:
@@ -223,7 +221,7 @@ class Reader(Endpoint):
 
     __slots__ = ()
 
-    def __init__(self, cluster: Cluster) -> None:
+    def __init__(self, cluster: _engine.Cluster) -> None:
         super().__init__(cluster, "reader", lambda: None)
 
     def __repr__(self) -> str:
@@ -254,7 +252,7 @@ class Rule:
 class Endpoints(Mapping[str, Endpoint]):
     """The custom endpoints of a cluster: ``db.endpoints["reports"].view()``."""
 
-    def __init__(self, cluster: Cluster) -> None:
+    def __init__(self, cluster: _engine.Cluster) -> None:
         self._cluster = cluster
         self._changing = Lock()
         self._rules = {
@@ -285,20 +283,20 @@ class Endpoints(Mapping[str, Endpoint]):
             UnknownInstance: an instance of the list is not there.
         """
         if kind not in _KINDS:
-            raise refused("kind", " or ".join(_KINDS), repr(kind))
+            raise invalid_option("kind", " or ".join(_KINDS), repr(kind))
         for option, names in (("static", static), ("exclude", exclude)):
             if isinstance(names, str):
-                raise refused(option, "a list of instances", f"the one name {names!r}")
+                raise invalid_option(option, "a list of instances", f"the one name {names!r}")
         members = None if static is None else tuple(static)
         excluded = tuple(exclude)
         with self._changing:
             if not isinstance(name, str) or not name or (name in self._rules and not exist_ok):
-                raise refused("name", "a name that no endpoint has", repr(name))
+                raise invalid_option("name", "a name that no endpoint has", repr(name))
             if name not in self._rules and len(self._rules) >= ENDPOINTS_MAX:
-                raise refused("endpoints", f"at most {ENDPOINTS_MAX}", str(ENDPOINTS_MAX + 1))
+                raise invalid_option("endpoints", f"at most {ENDPOINTS_MAX}", str(ENDPOINTS_MAX + 1))
             if (members is not None and excluded) or members == ():
                 got = "both" if members else "an empty list"
-                raise refused("static", "a list of instances, or exclude= with one", got)
+                raise invalid_option("static", "a list of instances, or exclude= with one", got)
             for member in (members or ()) + excluded:
                 self._cluster._instance(member)
             self._keep({**self._rules, name: Rule(kind, members, excluded)})

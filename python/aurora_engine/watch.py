@@ -15,8 +15,8 @@ from rich.progress_bar import ProgressBar
 from rich.table import Column, Table
 from rich.text import Text
 
-from aurora_engine.live import look
 from aurora_engine.status import size
+from aurora_engine.status.server import fetch_status
 
 EVENTS_SHOWN = 12
 """How many of the latest events are drawn."""
@@ -40,7 +40,7 @@ def watch(directory: str | os.PathLike[str], *, every_s: float, looks: int | Non
 def _frames(directory: str | os.PathLike[str], every_s: float) -> Iterator[RenderableType]:
     before: dict[str, Any] | None = None
     while True:
-        view = look(directory)
+        view = fetch_status(directory)
         yield _nobody(directory) if view is None else draw(view, before, every_s)
         before = view
         time.sleep(every_s)

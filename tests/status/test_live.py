@@ -161,7 +161,7 @@ def test_watching_rests_between_its_looks_and_shows_each(
 ) -> None:
     """Without `--looks` it never rested, and took a core; into a file it wrote nothing until it was ended."""
     text, rests, looks = io.StringIO(), list[tuple[float, int]](), iter([None] * 3)
-    monkeypatch.setattr("aurora_engine.watch.look", lambda _: next(looks))
+    monkeypatch.setattr("aurora_engine.watch.fetch_status", lambda _: next(looks))
 
     def rest(seconds: float) -> None:
         rests.append((seconds, text.getvalue().count("nobody has it open")))

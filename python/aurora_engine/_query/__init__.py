@@ -1,0 +1,1 @@
+"""Inputs and outputs of queries: expressions, isolation levels, load sources, NumPy arrays and partitions."""

@@ -1,0 +1,1 @@
+"""Table definitions: column types, keys, constraints, row classes, defaults and statistics."""

@@ -1,0 +1,1 @@
+"""Argument checks, progress bars and retry delays. Nothing here depends on tables or clusters."""

@@ -1,0 +1,137 @@
+"""The progress bar of long calls: shown on a terminal, silent elsewhere."""
+
+from __future__ import annotations
+
+import sys
+import time
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass
+from typing import Any
+
+Report = Callable[[str, int, int], None]
+"""Told the phase (``"read"`` or ``"write"``), rows and bytes that are done."""
+
+LATE_AFTER = 1.0
+"""Seconds that a query or a restore may take without a bar."""
+
+
+@dataclass(kw_only=True)
+class Totals:
+    """The size of an input, as far as it is known."""
+
+    rows: int | None = None
+    bytes: int | None = None
+    """The size of the files, if their rows cannot be counted in advance."""
+    position: Callable[[], int] | None = None
+    """Returns the number of bytes read so far."""
+
+
+@contextmanager
+def progress(title: str, source: Totals, *, shown: bool | None) -> Iterator[Report]:
+    """Yields the function that is told how much is done.
+
+    The bar counts rows where it is known how many there are, else the bytes of the files that are read; from either
+    follows when it will be done. ``shown`` is ``None`` for "where standard error is a terminal".
+    """
+    if shown is False or (shown is None and not sys.stderr.isatty()):
+        yield lambda _phase, _rows, _bytes: None
+        return
+    bar = _Bar(title, source)
+    try:
+        yield bar
+    finally:
+        bar.close()
+
+
+@contextmanager
+def row_progress(title: str, *, shown: bool | None) -> Iterator[Callable[[int], None]]:
+    """Yields the function that is told how many rows are done in all, of nobody knows how many."""
+    with progress(title, Totals(), shown=shown) as report:
+        yield lambda rows: report("read", rows, 0)
+
+
+@contextmanager
+def byte_progress(title: str, *, shown: bool | None) -> Iterator[Callable[[int, int], None]]:
+    """Yields the function that is told how many bytes of how many are done. The bar appears after a second."""
+    if shown is False or (shown is None and not sys.stderr.isatty()):
+        yield lambda _done, _total: None
+        return
+    bar = LateBar(title, LATE_AFTER, time.monotonic, "B")
+    try:
+        yield bar
+    finally:
+        bar.close()
+
+
+class _Bar:
+    """One bar for reading, and one for writing what had to be sorted first."""
+
+    def __init__(self, title: str, source: Totals) -> None:
+        self._title, self._source = title, source
+        self._phase = "read"
+        self._rows = 0
+        by_bytes = source.rows is None and source.bytes is not None
+        self._bar = self._open(title, source.bytes if by_bytes else source.rows, "B" if by_bytes else " rows")
+        self._by_bytes = by_bytes
+
+    @staticmethod
+    def _open(title: str, total: int | None, unit: str) -> Any:
+        from tqdm import tqdm  # noqa: PLC0415 - imported where a bar is drawn, as it takes 30 ms
+
+        return tqdm(total=total, desc=title, unit=unit, unit_scale=True, dynamic_ncols=True)
+
+    def __call__(self, phase: str, rows: int, size: int) -> None:
+        if phase != self._phase:
+            self._phase, self._by_bytes = phase, False
+            self._bar.close()
+            self._bar = self._open(f"{self._title}, sorted", self._rows, " rows")
+        elif phase == "read":
+            self._rows = rows
+        bar, position = self._bar, self._source.position
+        if size:
+            shown = f"{rows:,} rows, {size / 1e6:,.0f} MB" if self._by_bytes else f"{size / 1e6:,.0f} MB"
+            bar.set_postfix_str(shown, refresh=False)
+        done = position() if self._by_bytes and position is not None else rows
+        bar.update(done - bar.n)
+
+    def close(self) -> None:
+        """Ends the bar."""
+        self._bar.close()
+
+
+def late_bar(title: str, shown: bool | None, *, clock: Callable[[], float] = time.monotonic) -> LateBar | None:
+    """A bar for a call that may be over soon, or ``None`` if none is to be drawn.
+
+    ``shown`` is ``None`` for "where standard error is a terminal, after a second".
+    """
+    if shown is False or (shown is None and not sys.stderr.isatty()):
+        return None
+    return LateBar(title, 0.0 if shown else LATE_AFTER, clock)
+
+
+class LateBar:
+    """Told how much of how much is done; draws nothing before its time."""
+
+    def __init__(self, title: str, after: float, clock: Callable[[], float], unit: str | None = None) -> None:
+        self._title, self._clock, self._unit = title, clock, unit
+        self._due = clock() + after
+        self._bar: Any = None
+
+    def __call__(self, done: int, total: int) -> None:
+        """Draws how much is done; ``total`` is 0 if nobody knows how much there is."""
+        if self._bar is None:
+            # Of bytes it is not known at first how many there are.
+            if self._clock() < self._due or (self._unit is not None and not total):
+                return
+            # Parts are small and of one size; of rows nobody knows how many there are.
+            unit = self._unit or (" parts" if total else " rows")
+            self._bar = _Bar._open(self._title, total or None, unit)  # noqa: SLF001 - one module
+        elif total and self._bar.total is None:
+            self._bar.total, self._bar.unit = total, " parts"
+        self._bar.update(done - self._bar.n)
+
+    def close(self) -> None:
+        """Ends the bar, if it was drawn."""
+        if self._bar is not None:
+            self._bar.close()

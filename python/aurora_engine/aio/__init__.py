@@ -1,0 +1,376 @@
+"""The cluster for ``asyncio``: operations are awaitable, thousands of commits may be in flight.
+
+An operation whose data is in memory completes without going through the event loop. A commit waits for its
+durability without a thread: one wake-up of the loop covers every commit that one write to the log made durable.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import datetime as dt
+import inspect
+import os
+import threading
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterable
+from contextlib import asynccontextmanager
+from typing import TYPE_CHECKING, Any, Generic, Literal, TypeVar, overload
+
+from aurora_engine import _engine
+from aurora_engine._query.isolation import LOCK_TIMEOUT_S, Isolation, LockTimeout
+from aurora_engine._query.load_sources import LoadSource
+from aurora_engine._schema.keys import IndexColumn
+from aurora_engine._schema.rows import AnyRow, ArrowRows, Row, RowInput
+from aurora_engine._schema.statistics import TableStatistics
+from aurora_engine._util.retry import RETRIES, check_retries, pause_s
+from aurora_engine.aio.reads import AsyncScan, AsyncView, in_thread
+from aurora_engine.backup import RestorePlan
+from aurora_engine.endpoints import Endpoint, Failover
+from aurora_engine.exceptions import AsyncMisuse, AuroraError, CommitUnknown, Retryable, TokenUsed
+from aurora_engine.exceptions import LockTimeout as LockTimeoutError
+from aurora_engine.history import Backtrack, Changes, Moment, Snapshot
+from aurora_engine.status import NodeStatus, Status
+
+if TYPE_CHECKING:
+    import typing_extensions
+
+    # The class of the cluster. The default keeps a plain `Aio` valid as an annotation; `typing` has it from 3.13.
+    C = typing_extensions.TypeVar("C", default=Any)
+else:
+    C = TypeVar("C")
+
+A = TypeVar("A", bound=AnyRow)
+R = TypeVar("R", bound=Row)
+T = TypeVar("T")
+
+
+def _begun(work: Awaitable[T]) -> Awaitable[T]:
+    """Give what a function has returned, if that can be awaited: one that was not async has done its work already."""
+    if inspect.isawaitable(work):
+        return work
+    raise AsyncMisuse(f"run: expected an async function, got one that returns {work!r:.60}")
+
+
+class Aio(_engine.Aio, Generic[C]):
+    """The asynchronous side of a cluster: ``db.aio``."""
+
+    @overload
+    async def run(
+        self,
+        fn: Callable[[_engine.AsyncTransaction], Awaitable[T]],
+        *,
+        isolation: Isolation = "snapshot",
+        lock_timeout: LockTimeout = LOCK_TIMEOUT_S,
+        retries: int = RETRIES,
+    ) -> T: ...
+    @overload
+    async def run(
+        self,
+        fn: Callable[[_engine.AsyncTransaction], Awaitable[T]],
+        *,
+        token: str,
+        isolation: Isolation = "snapshot",
+        lock_timeout: LockTimeout = LOCK_TIMEOUT_S,
+        retries: int = RETRIES,
+    ) -> T | None: ...
+    async def run(
+        self,
+        fn: Callable[[_engine.AsyncTransaction], Awaitable[T]],
+        *,
+        token: str | None = None,
+        isolation: Isolation = "snapshot",
+        lock_timeout: LockTimeout = LOCK_TIMEOUT_S,
+        retries: int = RETRIES,
+    ) -> T | None:
+        """Runs ``await fn(tx)`` in a transaction and commits it, as ``Cluster.run`` does."""
+        check_retries(retries)
+        for attempt in range(retries + 1):
+            if token is not None and await asyncio.to_thread(self.cluster.committed, token) is not None:
+                return None
+            result: T | None = None
+            try:
+                async with self.transaction(token=token, isolation=isolation, lock_timeout=lock_timeout) as tx:
+                    result = await _begun(fn(tx))
+            except TokenUsed as used:
+                if used.token != token:
+                    raise
+                return None
+            except LockTimeoutError:
+                # It was waited for already, as long as the caller wants to wait.
+                raise
+            except Retryable:
+                if attempt == retries:
+                    raise
+                await asyncio.sleep(pause_s(attempt))
+            except CommitUnknown as unknown:
+                if token is None:
+                    raise
+                try:
+                    if (there := await asyncio.to_thread(self.cluster.committed, token)) is not None:
+                        # Somebody else may have done it with the same token meanwhile.
+                        return result if there.lsn == unknown.lsn else None
+                except AuroraError as error:
+                    # What keeps the token from being looked up says nothing of the commit.
+                    raise unknown from error
+            else:
+                return result
+        raise AssertionError("every attempt returns, raises or goes on")  # pragma: no cover
+
+    @asynccontextmanager
+    async def view(
+        self,
+        *,
+        at: _engine.Commit | int | dt.datetime | None = None,
+        after: _engine.Commit | int | None = None,
+        endpoint: Endpoint | None = None,
+    ) -> AsyncIterator[AsyncView]:
+        """A consistent view, as ``Cluster.view`` gives; with ``endpoint=db.reader``, at a replica."""
+        view = await asyncio.to_thread((self.cluster if endpoint is None else endpoint).view, at=at, after=after)
+        try:
+            yield AsyncView(view)
+        finally:
+            # The read of a task that was cancelled may still be inside, and is waited for.
+            await asyncio.to_thread(view.close)
+
+    def scan(
+        self, table: _engine.Table[A] | _engine.Index[A], lo: Any = None, hi: Any = None, **options: Any
+    ) -> AsyncScan[A]:
+        """A query as ``Cluster.scan`` begins it, with its options: ``await db.aio.scan(t).filter(...).to_polars()``."""
+        return AsyncScan(self.cluster.scan(table, lo, hi, **options))
+
+    async def insert_many(self, table: _engine.Table[A], rows: Iterable[A | RowInput] | ArrowRows) -> int:
+        """Adds rows in a transaction of its own, all of them or none; how many."""
+        return await self._write_many(lambda tx, rows: tx.insert_many(table, rows), rows)
+
+    async def upsert_many(self, table: _engine.Table[A], rows: Iterable[A | RowInput] | ArrowRows) -> int:
+        """Adds rows, or replaces those with their keys, in a transaction of its own; how many."""
+        return await self._write_many(lambda tx, rows: tx.upsert_many(table, rows), rows)
+
+    async def _write_many(self, write: Callable[[_engine.AsyncTransaction, Any], Awaitable[int]], rows: Any) -> int:
+        if hasattr(rows, "__arrow_c_stream__"):
+            # A stream may be read once only, so a conflict is raised and not tried again.
+            async with self.transaction() as tx:
+                return await write(tx, rows)
+        again = rows if isinstance(rows, (list, tuple)) or not hasattr(rows, "__iter__") else list(rows)
+        return await self.run(lambda tx: write(tx, again))
+
+    async def load(
+        self,
+        table: _engine.Table[Any],
+        source: LoadSource,
+        *,
+        on_conflict: Literal["error", "replace", "skip"] = "error",
+        sort: bool | None = None,
+        memory_bytes: int = 64 << 20,
+        show_progress: bool | None = None,
+    ) -> int:
+        """Loads rows in bulk, as ``Cluster.load`` does, in a thread of its own.
+
+        Cancelled, it ends soon after and leaves nothing, unless all of its rows were there already.
+        """
+        ended = threading.Event()
+        try:
+            return await asyncio.to_thread(
+                self.cluster.load,
+                table,
+                source,
+                on_conflict=on_conflict,
+                sort=sort,
+                memory_bytes=memory_bytes,
+                show_progress=show_progress,
+                is_cancelled=ended.is_set,
+            )
+        finally:
+            ended.set()
+
+    async def committed(self, token: str) -> _engine.Commit | None:
+        """The commit that was made with a token, as ``Cluster.committed`` says."""
+        return await asyncio.to_thread(self.cluster.committed, token)
+
+    async def tables(self) -> list[str]:
+        """The names of the tables."""
+        return await asyncio.to_thread(self.cluster.tables)
+
+    @overload
+    async def table(self, name: str) -> _engine.Table[Any]: ...
+    @overload
+    async def table(self, name: str, row: type[R]) -> _engine.Table[R]: ...
+    @overload
+    async def table(
+        self, name: str, row: type[Any] | None = None, *, rows: Literal["dict", "tuple"] | None
+    ) -> _engine.Table[Any]: ...
+    async def table(
+        self, name: str, row: type[Any] | None = None, *, rows: Literal["dict", "tuple"] | None = None
+    ) -> _engine.Table[Any]:
+        """Opens a table, as ``Cluster.table`` does."""
+        opened: Callable[..., _engine.Table[Any]] = self.cluster.table
+        return await asyncio.to_thread(opened, name, row, rows=rows)
+
+    async def create_table(self, name: str, row: type[R], **options: Any) -> _engine.Table[R]:
+        """Makes a table, as ``Cluster.create_table`` does, with its options."""
+        return await asyncio.to_thread(self.cluster.create_table, name, row, **options)
+
+    async def drop_table(self, name: _engine.Table[Any] | str) -> None:
+        """Removes a table, as ``Cluster.drop_table`` does."""
+        await asyncio.to_thread(self.cluster.drop_table, name)
+
+    async def add_check(
+        self, table: _engine.Table[Any] | str, name: str, condition: _engine.Expr, *, show_progress: bool | None = None
+    ) -> _engine.Table[Any]:
+        """As ``Cluster.add_check``."""
+        return await self._definition("add_check", table, name, condition, show_progress=show_progress)
+
+    async def add_foreign_key(
+        self, table: _engine.Table[Any] | str, *columns: str, parent: _engine.Table[Any] | str, **options: Any
+    ) -> _engine.Table[Any]:
+        """As ``Cluster.add_foreign_key``."""
+        return await self._definition("add_foreign_key", table, *columns, parent=parent, **options)
+
+    async def set_not_null(
+        self, table: _engine.Table[Any] | str, column: str, *, show_progress: bool | None = None
+    ) -> _engine.Table[Any]:
+        """As ``Cluster.set_not_null``."""
+        return await self._definition("set_not_null", table, column, show_progress=show_progress)
+
+    async def drop_not_null(self, table: _engine.Table[Any] | str, column: str) -> _engine.Table[Any]:
+        """As ``Cluster.drop_not_null``."""
+        return await self._definition("drop_not_null", table, column)
+
+    async def drop_constraint(self, table: _engine.Table[Any] | str, name: str) -> _engine.Table[Any]:
+        """As ``Cluster.drop_constraint``."""
+        return await self._definition("drop_constraint", table, name)
+
+    async def add_column(
+        self, table: _engine.Table[Any] | str, column: str, kind: Any, *, default: Any = None
+    ) -> _engine.Table[Any]:
+        """As ``Cluster.add_column``."""
+        return await self._definition("add_column", table, column, kind, default=default)
+
+    async def set_default(self, table: _engine.Table[Any] | str, column: str, default: Any) -> _engine.Table[Any]:
+        """As ``Cluster.set_default``."""
+        return await self._definition("set_default", table, column, default)
+
+    async def drop_column(self, table: _engine.Table[Any] | str, column: str) -> _engine.Table[Any]:
+        """As ``Cluster.drop_column``."""
+        return await self._definition("drop_column", table, column)
+
+    async def rename_column(self, table: _engine.Table[Any] | str, column: str, new_name: str) -> _engine.Table[Any]:
+        """As ``Cluster.rename_column``."""
+        return await self._definition("rename_column", table, column, new_name)
+
+    async def alter_column(self, table: _engine.Table[Any] | str, column: str, kind: Any) -> _engine.Table[Any]:
+        """As ``Cluster.alter_column``."""
+        return await self._definition("alter_column", table, column, kind)
+
+    async def rename_table(self, table: _engine.Table[Any] | str, new_name: str) -> _engine.Table[Any]:
+        """As ``Cluster.rename_table``."""
+        return await self._definition("rename_table", table, new_name)
+
+    async def truncate(self, table: _engine.Table[Any] | str) -> None:
+        """As ``Cluster.truncate``."""
+        await asyncio.to_thread(self.cluster.truncate, table)
+
+    async def analyze(self, table: _engine.Table[Any] | str) -> TableStatistics:
+        """As ``Cluster.analyze``: the table is read in a thread of its own."""
+        return await in_thread(lambda: self.cluster.analyze(table))
+
+    async def statistics(self, table: _engine.Table[Any] | str) -> TableStatistics:
+        """As ``Cluster.statistics``."""
+        return await in_thread(lambda: self.cluster.statistics(table))
+
+    async def _definition(self, change: str, *args: Any, **options: Any) -> _engine.Table[Any]:
+        """A change of a definition waits for its durability in a thread: there are few of them."""
+        changed: _engine.Table[Any] = await asyncio.to_thread(getattr(self.cluster, change), *args, **options)
+        return changed
+
+    async def failover(self, to: str | None = None, *, force: bool = False) -> Failover:
+        """Has another instance write, as ``Cluster.failover`` does."""
+        return await asyncio.to_thread(self.cluster.failover, to, force=force)
+
+    async def add_replica(self, name: str | None = None, **options: Any) -> str:
+        """As ``Cluster.add_replica``, with its options."""
+        return await asyncio.to_thread(self.cluster.add_replica, name, **options)
+
+    async def remove_replica(self, name: str) -> None:
+        """As ``Cluster.remove_replica``."""
+        await asyncio.to_thread(self.cluster.remove_replica, name)
+
+    async def add_node(self, az: str, path: str | os.PathLike[str]) -> NodeStatus:
+        """As ``Cluster.add_node``."""
+        return await asyncio.to_thread(self.cluster.add_node, az, path)
+
+    async def drain_node(self, node: str, *, undo: bool = False) -> None:
+        """As ``Cluster.drain_node``."""
+        await asyncio.to_thread(self.cluster.drain_node, node, undo=undo)
+
+    async def remove_node(self, node: str) -> None:
+        """As ``Cluster.remove_node``."""
+        await asyncio.to_thread(self.cluster.remove_node, node)
+
+    async def backup_now(self, **options: Any) -> int:
+        """As ``Cluster.backup_now``, with its options."""
+        return await in_thread(lambda: self.cluster.backup_now(**options))
+
+    async def copy_snapshot(self, name: str, to: str | os.PathLike[str], **options: Any) -> RestorePlan:
+        """As ``Cluster.copy_snapshot``, with its options."""
+        return await in_thread(lambda: self.cluster.copy_snapshot(name, to, **options))
+
+    async def wait_restored(self, **options: Any) -> None:
+        """As ``Cluster.wait_restored``, with its options."""
+        await in_thread(lambda: self.cluster.wait_restored(**options))
+
+    async def close(self) -> None:
+        """Closes the cluster, as ``Cluster.close`` does."""
+        await asyncio.to_thread(self.cluster.close)
+
+    async def backtrack(self, to: Moment | None = None, *, use_earliest: bool = False) -> Backtrack:
+        """Takes the cluster to another moment, as ``Cluster.backtrack`` does."""
+        return await asyncio.to_thread(self.cluster.backtrack, to, use_earliest=use_earliest)
+
+    async def snapshot(self, name: str) -> Snapshot:
+        """Keeps the present moment, as ``Cluster.snapshot`` does."""
+        return await asyncio.to_thread(self.cluster.snapshot, name)
+
+    async def clone(
+        self, path: str | os.PathLike[str] | None = None, *, memory: bool = False, at: Moment | None = None
+    ) -> C:
+        """A cluster that begins as this one is or was, as ``Cluster.clone`` gives."""
+        return await asyncio.to_thread(self.cluster.clone, path, memory=memory, at=at)
+
+    async def changes(self, table: _engine.Table[Any] | str, since: Moment, until: Moment | None = None) -> Changes:
+        """What became of the rows of a table, as ``Cluster.changes`` does."""
+        return await asyncio.to_thread(self.cluster.changes, table, since, until)
+
+    async def preview_backtrack(self, to: Moment) -> dict[str, Changes]:
+        """What a backtrack would do, as ``Cluster.preview_backtrack`` does."""
+        return await asyncio.to_thread(self.cluster.preview_backtrack, to)
+
+    async def create_index(
+        self,
+        table: _engine.Table[A],
+        name: str,
+        *columns: IndexColumn,
+        unique: bool = False,
+        exist_ok: bool = False,
+        show_progress: bool | None = None,
+    ) -> _engine.Index[A]:
+        """Builds an index while others read and write, as ``Cluster.create_index`` does, in a thread of its own."""
+        return await asyncio.to_thread(
+            self.cluster.create_index,
+            table,
+            name,
+            *columns,
+            unique=unique,
+            exist_ok=exist_ok,
+            show_progress=show_progress,
+        )
+
+    async def drop_index(self, table: _engine.Table[Any], name: str) -> None:
+        """Drops an index, as ``Cluster.drop_index`` does."""
+        await asyncio.to_thread(self.cluster.drop_index, table, name)
+
+    async def status(self) -> Status:
+        """What ``Cluster.status`` reports."""
+        return await asyncio.to_thread(self.cluster.status)
+
+    def __repr__(self) -> str:
+        return f"<Aio of {self.cluster!r}>"

@@ -1,0 +1,160 @@
+"""Restore drills: a backup that was never restored is a hope. Once, or by schedule beside an open cluster."""
+
+from __future__ import annotations
+
+import datetime as dt
+import os
+import threading
+import time
+import weakref
+from collections.abc import Callable
+from dataclasses import dataclass, field
+from pathlib import Path
+from tempfile import TemporaryDirectory
+
+from aurora_engine._query.load_sources import StrPath
+from aurora_engine.backup import DrillReport, Key, RestorePlan, TableDigest, TableProof, key_of
+from aurora_engine.backup.digest import digest_of
+from aurora_engine.cluster import Cluster
+from aurora_engine.cluster.restore import RestoredCluster, restore_watched
+from aurora_engine.exceptions import AuroraError
+from aurora_engine.history import Moment
+
+Report = Callable[[int, int], None]
+
+
+def drill(
+    url: str | os.PathLike[str],
+    *,
+    at: Moment | None = None,
+    key: Key | None = None,
+    source: Cluster | None = None,
+    memory: bool = False,
+    directory: StrPath | None = None,
+) -> DrillReport:
+    """Restores a backup to see whether it can be: into a temporary place, every object checked and every row read.
+
+    The rows are compared with what the source had at that commit, where that is known: from ``source``, or from a
+    snapshot that was made with ``proof=True``. What goes wrong with the backup is in the report, and raises nothing.
+
+    Args:
+        url: The backup.
+        at: A commit, an LSN, an aware time, a snapshot or its name; the latest commit by default.
+        key: The key of an encrypted backup, or a function that gives it.
+        source: The open cluster that is backed up, if it is to be compared with.
+        memory: Restore in memory, and not in a temporary directory.
+        directory: Where that temporary directory is made; by default where the system has them.
+    """
+    run = _Run(os.fsdecode(url), key_of(key), source, lambda _done, _total: None)
+    return run.through(at, memory=memory, directory=directory)
+
+
+@dataclass
+class _Run:
+    """A drill under way."""
+
+    url: str
+    key: bytes | None
+    source: Cluster | None
+    told: Report
+    began: dt.datetime = field(default_factory=lambda: dt.datetime.now(dt.UTC))
+    begun: float = field(default_factory=time.monotonic)
+    plan: RestorePlan | None = None
+    restore_seconds: float | None = None
+    tables: list[TableDigest] = field(default_factory=list)
+    compared: list[TableProof] = field(default_factory=list)
+    error: str | None = None
+
+    def through(self, at: Moment | None, *, memory: bool, directory: StrPath | None) -> DrillReport:
+        """Restores, and reads every row."""
+        try:
+            if memory:
+                self._read(restore_watched(self.url, None, at, self.key, self.told))
+            else:
+                with TemporaryDirectory(prefix="aurora-drill-", dir=directory) as scratch:
+                    path = str(Path(scratch) / "restored")
+                    self._read(restore_watched(self.url, path, at, self.key, self.told))
+        except (AuroraError, OSError) as error:
+            self.error = f"{type(error).__name__}: {error}"
+        return self.report()
+
+    def _read(self, db: RestoredCluster) -> None:
+        self.plan, self.restore_seconds = db.plan, time.monotonic() - self.begun
+        counted = None if db.plan.tables is None else {table.name: table for table in db.plan.tables}
+        with db, db.view() as view:
+            for name in sorted(db.tables()):
+                found = digest_of(db.table(name), view)
+                self.tables.append(found)
+                self.told(0, 0)
+                recorded = _at_source(self.source, name, db.plan.lsn) if counted is None else counted.get(name)
+                if recorded is not None or counted is not None:
+                    self.compared.append(TableProof(name, recorded, found))
+            lacking = set(counted or ()) - {table.name for table in self.tables}
+            self.compared.extend(TableProof(name, (counted or {})[name], None) for name in sorted(lacking))
+
+    def report(self) -> DrillReport:
+        """What has become of it."""
+        plan = self.plan
+        return DrillReport(
+            url=self.url,
+            began=self.began,
+            seconds=time.monotonic() - self.begun,
+            restore_seconds=self.restore_seconds,
+            lsn=None if plan is None else plan.lsn,
+            time=None if plan is None else plan.time,
+            objects=0 if plan is None else len(plan.objects),
+            bytes=0 if plan is None else plan.bytes,
+            tables=tuple(self.tables),
+            compared=tuple(self.compared),
+            error=self.error,
+        )
+
+
+def _at_source(source: Cluster | None, name: str, lsn: int) -> TableDigest | None:
+    """A table as the source had it; ``None`` where it cannot say any more."""
+    if source is None or name not in source.tables():
+        return None
+    try:
+        with source.view(at=lsn) as view:
+            return digest_of(source.table(name), view)
+    except AuroraError:
+        return None
+
+
+class _Stopped(Exception):  # noqa: N818 - nobody sees it
+    """The cluster is closing."""
+
+
+class Drills:
+    """Drills of an open cluster, one after each interval, by a thread of their own."""
+
+    def __init__(self, cluster: Cluster, url: str, key: bytes | None, every: dt.timedelta) -> None:
+        self.last: DrillReport | None = None
+        self._cluster = weakref.ref(cluster)
+        self._url, self._key, self._every_s = url, key, every.total_seconds()
+        self._stop = threading.Event()
+        self._thread = threading.Thread(target=self._run, name="aurora-drill", daemon=True)
+        self._thread.start()
+
+    def stop(self) -> None:
+        """Ends a drill that is under way, and all that would come."""
+        self._stop.set()
+        if self._thread is not threading.current_thread():
+            self._thread.join()
+
+    def _run(self) -> None:
+        while not self._stop.wait(self._every_s):
+            cluster = self._cluster()
+            if cluster is None or cluster.closed:
+                return
+            try:
+                run = _Run(self._url, self._key, cluster, self._check)
+                self.last = run.through(None, memory=False, directory=None)
+                cluster._note_drill(self.last.ok, str(self.last), self.last.seconds)  # noqa: SLF001 - made for this
+            except (_Stopped, AuroraError):
+                return
+            del cluster, run
+
+    def _check(self, _done: int, _total: int) -> None:
+        if self._stop.is_set():
+            raise _Stopped

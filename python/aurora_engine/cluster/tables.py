@@ -1,0 +1,284 @@
+"""Making and opening tables: from a row class, a model or an Arrow schema to a handle."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Any, Literal, Protocol, TypeVar, overload
+
+from aurora_engine import _engine
+from aurora_engine._schema import defaults
+from aurora_engine._schema.constraints import Constraint, IndexOn, extras
+from aurora_engine._schema.keys import Key, desc, key_parts
+from aurora_engine._schema.rows import Model, Row, RowType, is_model, model_schema, row_class
+from aurora_engine._util.arguments import invalid_option
+from aurora_engine.exceptions import InvalidValue, SchemaError, SchemaMismatch
+
+R = TypeVar("R", bound=Row)
+M = TypeVar("M", bound=Model)
+
+
+class ArrowSchema(Protocol):
+    """Anything that gives an Arrow schema: pyarrow's, polars's, that of a table here."""
+
+    def __arrow_c_schema__(self) -> object:
+        """The schema as an Arrow PyCapsule."""
+
+
+class HasArrowSchema(Protocol):
+    """Anything whose ``schema`` is an Arrow schema: a data frame of polars, a table or reader of pyarrow."""
+
+    @property
+    def schema(self) -> ArrowSchema:
+        """The Arrow schema."""
+
+
+AnySchema = type[Row] | type[Model] | ArrowSchema | HasArrowSchema
+"""What describes a table."""
+
+RowKind = Literal["dict", "tuple"]
+"""What reading gives instead of objects of a class."""
+
+
+class Tables(_engine.Cluster):
+    """The part of a cluster that makes and opens tables."""
+
+    @overload
+    def create_table(
+        self,
+        name: str,
+        row: type[R],
+        *,
+        exist_ok: bool = False,
+        indexes: Sequence[IndexOn] = (),
+        constraints: Sequence[Constraint] = (),
+    ) -> _engine.Table[R]: ...
+    @overload
+    def create_table(
+        self,
+        name: str,
+        row: type[M],
+        *,
+        key: Key,
+        exist_ok: bool = False,
+        indexes: Sequence[IndexOn] = (),
+        constraints: Sequence[Constraint] = (),
+    ) -> _engine.Table[M]: ...
+    @overload
+    def create_table(
+        self,
+        name: str,
+        row: AnySchema,
+        *,
+        rows: Literal["dict"],
+        key: Key | None = None,
+        exist_ok: bool = False,
+        indexes: Sequence[IndexOn] = (),
+        constraints: Sequence[Constraint] = (),
+    ) -> _engine.Table[dict[str, Any]]: ...
+    @overload
+    def create_table(
+        self,
+        name: str,
+        row: AnySchema,
+        *,
+        rows: Literal["tuple"],
+        key: Key | None = None,
+        exist_ok: bool = False,
+        indexes: Sequence[IndexOn] = (),
+        constraints: Sequence[Constraint] = (),
+    ) -> _engine.Table[tuple[Any, ...]]: ...
+    @overload
+    def create_table(
+        self,
+        name: str,
+        row: ArrowSchema | HasArrowSchema,
+        *,
+        key: Key,
+        exist_ok: bool = False,
+        indexes: Sequence[IndexOn] = (),
+        constraints: Sequence[Constraint] = (),
+    ) -> _engine.Table[Any]: ...
+    def create_table(
+        self,
+        name: str,
+        row: AnySchema,
+        *,
+        key: Key | None = None,
+        rows: RowKind | None = None,
+        exist_ok: bool = False,
+        indexes: Sequence[IndexOn] = (),
+        constraints: Sequence[Constraint] = (),
+    ) -> _engine.Table[Any]:
+        """Makes a table for the rows of a class, or for an Arrow schema.
+
+        Args:
+            name: The table's name, unique in the cluster.
+            row: A ``Row`` class; a pydantic model; or anything with ``__arrow_c_schema__``, or with a ``schema`` that
+                has it, as data frames do. For the latter ``key`` names the key columns. Defaults of a class that are
+                values are kept with a new table.
+            key: The key columns for a model or an Arrow schema.
+            rows: What reading gives: rows of the class (for an Arrow schema, of one made from it), or ``"dict"`` or
+                ``"tuple"``. Writing takes any of them.
+            exist_ok: Open the table if it is there already with this schema, these indexes and constraints.
+            indexes: Indexes, made by ``au.index``, beside those that a ``Row`` class declares.
+            constraints: Constraints, made by ``au.check`` and ``au.foreign_key``, beside those of a ``Row`` class.
+
+        Raises:
+            TableExists: there is such a table (and not ``exist_ok``).
+            SchemaMismatch: there is one with another schema.
+            SchemaError: no table can have this schema, an index or a constraint.
+            InvalidValue: a column does not take its default.
+            UnknownTable: a foreign key's parent is not there.
+        """
+        schema, cls = _schema_and_class(name, row, key)
+        made = _row_kind(rows) or cls or row_class(name, schema)
+        try:
+            rules = extras(
+                f"table {name}",
+                (*getattr(row, "__indexes__", ()), *indexes),
+                (*getattr(row, "__constraints__", ()), *constraints),
+                getattr(row, "__auto__", None),
+                defaults.values(cls),
+            )
+            try:
+                return self._create_table(name, schema, (made, cls or made), exist_ok, rules)
+            except InvalidValue:
+                # A default that its column does not take. A table that is there keeps its own.
+                if not exist_ok or name not in self.tables():
+                    raise
+                return self._create_table(name, schema, (made, cls or made), exist_ok, {**rules, "defaults": []})
+        except SchemaMismatch:
+            there = self._table_schema(name)
+            if there == schema:
+                raise
+            # The engine says that they differ; the columns say in what.
+            raise _mismatch(name, schema, there) from None
+
+    @overload
+    def table(self, name: str) -> _engine.Table[Any]: ...
+    @overload
+    def table(
+        self, name: str, row: type[R] | None = None, *, rows: Literal["dict"]
+    ) -> _engine.Table[dict[str, Any]]: ...
+    @overload
+    def table(
+        self, name: str, row: type[R] | None = None, *, rows: Literal["tuple"]
+    ) -> _engine.Table[tuple[Any, ...]]: ...
+    @overload
+    def table(self, name: str, row: type[R]) -> _engine.Table[R]: ...
+    @overload
+    def table(self, name: str, row: type[M]) -> _engine.Table[M]: ...
+    def table(self, name: str, row: type[Any] | None = None, *, rows: RowKind | None = None) -> _engine.Table[Any]:
+        """Opens a table. Without a class, its rows get one made from the schema.
+
+        Args:
+            name: The table's name.
+            row: The ``Row`` class or pydantic model of its rows.
+            rows: ``"dict"`` or ``"tuple"``: what reading gives instead of objects of a class.
+
+        Raises:
+            UnknownTable: there is none of this name.
+            SchemaMismatch: the class describes another schema.
+        """
+        return _open(self, name, row, rows)
+
+
+def table_name(cluster: _engine.Cluster, table: _engine.Table[Any] | str) -> str:
+    """Returns the name of a table given by handle or by name. A handle must belong to this cluster."""
+    if isinstance(table, str):
+        return table
+    _engine.check_owner(cluster, table)
+    return table.name
+
+
+def reopen(cluster: _engine.Cluster, table: _engine.Table[Any] | str, name: str | None = None) -> _engine.Table[Any]:
+    """Returns a handle with the table's current schema. It keeps the old handle's row class if that still fits."""
+    name = table_name(cluster, table) if name is None else name
+    if isinstance(table, str) or hasattr(table.row, "__generated__"):
+        return _open(cluster, name)
+    row = table.row
+    if row is dict or row is tuple:
+        return cluster._open_table(name, lambda _: row, table._declared)  # noqa: SLF001
+    try:
+        return _open(cluster, name, row)
+    except SchemaMismatch:
+        return _open(cluster, name)
+
+
+def _open(
+    cluster: _engine.Cluster, name: str, row: type[Any] | None = None, rows: RowKind | None = None
+) -> _engine.Table[Any]:
+    kind = _row_kind(rows)
+
+    def class_of(schema: _engine.Schema) -> type[Any]:
+        if row is None:
+            return kind or row_class(name, schema)
+        wanted = model_schema(row, _key_of(schema)) if is_model(row) else _class_schema(row)
+        if wanted != schema:
+            raise _mismatch(name, wanted, schema)
+        return kind or row
+
+    return cluster._open_table(name, class_of, row)  # noqa: SLF001
+
+
+def _mismatch(name: str, wanted: _engine.Schema, there: _engine.Schema) -> SchemaMismatch:
+    return SchemaMismatch(
+        f'table "{name}" has another schema: {_difference(wanted, there)}',
+        table=name, expected=str(wanted), got=str(there),
+    )  # fmt: skip
+
+
+def _difference(wanted: _engine.Schema, there: _engine.Schema) -> str:
+    """The first thing in which two schemas differ, as expected and got."""
+    for index in range(max(len(wanted.columns), len(there.columns))):
+        expected, got = (
+            f'column "{part[0]}" ({part[1]}{" | None" if part[2] else ""})' if part else "no further column"
+            for part in (next(iter(schema.columns[index : index + 1]), None) for schema in (wanted, there))
+        )
+        if expected != got:
+            return f"expected {expected}, got {got}"
+    expected, got = (
+        ", ".join(f"{column} descending" if descending else column for column, descending in schema.key)
+        for schema in (wanted, there)
+    )
+    return f"expected the key ({expected}), got ({got})"
+
+
+def _schema_and_class(name: str, row: Any, key: Key | None) -> tuple[_engine.Schema, type[Any] | None]:
+    if isinstance(row, RowType):
+        if key is not None:
+            raise SchemaError(f'table "{name}": the key of {row.__name__} is given by its class, not by key=')
+        return _class_schema(row), row
+    if is_model(row):
+        if key is None:
+            raise SchemaError(f'table "{name}": expected key= with the key columns of {row.__name__}, got none')
+        return model_schema(row, key), row
+    arrow = row if hasattr(row, "__arrow_c_schema__") else getattr(row, "schema", None)
+    if not hasattr(arrow, "__arrow_c_schema__"):
+        got = row.__name__ if isinstance(row, type) else type(row).__name__
+        expected = "a Row class, a pydantic model or an Arrow schema"
+        raise SchemaError(f'table "{name}": expected {expected}, got {got}', expected=expected, got=got)
+    if key is None:
+        raise SchemaError(f'table "{name}": expected key= with the key columns of the Arrow schema, got none')
+    return _engine.Schema.from_arrow(arrow, key_parts(key, f'table "{name}"')), None
+
+
+def _row_kind(rows: Any) -> type[Any] | None:
+    kinds: dict[Any, type[Any] | None] = {None: None, "dict": dict, "tuple": tuple}
+    if not isinstance(rows, str | None) or rows not in kinds:
+        raise invalid_option("rows", '"dict", "tuple" or None', rows)
+    return kinds[rows]
+
+
+def _key_of(schema: _engine.Schema) -> Key:
+    return tuple(desc(column) if descending else column for column, descending in schema.key)
+
+
+def _class_schema(row: Any) -> _engine.Schema:
+    if not isinstance(row, RowType):
+        expected = "a Row class or a pydantic model"
+        raise SchemaError(f"expected {expected}, got {row!r}", expected=expected, got=repr(row))
+    schema = row.__schema__
+    if schema is None:
+        raise SchemaError(f"row class {row.__name__}: expected a key, as in class {row.__name__}(au.Row, key=...)")
+    return schema

@@ -1,0 +1,202 @@
+"""Metrics under the names that Aurora's users know, in one registry, and a Prometheus endpoint that is off by default.
+
+A metric is read when it is asked for, and reading changes none. Rates are of Aurora's periods, the last minute or the
+last five, or of the time since the opening where that is shorter. Names with ``aurora_engine_`` are this library's own.
+"""
+
+from __future__ import annotations
+
+import os
+from collections import Counter
+from collections.abc import Iterator
+from dataclasses import dataclass
+from threading import Thread
+from typing import TYPE_CHECKING, Any, Self
+
+from aurora_engine.exceptions import AuroraError, InvalidOption
+from aurora_engine.status import Monitored
+
+if TYPE_CHECKING:
+    from wsgiref.simple_server import WSGIServer
+
+INSTANCE = "DBInstanceIdentifier"
+"""The label that names an instance."""
+_MINUTE_S = 60
+_NODE_STATES = ("healthy", "repairing", "lost", "silent", "unreachable")
+_PQ_GAUGES = ("Aurora_pq_request_in_progress", "Aurora_pq_scan_cache_bytes")
+
+
+@dataclass(frozen=True, slots=True)
+class Metric:
+    """One metric with its present values."""
+
+    name: str
+    """Its name."""
+    help: str
+    """What it says, and in which unit."""
+    label: str | None
+    """What tells its values apart; ``None`` where there is one."""
+    values: dict[str, float]
+    """The values by label; under the empty one where there is none."""
+    total: bool = False
+    """Whether it only ever rises."""
+
+
+def metrics_of(cluster: Monitored) -> list[Metric]:
+    """Every metric of a cluster at this moment."""
+    status, events = cluster.status(), Counter(event.what for event in cluster.events())
+    replicas = [instance for instance in status.instances if instance.role == "replica"]
+    lags = {instance.name: instance.lag_ms for instance in replicas}
+    states = {state: float(sum(node.state == state for node in status.nodes)) for state in _NODE_STATES}
+    left = max(0, status.volume_bytes_max - status.volume_bytes)
+
+    def one(name: str, text: str, value: float, *, total: bool = False) -> Metric:
+        return Metric(name, text, None, {"": value}, total)
+
+    found = [
+        Metric("AuroraReplicaLag", "Age of the oldest durable commit that it does not show, ms", INSTANCE, lags),
+        one("AuroraReplicaLagMaximum", "The largest lag of all replicas, ms", max(lags.values(), default=0.0)),
+        one("AuroraReplicaLagMinimum", "The smallest lag of all replicas, ms", min(lags.values(), default=0.0)),
+        Metric(
+            "BufferCacheHitRatio", "Share of page look-ups that found their page in memory, percent", INSTANCE,
+            {instance.name: 100 * instance.cache.hit_ratio for instance in status.instances},
+        ),
+        Metric(
+            "DatabaseConnections", "Views and transactions open through the instance's endpoints", INSTANCE,
+            {instance.name: float(instance.connections) for instance in status.instances},
+        ),
+        one("VolumeBytesUsed", "Bytes stored for one copy of the volume", float(status.used_bytes)),
+        one("AuroraVolumeBytesLeftTotal", "Bytes that the volume may grow", float(left)),
+        one("BacktrackChangeRecordsStored", "Log records that a backtrack can take back", float(status.change_records)),
+        Metric(
+            "aurora_engine_replica_rejoins", "How often a replica was too far behind and dropped its cache", INSTANCE,
+            {instance.name: float(instance.rejoins) for instance in replicas}, total=True,
+        ),
+        Metric(
+            "aurora_engine_replica_shown_ms_p99", "Commit's number to shown, but for the slowest 1%, ms", INSTANCE,
+            {instance.name: instance.shown_ms_p99 for instance in replicas},
+        ),
+        one("aurora_engine_failovers", "Failovers among the latest 1,000 events", float(events["failover"])),
+        one("aurora_engine_nodes_lost", "Storage nodes that hold nothing", float(len(status.missing))),
+        one("aurora_engine_volume_bytes", "Bytes of the segments that are not released", float(status.volume_bytes)),
+        one("aurora_engine_segments_released", "Segments that nobody needs any more", float(status.segments_released)),
+        one("aurora_engine_vdl", "The volume durable LSN", float(status.points.vdl)),
+        one("aurora_engine_log_bytes", "Bytes of the hot logs that are not yet in layers", float(status.log_bytes)),
+        one(
+            "aurora_engine_repaired_records", "Records given to copies that lacked them",
+            float(status.background.repaired_records), total=True,
+        ),
+        one(
+            "aurora_engine_mended_parts", "Parts of layers, pages and blobs that were damaged, and came from a peer",
+            float(status.background.mended_parts), total=True,
+        ),
+        Metric("aurora_engine_nodes", "Storage nodes in each state", "state", states),
+        one("aurora_engine_repairs_pending", "Copies to be filled yet", float(status.background.repairs_pending)),
+        one("aurora_engine_moves_pending", "Copies to go to another node yet", float(status.background.moves_pending)),
+        one(
+            "aurora_engine_nodes_silent", "Storage nodes whose disks do not answer",
+            states["silent"],
+        ),
+        *(one(*figure) for figure in (*_rates(cluster), *_backtrack_window(cluster))),
+        *(
+            one(name, "Parallel query: see parallel_query_counters()", float(count), total=name not in _PQ_GAUGES)
+            for name, count in cluster.parallel_query_counters().items()
+        ),
+    ]  # fmt: skip
+    return [metric for metric in found if metric.values]
+
+
+def _rates(cluster: Monitored) -> Iterator[tuple[str, str, float]]:
+    """Name, help and value of what is counted over a period."""
+    minute, five = cluster._activity(_MINUTE_S), cluster._activity(5 * _MINUTE_S)  # noqa: SLF001 - for this module
+    latency_ms = minute["commit_us"] / max(minute["commits"], 1) / 1000
+    yield "CommitLatency", "Mean time until a commit was durable in the last minute, ms", latency_ms
+    yield "CommitThroughput", "Commits a second in the last minute", minute["commits"] / minute["seconds"]
+    yield "VolumeReadIOPs", "Pages fetched from storage in the last 5 minutes", five["reads"]
+    yield "VolumeWriteIOPs", "Batches of log records sent to storage in the last 5 minutes", five["writes"]
+    yield "BacktrackChangeRecordsCreationRate", "Log records made in the last 5 minutes", five["records"]
+
+
+def _backtrack_window(cluster: Monitored) -> Iterator[tuple[str, str, float]]:
+    """The same of the window. It is read from storage: when that fails, the other metrics are needed all the more."""
+    try:
+        window = cluster.backtrack_window
+    except AuroraError:
+        return
+    yield "BacktrackWindowActual", "How far back the cluster can go, minutes", window.actual.total_seconds() / _MINUTE_S
+    yield "BacktrackWindowAlert", "1 while there is no room for the whole window", float(window.allowed < window.target)
+
+
+class _Collector:
+    """A cluster's metrics as a Prometheus registry asks for them."""
+
+    def __init__(self, cluster: Monitored) -> None:
+        self._cluster = cluster
+
+    def collect(self) -> Iterator[Any]:
+        """Every metric as it is now; none once the cluster is closed."""
+        from prometheus_client.metrics_core import CounterMetricFamily, GaugeMetricFamily  # noqa: PLC0415 - optional
+
+        if self._cluster.closed:
+            return
+        for metric in metrics_of(self._cluster):
+            family = (CounterMetricFamily if metric.total else GaugeMetricFamily)(
+                metric.name, metric.help, labels=[metric.label] if metric.label else []
+            )
+            for value_label, value in metric.values.items():
+                family.add_metric([value_label] if metric.label else [], value)
+            yield family
+
+
+def registry_of(cluster: Monitored) -> Any:
+    """A registry of ``prometheus_client`` with the cluster's metrics, to be served beside a program's own.
+
+    Raises:
+        InvalidOption: ``prometheus_client`` is not installed.
+    """
+    try:
+        from prometheus_client import CollectorRegistry  # noqa: PLC0415 - optional
+    except ModuleNotFoundError as missing:
+        raise InvalidOption(
+            "metrics: expected prometheus-client to be installed (pip install aurora-engine[metrics]), got none",
+            option="metrics", expected="prometheus-client", got=None,
+        ) from missing  # fmt: skip
+    registry = CollectorRegistry()
+    registry.register(_Collector(cluster))
+    return registry
+
+
+class MetricsServer:
+    """A Prometheus endpoint: ``GET /metrics`` in the text format. Close it, or use it in a ``with`` statement."""
+
+    def __init__(self, cluster: Monitored, port: int, address: str) -> None:
+        registry = registry_of(cluster)
+        from prometheus_client import start_http_server  # noqa: PLC0415 - optional
+
+        self._pid = os.getpid()
+        self._server: WSGIServer
+        self._thread: Thread
+        self._server, self._thread = start_http_server(port, addr=address, registry=registry)
+
+    @property
+    def url(self) -> str:
+        """Where it answers."""
+        host, port = self._server.server_address[:2]
+        return f"http://{host!s}:{port}/metrics"
+
+    def close(self) -> None:
+        """Ends the endpoint. In a fork, which lacks its thread, it is the parent's and is left alone."""
+        if os.getpid() != self._pid:
+            return
+        self._server.shutdown()
+        self._server.server_close()
+        self._thread.join()
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_exc: object) -> None:
+        self.close()
+
+    def __repr__(self) -> str:
+        return f"<MetricsServer at {self.url}>"

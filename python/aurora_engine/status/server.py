@@ -1,0 +1,135 @@
+"""A cluster as another process sees it while somebody has it open: ``python -m aurora_engine status DIR``.
+
+A cluster's directory has one owner, and looking must take nothing from it: no lock, no open file. So the owner answers.
+
+::
+
+    owner      StatusServer: a thread that listens on <cluster>/status.sock, which only its user can open
+    client     fetch_status(DIR) connects, sends nothing, and reads one JSON document: the status and the latest events
+
+A socket that is left of a process that was killed refuses, and the next owner replaces it. Nothing is written and
+nothing is counted as long as nobody looks. A program that never lets other Python threads run does not answer.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import dataclasses
+import json
+import os
+import socket
+import threading
+import weakref
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+from aurora_engine.exceptions import AuroraError
+from aurora_engine.status import Monitored
+
+SOCKET = "status.sock"
+"""The name of the socket in the cluster's directory."""
+EVENTS = 100
+"""How many of the latest events are told."""
+_PATIENCE_S = 5.0
+_PIECE_BYTES = 1 << 16
+
+
+def view_of(cluster: Monitored) -> dict[str, Any]:
+    """What an onlooker is told, as plain data."""
+    status = cluster.status()
+    return {
+        **dataclasses.asdict(status),
+        "text": repr(status),
+        "pid": os.getpid(),
+        "events": [dataclasses.asdict(event) for event in cluster.events()[-EVENTS:]],
+    }
+
+
+def fetch_status(directory: str | os.PathLike[str]) -> dict[str, Any] | None:
+    """What the owner of a directory tells; ``None`` where nobody has it open for writing.
+
+    Raises:
+        AuroraError: somebody has it open and does not answer within five seconds.
+    """
+    answer = bytearray()
+    try:
+        with _address(Path(directory)) as address, socket.socket(socket.AF_UNIX) as caller:
+            caller.settimeout(_PATIENCE_S)
+            caller.connect(address)
+            while piece := caller.recv(_PIECE_BYTES):
+                answer += piece
+    except (FileNotFoundError, NotADirectoryError, ConnectionError):
+        return None
+    except TimeoutError as error:
+        raise AuroraError(f"{directory}: expected an answer of its owner within {_PATIENCE_S} s, got none") from error
+    # An owner that closes has nothing to tell any more.
+    return dict(json.loads(answer)) if answer else None
+
+
+class StatusServer:
+    """The owner's side: answers until it is closed, or its cluster is gone."""
+
+    def __init__(self, cluster: Monitored, directory: Path) -> None:
+        listener = socket.socket(socket.AF_UNIX)
+        try:
+            with _address(directory) as address:
+                # What is there was left by a process that is gone: the directory is ours.
+                Path(address).unlink(missing_ok=True)
+                listener.bind(address)
+                Path(address).chmod(0o600)
+            listener.listen()
+        except OSError:
+            listener.close()
+            raise
+        self._end = weakref.finalize(cluster, _end, listener, directory, os.getpid())
+        thread = threading.Thread(
+            target=_serve, args=(listener, weakref.ref(cluster)), name="aurora-status", daemon=True
+        )
+        thread.start()
+
+    def close(self) -> None:
+        """Answers nobody any more."""
+        self._end()
+
+
+def _serve(listener: socket.socket, cluster: weakref.ref[Monitored]) -> None:
+    while True:
+        try:
+            caller, _ = listener.accept()
+        except OSError:
+            return
+        with caller, contextlib.suppress(OSError, AuroraError):
+            caller.settimeout(_PATIENCE_S)
+            answer = _answer(cluster)
+            if answer is None:
+                return
+            caller.sendall(answer)
+
+
+def _answer(cluster: weakref.ref[Monitored]) -> bytes | None:
+    asked = cluster()
+    return None if asked is None else json.dumps(view_of(asked), default=str).encode()
+
+
+def _end(listener: socket.socket, directory: Path, pid: int) -> None:
+    if os.getpid() != pid:
+        # A fork: the name and the thread are its parent's.
+        listener.close()
+        return
+    with contextlib.suppress(OSError), _address(directory) as address:
+        Path(address).unlink()
+    # Wakes the thread, which else would wait for the next caller.
+    with contextlib.suppress(OSError):
+        listener.shutdown(socket.SHUT_RDWR)
+    listener.close()
+
+
+@contextlib.contextmanager
+def _address(directory: Path) -> Iterator[str]:
+    """The socket's name, however long that of the directory is: a socket's may have 107 bytes."""
+    place = os.open(directory, os.O_PATH | os.O_DIRECTORY)
+    try:
+        yield f"/proc/self/fd/{place}/{SOCKET}"
+    finally:
+        os.close(place)
