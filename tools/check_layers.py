@@ -1,10 +1,15 @@
 #!/usr/bin/env python3
 """Fails when a layer reaches where it must not.
 
-Three rules, each of docs/design: dependencies between the crates point one way; the crates below the shell depend on
-nothing that brings randomness, clocks or an executor; and their shipped code does not even name the clock, threads,
-files or sockets of `std`. Clippy's `disallowed-methods` (clippy.toml) sees calls; this sees imports, types and
-Cargo.toml. Code under `#[cfg(test)]` and `rust/*/tests` is not shipped; of it is asked only that something runs it.
+The rules:
+
+- Dependencies between crates point one way, and only crates in rust/testing enable injected bugs.
+- A crate with folders lists its modules in lib.rs, bottom layer first, in rows that start with ``//! | `name` |``.
+  A module imports only from those listed before it.
+- The crates below the runtime depend on nothing that brings randomness, clocks or an executor, and their code does not
+  name the clock, threads, files or sockets of `std`. Clippy's `disallowed-methods` (clippy.toml) sees calls; this
+  check sees imports, types and Cargo.toml.
+- Every test file is compiled by some test program. The other rules do not apply to tests.
 
 Usage: tools/check_layers.py [ROOT]. It prints one line per violation and exits with 1 if there is any.
 """
@@ -40,6 +45,9 @@ ALLOWED: dict[str, set[str]] = {
     "py": _BELOW_SHELL | {"runtime", "session"},
 }
 SHELLS = {"runtime", "session", "shuttle", "py"}
+TESTING = {"sim", "fuzz", "shuttle"}
+# Crates that must list their modules in order.
+LAYERED = {"store", "scan", "engine", "backup", "runtime", "session"}
 
 # Crates that bring randomness, a clock, threads or an executor of their own.
 BANNED_CRATES = set(
@@ -95,6 +103,8 @@ def check_dependencies(packages: Iterable[dict[str, Any]]) -> Iterator[Violation
         for dependency in package["dependencies"]:
             target = dependency["name"]
             if target.startswith("aurora-"):
+                if dependency.get("features") and layer not in TESTING:
+                    yield Violation(name, f"enables features of {target}: injected bugs must not be shipped")
                 if layer_of(target) not in ALLOWED[layer]:
                     allowed = ", ".join(sorted(ALLOWED[layer])) or "no other layer"
                     yield Violation(name, f"depends on {target}; it may depend on {allowed}")
@@ -193,18 +203,17 @@ def _use_paths(tree: str, prefix: str = "") -> Iterator[str]:
 
 
 _USE = re.compile(r"\buse\s+([^;]+);")
-_INLINE = re.compile(r"(?<![\w:])(?:::)?std(?:\s*::\s*\w+)+")
 
 
-def paths_of(code: str) -> Iterator[tuple[int, str, bool]]:
-    """Yield (line, path, imported) for every path that begins with `std`."""
+def paths_of(code: str, roots: tuple[str, ...] = ("std",)) -> Iterator[tuple[int, str, bool]]:
+    """Yield (line, path, imported) for every path that begins with one of `roots`."""
     for match in _USE.finditer(code):
         line = code.count("\n", 0, match.start()) + 1
         for path in _use_paths(match.group(1)):
-            if path == "std" or path.startswith("std::"):
+            if path.partition("::")[0] in roots:
                 yield line, path, True
     inline = _USE.sub(lambda match: _blank(match.group()), code)
-    for match in _INLINE.finditer(inline):
+    for match in re.finditer(rf"(?<![\w:])(?:::)?(?:{'|'.join(roots)})(?:\s*::\s*\w+)+", inline):
         yield inline.count("\n", 0, match.start()) + 1, re.sub(r"\s", "", match.group()).removeprefix("::"), False
 
 
@@ -236,16 +245,63 @@ def shipped_sources(source_dir: Path) -> Iterator[tuple[Path, str]]:
             yield path, code
 
 
-_MODULE = re.compile(r"^mod (\w+);", re.MULTILINE)
+_LAYER_ROW = re.compile(r"^//! \|([^|]*`[^|]*)\|", re.MULTILINE)
+
+
+def _top_level_name(path: str, module: tuple[str, ...]) -> str:
+    """Return the name below the crate's root that a `crate::` or `super::` path in `module` leads to."""
+    parts = list(module)
+    for part in path.split("::"):
+        parts = [] if part == "crate" else parts[:-1] if part == "super" else [*parts, part]
+    return parts[0] if parts else ""
+
+
+def check_modules(source_dir: Path, root: Path) -> Iterator[Violation]:
+    """Check that each top-level module imports only from those that lib.rs lists before it."""
+    lib = source_dir / "lib.rs"
+    rows = _LAYER_ROW.findall(lib.read_text(encoding="utf-8"))
+    order = [name for row in rows for name in re.findall(r"`(\w+)/?`", row)]
+    sources = dict(shipped_sources(source_dir))
+    # A name that lib.rs re-exports belongs to the module that it comes from.
+    exported = (
+        path.removeprefix("crate::").split("::") for use in _USE.findall(sources[lib]) for path in _use_paths(use)
+    )
+    origins = {parts[-1]: parts[0] for parts in exported if parts[-1] not in order}
+    for path, code in sources.items():
+        module = tuple(part for part in path.relative_to(source_dir).with_suffix("").parts if part != "mod")
+        if module[0] in {"lib", "main"}:
+            continue
+        where = str(path.relative_to(root))
+        if module[0] not in order:
+            yield Violation(str(lib.relative_to(root)), f"does not list `{module[0]}` in its table of layers")
+            continue
+        for line, used, _ in paths_of(code, ("crate", "super")):
+            name = _top_level_name(used, module)
+            target = origins.get(name, name)
+            if target in order and order.index(target) > order.index(module[0]):
+                yield Violation(f"{where}:{line}", f"imports {used}, but `{target}` is above `{module[0]}`")
+
+
+_MODULE = re.compile(r"^(?:pub(?:\(\w+\))? )?mod (\w+);", re.MULTILINE)
+
+
+def _compiled_with(path: Path, folder: Path) -> Iterator[Path]:
+    """Yield a file and the files of the modules that it declares in `folder`, recursively."""
+    yield path
+    for name in _MODULE.findall(path.read_text(encoding="utf-8")):
+        for child in (folder / f"{name}.rs", folder / name / "mod.rs"):
+            if child.exists():
+                yield from _compiled_with(child, folder / name)
 
 
 def check_tests(package: dict[str, Any]) -> Iterator[Violation]:
-    """Find files of tests that no program compiles: a crate's tests are one program, whose main.rs names its files."""
+    """Find test files that no test program compiles. Such a file would pass without running."""
     folder = Path(package["manifest_path"]).parent / "tests"
     programs = {Path(target["src_path"]) for target in package["targets"] if "test" in target["kind"]}
-    modules = {folder / f"{name}.rs" for path in programs for name in _MODULE.findall(path.read_text(encoding="utf-8"))}
-    for path in sorted(set(folder.glob("*.rs")) - programs - modules):
-        yield Violation(package["name"], f"tests/{path.name} is run by nobody: name it in tests/main.rs")
+    compiled = {path for program in programs for path in _compiled_with(program, program.parent)}
+    for path in sorted(set(folder.rglob("*.rs")) - compiled):
+        name = path.relative_to(folder.parent)
+        yield Violation(package["name"], f"{name} is never compiled: declare it as a module of a test program")
 
 
 def check(root: Path) -> list[Violation]:
@@ -255,11 +311,14 @@ def check(root: Path) -> list[Violation]:
     violations = list(check_dependencies(packages))
     for package in packages:
         violations += check_tests(package)
-        if layer_of(package["name"]) in SHELLS:
+        layer, source_dir = layer_of(package["name"]), Path(package["manifest_path"]).parent / "src"
+        if layer in LAYERED:
+            violations += check_modules(source_dir, root.resolve())
+        if layer in SHELLS:
             continue
-        for path, code in shipped_sources(Path(package["manifest_path"]).parent / "src"):
+        for path, code in shipped_sources(source_dir):
             violations += check_source(code, str(path.relative_to(root.resolve())))
-    return sorted(violations)
+    return sorted(set(violations))
 
 
 def main() -> int:

@@ -31,7 +31,7 @@ def test_the_workspace_is_clean():
 
 
 def test_every_crate_of_the_workspace_has_a_rule():
-    crates = {folder.parent.name for folder in (ROOT / "rust").glob("*/Cargo.toml")}
+    crates = {folder.parent.name for folder in (ROOT / "rust").rglob("Cargo.toml")}
     assert crates == set(check_layers.ALLOWED)
 
 
@@ -182,12 +182,18 @@ def test_a_file_of_tests_that_nobody_runs_is_found(tmp_path):
     tests = '[[test]]\nname = "main"\n[[test]]\nname = "alone"\n'
     manifest.write_text(manifest.read_text().replace("[dependencies]", f"autotests = false\n{tests}[dependencies]"))
     folder = tmp_path / "rust/page/tests"
-    folder.mkdir()
-    for name, source in {"main": "mod named;\n", "named": "", "alone": "", "forgotten": ""}.items():
+    (folder / "topic").mkdir(parents=True)
+    sources = {"main": "mod named;\nmod topic;\n", "topic/mod": "mod inner;\n"}
+    for name, source in (
+        dict.fromkeys(["named", "alone", "forgotten", "topic/inner", "topic/lost"], "") | sources
+    ).items():
         (folder / f"{name}.rs").write_text(source)
     result = run_on(tmp_path)
     assert result.returncode == 1
-    assert result.stdout.splitlines()[0] == "aurora-page: tests/forgotten.rs is run by nobody: name it in tests/main.rs"
+    assert [line.split(" is never compiled")[0] for line in result.stdout.splitlines()[:-1]] == [
+        "aurora-page: tests/forgotten.rs",
+        "aurora-page: tests/topic/lost.rs",
+    ]
 
 
 def test_clippy_names_each_banned_call_with_its_replacement():
@@ -201,7 +207,8 @@ def test_clippy_names_each_banned_call_with_its_replacement():
     } <= banned
     assert all(method["reason"] for method in methods)
     for shell in check_layers.SHELLS:
-        assert "disallowed-methods" not in tomllib.loads((ROOT / f"rust/{shell}/clippy.toml").read_text())
+        (config,) = (ROOT / "rust").glob(f"**/{shell}/clippy.toml")
+        assert "disallowed-methods" not in tomllib.loads(config.read_text())
 
 
 @pytest.mark.parametrize(
@@ -222,3 +229,33 @@ def test_clippy_fails_on_a_planted_call(tmp_path, call):
     result = subprocess.run(command, cwd=tmp_path, env=environment, capture_output=True, text=True, check=False)
     assert result.returncode != 0
     assert "use of a disallowed method" in result.stderr
+
+
+def test_a_shipped_crate_cannot_enable_injected_bugs():
+    def enabling(name):
+        return {"name": name, "dependencies": [{"name": "aurora-page", "kind": None, "features": ["planted"]}]}
+
+    assert dependency_violations(enabling("aurora-sim")) == []
+    assert "injected bugs" in dependency_violations(enabling("aurora-py"))[0]
+
+
+@pytest.mark.parametrize(
+    ("file", "source", "fault"),
+    [
+        ("high/mod.rs", "use crate::low::Low; use super::low::inner;", None),
+        ("low/inner.rs", "use super::high;", None),
+        ("low/inner.rs", "#[cfg(test)]\nmod tests { use crate::high::High; }", None),
+        ("low/inner.rs", "use crate::{low::Low, high::High};", "`high` is above `low`"),
+        ("low/inner.rs", "fn f() { crate::high::g() }", "`high` is above `low`"),
+        ("low/inner.rs", "use super::super::high::High;", "`high` is above `low`"),
+        ("low/mod.rs", "use super::high::High;", "`high` is above `low`"),
+        ("low/mod.rs", "use crate::High;", "`high` is above `low`"),
+        ("unlisted.rs", "", "does not list `unlisted`"),
+    ],
+)
+def test_folders_import_in_the_order_of_the_table(tmp_path, file, source, fault):
+    (tmp_path / "lib.rs").write_text("//! | `low` | first |\n//! | `high` | second |\npub use high::{High, Other};\n")
+    (tmp_path / file).parent.mkdir(exist_ok=True)
+    (tmp_path / file).write_text(source)
+    found = [violation.what for violation in check_layers.check_modules(tmp_path, tmp_path)]
+    assert [fault in what for what in found] == ([True] if fault else [])
