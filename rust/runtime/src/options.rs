@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use aurora_control::placement::{COPIES_PER_ZONE, ZONES};
 
-use crate::Error;
 use crate::backup::BackupOptions;
-use crate::instances::REPLICAS_MAX;
-use crate::membership::ALL_HOLD;
+use crate::error::Error;
+use crate::instance::set::REPLICAS_MAX;
+use crate::meta::placement::ALL_HOLD;
 
 /// Page sizes a volume may have, in bytes.
 pub const PAGE_BYTES_ALLOWED: [usize; 3] = [16 << 10, 32 << 10, 64 << 10];
@@ -182,7 +182,7 @@ impl OpenOptions {
             return Err(invalid("volume_bytes_max", accepts, self.volume_bytes_max));
         }
         if let Some(window) = self.window
-            && window > crate::backtrack::WINDOW_MAX
+            && window > crate::timeline::backtrack::WINDOW_MAX
         {
             return Err(invalid(
                 "window",

@@ -17,10 +17,10 @@ use super::pack::{CHUNK_BYTES, Key, Packed, Packer};
 use super::place::{ObjectPlace, PlaceError, PlaceFault};
 use super::ranges::known_as;
 use super::uploader::{Moment, Uploader, moment};
-use crate::Error;
-use crate::clock::wall_us;
 use crate::cluster::Shared;
+use crate::error::Error;
 use crate::node::Node;
+use crate::util::clock::wall_us;
 
 /// Bytes at the end of a layer that tell it from another of its name.
 const FOOTER_BYTES: u64 = 512;

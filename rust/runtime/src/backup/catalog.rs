@@ -15,8 +15,8 @@ use super::format::{
 use super::objects::{Failed, at, check_key, newest, read_format, read_object};
 use super::place::{ObjectPlace, PlaceFault};
 use super::{BackupOptions, Key};
-use crate::Error;
-use crate::clock::utc;
+use crate::error::Error;
+use crate::util::clock::utc;
 
 /// The moment that a restore is to.
 #[derive(Clone, Debug, PartialEq, Eq)]

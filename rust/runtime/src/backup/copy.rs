@@ -14,9 +14,9 @@ use super::pack::{CHUNK_BYTES, Packed, Packer, pack};
 use super::place::{ObjectPlace, PlaceError, PlaceFault};
 use super::watch::{Going, RestoreProgress, watched};
 use super::{BackupOptions, no_backup};
-use crate::Error;
 use crate::cluster::Cluster;
-use crate::create::random_u64;
+use crate::cluster::create::random_u64;
+use crate::error::Error;
 
 impl Cluster {
     /// Copies a snapshot of this cluster to another place, once all of it is in the backup.

@@ -14,7 +14,7 @@ use super::format::ObjectEntry;
 use super::objects::{Failed, at, read_object};
 use super::pack::{ChunkEntry, Damaged, HEAD_BYTES, TAIL_BYTES, Table, Tail, Unpacker, hex};
 use super::watch::Going;
-use crate::Error;
+use crate::error::Error;
 
 /// Requests under way at a time: a store at a distance answers late, and not slowly.
 const THREADS: usize = 4;

@@ -35,8 +35,8 @@ use aurora_control::backup::{RETENTION_DAYS_MAX, RETENTION_DAYS_MIN};
 use aurora_page::Lsn;
 use parking_lot::Mutex;
 
-use crate::Error;
 use crate::cluster::{Cluster, Shared};
+use crate::error::Error;
 pub use catalog::{BackupList, BackupSnapshot, PlannedObject, RestoreAt, RestorePlan};
 pub use copy::copy_snapshot;
 pub use filling::RestoreStatus;

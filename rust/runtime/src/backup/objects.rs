@@ -10,8 +10,8 @@ use super::format::{
 };
 use super::pack::{self, FORMAT, Packed, TAIL_BYTES, Tail, unpack};
 use super::place::{ObjectPlace, PlaceError, PlaceFault, directory};
-use crate::Error;
-use crate::clock::wall_us;
+use crate::error::Error;
+use crate::util::clock::wall_us;
 
 /// Why a step of the backup did not go well.
 #[derive(Debug, thiserror::Error)]

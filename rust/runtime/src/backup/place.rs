@@ -22,7 +22,7 @@ use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 
 use super::staged;
-use crate::Error;
+use crate::error::Error;
 
 /// Parts of a large object; S3 takes none below 5 MiB but the last.
 const PART_BYTES: usize = 8 << 20;

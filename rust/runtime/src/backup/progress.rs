@@ -10,8 +10,8 @@ use aurora_page::Lsn;
 use aurora_redo::History;
 
 use super::place::ObjectPlace;
-use crate::background::Rounds;
 use crate::sync::{Condvar, Instant, Mutex, planted};
+use crate::util::worker::Rounds;
 
 /// A waiting thread looks for signals this often.
 pub(super) const SIGNALS_EVERY: Duration = Duration::from_millis(50);

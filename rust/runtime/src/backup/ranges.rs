@@ -15,10 +15,10 @@ use super::objects::{Failed, at, put_once, read_object};
 use super::pack::{CHUNK_BYTES, Packed, Packer, pack};
 use super::place::PlaceFault;
 use super::uploader::{Moment, Newest, Uploader};
-use crate::Error;
-use crate::covers::Cover;
-use crate::create::random_u64;
+use crate::cluster::create::random_u64;
+use crate::error::Error;
 use crate::node::Node;
+use crate::storage::covering_sets::Cover;
 
 /// Records of one range in memory, at most.
 const RANGE_BYTES: u64 = 64 << 20;

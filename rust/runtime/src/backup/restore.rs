@@ -17,16 +17,16 @@ use super::catalog::{BackupList, Catalog, Found, RestoreAt, RestorePlan, Wanted}
 use super::download::{Copies, download};
 use super::filling::{FillDisk, Filling, Needed, RestoreStatus};
 use super::watch::{Going, RestoreProgress, watched};
-use crate::Error;
-use crate::clone::{Branch, Seed, begin_branch, check_new, clone_manifest, expects_new};
 use crate::cluster::Cluster;
-use crate::create::announce;
-use crate::layout;
-use crate::lock::LOCK_FILE;
+use crate::cluster::create::announce;
+use crate::cluster::open::{Opened, Site, prepare_site, site_on};
+use crate::error::Error;
+use crate::io::dir_lock::LOCK_FILE;
+use crate::meta::create_cleanup;
+use crate::meta::layout;
 use crate::node::Node;
-use crate::open::{Opened, Site, prepare_site, site_on};
 use crate::options::OpenOptions;
-use crate::unfinished;
+use crate::timeline::clone::{Branch, Seed, begin_branch, check_new, clone_manifest, expects_new};
 
 impl Cluster {
     /// A new cluster, in a new directory or in memory, as a backed-up one was at a moment. The source need not live.
@@ -438,8 +438,8 @@ fn fetch(
 
 /// Takes away what a restore that did not come to its end has made: the place is as it was, and can be restored into again.
 fn abandon(disk: &dyn Disk, dir: &Path, before: &Before) -> io::Result<()> {
-    if let Some(places) = unfinished::marked(disk, dir)? {
-        unfinished::clear(disk, dir, &places)?;
+    if let Some(places) = create_cleanup::marked(disk, dir)? {
+        create_cleanup::clear(disk, dir, &places)?;
     }
     for name in disk.list(dir)? {
         if !before.names.contains(&name) && name != LOCK_FILE {

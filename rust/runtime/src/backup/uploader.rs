@@ -23,9 +23,9 @@ use super::objects::{
 use super::pack::pack;
 use super::place::{ObjectPlace, PlaceFault};
 use super::{BackupOptions, Said, State};
-use crate::clock::{aged_us, wall_us};
 use crate::cluster::Shared;
-use crate::create::random_u64;
+use crate::cluster::create::random_u64;
+use crate::util::clock::{aged_us, wall_us};
 
 /// A look while there is something to upload; what is committed meanwhile goes together.
 const EVERY: Duration = Duration::from_secs(1);

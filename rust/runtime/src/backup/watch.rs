@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 
 use super::SIGNALS_EVERY;
 use super::place::ObjectPlace;
-use crate::Error;
+use crate::error::Error;
 
 /// How far a restore or a copy is.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

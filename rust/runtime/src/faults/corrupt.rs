@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use aurora_store::{LayerInfo, OpenMode, layer_path};
 
-use crate::Error;
 use crate::cluster::Cluster;
+use crate::error::Error;
 use crate::node::Node;
 
 /// Sector that is spoilt.

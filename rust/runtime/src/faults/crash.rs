@@ -15,10 +15,10 @@ use std::time::{Duration, Instant};
 use aurora_engine::{Attempt, Commit, Engine};
 use aurora_proto::Volume;
 
-use crate::Error;
-use crate::branch::Branching;
 use crate::cluster::{Cluster, Shared};
+use crate::error::Error;
 use crate::instance::Instance;
+use crate::timeline::branch::Branching;
 use crate::volume::EmbeddedVolume;
 
 /// How long the commit that a crash is bound to may take to become durable.

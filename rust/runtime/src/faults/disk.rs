@@ -1,6 +1,6 @@
 //! A disk below a cluster whose nodes' directories can be made slow, failing or full. Nothing is on: one atomic load an operation.
 //!
-//! Logs are left alone: nodes share one, and a node's share of it fails at the node's [`Gate`](super::gate::Gate). What happens
+//! Logs are left alone: nodes share one, and a node's share of it fails at the node's [`Gate`](crate::node::gate::Gate). What happens
 //! here is what a node's own files meet: layers, blobs, its state and its copy of the manifest.
 
 use std::io;
@@ -13,9 +13,9 @@ use std::time::Duration;
 use aurora_store::{Disk, DiskFile, OpenMode, forward};
 use parking_lot::RwLock;
 
-use super::dice::Dice;
-use crate::layout::LOG_DIR;
-use crate::watched::{Watchdogs, WatchedDisk};
+use crate::io::watchdog_disk::{Watchdogs, WatchedDisk};
+use crate::meta::layout::LOG_DIR;
+use crate::util::rng::Dice;
 
 /// What the files below a directory meet.
 #[derive(Clone, Debug, Default)]

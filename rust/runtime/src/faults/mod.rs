@@ -12,11 +12,8 @@
 
 pub(crate) mod corrupt;
 pub(crate) mod crash;
-pub(crate) mod dice;
+pub(crate) mod delayed;
 pub(crate) mod disk;
-pub(crate) mod fates;
-pub(crate) mod gate;
-pub(crate) mod late;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU8, Ordering};
@@ -29,13 +26,13 @@ use parking_lot::Mutex;
 pub use self::corrupt::Corruption;
 pub use self::crash::CommitCrash;
 use self::disk::{DiskFaults, DiskRule};
-use self::gate::Condition;
-use crate::Error;
+use crate::cluster::recover::device_of;
 use crate::cluster::{Cluster, Shared};
-use crate::device::Device;
+use crate::error::Error;
 use crate::node::Node;
-use crate::recover::device_of;
+use crate::node::gate::Condition;
 use crate::volume::EmbeddedVolume;
+use crate::volume::log_device::Device;
 
 /// A slow disk is no slower than this: longer, and it is a paused one.
 const DELAY_MAX: Duration = Duration::from_secs(60);

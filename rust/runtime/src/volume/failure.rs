@@ -4,7 +4,7 @@ use aurora_proto::{NodeSet, Volume};
 use aurora_redo::PgId;
 
 use super::{EmbeddedVolume, IN_DOUBT};
-use crate::Error;
+use crate::error::Error;
 use crate::sync::atomic::Ordering;
 use crate::sync::planted;
 

@@ -16,8 +16,16 @@
 //! | `write` | one device's part of it |
 //! | `failure` | why no more commits become durable |
 
+pub(crate) mod change_clock;
+pub(crate) mod commit_delay;
+pub(crate) mod commit_outcomes;
+pub(crate) mod completions;
 mod failure;
-mod lead;
+pub(crate) mod flush;
+mod leader;
+pub(crate) mod log_device;
+pub(crate) mod members;
+pub(crate) mod redo_stream;
 mod wait;
 mod write;
 
@@ -30,22 +38,22 @@ use aurora_proto::{Membership, NodeInfo, NodeSet, Numbered, Points, Refused, Vol
 use aurora_redo::{History, Mtr, PgId};
 use smallvec::SmallVec;
 
-use crate::Error;
-use crate::changes::ChangeClock;
-use crate::completions::CompletionQueue;
-use crate::device::Device;
-use crate::faults::fates::Fates;
-use crate::faults::late::Late;
-use crate::gather::Gather;
-use crate::lock::DirectoryLock;
-use crate::meter::Meter;
+use crate::cluster::recover::first_acks;
+use crate::error::Error;
+use crate::faults::delayed::Late;
+use crate::io::dir_lock::DirectoryLock;
+use crate::io::unlink_watch::Removals;
 use crate::node::Node;
-use crate::recover::first_acks;
-use crate::removals::Removals;
-use crate::stream::Stream;
 use crate::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, Ordering};
 use crate::sync::{Mutex, RwLock, planted};
-use crate::waiters::{Parker, Waiters};
+use crate::telemetry::metrics::Meter;
+use crate::util::waiters::{Parker, Waiters};
+use crate::volume::change_clock::ChangeClock;
+use crate::volume::commit_delay::Gather;
+use crate::volume::commit_outcomes::Fates;
+use crate::volume::completions::CompletionQueue;
+use crate::volume::log_device::Device;
+use crate::volume::redo_stream::Stream;
 
 pub(crate) use failure::Failure;
 

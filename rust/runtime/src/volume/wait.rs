@@ -6,11 +6,11 @@ use aurora_page::Lsn;
 use aurora_proto::Volume;
 
 use super::{EmbeddedVolume, INTERRUPT_EVERY};
-use crate::Error;
-use crate::faults::fates::Fate;
+use crate::error::Error;
 use crate::sync::atomic::Ordering;
 use crate::sync::planted;
-use crate::waiters::Parker;
+use crate::util::waiters::Parker;
+use crate::volume::commit_outcomes::Fate;
 
 impl EmbeddedVolume {
     /// Waits a little for the VDL to pass `vdl`, leading if it must: how back-pressure is waited out.

@@ -9,13 +9,13 @@ use aurora_store::{LogEntry, LogError, Ticket};
 use smallvec::SmallVec;
 
 use super::{COUNTS, EmbeddedVolume, Failure, GONE};
-use crate::Error;
-use crate::clock::wall_us;
-use crate::device::{Device, Offered};
-use crate::hydrate::referenced;
-use crate::lock::LOCK_FILE;
+use crate::error::Error;
+use crate::io::dir_lock::LOCK_FILE;
 use crate::node::Node;
+use crate::repair::hydrate::referenced;
 use crate::sync::atomic::Ordering;
+use crate::util::clock::wall_us;
+use crate::volume::log_device::{Device, Offered};
 
 impl EmbeddedVolume {
     /// Writes batches to one device and acknowledges them: offer, persist, ingest, acknowledge, in this order [8].

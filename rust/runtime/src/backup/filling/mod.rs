@@ -30,9 +30,9 @@ use parking_lot::{Condvar, Mutex, RwLock};
 
 use super::BackupOptions;
 use super::format::ObjectEntry;
-use crate::Error;
-use crate::layout;
-use crate::open::{Site, identity};
+use crate::cluster::open::{Site, identity};
+use crate::error::Error;
+use crate::meta::layout;
 pub(crate) use disk::FillDisk;
 use object::{Coming, Source, Trouble, Turn, WHOLE_BYTES};
 use plan::{Plan, PlanObject};

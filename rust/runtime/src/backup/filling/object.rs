@@ -11,12 +11,12 @@ use parking_lot::{Condvar, Mutex};
 use super::index::{Index, Pieces};
 use super::plan::PlanObject;
 use super::spans::Spans;
-use crate::Error;
 use crate::backup::BackupOptions;
 use crate::backup::format::ObjectEntry;
 use crate::backup::objects::{Failed, at, read_object};
 use crate::backup::pack::{Damaged, TAIL_BYTES, Tail};
 use crate::backup::place::{ObjectPlace, PlaceFault};
+use crate::error::Error;
 
 /// An object up to here is asked for at once, which also tells whether its SHA-256 is right.
 pub(super) const WHOLE_BYTES: u64 = 512 << 10;

@@ -14,9 +14,9 @@ use aurora_store::Disk;
 use serde::{Deserialize, Serialize};
 
 use super::spans::Spans;
-use crate::Error;
 use crate::backup::format::ObjectEntry;
-use crate::smallfile;
+use crate::error::Error;
+use crate::io::atomic_file;
 
 /// Name of the file.
 const FILE: &str = "restoring";
@@ -77,7 +77,7 @@ impl Plan {
             return Ok(None);
         }
         let bytes =
-            smallfile::read(disk, &path, u64::MAX).map_err(|source| Error::io(&path, source))?;
+            atomic_file::read(disk, &path, u64::MAX).map_err(|source| Error::io(&path, source))?;
         let damaged = |expected: &str, got: String| Error::Corrupt {
             detail: format!("{}: expected {expected}, got {got}", path.display()),
         };
@@ -113,7 +113,7 @@ impl Plan {
         let json = serde_json::to_vec(self).map_err(io::Error::other)?;
         let mut bytes = format!("{:08x}\n", crc32c(&json)).into_bytes();
         bytes.extend_from_slice(&json);
-        smallfile::replace(disk, dir, (TEMP, FILE), &bytes).map(drop)
+        atomic_file::replace(disk, dir, (TEMP, FILE), &bytes).map(drop)
     }
 
     /// Nothing is to come any more.
@@ -156,7 +156,7 @@ mod tests {
         plan.write(&disk, dir).unwrap();
         assert_eq!(Plan::read(&disk, dir).unwrap().as_ref(), Some(&plan));
         let path = dir.join(FILE);
-        let sound = smallfile::read(&disk, &path, u64::MAX).unwrap();
+        let sound = atomic_file::read(&disk, &path, u64::MAX).unwrap();
         let file = disk.open(&path, OpenMode::ReadWrite).unwrap();
         for at in 0..sound.len() {
             file.write_all_at(&[sound[at] ^ 1], at as u64).unwrap();

@@ -12,11 +12,11 @@ use ring::digest::{self, SHA256};
 use super::Filling;
 use super::index::Index;
 use super::object::{Coming, Trouble, WHOLE_BYTES};
-use crate::Error;
 use crate::backup::SIGNALS_EVERY;
 use crate::backup::objects::Failed;
 use crate::backup::pack::hex;
 use crate::backup::watch;
+use crate::error::Error;
 
 /// Objects that come side by side.
 const THREADS: usize = 4;

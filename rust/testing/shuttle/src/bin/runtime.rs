@@ -16,60 +16,58 @@ mod sync {
     pub(crate) use aurora_shuttle::sync::*;
 }
 
-// The product's files.
-#[path = "../../../../runtime/src/background.rs"]
-mod background;
-#[path = "../../../../runtime/src/changes.rs"]
-mod changes;
-#[path = "../../../../runtime/src/completions.rs"]
-mod completions;
-#[path = "../../../../runtime/src/copies.rs"]
-mod copies;
-#[path = "../../../../runtime/src/device.rs"]
-mod device;
-#[path = "../../../../runtime/src/flush.rs"]
-mod flush;
-#[path = "../../../../runtime/src/gather.rs"]
-mod gather;
-#[path = "../../../../runtime/src/lockwait.rs"]
-mod lockwait;
-#[path = "../../../../runtime/src/members.rs"]
-mod members;
-#[path = "../../../../runtime/src/membership.rs"]
-mod membership;
-#[path = "../../../../runtime/src/meter.rs"]
-mod meter;
-#[path = "../../../../runtime/src/node.rs"]
-mod node;
-#[path = "../../../../runtime/src/parts.rs"]
-mod parts;
-#[path = "../../../../runtime/src/prefetch.rs"]
-mod prefetch;
-/// Which thread runs is up to the scenario.
-mod courtesy {
-    pub(crate) fn give_way() {}
+// The product's files, and stand-ins for what they import from the others.
+#[path = "../../../../runtime/src/util"]
+mod util {
+    pub(crate) mod pipeline;
+    pub(crate) mod rng;
+    pub(crate) mod waiters;
+    pub(crate) mod worker;
+    pub(crate) use crate::stand_ins::{clock, cpu_yield};
 }
-#[path = "../../../../runtime/src/removals.rs"]
-mod removals;
-#[path = "../../../../runtime/src/restore.rs"]
-mod restore;
-#[path = "../../../../runtime/src/scan_cache.rs"]
-mod scan_cache;
-#[path = "../../../../runtime/src/scan_runs.rs"]
-mod scan_runs;
-#[path = "../../../../runtime/src/stream.rs"]
-mod stream;
+#[path = "../../../../runtime/src/io"]
+mod io {
+    pub(crate) mod unlink_watch;
+    pub(crate) use crate::stand_ins::dir_lock;
+}
+#[path = "../../../../runtime/src/meta"]
+mod meta {
+    pub(crate) mod placement;
+}
+#[path = "../../../../runtime/src/telemetry"]
+mod telemetry {
+    pub(crate) mod metrics;
+}
+#[path = "../../../../runtime/src/node/mod.rs"]
+mod node;
 #[path = "../../../../runtime/src/volume/mod.rs"]
 mod volume;
-#[path = "../../../../runtime/src/waiters.rs"]
-mod waiters;
+#[path = "../../../../runtime/src/instance"]
+mod instance {
+    pub(crate) mod lock_wait;
+    pub(crate) mod prefetch;
+    pub(crate) use crate::stand_ins::instance::Instance;
+}
+#[path = "../../../../runtime/src/query"]
+mod query {
+    pub(crate) mod cache;
+    pub(crate) mod runs;
+}
+mod storage {
+    pub(crate) use crate::stand_ins::fetch;
+}
+mod repair {
+    pub(crate) use crate::stand_ins::hydrate;
+}
+mod error {
+    pub(crate) use aurora_runtime::Error;
+}
 
-// What they need of others.
 #[path = "../runtime/faults.rs"]
 mod faults;
 #[path = "../runtime/stand_ins.rs"]
 mod stand_ins;
-use stand_ins::{clock, cluster, fetch, hydrate, instance, lock, recover};
+use stand_ins::cluster;
 
 // The scenarios.
 #[path = "../runtime/ahead.rs"]
@@ -90,8 +88,6 @@ mod slow_disk;
 mod upkeep;
 #[path = "../runtime/world.rs"]
 mod world;
-
-pub(crate) use aurora_runtime::Error;
 
 use std::process::ExitCode;
 

@@ -6,9 +6,9 @@ use aurora_page::{Lsn, PageId};
 use aurora_shuttle::harness::Scenario;
 use aurora_shuttle::sync::allow_timeouts;
 
-use crate::fetch::Fetcher;
 use crate::instance::Instance;
-use crate::prefetch::Prefetcher;
+use crate::instance::prefetch::Prefetcher;
+use crate::storage::fetch::Fetcher;
 use crate::world::{together, volume};
 
 pub(crate) const SCENARIOS: &[Scenario] = &[

@@ -7,11 +7,11 @@ use aurora_proto::{Next, Numbered, Volume};
 use aurora_redo::PgId;
 use aurora_shuttle::harness::Scenario;
 
-use crate::Error;
+use crate::error::Error;
 use crate::slow_disk::SlowDisk;
-use crate::stream::Follower;
 use crate::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use crate::sync::{let_time_pass, thread};
+use crate::volume::redo_stream::Follower;
 use crate::volume::{EmbeddedVolume, Failure};
 use crate::world::{Commits, never, together, volume, volume_on};
 

@@ -7,14 +7,7 @@ use aurora_redo::PgBatch;
 use crate::node::Node;
 use crate::volume::EmbeddedVolume;
 
-#[path = "../../../../runtime/src/faults/dice.rs"]
-pub(crate) mod dice;
-#[path = "../../../../runtime/src/faults/fates.rs"]
-pub(crate) mod fates;
-#[path = "../../../../runtime/src/faults/gate.rs"]
-pub(crate) mod gate;
-
-pub(crate) mod late {
+pub(crate) mod delayed {
     #[derive(Default)]
     pub(crate) struct Late(());
 }

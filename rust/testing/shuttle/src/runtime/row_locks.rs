@@ -10,10 +10,10 @@ use aurora_shuttle::sync::allow_timeouts;
 // A lock of the machine's: what is noted under it is noted at the moment of what it is about, and nobody comes between.
 use parking_lot::Mutex;
 
-use crate::Error;
 use crate::cluster::{Cluster, Instances, Shared};
+use crate::error::Error;
 use crate::events::collect;
-use crate::lockwait::LockWaiters;
+use crate::instance::lock_wait::LockWaiters;
 use crate::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use crate::sync::thread;
 use crate::world::{Db, never, people, together, volume};

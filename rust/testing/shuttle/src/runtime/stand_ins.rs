@@ -7,7 +7,12 @@ pub(crate) mod clock {
     }
 }
 
-pub(crate) mod lock {
+pub(crate) mod cpu_yield {
+    /// The scenario decides which thread runs.
+    pub(crate) fn give_way() {}
+}
+
+pub(crate) mod dir_lock {
     /// Its name in a message.
     pub(crate) const LOCK_FILE: &str = "LOCK";
 
@@ -19,7 +24,7 @@ pub(crate) mod lock {
             true
         }
 
-        pub(crate) fn cover(&self, _nodes: impl Iterator) -> Result<(), crate::Error> {
+        pub(crate) fn cover(&self, _nodes: impl Iterator) -> Result<(), crate::error::Error> {
             Ok(())
         }
 
@@ -50,12 +55,14 @@ pub(crate) mod recover {
 }
 
 pub(crate) mod cluster {
+    pub(crate) use super::recover;
+
     use std::sync::Arc;
 
     use aurora_engine::Engine;
 
-    use crate::Error;
-    use crate::lockwait::LockWaiters;
+    use crate::error::Error;
+    use crate::instance::lock_wait::LockWaiters;
     use crate::sync::atomic::{AtomicBool, Ordering};
     use crate::volume::EmbeddedVolume;
     use crate::world::Db;
@@ -106,7 +113,7 @@ pub(crate) mod cluster {
 pub(crate) mod fetch {
     use aurora_page::{Lsn, Page, PageId};
 
-    use crate::Error;
+    use crate::error::Error;
     use crate::sync::atomic::{AtomicU64, Ordering};
     use crate::volume::EmbeddedVolume;
 
@@ -136,7 +143,7 @@ pub(crate) mod instance {
     use aurora_engine::Prefetch;
     use aurora_page::{Lsn, Page, PageId};
 
-    use crate::Error;
+    use crate::error::Error;
     use crate::sync::Mutex;
 
     /// A cache that keeps every page.

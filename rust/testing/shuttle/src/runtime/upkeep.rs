@@ -10,10 +10,10 @@ use aurora_shuttle::harness::Scenario;
 use aurora_shuttle::sync::one_in;
 use aurora_store::{LogDevice, MemDisk, NodeConfig, NodeStore, StoreError};
 
-use crate::background::{Rounds, Work};
-use crate::restore::restore_copies;
+use crate::node::copy_replay::restore_copies;
 use crate::sync::atomic::{AtomicBool, Ordering};
 use crate::sync::{Condvar, Mutex, thread};
+use crate::util::worker::{Rounds, Work};
 use crate::volume::{EmbeddedVolume, Failure};
 use crate::world::{Commits, LOG, SALT, manifest, never, together, volume_on};
 

@@ -11,11 +11,11 @@ use aurora_proto::{
 use aurora_redo::{Mtr, Op, PgId, Prev};
 use aurora_store::{Disk, LogConfig, LogDevice, MemDisk, NodeConfig, NodeIdentity, NodeStore};
 
-use crate::device::Device;
 use crate::node::Node;
 use crate::sync::Mutex;
 use crate::sync::thread::{self, JoinHandle};
 use crate::volume::EmbeddedVolume;
+use crate::volume::log_device::Device;
 
 #[path = "../../../../engine/tests/common/mod.rs"]
 mod common;

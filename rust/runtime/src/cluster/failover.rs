@@ -1,0 +1,519 @@
+//! Failover: another instance becomes the writer, when the writer is silent or when it is asked for.
+//!
+//! | | planned | forced, or after a crash |
+//! |---|---|---|
+//! | the old writer | hands over which rows changed lately and where there is room | is fenced: its lock is taken, and none of its changes is under way any more |
+//! | what it numbered | is durable before the next one writes | the same: the volume's writer lives in storage's shell, not in the engine |
+//! | the next one | has applied it all, and keeps its cache | the same |
+//! | open transactions | go on at the new writer | go on, or get a retryable error where the new writer cannot know whether a row has changed since |
+//! | the old one after | follows, with its cache | is made anew and follows |
+//!
+//! All instances of a process share one volume, so nothing has to be recovered and no epoch to be taken: the commit lock of the old
+//! engine is the fence.
+
+use std::sync::Arc;
+use std::sync::mpsc::sync_channel;
+use std::thread::Builder;
+use std::time::{Duration, Instant};
+
+use aurora_control::{Candidate, Detector, choose, class_rank};
+use aurora_engine::{HandOver, Role};
+use aurora_page::Lsn;
+use aurora_proto::Volume;
+
+use parking_lot::MutexGuard;
+
+use crate::cluster::{Cluster, Shared};
+use crate::error::Error;
+use crate::instance::Instance;
+use crate::instance::set::Choose;
+use crate::telemetry::events::Event;
+use crate::util::interrupt::ask_beside;
+
+/// How long the hook may think.
+const CHOOSE_MAX: Duration = Duration::from_millis(100);
+/// How long a planned failover waits for its target to catch up before it touches the writer.
+const CATCH_UP_MAX: Duration = Duration::from_secs(10);
+/// How often heartbeats are looked at, as a part of the detection time, and at most.
+const LOOKS: u32 = 10;
+const LOOK_EVERY_MAX: Duration = Duration::from_millis(100);
+
+/// A failover that has happened.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Failover {
+    /// Who wrote before.
+    pub from: String,
+    /// Who writes now.
+    pub to: String,
+    /// For how long nobody could write.
+    pub gap: Duration,
+}
+
+/// Why another instance is to write.
+#[derive(Clone, Copy)]
+struct Cause<'a> {
+    text: &'a str,
+    /// Whether the old writer is not asked.
+    forced: bool,
+    /// For how long nobody has been able to write already.
+    silence: Duration,
+    /// The writer that was found silent: no other one is to be replaced for that.
+    silent: Option<u64>,
+}
+
+impl Shared {
+    fn candidates(&self) -> Vec<Candidate> {
+        let living = self.instances.replicas();
+        let living = living.iter().filter(|instance| instance.beats());
+        let candidate = |instance: &Arc<Instance>| Candidate {
+            name: instance.name().to_owned(),
+            tier: instance.tier(),
+            class: class_rank(instance.class()).unwrap_or(0),
+            applied: instance.readable(),
+        };
+        living.map(candidate).collect()
+    }
+
+    /// Who becomes the writer: the hook's answer if it comes in time and names a candidate, else the built-in rule's.
+    fn chosen(&self) -> Option<String> {
+        let candidates = self.candidates();
+        let hook = self.instances.choose.lock().clone();
+        let ignored = |who: &str, why: String| {
+            let events = &self.instances.events;
+            events.note("policy ignored", who, Some(format!("choose() {why}")), None);
+        };
+        match hook.map_or(Some(None), |hook| ask(hook, candidates.clone())) {
+            Some(Some(name)) if candidates.iter().any(|c| c.name == name) => return Some(name),
+            Some(Some(name)) => ignored(&name, format!("named {name:?}, which is no candidate")),
+            Some(None) => {}
+            None => ignored("cluster", format!("gave no answer within {CHOOSE_MAX:?}")),
+        }
+        choose(&candidates).map(|c| c.name.clone())
+    }
+
+    /// Has another instance write. One failover at a time.
+    fn failover(
+        self: &Arc<Self>,
+        to: Option<&str>,
+        cause: Cause<'_>,
+        interrupt: &dyn Fn() -> bool,
+    ) -> Result<Failover, Error> {
+        let old = self.instances.writer();
+        loop {
+            let changing = self.changing(interrupt)?;
+            let writer = self.instances.writer();
+            if cause.silent.is_some_and(|silent| silent != writer.id) {
+                // The failover that this one has waited for has replaced it.
+                return Ok(Failover {
+                    from: old.name().to_owned(),
+                    to: writer.name().to_owned(),
+                    gap: cause.silence,
+                });
+            }
+            match self.change_writer(to, cause, interrupt) {
+                // The writer is to crash at a commit that was made: nothing becomes durable before it has, and it cannot meanwhile.
+                Err(Error::Interrupted) if self.volume.is_halted() => {
+                    drop(changing);
+                    self.wait_crash(&|| interrupt() || self.is_closed())?;
+                }
+                Err(error) => {
+                    let detail = format!("{}: {error}", cause.text);
+                    let events = &self.instances.events;
+                    events.note("failover failed", old.name(), Some(detail), None);
+                    return Err(error);
+                }
+                Ok(done) => {
+                    if done.to != done.from {
+                        self.keep_roster_soon();
+                    }
+                    return Ok(done);
+                }
+            }
+        }
+    }
+
+    /// The right to have instances come, go or change places.
+    fn changing(&self, interrupt: &dyn Fn() -> bool) -> Result<MutexGuard<'_, ()>, Error> {
+        loop {
+            if let Some(changing) = self
+                .instances
+                .changing
+                .try_lock_for(Duration::from_millis(50))
+            {
+                return Ok(changing);
+            }
+            if interrupt() {
+                return Err(Error::Interrupted);
+            }
+        }
+    }
+
+    fn change_writer(
+        self: &Arc<Self>,
+        to: Option<&str>,
+        cause: Cause<'_>,
+        interrupt: &dyn Fn() -> bool,
+    ) -> Result<Failover, Error> {
+        if self.is_closed() {
+            return Err(Error::Closed);
+        }
+        self.volume.check()?;
+        let old = self.instances.writer();
+        let named = to.map(str::to_owned).or_else(|| self.chosen());
+        let target = named.map(|name| self.instances.find(&name)).transpose()?;
+        if let Some(target) = &target {
+            check_target(&old, target)?;
+        }
+        match (target, cause.forced) {
+            (Some(target), false) => self.hand_over(&old, target, cause, interrupt),
+            (target, _) => self.take_over(&old, target, cause, interrupt),
+        }
+    }
+
+    /// Waits until all that was numbered is durable: the next writer begins after it.
+    ///
+    /// # Errors
+    /// [`Error::Interrupted`] when the writer is to crash first, the cluster is closed, or the caller wants no failover any more: then the
+    /// old writer goes on, and commits in flight stay what they are.
+    fn settle_numbered(&self, interrupt: &dyn Fn() -> bool) -> Result<Lsn, Error> {
+        let numbered = self.volume.numbered();
+        let ends = || interrupt() || self.is_closed() || self.volume.is_halted();
+        self.volume.wait(numbered, &ends).map(|()| numbered)
+    }
+
+    /// Planned: nothing is lost, and nobody gets an error.
+    fn hand_over(
+        self: &Arc<Self>,
+        old: &Arc<Instance>,
+        target: Arc<Instance>,
+        cause: Cause<'_>,
+        interrupt: &dyn Fn() -> bool,
+    ) -> Result<Failover, Error> {
+        // While the old one still writes, so that little is left to be done when nobody does. Of a writer that dies meanwhile
+        // nothing can be planned any more, and a target that dies is none.
+        let died = || !old.beats() || !target.beats();
+        let ends = || interrupt() || self.is_closed() || died();
+        match target.wait_shown(self.volume.vdl(), Some(CATCH_UP_MAX), &ends) {
+            Err(Error::Interrupted) if died() => check_target(old, &target)?,
+            caught_up => caught_up?,
+        }
+        let begun = Instant::now();
+        let handed = old.retire(Role::Fenced {
+            writer: target.name().into(),
+        });
+        if !handed.is_trusted() {
+            return self.succeed(old, handed, Some(target), (cause, begun), interrupt);
+        }
+        if let Err(error) = self
+            .settle_numbered(interrupt)
+            .and_then(|numbered| self.catch_up(&target, numbered))
+        {
+            self.resume(old, handed);
+            return Err(error);
+        }
+        let tip = self.volume.join_stream(old.id);
+        old.take(tip);
+        target.promote(Some(handed), 0);
+        self.instances.put(old.clone(), Some(target.id));
+        let done = self.crown(old, target, (cause, begun));
+        old.become_replica(&done.to, tip);
+        if !old.has_thread() && self.start_following(old).is_err() {
+            // It is made anew when there are threads again.
+            old.crash();
+        }
+        Ok(done)
+    }
+
+    /// The old writer does not follow afterwards. Without a target the writer is made anew.
+    fn take_over(
+        self: &Arc<Self>,
+        old: &Arc<Instance>,
+        target: Option<Arc<Instance>>,
+        cause: Cause<'_>,
+        interrupt: &dyn Fn() -> bool,
+    ) -> Result<Failover, Error> {
+        let begun = Instant::now();
+        let name = target.as_ref().map_or(old.name(), |target| target.name());
+        let handed = old.retire(Role::Fenced {
+            writer: name.into(),
+        });
+        self.succeed(old, handed, target, (cause, begun), interrupt)
+    }
+
+    /// The rest of that. Of what a writer hands over that was forced or had broken down, only its time is trusted, as times must rise.
+    fn succeed(
+        self: &Arc<Self>,
+        old: &Arc<Instance>,
+        handed: HandOver,
+        target: Option<Arc<Instance>>,
+        why: (Cause<'_>, Instant),
+        interrupt: &dyn Fn() -> bool,
+    ) -> Result<Failover, Error> {
+        let settled = self.settle_numbered(interrupt);
+        let target = settled.and_then(|numbered| match target {
+            Some(target) => self.catch_up(&target, numbered).map(|()| target),
+            None => {
+                let fresh = self.follower(old.spec().clone())?;
+                self.catch_up(&fresh, numbered)?;
+                self.start_following(&fresh)?;
+                Ok(fresh)
+            }
+        });
+        let target = match target {
+            Ok(target) => target,
+            Err(error) => {
+                self.resume(old, handed);
+                return Err(error);
+            }
+        };
+        let (is_trusted, last_time_us) =
+            (!why.0.forced && handed.is_trusted(), handed.last_time_us());
+        target.promote(is_trusted.then_some(handed), last_time_us);
+        self.instances.drop_replica(target.id);
+        let done = self.crown(old, target, why);
+        self.instances.remove(old);
+        if done.to != done.from {
+            match self.follower(old.spec().clone()) {
+                Ok(again) => {
+                    if self.start_following(&again).is_err() {
+                        // It is made anew when there are threads again.
+                        again.crash();
+                    }
+                    self.instances.put(again, None);
+                }
+                // The failover has happened all the same.
+                Err(error) => {
+                    let (events, detail) = (&self.instances.events, Some(error.to_string()));
+                    events.note("restart failed", old.name(), detail, None);
+                }
+            }
+        }
+        self.warm.inherit(old);
+        Ok(done)
+    }
+
+    /// Nobody took over.
+    fn resume(&self, old: &Instance, handed: HandOver) {
+        old.resume(handed);
+        self.instances.wake_all();
+    }
+
+    /// Has a target apply everything up to `upto`, which is durable, in the calling thread.
+    fn catch_up(&self, target: &Instance, upto: Lsn) -> Result<(), Error> {
+        while target.readable() < upto {
+            if self.is_closed() {
+                return Err(Error::Closed);
+            }
+            if !self.follow(target, usize::MAX) && target.readable() < upto {
+                return Err(Error::ReplicaLag {
+                    instance: target.name().to_owned(),
+                    expected: upto,
+                    got: target.readable(),
+                });
+            }
+        }
+        Ok(())
+    }
+
+    /// The new writer takes its place, and everybody hears of it: for which cause, and since when nobody could write.
+    fn crown(
+        &self,
+        old: &Arc<Instance>,
+        target: Arc<Instance>,
+        (cause, begun): (Cause<'_>, Instant),
+    ) -> Failover {
+        for replica in self.instances.replicas() {
+            if replica.id != target.id && replica.id != old.id {
+                replica.set_writer(target.name());
+            }
+        }
+        self.volume.stream.leave(target.id);
+        let done = Failover {
+            from: old.name().to_owned(),
+            to: target.name().to_owned(),
+            gap: cause.silence + begun.elapsed(),
+        };
+        let detail = format!(
+            "{}: {} writes in the place of {}",
+            cause.text, done.to, done.from
+        );
+        self.roster.set_writer(target.spec());
+        self.instances.set_writer(target, |events| {
+            events.note("failover", &done.to, Some(detail), Some(done.gap));
+        });
+        self.instances.wake_all();
+        done
+    }
+
+    /// Looks after the instances, and listens to the nodes, until the cluster is closed.
+    pub(crate) fn control(self: &Arc<Self>) {
+        let detection = self.options.detection;
+        let look_every = (detection / LOOKS).clamp(Duration::from_millis(1), LOOK_EVERY_MAX);
+        let us = |duration: Duration| i64::try_from(duration.as_micros()).unwrap_or(i64::MAX);
+        let mut detector = Detector::new(us(detection));
+        let (begun, mut last_us) = (Instant::now(), 0);
+        self.control.make(|| {
+            if self.is_closed() {
+                return None;
+            }
+            let now_us = us(begun.elapsed());
+            // A process that was stopped, or got no processor: its instances were not silent, nobody listened.
+            let pause_us = now_us - last_us - 2 * us(look_every);
+            if pause_us > 0 {
+                detector.excuse(pause_us);
+            }
+            let listened_us = now_us - last_us - pause_us.max(0);
+            self.listen_to_nodes(Duration::from_micros(listened_us.unsigned_abs()));
+            self.volume.meter.sample(self.volume.meter.age());
+            last_us = now_us;
+            self.crash_if_due();
+            self.look_after(&mut detector, now_us);
+            Some(look_every)
+        });
+    }
+
+    fn look_after(self: &Arc<Self>, detector: &mut Detector, now_us: i64) {
+        if self.read_only.is_some() {
+            return;
+        }
+        for instance in self.instances.all() {
+            match instance.beats() {
+                true => detector.heard(instance.name(), now_us),
+                false => detector.watch(instance.name(), now_us),
+            }
+        }
+        let writer = self.instances.writer();
+        if let Some(silence_us) = detector.silent(writer.name(), now_us) {
+            let cause = Cause {
+                text: &format!("{} was silent for {} ms", writer.name(), silence_us / 1000),
+                forced: true,
+                silence: Duration::from_micros(silence_us.unsigned_abs()),
+                silent: Some(writer.id),
+            };
+            // Success or not, the next try comes after another detection time.
+            detector.forget(writer.name());
+            let _ = self.failover(None, cause, &|| self.is_closed());
+        }
+        for replica in self.instances.replicas() {
+            if detector.silent(replica.name(), now_us).is_some() {
+                detector.forget(replica.name());
+                if let Err(error) = self.restart_replica(&replica) {
+                    let detail = Some(error.to_string());
+                    let events = &self.instances.events;
+                    events.note("restart failed", replica.name(), detail, None);
+                }
+            }
+        }
+    }
+
+    /// A replica that has crashed is made anew.
+    fn restart_replica(self: &Arc<Self>, replica: &Arc<Instance>) -> Result<(), Error> {
+        let _changing = self.instances.changing.lock();
+        if self.is_closed() || replica.is_removed() {
+            return Ok(());
+        }
+        let begun = Instant::now();
+        self.volume.stream.leave(replica.id);
+        let again = self.follower(replica.spec().clone())?;
+        self.start_following(&again)?;
+        self.instances.put(again, Some(replica.id));
+        self.instances.remove(replica);
+        self.warm.inherit(replica);
+        let events = &self.instances.events;
+        events.note(
+            "replica restarted",
+            replica.name(),
+            None,
+            Some(begun.elapsed()),
+        );
+        Ok(())
+    }
+}
+
+/// Refuses the writer itself, and an instance that has crashed: it is made anew, and a target then.
+fn check_target(old: &Instance, target: &Instance) -> Result<(), Error> {
+    let what = match () {
+        () if target.id == old.id => "is the writer",
+        () if !target.beats() => "has crashed",
+        () => return Ok(()),
+    };
+    Err(Error::InvalidOption {
+        option: "to",
+        expected: "a replica that lives".into(),
+        got: format!("{}, which {what}", target.name()),
+    })
+}
+
+/// Asks the hook in a thread of its own: one that stands still keeps nobody. `None` without an answer in time.
+fn ask(hook: Choose, candidates: Vec<Candidate>) -> Option<Option<String>> {
+    let (answer, answered) = sync_channel(1);
+    let body = move || {
+        let _ = answer.send(hook(&candidates));
+    };
+    Builder::new()
+        .name("aurora-choose".into())
+        .spawn(body)
+        .ok()?;
+    answered.recv_timeout(CHOOSE_MAX).ok()
+}
+
+impl Cluster {
+    /// Has another instance write: `to`, or whom policy chooses. Planned, it waits for what is under way and loses nothing; forced,
+    /// it asks nobody. Without a replica the writer is made anew.
+    ///
+    /// # Errors
+    /// [`Error::UnknownInstance`], [`Error::InvalidOption`] for the writer itself, [`Error::ReplicaLag`] when the target does not
+    /// catch up, the volume's failure, [`Error::Interrupted`]. The old writer goes on then.
+    pub fn failover(
+        &self,
+        to: Option<&str>,
+        forced: bool,
+        interrupt: &dyn Fn() -> bool,
+    ) -> Result<Failover, Error> {
+        self.check_open()?;
+        let cause = Cause {
+            text: if forced { "forced" } else { "planned" },
+            forced,
+            silence: Duration::ZERO,
+            silent: None,
+        };
+        // Nobody else changes the instances meanwhile, and a cluster that closes waits for it.
+        ask_beside(interrupt, |ends| self.shared().failover(to, cause, ends))
+    }
+
+    /// Who is asked which replica becomes the writer; `None` for the built-in rule.
+    pub fn set_choose(&self, choose: Option<Choose>) {
+        *self.shared().instances.choose.lock() = choose;
+    }
+
+    /// What happened, the oldest first.
+    pub fn events(&self) -> Vec<Event> {
+        self.shared().instances.events.list()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::OpenOptions;
+
+    /// A writer died during a planned failover, and was found silent before that was over. The second failover waited for the first,
+    /// and then replaced the new writer, which was well.
+    #[test]
+    fn the_silence_of_a_writer_costs_its_successor_nothing() {
+        let cluster = Cluster::open(OpenOptions::memory()).unwrap();
+        let cause = Cause {
+            text: "it was silent",
+            forced: true,
+            silence: Duration::ZERO,
+            silent: Some(cluster.writer().id),
+        };
+        let writer_after_failover = || {
+            cluster.shared().failover(None, cause, &|| false).unwrap();
+            cluster.writer().id
+        };
+        let successor = writer_after_failover();
+        assert_ne!(Some(successor), cause.silent);
+        assert_eq!(writer_after_failover(), successor);
+    }
+}

@@ -1,0 +1,368 @@
+//! Storage nodes come and go while the cluster is open.
+//!
+//! ```text
+//!   add      an empty node, a log that knows it, CAS [4]; from then on copies come to it (`rearrange`)
+//!   drain    what it has goes to others of its zone
+//!   remove   a node that has nothing leaves the manifest, and its directory is emptied
+//! ```
+//! A crash before the CAS of the first leaves a directory that the manifest does not know: adding it again clears it.
+
+use std::io::ErrorKind::NotFound;
+use std::path::Path;
+use std::sync::Arc;
+
+use aurora_control::placement::has_spare;
+use aurora_proto::{Manifest, NodeId, NodeInfo, NodeSet, VolumeState};
+use aurora_store::{LogEntry, NodeIdentity, NodeStore};
+use parking_lot::MutexGuard;
+
+use crate::cluster::create::make_log;
+use crate::cluster::open::{Site, identity, node_config};
+use crate::cluster::threads;
+use crate::cluster::{Cluster, Shared};
+use crate::error::Error;
+use crate::meta::layout::{self, LOG_DIR};
+use crate::meta::manifest_store::Meta;
+use crate::meta::path_overlap::{check_apart, is_in_other_home};
+use crate::node::Node;
+use crate::options::{NODES_MAX, NodePlacement};
+use crate::volume::log_device::Device;
+
+impl Cluster {
+    /// Adds a storage node to one of the cluster's zones, in a directory that is empty or not there yet. Copies come to it in the
+    /// background, until each node of the zone has as many as the others. On a cluster with tails it is one if its zone has fewer of them than
+    /// full nodes.
+    ///
+    /// # Errors
+    /// [`Error::InvalidOption`] for a zone that the cluster does not have, and for a directory that is taken. What keeps the directory or the manifest from being written.
+    pub fn add_node(&self, place: &NodePlacement) -> Result<NodeId, Error> {
+        self.check_writable()?;
+        let shared = self.shared();
+        let _work = shared.working()?;
+        let mut meta = shared.open_meta("add_node")?;
+        let id = shared.add_node(&mut meta, place, &|device| self.run_device(device))?;
+        drop(meta);
+        shared.apply_faults();
+        shared.maintenance.wake();
+        Ok(id)
+    }
+
+    /// Has everything that a node has go to others of its zone, in the background. It takes part until then, and nothing new comes to it.
+    /// With `undo` it stays after all.
+    ///
+    /// # Errors
+    /// [`Error::InvalidOption`] for a node that is not there, and for one of a zone that has no two others, or with tails no other one of its kind.
+    pub fn drain_node(&self, node: &str, undo: bool) -> Result<(), Error> {
+        self.check_writable()?;
+        let shared = self.shared();
+        let id = shared.node_called(node)?;
+        let _work = shared.working()?;
+        let mut meta = shared.open_meta("drain_node")?;
+        let manifest = &meta.manifest;
+        let draining = manifest.draining();
+        if draining.contains(id) != undo {
+            return Ok(());
+        }
+        let draining = match undo {
+            true => draining.without(id),
+            false => draining.with(id),
+        };
+        check_left(manifest, id, draining)?;
+        let next = manifest
+            .with_nodes(manifest.nodes.clone())
+            .with_draining(draining);
+        meta.advance(next)?;
+        let holds = meta.manifest.pgs.iter().any(|pg| pg.holds(id));
+        let what = if undo { "node stays" } else { "node drains" };
+        let events = &shared.instances.events;
+        events.note(what, &shared.volume.path_of(id), None, None);
+        if !undo && !holds {
+            shared.tell_drained(id);
+        }
+        drop(meta);
+        shared.maintenance.wake();
+        Ok(())
+    }
+
+    /// Takes a node away that has no copies any more, and empties its directory.
+    ///
+    /// # Errors
+    /// [`Error::InvalidOption`] for a node that is not there, or still has copies: [`Cluster::drain_node`] comes first.
+    pub fn remove_node(&self, node: &str) -> Result<(), Error> {
+        self.check_writable()?;
+        let shared = self.shared();
+        let id = shared.node_called(node)?;
+        let _work = shared.working()?;
+        let mut meta = shared.open_meta("remove_node")?;
+        let copies = meta.manifest.pgs.iter().filter(|pg| pg.holds(id)).count();
+        if copies > 0 {
+            return Err(refused(
+                "node",
+                "one without copies: drain_node() has them go to others",
+                format!("{node}, which has copies of {copies} groups"),
+            ));
+        }
+        if shared.is_hung(id) {
+            // Its log cannot be closed in the middle of a write.
+            let got = format!("{node}, which is silent");
+            return Err(refused("node", "one whose disk answers, or is gone", got));
+        }
+        let draining = meta.manifest.draining();
+        check_left(&meta.manifest, id, draining.with(id))?;
+        shared.remove_node(&mut meta, id)
+    }
+
+    /// Starts the thread of a log, where it has none.
+    fn run_device(&self, device: &Arc<Device>) -> Result<(), Error> {
+        if device.begins_to_run() {
+            let thread = threads::start_device(self.shared(), device)?;
+            self.keep_thread(thread);
+        }
+        Ok(())
+    }
+}
+
+/// Each zone keeps as many nodes that are not to go as it has copies of a group: two, or one of each kind.
+fn check_left(manifest: &Manifest, id: NodeId, leaving: NodeSet) -> Result<(), Error> {
+    let expected = match manifest.tails().is_empty() {
+        true => "one of a zone in which two others stay",
+        false => "one of a zone in which another of its kind stays",
+    };
+    if !has_spare(manifest, id, leaving) {
+        let got = manifest.node(id).map(|info| info.path.clone());
+        return Err(refused("node", expected, got.unwrap_or_default()));
+    }
+    Ok(())
+}
+
+/// The tails of a volume with one node more: of each kind a zone has as many as of the other, or one full node more.
+fn tails_with(manifest: &Manifest, new: &NodeInfo) -> NodeSet {
+    let tails = manifest.tails();
+    let leaving = manifest.draining();
+    let zone = manifest.nodes.iter().filter(|info| info.az == new.az);
+    let zone: NodeSet = zone.map(|info| info.id).collect();
+    let staying = zone.difference(leaving);
+    let of_tails = staying.intersection(tails).len();
+    match !tails.is_empty() && of_tails < staying.len() - of_tails {
+        true => tails.with(new.id),
+        false => tails,
+    }
+}
+
+fn refused(option: &'static str, expected: &str, got: String) -> Error {
+    Error::InvalidOption {
+        option,
+        expected: expected.into(),
+        got,
+    }
+}
+
+impl Shared {
+    /// The manifest, to be changed by a call of this name.
+    fn open_meta(&self, call: &'static str) -> Result<MutexGuard<'_, Meta>, Error> {
+        self.check_filled(call)?;
+        let meta = self.meta.lock();
+        if self.is_closed() || meta.manifest.state != VolumeState::Open {
+            return Err(Error::Closed);
+        }
+        Ok(meta)
+    }
+
+    /// The one node that a name stands for.
+    fn node_called(&self, name: &str) -> Result<NodeId, Error> {
+        let names = self.names();
+        let mut meant = names.iter();
+        let found = meant.find(|(_, node)| node.name == name || node.path == name);
+        found.map(|(id, _)| *id).ok_or_else(|| {
+            let there: Vec<&str> = names.iter().map(|(_, node)| node.name.as_str()).collect();
+            let expected = format!("the name or directory of one node ({})", there.join(", "));
+            refused("node", &expected, name.into())
+        })
+    }
+
+    fn add_node(
+        &self,
+        meta: &mut Meta,
+        place: &NodePlacement,
+        run: &dyn Fn(&Arc<Device>) -> Result<(), Error>,
+    ) -> Result<NodeId, Error> {
+        let site = self.site();
+        let info = self.new_info(&site, &meta.manifest, place)?;
+        let dir = layout::node_dir(&site.dir, &info);
+        let device = self.log_for(&dir, info.device)?;
+        let nodes = meta.manifest.nodes.iter().chain([&info]).cloned().collect();
+        let tails = tails_with(&meta.manifest, &info);
+        let next = meta.manifest.with_nodes(nodes).spread();
+        let next = next.with_tail_nodes(tails);
+        let next = layout::with_log(next, &info, device.is_some());
+        let identity = identity(&next, &info);
+        let store = NodeStore::create(site.disk.clone(), &dir, identity, node_config(&next))?;
+        let (device, is_new) = match device {
+            Some(device) => (device, false),
+            None => {
+                let own = NodeSet::one(info.id);
+                let log = make_log(&site, &next, &dir.join(LOG_DIR), own)?;
+                (Arc::new(Device::new(log, own)), true)
+            }
+        };
+        if is_new {
+            // With a second log each has a thread, also the one that whoever led has written until now.
+            run(&device)?;
+            self.volume.devices().iter().try_for_each(run)?;
+        } else {
+            let _io = device.io_unless_stalled()?;
+            device.append(&[LogEntry::Anew {
+                node: info.id,
+                incarnation: info.incarnation,
+            }])?;
+        }
+        if let Err(error) = meta.advance(next) {
+            if is_new {
+                device.close();
+            }
+            return Err(error.into());
+        }
+        let (id, path) = (info.id, info.path.clone());
+        let node = Node::new(info.clone(), dir, info.device, store, []);
+        *self.volume.tails.write() = tails;
+        self.volume.add_member(Arc::new(node), &device);
+        let detail = format!("to {}", info.az);
+        self.instances
+            .events
+            .note("node added", &path, Some(detail), None);
+        Ok(id)
+    }
+
+    /// The log that a node on a device shares; none if it is to have its own.
+    fn log_for(&self, dir: &Path, device: u64) -> Result<Option<Arc<Device>>, Error> {
+        let io = |source| Error::io(dir, source);
+        if self.disk.device_of(&self.dir).map_err(io)? != device {
+            return Ok(None);
+        }
+        let shared = self.dir.join(LOG_DIR);
+        let devices = self.volume.devices();
+        let mut devices = devices.iter();
+        Ok(devices.find(|device| device.log().dir() == shared).cloned())
+    }
+
+    /// A node that the manifest does not know yet, in an empty directory.
+    fn new_info(
+        &self,
+        site: &Site,
+        manifest: &Manifest,
+        place: &NodePlacement,
+    ) -> Result<NodeInfo, Error> {
+        let mut zones: Vec<&str> = manifest.nodes.iter().map(|info| info.az.as_str()).collect();
+        zones.sort_unstable();
+        zones.dedup();
+        if !zones.contains(&place.az.as_str()) {
+            let expected = format!("one of {}", zones.join(", "));
+            return Err(refused("az", &expected, place.az.clone()));
+        }
+        let id = layout::free_id(manifest).filter(|_| manifest.nodes.len() < NODES_MAX);
+        let Some(id) = id else {
+            let expected = format!("at most {NODES_MAX} nodes");
+            return Err(refused(
+                "nodes",
+                &expected,
+                format!("{} and one more", manifest.nodes.len()),
+            ));
+        };
+        let path = place
+            .path
+            .to_str()
+            .filter(|path| !path.is_empty() && !path.contains('\0'));
+        let Some(path) = path else {
+            return Err(refused(
+                "path",
+                "a path in UTF-8",
+                format!("{:?}", place.path),
+            ));
+        };
+        let dir = site.dir.join(path);
+        let io = |source| Error::io(&dir, source);
+        let members = manifest.nodes.iter().map(|info| Path::new(&info.path));
+        check_apart("path", &site.dir, &place.path, members)?;
+        layout::make_dir(&*site.disk, &dir).map_err(io)?;
+        // What an attempt has left that did not come to its end. A member is known by its identity: a directory may have any number
+        // of names.
+        let is_member = |found| {
+            manifest
+                .nodes
+                .iter()
+                .any(|info| identity(manifest, info) == found)
+        };
+        let is_left = |found: NodeIdentity| found.cluster == manifest.cluster && !is_member(found);
+        if NodeIdentity::read(&*site.disk, &dir).is_ok_and(is_left)
+            && !is_in_other_home(&site.dir, &dir)
+            && !has_pages(site, &dir)
+        {
+            clear(site, &dir)?;
+        }
+        if !site.disk.list(&dir).map_err(io)?.is_empty() {
+            return Err(refused(
+                "path",
+                "an empty directory",
+                dir.display().to_string(),
+            ));
+        }
+        Ok(NodeInfo {
+            id,
+            az: place.az.clone(),
+            path: path.into(),
+            device: site.disk.device_of(&dir).map_err(io)?,
+            incarnation: 1,
+        })
+    }
+
+    fn remove_node(&self, meta: &mut Meta, id: NodeId) -> Result<(), Error> {
+        let site = self.site();
+        let manifest = &meta.manifest;
+        let Some(info) = manifest.node(id).cloned() else {
+            return Ok(());
+        };
+        let others = manifest.nodes.iter().filter(|other| other.id != id);
+        let next = manifest.with_nodes(others.cloned().collect());
+        let tails = manifest.tails().without(id);
+        let next = next.with_tail_nodes(tails);
+        let mut next = next.with_draining(manifest.draining().without(id));
+        for past in &mut next.abandoned {
+            past.complete.retain(|(node, _)| *node != id);
+        }
+        let next = layout::without_log(next, &info);
+        let places = layout::places(&site.dir, &next.nodes);
+        meta.advance_to(next, places)?;
+        self.volume.remove_member(id);
+        *self.volume.tails.write() = tails;
+        self.rebuilds.forget(id);
+        self.maintenance.forget_jobs_of(id);
+        self.instances
+            .events
+            .note("node removed", &info.path, None, None);
+        // Where it cannot be emptied, its device is not there, or refuses: nobody needs what is left.
+        let _ = clear(&site, &layout::node_dir(&site.dir, &info));
+        Ok(())
+    }
+}
+
+/// Whether a node's directory has layers or blobs. Those of a copy of this cluster look like this one's.
+fn has_pages(site: &Site, dir: &Path) -> bool {
+    ["layers", "blobs"].into_iter().any(|folder| {
+        let names = site.disk.list(&dir.join(folder));
+        names.map_or_else(|error| error.kind() != NotFound, |names| !names.is_empty())
+    })
+}
+
+/// Removes a node's files from its directory. That stays: it may be a mount point, and others may have theirs there.
+fn clear(site: &Site, dir: &Path) -> Result<(), Error> {
+    let io = |source| Error::io(dir, source);
+    let names = site.disk.list(dir).map_err(io)?;
+    for name in names.into_iter().filter(|name| layout::is_of_node(name)) {
+        let entry = dir.join(name);
+        let removed = site.disk.remove_file(&entry);
+        removed
+            .or_else(|_| site.disk.remove_dir_all(&entry))
+            .map_err(io)?;
+    }
+    site.disk.sync_dir(dir).map_err(io)
+}

@@ -1,0 +1,449 @@
+//! Opening a cluster: lock, manifest, logs, then recovery or creation.
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use aurora_proto::{
+    Job, Manifest, ManifestError, MetaError, MetaStore, NodeInfo, NodeSet, WriterStart,
+};
+use aurora_store::{
+    Disk, LogConfig, LogDevice, LogEntry, LogError, MemDisk, NodeConfig, NodeIdentity,
+};
+
+use crate::backup::filling::{self, FillDisk, Filling};
+use crate::cluster::create::create;
+use crate::cluster::recover;
+use crate::error::Error;
+use crate::faults::disk::{DiskFaults, FaultDisk};
+use crate::io::dir_lock::DirectoryLock;
+use crate::io::os_disk::OsDisk;
+use crate::io::readonly_disk::ReadOnlyDisk;
+use crate::meta::create_cleanup;
+use crate::meta::deferred_sync::MakingDisk;
+use crate::meta::layout::{self, LogPlace};
+use crate::meta::manifest_store::DirMetaStore;
+use crate::node::Node;
+use crate::options::OpenOptions;
+use crate::storage::stale_copy;
+use crate::volume::log_device::Device;
+
+/// Bytes of records above the VDL: a slow disk holds commits back before memory runs out.
+pub(crate) const BYTES_IN_FLIGHT_MAX: u64 = 64 << 20;
+/// Where a cluster on memory disks lies.
+pub(crate) const MEMORY_DIR: &str = "/memory";
+
+/// A volume that is open for this process, or only for reading.
+pub(crate) struct Opened {
+    pub(crate) site: Site,
+    pub(crate) meta: DirMetaStore,
+    pub(crate) manifest: Manifest,
+    pub(crate) writer: WriterStart,
+    pub(crate) nodes: Vec<Arc<Node>>,
+    pub(crate) devices: Vec<Arc<Device>>,
+    /// Copies that still lack something.
+    pub(crate) jobs: Vec<Job>,
+    /// Why nothing may be written, if so.
+    pub(crate) read_only: Option<String>,
+    /// What it reads from another cluster's disk.
+    pub(crate) borrowed: Option<crate::timeline::clone_links::Borrowed>,
+}
+
+/// A hot log as it was found.
+pub(crate) struct OpenLog {
+    pub(crate) place: LogPlace,
+    /// `None` where it is gone, and what was only in it.
+    pub(crate) log: Option<LogDevice>,
+    pub(crate) entries: Vec<LogEntry>,
+}
+
+/// What opening works with.
+pub(crate) struct Site {
+    pub(crate) disk: Arc<dyn Disk>,
+    /// What goes wrong on it when it is told to.
+    pub(crate) disk_faults: Arc<DiskFaults>,
+    pub(crate) dir: PathBuf,
+    pub(crate) lock: Option<DirectoryLock>,
+    /// What of a restore is still to come; its files are those of `disk`.
+    pub(crate) filling: Option<Arc<Filling>>,
+    /// What keeps the syncs back while a cluster is made here; `disk` is this one then.
+    pub(crate) making: Option<Arc<MakingDisk>>,
+}
+
+impl Site {
+    /// From here on everything is synced at once, before the first manifest: a mark must say by now what is being made.
+    pub(crate) fn sync_at_once(&mut self, options: &OpenOptions) {
+        if options.path.is_none() {
+            return;
+        }
+        let making = Arc::new(MakingDisk::over(self.disk.clone()));
+        self.disk = making.clone();
+        self.making = Some(making);
+    }
+}
+
+/// Opens the cluster that the options name, making it if there is none and they allow it.
+pub(crate) fn open(options: &OpenOptions) -> Result<Opened, Error> {
+    options.check()?;
+    open_site(prepare_site(options)?, options)
+}
+
+/// The same on a disk that is handed in. Who does so sees to it that there is one owner.
+pub(crate) fn open_on(options: &OpenOptions, disk: Arc<dyn Disk>) -> Result<Opened, Error> {
+    options.check()?;
+    open_site(site_on(options, disk)?, options)
+}
+
+/// What opening works with on a disk that is handed in.
+pub(crate) fn site_on(options: &OpenOptions, disk: Arc<dyn Disk>) -> Result<Site, Error> {
+    let dir = options.path.clone().ok_or_else(|| Error::InvalidOption {
+        option: "path",
+        expected: "the cluster's directory on the disk that is handed in".into(),
+        got: "none".into(),
+    })?;
+    if !disk.exists(&dir) {
+        if !options.create || options.read_only {
+            return Err(not_a_cluster(&dir, "nothing"));
+        }
+        layout::make_dir(&*disk, &dir).map_err(|source| Error::io(&dir, source))?;
+    }
+    let (disk, disk_faults) = FaultDisk::over(disk);
+    Ok(Site {
+        disk,
+        disk_faults,
+        dir,
+        lock: None,
+        filling: None,
+        making: None,
+    })
+}
+
+fn open_site(mut site: Site, options: &OpenOptions) -> Result<Opened, Error> {
+    if options.read_only {
+        site.disk = Arc::new(ReadOnlyDisk(site.disk));
+    }
+    let known = DirMetaStore::discover(&site.disk, &site.dir)
+        .map_err(|error| manifest_error(&site.dir, error))?;
+    match known {
+        Some(known) => open_existing(site, known, options),
+        None => {
+            check_empty(&site.disk, &site.dir, options)?;
+            clear_unfinished(&site)?;
+            create(site, options)
+        }
+    }
+}
+
+pub(crate) fn prepare_site(options: &OpenOptions) -> Result<Site, Error> {
+    let Some(path) = &options.path else {
+        let disk: Arc<dyn Disk> = Arc::new(MemDisk::new());
+        let dir = PathBuf::from(MEMORY_DIR);
+        disk.create_dir_all(&dir)
+            .map_err(|source| Error::io(&dir, source))?;
+        let (disk, disk_faults) = FaultDisk::over(disk);
+        return Ok(Site {
+            disk,
+            disk_faults,
+            dir,
+            lock: None,
+            filling: None,
+            making: None,
+        });
+    };
+    let disk: Arc<dyn Disk> = Arc::new(OsDisk);
+    if path.exists() && !path.is_dir() {
+        return Err(not_a_cluster(path, "a file"));
+    }
+    if !path.exists() {
+        if !options.create || options.read_only {
+            return Err(not_a_cluster(path, "nothing"));
+        }
+        layout::make_dir(&*disk, path).map_err(|source| Error::io(path, source))?;
+    }
+    let dir = path
+        .canonicalize()
+        .map_err(|source| Error::io(path, source))?;
+    if !dir.join(crate::io::dir_lock::LOCK_FILE).exists() {
+        refuse_foreign(&disk, &dir, options)?;
+    }
+    let lock = match options.read_only {
+        true => DirectoryLock::share(&dir)?,
+        false => Some(DirectoryLock::take(&dir, options.takeover)?),
+    };
+    let (disk, disk_faults) = FaultDisk::over(disk);
+    Ok(Site {
+        disk,
+        disk_faults,
+        dir,
+        lock,
+        filling: None,
+        making: None,
+    })
+}
+
+fn not_a_cluster(path: &Path, got: &str) -> Error {
+    let expected = "a directory with a manifest, as au.open() makes".into();
+    Error::NotACluster {
+        path: path.to_path_buf(),
+        expected,
+        got: got.into(),
+    }
+}
+
+fn manifest_error(dir: &Path, error: ManifestError) -> Error {
+    match error {
+        ManifestError::NewerFormat { expected, got } => Error::NewerFormat {
+            path: dir.to_path_buf(),
+            expected,
+            got,
+        },
+        ManifestError::Magic { .. } => {
+            not_a_cluster(dir, &format!("a file named like a manifest ({error})"))
+        }
+        other => Error::Corrupt {
+            detail: format!("every manifest in {}: {other}", dir.display()),
+        },
+    }
+}
+
+/// Not even a lock file is left in a directory that is somebody else's.
+fn refuse_foreign(disk: &Arc<dyn Disk>, dir: &Path, options: &OpenOptions) -> Result<(), Error> {
+    match DirMetaStore::discover(disk, dir).map_err(|error| manifest_error(dir, error))? {
+        Some(_) => Ok(()),
+        None => check_empty(disk, dir, options),
+    }
+}
+
+/// A new cluster is only made where nothing is that it could hide or destroy.
+pub(crate) fn check_empty(
+    disk: &Arc<dyn Disk>,
+    dir: &Path,
+    options: &OpenOptions,
+) -> Result<(), Error> {
+    let names = disk.list(dir).map_err(|source| Error::io(dir, source))?;
+    let unfinished = create_cleanup::marked(&**disk, dir)
+        .map_err(|source| Error::io(dir, source))?
+        .is_some();
+    let ours = |name: &str| [crate::io::dir_lock::LOCK_FILE, create_cleanup::TEMP].contains(&name);
+    let foreign: Vec<String> = names.into_iter().filter(|name| !ours(name)).collect();
+    if !foreign.is_empty() && !unfinished {
+        let shown = foreign
+            .iter()
+            .take(3)
+            .map(String::as_str)
+            .collect::<Vec<_>>()
+            .join(", ");
+        return Err(not_a_cluster(
+            dir,
+            &format!("a directory with {} entries: {shown}", foreign.len()),
+        ));
+    }
+    if !options.create || options.read_only {
+        return Err(not_a_cluster(dir, "an empty directory"));
+    }
+    Ok(())
+}
+
+/// What a making that was interrupted left behind is in nobody's way.
+pub(crate) fn clear_unfinished(site: &Site) -> Result<(), Error> {
+    let io = |source| Error::io(&site.dir, source);
+    match create_cleanup::marked(&*site.disk, &site.dir).map_err(io)? {
+        Some(places) => {
+            if let Some(place) =
+                create_cleanup::taken(&*site.disk, &site.dir, &places).map_err(io)?
+            {
+                return Err(Error::NotACluster {
+                    path: site.dir.clone(),
+                    expected: "a directory, or what is left of a cluster that was never made"
+                        .into(),
+                    got: format!(
+                        "one whose nodes were to lie in {}, which another cluster has by now",
+                        place.display()
+                    ),
+                });
+            }
+            create_cleanup::clear(&*site.disk, &site.dir, &places).map_err(io)?;
+            filling::forget_plan(&*site.disk, &site.dir).map_err(io)
+        }
+        None => Ok(()),
+    }
+}
+
+/// Opens a cluster that exists, with whatever of it is left.
+fn open_existing(mut site: Site, known: Manifest, options: &OpenOptions) -> Result<Opened, Error> {
+    check_against(&known, options)?;
+    refuse_copy(&site, &known, options.read_only)?;
+    let (meta, manifest) = newest(&site, known, options.read_only)?;
+    if !options.read_only {
+        create_cleanup::unmark(&*site.disk, &site.dir)
+            .map_err(|source| Error::io(&site.dir, source))?;
+        crate::io::external_sort::clear(&*site.disk, &site.dir)?;
+    }
+    resume_restore(&mut site, &manifest, options)?;
+    let mut logs = Vec::new();
+    for place in layout::logs(&site.dir, &manifest) {
+        logs.push(open_log(&site, &manifest, place)?);
+    }
+    recover::recover(site, meta, manifest, logs, options.read_only)
+}
+
+/// Keeps a copy of the cluster's directory away from the nodes that it shares with the original. Writes nothing.
+fn refuse_copy(site: &Site, known: &Manifest, read_only: bool) -> Result<(), Error> {
+    if !stale_copy::is_spread(&site.dir, known) {
+        return Ok(());
+    }
+    let peek = || newest(site, known.clone(), true).map(|(_, manifest)| manifest);
+    if let Some(lock) = &site.lock {
+        let nodes = peek()?.nodes;
+        lock.cover(nodes.iter().map(|info| layout::node_dir(&site.dir, info)))?;
+    }
+    match read_only {
+        // A reader loses nothing, and a copy may be all that is left.
+        true => Ok(()),
+        // Read again: until the nodes were locked, another owner may have written.
+        false => stale_copy::check(site, &peek()?),
+    }
+}
+
+/// The newest manifest, from the places that it names itself: nodes come and go, and the one that was found may be older than that.
+fn newest(
+    site: &Site,
+    mut known: Manifest,
+    read_only: bool,
+) -> Result<(DirMetaStore, Manifest), Error> {
+    loop {
+        let places = layout::places(&site.dir, &known.nodes);
+        let meta = DirMetaStore::new(site.disk.clone(), places.clone());
+        let latest = match read_only {
+            true => meta.peek_latest(),
+            false => meta.read_latest(),
+        };
+        let latest = latest.map_err(|error| too_few_places(site, &known, error))?;
+        let Some(latest) = latest else {
+            return Ok((meta, known));
+        };
+        let same = layout::places(&site.dir, &latest.nodes) == places;
+        if same || latest.version <= known.version {
+            return Ok((meta, latest));
+        }
+        known = latest;
+    }
+}
+
+/// Goes on with a restore that was opened before everything had come.
+fn resume_restore(
+    site: &mut Site,
+    manifest: &Manifest,
+    options: &OpenOptions,
+) -> Result<(), Error> {
+    let (from, bytes_per_s) = (options.restore.as_ref(), options.restore_bytes_per_s);
+    let Some(filling) = Filling::resume(site, manifest, from, bytes_per_s)? else {
+        return Ok(());
+    };
+    if options.read_only {
+        return Err(filling.incomplete("opening read-only"));
+    }
+    let filling = Arc::new(filling);
+    site.disk = FillDisk::over(site.disk.clone(), filling.clone());
+    site.filling = Some(filling);
+    Ok(())
+}
+
+/// Too few directories are left even for the manifest: the error says which are missing.
+fn too_few_places(site: &Site, known: &Manifest, error: MetaError) -> Error {
+    if !matches!(error, MetaError::TooFew { .. }) {
+        return error.into();
+    }
+    let here = |info: &&NodeInfo| site.disk.list(&layout::node_dir(&site.dir, info)).is_ok();
+    let living: NodeSet = known
+        .nodes
+        .iter()
+        .filter(here)
+        .map(|info| info.id)
+        .collect();
+    if living.len() == known.nodes.len() {
+        error.into()
+    } else {
+        recover::too_few(known, living)
+    }
+}
+
+/// A log with what its nodes had accepted; `None` where it is gone or beyond reading, and its nodes with it.
+fn open_log(site: &Site, manifest: &Manifest, place: LogPlace) -> Result<OpenLog, Error> {
+    let opened = LogDevice::open(
+        site.disk.clone(),
+        &place.path,
+        place.blocks,
+        salt(manifest),
+        LogConfig::default(),
+    );
+    match opened {
+        Ok((log, replay)) => Ok(OpenLog {
+            place,
+            log: Some(log),
+            entries: replay.entries,
+        }),
+        Err(error @ LogError::NewerFormat { .. }) => Err(error.into()),
+        // The log of a device goes with its nodes, as long as there are others; the only log may not.
+        Err(_) if place.nodes.len() < manifest.nodes.len() => Ok(OpenLog {
+            place,
+            log: None,
+            entries: Vec::new(),
+        }),
+        Err(LogError::Missing { path }) => Err(Error::Corrupt {
+            detail: format!(
+                "{}: expected the hot log, found none; what was committed last is in it alone: bring it back",
+                path.display()
+            ),
+        }),
+        Err(error) => Err(error.into()),
+    }
+}
+
+/// Options that are fixed when a cluster is made must not contradict it.
+fn check_against(manifest: &Manifest, options: &OpenOptions) -> Result<(), Error> {
+    let fixed = |option: &'static str, expected: String, got: Option<String>| match got {
+        Some(got) if got != expected => {
+            let expected = format!("{expected}, fixed when the cluster was made");
+            Err(Error::InvalidOption {
+                option,
+                expected,
+                got,
+            })
+        }
+        _ => Ok(()),
+    };
+    let segment_bytes = manifest.segment_pages * u64::from(manifest.page_bytes);
+    let yes_or_no = |yes: bool| if yes { "True" } else { "False" }.to_owned();
+    let has_tails = !manifest.tails().is_empty();
+    fixed("tails", yes_or_no(has_tails), options.tails.map(yes_or_no))?;
+    fixed("region", manifest.region.clone(), options.region.clone())?;
+    fixed(
+        "page_bytes",
+        manifest.page_bytes.to_string(),
+        options.page_bytes.map(|bytes| bytes.to_string()),
+    )?;
+    fixed(
+        "segment_bytes",
+        segment_bytes.to_string(),
+        options.segment_bytes.map(|bytes| bytes.to_string()),
+    )
+}
+
+/// Sizes and thresholds of every node of the volume.
+pub(crate) fn node_config(manifest: &Manifest) -> NodeConfig {
+    NodeConfig::new(manifest.page_bytes as usize, manifest.segment_pages)
+}
+
+/// Whose directory a node's directory is.
+pub(crate) fn identity(manifest: &Manifest, info: &NodeInfo) -> NodeIdentity {
+    NodeIdentity {
+        cluster: manifest.cluster,
+        node: info.id,
+        incarnation: info.incarnation,
+    }
+}
+
+/// The seed of the log's checksums: blocks of another cluster do not pass.
+pub(crate) fn salt(manifest: &Manifest) -> u64 {
+    manifest.cluster.0 as u64
+}

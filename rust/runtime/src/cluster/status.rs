@@ -1,0 +1,536 @@
+//! What a cluster reports about itself.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use aurora_control::displaced::displaced_groups;
+use aurora_control::health::{groups_by_health, groups_by_node, lowest_behind};
+use aurora_control::placement::{COPIES_PER_ZONE, without_spare};
+use aurora_engine::Role;
+use aurora_page::Lsn;
+use aurora_proto::{Copy, NodeId, NodeInfo, Points, Volume};
+use aurora_redo::{History, Interval, PgId};
+
+use crate::cluster::{Cluster, Shared};
+use crate::instance::Instance;
+use crate::node::Node;
+use crate::storage::growth::segments_max;
+use crate::telemetry::metrics::Activity;
+
+/// A node on a disk of its own is always a little behind; so many records are more than that.
+const LAG_MAX: u64 = 10_000;
+
+/// How one storage node is.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum NodeState {
+    /// It has everything that its peers have.
+    Healthy,
+    /// It answers, and is catching up from its peers, or has damage that is being mended from them.
+    Repairing,
+    /// Its directory is gone or its files or its log refuse; it acknowledges nothing.
+    Lost,
+    /// An injected fault keeps it away; it catches up when that ends.
+    Unreachable,
+    /// Its disk neither answers nor fails; it catches up when that answers.
+    Silent,
+}
+
+/// One storage node.
+#[derive(Clone, Debug)]
+pub struct NodeStatus {
+    /// The node's id.
+    pub id: NodeId,
+    /// Its Availability Zone.
+    pub az: String,
+    /// Its directory.
+    pub path: String,
+    /// The device it lies on: nodes of equal devices fail together.
+    pub device: u64,
+    /// How it is.
+    pub state: NodeState,
+    /// Whether it keeps the end of the log and no pages.
+    pub tail: bool,
+    /// Bytes of its layers and blobs.
+    pub bytes: u64,
+    /// Layers it reads from.
+    pub layers: usize,
+    /// Protection groups of which it has a copy, or is to have one.
+    pub groups: usize,
+    /// Whether what it has is to go to others of its zone.
+    pub draining: bool,
+    /// The lowest segment complete LSN over its copies that are behind, or the VDL.
+    pub complete_to: Lsn,
+    /// How much of what its peers have has come, from 0 to 1, while it is made anew and filled.
+    pub progress: Option<f64>,
+}
+
+/// The buffer pool.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct CacheStatus {
+    /// Look-ups that found their page.
+    pub hits: u64,
+    /// Look-ups that had to ask storage.
+    pub misses: u64,
+    /// Pages that were fetched before a reader came to them, by all instances together.
+    pub prefetched: u64,
+    /// Bytes of pages held.
+    pub bytes: u64,
+    /// The budget.
+    pub bytes_max: u64,
+}
+
+impl CacheStatus {
+    /// Share of look-ups that found their page, from 0 to 1; 1 before the first look-up.
+    pub fn hit_ratio(&self) -> f64 {
+        let looked = self.hits + self.misses;
+        if looked == 0 {
+            1.0
+        } else {
+            self.hits as f64 / looked as f64
+        }
+    }
+}
+
+/// Work in the background since the cluster was opened.
+#[derive(Clone, Debug, Default)]
+pub struct BackgroundStatus {
+    /// Bytes written to delta layers.
+    pub flushed_bytes: u64,
+    /// Bytes written by compaction.
+    pub compacted_bytes: u64,
+    /// Bytes read by scrub.
+    pub scrubbed_bytes: u64,
+    /// Records given to copies that lacked them.
+    pub repaired_records: u64,
+    /// Parts of layers, pages and blobs that were damaged, and have come from a peer.
+    pub mended_parts: u64,
+    /// What compaction and scrub may move a second, over all nodes.
+    pub budget_bytes_per_s: u64,
+    /// What repairs and moves of copies may.
+    pub repair_bytes_per_s: u64,
+    /// Copies of groups that are to be filled yet, by one node from others.
+    pub repairs_pending: usize,
+    /// Copies that are on their way from one node to another, or are to be.
+    pub moves_pending: usize,
+    /// Segments that were added before anybody needed them.
+    pub segments_ahead: u64,
+    /// The last thing that went wrong in the background, if anything did.
+    pub last_error: Option<String>,
+}
+
+/// One instance.
+#[derive(Clone, Debug)]
+pub struct InstanceStatus {
+    /// Its name.
+    pub name: String,
+    /// `writer`, `replica`, `fenced` or `crashed`.
+    pub role: &'static str,
+    /// Its promotion tier.
+    pub tier: u8,
+    /// Its class.
+    pub class: String,
+    /// What its readers see.
+    pub readable: Lsn,
+    /// How far it is behind, in milliseconds: the age of the oldest durable commit that it does not show.
+    pub lag_ms: f64,
+    /// How far it is behind, in LSNs.
+    pub lag_lsns: u64,
+    /// From a commit's number to the moment at which the instance showed it: the middle of the latest ones, in milliseconds.
+    pub shown_ms_p50: f64,
+    /// The same for all but the slowest hundredth.
+    pub shown_ms_p99: f64,
+    /// How often it was too far behind and began with an empty cache.
+    pub rejoins: u64,
+    /// Views and transactions open through its endpoints.
+    pub connections: usize,
+    /// Its buffer pool.
+    pub cache: CacheStatus,
+}
+
+/// A cluster at one moment.
+#[derive(Clone, Debug)]
+pub struct Status {
+    /// The cluster's id, 32 hexadecimal digits.
+    pub cluster: String,
+    /// Its directory; `None` on memory disks.
+    pub path: Option<String>,
+    /// Its region.
+    pub region: String,
+    /// `open`, `read-only` with the reason, `failed` with the reason, or `closed`.
+    pub state: String,
+    /// The volume epoch of this owner.
+    pub epoch: u64,
+    /// VDL, VCL, allocated, LAL.
+    pub points: Points,
+    /// The lowest LSN that can still be read.
+    pub floor: Lsn,
+    /// Segments of the volume, released ones too.
+    pub segments: u64,
+    /// Those that nobody needs any more: their copies give up all data pages, and they are filled again before the volume grows.
+    pub segments_released: u64,
+    /// Bytes of a segment.
+    pub segment_bytes: u64,
+    /// Bytes of a page.
+    pub page_bytes: usize,
+    /// The storage nodes.
+    pub nodes: Vec<NodeStatus>,
+    /// How many groups have so many healthy copies, the most first.
+    pub copies: Vec<(usize, u64)>,
+    /// How many devices the copies really lie on.
+    pub devices: usize,
+    /// The zone that was away for so long that its copies do not count.
+    pub zone_out: Option<String>,
+    /// Nodes that have been away for long, and whose zones have no other node to take their copies.
+    pub without_spare: Vec<NodeId>,
+    /// Groups with three copies in one zone, because another has too few nodes.
+    pub displaced_groups: usize,
+    /// Bytes of one copy of the volume: layers, blobs, and records that are not yet in layers.
+    pub used_bytes: u64,
+    /// The size that the volume may grow to, in whole segments.
+    pub volume_bytes_max: u64,
+    /// Log records of the present History above the floor: what a backtrack can take back.
+    pub change_records: u64,
+    /// Bytes of the hot logs that are not yet in layers, over all devices.
+    pub log_bytes: u64,
+    /// The buffer pool.
+    pub cache: CacheStatus,
+    /// Writer and replicas, the writer first.
+    pub instances: Vec<InstanceStatus>,
+    /// Background work.
+    pub background: BackgroundStatus,
+}
+
+impl Status {
+    /// The size of the volume: bytes of the segments that are not released.
+    pub fn volume_bytes(&self) -> u64 {
+        self.segments.saturating_sub(self.segments_released) * self.segment_bytes
+    }
+
+    /// What the loss of one device, or of one zone, would do, in a sentence.
+    pub fn fault_domains(&self) -> String {
+        let zones: std::collections::BTreeSet<&str> =
+            self.nodes.iter().map(|node| node.az.as_str()).collect();
+        let mut sentence = match (self.path.is_some(), self.devices) {
+            (false, _) => format!(
+                "{} directories on memory disks: nothing survives this process",
+                self.nodes.len()
+            ),
+            (true, 1) => format!(
+                "{} directories in {} zones on 1 device: the device is a single point of failure",
+                self.nodes.len(),
+                zones.len()
+            ),
+            (true, devices) => {
+                format!(
+                    "{} directories in {} zones on {devices} devices",
+                    self.nodes.len(),
+                    zones.len()
+                )
+            }
+        };
+        let waits = |node: &&NodeStatus| self.without_spare.contains(&node.id);
+        for NodeStatus { az, path, .. } in self.nodes.iter().filter(waits) {
+            sentence = format!("{sentence}; {az} has no node to take the copies of {path}");
+        }
+        if self.displaced_groups > 0 {
+            sentence = format!(
+                "{sentence}; {} segments have three copies in one zone: without it writes stop, and with one node more commits may be lost",
+                self.displaced_groups
+            );
+        }
+        match &self.zone_out {
+            None => sentence,
+            Some(zone) => format!(
+                "{sentence}; {zone} does not count while it is away: writes need 3 of the other 4"
+            ),
+        }
+    }
+}
+
+impl Cluster {
+    /// What the volume has done in the latest period of about this length: five minutes at the most, and since it was opened.
+    pub fn activity(&self, period: Duration) -> Activity {
+        let meter = &self.shared().volume.meter;
+        meter.within(period, meter.age())
+    }
+
+    /// What the cluster is like now.
+    pub fn status(&self) -> Status {
+        let shared = self.shared();
+        let volume = &shared.volume;
+        shared.find_lost();
+        let vdl = volume.vdl();
+        let meta = shared.meta.lock();
+        let manifest = &meta.manifest;
+        let uptos = volume.durable_by_group(vdl);
+        let away = shared.away_for(shared.options.replace_after);
+        let segment_bytes = shared.segment_bytes();
+        let draining = manifest.draining();
+        let groups = groups_by_node(manifest);
+        let status = |info: &NodeInfo| NodeStatus {
+            groups: groups.get(&info.id).copied().unwrap_or_default(),
+            draining: draining.contains(info.id),
+            ..node_status(shared, info, vdl, &uptos)
+        };
+        let nodes: Vec<NodeStatus> = manifest.nodes.iter().map(status).collect();
+        let devices: std::collections::BTreeSet<u64> =
+            nodes.iter().map(|node| node.device).collect();
+        let used_bytes = used_bytes(shared, &nodes);
+        let cache = shared.instances.writer().cache_stats();
+        Status {
+            cluster: manifest.cluster.to_string(),
+            path: (!shared.in_memory).then(|| shared.dir.display().to_string()),
+            region: manifest.region.clone(),
+            state: state(self),
+            epoch: volume.epoch(),
+            points: volume.points(),
+            floor: manifest.collection_floor,
+            segments: volume.segments(),
+            segments_released: manifest.released().len() as u64,
+            segment_bytes: manifest.segment_pages * u64::from(manifest.page_bytes),
+            page_bytes: manifest.page_bytes as usize,
+            nodes,
+            copies: copies(shared, &uptos),
+            devices: devices.len(),
+            zone_out: volume
+                .out()
+                .first()
+                .and_then(|node| manifest.node(node))
+                .map(|info| info.az.clone()),
+            without_spare: without_spare(manifest, away)
+                .intersection(manifest.members())
+                .iter()
+                .collect(),
+            displaced_groups: displaced_groups(manifest),
+            used_bytes,
+            volume_bytes_max: segments_max(shared.options.volume_bytes_max, segment_bytes)
+                * segment_bytes,
+            change_records: records_between(&manifest.history, manifest.collection_floor, vdl),
+            log_bytes: volume
+                .devices()
+                .iter()
+                .map(|device| device.log().used_bytes())
+                .sum(),
+            cache: CacheStatus {
+                hits: cache.hits,
+                misses: cache.misses,
+                prefetched: shared.prefetcher.fetched(),
+                bytes: cache.bytes,
+                bytes_max: cache.bytes_max,
+            },
+            instances: shared
+                .instances
+                .all()
+                .iter()
+                .map(|instance| instance_status(self, instance))
+                .collect(),
+            background: BackgroundStatus {
+                budget_bytes_per_s: shared.options.background_bytes_per_s,
+                repair_bytes_per_s: shared.options.repair_bytes_per_s,
+                segments_ahead: shared.growth.ahead(),
+                moves_pending: shared.moving(manifest),
+                ..shared.maintenance.status()
+            },
+        }
+    }
+}
+
+/// Each zone has the whole volume, however many nodes share it. The fullest one is taken: another may have lost a node.
+fn used_bytes(shared: &Shared, nodes: &[NodeStatus]) -> u64 {
+    let mut zones: BTreeMap<&str, u64> = BTreeMap::new();
+    for status in nodes.iter().filter(|node| !node.tail) {
+        let node = shared.volume.node(status.id);
+        let unflushed = node.map_or(0, |node| node.store.unflushed_bytes());
+        *zones.entry(&status.az).or_default() += status.bytes + unflushed;
+    }
+    let full_copies = if shared.has_tails() {
+        1
+    } else {
+        COPIES_PER_ZONE as u64
+    };
+    zones.into_values().max().unwrap_or(0) / full_copies
+}
+
+/// Within an interval of a History every LSN is a record; between two, none is.
+fn records_between(history: &History, after: Lsn, upto: Lsn) -> u64 {
+    let within = |interval: &Interval| {
+        let before = interval.first.prev().max(after);
+        interval.last.min(upto).0.saturating_sub(before.0)
+    };
+    history.intervals().iter().map(within).sum()
+}
+
+/// How many groups have so many copies with everything that is durable.
+fn copies(shared: &Shared, uptos: &[Lsn]) -> Vec<(usize, u64)> {
+    let nodes = shared.volume.nodes();
+    let answering = nodes.iter().filter(|node| node.acknowledges());
+    groups_by_health(answering.flat_map(|node| scls(node)), uptos)
+}
+
+/// Up to where each copy of a node has everything.
+fn scls(node: &Node) -> Vec<(PgId, Lsn)> {
+    let scl = |copy: &Copy| (copy.state().pg, copy.scl());
+    node.with_copies(|copies| copies.iter().map(scl).collect())
+}
+
+fn instance_status(cluster: &Cluster, instance: &Instance) -> InstanceStatus {
+    let role = match instance.role() {
+        Role::Writer => "writer",
+        Role::Replica { .. } => "replica",
+        Role::Fenced { .. } => "fenced",
+        Role::Crashed => "crashed",
+    };
+    let (lag_ms, lag_lsns) = cluster.lag(instance);
+    let cache = instance.cache_stats();
+    InstanceStatus {
+        name: instance.name().to_owned(),
+        role,
+        tier: instance.tier(),
+        class: instance.class().to_owned(),
+        readable: instance.readable(),
+        lag_ms,
+        lag_lsns,
+        shown_ms_p50: f64::from(instance.lag_us(50)) / 1000.0,
+        shown_ms_p99: f64::from(instance.lag_us(99)) / 1000.0,
+        rejoins: instance.progress().rejoins,
+        connections: instance.connections(),
+        cache: CacheStatus {
+            hits: cache.hits,
+            misses: cache.misses,
+            prefetched: cluster.shared().prefetcher.fetched(),
+            bytes: cache.bytes,
+            bytes_max: cache.bytes_max,
+        },
+    }
+}
+
+fn state(cluster: &Cluster) -> String {
+    if cluster.is_closed() {
+        return "closed".into();
+    }
+    match (cluster.read_only(), cluster.shared().volume.failure()) {
+        (Some(reason), _) => format!("read-only: {reason}"),
+        (None, Some(_)) => match cluster.shared().volume.check() {
+            Err(error) => format!("failed: {error}"),
+            Ok(()) => "open".into(),
+        },
+        (None, None) => "open".into(),
+    }
+}
+
+fn node_status(shared: &Shared, info: &NodeInfo, vdl: Lsn, uptos: &[Lsn]) -> NodeStatus {
+    let status = |state, device, bytes, layers, complete_to| NodeStatus {
+        id: info.id,
+        az: info.az.clone(),
+        path: info.path.clone(),
+        device,
+        state,
+        tail: shared.volume.is_tail(info.id),
+        bytes,
+        layers,
+        groups: 0,
+        draining: false,
+        complete_to,
+        progress: shared.rebuilds.progress(info.id),
+    };
+    let Some(node) = shared.volume.node(info.id).filter(|node| node.has_log()) else {
+        return status(NodeState::Lost, info.device, 0, 0, Lsn::NONE);
+    };
+    let complete_to = lowest_behind(scls(&node), uptos).unwrap_or(vdl);
+    if node.gate.is_hung() {
+        // For the bytes of its blobs the disk would have to be asked.
+        let layers = node.store.layers();
+        let bytes = layers.iter().map(|layer| layer.bytes).sum();
+        return status(
+            NodeState::Silent,
+            node.device,
+            bytes,
+            layers.len(),
+            complete_to,
+        );
+    }
+    let repairing = shared.maintenance.repairs(info.id)
+        || shared.rebuilds.fills(info.id)
+        || vdl.0 - complete_to.0 > LAG_MAX
+        || !node.store.damage().is_empty();
+    let state = if node.gate.is_cut() {
+        NodeState::Unreachable
+    } else if repairing {
+        NodeState::Repairing
+    } else {
+        NodeState::Healthy
+    };
+    status(
+        state,
+        node.device,
+        node.store.used_bytes(),
+        node.store.layers().len(),
+        complete_to,
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Instant;
+
+    use aurora_control::Placement;
+    use aurora_page::VolumeId;
+    use aurora_proto::NodeSet;
+
+    use super::*;
+    use crate::{NodePlacement, OpenOptions};
+
+    /// A volume of so many groups, empty but for the first.
+    fn volume(nodes: usize, groups: u32) -> Cluster {
+        let place = |n| NodePlacement {
+            az: format!("az{}", n * 3 / nodes),
+            path: format!("node{n}").into(),
+        };
+        let options = OpenOptions {
+            nodes: Some((0..nodes).map(place).collect()),
+            ..OpenOptions::at("/cluster")
+        };
+        let disk = std::sync::Arc::new(aurora_store::MemDisk::new());
+        let cluster = Cluster::open_on(options, disk).unwrap();
+        let shared = cluster.shared();
+        let mut meta = shared.meta.lock();
+        let mut placement = Placement::of_volume(&meta.manifest, NodeSet::EMPTY).unwrap();
+        let more: Vec<_> = (1..groups)
+            .map(|pg| placement.place(PgId(pg)).unwrap())
+            .collect();
+        let mut next = meta.manifest.add_segment(more[0].clone()).unwrap();
+        next.pgs.extend_from_slice(&more[1..]);
+        meta.advance(next).unwrap();
+        more.into_iter()
+            .for_each(|members| shared.volume.add_segment(members));
+        drop(meta);
+        cluster
+    }
+
+    /// `make sim-scale` shows the table.
+    #[test]
+    fn the_status_of_the_largest_volume_is_as_short_as_that_of_a_small_one() {
+        println!("| nodes | groups | status(), the median of 5 |\n|---|---|---|");
+        for (nodes, groups) in [(6, 3), (6, 13_107), (60, 13_107)] {
+            let cluster = volume(nodes, groups);
+            let mut times = [(); 5].map(|()| {
+                let begun = Instant::now();
+                let status = cluster.status();
+                assert_eq!(status.nodes.len(), nodes);
+                assert_eq!(status.copies, [(6, u64::from(groups))]);
+                begun.elapsed()
+            });
+            times.sort_unstable();
+            println!("| {nodes} | {groups} | {:.2?} |", times[2]);
+        }
+    }
+
+    #[test]
+    fn lsns_that_a_branch_skipped_are_no_records() {
+        let history = History::new(VolumeId(1)).branch(Lsn(10), VolumeId(1), 1000);
+        let vdl = history.first_new_lsn().offset(4);
+        assert_eq!(records_between(&history, Lsn::NONE, vdl), 15);
+        assert_eq!(records_between(&history, Lsn(7), vdl), 8);
+        assert_eq!(records_between(&history, Lsn(7), Lsn(10)), 3);
+    }
+}

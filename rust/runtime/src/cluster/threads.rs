@@ -1,0 +1,150 @@
+//! The threads of an open cluster: all of them run, or none.
+
+use std::io;
+use std::path::Path;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::thread::{Builder, JoinHandle};
+
+use crate::backup::filling::Filling;
+use crate::cluster::Shared;
+use crate::error::Error;
+use crate::io::watchdog_disk::Caller;
+use crate::volume::log_device::Device;
+
+type Body = Box<dyn FnOnce() + Send>;
+
+/// Starts the threads of a cluster. Where one cannot be started, those before it have ended when this returns: none goes on
+/// writing to a directory that nobody holds.
+pub(crate) fn start(shared: &Arc<Shared>) -> Result<Vec<JoinHandle<()>>, Error> {
+    let spawn = |name: &str, body| Builder::new().name(name.into()).spawn(body);
+    start_all(bodies(shared), spawn, || stop(shared))
+}
+
+/// Name of the thread of a log.
+const DEVICE: &str = "aurora-device";
+
+fn of_device(shared: &Arc<Shared>, device: &Arc<Device>) -> Body {
+    let (device, shared) = (device.clone(), shared.clone());
+    Box::new(move || Caller::Log.runs(|| device.run(&shared.volume, &shared.stop)))
+}
+
+/// Starts the thread of a log that came while the cluster is open.
+pub(crate) fn start_device(
+    shared: &Arc<Shared>,
+    device: &Arc<Device>,
+) -> Result<JoinHandle<()>, Error> {
+    let thread = Builder::new().name(DEVICE.into());
+    let thread = thread.spawn(of_device(shared, device));
+    thread.map_err(|source| Error::io(Path::new(DEVICE), source))
+}
+
+fn bodies(shared: &Arc<Shared>) -> Vec<(&'static str, Body)> {
+    let (log, maintained, controlled) = (shared.clone(), shared.clone(), shared.clone());
+    let mut bodies: Vec<(&'static str, Body)> = vec![
+        (
+            "aurora-log",
+            Box::new(move || log.volume.run_log_thread(&log.stop)),
+        ),
+        (
+            "aurora-maint",
+            Box::new(move || Caller::Background.runs(|| maintained.maintain())),
+        ),
+        ("aurora-control", Box::new(move || controlled.control())),
+    ];
+    if shared.options.backup.is_some() && shared.read_only.is_none() {
+        let shared = shared.clone();
+        bodies.push(("aurora-backup", Box::new(move || shared.back_up())));
+    }
+    if shared.is_filling() && shared.read_only.is_none() {
+        let shared = shared.clone();
+        let fill = move || {
+            if let Some(filling) = &shared.filling {
+                filling.run(&|| shared.lost_dirs());
+                shared.backups.wake();
+                shared.maintenance.wake();
+            }
+        };
+        bodies.push((Filling::thread_name(), Box::new(fill)));
+    }
+    let devices = shared.volume.devices();
+    if devices.len() > 1 {
+        for device in devices.iter() {
+            device.begins_to_run();
+            bodies.push((DEVICE, of_device(shared, device)));
+        }
+    }
+    bodies
+}
+
+/// Has every thread look at its stop flag, which is set.
+fn stop(shared: &Shared) {
+    shared.stop.store(true, Ordering::Release);
+    shared.volume.wake_threads();
+    shared.maintenance.wake();
+    shared.control.wake();
+    shared.backups.stop();
+    if let Some(filling) = &shared.filling {
+        filling.stop();
+    }
+}
+
+fn start_all(
+    bodies: Vec<(&'static str, Body)>,
+    spawn: impl Fn(&str, Body) -> io::Result<JoinHandle<()>>,
+    stop: impl Fn(),
+) -> Result<Vec<JoinHandle<()>>, Error> {
+    let mut threads = Vec::with_capacity(bodies.len());
+    for (name, body) in bodies {
+        match spawn(name, body) {
+            Ok(thread) => threads.push(thread),
+            Err(source) => {
+                stop();
+                for thread in threads {
+                    // A thread that panicked has been reported on standard error.
+                    let _ = thread.join();
+                }
+                return Err(Error::io(Path::new(name), source));
+            }
+        }
+    }
+    Ok(threads)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::atomic::{AtomicBool, AtomicUsize};
+    use std::time::Duration;
+
+    use super::*;
+
+    #[test]
+    fn threads_before_one_that_does_not_start_have_ended() {
+        let (stopped, running) = (
+            Arc::new(AtomicBool::new(false)),
+            Arc::new(AtomicUsize::new(0)),
+        );
+        let body = || -> Body {
+            let (stopped, running) = (stopped.clone(), running.clone());
+            running.fetch_add(1, Ordering::AcqRel);
+            Box::new(move || {
+                while !stopped.load(Ordering::Acquire) {
+                    std::thread::sleep(Duration::from_millis(1));
+                }
+                running.fetch_sub(1, Ordering::AcqRel);
+            })
+        };
+        let bodies = vec![("first", body()), ("second", body()), ("third", body())];
+        let spawn = |name: &str, body| match name {
+            "third" => Err(io::ErrorKind::WouldBlock.into()),
+            _ => Builder::new().spawn(body),
+        };
+        let started = start_all(bodies, spawn, || stopped.store(true, Ordering::Release));
+        assert!(matches!(started, Err(Error::Io { path, .. }) if path == Path::new("third")));
+        assert_eq!(
+            running.load(Ordering::Acquire),
+            1,
+            "only the third, which never ran"
+        );
+    }
+}

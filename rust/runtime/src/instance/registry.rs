@@ -1,0 +1,259 @@
+//! Who belongs to a cluster: its instances and its custom endpoints. The manifest keeps them, so they are there after the next opening.
+//!
+//! ```text
+//!   setting `roster`    {"instances": [{"name": "instance-1", "tier": 1, "class": "large"}, ...],       the writer first
+//!                        "endpoints": [["reports", "READER", ["instance-2"], []], ...]}
+//! ```
+//! Replicas that an opening asks for (`replicas=`) are there as long as it lasts, and not on the list. One of them that becomes the writer
+//! takes the place of the old one there.
+//!
+//! Whoever adds or removes a replica writes the list down, and keeps nobody from taking over meanwhile. After a failover a thread does it,
+//! once the new writer is at work. What could not be written is written with the next change, or when the cluster is closed.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::thread::Builder;
+use std::time::{Duration, Instant};
+
+use aurora_proto::Manifest;
+use parking_lot::Mutex;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+
+use crate::cluster::{Cluster, Shared};
+use crate::error::Error;
+use crate::instance::InstanceSpec;
+use crate::instance::set::{CLASS_DEFAULT, ReplicaSpec, TIER_DEFAULT};
+
+/// The setting that keeps the list.
+const ROSTER_KEY: &str = "roster";
+/// How long after a failover the list is written: at once, the first commits of the new writer would share the disk with it.
+const AFTER_FAILOVER: Duration = Duration::from_secs(1);
+
+/// A custom endpoint: its name, its kind, its instances where they are listed, and those that it leaves out.
+pub type EndpointRule = (String, String, Option<Vec<String>>, Vec<String>);
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+struct Lists {
+    /// The writer first: there always is one.
+    instances: Vec<InstanceSpec>,
+    endpoints: Vec<EndpointRule>,
+}
+
+impl Default for Lists {
+    fn default() -> Lists {
+        let writer = InstanceSpec {
+            name: "instance-1".into(),
+            tier: TIER_DEFAULT,
+            class: CLASS_DEFAULT.into(),
+        };
+        Lists {
+            instances: vec![writer],
+            endpoints: Vec::new(),
+        }
+    }
+}
+
+impl Lists {
+    /// What a manifest keeps, or why that cannot be read.
+    fn of(manifest: &Manifest) -> Result<Lists, String> {
+        let Some(text) = manifest.config.get(ROSTER_KEY) else {
+            return Ok(Lists::default());
+        };
+        let lists: Lists = serde_json::from_str(text).map_err(|error| error.to_string())?;
+        match lists.instances.is_empty() {
+            true => Err("expected a writer, got no instance".into()),
+            false => Ok(lists),
+        }
+    }
+}
+
+/// Who belongs to an open cluster.
+pub(crate) struct Roster {
+    lists: Mutex<Lists>,
+    /// A thread is going to write it down.
+    is_due: AtomicBool,
+}
+
+impl Roster {
+    /// What a manifest keeps. Where that cannot be read, a writer alone, and why.
+    pub(crate) fn read(manifest: &Manifest) -> (Roster, Option<String>) {
+        let (lists, unread) = match Lists::of(manifest) {
+            Ok(lists) => (lists, None),
+            Err(error) => (Lists::default(), Some(error)),
+        };
+        let roster = Roster {
+            lists: Mutex::new(lists),
+            is_due: AtomicBool::new(false),
+        };
+        (roster, unread)
+    }
+
+    pub(crate) fn writer(&self) -> InstanceSpec {
+        self.lists.lock().instances[0].clone()
+    }
+
+    fn replicas(&self) -> Vec<InstanceSpec> {
+        self.lists.lock().instances[1..].to_vec()
+    }
+
+    /// A replica belongs to the cluster from now on.
+    pub(crate) fn add(&self, spec: &InstanceSpec) {
+        let mut lists = self.lists.lock();
+        // One of this name that could not be started left the name free.
+        lists.instances.retain(|known| known.name != spec.name);
+        lists.instances.push(spec.clone());
+    }
+
+    pub(crate) fn remove(&self, name: &str) {
+        let mut lists = self.lists.lock();
+        lists.instances.retain(|known| known.name != name);
+    }
+
+    /// Another instance writes.
+    pub(crate) fn set_writer(&self, spec: &InstanceSpec) {
+        let mut lists = self.lists.lock();
+        let instances = &mut lists.instances;
+        match instances.iter().position(|known| known.name == spec.name) {
+            Some(0) => {}
+            Some(at) => {
+                let writer = instances.remove(at);
+                let before = std::mem::replace(&mut instances[0], writer);
+                instances.push(before);
+            }
+            None => instances[0] = spec.clone(),
+        }
+    }
+
+    /// Whether a manifest has this list. One that could not be read stays there until something changes.
+    pub(crate) fn is_in(&self, manifest: &Manifest) -> bool {
+        Lists::of(manifest).unwrap_or_default() == *self.lists.lock()
+    }
+
+    /// The manifest with this list.
+    pub(crate) fn put_into(&self, manifest: &Manifest) -> Manifest {
+        let text = json!(*self.lists.lock()).to_string();
+        manifest.with_config(ROSTER_KEY, &text)
+    }
+}
+
+impl Shared {
+    /// Starts the replicas that belong to the cluster. One that cannot be started is missing until the next opening.
+    pub(crate) fn start_kept_replicas(self: &Arc<Self>) {
+        let _changing = self.instances.changing.lock();
+        for spec in self.roster.replicas() {
+            let name = spec.name.clone();
+            let started = self.start_replica(ReplicaSpec {
+                name: Some(spec.name),
+                tier: Some(spec.tier),
+                class: Some(spec.class),
+                region: None,
+            });
+            if let Err(error) = started {
+                let (events, detail) = (&self.instances.events, Some(error.to_string()));
+                events.note("restart failed", &name, detail, None);
+            }
+        }
+    }
+
+    fn keeps_roster(&self) -> bool {
+        !self.in_memory && self.read_only.is_none()
+    }
+
+    /// Writes the list down, unless it is there already. A disk that refuses it is no reason to be without an instance.
+    pub(crate) fn keep_roster(&self) {
+        match self.write_roster() {
+            Ok(()) | Err(Error::Closed) => {}
+            Err(error) => {
+                let (writer, detail) = (self.instances.writer(), Some(error.to_string()));
+                let events = &self.instances.events;
+                events.note("instances not kept", writer.name(), detail, None);
+            }
+        }
+    }
+
+    fn write_roster(&self) -> Result<(), Error> {
+        if !self.keeps_roster() || self.roster.is_in(&self.meta.lock().manifest) {
+            return Ok(());
+        }
+        self.volume.check_or_retry()?;
+        self.edit(|manifest| Ok(self.roster.put_into(manifest)))
+            .map(drop)
+    }
+
+    /// Has the list written down once the new writer is at work. The caller has the right to change instances.
+    pub(crate) fn keep_roster_soon(self: &Arc<Self>) {
+        if !self.keeps_roster() || self.roster.is_due.swap(true, Ordering::AcqRel) {
+            return;
+        }
+        let shared = self.clone();
+        let body = move || {
+            let begun = Instant::now();
+            let is_time = || shared.is_closed() || begun.elapsed() >= AFTER_FAILOVER;
+            // Nobody interrupts it.
+            let _ = shared.instances.wait_until(&is_time, &|| false);
+            // First: whoever takes over from here on has it written once more.
+            shared.roster.is_due.store(false, Ordering::Release);
+            shared.keep_roster();
+        };
+        match Builder::new().name("aurora-roster".into()).spawn(body) {
+            Ok(thread) => self.instances.join_later(thread),
+            Err(_) => self.roster.is_due.store(false, Ordering::Release),
+        }
+    }
+}
+
+impl Cluster {
+    /// The replicas that belong to the cluster, also where it is only read and they do not run.
+    pub fn kept_replicas(&self) -> Vec<InstanceSpec> {
+        self.shared().roster.replicas()
+    }
+
+    /// The custom endpoints that belong to the cluster.
+    pub fn endpoints(&self) -> Vec<EndpointRule> {
+        self.shared().roster.lists.lock().endpoints.clone()
+    }
+
+    /// Has these custom endpoints belong to the cluster, and no others.
+    ///
+    /// # Errors
+    /// [`Error::Closed`].
+    pub fn set_endpoints(&self, endpoints: Vec<EndpointRule>) -> Result<(), Error> {
+        self.check_open()?;
+        self.shared().roster.lists.lock().endpoints = endpoints;
+        self.shared().keep_roster();
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use aurora_store::MemDisk;
+
+    use super::*;
+    use crate::OpenOptions;
+
+    #[test]
+    fn a_list_that_cannot_be_read_is_noted_and_stays_until_something_changes() {
+        let disk = Arc::new(MemDisk::new());
+        let open = || Cluster::open_on(OpenOptions::at("/cluster"), disk.clone()).unwrap();
+        let found = |cluster: &Cluster| {
+            let events = cluster.events();
+            let unread = events.iter().filter(|e| e.what == "instances not read");
+            (unread.count(), cluster.instances().len())
+        };
+        let cluster = open();
+        let shared = cluster.shared();
+        let edited = shared.edit(|m| Ok(m.with_config(ROSTER_KEY, "of a later version")));
+        edited.unwrap();
+        cluster.close().unwrap();
+        let cluster = open();
+        assert_eq!(found(&cluster), (1, 1));
+        cluster.close().unwrap();
+        let cluster = open();
+        assert_eq!(found(&cluster), (2, 1));
+        cluster.add_replica(ReplicaSpec::default()).unwrap();
+        cluster.close().unwrap();
+        assert_eq!(found(&open()), (2, 2));
+    }
+}

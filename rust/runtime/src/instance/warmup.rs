@@ -1,0 +1,216 @@
+//! Which pages the instances had in memory when the cluster was closed: after the next opening they are fetched again, a few at a time. So are
+//! those of an instance that is made anew after a crash or a forced failover.
+//!
+//! ```text
+//!   <cluster>/warm    header | instance | instance | ...
+//!
+//!   header      magic "AURORAWM" 8 | version u32 | CRC-32C of all that follows u32
+//!   instance    bytes of the name u16 | number of pages u32 | the name, UTF-8 | the pages, u64 each
+//! ```
+//! Numbers are little-endian. It is a hint and nothing more: no page is taken from here, a file that is missing or damaged is none, and
+//! an instance of another name begins with an empty cache as ever. What readers want comes first: fetching ends when a cache has filled
+//! up otherwise.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::io;
+use std::path::Path;
+
+use aurora_page::{PageId, crc32c};
+use aurora_proto::Volume;
+use aurora_store::Disk;
+use parking_lot::Mutex;
+
+use crate::cluster::Shared;
+use crate::instance::Instance;
+use crate::io::atomic_file;
+
+const NAME: &str = "warm";
+/// One that is being written.
+const TEMP: &str = "warm.new";
+const MAGIC: [u8; 8] = *b"AURORAWM";
+const VERSION: u32 = 1;
+const HEADER_BYTES: usize = 16;
+/// Pages of one instance that are remembered.
+const PAGES_MAX: usize = 1 << 16;
+/// Longer than any file that is written: sixteen instances with names of 63 bytes.
+const BYTES_MAX: u64 = 16 << 20;
+/// Pages of one instance that are asked for in one look of the background.
+const PAGES_A_LOOK: usize = 64;
+/// How often a page is asked for: one that redo overtakes on its way to a replica stays only at the second time.
+const TRIES: u8 = 4;
+/// Parts of a cache that may be full when more is fetched.
+const FILLED_MAX: (u64, u64) = (3, 4);
+
+/// Pages that are to be fetched yet with the tries that are left, by the names of instances.
+#[derive(Default)]
+pub(crate) struct Warm(Mutex<BTreeMap<String, VecDeque<(PageId, u8)>>>);
+
+impl Warm {
+    /// What was remembered at the last close; nothing where that cannot be read.
+    pub(crate) fn read(disk: &dyn Disk, dir: &Path) -> Warm {
+        let bytes = atomic_file::read(disk, &dir.join(NAME), BYTES_MAX).unwrap_or_default();
+        let warm = Warm::default();
+        for (name, pages) in decode(&bytes).unwrap_or_default() {
+            warm.want(name, pages);
+        }
+        warm
+    }
+
+    /// An instance has been made anew under the name of this one. Nothing is trusted of the old one but the numbers of its pages.
+    pub(crate) fn inherit(&self, old: &Instance) {
+        self.want(old.name().to_owned(), cached_pages(old));
+    }
+
+    fn want(&self, name: String, pages: Vec<PageId>) {
+        let pages = pages.into_iter().map(|page| (page, TRIES));
+        self.0.lock().insert(name, pages.collect());
+    }
+
+    /// The next pages that an instance lacks. They are first at the next look too, unless they have come by then.
+    fn take(&self, name: &str, is_cached: impl Fn(PageId) -> bool) -> Vec<PageId> {
+        let mut known = self.0.lock();
+        let Some(pages) = known.get_mut(name) else {
+            return Vec::new();
+        };
+        let next = std::iter::from_fn(|| pages.pop_front());
+        let lacking = next.filter(|(page, tries)| *tries > 0 && !is_cached(*page));
+        let taken: Vec<_> = lacking.take(PAGES_A_LOOK).collect();
+        for (page, tries) in taken.iter().rev() {
+            pages.push_front((*page, tries - 1));
+        }
+        if pages.is_empty() {
+            known.remove(name);
+        }
+        taken.into_iter().map(|(page, _)| page).collect()
+    }
+
+    fn forget(&self, name: &str) {
+        self.0.lock().remove(name);
+    }
+}
+
+impl Shared {
+    /// Asks for some of the pages that instances had before.
+    pub(crate) fn warm_some(&self) {
+        for instance in self.instances.all() {
+            let is_cached = |page| instance.is_cached(page);
+            let pages = self.warm.take(instance.name(), is_cached);
+            if pages.is_empty() {
+                continue;
+            }
+            let cache = instance.cache_stats();
+            if cache.bytes * FILLED_MAX.1 >= cache.bytes_max * FILLED_MAX.0 {
+                self.warm.forget(instance.name());
+                continue;
+            }
+            let at = instance.readable().min(self.volume.vdl());
+            self.prefetcher.fetch_for(&instance, &pages, at);
+        }
+    }
+
+    /// Writes down which pages the instances have. Where that cannot be, the next opening begins cold.
+    pub(crate) fn remember_warm(&self) {
+        let instances = self.instances.all();
+        let cached = instances
+            .iter()
+            .map(|instance| (instance.name().to_owned(), cached_pages(instance)));
+        let bytes = encode(&cached.collect());
+        let written = write(&*self.disk, &self.dir, &bytes);
+        written.unwrap_or_else(|error| self.maintenance.note(error));
+    }
+}
+
+/// In the order in which they lie on disk.
+fn cached_pages(instance: &Instance) -> Vec<PageId> {
+    let mut pages: Vec<PageId> = instance
+        .cached_heads()
+        .iter()
+        .map(|head| head.id())
+        .collect();
+    pages.sort_unstable();
+    pages.truncate(PAGES_MAX);
+    pages
+}
+
+fn encode(known: &BTreeMap<String, Vec<PageId>>) -> Vec<u8> {
+    let mut body = Vec::new();
+    for (name, pages) in known {
+        body.extend_from_slice(&(name.len() as u16).to_le_bytes());
+        body.extend_from_slice(&(pages.len() as u32).to_le_bytes());
+        body.extend_from_slice(name.as_bytes());
+        pages
+            .iter()
+            .for_each(|page| body.extend_from_slice(&page.0.to_le_bytes()));
+    }
+    let mut bytes = MAGIC.to_vec();
+    bytes.extend_from_slice(&VERSION.to_le_bytes());
+    bytes.extend_from_slice(&crc32c(&body).to_le_bytes());
+    bytes.extend_from_slice(&body);
+    bytes
+}
+
+fn decode(bytes: &[u8]) -> Option<BTreeMap<String, Vec<PageId>>> {
+    let (header, mut rest) = bytes.split_at_checked(HEADER_BYTES)?;
+    let number = |at: usize| header[at..at + 4].try_into().map(u32::from_le_bytes).ok();
+    if header[..8] != MAGIC || number(8)? != VERSION || number(12)? != crc32c(rest) {
+        return None;
+    }
+    let mut known = BTreeMap::new();
+    while !rest.is_empty() {
+        let mut next = |len: usize| {
+            let (taken, after) = rest.split_at_checked(len)?;
+            rest = after;
+            Some(taken)
+        };
+        let name_bytes = u16::from_le_bytes(next(2)?.try_into().ok()?);
+        let count = u32::from_le_bytes(next(4)?.try_into().ok()?);
+        let name = String::from_utf8(next(usize::from(name_bytes))?.to_vec()).ok()?;
+        let pages = next((count as usize).checked_mul(8)?)?;
+        let page = |bytes: &[u8]| bytes.try_into().map(u64::from_le_bytes).map(PageId).ok();
+        known.insert(name, pages.chunks(8).map_while(page).collect());
+    }
+    Some(known)
+}
+
+fn write(disk: &dyn Disk, dir: &Path, bytes: &[u8]) -> io::Result<()> {
+    let temp = dir.join(TEMP);
+    atomic_file::write(disk, &temp, bytes)?;
+    disk.rename(&temp, &dir.join(NAME))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn hundred_pages() -> Vec<PageId> {
+        (0..100).map(|n| PageId(n * 7)).collect()
+    }
+
+    #[test]
+    fn what_was_remembered_is_read_back_and_damage_is_nothing() {
+        let known = BTreeMap::from([("a".to_owned(), hundred_pages()), ("é".to_owned(), vec![])]);
+        let bytes = encode(&known);
+        assert_eq!(decode(&bytes), Some(known));
+        for at in 0..bytes.len() {
+            let mut damaged = bytes.clone();
+            damaged[at] ^= 0x10;
+            assert_eq!(decode(&damaged), None, "byte {at}");
+            assert_eq!(decode(&bytes[..at]), None, "{at} bytes");
+        }
+    }
+
+    #[test]
+    fn pages_are_asked_for_a_few_at_a_time_until_they_have_come_or_were_tried_enough() {
+        let (warm, pages) = (Warm::default(), hundred_pages());
+        let (first, rest) = pages.split_at(PAGES_A_LOOK);
+        warm.want("a".to_owned(), pages.clone());
+        assert!(warm.take("nobody", |_| false).is_empty());
+        assert_eq!(warm.take("a", |_| false), first);
+        assert_eq!(warm.take("a", |_| false), first);
+        for _ in 0..TRIES {
+            assert_eq!(warm.take("a", |page| first.contains(&page)), rest);
+        }
+        assert!(warm.take("a", |_| false).is_empty());
+        assert!(warm.0.lock().is_empty());
+    }
+}

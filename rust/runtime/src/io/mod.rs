@@ -1,0 +1,15 @@
+//! Files and disks: the OS disk and its wrappers, I/O throttling, the directory lock.
+
+pub(crate) mod atomic_file;
+pub(crate) mod dir_lock;
+pub(crate) mod direct_io;
+pub(crate) mod external_sort;
+pub(crate) mod io_size;
+pub(crate) mod os_disk;
+pub(crate) mod priority;
+pub(crate) mod readonly_disk;
+pub(crate) mod throttle;
+pub(crate) mod unlink_watch;
+pub(crate) mod watchdog;
+pub(crate) mod watchdog_disk;
+pub(crate) mod writeback;

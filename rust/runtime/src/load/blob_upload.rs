@@ -1,0 +1,164 @@
+//! The blobs of a bulk load on their way to the copies, part by part.
+//!
+//! ```text
+//!   part 0 ── seal ──▶ write at every copy ──▶ Storing ──▶ write part 1 ──▶ … ──▶ write the last part, sync, name: a write quorum has it
+//!   part 1 ── seal ─────────────────────────────────────▲
+//! ```
+//! Several threads seal. What is being written goes from each part to the next one, so pages lie in the order of their index.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
+
+use aurora_engine::LoadPart;
+use aurora_proto::NodeSet;
+use aurora_redo::{BlobId, PgId};
+use aurora_store::{BlobLayout, BlobPart, BlobWriter, StoreError};
+use bytes::Bytes;
+
+use crate::cluster::Shared;
+use crate::error::Error;
+use crate::node::Node;
+
+/// A blob that is being written at the copies.
+pub(crate) struct Storing {
+    blob: BlobId,
+    layout: BlobLayout,
+    /// Those that have all of it so far.
+    copies: Vec<Copy>,
+    /// It is of no use any more, and its load was told so.
+    is_given_up: bool,
+}
+
+/// A blob at one of its copies.
+struct Copy {
+    node: Arc<Node>,
+    /// None before the first part, and after the last.
+    writer: Option<BlobWriter>,
+}
+
+/// A part on its way, with what comes from the one before and goes on to the next.
+pub(crate) struct PartOnItsWay {
+    part: LoadPart,
+    before: Option<Receiver<Storing>>,
+    next: Option<SyncSender<Storing>>,
+}
+
+/// The blobs of which parts are still to come.
+#[derive(Default)]
+pub(crate) struct OpenBlobs(BTreeMap<BlobId, Receiver<Storing>>);
+
+impl OpenBlobs {
+    /// Joins a part to the one before it.
+    pub(crate) fn join(&mut self, part: LoadPart) -> PartOnItsWay {
+        let before = self.0.remove(&part.blob);
+        let next = (!part.is_last).then(|| {
+            let (next, after) = sync_channel(1);
+            self.0.insert(part.blob, after);
+            next
+        });
+        PartOnItsWay { part, before, next }
+    }
+
+    /// Gives them up: what was written of them goes.
+    pub(crate) fn clear(&mut self) {
+        self.0.clear();
+    }
+}
+
+impl Copy {
+    /// Writes a part; with the last one comes the epoch, and the blob is durable here.
+    fn take(
+        mut self,
+        (blob, layout): (BlobId, &BlobLayout),
+        part: &BlobPart,
+        last: Option<u64>,
+    ) -> Result<Copy, StoreError> {
+        let writer = match self.writer.take() {
+            Some(writer) => writer,
+            None => self.node.store.begin_blob(blob)?,
+        };
+        writer.write(part)?;
+        if let Some(epoch) = last {
+            writer.finish(layout, epoch)?;
+        } else {
+            self.writer = Some(writer);
+        }
+        Ok(self)
+    }
+}
+
+impl Storing {
+    /// Writes a part at every living copy, all at once. A copy that fails has no such blob; the last failure is given back.
+    fn write(&mut self, part: &BlobPart, last: Option<u64>) -> Option<Error> {
+        let mut failed = None;
+        let mut copies = std::mem::take(&mut self.copies);
+        copies.retain(|copy| copy.node.answers() && copy.node.is_alive());
+        let storing = (self.blob, &self.layout);
+        std::thread::scope(|scope| {
+            let taking = copies.into_iter().map(|copy| {
+                let node = copy.node.id();
+                (node, scope.spawn(move || copy.take(storing, part, last)))
+            });
+            for (node, taken) in taking.collect::<Vec<_>>() {
+                match taken.join() {
+                    Ok(Ok(copy)) => self.copies.push(copy),
+                    Ok(Err(error)) => failed = Some(Error::from(error)),
+                    Err(_) => {
+                        let detail = format!("storing blob {} at {node} panicked", self.blob);
+                        failed = Some(Error::Corrupt { detail });
+                    }
+                }
+            }
+        });
+        failed
+    }
+}
+
+impl Shared {
+    /// Stores a part of a blob at every living copy of its group. Gives the blob once all of it is durable at a write quorum, for only
+    /// then may a reference be logged. A copy that failed, was away, or comes later gets it from its peers before it takes the reference.
+    pub(crate) fn store_part(&self, coming: PartOnItsWay) -> Result<Option<BlobId>, Error> {
+        let PartOnItsWay { part, before, next } = coming;
+        let sealed: Vec<Bytes> = part.seal().into_iter().map(Bytes::from).collect();
+        let (blob, group, is_last) = (part.blob, PgId(part.segment as u32), part.is_last);
+        drop(part);
+        let mut storing = match before {
+            Some(before) => before.recv().map_err(|_| Error::Closed)?,
+            None => self.begin_storing(blob, group),
+        };
+        let mut stored = Ok(None);
+        if !storing.is_given_up {
+            let part = storing.layout.add(&sealed);
+            drop(sealed);
+            // As it is now: under an older one a copy could collect the blob before a record refers to it.
+            let epoch = is_last.then(|| self.volume.epoch());
+            let failed = storing.write(&part, epoch);
+            let nodes: NodeSet = storing.copies.iter().map(|copy| copy.node.id()).collect();
+            stored = match self.volume.is_write_quorum(group, nodes) {
+                true => Ok(is_last.then_some(blob)),
+                false => Err(failed.unwrap_or_else(|| self.volume.quorum_lost())),
+            };
+            storing.is_given_up = stored.is_err();
+        }
+        if storing.is_given_up {
+            storing.copies.clear();
+        }
+        if let Some(next) = next {
+            // Nobody waits for it where the load was given up.
+            let _ = next.send(storing);
+        }
+        stored
+    }
+
+    fn begin_storing(&self, blob: BlobId, group: PgId) -> Storing {
+        let nodes = self.volume.nodes();
+        let copies = nodes.iter().filter(|node| node.holds(group)).cloned();
+        Storing {
+            blob,
+            layout: BlobLayout::default(),
+            copies: copies.map(|node| Copy { node, writer: None }).collect(),
+            is_given_up: false,
+        }
+    }
+}

@@ -1,0 +1,71 @@
+//! What becomes of the rows of a load whose keys are taken.
+
+use aurora_engine::{EngineError, Table};
+
+use super::{Counts, OnConflict};
+use crate::error::Error;
+use crate::io::external_sort::{Merge, SortedRow, Sorter};
+use crate::load::error_row::Blame;
+
+/// Sorted rows, one of each key.
+pub(super) struct Unique<'s> {
+    rows: Merge<'s>,
+    next: Option<SortedRow>,
+    on_conflict: OnConflict,
+    table: &'s Table,
+    /// Rows that were left out where that is an error.
+    pub(super) blame: Blame,
+}
+
+impl<'s> Unique<'s> {
+    pub(super) fn new(
+        sorter: &'s mut Sorter,
+        on_conflict: OnConflict,
+        table: &'s Table,
+    ) -> Result<Unique<'s>, Error> {
+        let mut rows = sorter.sorted()?;
+        Ok(Unique {
+            next: rows.next()?,
+            rows,
+            on_conflict,
+            table,
+            blame: Blame::default(),
+        })
+    }
+
+    pub(super) fn next(&mut self, counts: &mut Counts) -> Result<Option<SortedRow>, Error> {
+        let Some(mut row) = self.next.take() else {
+            return Ok(None);
+        };
+        loop {
+            self.next = self.rows.next()?;
+            let Some(twin) = self.next.take_if(|next| next.key == row.key) else {
+                return Ok(Some(row));
+            };
+            if self.replaces(&twin, Some(row.number), counts) {
+                row = twin;
+            }
+        }
+    }
+
+    /// A row's key is taken, by an `other` of the load or else in the table: whether the row takes that one's place.
+    pub(super) fn replaces(
+        &mut self,
+        row: &SortedRow,
+        other: Option<u64>,
+        counts: &mut Counts,
+    ) -> bool {
+        let duplicate = || EngineError::LoadDuplicate {
+            table: self.table.name.clone(),
+            key: self.table.show_key(&row.key),
+            row: row.number,
+            other,
+        };
+        match self.on_conflict {
+            OnConflict::Replace => counts.replaced += 1,
+            OnConflict::Skip => counts.skipped += 1,
+            OnConflict::Error => self.blame.note_numbered(row.number, duplicate),
+        }
+        self.on_conflict == OnConflict::Replace
+    }
+}

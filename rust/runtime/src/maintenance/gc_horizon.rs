@@ -1,0 +1,180 @@
+//! The collection floor: below it versions of pages are collected.
+//!
+//! It follows the beginning of the window, and stays below every open read point and below what a backup has yet to upload. Where that
+//! takes more room than history may, the window is cut, and at last the backup does without a stretch of log: commits need the disk.
+
+use std::time::Instant;
+
+use aurora_control::retention;
+use aurora_page::Lsn;
+use aurora_proto::{Manifest, Volume};
+use aurora_redo::History;
+
+use crate::cluster::Shared;
+use crate::error::Error;
+use crate::maintenance::space_budget::{FOR_CHOSEN, Rooms};
+use crate::util::clock::aged_us;
+
+/// What there is no room for, as far as it was told.
+#[derive(Default)]
+pub(crate) struct Short {
+    /// The window will not reach as far back as it should.
+    window: bool,
+    /// Up to where log was given up that the backup did not have, when that was told last.
+    gap_to: Lsn,
+    /// Bytes that were history, and since when they are none.
+    given_up: Option<(u64, Instant)>,
+}
+
+impl Short {
+    /// Notes that log up to `floor` was given up while the backup has what is up to `covered`; true where a gap begins with that. One
+    /// gap lasts until the backup has something behind it.
+    fn begins_gap(&mut self, floor: Lsn, covered: Lsn) -> bool {
+        let begins = self.gap_to <= covered && covered < floor;
+        if begins {
+            self.gap_to = floor;
+        }
+        begins
+    }
+
+    /// What of that is not collected yet, at this pace.
+    fn uncollected(&self, bytes_per_s: u64) -> u64 {
+        self.given_up.map_or(0, |(bytes, since)| {
+            let collected = bytes_per_s as f64 * since.elapsed().as_secs_f64();
+            bytes.saturating_sub(collected as u64)
+        })
+    }
+}
+
+impl Shared {
+    /// Whether there may soon be too little room for history.
+    pub(crate) fn is_tight(&self) -> bool {
+        self.rooms(self.floor()).is_tight(self.window_share())
+    }
+
+    /// Moves the floor to where it belongs now. The manifest first, then the nodes: a floor that is not on record must not be collected
+    /// to.
+    pub(crate) fn move_floor(&self, short: &mut Short) -> Result<(), Error> {
+        // Before the manifest's lock: disks and nodes are asked.
+        let manifest = self.manifest();
+        let mut rooms = self.rooms(manifest.collection_floor);
+        // Every byte is read and written once.
+        let uncollected = short.uncollected(self.options.background_bytes_per_s / 2);
+        rooms.count_free(uncollected);
+        self.tell_short_window(&manifest, &rooms, short)?;
+        let start_us = self.window_start_us(&manifest, &rooms)?;
+        let mut meta = self.meta.lock();
+        // Under the manifest's lock: a view that begins later asks for the floor, and finds the new one.
+        let oldest = self.instances.oldest_read_point();
+        if start_us <= meta.manifest.created_us {
+            return Ok(());
+        }
+        // Histories that a snapshot lies on stay: they know which nodes have all of it.
+        if let Some(next) = meta.manifest.forgetting(start_us) {
+            meta.advance(next)?;
+        }
+        let history = self.volume.history();
+        let points = self
+            .full()
+            .into_iter()
+            .filter_map(|node| node.store.lsn_at(start_us, &history).ok().flatten());
+        let Some(window_start) = points.map(|point| point.lsn).max() else {
+            return Ok(());
+        };
+        let waits = self.options.backup.as_ref().map(|_| self.backups.pinned());
+        let kept = waits.map(|waits| waits.max(rooms.lowest(FOR_CHOSEN)));
+        let roots = retention::Roots {
+            vdl: self.volume.vdl(),
+            open_reads: vec![oldest],
+            window_start,
+            pinned: kept.into_iter().collect(),
+        };
+        let floor = retention::collection_floor(&meta.manifest, &roots);
+        if let Some(next) = meta.manifest.with_floor(floor) {
+            meta.advance(next)?;
+        }
+        drop(meta);
+        short.given_up = Some((uncollected + rooms.given_up(floor), Instant::now()));
+        let is_gap = waits.is_some_and(|waits| floor > waits);
+        // Not one from before, when the cluster was open without its backup.
+        let covered = self.backups.covered().filter(|_| is_gap && kept > waits);
+        if covered.is_some_and(|covered| short.begins_gap(floor, covered)) {
+            self.tell_gap();
+        }
+        Ok(())
+    }
+
+    /// The time at which the window begins: later than it should where there is no room for more.
+    fn window_start_us(&self, manifest: &Manifest, rooms: &Rooms) -> Result<i64, Error> {
+        let window_us = i64::try_from(self.window().as_micros()).unwrap_or(i64::MAX);
+        let start_us = aged_us().saturating_sub(window_us);
+        let lowest = rooms.lowest(self.window_share());
+        if lowest.is_none() {
+            return Ok(start_us);
+        }
+        let first = self.commit_at(lowest, &manifest.history)?;
+        let first_us = first.map(|first| first.time_us);
+        // What a backtrack has left goes as a whole: the floor stays below where it parted as long as it is kept.
+        let holds = |history: &History| history.origin_of(lowest).is_some();
+        let left = manifest
+            .abandoned
+            .iter()
+            .filter(|past| holds(&past.history));
+        let left = left.filter(|_| !holds(&manifest.history));
+        let left_us = left.map(|past| past.until_us.saturating_add(1)).max();
+        Ok(start_us.max(first_us.max(left_us).unwrap_or(start_us)))
+    }
+
+    /// Tells once that the window will not reach as far back as it should, and before that is so.
+    fn tell_short_window(
+        &self,
+        manifest: &Manifest,
+        rooms: &Rooms,
+        short: &mut Short,
+    ) -> Result<(), Error> {
+        let target = self.window();
+        let allowed = match rooms.is_tight(self.window_share()) {
+            true => self.window_in(rooms, self.earliest(manifest)?.1),
+            false => target,
+        };
+        if allowed < target && !short.window {
+            let detail = format!(
+                "with the room on the disks it will reach back {allowed:.0?} of the {target:?} that it should, if commits go on like this"
+            );
+            let events = &self.instances.events;
+            events.note("window shrinks", "backtrack", Some(detail), None);
+        }
+        // It is over once there is plenty of room, and not between two collections.
+        let is_over = !rooms.is_tight(2 * self.window_share());
+        short.window = allowed < target || short.window && !is_over;
+        Ok(())
+    }
+
+    /// Tells that log was given up before the backup had it.
+    fn tell_gap(&self) {
+        let Some(options) = &self.options.backup else {
+            return;
+        };
+        let detail = "log waited for the backup until there was no more room for it: what is committed now can be \
+                      restored once the next base is there, and what was committed meanwhile as far as that has it";
+        let events = &self.instances.events;
+        events.note("backup has a gap", &options.url, Some(detail.into()), None);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// A gap was taken to be over as soon as a base had begun. While the store was away each base failed, and the same gap was told
+    /// again.
+    #[test]
+    fn a_gap_lasts_until_the_backup_has_something_behind_it() {
+        let mut short = Short::default();
+        assert!(!short.begins_gap(Lsn(10), Lsn(10)), "nothing is missing");
+        assert!(short.begins_gap(Lsn(20), Lsn(10)));
+        assert!(!short.begins_gap(Lsn(30), Lsn(10)));
+        assert!(!short.begins_gap(Lsn(35), Lsn(40)), "a base has come");
+        assert!(short.begins_gap(Lsn(50), Lsn(40)));
+    }
+}

@@ -1,0 +1,41 @@
+//! Up to where everything was durable when the cluster was closed. The manifest says so until the next opening, which must find as much.
+//!
+//! ```text
+//!   close   manifest "closed" = <cluster> <VDL>          (nodes on disks of their own have it too)
+//!   open    recovery finds less?  then this is not the directory that was closed: a copy of it, or an older state, whose log is too short
+//! ```
+
+use aurora_page::Lsn;
+use aurora_proto::Manifest;
+
+use crate::error::Error;
+
+const CLOSED_KEY: &str = "closed";
+
+/// Notes the VDL in the manifest of a close.
+pub(crate) fn note(manifest: &mut Manifest, vdl: Lsn) {
+    let closed = format!("{} {}", manifest.cluster, vdl.0);
+    manifest.config.insert(CLOSED_KEY.into(), closed);
+}
+
+/// The cluster is open.
+pub(crate) fn forget(manifest: &mut Manifest) {
+    manifest.config.remove(CLOSED_KEY);
+}
+
+/// Refuses to open with less than there was at the close: what is missing would be gone for good.
+pub(crate) fn check(manifest: &Manifest, vdl: Lsn) -> Result<(), Error> {
+    let noted = manifest.config.get(CLOSED_KEY);
+    // A clone has the settings of its parent, and a name of its own.
+    let own = noted.and_then(|noted| noted.strip_prefix(&format!("{} ", manifest.cluster)));
+    let closed = own.and_then(|closed| closed.parse().ok()).map(Lsn);
+    match closed {
+        Some(closed) if vdl < closed => Err(Error::Corrupt {
+            detail: format!(
+                "the cluster was closed at LSN {closed}, and here is everything up to {vdl} only: this is a copy or an older state of its \
+                 directory; open the one that was used last"
+            ),
+        }),
+        _ => Ok(()),
+    }
+}

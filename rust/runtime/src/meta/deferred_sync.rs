@@ -1,0 +1,179 @@
+//! The disk below a cluster that is being made.
+//!
+//! Until the first manifest is written there is no cluster, and a mark has whatever a crash leaves cleared away. So none of the syncs
+//! on the way there protects anything: they are noted, and done all at once before that manifest. A file system commits them
+//! together; one after the other, each would wait for a commit of its own.
+
+use std::collections::BTreeSet;
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use aurora_store::{Disk, DiskFile, OpenMode, forward};
+use parking_lot::Mutex;
+
+use crate::meta::layout;
+
+/// Syncs that wait for the disk at the same time.
+const THREADS: usize = 16;
+
+/// A disk that keeps its syncs back until [`MakingDisk::finish`], and from then on none.
+#[derive(Debug)]
+pub(crate) struct MakingDisk {
+    inner: Arc<dyn Disk>,
+    due: Arc<Due>,
+}
+
+/// What is to be synced.
+#[derive(Debug, Default)]
+struct Due {
+    finished: AtomicBool,
+    files: Mutex<Vec<Arc<dyn DiskFile>>>,
+    dirs: Mutex<BTreeSet<PathBuf>>,
+}
+
+impl Due {
+    fn is_finished(&self) -> bool {
+        self.finished.load(Ordering::Acquire)
+    }
+}
+
+enum Unsynced {
+    File(Arc<dyn DiskFile>),
+    Dir(PathBuf),
+}
+
+impl MakingDisk {
+    pub(crate) fn over(inner: Arc<dyn Disk>) -> MakingDisk {
+        let due = Arc::default();
+        MakingDisk { inner, due }
+    }
+
+    /// Makes everything durable that was written, made and named.
+    pub(crate) fn finish(&self) -> io::Result<()> {
+        self.due.finished.store(true, Ordering::Release);
+        let files = std::mem::take(&mut *self.due.files.lock());
+        let dirs = std::mem::take(&mut *self.due.dirs.lock());
+        let files = files.into_iter().map(Unsynced::File);
+        let all: Vec<Unsynced> = files.chain(dirs.into_iter().map(Unsynced::Dir)).collect();
+        let threads = THREADS.min(all.len());
+        let next = Mutex::new(all.into_iter());
+        let work = || -> io::Result<()> {
+            loop {
+                let sync = next.lock().next();
+                match sync {
+                    Some(Unsynced::File(file)) => file.sync_data()?,
+                    Some(Unsynced::Dir(dir)) => layout::sync_readable(&*self.inner, &dir)?,
+                    None => return Ok(()),
+                }
+            }
+        };
+        std::thread::scope(|scope| {
+            let threads: Vec<_> = (0..threads).map(|_| scope.spawn(work)).collect();
+            let panicked = |_| Err(io::Error::other("a thread that syncs panicked"));
+            let ended = threads
+                .into_iter()
+                .map(|t| t.join().unwrap_or_else(panicked));
+            ended.fold(Ok(()), io::Result::and)
+        })
+    }
+}
+
+impl Disk for MakingDisk {
+    forward!(inner: create_dir_all, rename, link, remove_file, remove_dir_all);
+    forward!(inner: list, exists, free_bytes, device_of);
+
+    fn open(&self, path: &Path, mode: OpenMode) -> io::Result<Arc<dyn DiskFile>> {
+        let inner = self.inner.open(path, mode)?;
+        if self.due.is_finished() || mode == OpenMode::Read {
+            return Ok(inner);
+        }
+        let due = self.due.clone();
+        Ok(Arc::new(MakingFile { inner, due }))
+    }
+
+    fn sync_dir(&self, dir: &Path) -> io::Result<()> {
+        let mut dirs = self.due.dirs.lock();
+        // Under the lock: what is noted here is done by the end, which takes it after it has said that it has come.
+        if self.due.is_finished() {
+            drop(dirs);
+            return self.inner.sync_dir(dir);
+        }
+        dirs.insert(dir.to_path_buf());
+        Ok(())
+    }
+}
+
+/// A file that was made, or opened for writing, meanwhile.
+#[derive(Debug)]
+struct MakingFile {
+    inner: Arc<dyn DiskFile>,
+    due: Arc<Due>,
+}
+
+impl DiskFile for MakingFile {
+    forward!(inner: read_exact_at, write_all_at, len, set_len, is_linked, allocate, evict);
+
+    fn sync_data(&self) -> io::Result<()> {
+        if self.due.is_finished() {
+            return self.inner.sync_data();
+        }
+        let mut files = self.due.files.lock();
+        // Again, under the lock: the end takes what was noted after it has said that it has come.
+        if self.due.is_finished() {
+            drop(files);
+            return self.inner.sync_data();
+        }
+        files.push(self.inner.clone());
+        Ok(())
+    }
+
+    fn write_back(&self) -> io::Result<()> {
+        match self.due.is_finished() {
+            true => self.inner.write_back(),
+            false => Ok(()),
+        }
+    }
+
+    fn write_durable_at(&self, buf: &[u8], offset: u64) -> io::Result<()> {
+        if self.due.is_finished() {
+            return self.inner.write_durable_at(buf, offset);
+        }
+        self.write_all_at(buf, offset)?;
+        self.sync_data()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use aurora_store::MemDisk;
+
+    use super::*;
+
+    /// Content and names are kept back until the end, and from then on nothing is.
+    #[test]
+    fn before_the_end_a_crash_may_take_everything_and_after_it_nothing() {
+        let (dir, path) = (Path::new("/c"), Path::new("/c/file"));
+        let disk = MemDisk::faulty();
+        let making = MakingDisk::over(Arc::new(disk.clone()));
+        making.create_dir_all(dir).expect("made");
+        let file = making.open(path, OpenMode::Create).expect("made");
+        let kept = |bytes: &[u8]| {
+            let is_there = |seed: &u64| {
+                let mut found = vec![0; bytes.len()];
+                let file = disk.crash(*seed).open(path, OpenMode::Read);
+                let read = file.and_then(|file| file.read_exact_at(&mut found, 0));
+                read.is_ok() && found == bytes
+            };
+            (0..64).filter(is_there).count()
+        };
+        file.write_durable_at(b"first", 0).expect("written");
+        making.sync_dir(dir).expect("noted");
+        assert!(kept(b"first") < 64);
+        making.finish().expect("synced");
+        assert_eq!(kept(b"first"), 64);
+        file.write_durable_at(b"later", 5).expect("written");
+        assert_eq!(kept(b"firstlater"), 64);
+    }
+}

@@ -1,0 +1,549 @@
+//! The manifest of an embedded cluster: numbered files in seven places, the cluster's directory and the six nodes'.
+//!
+//! ```text
+//!   <place>/manifest-00000000000000000042     one version, created by link(2), never changed
+//!   <place>/manifest.tmp                      a version being written
+//! ```
+//! A version counts when four of the seven places hold it, so an AZ and one directory more may go. Only the holder of the
+//! directory's lock writes, so a version that reached fewer than four places can only be the last holder's unfinished change:
+//! the next holder completes it. It must not be dropped, because its writer may have seen it succeed. A writer that sees it fail takes
+//! it back from the places that have it. Where one of them does not answer, the change may come true later: whoever cannot bear
+//! that asks [`Meta::is_in_doubt`], and ends.
+
+use std::collections::BTreeSet;
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::thread::ScopedJoinHandle;
+
+use aurora_proto::{Manifest, ManifestError, MetaError, MetaStore};
+use aurora_store::Disk;
+use parking_lot::Mutex;
+
+use crate::io::atomic_file;
+
+/// First part of the name of every version.
+const PREFIX: &str = "manifest-";
+/// A version that is being written.
+const TEMP: &str = "manifest.tmp";
+/// Old versions kept in each place, for whoever must find out what happened.
+const KEPT: usize = 2;
+/// How often it is tried to take back a change: disks that fail now and then may do it the third time.
+const TAKE_BACK_TRIES: usize = 3;
+
+/// The manifest as this owner last wrote it, and where the next one goes.
+pub(crate) struct Meta {
+    pub(crate) store: DirMetaStore,
+    pub(crate) manifest: Manifest,
+}
+
+impl Meta {
+    /// Puts the next manifest in the place of the present one [4].
+    ///
+    /// # Errors
+    /// Why too few places took it.
+    pub(crate) fn advance(&mut self, next: Manifest) -> Result<(), MetaError> {
+        self.store.cas(self.manifest.version, &next)?;
+        self.manifest = next;
+        Ok(())
+    }
+
+    /// The same where other places are to have the manifest from then on. Its versions are found from the old ones too: the new places have
+    /// this one before those are asked to take it.
+    ///
+    /// # Errors
+    /// As of [`Meta::advance`].
+    pub(crate) fn advance_to(
+        &mut self,
+        next: Manifest,
+        places: Vec<PathBuf>,
+    ) -> Result<(), MetaError> {
+        let store = &mut self.store;
+        let come = places.iter().filter(|place| !store.places.contains(place));
+        let come: Vec<PathBuf> = come.cloned().collect();
+        let bytes = next.encode();
+        let written = come.iter().try_for_each(|place| {
+            let written = store.write_one(place, next.version, &bytes);
+            written.map_err(|refusal| MetaError::Store(Box::new(refusal.error)))
+        });
+        let swapped = written.and_then(|()| store.cas(self.manifest.version, &next));
+        if let Err(error) = swapped {
+            for place in &come {
+                store.take_back(place, next.version);
+            }
+            return Err(error);
+        }
+        store.places = places;
+        self.manifest = next;
+        Ok(())
+    }
+
+    /// Whether the next owner may find a change that failed.
+    pub(crate) fn is_in_doubt(&self) -> bool {
+        !self.store.known.lock().in_doubt.is_empty()
+    }
+}
+
+/// Manifests in directories.
+pub(crate) struct DirMetaStore {
+    disk: Arc<dyn Disk>,
+    places: Vec<PathBuf>,
+    /// The lock on the directory makes this the only writer.
+    known: Mutex<Known>,
+}
+
+/// What the writer knows of the places.
+#[derive(Default)]
+struct Known {
+    /// The version that was seen or written last.
+    latest: u64,
+    /// Places that may have the next one though it failed.
+    in_doubt: BTreeSet<usize>,
+}
+
+/// Why a place did not take a version.
+#[derive(Debug)]
+struct Refusal {
+    error: io::Error,
+    /// It may have it all the same.
+    in_doubt: bool,
+}
+
+/// Where a version was written to.
+struct Spread {
+    held: BTreeSet<usize>,
+    in_doubt: BTreeSet<usize>,
+    failed: Option<io::Error>,
+}
+
+impl DirMetaStore {
+    /// A store in the cluster's directory and its nodes' directories.
+    pub(crate) fn new(disk: Arc<dyn Disk>, places: Vec<PathBuf>) -> DirMetaStore {
+        DirMetaStore {
+            disk,
+            places,
+            known: Mutex::default(),
+        }
+    }
+
+    /// Any readable manifest below a cluster's directory, to learn where the nodes' directories are: from the directory itself,
+    /// else from two levels below it, where nodes lie by default. An error is the reason why none of those found could be read.
+    pub(crate) fn discover(
+        disk: &Arc<dyn Disk>,
+        dir: &Path,
+    ) -> Result<Option<Manifest>, ManifestError> {
+        let mut unreadable = None;
+        let mut places = vec![dir.to_path_buf()];
+        for az in disk.list(dir).unwrap_or_default() {
+            let az = dir.join(az);
+            places.extend(
+                disk.list(&az)
+                    .unwrap_or_default()
+                    .into_iter()
+                    .map(|node| az.join(node)),
+            );
+        }
+        let mut best: Option<Manifest> = None;
+        for place in places {
+            for held in versions_in(disk, &place) {
+                match held {
+                    Ok(manifest) if best.as_ref().is_none_or(|b| b.version < manifest.version) => {
+                        best = Some(manifest)
+                    }
+                    Ok(_) => {}
+                    Err(error) => unreadable = Some(error),
+                }
+            }
+        }
+        match (best, unreadable) {
+            (_, Some(error @ ManifestError::NewerFormat { .. })) => Err(error),
+            (None, Some(error)) => Err(error),
+            (best, _) => Ok(best),
+        }
+    }
+
+    /// The newest version for somebody who writes nothing: not completed where it is unfinished.
+    pub(crate) fn peek_latest(&self) -> Result<Option<Manifest>, MetaError> {
+        Ok(self.newest()?.map(|(manifest, _)| manifest))
+    }
+
+    /// The newest version and how many places hold it. A change that failed may have left another content with the same number
+    /// behind: the one of the later epoch counted, or the one that more places hold.
+    fn newest(&self) -> Result<Option<(Manifest, usize)>, MetaError> {
+        let readable = self
+            .places
+            .iter()
+            .filter(|place| self.disk.list(place).is_ok())
+            .count();
+        if readable < self.needed() {
+            return Err(MetaError::TooFew {
+                got: readable,
+                needed: self.needed(),
+                of: self.places.len(),
+            });
+        }
+        let mut newest: Vec<(Manifest, usize)> = Vec::new();
+        let mut unreadable = None;
+        for held in self
+            .places
+            .iter()
+            .flat_map(|place| versions_in(&self.disk, place))
+        {
+            let manifest = match held {
+                Ok(manifest) => manifest,
+                Err(error @ ManifestError::NewerFormat { .. }) => return Err(error.into()),
+                Err(error) => {
+                    unreadable = Some(error);
+                    continue;
+                }
+            };
+            let version = newest.first().map_or(0, |(known, _)| known.version);
+            if manifest.version > version {
+                newest.clear();
+            }
+            match newest.iter_mut().find(|(known, _)| *known == manifest) {
+                Some((_, copies)) => *copies += 1,
+                None if manifest.version >= version => newest.push((manifest, 1)),
+                None => {}
+            }
+        }
+        match (
+            newest
+                .into_iter()
+                .max_by_key(|(manifest, copies)| (manifest.epoch, *copies)),
+            unreadable,
+        ) {
+            (None, Some(error)) => Err(error.into()),
+            (newest, _) => Ok(newest),
+        }
+    }
+
+    /// How many places must hold a version: four of seven.
+    fn needed(&self) -> usize {
+        self.places.len() / 2 + 1
+    }
+
+    /// Writes a version into every place that can be written. The cluster's directory first, then the nodes' all at once: that takes
+    /// hardly longer than one of them, as a file system syncs them together.
+    fn write_everywhere(&self, manifest: &Manifest) -> Spread {
+        let bytes = manifest.encode();
+        let write = |place: &PathBuf| self.write_one(place, manifest.version, &bytes);
+        let (home, nodes) = self.places.split_at(1);
+        let mut results: Vec<_> = home.iter().map(write).collect();
+        std::thread::scope(|scope| {
+            let threads: Vec<_> = nodes
+                .iter()
+                .map(|place| scope.spawn(move || write(place)))
+                .collect();
+            let panicked = |_| Refusal {
+                error: io::Error::other("the writing thread panicked"),
+                in_doubt: true,
+            };
+            let ended = |thread: ScopedJoinHandle<'_, _>| {
+                thread.join().unwrap_or_else(|panic| Err(panicked(panic)))
+            };
+            results.extend(threads.into_iter().map(ended));
+        });
+        let mut spread = Spread {
+            held: BTreeSet::new(),
+            in_doubt: BTreeSet::new(),
+            failed: None,
+        };
+        for (place, result) in results.into_iter().enumerate() {
+            match result {
+                Ok(()) => drop(spread.held.insert(place)),
+                Err(refusal) => {
+                    if refusal.in_doubt {
+                        spread.in_doubt.insert(place);
+                    }
+                    spread.failed.get_or_insert(refusal.error);
+                }
+            }
+        }
+        spread
+    }
+
+    fn write_one(&self, place: &Path, version: u64, bytes: &[u8]) -> Result<(), Refusal> {
+        let (temp, target) = (place.join(TEMP), place.join(name_of(version)));
+        let prepared = || {
+            if self.disk.exists(&target) {
+                // A damaged file of the same version stands in the way; this holder's content is the version's only one.
+                self.disk.remove_file(&target)?;
+            }
+            atomic_file::write(&*self.disk, &temp, bytes)?.sync_data()
+        };
+        prepared().map_err(|error| Refusal {
+            error,
+            in_doubt: false,
+        })?;
+        let named = || {
+            self.disk.link(&temp, &target)?;
+            self.disk.remove_file(&temp)?;
+            self.disk.sync_dir(place)
+        };
+        named().map_err(|error| Refusal {
+            error,
+            in_doubt: true,
+        })?;
+        self.drop_old(place);
+        Ok(())
+    }
+
+    /// Takes a version that failed away from a place; whether it is certain that it is not there.
+    fn take_back(&self, place: &Path, version: u64) -> bool {
+        let target = place.join(name_of(version));
+        let taken = || {
+            match self.disk.remove_file(&target) {
+                Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
+                _ => {}
+            }
+            self.disk.sync_dir(place)
+        };
+        (0..TAKE_BACK_TRIES).any(|_| taken().is_ok())
+    }
+
+    /// Removes all but the newest versions; what cannot be removed now goes at the next change.
+    fn drop_old(&self, place: &Path) {
+        let versions = numbers_in(&self.disk, place);
+        for &version in versions.iter().rev().skip(KEPT) {
+            let _ = self.disk.remove_file(&place.join(name_of(version)));
+        }
+    }
+}
+
+impl MetaStore for DirMetaStore {
+    fn read_latest(&self) -> Result<Option<Manifest>, MetaError> {
+        let Some((manifest, copies)) = self.newest()? else {
+            return Ok(None);
+        };
+        if copies < self.needed() {
+            let written = self.write_everywhere(&manifest).held.len();
+            if written < self.needed() {
+                return Err(MetaError::TooFew {
+                    got: written,
+                    needed: self.needed(),
+                    of: self.places.len(),
+                });
+            }
+        }
+        self.known.lock().latest = manifest.version;
+        Ok(Some(manifest))
+    }
+
+    fn cas(&self, expected: u64, next: &Manifest) -> Result<(), MetaError> {
+        let mut known = self.known.lock();
+        if known.latest != expected {
+            return Err(MetaError::Conflict {
+                expected,
+                found: known.latest,
+            });
+        }
+        let spread = self.write_everywhere(next);
+        if spread.held.len() >= self.needed() {
+            *known = Known {
+                latest: next.version,
+                in_doubt: BTreeSet::new(),
+            };
+            return Ok(());
+        }
+        let got = spread.held.len();
+        known.in_doubt.extend(spread.held);
+        known.in_doubt.extend(spread.in_doubt);
+        known
+            .in_doubt
+            .retain(|place| !self.take_back(&self.places[*place], next.version));
+        Err(match spread.failed {
+            Some(error) => MetaError::Store(Box::new(error)),
+            None => MetaError::TooFew {
+                got,
+                needed: self.needed(),
+                of: self.places.len(),
+            },
+        })
+    }
+}
+
+fn name_of(version: u64) -> String {
+    format!("{PREFIX}{version:020}")
+}
+
+/// Whether a file of this name is a version.
+pub(crate) fn is_manifest(name: &str) -> bool {
+    name.starts_with(PREFIX)
+}
+
+fn numbers_in(disk: &Arc<dyn Disk>, place: &Path) -> Vec<u64> {
+    let names = disk.list(place).unwrap_or_default();
+    let mut numbers: Vec<u64> = names
+        .iter()
+        .filter_map(|name| name.strip_prefix(PREFIX)?.parse().ok())
+        .collect();
+    numbers.sort_unstable();
+    numbers
+}
+
+/// The newest versions of a place, readable or not.
+fn versions_in(disk: &Arc<dyn Disk>, place: &Path) -> Vec<Result<Manifest, ManifestError>> {
+    let read = |version: u64| {
+        let bytes = atomic_file::read(&**disk, &place.join(name_of(version)), u64::MAX).ok()?;
+        Some(Manifest::decode(&bytes))
+    };
+    numbers_in(disk, place)
+        .into_iter()
+        .rev()
+        .take(KEPT + 1)
+        .filter_map(read)
+        .collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use aurora_page::VolumeId;
+    use aurora_proto::{ClusterId, NewCluster, NodeId, NodeInfo};
+    use aurora_store::{MemDisk, OpenMode};
+
+    fn places() -> Vec<PathBuf> {
+        std::iter::once(PathBuf::from("/c"))
+            .chain((1..=6).map(|n| PathBuf::from(format!("/c/az/node{n}"))))
+            .collect()
+    }
+
+    fn store(disk: &Arc<dyn Disk>) -> DirMetaStore {
+        for place in places() {
+            disk.create_dir_all(&place).unwrap();
+        }
+        DirMetaStore::new(disk.clone(), places())
+    }
+
+    fn first() -> Manifest {
+        let node = |n: u16| NodeInfo {
+            id: NodeId(n),
+            az: "az".into(),
+            path: format!("az/node{}", n + 1),
+            device: 0,
+            incarnation: 1,
+        };
+        Manifest::create(NewCluster {
+            cluster: ClusterId(7),
+            origin: VolumeId(1),
+            region: "eu-central-1".into(),
+            page_bytes: 32 << 10,
+            segment_pages: 1024,
+            window: 100,
+            nodes: (0..6).map(node).collect(),
+            config: Default::default(),
+            created_us: 1,
+        })
+    }
+
+    #[test]
+    fn a_version_survives_three_places_and_is_refused_with_four_gone() {
+        let disk: Arc<dyn Disk> = Arc::new(MemDisk::new());
+        let meta = store(&disk);
+        assert!(meta.read_latest().unwrap().is_none());
+        meta.cas(0, &first()).unwrap();
+        let second = first().recovering();
+        meta.cas(1, &second).unwrap();
+        for gone in ["/c/az/node1", "/c/az/node2", "/c/az/node3"] {
+            disk.remove_dir_all(Path::new(gone)).unwrap();
+        }
+        let again = DirMetaStore::new(disk.clone(), places());
+        assert_eq!(again.read_latest().unwrap(), Some(second));
+        disk.remove_dir_all(Path::new("/c/az/node4")).unwrap();
+        let error = DirMetaStore::new(disk, places()).read_latest().unwrap_err();
+        assert!(
+            matches!(
+                error,
+                MetaError::TooFew {
+                    got: 3,
+                    needed: 4,
+                    of: 7
+                }
+            ),
+            "{error}"
+        );
+    }
+
+    #[test]
+    fn a_version_that_reached_one_place_is_completed_by_the_next_holder() {
+        let disk: Arc<dyn Disk> = Arc::new(MemDisk::new());
+        let meta = store(&disk);
+        meta.cas(0, &first()).unwrap();
+        let second = first().recovering();
+        meta.write_one(&places()[3], second.version, &second.encode())
+            .unwrap();
+        let next = DirMetaStore::new(disk.clone(), places());
+        assert_eq!(next.read_latest().unwrap(), Some(second.clone()));
+        let copies = places()
+            .iter()
+            .filter(|p| disk.exists(&p.join(name_of(second.version))))
+            .count();
+        assert_eq!(copies, 7);
+        assert!(matches!(
+            next.cas(1, &second),
+            Err(MetaError::Conflict {
+                expected: 1,
+                found: 2
+            })
+        ));
+    }
+
+    #[test]
+    fn of_two_contents_with_one_number_the_one_in_more_places_counts() {
+        let disk: Arc<dyn Disk> = Arc::new(MemDisk::new());
+        let meta = store(&disk);
+        meta.cas(0, &first()).unwrap();
+        let (failed, second) = (first().with_config("a", "1"), first().recovering());
+        for (n, place) in places().iter().enumerate() {
+            let content = if n < 3 { &failed } else { &second };
+            meta.write_one(place, content.version, &content.encode())
+                .unwrap();
+        }
+        assert_eq!(
+            DirMetaStore::new(disk, places()).read_latest().unwrap(),
+            Some(second)
+        );
+    }
+
+    /// A change had failed in most places. The next one reached those and missed the others, and of those some were lost.
+    #[test]
+    fn of_two_contents_with_one_number_that_of_the_later_epoch_counts() {
+        let disk: Arc<dyn Disk> = Arc::new(MemDisk::new());
+        let meta = store(&disk);
+        meta.cas(0, &first()).unwrap();
+        let (failed, second) = (first().with_config("a", "1"), first().recovering());
+        assert!(failed.epoch < second.epoch && failed.version == second.version);
+        for (n, place) in places().iter().enumerate().skip(3) {
+            let content = if n < 6 { &failed } else { &second };
+            meta.write_one(place, content.version, &content.encode())
+                .unwrap();
+        }
+        assert_eq!(
+            DirMetaStore::new(disk, places()).read_latest().unwrap(),
+            Some(second)
+        );
+    }
+
+    #[test]
+    fn damaged_copies_do_not_count_and_do_not_hide_the_others() {
+        let disk: Arc<dyn Disk> = Arc::new(MemDisk::new());
+        store(&disk).cas(0, &first()).unwrap();
+        for place in &places()[..3] {
+            let file = disk
+                .open(&place.join(name_of(1)), OpenMode::ReadWrite)
+                .unwrap();
+            file.write_all_at(b"x", 30).unwrap();
+        }
+        assert_eq!(
+            DirMetaStore::new(disk.clone(), places())
+                .read_latest()
+                .unwrap(),
+            Some(first())
+        );
+        assert_eq!(
+            DirMetaStore::discover(&disk, Path::new("/c")).unwrap(),
+            Some(first())
+        );
+    }
+}

@@ -1,0 +1,9 @@
+//! The cluster's metadata on disk: directory layout and the replicated manifest.
+
+pub(crate) mod clean_shutdown;
+pub(crate) mod create_cleanup;
+pub(crate) mod deferred_sync;
+pub(crate) mod layout;
+pub(crate) mod manifest_store;
+pub(crate) mod path_overlap;
+pub(crate) mod placement;

@@ -1,0 +1,56 @@
+//! Which nodes are the members of a group: all six, or those that `control::placement` gives it to.
+
+use aurora_control::placement::place_next;
+use aurora_control::{Placement, PlacementError};
+use aurora_proto::{Manifest, Membership, NodeId, NodeSet};
+use aurora_redo::PgId;
+
+use crate::error::Error;
+
+/// Nodes that are all members of every group.
+pub(crate) const ALL_HOLD: usize = 6;
+
+/// The first manifest of a volume of so many groups, with their members.
+pub(crate) fn placed(mut manifest: Manifest, groups: usize) -> Result<Manifest, Error> {
+    if manifest.nodes.len() <= ALL_HOLD {
+        let members = manifest.pgs[0].clone();
+        manifest.pgs.resize(groups, members);
+        return Ok(manifest);
+    }
+    manifest.pgs.clear();
+    let mut placement = Placement::of_volume(&manifest, NodeSet::EMPTY).map_err(unplaced)?;
+    let pgs = (0..groups as u32).map(|pg| placement.place(PgId(pg)));
+    manifest.pgs = pgs.collect::<Result<_, _>>().map_err(unplaced)?;
+    Ok(manifest.spread())
+}
+
+/// The members of the next group. Where that is possible they are nodes that are there; a zone that is out is so for the new group, too.
+pub(crate) fn of_next(manifest: &Manifest, gone: NodeSet) -> Result<Membership, Error> {
+    if !manifest.is_spread() {
+        return Ok(manifest.next_members());
+    }
+    let members = place_next(manifest, gone).map_err(unplaced)?;
+    let out = manifest.out().intersection(members.nodes());
+    if out.is_empty() {
+        return Ok(members);
+    }
+    let narrow = members.without_zone(out);
+    narrow.map_err(|error| Error::Corrupt {
+        detail: error.to_string(),
+    })
+}
+
+/// The groups of which a node is a member.
+pub(crate) fn groups_of(manifest: &Manifest, node: NodeId) -> impl Iterator<Item = PgId> + '_ {
+    let groups = (0..).map(PgId).zip(&manifest.pgs);
+    let held = groups.filter(move |(_, members)| members.holds(node));
+    held.map(|(pg, _)| pg)
+}
+
+fn unplaced(error: PlacementError) -> Error {
+    Error::InvalidOption {
+        option: "nodes",
+        expected: "two nodes or more in each of 3 zones".into(),
+        got: error.to_string(),
+    }
+}

@@ -1,0 +1,193 @@
+//! Leaves for who reads them in the order of the key: from the scan cache, the buffer pool, or storage.
+//!
+//! An extent of which a part wants most leaves is read as a whole and kept for the next scan, as parallel query does; of any
+//! other only what is wanted is read.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use aurora_engine::{LeafPlace, Table};
+use aurora_page::{Lsn, Page, PageId};
+use aurora_proto::Volume;
+use aurora_redo::{History, PgId};
+use aurora_scan::{PageReader, prefetch_value};
+use aurora_store::ScanPage;
+use parking_lot::Mutex;
+use rustc_hash::FxHashMap;
+
+use crate::cluster::Shared;
+use crate::error::Error;
+use crate::query::cache::{CachedExtent, ScanPoint};
+use crate::query::ordered::Held;
+use crate::query::routing::{ScanReads, Turn};
+use crate::query::scan::used_of;
+
+/// See the module.
+pub(crate) struct LeafPages {
+    shared: Arc<Shared>,
+    table: Arc<Table>,
+    pub(crate) reads: ScanReads,
+    /// The scan's number in the cache.
+    number: u64,
+    /// Extent maps that were looked at.
+    maps: Mutex<FxHashMap<PageId, Arc<Page>>>,
+}
+
+/// The extent of the last leaf, which most likely has the next.
+pub(crate) struct LastExtent {
+    number: u64,
+    extent: Arc<CachedExtent>,
+}
+
+impl LastExtent {
+    /// Asks for the memory of the pages behind one: after a bulk load they are the next leaves.
+    pub(crate) fn look_ahead(&self, id: PageId, reader: &PageReader) {
+        let pages = &self.extent.pages;
+        if let [next, later, ..] = &pages[pages.partition_point(|page| page.id <= id)..] {
+            prefetch_value(&*later.page);
+            if let ScanPage::Sealed { leaf, .. } = &*next.page {
+                reader.prefetch(leaf);
+            }
+        }
+    }
+}
+
+impl LeafPages {
+    pub(crate) fn new(
+        shared: Arc<Shared>,
+        table: Arc<Table>,
+        history: Arc<History>,
+        at: Lsn,
+    ) -> LeafPages {
+        let number = shared.begin_scan();
+        LeafPages {
+            reads: ScanReads::new(&shared, history, at),
+            shared,
+            table,
+            number,
+            maps: Mutex::default(),
+        }
+    }
+
+    /// A leaf, where `next` come after it.
+    pub(crate) fn get(
+        &self,
+        place: LeafPlace,
+        next: &VecDeque<LeafPlace>,
+        last: &mut Option<LastExtent>,
+    ) -> Result<Held, Error> {
+        let id = place.page;
+        let geometry = self.shared.volume.geometry();
+        let Some(number) = geometry.extent_of(id).filter(|_| !place.is_cut) else {
+            // Its rows are searched by key, which the plain form can.
+            return self.resident_or_read(id).map(Held::Pooled);
+        };
+        if last.as_ref().is_none_or(|last| last.number != number) {
+            let extent = self.shared.scans.get(number, self.number);
+            *last = extent.map(|extent| LastExtent { number, extent });
+        }
+        let kept = last.as_ref().map(|last| &last.extent);
+        if let Some(page) = kept.and_then(|kept| kept.page(id, &self.point())) {
+            return held(page);
+        }
+        if let Some(page) = self.shared.instances.writer().resident(id, self.reads.at) {
+            return Ok(Held::Pooled(page));
+        }
+        let wanted = next
+            .iter()
+            .take_while(|place| geometry.extent_of(place.page) == Some(number));
+        if wanted.count() as u64 >= geometry.page_range(number).count() as u64 / 2
+            && let Some(extent) = self.extent(number, kept)?
+        {
+            let found = extent.page(id, &self.point());
+            *last = Some(LastExtent { number, extent });
+            if let Some(page) = found {
+                return held(page);
+            }
+        }
+        held(self.read(number, &[id])?.remove(0))
+    }
+
+    /// A page in plain form.
+    fn resident_or_read(&self, id: PageId) -> Result<Arc<Page>, Error> {
+        if let Some(page) = self.shared.instances.writer().resident(id, self.reads.at) {
+            return Ok(page);
+        }
+        let page = self
+            .shared
+            .fetcher
+            .page(&self.shared.volume, id, self.reads.at)?;
+        Ok(Arc::new(page))
+    }
+
+    fn point(&self) -> ScanPoint<'_> {
+        ScanPoint {
+            volume: &self.shared.volume,
+            history: &self.reads.history,
+            at: self.reads.at,
+            scan: self.number,
+        }
+    }
+
+    /// All pages of an extent that are in use, with those that are known; `None` if it is not the table's.
+    fn extent(
+        &self,
+        number: u64,
+        kept: Option<&Arc<CachedExtent>>,
+    ) -> Result<Option<Arc<CachedExtent>>, Error> {
+        let shared = &self.shared;
+        let Some(used) = self.used(number)? else {
+            return Ok(None);
+        };
+        let first = PageId(shared.volume.geometry().page_range(number).start);
+        let read = |missing: &[PageId]| self.read(number, missing);
+        let (scans, wanted) = (&shared.scans, (number, first, used));
+        scans.renew(wanted, kept, &self.point(), read).map(Some)
+    }
+
+    /// Which pages of an extent are in use; `None` if it is not the table's.
+    fn used(&self, extent: u64) -> Result<Option<u64>, Error> {
+        let (map, index) = self.shared.volume.geometry().map_place(extent);
+        let known = self.maps.lock().get(&map).cloned();
+        let page = match known {
+            Some(page) => page,
+            None => {
+                let page = self
+                    .shared
+                    .serve(|engine| engine.page_at(map, self.reads.at))?;
+                self.maps.lock().insert(map, page.clone());
+                page
+            }
+        };
+        used_of(&page, index, &self.table)
+    }
+
+    /// Pages of an extent, one for each that is asked for. Extents go round the nodes, and a slow one is left.
+    fn read(&self, extent: u64, pages: &[PageId]) -> Result<Vec<Arc<ScanPage>>, Error> {
+        let geometry = self.shared.volume.geometry();
+        let segment = geometry.segment_of(PageId(geometry.page_range(extent).start));
+        let turn = Turn {
+            holders: &self.reads.holders(PgId(segment as u32)),
+            number: extent as usize,
+        };
+        let goes_on = || match self.shared.is_closed() {
+            true => Err(Error::Closed),
+            false => Ok(()),
+        };
+        let read = self.reads.pages(pages, turn, &goes_on)?;
+        Ok(read.into_iter().map(|found| found.page).collect())
+    }
+}
+
+/// A page whose rows lie in the order of the key: those of a leaf with patches do not.
+fn held(page: Arc<ScanPage>) -> Result<Held, Error> {
+    match &*page {
+        ScanPage::Patched(leaf) => {
+            let plain = leaf.unseal().map_err(|error| Error::Corrupt {
+                detail: error.to_string(),
+            })?;
+            Ok(Held::Unsealed(Arc::new(plain)))
+        }
+        ScanPage::Sealed { .. } | ScanPage::Plain(_) => Ok(Held::Scanned(page)),
+    }
+}

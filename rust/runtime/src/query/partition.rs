@@ -1,0 +1,66 @@
+//! Where a table can be cut into parts of about as many pages each, for readers that work beside each other.
+
+use std::sync::Arc;
+
+use aurora_engine::Table;
+use aurora_page::{KeyBuf, LeafRef, Lsn, PageId, PageKind};
+
+use crate::cluster::Cluster;
+use crate::error::Error;
+use crate::query::scan::used_pages;
+
+/// Pages that are looked at for each part.
+const PAGES_PER_PART: usize = 8;
+
+impl Cluster {
+    /// At most `parts - 1` ascending keys that cut a table into about equal parts, as it was at `at`, which an open transaction or
+    /// view keeps readable. They are those of some of its leaves, so a small table has fewer.
+    ///
+    /// # Errors
+    /// As [`Cluster::run`].
+    pub fn split_keys(
+        &self,
+        table: &Arc<Table>,
+        at: Lsn,
+        parts: usize,
+        interrupt: &dyn Fn() -> bool,
+    ) -> Result<Vec<KeyBuf>, Error> {
+        self.check_open()?;
+        let shared = self.shared();
+        shared.volume.wait(at, interrupt)?;
+        let runs = self.run(interrupt, |engine| engine.extents_of(table, at))?;
+        let extents = runs.iter().flat_map(|run| run.first..run.first + run.count);
+        let mut pages: Vec<PageId> = Vec::new();
+        for (_, first, used) in used_pages(shared, table, at, extents)? {
+            let used = (0..64).filter(|bit| used >> bit & 1 == 1);
+            pages.extend(used.map(|bit| PageId(first.0 + bit)));
+        }
+        // Pages evenly far apart: what lies between two of them is about as much everywhere.
+        let wanted = parts.saturating_mul(PAGES_PER_PART).min(pages.len());
+        let mut keys = Vec::with_capacity(wanted);
+        for index in 0..wanted {
+            if interrupt() {
+                return Err(Error::Interrupted);
+            }
+            let page = pages[index * pages.len() / wanted];
+            let page = shared.fetcher.page(&shared.volume, page, at)?;
+            if page.kind() != PageKind::Leaf || page.object() != table.id {
+                continue;
+            }
+            let leaf = LeafRef::new(&page).map_err(|error| Error::Corrupt {
+                detail: error.to_string(),
+            })?;
+            if !leaf.is_empty() {
+                keys.push(leaf.key_at(0));
+            }
+        }
+        keys.sort_unstable();
+        keys.dedup();
+        let cuts = (1..parts).map(|part| part * keys.len() / parts);
+        let mut found: Vec<KeyBuf> = cuts.filter_map(|cut| keys.get(cut).cloned()).collect();
+        found.dedup();
+        // What is before the first leaf is nothing.
+        found.retain(|key| Some(key) != keys.first());
+        Ok(found)
+    }
+}

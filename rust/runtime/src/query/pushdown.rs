@@ -1,0 +1,205 @@
+//! Where a query runs: on the storage nodes, or at the head by way of its buffer pool.
+//!
+//! The nodes spare the head the reading of pages, keep from it what is not wanted, and are many. `auto` takes them unless there are
+//! few pages, or the head has them all and would get all of their rows back.
+
+use std::collections::BTreeSet;
+use std::fmt;
+
+use aurora_engine::LeafWalk;
+use aurora_proto::Volume;
+use aurora_scan::Job;
+
+use crate::cluster::Cluster;
+use crate::error::Error;
+use crate::instance::Instance;
+use crate::query::ordered::Walk;
+
+/// Fewer leaves are read at the head before threads have started.
+const PAGES_MIN: u64 = 16;
+/// With more, several threads pay even where nothing else does.
+const PAGES_POOLED_MAX: u64 = 512;
+const POOLED_PERCENT_MIN: u64 = 90;
+/// Leaves of which the buffer pool is asked whether it has them.
+const SAMPLES: usize = 32;
+/// Fewer rows from the beginning of a range lie on few leaves.
+const ROWS_MIN: usize = 16 << 10;
+
+/// Whether the storage nodes run queries.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub enum PqMode {
+    /// Never.
+    Off,
+    /// Where it pays.
+    #[default]
+    Auto,
+    /// Wherever they can.
+    Force,
+}
+
+/// Why a query runs at the head.
+#[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
+#[expect(missing_docs, reason = "each has its sentence")]
+pub enum NotChosen {
+    #[error("parallel_query is \"off\"")]
+    Off,
+    #[error("instance class {0} does not allow it")]
+    InstanceClass(String),
+    #[error("the transaction has changes of its own, which only the head has")]
+    OwnChanges,
+    #[error("a serializable transaction notes what it reads, which only the head can")]
+    Serializable,
+    #[error("an index, a range of keys or their reverse order is found by the tree")]
+    RangeScan,
+    #[error("row objects are made from the head's own pages")]
+    RowObjects,
+    #[error("only the first few rows are wanted")]
+    FewRows,
+    #[error("the keys that may pass lie on few pages, found by the tree")]
+    KeyLookup,
+    #[error("the table is small")]
+    SmallTable,
+    #[error("the buffer pool has the pages, and all their rows would come back")]
+    Pooled,
+}
+
+impl NotChosen {
+    /// What its counter is called, behind `Aurora_pq_request_not_chosen_`.
+    pub fn counter(&self) -> &'static str {
+        match self {
+            NotChosen::Off => "off",
+            NotChosen::InstanceClass(_) => "instance_class",
+            NotChosen::OwnChanges => "own_changes",
+            NotChosen::Serializable => "tx_isolation",
+            NotChosen::RangeScan => "range_scan",
+            NotChosen::RowObjects => "row_objects",
+            NotChosen::FewRows => "below_min_rows",
+            NotChosen::KeyLookup => "key_lookup",
+            NotChosen::SmallTable => "small_table",
+            NotChosen::Pooled => "high_buffer_pool_pct",
+        }
+    }
+
+    /// Aurora's classes `db.t2` and `db.t3` run no parallel query.
+    pub fn by_class(class: &str) -> Option<NotChosen> {
+        let is_refused = class.starts_with("db.t2.") || class.starts_with("db.t3.");
+        is_refused.then(|| NotChosen::InstanceClass(class.to_owned()))
+    }
+}
+
+/// What would come back from the nodes.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Returns {
+    /// A state for each group.
+    Groups,
+    /// The rows that pass a filter, or are the best of an order.
+    SomeRows,
+    /// The first few rows, whatever they hold.
+    FirstRows,
+    /// Every row.
+    AllRows,
+}
+
+impl Returns {
+    /// Of a plan, and the limit of its result.
+    pub fn of(job: &Job, limit: Option<usize>) -> Returns {
+        match limit {
+            _ if job.plan().is_grouped() => Returns::Groups,
+            _ if job.plan().drops_rows() => Returns::SomeRows,
+            Some(_) if job.order().is_some() => Returns::SomeRows,
+            Some(..ROWS_MIN) => Returns::FirstRows,
+            _ => Returns::AllRows,
+        }
+    }
+}
+
+/// What a query would read and give.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Estimate {
+    /// Leaves, about.
+    pub pages: u64,
+    /// The extents in which they lie, unless it reads the whole table.
+    pub extents: Option<BTreeSet<u64>>,
+    /// Of a sample of the first thousand or so.
+    pooled_percent: u64,
+    returns: Returns,
+}
+
+impl Estimate {
+    /// Why the nodes would not pay; `None` where they do.
+    pub fn objection(&self) -> Option<NotChosen> {
+        if self.pages < PAGES_MIN {
+            return Some(match self.extents {
+                Some(_) => NotChosen::KeyLookup,
+                None => NotChosen::SmallTable,
+            });
+        }
+        let is_pooled = self.pages <= PAGES_POOLED_MAX && self.pooled_percent >= POOLED_PERCENT_MIN;
+        (is_pooled && self.returns == Returns::AllRows).then_some(NotChosen::Pooled)
+    }
+}
+
+impl fmt::Display for Estimate {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let returns = match self.returns {
+            Returns::Groups => "groups",
+            Returns::SomeRows => "some rows",
+            Returns::FirstRows => "the first rows",
+            Returns::AllRows => "all rows",
+        };
+        let Estimate {
+            pages,
+            pooled_percent,
+            ..
+        } = self;
+        write!(
+            f,
+            "{pages} pages, {pooled_percent}% in the buffer pool; {returns} come back"
+        )
+    }
+}
+
+impl Cluster {
+    /// Estimates a query along a walk at an instance. It reads inner pages only: those above a range, or the first of a whole table.
+    ///
+    /// # Errors
+    /// As [`Cluster::run`].
+    pub fn estimate(
+        &self,
+        instance: &Instance,
+        (mut walk, step): (LeafWalk, Walk<'_>),
+        returns: Returns,
+        interrupt: &dyn Fn() -> bool,
+    ) -> Result<Estimate, Error> {
+        let geometry = self.shared().volume.geometry();
+        let first = step(&mut walk)?.unwrap_or_default();
+        let sample = first.iter().step_by(first.len().div_ceil(SAMPLES).max(1));
+        let asked = sample.len().max(1);
+        let pooled = sample
+            .filter(|leaf| instance.is_resident(leaf.page, walk.at()))
+            .count();
+        let (mut pages, mut extents) = (0, None);
+        if walk.range() != (None, None) {
+            let (extents, mut next) = (extents.insert(BTreeSet::new()), Some(first));
+            while let Some(leaves) = next {
+                pages += leaves.len() as u64;
+                extents.extend(
+                    leaves
+                        .iter()
+                        .filter_map(|leaf| geometry.extent_of(leaf.page)),
+                );
+                next = step(&mut walk)?;
+            }
+        } else if walk.is_done() {
+            pages = first.len() as u64;
+        } else {
+            pages = self.extents(walk.table(), walk.at(), interrupt)? * geometry.extent_pages;
+        }
+        Ok(Estimate {
+            pages,
+            extents,
+            pooled_percent: (100 * pooled / asked) as u64,
+            returns,
+        })
+    }
+}

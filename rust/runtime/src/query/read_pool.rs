@@ -1,0 +1,174 @@
+//! Threads that read pages for scans, so that whoever scans does not depend on a node that does not answer.
+//!
+//! ```text
+//!   scan:  "pages 1 to 64 of node 3" ──> helper reads 1, 2, 3 ...     the scan waits until all are there
+//!          nothing new for too long  ──> it takes what was read, and asks node 4 for the rest
+//! ```
+//! A helper that was left ends as soon as its node has answered. The others wait for the next scan until the cluster is closed.
+
+use std::sync::Arc;
+use std::sync::mpsc::{Sender, channel};
+use std::thread::{Builder, JoinHandle};
+use std::time::{Duration, Instant};
+
+use aurora_page::{Lsn, PageId};
+use aurora_redo::History;
+use aurora_store::ScanPage;
+use parking_lot::{Condvar, Mutex};
+
+use crate::error::Error;
+use crate::node::Node;
+use crate::util::cpu_yield::give_way;
+
+/// Whoever waits looks up after so long without a page.
+const LOOK_UP: Duration = Duration::from_millis(20);
+
+/// A page, and how long its node took for it.
+pub(crate) struct PageRead {
+    pub(crate) page: ScanPage,
+    pub(crate) took: Duration,
+}
+
+/// Pages that one node is to give as of a read point.
+pub(crate) struct Batch {
+    pub(crate) node: Arc<Node>,
+    pub(crate) pages: Vec<PageId>,
+    pub(crate) at: Lsn,
+    pub(crate) history: Arc<History>,
+}
+
+/// A batch that is being read.
+struct Reading {
+    batch: Batch,
+    progress: Mutex<Progress>,
+    over: Condvar,
+}
+
+#[derive(Default)]
+struct Progress {
+    /// In the order of the batch.
+    read: Vec<PageRead>,
+    /// All are there, or the node could not give the next one.
+    is_over: bool,
+    /// Nobody waits any more.
+    is_left: bool,
+}
+
+/// Whoever reads it says that it is over, also if it panics.
+struct Over<'r>(&'r Reading);
+
+impl Drop for Over<'_> {
+    fn drop(&mut self) {
+        self.0.progress.lock().is_over = true;
+        self.0.over.notify_one();
+    }
+}
+
+impl Reading {
+    fn read(&self) {
+        let _over = Over(self);
+        let Batch {
+            node,
+            pages,
+            at,
+            history,
+        } = &self.batch;
+        for page in pages {
+            give_way();
+            let began = Instant::now();
+            if !node.answers() {
+                return;
+            }
+            let Ok(page) = node.store.scan_page(*page, *at, history) else {
+                return;
+            };
+            let took = began.elapsed();
+            let mut progress = self.progress.lock();
+            if progress.is_left {
+                return;
+            }
+            progress.read.push(PageRead { page, took });
+        }
+    }
+
+    /// Waits until it is over, or `leaves` says so, which hears for how long no page has come. Gives what was read, and whether it is over.
+    fn wait(
+        &self,
+        leaves: impl Fn(Duration) -> Result<bool, Error>,
+    ) -> Result<(Vec<PageRead>, bool), Error> {
+        let (mut known, mut since) = (0, Instant::now());
+        let mut progress = self.progress.lock();
+        while !progress.is_over {
+            self.over.wait_for(&mut progress, LOOK_UP);
+            if progress.read.len() > known {
+                (known, since) = (progress.read.len(), Instant::now());
+                continue;
+            }
+            if progress.is_over {
+                break;
+            }
+            let left = leaves(since.elapsed());
+            progress.is_left = !matches!(left, Ok(false));
+            if left? {
+                break;
+            }
+        }
+        Ok((std::mem::take(&mut progress.read), progress.is_over))
+    }
+}
+
+struct Helper {
+    readings: Sender<Arc<Reading>>,
+    thread: JoinHandle<()>,
+}
+
+impl Helper {
+    fn start() -> Option<Helper> {
+        let (readings, inbox) = channel::<Arc<Reading>>();
+        let work = move || inbox.iter().for_each(|reading| reading.read());
+        let thread = Builder::new().name("aurora-scan".into()).spawn(work).ok()?;
+        Some(Helper { readings, thread })
+    }
+}
+
+/// Those of a cluster that have nothing to do.
+#[derive(Default)]
+pub(crate) struct ScanHelpers {
+    idle: Mutex<Vec<Helper>>,
+}
+
+impl ScanHelpers {
+    /// Has a batch read. See [`Reading::wait`].
+    pub(crate) fn read(
+        &self,
+        batch: Batch,
+        leaves: impl Fn(Duration) -> Result<bool, Error>,
+    ) -> Result<(Vec<PageRead>, bool), Error> {
+        let reading = Arc::new(Reading {
+            batch,
+            progress: Mutex::default(),
+            over: Condvar::new(),
+        });
+        let idle = self.idle.lock().pop();
+        let helper = idle.or_else(Helper::start);
+        let helper = helper.filter(|helper| helper.readings.send(reading.clone()).is_ok());
+        if helper.is_none() {
+            // No thread is to be had: nobody looks up then.
+            reading.read();
+        }
+        let (read, is_over) = reading.wait(leaves)?;
+        if is_over {
+            self.idle.lock().extend(helper);
+        }
+        Ok((read, is_over))
+    }
+
+    /// Ends those that have nothing to do. One that is at work ends after it.
+    pub(crate) fn close(&self) {
+        for helper in std::mem::take(&mut *self.idle.lock()) {
+            drop(helper.readings);
+            // One that panicked has been reported on standard error.
+            let _ = helper.thread.join();
+        }
+    }
+}

@@ -1,0 +1,461 @@
+//! Parallel query: the plan goes to the storage nodes, each scans its own pages at one LSN, the partial results are merged here.
+//!
+//! ```text
+//!   extents of the table at the LSN --> parts, one extent each --> threads take them in turn, each from the node whose turn it is
+//!       part: its pages all read (another copy where one fails), then folded --> a partial result per thread --> merged
+//! ```
+//! A part is folded only when all of its pages are there, so that nothing of it counts twice when a node fails in the middle.
+//! Parts are small, the threads few; between parts they look whether the scan was cancelled.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::time::Instant;
+
+use aurora_engine::{OverflowReader, Table};
+use aurora_page::{ExtentRef, ExtentState, LeafRef, Lsn, OverflowRef, Page, PageId};
+use aurora_proto::Volume;
+use aurora_redo::PgId;
+use aurora_scan::{Job, Partial, ReadLong, ScanError, prefetch_value};
+use aurora_store::ScanPage;
+use parking_lot::Mutex;
+
+use crate::cluster::{Cluster, Shared};
+use crate::error::Error;
+use crate::query::cache::{CachedExtent, ScanPoint};
+use crate::query::routing::{ScanReads, Turn, micros};
+use crate::query::runs::CachedRun;
+use crate::query::spill::{Scanned, Spill, spill_share};
+use crate::query::stats::{NodeReport, PqRequest, ScanReport};
+use crate::util::cores::cores;
+use crate::util::cpu_yield::give_way;
+
+/// Most threads of one scan.
+const THREADS_MAX: usize = 16;
+
+/// One extent to be scanned.
+struct Part {
+    extent: u64,
+    first: PageId,
+    used: u64,
+    /// The nodes, by their places, that have its pages.
+    nodes: Arc<[usize]>,
+}
+
+/// What a thread has done.
+struct Worker {
+    partial: Partial,
+    cached: u64,
+    bytes: u64,
+    /// Bytes of partial results that it gave to the head on the way.
+    given: u64,
+    /// Pages and microseconds by node.
+    nodes: Vec<(u64, u64)>,
+}
+
+struct Scan<'s> {
+    shared: &'s Shared,
+    job: &'s Arc<Job>,
+    table: &'s Table,
+    reads: ScanReads,
+    parts: Vec<Part>,
+    next: AtomicUsize,
+    stop: AtomicBool,
+    failed: Mutex<Option<Failed>>,
+    number: u64,
+    /// Bytes that the partial result of a thread may take.
+    share: usize,
+    /// Where they go that are full: to the head.
+    spill: Mutex<Option<Spill>>,
+    tell: &'s (dyn Fn(u64, u64) + Sync),
+}
+
+enum Failed {
+    Cluster(Error),
+    Scan(ScanError),
+}
+
+impl From<Error> for Failed {
+    fn from(error: Error) -> Failed {
+        Failed::Cluster(error)
+    }
+}
+
+impl From<ScanError> for Failed {
+    fn from(error: ScanError) -> Failed {
+        Failed::Scan(error)
+    }
+}
+
+impl Cluster {
+    /// Runs a plan on the storage nodes over everything that a table holds at `at`, which an open transaction or view keeps
+    /// readable; over some of its extents, where only those have rows that may pass. Waits until `at` is durable first.
+    /// `tell` hears, in the calling thread, how many parts of how many were begun.
+    ///
+    /// # Errors
+    /// Of the cluster outside, [`Error::Interrupted`] among them; of rows that the plan has no result for inside.
+    pub fn scan(
+        &self,
+        (table, extents): (&Arc<Table>, Option<&BTreeSet<u64>>),
+        job: &Arc<Job>,
+        at: Lsn,
+        (interrupt, tell): (&dyn Fn() -> bool, &(dyn Fn(u64, u64) + Sync)),
+    ) -> Result<Result<(Scanned, ScanReport), ScanError>, Error> {
+        self.check_open()?;
+        let request = PqRequest::begin(self.shared());
+        let result = self.scan_parts((table, extents), job, at, (interrupt, tell));
+        if let Ok((_, report)) = &result {
+            request.executed(report);
+        }
+        match result {
+            Ok(done) => Ok(Ok(done)),
+            Err(Failed::Scan(error)) => Ok(Err(error)),
+            Err(Failed::Cluster(error)) => Err(error),
+        }
+    }
+
+    /// Extents of a table at a read point: how large a scan would be.
+    ///
+    /// # Errors
+    /// As [`Cluster::run`].
+    pub fn extents(
+        &self,
+        table: &Arc<Table>,
+        at: Lsn,
+        interrupt: &dyn Fn() -> bool,
+    ) -> Result<u64, Error> {
+        let runs = self.run(interrupt, |engine| engine.extents_of(table, at))?;
+        Ok(runs.iter().map(|run| run.count).sum())
+    }
+
+    /// Fetches a value that lies in overflow pages.
+    ///
+    /// # Errors
+    /// As [`Cluster::run`].
+    pub fn read_long(
+        &self,
+        reference: OverflowRef,
+        at: Lsn,
+        interrupt: &dyn Fn() -> bool,
+    ) -> Result<Vec<u8>, Error> {
+        let mut reader = OverflowReader::new(reference, at);
+        self.run(interrupt, |engine| engine.read_overflow_on(&mut reader))
+    }
+
+    fn scan_parts(
+        &self,
+        (table, extents): (&Arc<Table>, Option<&BTreeSet<u64>>),
+        job: &Arc<Job>,
+        at: Lsn,
+        (interrupt, tell): (&dyn Fn() -> bool, &(dyn Fn(u64, u64) + Sync)),
+    ) -> Result<(Scanned, ScanReport), Failed> {
+        let shared = self.shared();
+        shared.volume.wait(at, interrupt)?;
+        let began = Instant::now();
+        let runs = self.run(interrupt, |engine| engine.extents_of(table, at))?;
+        let mut scan = Scan {
+            shared,
+            job,
+            table,
+            reads: ScanReads::new(shared, shared.volume.history(), at),
+            parts: Vec::new(),
+            next: AtomicUsize::new(0),
+            stop: AtomicBool::new(false),
+            failed: Mutex::new(None),
+            number: shared.begin_scan(),
+            share: 0,
+            spill: Mutex::new(None),
+            tell,
+        };
+        let all = runs.iter().flat_map(|run| run.first..run.first + run.count);
+        let extents = all.filter(|extent| extents.is_none_or(|wanted| wanted.contains(extent)));
+        let parts = used_pages(shared, table, at, extents)?.into_iter();
+        let mut holders = BTreeMap::new();
+        scan.parts = parts
+            .map(|(extent, first, used)| {
+                let pg = PgId(shared.volume.geometry().segment_of(first) as u32);
+                let holders = holders.entry(pg);
+                let nodes = holders.or_insert_with(|| scan.reads.holders(pg));
+                Part {
+                    extent,
+                    first,
+                    used,
+                    nodes: nodes.clone(),
+                }
+            })
+            .collect();
+        let threads = threads_for(scan.parts.len());
+        scan.share = spill_share(job, threads);
+        let workers = scan.run(threads, interrupt);
+        if let Some(failed) = scan.failed.lock().take() {
+            return Err(failed);
+        }
+        let mut report = ScanReport {
+            at,
+            parts: scan.parts.len() as u64,
+            threads: workers.len() as u64,
+            pages_elsewhere: scan.reads.pages_elsewhere(),
+            ..ScanReport::default()
+        };
+        let mut total = Partial::new(job.clone());
+        let mut spill = scan.spill.into_inner();
+        report.spilled = spill.is_some();
+        let all = &scan.reads.nodes;
+        let mut nodes = vec![(0, 0); all.len()];
+        for mut worker in workers {
+            report.counters.add(&worker.partial.counters);
+            report.bytes_returned += worker.given + worker.partial.bytes() as u64;
+            match &mut spill {
+                Some(spill) => spill.take(&mut worker.partial)?,
+                None => total.merge(worker.partial)?,
+            }
+            report.pages_cached += worker.cached;
+            report.bytes_scanned += worker.bytes;
+            for ((pages, took), (more, us)) in nodes.iter_mut().zip(worker.nodes) {
+                *pages += more;
+                *took += us;
+            }
+        }
+        let named = all.iter().zip(nodes);
+        report.nodes = named
+            .filter(|(_, (pages, _))| *pages > 0)
+            .map(|(node, (pages, took_us))| NodeReport {
+                node: node.info.path.clone(),
+                pages,
+                took_us,
+            })
+            .collect();
+        let scanned = match spill {
+            Some(spill) => spill.finish()?,
+            None => Scanned::Whole(Box::new(total)),
+        };
+        report.took_us = micros(began.elapsed());
+        Ok((scanned, report))
+    }
+}
+
+fn threads_for(parts: usize) -> usize {
+    // A thread for less than two extents would take longer to start than it saves.
+    cores().min(THREADS_MAX).min(parts / 2).max(1)
+}
+
+/// Which pages of each extent of a table are in use, by the extent maps at a read point: extent, its first page, a bit for each.
+pub(crate) fn used_pages(
+    shared: &Shared,
+    table: &Table,
+    at: Lsn,
+    extents: impl Iterator<Item = u64>,
+) -> Result<Vec<(u64, PageId, u64)>, Error> {
+    let geometry = shared.volume.geometry();
+    let mut maps = BTreeMap::new();
+    let mut found = Vec::new();
+    for extent in extents {
+        let (map, index) = geometry.map_place(extent);
+        if let std::collections::btree_map::Entry::Vacant(place) = maps.entry(map) {
+            // By way of the buffer pool: the next scan asks for it again.
+            place.insert(shared.serve(|engine| engine.page_at(map, at))?);
+        }
+        if let Some(used) = used_of(&maps[&map], index, table)? {
+            let first = PageId(geometry.page_range(extent).start);
+            found.push((extent, first, used));
+        }
+    }
+    Ok(found)
+}
+
+/// A bit for each page of an extent that is in use, by its place in a map page; `None` if it is not the table's.
+pub(crate) fn used_of(map: &Page, index: usize, table: &Table) -> Result<Option<u64>, Error> {
+    let entry = ExtentRef::new(map).and_then(|map| map.get(index));
+    let entry = entry.map_err(|error| Error::Corrupt {
+        detail: error.to_string(),
+    })?;
+    let is_own = entry.owner == table.id && entry.state == ExtentState::Linked;
+    Ok(is_own.then_some(entry.used))
+}
+
+fn plain_leaf(page: &Page) -> Result<LeafRef<'_>, Error> {
+    LeafRef::new(page).map_err(|error| Error::Corrupt {
+        detail: error.to_string(),
+    })
+}
+
+impl Scan<'_> {
+    fn run(&self, threads: usize, interrupt: &dyn Fn() -> bool) -> Vec<Worker> {
+        let workers = Mutex::new(Vec::with_capacity(threads));
+        let hand_in = |worker| workers.lock().push(worker);
+        // The scope waits for their work. Joining them would wait until the system has taken them apart, too.
+        std::thread::scope(|scope| {
+            for _ in 1..threads {
+                // Where there are too many threads, the others do its parts.
+                let thread = std::thread::Builder::new().name("aurora-query".into());
+                let _ = thread.spawn_scoped(scope, || hand_in(self.work(&|| false, &|_, _| ())));
+            }
+            // The calling thread works too; it alone can be interrupted.
+            hand_in(self.work(interrupt, self.tell));
+        });
+        workers.into_inner()
+    }
+
+    fn work(&self, interrupt: &dyn Fn() -> bool, tell: &dyn Fn(u64, u64)) -> Worker {
+        let mut worker = Worker {
+            // A plan of its own: each fold counts a reference to it, and the cores would hand that count back and forth.
+            partial: Partial::new(Arc::new(Job::clone(self.job))),
+            cached: 0,
+            bytes: 0,
+            given: 0,
+            nodes: vec![(0, 0); self.reads.nodes.len()],
+        };
+        while !self.stop.load(Ordering::Acquire) {
+            let index = self.next.fetch_add(1, Ordering::Relaxed);
+            let Some(part) = self.parts.get(index) else {
+                break;
+            };
+            tell(index as u64, self.parts.len() as u64);
+            let done = if interrupt() {
+                Err(Failed::Cluster(Error::Interrupted))
+            } else if self.shared.is_closed() {
+                Err(Failed::Cluster(Error::Closed))
+            } else {
+                self.part(index, part, &mut worker, interrupt)
+            };
+            if let Err(failed) = done {
+                self.stop.store(true, Ordering::Release);
+                self.failed.lock().get_or_insert(failed);
+            }
+        }
+        worker
+    }
+
+    fn part(
+        &self,
+        index: usize,
+        part: &Part,
+        worker: &mut Worker,
+        interrupt: &dyn Fn() -> bool,
+    ) -> Result<(), Failed> {
+        let began = Instant::now();
+        let turn = Turn {
+            holders: &part.nodes,
+            number: index,
+        };
+        let node = self.reads.node(turn);
+        let extent = self.read(part, turn, worker, interrupt)?;
+        let mut long =
+            |reference: OverflowRef| self.long(reference).map_err(|error| error.to_string());
+        let skipped = extent
+            .zones
+            .as_ref()
+            .filter(|zones| !self.job.may_pass(zones));
+        if let Some(zones) = skipped {
+            worker.partial.skip(zones);
+        }
+        if skipped.is_none() {
+            let cache = &self.shared.scans;
+            cache.make_columns(part.extent, &extent, self.job);
+            let is_own = |run: &&Arc<CachedRun>| run.table == self.table.id;
+            for run in extent.runs().iter().filter(is_own) {
+                give_way();
+                worker.bytes += run.bytes as u64;
+                match run.serving(self.job) {
+                    Some(run) => worker.partial.fold_run(run, &mut long)?,
+                    None => self.fold_leaves(&run.leaves, &mut worker.partial, &mut long)?,
+                }
+            }
+        }
+        if worker.partial.is_over(self.share) {
+            worker.given += worker.partial.bytes() as u64;
+            let mut spill = self.spill.lock();
+            let spill = spill.get_or_insert_with(|| Spill::new(self.shared, self.job));
+            spill.take(&mut worker.partial)?;
+        }
+        worker.nodes[node].1 += micros(began.elapsed());
+        Ok(())
+    }
+
+    fn fold_leaves(
+        &self,
+        leaves: &[Arc<ScanPage>],
+        partial: &mut Partial,
+        long: ReadLong<'_>,
+    ) -> Result<(), Failed> {
+        for (at, leaf) in leaves.iter().enumerate() {
+            self.look_ahead(&leaves[at + 1..]);
+            match &**leaf {
+                ScanPage::Sealed { leaf, .. } => partial.fold_sealed(leaf, &mut *long)?,
+                ScanPage::Patched(leaf) => {
+                    let patches = plain_leaf(leaf.patches())?;
+                    partial.fold_patched(leaf, &patches, &mut *long)?;
+                }
+                ScanPage::Plain(page) => {
+                    partial.fold_leaf(&plain_leaf(page)?, None, &mut *long)?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Asks for the memory of the pages that come next.
+    fn look_ahead(&self, next: &[Arc<ScanPage>]) {
+        if let Some(leaf) = next.get(3) {
+            prefetch_value(&**leaf);
+        }
+        let leaf = |at: usize| match next.get(at).map(|leaf| &**leaf) {
+            Some(ScanPage::Sealed { leaf, .. }) => Some(leaf),
+            Some(ScanPage::Patched(leaf)) => Some(leaf.sealed()),
+            _ => None,
+        };
+        if let Some(leaf) = leaf(1) {
+            self.job.prefetch_heads(leaf);
+        }
+        if let Some(leaf) = leaf(0) {
+            self.job.prefetch_columns(leaf);
+        }
+    }
+
+    /// All pages of a part, or an error: nothing of a part is folded before.
+    fn read(
+        &self,
+        part: &Part,
+        turn: Turn<'_>,
+        worker: &mut Worker,
+        interrupt: &dyn Fn() -> bool,
+    ) -> Result<Arc<CachedExtent>, Error> {
+        let cache = &self.shared.scans;
+        let point = ScanPoint {
+            volume: &self.shared.volume,
+            history: &self.reads.history,
+            at: self.reads.at,
+            scan: self.number,
+        };
+        let (node, used) = (self.reads.node(turn), u64::from(part.used.count_ones()));
+        let kept = cache.get(part.extent, self.number);
+        if let Some(kept) = kept.as_ref().filter(|kept| kept.serves(part.used, &point)) {
+            worker.cached += used;
+            worker.nodes[node].0 += used;
+            return Ok(kept.clone());
+        }
+        let goes_on = || match interrupt() || self.stop.load(Ordering::Acquire) {
+            true => Err(Error::Interrupted),
+            false => Ok(()),
+        };
+        let mut read = 0;
+        let wanted = (part.extent, part.first, part.used);
+        let extent = cache.renew(wanted, kept.as_ref(), &point, |missing| {
+            read = missing.len() as u64;
+            let pages = self.reads.pages(missing, turn, &goes_on)?;
+            for node in pages.iter().filter_map(|found| found.from) {
+                worker.nodes[node].0 += 1;
+            }
+            Ok(pages.into_iter().map(|found| found.page).collect())
+        })?;
+        worker.cached += used - read;
+        worker.nodes[node].0 += used - read;
+        Ok(extent)
+    }
+
+    fn long(&self, reference: OverflowRef) -> Result<Vec<u8>, Error> {
+        let mut reader = OverflowReader::new(reference, self.reads.at);
+        self.shared
+            .serve(|engine| engine.read_overflow_on(&mut reader))
+    }
+}

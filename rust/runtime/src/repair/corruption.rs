@@ -1,0 +1,528 @@
+//! Damage at a node is mended from its peers; a node that cannot be mended is lost.
+
+use std::collections::BTreeSet;
+use std::fmt::Display;
+use std::ops::RangeInclusive;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use aurora_page::PageId;
+use aurora_proto::{NodeId, NodeSet, Volume};
+use aurora_redo::{BlobId, PgId};
+use aurora_store::{Damage, NodeStore, SealedFile, StoreError};
+
+use crate::cluster::Shared;
+use crate::error::Error;
+use crate::node::{Look, Node};
+use crate::storage::blob_transfer::{Uncopied, copy_blob};
+
+/// Bytes of what a peer gives at a time; in this layer's own tests, a page.
+const PART_BYTES: u64 = if cfg!(test) { 1 } else { 4 << 20 };
+/// After so long the background brings nothing further to a node before its next round. Commits go on meanwhile and fill the memory
+/// that only a round flushes; the more of it there is, the longer a repair takes.
+pub(crate) const LOOK_MAX: Duration = Duration::from_millis(100);
+/// A node that refuses what would mend it at so many looks in a row is lost.
+const LOOKS: u32 = 10;
+/// Lost nodes with which another is given up because it cannot be mended: beyond, its damaged copy is better than none.
+const LOST_MAX: usize = 1;
+
+/// Why something was not mended.
+enum Unmended {
+    /// No peer could give what it takes, or there is no room.
+    Peers(Error),
+    /// The node does not take it.
+    Node(StoreError),
+}
+
+impl From<StoreError> for Unmended {
+    fn from(error: StoreError) -> Unmended {
+        Unmended::Peers(error.into())
+    }
+}
+
+impl Shared {
+    /// Rebuilds damaged parts of layers from peers: all of them, or with a limit as much as can be brought by then, and something at
+    /// each node. The next call goes on where this one ends.
+    pub(crate) fn repair_damage(&self, limit: Option<Duration>) {
+        let is_late = |begun: Instant| {
+            self.is_closed() || limit.is_some_and(|limit| begun.elapsed() >= limit)
+        };
+        let (begun, mut pages) = (Instant::now(), self.fetcher.take_damaged().into_iter());
+        for (id, page) in pages.by_ref() {
+            self.refetch_page(id, page);
+            if is_late(begun) {
+                break;
+            }
+        }
+        self.fetcher.put_back_damaged(pages);
+        for node in self.living() {
+            let damages = node.store.damage();
+            if let Some(damage) = damages.first() {
+                self.tell_damage(&node, &damage.path.display());
+            }
+            if self.volume.is_tail(node.id()) {
+                self.mend_tail(&node);
+                continue;
+            }
+            let (begun, paused) = (Instant::now(), node.go_on_looking());
+            let mut look = match limit {
+                Some(_) => paused,
+                None => Look::default(),
+            };
+            let mut unfinished = look.begun.take();
+            let mut damages = damages.into_iter().skip(look.left);
+            for damage in damages.by_ref() {
+                let before = unfinished.take_if(|(of, _)| *of == damage);
+                let from = before.map_or(*damage.pages.start(), |(_, next)| next);
+                self.mend(&node, &damage, from, &mut look, &|| is_late(begun));
+                if is_late(begun) {
+                    break;
+                }
+            }
+            if damages.len() > 0 || look.begun.is_some() {
+                node.pause_look(look);
+                continue;
+            }
+            node.looked(look.is_unserved);
+            self.give_up_or_not(&node, look.refused);
+        }
+    }
+
+    /// Brings a page that a read found damaged. Where its layer is, that layer is repaired.
+    fn refetch_page(&self, id: NodeId, page: PageId) {
+        let Some(node) = self.volume.node(id).filter(|node| !node.is_lost()) else {
+            return;
+        };
+        let damage = node.store.damage();
+        if damage.iter().any(|damage| damage.pages.contains(&page)) {
+            return;
+        }
+        let what = format!("page {page}");
+        self.tell_damage(&node, &what);
+        match self.fetch_from_peers(&node, &(page..=page), |_| true, &|| false) {
+            Ok(_) => self.tell_mended(&node, &what),
+            Err(error) => self.maintenance.note(error.into_error()),
+        }
+    }
+
+    /// A disk that rots is worth knowing of, though its peers make up for it.
+    fn tell_damage(&self, node: &Node, what: &dyn Display) {
+        let events = &self.instances.events;
+        events.note_rarely("damage found", &node.info.path, format!("in {what}"));
+    }
+
+    fn tell_mended(&self, node: &Node, what: &dyn Display) {
+        self.maintenance.count_mended();
+        let events = &self.instances.events;
+        events.note_rarely(
+            "damage mended",
+            &node.info.path,
+            format!("{what}, from a peer"),
+        );
+    }
+
+    /// Mends a part, or brings some of what it takes: it may be of many pages, and an earlier round may have brought those before `from`.
+    fn mend(
+        &self,
+        node: &Node,
+        damage: &Damage,
+        from: PageId,
+        look: &mut Look,
+        is_late: &dyn Fn() -> bool,
+    ) {
+        let brought = self.bring_what_is_damaged(node, &(from..=*damage.pages.end()), is_late);
+        let mended = match brought {
+            Ok(Some(next)) => {
+                look.begun = Some((damage.clone(), next));
+                return;
+            }
+            Ok(None) => taken(node.store.repair(damage, &[])),
+            Err(error) => Err(error),
+        };
+        let Err(error) = mended else {
+            return self.tell_mended(node, &damage.path.display());
+        };
+        look.left += 1;
+        match error {
+            Unmended::Peers(error) => {
+                // Room comes back; what peers lack does not.
+                look.is_unserved |= !matches!(error, Error::DiskFull { .. });
+                self.maintenance.note(error);
+            }
+            Unmended::Node(error) => {
+                self.maintenance.note(&error);
+                look.refused = Some(error);
+            }
+        }
+    }
+
+    /// A node whose disk refuses again and again what would mend it is made anew, as long as there are others to make it from.
+    pub(crate) fn give_up_or_not(&self, node: &Node, refused: Option<StoreError>) {
+        let Some(error) = refused else {
+            return node.mended();
+        };
+        // A fault that was injected ends.
+        if node.gate.is_on() {
+            return;
+        }
+        let mute = self.volume.mute();
+        if node.refused() >= LOOKS && mute.without(node.id()).len() <= LOST_MAX {
+            let why = format!("its damage cannot be mended: {error}");
+            self.volume.lose(node, &why);
+        }
+    }
+
+    /// Who can give a node what it lacks: the other nodes that can be read.
+    pub(crate) fn peers(&self, node: &Node) -> Vec<Arc<Node>> {
+        let reaches = !node.gate.is_cut();
+        let mut peers = self.living();
+        peers.retain(|peer| reaches && peer.answers() && peer.id() != node.id());
+        peers
+    }
+
+    /// A blob as a node has it, or another one where that is damaged: then it is brought from there.
+    pub(crate) fn sound_blob(&self, node: &Node, blob: BlobId) -> Result<SealedFile, Error> {
+        let first = match checked_blob(&node.store, blob) {
+            Ok(file) => return Ok(file),
+            Err(error) => error,
+        };
+        for peer in self.peers(node) {
+            if let Ok(file) = checked_blob(&peer.store, blob) {
+                let (events, who) = (&self.instances.events, format!("node {}", node.id().0));
+                events.note("backup found damage", &who, Some(first.to_string()), None);
+                self.mend_blob(node, blob);
+                return Ok(file);
+            }
+        }
+        Err(first.into())
+    }
+
+    /// Brings a blob that was found damaged from a peer.
+    pub(crate) fn mend_blob(&self, node: &Node, blob: BlobId) {
+        let what = format!("blob {blob}");
+        self.tell_damage(node, &what);
+        if self.refetch_blob(node, blob) {
+            self.tell_mended(node, &what);
+        }
+    }
+
+    /// Brings a blob from a peer; whether the node has it now.
+    fn refetch_blob(&self, node: &Node, blob: BlobId) -> bool {
+        for peer in self.peers(node) {
+            match copy_blob(&peer.store, &node.store, blob, self.volume.epoch()) {
+                Ok(_) => return true,
+                // Another one may have it.
+                Err(Uncopied::Giver(_)) => {}
+                Err(Uncopied::Taker(error)) => self.maintenance.note(error),
+            }
+        }
+        false
+    }
+
+    /// Brings the blobs to nodes that lack them, and then has sent again what passed them by.
+    pub(crate) fn bring_blobs(&self) {
+        for node in self.living().iter().filter(|node| node.acknowledges()) {
+            let lacking = node.take_lacking();
+            if lacking.is_empty() {
+                continue;
+            }
+            for blob in lacking {
+                self.refetch_blob(node, blob);
+            }
+            // What could not be brought, it is found to lack again.
+            self.faults.look_again();
+        }
+    }
+
+    /// What a peer gives will take the place of a damaged part. What a backtrack has left, and the peer lacks, the node then lacks too:
+    /// that is written down first. Peers that have as much of it come first, and the others only when those could not help for some looks:
+    /// a peer may be behind or busy for a moment, and what is left may be nowhere else.
+    fn bring_what_is_damaged(
+        &self,
+        node: &Node,
+        pages: &RangeInclusive<PageId>,
+        is_late: &dyn Fn() -> bool,
+    ) -> Result<Option<PageId>, Unmended> {
+        let known_as = |node: &Node| (node.id(), node.info.incarnation);
+        let manifest = self.manifest();
+        let had_as_much = |peer: &Node| manifest.had_as_much(known_as(peer), known_as(node));
+        let mended = self.fetch_from_peers(node, pages, had_as_much, is_late);
+        let others = self.peers(node).iter().any(|peer| !had_as_much(peer));
+        let is_unserved = matches!(&mended, Err(Unmended::Peers(error)) if !matches!(error, Error::DiskFull { .. }));
+        if !others || !is_unserved || node.unserved() < LOOKS {
+            return mended;
+        }
+        self.edit(|manifest| Ok(manifest.lost_by(known_as(node))))
+            .map_err(Unmended::Peers)?;
+        self.fetch_from_peers(node, pages, |_| true, is_late)
+    }
+
+    /// Gives a node what a peer has of some pages, with the blobs that they refer to: the first peer from which all of it comes, or as
+    /// much as there is time for. Gives the page at which to go on then.
+    fn fetch_from_peers(
+        &self,
+        node: &Node,
+        pages: &RangeInclusive<PageId>,
+        counts: impl Fn(&Node) -> bool,
+        is_late: &dyn Fn() -> bool,
+    ) -> Result<Option<PageId>, Unmended> {
+        for stretch in self.stretches(node, pages) {
+            let next = self.fetch_stretch(node, &stretch, &counts, is_late)?;
+            let behind = PageId(stretch.end().0.saturating_add(1));
+            if next.is_some() || is_late() && stretch.end() < pages.end() {
+                return Ok(Some(next.unwrap_or(behind)));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Pages of which a node has copies, in stretches: of each there are peers that have all of it.
+    fn stretches(
+        &self,
+        node: &Node,
+        pages: &RangeInclusive<PageId>,
+    ) -> Vec<RangeInclusive<PageId>> {
+        let geometry = self.volume.geometry();
+        let last = self.volume.segments().saturating_sub(1);
+        let of = |page: &PageId| geometry.segment_of(*page).min(last);
+        let mut stretches: Vec<(NodeSet, RangeInclusive<PageId>)> = Vec::new();
+        for segment in of(pages.start())..=of(pages.end()) {
+            let members = self.volume.members_of(PgId(segment as u32));
+            let end = match segment == of(pages.end()) {
+                true => *pages.end(),
+                false => PageId((segment + 1) * geometry.segment_pages - 1),
+            };
+            match stretches.last_mut() {
+                Some((same, stretch)) if *same == members => *stretch = *stretch.start()..=end,
+                _ => {
+                    let first = PageId(segment * geometry.segment_pages).max(*pages.start());
+                    stretches.push((members, first..=end));
+                }
+            }
+        }
+        stretches.retain(|(members, _)| members.contains(node.id()));
+        stretches.into_iter().map(|(_, stretch)| stretch).collect()
+    }
+
+    fn fetch_stretch(
+        &self,
+        node: &Node,
+        pages: &RangeInclusive<PageId>,
+        counts: &impl Fn(&Node) -> bool,
+        is_late: &dyn Fn() -> bool,
+    ) -> Result<Option<PageId>, Unmended> {
+        let mut failed = None;
+        let mut peers = self.peers(node);
+        peers.retain(|peer| !self.volume.is_tail(peer.id()));
+        peers.retain(|peer| counts(peer) && self.knows_as_much(peer, node, pages));
+        sort_by_size(&mut peers);
+        for peer in peers {
+            match self.fetch_from(&peer, node, pages, is_late) {
+                Ok(next) => return Ok(next),
+                Err(error) => failed = Some(error),
+            }
+        }
+        Err(failed.unwrap_or_else(|| Unmended::Peers(self.volume.quorum_lost())))
+    }
+
+    /// A part at a time: there may be much more than memory holds.
+    fn fetch_from(
+        &self,
+        peer: &Node,
+        node: &Node,
+        pages: &RangeInclusive<PageId>,
+        is_late: &dyn Fn() -> bool,
+    ) -> Result<Option<PageId>, Unmended> {
+        let histories = self.roots().histories;
+        let (mut next, mut seen) = (Some(*pages.start()), BTreeSet::new());
+        while let Some(page) = next {
+            let rest = page..=*pages.end();
+            let export = peer.store.export_needed(rest, PART_BYTES, &histories)?;
+            // Once each: the pages of one blob may be many parts.
+            for blob in export.blobs.iter().filter(|blob| seen.insert(**blob)) {
+                match copy_blob(&peer.store, &node.store, *blob, self.volume.epoch()) {
+                    Err(Uncopied::Taker(error)) => taken(Err(error))?,
+                    copied => drop(copied.map_err(Uncopied::into_error)?),
+                }
+            }
+            taken(node.store.import(&export).map(drop))?;
+            next = export.next;
+            if is_late() {
+                break;
+            }
+        }
+        Ok(next)
+    }
+
+    /// Whether a peer has all that a node says it has of some pages: what a peer that is behind gives in the place of a damaged
+    /// part would make the node forget what it has acknowledged.
+    fn knows_as_much(&self, peer: &Node, node: &Node, pages: &RangeInclusive<PageId>) -> bool {
+        let geometry = self.volume.geometry();
+        let last = geometry
+            .segment_of(*pages.end())
+            .min(self.volume.segments().saturating_sub(1));
+        let mut groups = geometry.segment_of(*pages.start())..=last;
+        // What is above the VDL is in the log, and in no layer that could be damaged but for a moment.
+        let vdl = self.volume.vdl();
+        groups.all(|pg| {
+            let pg = PgId(pg as u32);
+            peer.has_upto(pg, self.scl(node, pg).min(vdl))
+        })
+    }
+}
+
+impl Unmended {
+    fn into_error(self) -> Error {
+        match self {
+            Unmended::Peers(error) => error,
+            Unmended::Node(error) => error.into(),
+        }
+    }
+}
+
+/// The order in which peers are asked for everything that they have of some pages: those that know of damage of their own last, and of the
+/// others the one that has the least first. It has collected most of what nobody needs and would come along.
+pub(crate) fn sort_by_size(peers: &mut [Arc<Node>]) {
+    peers.sort_by_cached_key(|peer| {
+        let is_damaged = !peer.store.damage().is_empty();
+        (is_damaged, peer.store.used_bytes())
+    });
+}
+
+/// What a node has answered to what would mend it.
+fn taken(answer: Result<(), StoreError>) -> Result<(), Unmended> {
+    match answer {
+        Err(error @ StoreError::Full { .. }) => Err(Unmended::Peers(error.into())),
+        answer => answer.map_err(Unmended::Node),
+    }
+}
+
+fn checked_blob(store: &NodeStore, blob: BlobId) -> Result<SealedFile, StoreError> {
+    let sealed = store.sealed_blob(blob)?;
+    store.check_blob(blob)?;
+    Ok(sealed)
+}
+
+#[cfg(test)]
+mod tests {
+    use aurora_engine::{Engine, Mode};
+    use aurora_page::{Value, canonical};
+    use aurora_store::{LayerKind, OpenMode, layer_path};
+
+    use super::*;
+    use crate::testing::ids;
+    use crate::util::clock::wall_us;
+    use crate::{Cluster, OpenOptions};
+
+    /// Between two rounds, versions that had just been brought were dropped as collected: the damaged layer had a newer image of their pages,
+    /// and that went in the end. Found in review.
+    #[test]
+    fn what_was_brought_for_a_damaged_layer_outlives_the_rounds_until_it_is_mended() {
+        let cluster = Cluster::open(OpenOptions::memory()).unwrap();
+        let shared = cluster.shared();
+        let _work = shared.working().unwrap();
+        let tables = ["a", "b"].map(|name| {
+            let make = |engine: &Engine<_>| engine.create_table(name, ids(), false, wall_us());
+            let (table, commit) = cluster.run(&|| false, make).unwrap();
+            cluster.confirm(&commit.unwrap(), &|| false).unwrap();
+            table
+        });
+        let write = |first: i64| {
+            let begin = |engine: &Engine<_>| engine.begin(Mode::ReadWrite);
+            let mut txn = cluster.run(&|| false, begin).unwrap();
+            // Between those that are there, so that it is the same page of each table.
+            for id in (first..2000).step_by(2) {
+                for table in &tables {
+                    let row = vec![Value::Int(id)];
+                    let put = |engine: &Engine<_>| engine.upsert(&mut txn, table, row.clone());
+                    cluster.run(&|| false, put).unwrap();
+                }
+            }
+            let commit = |engine: &Engine<_>| engine.commit(&mut txn, wall_us(), None);
+            let commit = cluster.run(&|| false, commit).unwrap();
+            cluster.confirm(&commit, &|| false).unwrap();
+            let devices = shared.volume.devices();
+            devices
+                .iter()
+                .for_each(|device| shared.flush(device).unwrap());
+        };
+        let nodes = shared.living();
+        let node = &nodes[3];
+        write(0);
+        for node in &nodes {
+            while node.store.compact(u64::MAX, &shared.roots()).unwrap() > 0 {}
+        }
+        write(1);
+        // Only this one has images of what was written last.
+        while node.store.compact(u64::MAX, &shared.roots()).unwrap() > 0 {}
+        let (vdl, history) = (shared.volume.vdl(), shared.volume.history());
+        shared
+            .edit(|manifest| Ok(manifest.with_floor(vdl).unwrap()))
+            .unwrap();
+        for node in &nodes {
+            node.store.collect(1, &shared.roots()).unwrap();
+        }
+        let newest = node.store.layers().into_iter();
+        let newest = newest.filter(|layer| layer.kind == LayerKind::Image);
+        let newest = newest.max_by_key(|layer| *layer.lsns.end()).unwrap();
+        let path = layer_path(&node.dir, newest.layer);
+        let file = shared.disk.open(&path, OpenMode::ReadWrite).unwrap();
+        file.write_all_at(&[0xff], 9).unwrap();
+        while !node.store.scrub(u64::MAX).unwrap().finished {}
+        let damaged = node.store.damage();
+        assert_eq!(damaged.len(), 1);
+        while !node.store.damage().is_empty() {
+            shared.repair_damage(Some(Duration::ZERO));
+            shared.rewrite(1 << 30);
+        }
+        for page in (damaged[0].pages.start().0..=damaged[0].pages.end().0).map(PageId) {
+            let read =
+                |node: &Node| canonical(&node.store.materialise(page, vdl, &history).unwrap());
+            assert!(read(node) == read(&nodes[0]), "page {page}");
+        }
+    }
+
+    /// All damage was mended in one go. Under load that took minutes, in which nothing was flushed (`make soak`, seed 21). Then all pages
+    /// of one damaged part were, which took five minutes for a whole layer (seed 2101).
+    #[test]
+    fn a_round_mends_some_of_the_damage_and_the_next_ones_the_rest() {
+        let cluster = Cluster::open(OpenOptions::memory()).unwrap();
+        let shared = cluster.shared();
+        // Nobody but this test mends or merges.
+        let _work = shared.working().unwrap();
+        for name in ["a", "b", "c"] {
+            let made = cluster.run(&|| false, |engine| {
+                engine.create_table(name, ids(), false, wall_us())
+            });
+            let (_, commit) = made.unwrap();
+            cluster.confirm(&commit.unwrap(), &|| false).unwrap();
+            let devices = shared.volume.devices();
+            devices
+                .iter()
+                .for_each(|device| shared.flush(device).unwrap());
+        }
+        let node = shared.living().swap_remove(3);
+        let dir = node.dir.join("layers");
+        for name in shared.disk.list(&dir).unwrap() {
+            let layer = shared
+                .disk
+                .open(&dir.join(name), OpenMode::ReadWrite)
+                .unwrap();
+            let mut byte = [0];
+            layer.read_exact_at(&mut byte, 64).unwrap();
+            layer.write_all_at(&[!byte[0]], 64).unwrap();
+        }
+        while !node.store.scrub(u64::MAX).unwrap().finished {}
+        let (damaged, mut rounds) = (node.store.damage().len(), 0);
+        assert!(damaged > 1);
+        while let left @ 1.. = node.store.damage().len() {
+            shared.repair_damage(Some(Duration::ZERO));
+            assert!(node.store.damage().len() + 1 >= left, "{left} were left");
+            rounds += 1;
+        }
+        assert!(
+            rounds > 2 * damaged,
+            "{damaged} parts of several pages took {rounds} rounds"
+        );
+    }
+}

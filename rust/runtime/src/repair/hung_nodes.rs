@@ -1,0 +1,115 @@
+//! Nodes that are silent: their disks neither answer nor fail.
+//!
+//! ```text
+//!   a call is overdue -> silent: nothing goes to the node, nobody waits for it -> every call has returned -> it is caught up
+//!                          '-- for long: its copies go to others (`rearrange`), or its zone goes out (`geometry`)
+//! ```
+//! Silence takes nothing from a node: what it has acknowledged goes on counting, and it leaves a group only by the steps of any change of
+//! members [14]. So taking a slow node for silent costs work, and never a commit.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use aurora_control::silence::Absences;
+use aurora_proto::{NodeId, NodeSet};
+use parking_lot::Mutex;
+
+use crate::cluster::Shared;
+use crate::cluster::recover::device_of;
+use crate::io::watchdog::Watchdog;
+use crate::node::Node;
+
+/// For how long nodes have been silent, or cut off by an injected fault. A leaf among the locks.
+#[derive(Default)]
+pub(crate) struct Silences(Mutex<Absences>);
+
+impl Shared {
+    /// Finds who has fallen silent and who is back, after listening for so long. Not by the background, which may be the one that waits.
+    pub(crate) fn listen_to_nodes(&self, listened: Duration) {
+        if self.read_only.is_some() {
+            return;
+        }
+        let mut overdue = Vec::new();
+        for (node, watchdog) in self.watched_nodes() {
+            if node.gate.is_hung() {
+                if watchdog.try_resume() {
+                    self.take_back(&node);
+                }
+            } else if watchdog.tick(listened) >= Some(self.options.silent_after) {
+                overdue.push((node, watchdog));
+            }
+        }
+        let ids: NodeSet = overdue.iter().map(|(node, _)| node.id()).collect();
+        // Where the others are no quorum there is nothing better to do than to wait.
+        if !ids.is_empty()
+            && !self
+                .volume
+                .is_blocked_without(self.volume.mute().union(ids))
+        {
+            for (node, watchdog) in overdue {
+                self.go_on_without(&node, &watchdog);
+            }
+        }
+        self.note_silences(listened);
+    }
+
+    /// The nodes on disks of their own. The others share theirs with the cluster's directory, without which nothing goes on.
+    fn watched_nodes(&self) -> Vec<(Arc<Node>, Arc<Watchdog>)> {
+        let (nodes, devices) = (self.volume.nodes(), self.volume.devices());
+        let has_own_log = |node: &&Arc<Node>| {
+            device_of(&devices, node.id()).is_some_and(|of| of.log().dir().starts_with(&node.dir))
+        };
+        let disk = self.faults.disk();
+        let watched = |node: &Arc<Node>| (node.clone(), disk.watchdogs.watch(&node.dir));
+        nodes.iter().filter(has_own_log).map(watched).collect()
+    }
+
+    fn go_on_without(&self, node: &Node, watchdog: &Watchdog) {
+        let why = format!(
+            "its disk has not answered for {:?}",
+            self.options.silent_after
+        );
+        let events = &self.instances.events;
+        events.note("node silent", &node.info.path, Some(why), None);
+        // The gate first: whoever is refused by the disk asks it whether the node is lost for that.
+        node.gate.set_hung(true);
+        self.volume.update_lost();
+        watchdog.give_up();
+    }
+
+    fn take_back(&self, node: &Node) {
+        let took = self.silences.0.lock().of(node.id());
+        let events = &self.instances.events;
+        events.note("node back", &node.info.path, None, took);
+        node.gate.set_hung(false);
+        self.volume.update_lost();
+        self.faults.look_again();
+        self.maintenance.wake();
+    }
+
+    fn note_silences(&self, listened: Duration) {
+        let nodes = self.volume.nodes();
+        let away = nodes.iter().filter(|node| node.gate.is_away());
+        let away: NodeSet = away.map(|node| node.id()).collect();
+        self.silences.0.lock().tick(listened, away);
+    }
+
+    /// The cluster closes. A call that was given up must not reach a directory that has another owner, so it is waited for.
+    pub(crate) fn stop_listening(&self) {
+        self.faults.disk().watchdogs.end();
+        for node in self.volume.nodes().iter() {
+            node.gate.set_hung(false);
+        }
+    }
+
+    /// Whether the disk of a node hangs.
+    pub(crate) fn is_hung(&self, id: NodeId) -> bool {
+        self.volume.node(id).is_some_and(|node| node.gate.is_hung())
+    }
+
+    /// Nodes that have been lost, silent or cut off for so long.
+    pub(crate) fn away_for(&self, long: Duration) -> NodeSet {
+        let lost = self.rebuilds.lost_for(long);
+        lost.union(self.silences.0.lock().at_least(long))
+    }
+}

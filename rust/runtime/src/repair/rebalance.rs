@@ -1,0 +1,241 @@
+//! Copies go from node to node while the cluster is open: a node that was added gets its share, one that is to go loses what it has, and what
+//! a lost or silent node had is made anew on others of its zone when its own place cannot be used.
+//!
+//! ```text
+//!   begin      the newcomer has an empty copy, and the quorums of both memberships are needed; what is durable has met both; CAS [4]
+//!   fill       pages from several peers, each compared with another peer's, as for a node that was made anew
+//!   complete   it has everything: the same way to the membership without the other one, whose copy goes
+//!   revert     it was lost before that: the same way back
+//! ```
+//! `control::moves` says what moves. Commits go on all the while: four of the five others are a quorum of either membership [14].
+
+use aurora_control::displaced::displaced_groups;
+use aurora_control::moves::{Mover, Presence, Step};
+use aurora_proto::{Manifest, Membership, NodeId, NodeSet, VolumeState};
+use aurora_redo::PgId;
+use parking_lot::Mutex;
+
+use crate::cluster::Shared;
+use crate::error::Error;
+
+/// After so many looks a change that has not met its quorums is given up. Another one may.
+const LOOKS_MAX: u32 = 100;
+
+/// What is to move, and the changes of members that wait for their quorums.
+#[derive(Default)]
+pub(crate) struct Rearranging(Mutex<State>);
+
+#[derive(Default)]
+struct State {
+    steps: Vec<Step>,
+    looks: u32,
+    /// Whether a manifest with the steps was written is not known: both quorums are needed until one is.
+    in_doubt: bool,
+    mover: Mover,
+}
+
+impl Shared {
+    /// Takes the next steps. The caller does the background's work, so no branch begins meanwhile.
+    pub(crate) fn rearrange(&self) -> Result<(), Error> {
+        if self.volume.failure().is_some() {
+            return Ok(());
+        }
+        // Held to the end: the volume does not grow, and nobody else changes the manifest.
+        let mut meta = self.meta.lock();
+        let manifest = &meta.manifest;
+        if manifest.state != VolumeState::Open || !manifest.is_spread() {
+            return Ok(());
+        }
+        self.fill_newcomers(manifest);
+        let mut state = self.rearranging.0.lock();
+        let state = &mut *state;
+        self.think(manifest, state)?;
+        if state.steps.is_empty() {
+            return Ok(());
+        }
+        let pairs = |step: &Step| (step.pg, step.next.clone());
+        let members: Vec<(PgId, Membership)> = state.steps.iter().map(pairs).collect();
+        if !self.volume.prepare_members(&members) {
+            state.looks += 1;
+            if state.looks > LOOKS_MAX && !state.in_doubt {
+                self.give_up(manifest, std::mem::take(&mut state.steps));
+            }
+            return Ok(());
+        }
+        let next = manifest.with_members(&members);
+        let next = next.map_err(|error| Error::Corrupt {
+            detail: error.to_string(),
+        })?;
+        let holds = |manifest: &Manifest, id| manifest.pgs.iter().any(|pg| pg.holds(id));
+        let draining = manifest.draining().iter();
+        let drained: Vec<NodeId> = draining
+            .filter(|id| holds(manifest, *id) && !holds(&next, *id))
+            .collect();
+        let displaced = [manifest, &next].map(|manifest| displaced_groups(manifest) > 0);
+        let ends = state.steps.iter().filter(|step| !step.is_begin);
+        let moved = |step: &Step| {
+            let mut moves = manifest.membership(step.pg)?.moves();
+            let (from, to) = moves.find(|(from, _)| *from == step.leaves)?;
+            Some((
+                step.pg,
+                manifest.node(from)?.path.clone(),
+                manifest.node(to)?.path.clone(),
+            ))
+        };
+        let moved: Vec<_> = ends.filter_map(moved).collect();
+        state.in_doubt = true;
+        let begin = state.steps.iter().filter(|step| step.is_begin);
+        let newcomers = begin.map(|step| step.leaves);
+        meta.advance(newcomers.fold(next, Manifest::with_newcomer))?;
+        self.volume.set_members(&members);
+        for step in state.steps.drain(..).filter(|step| !step.is_begin) {
+            self.drop_copy(step.pg, step.leaves);
+        }
+        for (pg, from, to) in moved {
+            let events = &self.instances.events;
+            events.note_rarely("copy moved", &from, format!("that of {pg}, to {to}"));
+        }
+        drained.into_iter().for_each(|id| self.tell_drained(id));
+        self.tell_displaced(displaced);
+        Ok(())
+    }
+
+    /// What the volume bears changes with the first copy that leaves its zone, and with the last that comes back.
+    fn tell_displaced(&self, before_and_after: [bool; 2]) {
+        let (what, detail) = match before_and_after {
+            [false, true] => (
+                "copies displaced",
+                "a zone has too few nodes: another one has three copies",
+            ),
+            [true, false] => ("copies back", "each zone has two copies"),
+            _ => return,
+        };
+        self.instances
+            .events
+            .note(what, "volume", Some(detail.into()), None);
+    }
+
+    /// Finds the next steps, if none is under way.
+    fn think(&self, manifest: &Manifest, state: &mut State) -> Result<(), Error> {
+        if !state.steps.iter().all(|step| step.applies(manifest)) {
+            self.give_up(manifest, std::mem::take(&mut state.steps));
+        }
+        if state.steps.is_empty() {
+            state.steps = self.next_steps(manifest, state)?;
+            (state.looks, state.in_doubt) = (0, false);
+        }
+        Ok(())
+    }
+
+    /// Nothing is left at a node that is to go.
+    pub(crate) fn tell_drained(&self, id: NodeId) {
+        let detail = "its copies are at other nodes of its zone: it can be removed";
+        let (events, who) = (&self.instances.events, self.volume.path_of(id));
+        events.note("node drained", &who, Some(detail.into()), None);
+    }
+
+    /// Moves that are under way or planned.
+    pub(crate) fn moving(&self, manifest: &Manifest) -> usize {
+        self.rearranging.0.lock().mover.pending(manifest)
+    }
+
+    fn give_up(&self, manifest: &Manifest, steps: Vec<Step>) {
+        let before = steps.iter().filter_map(|step| {
+            let members = manifest.membership(step.pg)?;
+            Some((step.pg, members.clone()))
+        });
+        self.volume.set_members(&before.collect::<Vec<_>>());
+        for step in steps.into_iter().filter(|step| step.is_begin) {
+            self.drop_copy(step.pg, step.leaves);
+        }
+    }
+
+    fn drop_copy(&self, pg: PgId, node: NodeId) {
+        self.maintenance.forget_job(node, pg);
+        if let Some(node) = self.volume.node(node) {
+            node.with_copies(|copies| copies.remove(pg));
+            node.store.leave([pg]);
+        }
+    }
+
+    /// The next steps. Each newcomer gets an empty copy, which takes part from then on and counts for nothing.
+    fn next_steps(&self, manifest: &Manifest, state: &mut State) -> Result<Vec<Step>, Error> {
+        let nodes = Presence {
+            mute: self.volume.mute(),
+            lost: self.volume.gone(),
+            away: self.away_for(self.options.replace_after),
+            across_zones: self.options.repair_across_zones,
+        };
+        let has_all = |pg, id| self.has_all(pg, id);
+        let steps = state.mover.next_steps(manifest, &nodes, has_all);
+        for step in steps.iter().filter(|step| step.is_begin) {
+            // Without its node the move is reverted, as when that is lost a moment later.
+            let Some(node) = self.volume.node(step.leaves) else {
+                continue;
+            };
+            node.add_copy(step.pg, self.volume.epoch(), &self.volume.history());
+            if node.store.states().is_empty() {
+                // What the node has promised is in no entry of its log.
+                self.write_states(&node)?;
+            }
+        }
+        Ok(steps)
+    }
+
+    /// Has those that are to come get what they lack.
+    fn fill_newcomers(&self, manifest: &Manifest) {
+        let moves = manifest.pgs.iter().flat_map(Membership::moves);
+        let newcomers: NodeSet = moves.map(|(_, to)| to).collect();
+        for id in newcomers {
+            let node = self.volume.node(id).filter(|node| node.acknowledges());
+            let mut jobs = node.map_or_else(Vec::new, |node| self.jobs_for(&node));
+            jobs.retain(|job| !self.maintenance.repairs_group(id, job.pg));
+            if !jobs.is_empty() {
+                self.queue(jobs);
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::node::Node;
+    use crate::{Cluster, OpenOptions};
+
+    const GROUP: PgId = PgId(0);
+
+    /// As when a move to the node is given up and begun again.
+    fn begin_again(shared: &Shared, node: &Node) {
+        shared.drop_copy(GROUP, node.id());
+        assert!(shared.volume.forget([node.id()].into_iter().collect()));
+        node.add_copy(GROUP, shared.volume.epoch(), &shared.volume.history());
+    }
+
+    /// It counted for the empty copy, in quorums and for reads. Found by the simulator (`managed`, seed 101).
+    #[test]
+    fn the_late_acknowledgement_of_a_dropped_copy_counts_for_nothing() {
+        let cluster = Cluster::open(OpenOptions::memory()).unwrap();
+        let shared = cluster.shared();
+        let (_work, node) = (shared.working().unwrap(), shared.living().swap_remove(5));
+        let late = node.with_copies(|copies| copies.get(GROUP).unwrap().ack());
+        let counts = || shared.volume.readable(GROUP, late.scl).contains(node.id());
+        assert!(counts());
+        begin_again(shared, &node);
+        shared.volume.acknowledge_one(&node, late);
+        assert!(!counts());
+    }
+
+    /// It went on in the middle for the next copy, which passed for complete without the first pages. Found in review.
+    #[test]
+    fn the_repair_of_a_dropped_copy_ends() {
+        let cluster = Cluster::open(OpenOptions::memory()).unwrap();
+        let shared = cluster.shared();
+        let (_work, node) = (shared.working().unwrap(), shared.living().swap_remove(5));
+        begin_again(shared, &node);
+        shared.queue(shared.jobs_for(&node));
+        assert!(shared.maintenance.repairs_group(node.id(), GROUP));
+        begin_again(shared, &node);
+        assert!(!shared.maintenance.repairs_group(node.id(), GROUP));
+    }
+}

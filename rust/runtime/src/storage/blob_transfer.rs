@@ -1,0 +1,78 @@
+//! Blobs from one node to another, some pages at a time: a blob may have more of them than belong into memory.
+
+use aurora_redo::BlobId;
+use aurora_store::{BlobLayout, BlobRun, BlobWriter, NodeStore, StoreError};
+
+use crate::io::priority::LOG_WRITES;
+use crate::io::throttle::Pace;
+use crate::util::cpu_yield::give_way;
+
+/// What the disk gets at once: a commit that comes meanwhile waits for the whole of it.
+fn step_bytes() -> usize {
+    match Pace::current().step_bytes() {
+        Some(bytes) => bytes,
+        None if LOG_WRITES.are_idle() => 4 << 20,
+        None => 512 << 10,
+    }
+}
+
+/// Why a blob was not copied.
+pub(crate) enum Uncopied {
+    /// It could not be read.
+    Giver(StoreError),
+    /// It could not be written.
+    Taker(StoreError),
+}
+
+impl Uncopied {
+    pub(crate) fn into_error(self) -> StoreError {
+        match self {
+            Uncopied::Giver(error) | Uncopied::Taker(error) => error,
+        }
+    }
+}
+
+/// Gives a node a blob of another one; gives the bytes of its pages. One that is there and sound stays.
+pub(crate) fn copy_blob(
+    from: &NodeStore,
+    to: &NodeStore,
+    blob: BlobId,
+    epoch: u64,
+) -> Result<u64, Uncopied> {
+    if to.keeps_blob(blob).map_err(Uncopied::Taker)? {
+        return Ok(0);
+    }
+    let (mut layout, mut run) = (BlobLayout::default(), BlobRun::default());
+    let read = |first, wanted_bytes, run: &mut BlobRun| {
+        let read = from.read_blob_run(blob, first, wanted_bytes, run);
+        read.map_err(Uncopied::Giver)
+    };
+    let (mut bytes, mut step_left) = (0, step_bytes());
+    // Nothing is made where there is nothing to copy.
+    read(0, step_left, &mut run)?;
+    let mut writer = to.begin_blob(blob).map_err(Uncopied::Taker)?;
+    while !run.is_empty() {
+        give_way();
+        writer.append(&mut layout, &run).map_err(Uncopied::Taker)?;
+        let run_bytes: usize = run.pages().map(<[u8]>::len).sum();
+        bytes += run_bytes as u64;
+        step_left = step_left.saturating_sub(run_bytes);
+        if step_left == 0 {
+            end_step(&mut writer, &layout).map_err(Uncopied::Taker)?;
+            step_left = step_bytes();
+        }
+        read(layout.pages(), step_left, &mut run)?;
+    }
+    writer
+        .finish_checked(&layout, epoch)
+        .map_err(Uncopied::Taker)?;
+    Ok(bytes)
+}
+
+fn end_step(writer: &mut BlobWriter, layout: &BlobLayout) -> Result<(), StoreError> {
+    writer.write_back()?;
+    writer.read_back(layout)?;
+    // Nobody is about to read these pages here, and the next step gets their memory: new memory costs more than the copy.
+    writer.evict(layout);
+    Ok(())
+}

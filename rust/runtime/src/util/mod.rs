@@ -1,0 +1,11 @@
+//! Small tools that know nothing of clusters: the clock, threads and waiting.
+
+pub(crate) mod clock;
+pub(crate) mod cores;
+pub(crate) mod cpu_yield;
+pub(crate) mod interrupt;
+pub(crate) mod parallel;
+pub(crate) mod pipeline;
+pub(crate) mod rng;
+pub(crate) mod waiters;
+pub(crate) mod worker;

@@ -1,0 +1,60 @@
+//! A few pieces of work at once, each of which waits for disks.
+
+use std::panic::resume_unwind;
+use std::thread::{Builder, scope};
+
+use crate::io::watchdog_disk::as_this_thread;
+
+/// Does the work for each item, in threads of this name and in the calling one; gives the results in the order of the items. What no
+/// thread can be started for is done by the caller.
+pub(crate) fn side_by_side<I: Sync, T: Send>(
+    name: &str,
+    items: &[I],
+    work: impl Fn(&I) -> T + Sync,
+) -> Vec<T> {
+    let Some((own, others)) = items.split_first() else {
+        return Vec::new();
+    };
+    scope(|scope| {
+        let work = &work;
+        let start = |item| {
+            Builder::new()
+                .name(name.into())
+                .spawn_scoped(scope, as_this_thread(move || work(item)))
+                .map_err(|_| item)
+        };
+        let threads: Vec<_> = others.iter().map(start).collect();
+        let mut done = vec![work(own)];
+        done.extend(threads.into_iter().map(|thread| match thread {
+            Ok(thread) => thread.join().unwrap_or_else(|panic| resume_unwind(panic)),
+            Err(item) => work(item),
+        }));
+        done
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Barrier;
+
+    use super::*;
+    use crate::io::watchdog_disk::Caller;
+
+    /// Reads of the background's threads were not given up when a disk hung, and it waited for them for good.
+    #[test]
+    fn all_call_the_disk_as_their_caller_does() {
+        let callers =
+            Caller::Background.runs(|| side_by_side("test", &[(); 2], |()| Caller::current()));
+        assert!(callers == [Caller::Background; 2]);
+    }
+
+    #[test]
+    fn all_work_at_once_and_answer_in_order() {
+        let all_are_there = Barrier::new(3);
+        let done = side_by_side("test", &[1, 2, 3], |item| {
+            all_are_there.wait();
+            item * 10
+        });
+        assert_eq!(done, [10, 20, 30]);
+    }
+}

@@ -1,0 +1,129 @@
+//! The group commit: who leads a round, and to whom the lead is handed on.
+
+use aurora_proto::Volume;
+use aurora_store::LogError;
+
+use super::{EmbeddedVolume, Failure, INTERRUPT_EVERY};
+use crate::sync::atomic::{AtomicBool, Ordering};
+use crate::sync::{Instant, planted};
+use crate::util::waiters::Parker;
+
+impl EmbeddedVolume {
+    /// The body of the log thread: leads whenever commits are pending that an event loop waits for.
+    pub(crate) fn run_log_thread(&self, stop: &AtomicBool) {
+        let parker = Parker::current();
+        *self.log_thread.lock() = Some(parker.clone());
+        while !stop.load(Ordering::Acquire) {
+            if !self.completions.is_waiting()
+                || self.failure().is_some()
+                || self.numbered() <= self.vdl()
+            {
+                parker.park(INTERRUPT_EVERY);
+                continue;
+            }
+            let lead = self.lead.lock();
+            let sent = self.round();
+            drop(lead);
+            self.hand_on();
+            if !sent {
+                parker.park(INTERRUPT_EVERY);
+            }
+        }
+    }
+
+    /// Wakes every thread of the volume, so that it looks at its stop flag.
+    pub(crate) fn wake_threads(&self) {
+        self.wake_log_thread();
+        self.devices().iter().for_each(|device| device.wake());
+    }
+
+    /// Wakes the log thread, so that it looks at its stop flag.
+    fn wake_log_thread(&self) {
+        if let Some(thread) = self.log_thread.lock().as_ref() {
+            thread.wake();
+        }
+    }
+
+    /// Sends everything pending and waits for none: what closes a cluster, and what tries again after a full disk.
+    pub(crate) fn flush_pending(&self) {
+        let lead = self.lead.lock();
+        self.round();
+        drop(lead);
+        self.hand_on();
+    }
+
+    /// Leads one round if no other thread does; true when something was sent. The caller is among the waiters, or not yet.
+    pub(super) fn try_lead(&self, registered: bool) -> bool {
+        let Some(mut lead) = self.lead.try_lock() else {
+            return false;
+        };
+        let own = usize::from(!registered);
+        if let Some((committers, limit)) = lead.before(Instant::now()) {
+            lead.came(own + self.waiters.gather(committers - own, limit));
+        }
+        let began = Instant::now();
+        let sent = self.round();
+        if sent {
+            lead.after(began, Instant::now(), own + self.waiters.count());
+        }
+        if planted("woken before the lead is free") {
+            self.hand_on();
+            return sent;
+        }
+        drop(lead);
+        self.hand_on();
+        sent
+    }
+
+    /// Wakes whoever is durable now, and one who leads for what was numbered since the last round. Whoever numbered it found the lead
+    /// taken before it was given free, so it shows here. Without anything to send nobody is woken to lead: he would find nothing,
+    /// and wake another for it.
+    pub(super) fn hand_on(&self) {
+        let pending = self.numbered().0 > self.polled.load(Ordering::Acquire);
+        let leads = pending || planted("somebody is always woken to lead");
+        self.waiters.advance(self.vdl(), leads);
+    }
+
+    /// Sends every pending batch to every device. With one device, its acknowledgements are in when this returns.
+    fn round(&self) -> bool {
+        // What was numbered on a volume that may not be written, by whoever did not ask, goes nowhere.
+        if self.is_read_only() {
+            return false;
+        }
+        let devices = self.devices();
+        let mut batches = Vec::new();
+        // Whom each of them is for, where devices have queues of their own.
+        let mut recipients = Vec::new();
+        {
+            let mut writer = self.writer.lock();
+            while let Some(batch) = writer.poll_send() {
+                if devices.len() > 1 {
+                    recipients.push(writer.recipients(batch.pg));
+                }
+                batches.push(batch);
+            }
+            self.meter.sent(&batches, writer.numbered());
+            self.polled.fetch_max(writer.numbered().0, Ordering::AcqRel);
+        }
+        match &*devices {
+            [only] if batches.is_empty() && !only.has_held() => false,
+            [only] => match self.write(only, &batches) {
+                Err(LogError::Full { path, .. }) => {
+                    self.fail(Failure::DiskFull { path });
+                    false
+                }
+                _ => true,
+            },
+            devices => {
+                let vdl = self.vdl();
+                for device in devices {
+                    let nodes = device.nodes();
+                    let here = recipients.iter().zip(&batches);
+                    let here = here.filter(|(of, _)| !of.intersection(nodes).is_empty());
+                    device.enqueue(here.map(|(_, batch)| batch.clone()), vdl);
+                }
+                !batches.is_empty()
+            }
+        }
+    }
+}

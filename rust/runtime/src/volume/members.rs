@@ -1,0 +1,325 @@
+//! The nodes of a volume: who is there, who is lost, and who comes in the place of a lost one.
+
+use std::path::Path;
+use std::sync::{Arc, Weak};
+
+use aurora_page::Lsn;
+use aurora_proto::{Abandoned, Manifest, NodeId, NodeInfo, NodeSet, Writer};
+use aurora_redo::PgId;
+use aurora_store::{IDENTITY_FILE, LogError};
+
+use crate::error::Error;
+use crate::io::dir_lock::DirectoryLock;
+use crate::node::Node;
+use crate::volume::log_device::Device;
+use crate::volume::{EmbeddedVolume, Failure};
+
+/// Copies of a group.
+const COPIES: usize = 6;
+
+/// Of the group of which the fewest members take part: how many do, of how many that count.
+fn fewest(writer: &Writer, mute: NodeSet) -> (usize, usize) {
+    let groups = (0..writer.pgs() as u32).map(PgId);
+    let counts = groups.filter_map(|pg| writer.membership(pg)).map(|pg| {
+        let take_part = pg.nodes().difference(pg.out()).difference(mute);
+        (take_part.len().min(pg.counted()), pg.counted())
+    });
+    counts.min().unwrap_or_default()
+}
+
+impl EmbeddedVolume {
+    /// Members that are not here, were found lost, or answer nobody: nothing can be read there.
+    pub(crate) fn lost(&self) -> NodeSet {
+        self.without(Node::answers)
+    }
+
+    /// Members that take no part in commits: those lost, those whose log has failed, those that a fault keeps away.
+    pub(crate) fn mute(&self) -> NodeSet {
+        self.without(Node::acknowledges)
+    }
+
+    /// Members that are lost, and those whose log has failed: they do not come back by themselves.
+    pub(crate) fn gone(&self) -> NodeSet {
+        self.without(Node::has_log)
+    }
+
+    fn without(&self, holds: impl Fn(&Node) -> bool) -> NodeSet {
+        let nodes = self.nodes();
+        let here = |id: NodeId| nodes.iter().any(|node| node.id() == id && holds(node));
+        let members = self.members.read();
+        let ids = members.iter().map(|info| info.id);
+        ids.filter(|id| !here(*id)).collect()
+    }
+
+    /// Members that are sent everything and count for nothing: those of a zone that was away for long.
+    pub(crate) fn out(&self) -> NodeSet {
+        *self.out.read()
+    }
+
+    /// The error that names the missing nodes.
+    pub(crate) fn quorum_lost(&self) -> Error {
+        let (have, of) = *self.fewest.read();
+        Error::QuorumLost {
+            have,
+            of,
+            need: of / 2 + 1,
+            missing: self.paths_of(self.mute()),
+            hint: self.way_back().into(),
+        }
+    }
+
+    /// The error of a read that no copy could be asked for: no node answers that has everything up to there. It names those that
+    /// answer nobody.
+    pub(crate) fn unreadable(&self, at: Lsn) -> Error {
+        Error::QuorumLost {
+            have: 0,
+            of: self.copies_with_pages(),
+            need: 1,
+            missing: self.paths_of(self.lost()),
+            hint: format!(
+                "a read needs one copy with pages that answers and has everything up to LSN {at}; {}",
+                self.way_back()
+            ),
+        }
+    }
+
+    /// The error of a way into a History that was left, where some group has no copy that answers and is known to have all of it. It
+    /// names the nodes whose return may help.
+    pub(crate) fn unknown_way(&self, past: &Abandoned) -> Error {
+        let may_return = |node: &&Arc<Node>| {
+            let had_it = past.complete.contains(&(node.id(), node.info.incarnation));
+            had_it && !self.is_tail(node.id()) && !node.acknowledges()
+        };
+        let nodes = self.nodes();
+        let away: NodeSet = nodes.iter().filter(may_return).map(|n| n.id()).collect();
+        let remedy = match away.is_empty() {
+            true => "those were made anew or replaced since, so only a backup has that moment",
+            false => "try again when they are back with their directories",
+        };
+        Error::QuorumLost {
+            have: 0,
+            of: self.copies_with_pages(),
+            need: 1,
+            missing: self.paths_of(away),
+            hint: format!(
+                "a moment that a backtrack has undone needs, of each group, a copy with pages that was there at that backtrack; {remedy}"
+            ),
+        }
+    }
+
+    fn copies_with_pages(&self) -> usize {
+        COPIES / if self.tails().is_empty() { 1 } else { 2 }
+    }
+
+    fn paths_of(&self, nodes: NodeSet) -> Vec<String> {
+        let members = self.members.read();
+        let meant = members.iter().filter(|info| nodes.contains(info.id));
+        meant.map(|info| info.path.clone()).collect()
+    }
+
+    fn way_back(&self) -> &'static str {
+        if self.nodes().iter().any(|node| node.gate.is_hung()) {
+            "the disks of some nodes are silent: those are back when they answer"
+        } else if self.nodes().iter().any(|node| node.gate.is_on()) {
+            "injected faults keep nodes away, which are back when those end"
+        } else {
+            "open the cluster again to rebuild lost directories from the copies that are left, or bring the directories back first"
+        }
+    }
+
+    /// Names the lock that makes this process the owner of the directory.
+    pub(crate) fn set_owner(&self, lock: &Arc<DirectoryLock>) {
+        let _ = self.owner.set(Arc::downgrade(lock));
+        self.watch();
+    }
+
+    /// Watches the files that are asked for before every acknowledgement, as long as all of them are there.
+    fn watch(&self) {
+        let Some(lock) = self.owner.get().and_then(Weak::upgrade) else {
+            return;
+        };
+        let nodes = self.nodes();
+        // Nodes come and go. Whoever holds one that is new is refused at the others.
+        let _ = lock.cover(nodes.iter().map(|node| node.dir.clone()));
+        let identities = nodes.iter().map(|node| node.dir.join(IDENTITY_FILE));
+        let files = identities.chain([lock.path().to_path_buf()]);
+        let home = lock.path().parent().unwrap_or(Path::new("/"));
+        self.removals.watch(files, home, || {
+            lock.is_held() && nodes.iter().all(|node| node.is_alive())
+        });
+    }
+
+    /// The log of a device takes nothing more, and its nodes with it.
+    pub(crate) fn device_failed(&self, nodes: &[Arc<Node>], device: &Device, error: &LogError) {
+        for node in nodes
+            .iter()
+            .filter(|node| device.nodes().contains(node.id()))
+        {
+            node.silence(&error.to_string());
+        }
+        if self.update_lost() {
+            self.fail(Failure::LogFailed {
+                detail: error.to_string(),
+            });
+        }
+    }
+
+    /// A node is gone: it is not counted any more, and when too few are left, the volume takes no more commits.
+    pub(crate) fn lose(&self, node: &Node, why: &str) {
+        if node.lose(why) && self.update_lost() {
+            self.fail(Failure::QuorumLost);
+        }
+    }
+
+    /// Tells the writer who is lost; true when a group cannot reach its write quorum any more, whatever comes back.
+    pub(crate) fn update_lost(&self) -> bool {
+        {
+            let mut writer = self.writer.lock();
+            // Under the lock: what is newer must not be overwritten by what is older.
+            let mute = self.mute();
+            writer.set_lost(mute);
+            *self.fewest.write() = fewest(&writer, mute);
+        }
+        self.is_blocked_without(self.gone())
+    }
+
+    /// The directory of a member, as the manifest names it.
+    pub(crate) fn path_of(&self, id: NodeId) -> String {
+        let members = self.members.read();
+        let info = members.iter().find(|info| info.id == id);
+        info.map_or_else(|| id.to_string(), |info| info.path.clone())
+    }
+
+    /// The logs that are written.
+    pub(crate) fn devices(&self) -> Arc<[Arc<Device>]> {
+        self.devices.read().clone()
+    }
+
+    /// The nodes that are here, in order of their ids.
+    pub(crate) fn nodes(&self) -> Arc<[Arc<Node>]> {
+        self.nodes.read().clone()
+    }
+
+    /// Those of them that can be read.
+    pub(crate) fn living(&self) -> Vec<Arc<Node>> {
+        let nodes = self.nodes();
+        let living = nodes.iter().filter(|node| !node.is_lost());
+        living.cloned().collect()
+    }
+
+    /// The members of a group, and those that are to come.
+    pub(crate) fn members_of(&self, pg: PgId) -> NodeSet {
+        self.writer.lock().recipients(pg)
+    }
+
+    /// The members of a group that keep pages and count.
+    pub(crate) fn full_members(&self, pg: PgId) -> NodeSet {
+        let writer = self.writer.lock();
+        let members = writer.membership(pg);
+        let members = members.map_or(NodeSet::EMPTY, |m| m.nodes().difference(m.out()));
+        members.difference(self.tails())
+    }
+
+    /// Tells each node which groups have their copies elsewhere, as after an opening nobody knows.
+    pub(crate) fn leave_groups(&self, manifest: &Manifest) {
+        let groups = || (0..).map(PgId).zip(&manifest.pgs);
+        for node in self.nodes().iter().filter(|_| manifest.is_spread()) {
+            let id = node.id();
+            let elsewhere = groups().filter(|(pg, members)| !members.holds(id) && !node.holds(*pg));
+            node.store.leave(elsewhere.map(|(pg, _)| pg));
+        }
+    }
+
+    /// Those of some nodes, by their places, that have pages of a group.
+    pub(crate) fn full_holders(&self, nodes: &[Arc<Node>], pg: PgId) -> Arc<[usize]> {
+        let has_pages =
+            |place: &usize| !self.is_tail(nodes[*place].id()) && nodes[*place].holds(pg);
+        (0..nodes.len()).filter(has_pages).collect()
+    }
+
+    /// The nodes that keep the end of the log and no pages.
+    pub(crate) fn tails(&self) -> NodeSet {
+        *self.tails.read()
+    }
+
+    /// Whether a node keeps the end of the log and no pages.
+    pub(crate) fn is_tail(&self, id: NodeId) -> bool {
+        self.tails.read().contains(id)
+    }
+
+    /// Gives the blobs that clones in memory read here names of their own, before the nodes go. A clone that gets none for a node reads
+    /// at the others.
+    pub(crate) fn name_blobs_of_clones(&self) {
+        for node in self.nodes().iter() {
+            let _ = node.store.name_blobs_of_clones();
+        }
+    }
+
+    pub(crate) fn node(&self, id: NodeId) -> Option<Arc<Node>> {
+        self.nodes
+            .read()
+            .iter()
+            .find(|node| node.id() == id)
+            .cloned()
+    }
+
+    /// What these nodes have acknowledged counts no more: they are lost or silent, and are to be made anew. False while there is
+    /// something durable that is not on a write quorum of the others.
+    pub(crate) fn forget(&self, ids: NodeSet) -> bool {
+        self.writer.lock().forget(ids)
+    }
+
+    /// A node that the manifest has got, with its log.
+    pub(crate) fn add_member(&self, node: Arc<Node>, device: &Arc<Device>) {
+        {
+            let mut members = self.members.write();
+            *members = members.iter().chain([&node.info]).cloned().collect();
+        }
+        let mut devices = self.devices.write();
+        if devices.iter().any(|known| Arc::ptr_eq(known, device)) {
+            device.add(node.id());
+        } else {
+            *devices = devices.iter().chain([device]).cloned().collect();
+        }
+        drop(devices);
+        self.replace(node);
+    }
+
+    /// A node that has no copies has left the manifest. A log of its own goes with it.
+    pub(crate) fn remove_member(&self, id: NodeId) {
+        let keep = |info: &&NodeInfo| info.id != id;
+        let members = self.members.read().iter().filter(keep).cloned().collect();
+        *self.members.write() = members;
+        let nodes = self.nodes();
+        let nodes = nodes.iter().filter(|node| node.id() != id);
+        *self.nodes.write() = nodes.cloned().collect();
+        let devices = self.devices();
+        let (own, others): (Vec<_>, Vec<_>) = devices
+            .iter()
+            .cloned()
+            .partition(|device| device.nodes() == NodeSet::one(id));
+        others.iter().for_each(|device| device.remove(id));
+        *self.devices.write() = others.into();
+        for device in own {
+            device.close();
+            device.wake();
+        }
+        self.update_lost();
+        self.watch();
+    }
+
+    /// A node that was made anew takes the place of the one that was lost. From the next round on it is offered what the others are.
+    /// The caller holds the manifest, in which the node is, so the volume does not grow meanwhile, and no branch begins.
+    pub(crate) fn replace(&self, node: Arc<Node>) {
+        {
+            let mut nodes = self.nodes.write();
+            let mut next = nodes.to_vec();
+            next.retain(|other| other.id() != node.id());
+            next.push(node);
+            next.sort_by_key(|node| node.id());
+            *nodes = next.into();
+        }
+        self.update_lost();
+        self.watch();
+    }
+}
