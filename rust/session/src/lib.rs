@@ -3,10 +3,70 @@
 //! The engine offers restartable steps and the runtime serves what they wait for. This crate
 //! drives both correctly, so that the Python binding and other front ends only convert values.
 //!
+//! ```
+//! use aurora_page::{Column, DataType, KeyPart, Schema, Value};
+//! use aurora_runtime::{Cluster, OpenOptions};
+//! use aurora_session::{Database, Get, Insert, Options, Thread};
+//!
+//! # fn main() -> Result<(), Box<dyn std::error::Error>> {
+//! let db = Database::new(Cluster::open(OpenOptions::memory())?);
+//! let id = Column { id: 0, name: "id".into(), data_type: DataType::Int64, nullable: false };
+//! let schema = Schema::new(1, vec![id], vec![KeyPart { column: 0, descending: false }])?;
+//! let now_us = db.cluster()?.now_us();
+//! let (table, commit) = db.step(Thread, |engine| engine.create_table("t", schema.clone(), false, now_us))?;
+//! db.confirm(Thread, commit)?;
+//!
+//! // Runs the closure in a transaction and commits it, with up to 10 retries after conflicts.
+//! let row = vec![Value::Int(7)];
+//! let found = db.transact(Thread, Options::default(), None, 10, |txn| {
+//!     txn.execute(Thread, Insert::new(table.clone(), row.clone()))?;
+//!     txn.execute(Thread, Get::new(table.clone(), table.key(&row)?))
+//! })?;
+//! assert_eq!(found, Some(Some(row)));
+//! # Ok(())
+//! # }
+//! ```
+//!
+//! Every step is written once: it finishes or says what it waits for. Two drivers do the waiting.
+//!
+//! - A thread calls [`Transaction::execute`] and [`Transaction::commit`], which block through its
+//!   [`Waiter`].
+//! - An event loop calls [`Transaction::poll`] and [`Transaction::try_submit`], which never block.
+//!   It awaits row locks and durability through the cluster's completion queue, and hands other
+//!   waits to a thread.
+//!
 //! | module | contents |
 //! |---|---|
 //! | `error` | the crate's error type |
+//! | `fork` | fork detection |
+//! | `step` | the outcomes of a step, and how a caller blocks |
+//! | `database` | the open cluster; steps outside of transactions; commit tokens |
+//! | `table` | table handles that follow schema changes; column defaults |
+//! | `statement` | reads and writes of rows |
+//! | `transaction` | begin, statements, savepoints and commit |
+//! | `retry` | the retry policy and its blocking driver |
 
+mod database;
 mod error;
+mod fork;
+mod retry;
+mod statement;
+mod step;
+mod table;
+mod transaction;
 
+pub use database::{Commit, Database};
 pub use error::{Error, Result};
+pub use fork::{ForkSafe, watch_forks};
+pub use retry::{Failure, Next, Retry};
+pub use statement::Statement;
+pub use statement::long_values::LongValues;
+pub use statement::read::{Get, GetMany};
+pub use statement::write::{Changes, Delete, Insert, Update, Upsert};
+pub use statement::write_many::WriteMany;
+pub use step::{Engine, Halt, Progress, Thread, Tried, Waiter};
+pub use table::defaults::Defaults;
+pub use table::handle::TableHandle;
+pub use transaction::commit::Submitted;
+pub use transaction::execute::Call;
+pub use transaction::{Options, Phase, Transaction};

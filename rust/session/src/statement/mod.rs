@@ -1,0 +1,25 @@
+//! Statements: reads and writes of rows. Each owns its arguments and is tried until it finishes.
+
+pub(crate) mod long_values;
+pub(crate) mod read;
+pub(crate) mod write;
+pub(crate) mod write_many;
+
+use aurora_engine::Txn;
+
+use crate::database::Database;
+use crate::step::{Engine, Tried};
+
+/// Work that a transaction runs as one statement.
+pub trait Statement {
+    /// Its result.
+    type Output;
+
+    /// Whether it writes or locks. A cluster that takes no writes rejects it before anything is buffered.
+    fn writes(&self) -> bool {
+        true
+    }
+
+    /// Tries it once. After a halt it is tried again, so it keeps its progress in `self`.
+    fn attempt(&mut self, db: &Database, engine: &Engine, txn: &mut Txn) -> Tried<Self::Output>;
+}

@@ -1,0 +1,197 @@
+//! Writes of one row: insert, upsert, update and delete.
+
+use std::sync::Arc;
+
+use aurora_engine::{LockWaiting, RowView, Table, Txn};
+use aurora_page::{KeyBuf, Lsn, Value};
+use aurora_scan::expr::BoundExpr;
+
+use crate::database::Database;
+use crate::error::Error;
+use crate::statement::Statement;
+use crate::statement::long_values::LongValues;
+use crate::step::{Engine, Halt, Tried};
+
+/// Replaces a null in the auto-increment column with the next number, and returns that number.
+/// An explicit value advances the sequence instead.
+pub(super) fn auto_increment(
+    db: &Database,
+    engine: &Engine,
+    table: &Table,
+    row: &mut [Value],
+) -> Tried<Option<i64>> {
+    let Some(auto) = table.auto.map(usize::from) else {
+        return Ok(None);
+    };
+    let was_null = row.get(auto) == Some(&Value::Null);
+    engine.number_row(table, row, db.cluster()?.now_us())?;
+    Ok(match row.get(auto) {
+        Some(Value::Int(number)) if was_null => Some(*number),
+        _ => None,
+    })
+}
+
+/// Inserts a row. The result is the auto-increment value, if one was generated.
+pub struct Insert {
+    table: Arc<Table>,
+    row: Vec<Value>,
+    /// Set by the attempt that got past auto-increment.
+    generated: Option<Option<i64>>,
+}
+
+impl Insert {
+    /// `row` has a value for each column; null in an auto-increment column asks for the next number.
+    pub fn new(table: Arc<Table>, row: Vec<Value>) -> Insert {
+        Insert {
+            table,
+            row,
+            generated: None,
+        }
+    }
+
+    /// The row. After the insert it includes the generated value.
+    pub fn row(&self) -> &[Value] {
+        &self.row
+    }
+}
+
+impl Statement for Insert {
+    type Output = Option<i64>;
+
+    fn attempt(&mut self, db: &Database, engine: &Engine, txn: &mut Txn) -> Tried<Option<i64>> {
+        if self.generated.is_none() {
+            self.generated = Some(auto_increment(db, engine, &self.table, &mut self.row)?);
+        }
+        engine.insert(txn, &self.table, self.row.clone())?;
+        Ok(self.generated.flatten())
+    }
+}
+
+/// Inserts a row, or replaces the row with its key.
+pub struct Upsert {
+    table: Arc<Table>,
+    row: Vec<Value>,
+}
+
+impl Upsert {
+    /// `row` is as for [`Insert::new`].
+    pub fn new(table: Arc<Table>, row: Vec<Value>) -> Upsert {
+        Upsert { table, row }
+    }
+}
+
+impl Statement for Upsert {
+    type Output = ();
+
+    fn attempt(&mut self, db: &Database, engine: &Engine, txn: &mut Txn) -> Tried<()> {
+        auto_increment(db, engine, &self.table, &mut self.row)?;
+        Ok(engine.upsert(txn, &self.table, self.row.clone())?)
+    }
+}
+
+/// The assignments of an update, by column position.
+#[derive(Default)]
+pub struct Changes {
+    /// Columns that are set to a constant.
+    pub values: Vec<(u16, Value)>,
+    /// Columns that are set to an expression over the row.
+    pub expressions: Vec<(u16, Arc<BoundExpr>)>,
+}
+
+/// Changes columns of a row. Fails with [`Error::RowNotFound`] if the row does not exist.
+pub struct Update {
+    table: Arc<Table>,
+    key: KeyBuf,
+    changes: Changes,
+    long: LongValues,
+}
+
+impl Update {
+    /// An update of the row with this key.
+    pub fn new(table: Arc<Table>, key: KeyBuf, changes: Changes) -> Update {
+        Update {
+            table,
+            key,
+            changes,
+            long: LongValues::default(),
+        }
+    }
+
+    /// Appends the values of the expressions on a row that was read at `at`.
+    fn evaluate(
+        &mut self,
+        engine: &Engine,
+        at: Lsn,
+        row: &RowView,
+        values: &mut Vec<(u16, Value)>,
+    ) -> Tried<()> {
+        let (table, long) = (&self.table, &mut self.long);
+        for (index, expr) in &self.changes.expressions {
+            let column = &table.schema.columns()[usize::from(*index)];
+            let value = long.evaluate(engine, at, table, row, expr, |row| {
+                expr.value_for(column, row)
+            })?;
+            let source = match value {
+                Ok(value) if column.nullable || !value.is_null() => {
+                    values.push((*index, value));
+                    continue;
+                }
+                failed => failed.err().map(Box::new),
+            };
+            return Err(Halt::Failed(Error::Assignment {
+                table: table.name.clone(),
+                key: table.show_key(&self.key),
+                column: column.clone(),
+                expression: expr.expr().to_string(),
+                source,
+            }));
+        }
+        Ok(())
+    }
+
+    fn not_found(&self) -> Halt {
+        Halt::Failed(Error::RowNotFound {
+            table: self.table.name.clone(),
+            key: self.table.show_key(&self.key),
+        })
+    }
+}
+
+impl Statement for Update {
+    type Output = ();
+
+    fn attempt(&mut self, _: &Database, engine: &Engine, txn: &mut Txn) -> Tried<()> {
+        let mut values = self.changes.values.clone();
+        if !self.changes.expressions.is_empty() {
+            // The lock keeps the row unchanged from this read until the commit.
+            let row = engine.get_for_update(txn, &self.table, &self.key, LockWaiting::Wait)?;
+            let row = row.ok_or_else(|| self.not_found())?;
+            self.evaluate(engine, txn.snapshot(), &row, &mut values)?;
+        }
+        match engine.update(txn, &self.table, &self.key, values)? {
+            true => Ok(()),
+            false => Err(self.not_found()),
+        }
+    }
+}
+
+/// Deletes a row. The result says whether it existed.
+pub struct Delete {
+    table: Arc<Table>,
+    key: KeyBuf,
+}
+
+impl Delete {
+    /// A delete of the row with this key.
+    pub fn new(table: Arc<Table>, key: KeyBuf) -> Delete {
+        Delete { table, key }
+    }
+}
+
+impl Statement for Delete {
+    type Output = bool;
+
+    fn attempt(&mut self, _: &Database, engine: &Engine, txn: &mut Txn) -> Tried<bool> {
+        Ok(engine.delete(txn, &self.table, &self.key)?)
+    }
+}

@@ -1,0 +1,151 @@
+//! Runs statements and steps within a transaction, with or without blocking.
+
+use aurora_engine::{Attempt, EngineError, Txn};
+
+use crate::error::Result;
+use crate::statement::Statement;
+use crate::step::{Engine, Halt, Progress, Tried, Wait, Waiter};
+use crate::transaction::{State, Transaction};
+
+/// The state of one execution of a statement, kept between its attempts.
+#[derive(Default)]
+pub struct Call {
+    /// At READ COMMITTED the snapshot advances once per statement, not once per attempt.
+    begun: bool,
+    /// An error that is reported once the commit that caused it is durable.
+    failure: Option<Box<EngineError>>,
+}
+
+impl Transaction {
+    /// Runs a statement to its end.
+    #[inline]
+    pub fn execute<S: Statement>(
+        &self,
+        waiter: impl Waiter,
+        mut statement: S,
+    ) -> Result<S::Output> {
+        self.admit(&statement)?;
+        let mut call = Call::default();
+        self.step(waiter, |engine, txn| {
+            self.attempt(&mut call, &mut statement, engine, txn)
+        })
+    }
+
+    /// Tries a statement once, without blocking. Pass the same `call` until the statement is done.
+    #[inline]
+    pub fn poll<S: Statement>(
+        &self,
+        call: &mut Call,
+        statement: &mut S,
+    ) -> Result<Progress<S::Output>> {
+        self.db.cluster()?;
+        self.admit(statement)?;
+        let (Some(mut state), None) = (self.state.try_lock(), &call.failure) else {
+            return Ok(Progress::Blocked);
+        };
+        let txn = state.open(&self.db)?;
+        let step = |engine: &Engine| self.attempt(call, statement, engine, txn);
+        Ok(match self.db.attempt(self.pinned(), step)? {
+            Ok(done) => Progress::Done(done),
+            Err(Wait::Lock(wait)) => Progress::Lock(wait),
+            Err(Wait::Failure(error)) => {
+                call.failure = Some(error);
+                Progress::Blocked
+            }
+            // `resume` tries again before it waits: by then another caller may have served the stop.
+            Err(Wait::Storage { .. }) => Progress::Blocked,
+        })
+    }
+
+    /// Continues a statement for which [`Transaction::poll`] returned [`Progress::Blocked`].
+    ///
+    /// It blocks for everything but row locks, so that lock waits cannot exhaust a thread pool.
+    /// It never returns `Blocked`.
+    pub fn resume<S: Statement>(
+        &self,
+        waiter: impl Waiter,
+        call: &mut Call,
+        statement: &mut S,
+    ) -> Result<Progress<S::Output>> {
+        if let Some(error) = call.failure.take() {
+            self.db.wait(waiter, Wait::Failure(error), None)?;
+        }
+        let mut state = waiter.lock(&self.state);
+        let txn = state.open(&self.db)?;
+        loop {
+            let step = |engine: &Engine| self.attempt(call, statement, engine, txn);
+            match self.db.attempt(self.pinned(), step)? {
+                Ok(done) => return Ok(Progress::Done(done)),
+                Err(Wait::Lock(wait)) => return Ok(Progress::Lock(wait)),
+                Err(wait) => self.db.wait(waiter, wait, None)?,
+            }
+        }
+    }
+
+    /// Runs a step to its end as a part of the current statement.
+    #[inline]
+    pub fn step<T, H: Into<Halt>>(
+        &self,
+        waiter: impl Waiter,
+        mut step: impl FnMut(&Engine, &mut Txn) -> Result<T, H>,
+    ) -> Result<T> {
+        let mut state = waiter.lock(&self.state);
+        let txn = state.open(&self.db)?;
+        loop {
+            match self.db.attempt(self.pinned(), |engine| step(engine, txn))? {
+                Ok(done) => return Ok(done),
+                Err(wait) => self.db.wait(waiter, wait, self.options.lock_timeout)?,
+            }
+        }
+    }
+
+    /// Runs a step of a scan at the transaction's instance. The caller is already free to block,
+    /// and `interrupt` is polled after every wait.
+    pub fn scan_step<T>(
+        &self,
+        interrupt: &dyn Fn() -> bool,
+        step: impl FnMut(&Engine) -> Attempt<T>,
+    ) -> Result<T, aurora_runtime::Error> {
+        let cluster = self.db.cluster().or(Err(aurora_runtime::Error::Closed))?;
+        match self.pinned() {
+            Some(instance) => cluster.run_on(instance, interrupt, step),
+            None => cluster.run(interrupt, step),
+        }
+    }
+
+    /// As [`Transaction::scan_step`], for a step that needs the open transaction. `waiter` only takes its mutex.
+    pub fn scan_step_within<T>(
+        &self,
+        waiter: impl Waiter,
+        interrupt: &dyn Fn() -> bool,
+        mut step: impl FnMut(&Engine, &mut Txn) -> Attempt<T>,
+    ) -> Result<T, aurora_runtime::Error> {
+        let State::Open(txn) = &mut *waiter.lock(&self.state) else {
+            return Err(EngineError::TransactionClosed { operation: "scan" }.into());
+        };
+        self.scan_step(interrupt, |engine| step(engine, txn.get_mut()))
+    }
+
+    #[inline]
+    fn admit(&self, statement: &impl Statement) -> Result<()> {
+        if statement.writes() {
+            self.db.cluster()?.check_writable()?;
+        }
+        Ok(())
+    }
+
+    #[inline]
+    fn attempt<S: Statement>(
+        &self,
+        call: &mut Call,
+        statement: &mut S,
+        engine: &Engine,
+        txn: &mut Txn,
+    ) -> Tried<S::Output> {
+        if !call.begun {
+            engine.begin_statement(txn);
+            call.begun = true;
+        }
+        statement.attempt(&self.db, engine, txn)
+    }
+}

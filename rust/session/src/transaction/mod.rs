@@ -1,0 +1,247 @@
+//! The life of a transaction or view. This file has its state, its begin and its routing to an instance.
+//!
+//! ```text
+//! New ── begin ──> Open ── submit ──> Ended, with a `Submitted` commit ── acknowledge ──> committed
+//!                    └── rollback, or a failed commit ──> Ended
+//! ```
+
+pub(crate) mod commit;
+pub(crate) mod execute;
+mod savepoint;
+
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use aurora_engine::{Attempt, EngineError, Isolation, Mode, Txn};
+use aurora_page::Lsn;
+use aurora_runtime::{Cluster, Connection, Instance, LOCK_TIMEOUT_DEFAULT};
+use parking_lot::Mutex;
+
+use crate::database::{Commit, Database};
+use crate::error::{Error, Result};
+use crate::fork::ForkSafe;
+use crate::step::{Engine, Waiter};
+use crate::table::handle::TableHandle;
+
+/// The settings of a transaction. The default is read-write with snapshot isolation.
+#[derive(Clone, Copy, Debug)]
+pub struct Options {
+    /// The isolation level.
+    pub isolation: Isolation,
+    /// Whether writes are rejected.
+    pub read_only: bool,
+    /// How long a statement waits for a row lock; `None` waits for ever.
+    pub lock_timeout: Option<Duration>,
+}
+
+impl Default for Options {
+    fn default() -> Options {
+        Options {
+            isolation: Isolation::Snapshot,
+            read_only: false,
+            lock_timeout: Some(LOCK_TIMEOUT_DEFAULT),
+        }
+    }
+}
+
+enum State {
+    New,
+    Open(Box<ForkSafe<Txn>>),
+    /// Ended by a failed `try_submit`. `submit` reports the error once the commit that caused it is durable.
+    Failed(Box<EngineError>),
+    Ended,
+}
+
+/// How far a transaction has come.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Phase {
+    /// It has not begun.
+    New,
+    /// It is open and reads at this LSN.
+    Open(Lsn),
+    /// It is in use by another thread.
+    Busy,
+    /// It was committed or rolled back, or its commit failed.
+    Ended,
+}
+
+/// A transaction or read-only view. Threads may share it; their statements run one at a time.
+pub struct Transaction {
+    /// The token that is committed with it.
+    pub token: Option<String>,
+    /// Its settings.
+    pub options: Options,
+    db: Database,
+    state: Mutex<State>,
+    committed: OnceLock<Commit>,
+    /// The instance at which it begins; the writer if `None`.
+    via: Option<Connection>,
+    /// A read-only transaction stays at `via`. A read-write transaction follows the writer.
+    stays: AtomicBool,
+    id: OnceLock<u64>,
+}
+
+impl Transaction {
+    /// A transaction that has not begun.
+    pub fn new(
+        db: Database,
+        token: Option<String>,
+        options: Options,
+        via: Option<Connection>,
+    ) -> Transaction {
+        Transaction {
+            token,
+            options,
+            db,
+            state: Mutex::new(State::New),
+            committed: OnceLock::new(),
+            via,
+            stays: AtomicBool::new(false),
+            id: OnceLock::new(),
+        }
+    }
+
+    /// Opens a view of the state at an LSN, or of the newest durable state. Returns it with its LSN.
+    pub fn view(
+        db: Database,
+        waiter: impl Waiter,
+        via: Option<Connection>,
+        at: Option<Lsn>,
+    ) -> Result<(Transaction, Lsn)> {
+        let options = Options {
+            read_only: true,
+            ..Options::default()
+        };
+        let view = Transaction::new(db, None, options, via);
+        let txn = match at {
+            // The cluster checks that the LSN is within the window.
+            Some(at) => {
+                let cluster = view.db.cluster()?;
+                let instance = view.via().map_or_else(|| cluster.engine(), Arc::clone);
+                waiter.block(|interrupt| cluster.begin_on(&instance, at, interrupt))?
+            }
+            None => view.db.step_at(waiter, view.via(), |engine| {
+                engine.begin(Mode::ReadOnly { at: None })
+            })?,
+        };
+        let lsn = txn.snapshot();
+        *view.state.lock() = view.opened(txn);
+        Ok((view, lsn))
+    }
+
+    /// Begins the transaction and fixes its snapshot.
+    pub fn begin(&self, waiter: impl Waiter) -> Result<()> {
+        let mut state = waiter.lock(&self.state);
+        state.check_new()?;
+        let begin = |engine: &Engine| self.begin_at(engine);
+        *state = self.opened(self.db.step_at(waiter, self.via(), begin)?);
+        Ok(())
+    }
+
+    /// Begins without blocking. After false, as during a failover, call [`Transaction::begin`] in a thread.
+    pub fn try_begin(&self) -> Result<bool> {
+        let Some(mut state) = self.state.try_lock() else {
+            return Ok(false);
+        };
+        state.check_new()?;
+        let begin = |engine: &Engine| self.begin_at(engine);
+        let Ok(txn) = self.db.attempt(self.via(), begin)? else {
+            return Ok(false);
+        };
+        *state = self.opened(txn);
+        Ok(true)
+    }
+
+    fn begin_at(&self, engine: &Engine) -> Attempt<Txn> {
+        engine.begin_isolated(self.options.isolation, !self.options.read_only)
+    }
+
+    fn opened(&self, txn: Txn) -> State {
+        self.stays.store(!txn.is_writable(), Ordering::Release);
+        let _ = self.id.set(txn.id().0);
+        State::Open(Box::new(ForkSafe::new(txn)))
+    }
+
+    /// Discards all changes and releases all locks. Does nothing if the transaction has ended.
+    pub fn rollback(&self, waiter: impl Waiter) {
+        *waiter.lock(&self.state) = State::Ended;
+    }
+
+    /// Its cluster.
+    pub fn database(&self) -> &Database {
+        &self.db
+    }
+
+    /// Its id in lock messages, once it has begun.
+    pub fn id(&self) -> Option<u64> {
+        self.id.get().copied()
+    }
+
+    /// How far it has come. Never blocks.
+    pub fn phase(&self) -> Phase {
+        match self.state.try_lock().as_deref() {
+            None => Phase::Busy,
+            Some(State::New) => Phase::New,
+            Some(State::Open(txn)) => Phase::Open(txn.snapshot()),
+            Some(State::Failed(_) | State::Ended) => Phase::Ended,
+        }
+    }
+
+    /// Whether it accepts statements.
+    pub fn is_open(&self) -> bool {
+        matches!(self.phase(), Phase::Open(_) | Phase::Busy)
+    }
+
+    /// The instance at which its statements run.
+    pub fn instance(&self, cluster: &Cluster) -> Arc<Instance> {
+        self.pinned().map_or_else(|| cluster.engine(), Arc::clone)
+    }
+
+    fn via(&self) -> Option<&Arc<Instance>> {
+        self.via.as_ref().map(Connection::instance)
+    }
+
+    #[inline]
+    fn pinned(&self) -> Option<&Arc<Instance>> {
+        self.via().filter(|_| self.stays.load(Ordering::Acquire))
+    }
+
+    /// The handle that replaces `table` at the transaction's snapshot; `None` if `table` is valid there.
+    #[inline]
+    pub fn replacement(
+        &self,
+        waiter: impl Waiter,
+        table: &TableHandle,
+    ) -> Result<Option<TableHandle>> {
+        table.check_owner(&self.db)?;
+        if !table.may_be_stale(&self.db.cluster()?.engine()) {
+            return Ok(None);
+        }
+        let snapshot = match &*waiter.lock(&self.state) {
+            State::Open(txn) => txn.snapshot(),
+            // The statement reports that the transaction is not open.
+            _ => return Ok(None),
+        };
+        table.replacement_at(waiter, snapshot)
+    }
+}
+
+impl State {
+    fn check_new(&self) -> Result<()> {
+        match self {
+            State::New => Ok(()),
+            _ => Err(Error::AlreadyBegun),
+        }
+    }
+
+    /// The engine's transaction, if it is open.
+    #[inline]
+    fn open(&mut self, db: &Database) -> Result<&mut Txn> {
+        match self {
+            State::Open(txn) => Ok(txn.get_mut()),
+            State::New => db.cluster().and(Err(Error::NotBegun)),
+            State::Failed(_) | State::Ended => db.cluster().and(Err(Error::Ended)),
+        }
+    }
+}

@@ -1,0 +1,121 @@
+//! A table of accounts in an in-memory cluster.
+
+use std::sync::Arc;
+
+use aurora_engine::{EngineError, Table, TableSpec};
+use aurora_page::{Column, DataType, KeyBuf, KeyPart, Schema, Value};
+use aurora_runtime::{Cluster, OpenOptions};
+use aurora_session::{
+    Changes, Database, Error, Get, Options, Result, Statement, Thread, Transaction, Update, Upsert,
+};
+
+pub struct Bank {
+    pub db: Database,
+    /// Columns: `id` (auto-increment), `owner` (default "nobody") and `balance`.
+    pub table: Arc<Table>,
+}
+
+impl Bank {
+    /// Accounts 1 and 2 have a balance of 100.
+    pub fn new() -> Bank {
+        let db = Database::new(Cluster::open(OpenOptions::memory()).unwrap());
+        let column = |id, name: &str, data_type, nullable| Column {
+            id,
+            name: name.into(),
+            data_type,
+            nullable,
+        };
+        let columns = vec![
+            column(0, "id", DataType::Int64, false),
+            column(1, "owner", DataType::Text, true),
+            column(2, "balance", DataType::Int64, false),
+        ];
+        let key = vec![KeyPart {
+            column: 0,
+            descending: false,
+        }];
+        let spec = TableSpec {
+            schema: Schema::new(1, columns, key).unwrap(),
+            indexes: Vec::new(),
+            checks: Vec::new(),
+            references: Vec::new(),
+            auto: Some(0),
+            defaults: vec![("owner".into(), Value::Text("nobody".into()))],
+        };
+        let now_us = db.cluster().unwrap().now_us();
+        let created = db.step(Thread, |engine| {
+            engine.create_table_with("accounts", &spec, false, now_us)
+        });
+        let (table, commit) = created.unwrap();
+        db.confirm(Thread, commit).unwrap();
+        let bank = Bank { db, table };
+        bank.commit(bank.put(1, 100)).unwrap();
+        bank.commit(bank.put(2, 100)).unwrap();
+        bank
+    }
+
+    pub fn cluster(&self) -> &Cluster {
+        self.db.cluster().unwrap()
+    }
+
+    pub fn begin(&self) -> Transaction {
+        self.begin_with(Options::default())
+    }
+
+    pub fn begin_with(&self, options: Options) -> Transaction {
+        let txn = Transaction::new(self.db.clone(), None, options, None);
+        txn.begin(Thread).unwrap();
+        txn
+    }
+
+    /// Runs one statement in its own transaction.
+    pub fn commit<S: Statement>(&self, statement: S) -> Result<S::Output> {
+        let txn = self.begin();
+        let output = txn.execute(Thread, statement)?;
+        txn.commit(Thread)?;
+        Ok(output)
+    }
+
+    pub fn key(&self, id: i64) -> KeyBuf {
+        self.table.key(&[Value::Int(id)]).unwrap()
+    }
+
+    pub fn get(&self, id: i64) -> Get {
+        Get::new(self.table.clone(), self.key(id))
+    }
+
+    pub fn put(&self, id: i64, balance: i64) -> Upsert {
+        Upsert::new(self.table.clone(), row(Value::Int(id), balance))
+    }
+
+    pub fn set(&self, id: i64, balance: i64) -> Update {
+        let changes = Changes {
+            values: vec![(2, Value::Int(balance))],
+            ..Changes::default()
+        };
+        Update::new(self.table.clone(), self.key(id), changes)
+    }
+
+    pub fn balance_in(&self, txn: &Transaction, id: i64) -> Option<i64> {
+        match txn.execute(Thread, self.get(id)).unwrap()?[2] {
+            Value::Int(balance) => Some(balance),
+            ref other => panic!("the balance is {other:?}"),
+        }
+    }
+
+    pub fn balance(&self, id: i64) -> Option<i64> {
+        self.balance_in(&self.begin(), id)
+    }
+}
+
+pub fn row(id: Value, balance: i64) -> Vec<Value> {
+    vec![id, Value::Null, Value::Int(balance)]
+}
+
+#[track_caller]
+pub fn engine_error<T>(result: Result<T>) -> EngineError {
+    match result.err() {
+        Some(Error::Cluster(aurora_runtime::Error::Engine(error))) => error,
+        other => panic!("expected an engine error, got {other:?}"),
+    }
+}

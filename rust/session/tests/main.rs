@@ -1,0 +1,6 @@
+//! The tests of the session layer as one program. They drive an in-memory cluster without Python.
+
+mod common;
+mod retries;
+mod statements;
+mod transactions;
