@@ -11,10 +11,12 @@ from pathlib import Path
 import hypothesis
 import pytest
 
-hypothesis.settings.register_profile("quick", max_examples=50, deadline=None)
-hypothesis.settings.register_profile("ci", max_examples=100, deadline=None, print_blob=True, derandomize=True)
+from tests.support import QUICK
+
+hypothesis.settings.register_profile("quick", max_examples=32, deadline=None, print_blob=True, derandomize=True)
+hypothesis.settings.register_profile("full", max_examples=100, deadline=None, print_blob=True)
 hypothesis.settings.register_profile("long", max_examples=2_000, deadline=None, print_blob=True)
-hypothesis.settings.load_profile(os.environ.get("HYPOTHESIS_PROFILE", "ci" if "CI" in os.environ else "quick"))
+hypothesis.settings.load_profile(os.environ.get("HYPOTHESIS_PROFILE", "quick" if QUICK else "full"))
 
 
 # A shell that starts the tests in the background has them ignore Ctrl-C, and Python leaves it so. Those that press

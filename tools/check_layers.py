@@ -282,14 +282,14 @@ def check_modules(source_dir: Path, root: Path) -> Iterator[Violation]:
                 yield Violation(f"{where}:{line}", f"imports {used}, but `{target}` is above `{module[0]}`")
 
 
-_MODULE = re.compile(r"^(?:pub(?:\(\w+\))? )?mod (\w+);", re.MULTILINE)
+_MODULE = re.compile(r'^(?:#\[path = "(.+)"\]\n)?(?:pub(?:\(\w+\))? )?mod (\w+);', re.MULTILINE)
 
 
 def _compiled_with(path: Path, folder: Path) -> Iterator[Path]:
     """Yield a file and the files of the modules that it declares in `folder`, recursively."""
     yield path
-    for name in _MODULE.findall(path.read_text(encoding="utf-8")):
-        for child in (folder / f"{name}.rs", folder / name / "mod.rs"):
+    for elsewhere, name in _MODULE.findall(path.read_text(encoding="utf-8")):
+        for child in [path.parent / elsewhere] if elsewhere else [folder / f"{name}.rs", folder / name / "mod.rs"]:
             if child.exists():
                 yield from _compiled_with(child, folder / name)
 

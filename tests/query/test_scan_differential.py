@@ -20,13 +20,14 @@ from hypothesis import strategies as st
 
 import aurora_engine as au
 from aurora_engine.exceptions import ValueOutOfRange
+from tests import support
 from tests.query.differential.aggregates import exact_sum
 from tests.query.differential.queries import Query, group_queries, row_queries, sort
 from tests.query.differential.tables import FORMS, MANY_ROWS, tables
 from tests.query.differential.terms import widened
 from tests.query.differential.values import UUID
 
-CASES = int(os.environ.get("SCAN_CASES", "300"))
+CASES = int(os.environ.get("SCAN_CASES", support.count(quick=40, full=300)))
 QUERIES = [row_queries, group_queries, group_queries]
 # At the nodes the first scan reads leaves, the second makes runs of them, and the third finds those in the cache.
 MODES: tuple[Any, ...] = ("force", "force", "force", "off")

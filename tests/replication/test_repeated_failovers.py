@@ -35,9 +35,10 @@ from aurora_engine import col
 from aurora_engine import exceptions as ex
 from aurora_engine.isolation import Isolation
 from aurora_engine.status import Event
+from tests import support
 
 SEED = int(os.environ.get("AURORA_FAILOVERS_SEED", "20267"))
-FAILOVERS = int(os.environ.get("AURORA_FAILOVERS", "200"))
+FAILOVERS = int(os.environ.get("AURORA_FAILOVERS", support.count(quick=40, full=200)))
 WRITERS, READERS, REPLICAS = 4, 2, 3
 SHARED = 0
 """The id of the counter that all threads add to; a thread's own is its number, from 1."""

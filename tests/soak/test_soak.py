@@ -10,14 +10,16 @@ from pathlib import Path
 import pytest
 
 import aurora_engine as au
+from tests import support
 from tests.soak import parent
 from tests.soak.breaker import within_promise
 
 
 @pytest.mark.slow
 @pytest.mark.crash
-def test_half_a_minute_is_clean(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    assert parent.main(["--minutes", "0.5", "--seed", "11", "--folder", str(tmp_path)]) == 0
+def test_a_short_soak_is_clean(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    minutes = support.count(quick=0.15, full=0.5)
+    assert parent.main(["--minutes", str(minutes), "--seed", "11", "--folder", str(tmp_path)]) == 0
     verdict = capsys.readouterr().out.splitlines()[-1]
     assert verdict.startswith("clean: ")
     assert verdict.endswith("with seed 11")
