@@ -17,7 +17,7 @@
 
 from __future__ import annotations
 
-from aurora_engine import _compat, exceptions, faults
+from aurora_engine import _compat, _hooks, exceptions, faults  # noqa: F401 - importing _hooks registers them
 from aurora_engine._engine import (
     Agg,
     AsyncSavepoint,

@@ -69,6 +69,7 @@ __all__ = [
     "drop_not_null",
     "explain_restore",
     "lit",
+    "register_hooks",
     "rename_column",
     "rename_table",
     "set_default",
@@ -425,6 +426,7 @@ def copy_snapshot(
     report: Callable[[int, int], None] | None,
 ) -> dict[str, Any]: ...
 def explain_restore(url: str, key: bytes | None, at: Commit | int | str | dt.datetime | None) -> dict[str, Any]: ...
+def register_hooks(hooks: dict[str, object], /) -> None: ...
 def analyze(cluster: Cluster, table: str) -> None: ...
 def statistics(
     cluster: Cluster, table: str

@@ -71,6 +71,8 @@ mod _engine {
     #[pymodule_export]
     use super::expr::functions::{TextFunctions, TimeFunctions};
     #[pymodule_export]
+    use super::interpreter::hooks::register_hooks;
+    #[pymodule_export]
     use super::interpreter::signals::Cancellable;
     #[pymodule_export]
     use super::query::group_by::GroupBy;

@@ -20,6 +20,7 @@ use crate::aio::ready::Ready;
 use crate::cluster::handle::Cluster;
 use crate::db::Db;
 use crate::exceptions::{Raise, is_a};
+use crate::interpreter::hooks::hooks;
 use crate::statement::commit::PyCommit;
 use crate::statement::many::WriteMany;
 use crate::statement::ops::{Delete, Get, GetMany, Insert, Operation, Update, Upsert, listed};
@@ -441,8 +442,8 @@ impl AsyncTransaction {
         hi: Option<&Bound<'py, PyAny>>,
         options: Option<&Bound<'py, PyDict>>,
     ) -> PyResult<Bound<'py, PyAny>> {
-        let reads = slf.py().import("aurora_engine.aio_reads")?;
-        reads.call_method("scan_in", (slf, table, lo, hi), options)
+        let scan = hooks(slf.py())?.async_scan.bind(slf.py());
+        scan.call((slf, table, lo, hi), options)
     }
 
     /// Makes rows of a table what they were at a moment.
@@ -453,8 +454,8 @@ impl AsyncTransaction {
         from_: &Bound<'py, PyAny>,
         r#where: Option<&Bound<'py, PyAny>>,
     ) -> PyResult<Bound<'py, PyAny>> {
-        let reads = slf.py().import("aurora_engine.aio_reads")?;
-        reads.call_method1("restore_in", (slf, table, from_, r#where))
+        let restore = hooks(slf.py())?.async_restore_rows.bind(slf.py());
+        restore.call1((slf, table, from_, r#where))
     }
 
     /// The same transaction as a thread uses it.

@@ -16,6 +16,7 @@ use crate::convert::pytypes::types;
 use crate::convert::to_py::timestamp_to_py;
 use crate::db::{Db, interruptible};
 use crate::exceptions::{describe, invalid_option, is_a};
+use crate::interpreter::hooks::hooks;
 use crate::statement::commit::PyCommit;
 use crate::table::handle::PyTable;
 use crate::transaction::view::View;
@@ -31,8 +32,7 @@ pub fn target(option: &str, object: &Bound<'_, PyAny>) -> PyResult<Target> {
     if let Ok(name) = object.extract::<String>() {
         return Ok(Target::Snapshot(name));
     }
-    let policy = py.import(intern!(py, "aurora_engine.history"))?;
-    if object.is_instance(&policy.getattr(intern!(py, "Snapshot"))?)? {
+    if object.is_instance(hooks(py)?.snapshot_class.bind(py))? {
         let name = object.getattr(intern!(py, "name"))?;
         return Ok(Target::Snapshot(name.extract()?));
     }

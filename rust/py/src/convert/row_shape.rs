@@ -3,6 +3,7 @@
 //! A row class keeps every column in a slot. Setting a slot through its descriptor's own function skips the class's
 //! `__setattr__` (which refuses) and every lookup by name: making a row of three columns takes about 100 ns.
 
+use crate::interpreter::hooks::hooks;
 use aurora_page::Schema;
 use pyo3::exceptions::PyTypeError;
 use pyo3::ffi;
@@ -84,8 +85,9 @@ impl RowShape {
                     .iter()
                     .map(|column| &*schema.columns()[usize::from(*column)].name);
                 let names = PyTuple::new(py, names.collect::<Vec<_>>())?;
-                py.import("aurora_engine.rows")?
-                    .getattr("part_class")?
+                hooks(py)?
+                    .part_class
+                    .bind(py)
                     .call1((class, names))?
                     .cast_into()?
             }

@@ -1,7 +1,6 @@
 //! Constraints that come to a table with rows, and go, for `aurora_engine.definitions` to offer.
 
 use aurora_engine::{Alter, CheckSpec, NewRule, ReferenceSpec, RuleBuild};
-use pyo3::intern;
 use pyo3::prelude::*;
 use pyo3::types::PyTuple;
 
@@ -9,6 +8,7 @@ use crate::cluster::handle::Cluster;
 use crate::db::Db;
 use crate::ddl::alter::alter;
 use crate::expr::expression::Expr;
+use crate::interpreter::hooks::hooks;
 use crate::table::handle::PyTable;
 use crate::table::index::{drive, head, no_column, on_delete_name, on_delete_of};
 
@@ -19,8 +19,8 @@ const STEPS: usize = 64;
 pub fn constraints<'py>(table: &Bound<'py, PyTable>) -> PyResult<Bound<'py, PyTuple>> {
     let py = table.py();
     let head = head(table)?;
-    let rules = py.import(intern!(py, "aurora_engine.rules"))?;
-    let (check, foreign_key) = (rules.getattr("Check")?, rules.getattr("ForeignKey")?);
+    let hooks = hooks(py)?;
+    let (check, foreign_key) = (hooks.check_class.bind(py), hooks.foreign_key_class.bind(py));
     let mut found = Vec::with_capacity(head.checks.len() + head.references.len());
     for one in &head.checks {
         found.push(check.call1((one.name.as_str(), Expr::of(one.named(&head))))?);

@@ -23,6 +23,7 @@ use crate::convert::schema::parse_type;
 use crate::convert::to_py::EPOCH_ORDINAL;
 use crate::exceptions::{Raise, describe, invalid_option};
 use crate::expr::functions::{TextFunctions, TimeFunctions};
+use crate::interpreter::hooks::hooks;
 
 /// Most parts of an expression: beyond, evaluating it on the rows of a table would hardly end.
 pub const PARTS_MAX: usize = 20_000;
@@ -333,8 +334,7 @@ impl Expr {
         let stored: String = match to.cast::<PyString>() {
             Ok(name) => name.to_str()?.to_owned(),
             Err(_) => {
-                let types = py.import(intern!(py, "aurora_engine.types"))?;
-                let stored = types.call_method1(intern!(py, "stored_type"), (to, "cast"))?;
+                let stored = hooks(py)?.stored_type.bind(py).call1((to, "cast"))?;
                 stored.get_item(0)?.extract()?
             }
         };

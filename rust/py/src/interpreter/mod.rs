@@ -3,6 +3,7 @@
 pub(crate) mod allocator;
 pub(crate) mod attach;
 pub(crate) mod fork;
+pub(crate) mod hooks;
 pub(crate) mod lock;
 pub(crate) mod progress_bar;
 pub(crate) mod signals;

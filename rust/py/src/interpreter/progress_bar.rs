@@ -7,6 +7,7 @@ use pyo3::exceptions::{PyException, PyKeyboardInterrupt};
 use pyo3::prelude::*;
 
 use crate::interpreter::attach::{attached, is_running};
+use crate::interpreter::hooks::hooks;
 use crate::interpreter::signals::defer;
 
 /// How often it is told.
@@ -24,8 +25,7 @@ impl Bar {
         let drawn = match shown {
             Some(false) => None,
             _ => {
-                let progress = py.import("aurora_engine.progress")?;
-                let bar = progress.call_method1("late_bar", (title, shown))?;
+                let bar = hooks(py)?.progress_bar.bind(py).call1((title, shown))?;
                 if bar.is_none() {
                     None
                 } else {

@@ -16,6 +16,7 @@ use pyo3_arrow::ffi::ArrayIterator;
 use crate::convert::schema::PySchema;
 use crate::exceptions::{describe, invalid_option};
 use crate::expr::expression::{Expr, raise_expr};
+use crate::interpreter::hooks::hooks;
 use crate::query::answer::{AnswerIterator, Pending};
 use crate::query::group_by::GroupBy;
 use crate::query::join::{Join, JoinArgs};
@@ -533,16 +534,14 @@ impl Scan {
     fn to_numpy<'py>(slf: Bound<'py, Self>) -> PyResult<Bound<'py, PyAny>> {
         let py = slf.py();
         let table = Scan::to_arrow(slf)?;
-        py.import("aurora_engine.numpy_columns")?
-            .call_method1("to_numpy", (table,))
+        hooks(py)?.to_numpy.bind(py).call1((table,))
     }
 
     /// The rows in parts that other processes can read.
     fn partitions<'py>(slf: &Bound<'py, Self>, n: usize) -> PyResult<Bound<'py, PyAny>> {
         let py = slf.py();
         let parts = slf.get().split(py, n)?;
-        py.import("aurora_engine.partitions")?
-            .call_method1("Partitions", (parts,))
+        hooks(py)?.partitions.bind(py).call1((parts,))
     }
 
     /// The result as dictionaries.

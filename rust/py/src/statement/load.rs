@@ -15,6 +15,7 @@ use pyo3_arrow::PyRecordBatchReader;
 use crate::convert::errors::{raise, raise_engine, raise_key};
 use crate::db::Db;
 use crate::exceptions::{Raise, at_row, in_table, invalid_option, with_detail};
+use crate::interpreter::hooks::hooks;
 use crate::interpreter::signals::signalled;
 use crate::table::arguments::wrong_type;
 use crate::table::arrow_rows::LeftOut;
@@ -317,8 +318,7 @@ pub fn stream(
         ));
     }
     let names: Vec<&str> = (table.columns().iter().map(|column| &*column.name)).collect();
-    let sources = py.import(intern!(py, "aurora_engine.sources"))?;
-    let data = sources.call_method1(intern!(py, "plain_stream"), (data, names))?;
+    let data = hooks(py)?.plain_stream.bind(py).call1((data, names))?;
     data.extract::<PyRecordBatchReader>()?.into_reader()
 }
 

@@ -2,11 +2,11 @@
 
 use aurora_engine::Table;
 use aurora_page::{Column, Value};
-use pyo3::intern;
 use pyo3::prelude::*;
 use pyo3::types::{PyDict, PyType};
 
 use crate::convert::to_py::to_py;
+use crate::interpreter::hooks::hooks;
 
 /// The default of one column.
 pub enum ColumnDefault {
@@ -27,8 +27,7 @@ impl ColumnDefault {
 /// has none, whatever a class says.
 pub fn of_columns(class: &Bound<'_, PyType>, table: &Table) -> PyResult<Vec<ColumnDefault>> {
     let py = class.py();
-    let defaults = py.import(intern!(py, "aurora_engine.defaults"))?;
-    let makers = defaults.call_method1(intern!(py, "makers"), (class,))?;
+    let makers = hooks(py)?.default_makers.bind(py).call1((class,))?;
     let makers = makers.cast::<PyDict>()?;
     let default = |(index, column): (u16, &Column)| {
         Ok(match makers.get_item(&column.name)? {

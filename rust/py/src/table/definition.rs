@@ -17,6 +17,7 @@ use pyo3::types::PyType;
 use crate::cluster::handle::Cluster;
 use crate::db::{Db, Engine};
 use crate::exceptions::{Raise, invalid_option};
+use crate::interpreter::hooks::hooks;
 use crate::table::arguments;
 
 use crate::convert::schema::PySchema;
@@ -193,8 +194,6 @@ pub fn row_class<'py>(
     name: &str,
     schema: PySchema,
 ) -> PyResult<Bound<'py, PyType>> {
-    let make = py
-        .import(intern!(py, "aurora_engine.rows"))?
-        .getattr(intern!(py, "row_class"))?;
+    let make = hooks(py)?.row_class.bind(py);
     Ok(make.call1((name, schema))?.cast_into()?)
 }

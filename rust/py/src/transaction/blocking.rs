@@ -11,6 +11,7 @@ use pyo3::types::{PyDict, PyList, PyTuple};
 
 use crate::exceptions::Raise;
 use crate::expr::expression::Expr;
+use crate::interpreter::hooks::hooks;
 use crate::query::choice::parse_mode;
 use crate::query::key_range::{Bound as KeyBound, KeyRange};
 use crate::query::scan::Scan;
@@ -349,11 +350,11 @@ impl Transaction {
         let table = core.table(table)?;
         let (view, there) = crate::cluster::history::view_of(&core.db, table.get(), from_)?;
         let bounds = bounds_of(&table, r#where)?;
-        let policy = py.import(intern!(py, "aurora_engine.history"))?;
+
         let args = (slf, &table, Bound::new(py, view)?, r#where, bounds);
         let named = PyDict::new(py);
         named.set_item(intern!(py, "there"), there)?;
-        policy.call_method(intern!(py, "restoration"), args, Some(&named))
+        hooks(py)?.restoration.bind(py).call(args, Some(&named))
     }
 
     /// Gives up every change. The transaction ends.

@@ -1,0 +1,43 @@
+"""Registers the callables and classes that the compiled module uses, so that it imports none by name."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Any
+
+from aurora_engine import _engine
+from aurora_engine.aio_reads import restore_in, scan_in
+from aurora_engine.defaults import makers
+from aurora_engine.history import Snapshot, restoration
+from aurora_engine.numpy_columns import to_numpy
+from aurora_engine.progress import late_bar
+from aurora_engine.rows import part_class, row_class
+from aurora_engine.rules import Check, ForeignKey
+from aurora_engine.sources import plain_stream
+from aurora_engine.types import stored_type
+
+
+def _partitions(parts: Sequence[_engine.Scan[Any]]) -> object:
+    from aurora_engine.partitions import Partitions  # noqa: PLC0415 - multiprocessing is slow to import
+
+    return Partitions(parts)
+
+
+_engine.register_hooks(
+    {
+        "check_class": Check,
+        "foreign_key_class": ForeignKey,
+        "snapshot_class": Snapshot,
+        "row_class": row_class,
+        "part_class": part_class,
+        "stored_type": stored_type,
+        "default_makers": makers,
+        "plain_stream": plain_stream,
+        "progress_bar": late_bar,
+        "restoration": restoration,
+        "async_scan": scan_in,
+        "async_restore_rows": restore_in,
+        "to_numpy": to_numpy,
+        "partitions": _partitions,
+    }
+)
