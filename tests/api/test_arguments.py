@@ -41,7 +41,7 @@ WITH_A_TABLE: dict[str, Callable[[Any, Any], Any]] = {
 @pytest.mark.parametrize("call", WITH_A_TABLE)
 async def test_an_index_or_a_name_is_no_table(db: au.Cluster, call: str) -> None:
     users = db.table("users", User)
-    for wrong, says in ((users.index("by_mail"), "an index is for get and range"), ("users", "got str 'users'")):
+    for wrong, says in ((users.index("by_mail"), "only get and range accept an index"), ("users", "got str 'users'")):
         with db.transaction() as tx:
             with pytest.raises(ex.TypeMismatch, match=says):
                 WITH_A_TABLE[call](tx, wrong)

@@ -186,7 +186,7 @@ def test_null_by_an_expression_is_a_null_violation(db: au.Cluster) -> None:
     db.insert_many(table, [Strict(30, 1)])
     with db.transaction() as tx:
         with pytest.raises(
-            ex.NullViolation, match=r'column "count" = .*expected a result that fits int64, got null'
+            ex.NullViolation, match=r'column "count" = .*the result is null, but the column is not nullable'
         ) as caught:
             tx.update(table, 30, count=col("half").cast(int))
         assert (caught.value.column, caught.value.got) == ("count", "null")

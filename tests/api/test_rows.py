@@ -113,7 +113,9 @@ def test_a_row_of_a_namesake_is_told_from_one_of_the_tables_class() -> None:
 
     with au.open(memory=True) as db:
         items = db.create_table("items", item())
-        with pytest.raises(ex.TypeMismatch, match=r"got Item\(id=1\), of another class Item: db.table"):
+        with pytest.raises(
+            ex.TypeMismatch, match=r"got Item\(id=1\), of another class named Item; open the table with db.table"
+        ):
             db.insert_many(items, [item()(id=1)])
 
 
@@ -172,7 +174,7 @@ def test_annotations_that_cannot_be_stored(annotation: str, message: str) -> Non
 
 
 def test_keys_that_cannot_be() -> None:
-    with pytest.raises(ex.SchemaError, match=r'column "y": expected a key column among x, got y') as caught:
+    with pytest.raises(ex.SchemaError, match=r'key column "y" does not exist; the columns are x') as caught:
 
         class Absent(au.Row, key="y"):
             x: int

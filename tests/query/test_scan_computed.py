@@ -155,7 +155,7 @@ def test_groups_of_nothing(db: au.Cluster, items: au.Table[Item]) -> None:
 def test_results_that_do_not_exist(db: au.Cluster, items: au.Table[Item]) -> None:
     scan = db.scan(items)
     by_zero = scan.group_by(k=col("id") % 3).agg(r=au.count() / col("k"))
-    with pytest.raises(ex.ValueOutOfRange, match=r"\(len\(\) / k\): expected a divisor that is not zero"):
+    with pytest.raises(ex.ValueOutOfRange, match=r"\(len\(\) / k\): division by zero"):
         by_zero.to_dicts()
     # What a condition leaves out is not computed, as what a later condition asks for is not.
     assert by_zero.filter(col("k") > 0).count() == 2

@@ -129,7 +129,7 @@ def test_filters_and_projections(db: au.Cluster, table: au.Table[Line]) -> None:
 
 
 def test_what_cannot_be_computed_is_told(db: au.Cluster, table: au.Table[Line]) -> None:
-    with pytest.raises(ex.ValueOutOfRange, match="divisor"):
+    with pytest.raises(ex.ValueOutOfRange, match="division by zero"):
         db.scan(table).select(one=1 // (col("id") - 90_000)).to_arrow()
 
 

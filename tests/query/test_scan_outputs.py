@@ -160,7 +160,7 @@ def test_a_part_needs_its_key(db: au.Cluster) -> None:
 
 def test_what_fails_in_a_part_is_told_to_who_reads_it(db: au.Cluster) -> None:
     scan = db.scan(db.table("items")).select(one=1 // (col("id") - ROWS // 2))
-    with scan.partitions(2) as parts, pytest.raises(ex.AuroraError, match=r"part .*divisor"):
+    with scan.partitions(2) as parts, pytest.raises(ex.AuroraError, match=r"part .*division by zero"):
         [part.to_arrow() for part in parts]
 
 
@@ -322,5 +322,5 @@ def test_an_error_is_the_same_one_whatever_is_read(read: str) -> None:
     with au.open(memory=True) as db:
         table = db.create_table("numbers", pa.schema([("id", pa.int64()), ("n", pa.int64())]), key="id")
         db.insert_many(table, [(1, 0)])
-        with pytest.raises(ex.ValueOutOfRange, match="divisor"):
+        with pytest.raises(ex.ValueOutOfRange, match="division by zero"):
             getattr(db.scan(table).select(x=10 // col("n")), read)()

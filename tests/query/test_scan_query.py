@@ -209,7 +209,7 @@ def test_columns_of_columns_end_with_an_error(db: au.Cluster, orders: au.Table[O
     assert scan.limit(2).to_dicts() == [{"id": 0, "x": 0.0}, {"id": 1, "x": 2**8 / 8}]
     for _ in range(5):
         scan = scan.with_columns(x=col("x") + col("x"))
-    with pytest.raises(ex.InvalidOption, match="with those that its columns are computed from"):
+    with pytest.raises(ex.InvalidOption, match="including those of computed columns"):
         scan.with_columns(x=col("x") + col("x"))
 
 
@@ -327,7 +327,7 @@ def test_counters_and_instance_classes(db: au.Cluster, orders: au.Table[Order]) 
         (lambda s: s.limit(5).filter(col("id") > 1), ex.InvalidOption, "filter before limit"),
         (lambda s: s.agg(n=au.count()).join(s, on="n", how="semi"), ex.InvalidOption, "join before agg"),
         (lambda s: s.agg(n=au.count()).sort("id"), ex.UnknownColumn, 'no column "id", but n'),
-        (lambda s: s.agg(n=(col("id") // 0).sum()).to_dicts(), ex.ValueOutOfRange, "a divisor that is not zero"),
+        (lambda s: s.agg(n=(col("id") // 0).sum()).to_dicts(), ex.ValueOutOfRange, "division by zero"),
         (lambda s: s.agg(n=(col("id") * 2**62 * 4).sum()).to_dicts(), ex.ValueOutOfRange, "more than 64 bits"),
     ],
 )

@@ -288,9 +288,9 @@ def test_row_kinds_that_are_none(db: au.Cluster) -> None:
 def test_json_has_no_nan(db: au.Cluster, value: Any) -> None:
     docs = db.create_table("docs", Doc)
     with db.transaction() as tx:
-        with pytest.raises(ex.ValueOutOfRange, match='column "doc": expected what JSON can say'):
+        with pytest.raises(ex.ValueOutOfRange, match='column "doc": expected valid JSON'):
             tx.insert(docs, Doc(1, value))
-        with pytest.raises(ex.TypeMismatch, match=r"expected what json\.dumps takes"):
+        with pytest.raises(ex.TypeMismatch, match="expected a JSON-serializable value"):
             tx.insert(docs, Doc(1, object()))
         tx.insert(docs, Doc(1, {"ä": [1.5, None]}))
     row: Mapping[str, Any] = au.asdict(db.get(docs, 1) or Doc(0, None))

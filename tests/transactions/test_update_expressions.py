@@ -90,10 +90,10 @@ def test_own_changes_are_seen(db: au.Cluster) -> None:
         ("price", col("price") * 10**9, ex.ValueOutOfRange, "more digits than the column has"),
         ("price", col("price") + 0.5, ex.TypeMismatch, "numbers of one kind to add, got decimal and float"),
         ("count", col("count") / 2, ex.TypeMismatch, "expected int64, got float"),
-        ("ratio", col("ratio") / 0, ex.ValueOutOfRange, "a divisor that is not zero"),
+        ("ratio", col("ratio") / 0, ex.ValueOutOfRange, "division by zero"),
         ("count", col("name") + 1, ex.TypeMismatch, "text and int"),
         ("count", col("nowhere") + 1, ex.UnknownColumn, 'no column "nowhere"'),
-        ("count", col("maybe") + 1, ex.NullViolation, "got null"),
+        ("count", col("maybe") + 1, ex.NullViolation, "the result is null"),
     ],
 )
 def test_results_that_do_not_fit(
@@ -111,7 +111,7 @@ def test_what_an_expression_is_not() -> None:
         bool(col("a"))
     with pytest.raises(
         ex.TypeMismatch,
-        match="expected a column, an int, float, Decimal or str, or another value of a column, got object",
+        match="expected a column, an int, float, Decimal or str, or another value that a column can store, got object",
     ):
         col("a") + object()  # type: ignore[operator]
     with pytest.raises(ex.TypeMismatch):
@@ -171,5 +171,5 @@ def test_an_expression_does_not_double_without_end() -> None:
     for _ in range(13):
         total = total + total
     assert repr(total).count("a") == 2**13
-    with pytest.raises(ex.InvalidOption, match="expression: expected at most 20000 columns, constants and operations"):
+    with pytest.raises(ex.InvalidOption, match="expression: too large: the limit is 20000 columns, constants and"):
         total + total

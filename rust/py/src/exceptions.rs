@@ -1,5 +1,7 @@
 //! Raising the exceptions of `aurora_engine.exceptions`: one tree, defined once, in Python.
 
+use std::time::Duration;
+
 use pyo3::prelude::*;
 use pyo3::sync::PyOnceLock;
 use pyo3::types::PyDict;
@@ -116,20 +118,51 @@ pub fn with_detail<'py>(
     told.map_or(error, PyErr::from_value)
 }
 
-/// An argument that is not accepted.
+/// The exception for an argument whose value or type is not the expected one.
 pub fn invalid_option(py: Python<'_>, option: &str, expected: &str, got: &str) -> PyErr {
-    Raise::new(
-        py,
-        "InvalidOption",
-        format!("{option}: expected {expected}, got {got}"),
-    )
-    .with("option", option)
-    .with("expected", expected)
-    .with("got", got)
-    .err()
+    let fault = format!("expected {expected}, got {got}");
+    misused_option(py, option, &fault, expected, got)
 }
 
-/// How a Python object is called in a message: its type, and its value where that is short.
+/// Like [`invalid_option`], with a message that states the fault in its own words.
+pub fn misused_option(
+    py: Python<'_>,
+    option: &str,
+    fault: &str,
+    expected: &str,
+    got: &str,
+) -> PyErr {
+    Raise::new(py, "InvalidOption", format!("{option}: {fault}"))
+        .with("option", option)
+        .with("expected", expected)
+        .with("got", got)
+        .err()
+}
+
+/// The exception for two arguments that exclude each other.
+pub fn both_given(py: Python<'_>, option: &str, either: &str) -> PyErr {
+    misused_option(
+        py,
+        option,
+        &format!("pass either {either}, not both"),
+        either,
+        "both",
+    )
+}
+
+/// A number of seconds as a duration.
+pub fn duration(py: Python<'_>, option: &str, seconds: f64) -> PyResult<Duration> {
+    Duration::try_from_secs_f64(seconds).map_err(|_| {
+        invalid_option(
+            py,
+            option,
+            "a non-negative duration",
+            &format!("{seconds} s"),
+        )
+    })
+}
+
+/// Describes a Python object in a message: its type, and its value if that is short.
 pub fn describe(value: &Bound<'_, PyAny>) -> String {
     const SHORT: usize = 60;
     let kind = value

@@ -15,7 +15,7 @@ use pyo3::types::PyDict;
 use crate::convert::errors::raise;
 use crate::convert::to_py::timestamp_to_py;
 use crate::db::{Db, interruptible};
-use crate::exceptions::invalid_option;
+use crate::exceptions::duration;
 use crate::interpreter::signals::signalled;
 
 const TIME: DataType = DataType::Timestamp { zoned: true };
@@ -153,7 +153,7 @@ pub fn copy_of<'py>(
     plan(py, &copied)
 }
 
-/// Copies a snapshot of a backup to another place.
+/// Copies a snapshot of a backup to another location.
 #[pyfunction]
 #[pyo3(signature = (source, name, to, report))]
 pub fn copy_snapshot<'py>(
@@ -191,10 +191,7 @@ pub fn status<'py>(py: Python<'py>, status: &BackupStatus) -> PyResult<Bound<'py
 }
 
 fn limit(py: Python<'_>, seconds: f64) -> PyResult<Duration> {
-    Duration::try_from_secs_f64(seconds).map_err(|_| {
-        let got = format!("{seconds} s");
-        invalid_option(py, "timeout", "a time that is not negative", &got)
-    })
+    duration(py, "timeout", seconds)
 }
 
 /// Waits until a commit, or all that are durable, can be restored.
@@ -290,7 +287,7 @@ fn list<'py>(py: Python<'py>, list: &BackupList) -> PyResult<Bound<'py, PyDict>>
     Ok(out)
 }
 
-/// What a restore to a moment would read.
+/// Describes what a restore to a point in time would read.
 #[pyfunction]
 #[pyo3(signature = (url, key, at))]
 pub fn explain_restore<'py>(
@@ -306,7 +303,7 @@ pub fn explain_restore<'py>(
     plan(py, &found)
 }
 
-/// What a backup can give back.
+/// Lists the points in time and snapshots that a backup can restore.
 #[pyfunction]
 #[pyo3(signature = (url, key))]
 pub fn backups(py: Python<'_>, url: String, key: Option<Vec<u8>>) -> PyResult<Bound<'_, PyDict>> {

@@ -11,7 +11,7 @@ use crate::convert::errors::raise;
 use crate::db::Db;
 use crate::exceptions::invalid_option;
 
-/// The faults of one cluster.
+/// Fault injection for one cluster.
 #[pyclass(module = "aurora_engine._engine", frozen)]
 pub struct Faults {
     db: Arc<Db>,
@@ -32,7 +32,7 @@ impl Faults {
         Ok(names.into_iter().map(|n| (n.name, n.az, n.path)).collect())
     }
 
-    /// Has something break; gives its number and what it is in words.
+    /// Starts a fault. Returns its id and description.
     #[pyo3(signature = (kind, node, *, percent=100, least_ms=0.0, most_ms=0.0))]
     fn start(
         &self,
@@ -50,7 +50,7 @@ impl Faults {
         Ok((info.id, info.text))
     }
 
-    /// Refuses what `start` would refuse.
+    /// Validates the arguments of `start` without starting the fault.
     #[pyo3(signature = (kind, node, *, percent=100, least_ms=0.0, most_ms=0.0))]
     fn check(
         &self,
@@ -66,7 +66,7 @@ impl Faults {
         checked.map_err(|error| raise(py, error))
     }
 
-    /// Has it work again; False when it does already.
+    /// Ends a fault. Returns False if it has already ended.
     fn end(&self, py: Python<'_>, number: u64) -> PyResult<bool> {
         let cluster = self.db.cluster_any(py)?;
         Ok(py.detach(|| cluster.end_fault(number)))
@@ -79,19 +79,20 @@ impl Faults {
         Ok(())
     }
 
-    /// What is on: number and words.
+    /// The id and description of each active fault.
     fn active(&self, py: Python<'_>) -> PyResult<Vec<(u64, String)>> {
         let faults = self.db.cluster_any(py)?.faults();
         Ok(faults.into_iter().map(|f| (f.id, f.text)).collect())
     }
 
-    /// Whether a crash waits for the next commit.
+    /// Whether a crash is scheduled for the next commit.
     #[getter]
     fn crash_is_armed(&self, py: Python<'_>) -> PyResult<bool> {
         Ok(self.db.cluster_any(py)?.crash_is_armed())
     }
 
-    /// Ends the writer as a crash would: now, or at the next commit (``"lost"``, ``"kept"``): that has a number.
+    /// Crashes the writer now, or at the next commit (``"lost"``, ``"kept"``). A scheduled crash
+    /// returns an id.
     #[pyo3(signature = (during_commit=None))]
     fn crash_writer(&self, py: Python<'_>, during_commit: Option<&str>) -> PyResult<Option<u64>> {
         let cluster = self.db.cluster(py)?;
@@ -111,14 +112,14 @@ impl Faults {
         crashed.map_err(|error| raise(py, error))
     }
 
-    /// Has the crash of that number not come, if no commit has met it yet.
+    /// Cancels a scheduled crash, unless a commit has already triggered it.
     fn call_off_crash(&self, py: Python<'_>, number: u64) -> PyResult<()> {
         let cluster = self.db.cluster_any(py)?;
         py.detach(|| cluster.call_off_crash(number));
         Ok(())
     }
 
-    /// Ends a replica as a crash would.
+    /// Crashes a replica.
     fn crash_replica(&self, py: Python<'_>, name: &str) -> PyResult<()> {
         let cluster = self.db.cluster(py)?;
         cluster
@@ -126,7 +127,7 @@ impl Faults {
             .map_err(|error| raise(py, error))
     }
 
-    /// Spoils a sector on a node's disk; gives the file, the offset and the number of bytes.
+    /// Corrupts a sector on a node's disk. Returns the file, the offset and the length in bytes.
     fn corrupt_page(&self, py: Python<'_>, node: &str) -> PyResult<(String, u64, u64)> {
         let cluster = self.db.cluster(py)?;
         let done = py.detach(|| cluster.corrupt_page(node));
@@ -134,7 +135,7 @@ impl Faults {
         Ok((done.path.display().to_string(), done.offset, done.bytes))
     }
 
-    /// Has all dice fall from a seed on.
+    /// Seeds the random number generator of the faults.
     fn seed(&self, py: Python<'_>, seed: u64) -> PyResult<()> {
         self.db.cluster(py)?.seed_faults(seed);
         Ok(())
@@ -174,6 +175,6 @@ fn described(
 fn milliseconds(py: Python<'_>, option: &str, count: f64) -> PyResult<Duration> {
     Duration::try_from_secs_f64(count / 1000.0).map_err(|_| {
         let got = count.to_string();
-        invalid_option(py, option, "a time that is not negative", &got)
+        invalid_option(py, option, "a non-negative duration", &got)
     })
 }

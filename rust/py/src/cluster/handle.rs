@@ -21,6 +21,7 @@ use crate::convert::pytypes::types;
 use crate::convert::schema::PySchema;
 use crate::db::{Db, Engine, interruptible};
 use crate::exceptions::{Raise, describe, invalid_option, is_a};
+use crate::exceptions::{both_given, duration};
 use crate::interpreter::signals::signalled;
 use crate::query::choice::{mode_name, parse_mode};
 use crate::query::scan::Scan;
@@ -102,13 +103,12 @@ impl Cluster {
         options.segment_bytes = segment_bytes;
         options.tails = tails;
         options.repair_across_zones = repair_across_zones;
-        options.window = window_s.map(|seconds| duration(py, seconds)).transpose()?;
+        options.window = window_s
+            .map(|seconds| duration(py, "window", seconds))
+            .transpose()?;
         options.replicas = replicas;
         if let Some(seconds) = detection_s {
-            options.detection = Duration::try_from_secs_f64(seconds).map_err(|_| {
-                let got = format!("{seconds} s");
-                invalid_option(py, "detection", "a time that is not negative", &got)
-            })?;
+            options.detection = duration(py, "detection", seconds)?;
         }
         options.nodes = nodes.map(|nodes| {
             nodes
@@ -155,7 +155,8 @@ impl Cluster {
         })
     }
 
-    /// Ends the cluster: waits for what is in flight, writes what opening again is quicker with, frees the directory.
+    /// Closes the cluster: waits for commits in flight, saves state that speeds up the next open,
+    /// and releases the directory lock.
     fn close(&self, py: Python<'_>) -> PyResult<()> {
         if self.db.is_foreign() || !self.db.begin_close() {
             return Ok(());
@@ -183,7 +184,7 @@ impl Cluster {
         self.path.as_deref()
     }
 
-    /// The volume durable LSN: what read-only work sees.
+    /// The volume durable LSN. Read-only work sees every commit up to it.
     #[getter]
     fn vdl(&self, py: Python<'_>) -> PyResult<u64> {
         Ok(self.db.cluster(py)?.vdl().0)
@@ -215,8 +216,8 @@ impl Cluster {
         )))
     }
 
-    /// A table with rows of the class that `class_of` gives for its schema. The definition is looked for once: between two
-    /// looks another thread may alter it, and the class would describe other columns than the handle reads.
+    /// Opens a table with the row class that `class_of` returns for its schema. The definition is
+    /// looked up only once, so a concurrent ALTER cannot make the class and the handle disagree.
     #[pyo3(signature = (name, class_of, declared))]
     fn _open_table(
         &self,
@@ -233,7 +234,7 @@ impl Cluster {
         PyTable::new(self.db.clone(), table, &class, declared, branch)
     }
 
-    /// Removes a table and gives its space free.
+    /// Drops a table and frees its space.
     fn drop_table(&self, py: Python<'_>, name: &str) -> PyResult<()> {
         let now_us = self.writable(py)?.now_us();
         match self.db.call(py, |engine| engine.drop_table(name, now_us))? {
@@ -269,7 +270,7 @@ impl Cluster {
         )))
     }
 
-    /// The row of a key as it is durable now, or None.
+    /// The latest durable row with a key, or None.
     #[pyo3(signature = (table, key, *, columns=None))]
     pub fn get<'py>(
         &self,
@@ -299,7 +300,7 @@ impl Cluster {
         }
     }
 
-    /// The rows of many keys as they are durable now.
+    /// The latest durable rows with the given keys.
     #[pyo3(signature = (table, keys, *, columns=None))]
     pub fn get_many<'py>(
         &self,
@@ -325,7 +326,7 @@ impl Cluster {
         after: Option<&Bound<'_, PyAny>>,
     ) -> PyResult<View> {
         let lsn = match (at, after) {
-            (Some(_), Some(_)) => return Err(invalid_option(py, "view", "at or after", "both")),
+            (Some(_), Some(_)) => return Err(both_given(py, "view", "at or after")),
             (Some(at), None) => Some(moment_of(&self.db, at)?),
             (None, Some(after)) => {
                 let after = lsn_of(&self.db, after, false)?;
@@ -337,7 +338,7 @@ impl Cluster {
         View::new(py, self.db.clone(), None, lsn)
     }
 
-    /// The rows of a table or of a range of its keys, as rows or as an Arrow stream.
+    /// A lazy query over a table or a key range, readable as rows or as an Arrow stream.
     #[pyo3(signature = (table, lo=None, hi=None, *, prefix=None, reverse=false, at=None, parallel_query=None, memory_bytes=None, show_progress=None))]
     #[expect(
         clippy::too_many_arguments,
@@ -381,7 +382,7 @@ impl Cluster {
         .map(|scan| if at.is_none() { scan.floating() } else { scan })
     }
 
-    /// The commit that was made with a token, if one was in the last 24 hours.
+    /// The commit that used a token within the last 24 hours, or None.
     fn committed(
         &self,
         py: Python<'_>,
@@ -462,7 +463,7 @@ impl Cluster {
         crate::cluster::history::snapshots(py, &self.db)
     }
 
-    /// Keeps the moment of a snapshot no longer.
+    /// Deletes a snapshot.
     fn delete_snapshot(&self, py: Python<'_>, name: &str) -> PyResult<()> {
         let cluster = self.db.cluster(py)?;
         py.detach(|| cluster.delete_snapshot(name))
@@ -476,7 +477,8 @@ impl Cluster {
         added.map(|id| id.0).map_err(|error| raise(py, error))
     }
 
-    /// Has everything that a storage node has go to others of its zone, in the background, while it goes on taking part.
+    /// Moves a storage node's copies to other nodes of its zone, in the background. The node keeps
+    /// serving meanwhile.
     #[pyo3(signature = (node, *, undo = false))]
     fn drain_node(&self, py: Python<'_>, node: &str, undo: bool) -> PyResult<()> {
         let cluster = self.db.cluster(py)?;
@@ -484,7 +486,7 @@ impl Cluster {
             .map_err(|error| raise(py, error))
     }
 
-    /// Takes a storage node away that has no copies any more, and empties its directory.
+    /// Removes a drained storage node and empties its directory.
     fn remove_node(&self, py: Python<'_>, node: &str) -> PyResult<()> {
         let cluster = self.db.cluster(py)?;
         py.detach(|| cluster.remove_node(node))
@@ -521,7 +523,7 @@ impl Cluster {
         backup::record_tables(py, &self.db, snapshot, tables)
     }
 
-    /// Copies a snapshot to another place.
+    /// Copies a snapshot to another location.
     fn _copy_snapshot<'py>(
         &self,
         py: Python<'py>,
@@ -533,7 +535,7 @@ impl Cluster {
         backup::copy_of(py, &self.db, name, to, seconds, report)
     }
 
-    /// How far a restore is that opened before everything had come.
+    /// The progress of a lazy restore.
     fn _restore_status<'py>(&self, py: Python<'py>) -> PyResult<Option<Bound<'py, PyDict>>> {
         let status = self.db.cluster_any(py)?.restore_status();
         status
@@ -541,7 +543,7 @@ impl Cluster {
             .transpose()
     }
 
-    /// Waits until everything of a restore has come.
+    /// Waits until a lazy restore is complete.
     #[pyo3(signature = (seconds, report))]
     fn _restore_wait(
         &self,
@@ -552,7 +554,7 @@ impl Cluster {
         backup::restore_wait(py, &self.db, seconds, report)
     }
 
-    /// Keeps among the events how a restore drill went.
+    /// Records the result of a restore drill as an event.
     fn _note_drill(
         &self,
         py: Python<'_>,
@@ -560,12 +562,12 @@ impl Cluster {
         detail: String,
         seconds: f64,
     ) -> PyResult<()> {
-        let took = duration(py, seconds)?;
+        let took = duration(py, "window", seconds)?;
         let noted = self.db.cluster(py)?.note_drill(held, detail, took);
         noted.map_err(|error| raise(py, error))
     }
 
-    /// What the cluster was restored from, if it was.
+    /// The backup that the cluster was restored from, if any.
     fn _restored<'py>(&self, py: Python<'py>) -> PyResult<Option<Bound<'py, PyDict>>> {
         let plan = self.restored.as_ref();
         plan.map(|plan| backup::plan(py, plan)).transpose()
@@ -579,7 +581,7 @@ impl Cluster {
         crate::cluster::history::set_window(py, &self.db, seconds)
     }
 
-    /// Where queries run unless they say otherwise, and on which class of instance.
+    /// Sets the default parallel query mode and the instance class.
     #[pyo3(signature = (mode, instance_class))]
     fn _set_parallel_query(
         &self,
@@ -597,7 +599,7 @@ impl Cluster {
         (mode_name(mode), class)
     }
 
-    /// Counters of parallel query, by the names that Aurora gives them.
+    /// The parallel query counters, under Aurora's names.
     fn _pq_counters(&self, py: Python<'_>) -> PyResult<BTreeMap<String, u64>> {
         let status = self.db.cluster(py)?.pq_status();
         let not_chosen = self.db.not_chosen();
@@ -617,7 +619,7 @@ impl Cluster {
         Ok(counters)
     }
 
-    /// What the volume has done in about so many of the latest seconds.
+    /// The volume's activity over roughly the given number of recent seconds.
     fn _activity(&self, py: Python<'_>, seconds: u64) -> PyResult<BTreeMap<&'static str, f64>> {
         let activity = self.db.cluster(py)?.activity(Duration::from_secs(seconds));
         Ok(BTreeMap::from([
@@ -649,7 +651,7 @@ impl Cluster {
         Ok(self.handle(added.map_err(|error| raise(py, error))?))
     }
 
-    /// Removes a replica; what is open there can still be read.
+    /// Removes a replica. Views and transactions that are open on it can still read.
     fn remove_replica(&self, py: Python<'_>, name: &str) -> PyResult<()> {
         let cluster = self.db.cluster(py)?;
         py.detach(|| cluster.remove_replica(name))
@@ -678,7 +680,7 @@ impl Cluster {
         Ok(self.handle(chosen))
     }
 
-    /// The custom endpoints: of each its name, its kind, its instances where they are listed, and those that it leaves out.
+    /// The name, kind, listed instances and excluded instances of each custom endpoint.
     fn _endpoint_rules(&self, py: Python<'_>) -> PyResult<Vec<EndpointRule>> {
         Ok(self.db.cluster_any(py)?.endpoints())
     }
@@ -837,19 +839,8 @@ pub fn lsn_of(db: &Db, object: &Bound<'_, PyAny>, times: bool) -> PyResult<Lsn> 
 
 /// There is no table of this name.
 pub fn unknown_table(py: Python<'_>, name: &str) -> PyErr {
-    let message = format!("table {name:?}: expected one of this name, got none");
+    let message = format!("table {name:?} does not exist");
     Raise::new(py, "UnknownTable", message)
         .with("table", name)
         .err()
-}
-
-fn duration(py: Python<'_>, seconds: f64) -> PyResult<Duration> {
-    Duration::try_from_secs_f64(seconds).map_err(|_| {
-        invalid_option(
-            py,
-            "window",
-            "a time that is not negative",
-            &format!("{seconds} s"),
-        )
-    })
 }

@@ -1,7 +1,6 @@
 //! One instance of a cluster, as an endpoint sees it: views and transactions that run there.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use aurora_engine::Role;
 use aurora_runtime::{Choose, Connection};
@@ -10,7 +9,7 @@ use pyo3::types::{PyDict, PyList};
 
 use crate::cluster::handle::{lsn_of, moment_of, within_window};
 use crate::db::{Db, interruptible};
-use crate::exceptions::invalid_option;
+use crate::exceptions::{both_given, duration};
 use crate::statement::ops::{Get, GetMany};
 use crate::statement::txn::Core;
 use crate::statement::waiting::{LockTimeout, Options};
@@ -45,7 +44,7 @@ impl Instance {
 
 #[pymethods]
 impl Instance {
-    /// Its name.
+    /// The instance's name.
     #[getter]
     fn name(&self) -> &str {
         self.instance.name()
@@ -62,25 +61,25 @@ impl Instance {
         }
     }
 
-    /// Its promotion tier: 0 is first.
+    /// The promotion tier. Tier 0 is promoted first.
     #[getter]
     fn tier(&self) -> u8 {
         self.instance.tier()
     }
 
-    /// Its class.
+    /// The instance class.
     #[getter]
     fn instance_class(&self) -> &str {
         self.instance.class()
     }
 
-    /// What its readers see: everything up to this LSN.
+    /// Readers on this instance see every commit up to this LSN.
     #[getter]
     fn lsn(&self) -> u64 {
         self.instance.readable().0
     }
 
-    /// Views and transactions that are open here.
+    /// The number of views and transactions that are open on this instance.
     #[getter]
     fn connections(&self) -> usize {
         self.instance.connections()
@@ -91,7 +90,7 @@ impl Instance {
         format!("<Instance {name} ({role})>")
     }
 
-    /// A consistent view here.
+    /// A consistent view on this instance.
     #[pyo3(signature = (*, at=None, after=None, timeout_s=None))]
     fn view(
         &self,
@@ -101,15 +100,12 @@ impl Instance {
         timeout_s: Option<f64>,
     ) -> PyResult<View> {
         let lsn = match (at, after) {
-            (Some(_), Some(_)) => return Err(invalid_option(py, "view", "at or after", "both")),
+            (Some(_), Some(_)) => return Err(both_given(py, "view", "at or after")),
             (Some(at), None) => Some(moment_of(&self.db, at)?),
             (None, Some(after)) => {
                 let after = within_window(py, &self.db, lsn_of(&self.db, after, false)?)?;
-                let limit = timeout_s.map(Duration::try_from_secs_f64).transpose();
-                let limit = limit.map_err(|_| {
-                    let got = timeout_s.unwrap_or_default().to_string();
-                    invalid_option(py, "timeout", "a time that is not negative", &got)
-                })?;
+                let limit = timeout_s.map(|seconds| duration(py, "timeout", seconds));
+                let limit = limit.transpose()?;
                 if self.instance.readable() < after {
                     let cluster = self.db.cluster(py)?;
                     interruptible(py, |interrupt| {
@@ -123,7 +119,7 @@ impl Instance {
         View::new(py, self.db.clone(), self.connect(), lsn)
     }
 
-    /// A transaction here; one that writes is refused by all but the writer.
+    /// A transaction on this instance. Only the writer accepts one that writes.
     #[pyo3(signature = (*, isolation="snapshot", read_only=true, token=None, lock_timeout=LockTimeout::default()))]
     fn transaction(
         &self,
@@ -138,7 +134,7 @@ impl Instance {
         Ok(Transaction::new(core))
     }
 
-    /// The row of a key as this instance shows it now, or None.
+    /// The row with a key as this instance sees it now, or None.
     #[pyo3(signature = (table, key, *, columns=None))]
     fn get<'py>(
         &self,
@@ -161,7 +157,7 @@ impl Instance {
         }
     }
 
-    /// The rows of many keys as this instance shows them now.
+    /// The rows with the given keys as this instance sees them now.
     #[pyo3(signature = (table, keys, *, columns=None))]
     fn get_many<'py>(
         &self,
@@ -179,12 +175,12 @@ impl Instance {
         Ok(self.once(py)?.run(py, get)?.cast_into()?)
     }
 
-    /// Ends the instance as a crash would: it answers no more, and is found by its silence.
+    /// Crashes the instance. It stops responding, and failure detection finds it.
     fn _crash(&self) {
         self.instance.crash();
     }
 
-    /// Has a replica apply nothing until told otherwise.
+    /// Pauses or resumes a replica's redo apply.
     fn _pause(&self, paused: bool) {
         self.instance.pause(paused);
     }

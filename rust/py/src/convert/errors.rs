@@ -80,10 +80,10 @@ pub fn commit_unknown(py: Python<'_>, lsn: Lsn, token: Option<&str>, cause: Erro
         return raise(py, cause);
     }
     let advice = match token {
-        Some(token) => format!("ask db.committed({token:?}) once the cluster is open again"),
-        None => "read back what it wrote, or use tokens".to_owned(),
+        Some(token) => format!("call db.committed({token:?}) once the cluster is open again"),
+        None => "read the rows back to find out, or use a commit token".to_owned(),
     };
-    let message = format!("commit {lsn} was not confirmed durable ({cause}): {advice}");
+    let message = format!("the outcome of commit {lsn} is unknown ({cause}); {advice}");
     let error = Raise::new(py, "CommitUnknown", message)
         .with("lsn", lsn.0)
         .with("token", token)

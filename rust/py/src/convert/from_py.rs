@@ -148,7 +148,7 @@ fn text<'a>(column: &Column, object: &'a Bound<'_, PyAny>) -> PyResult<&'a str> 
         return Err(mismatch(column, object, "str"));
     };
     text.to_str()
-        .map_err(|_| out_of_range(column, object, "text without lone surrogates"))
+        .map_err(|_| out_of_range(column, object, "a str without lone surrogates"))
 }
 
 fn float(column: &Column, object: &Bound<'_, PyAny>) -> PyResult<f64> {
@@ -170,7 +170,7 @@ fn float32(column: &Column, object: &Bound<'_, PyAny>) -> PyResult<f32> {
     let wide = float(column, object)?;
     let narrow = wide as f32;
     if wide.is_finite() && narrow.is_infinite() {
-        return Err(out_of_range(column, object, "a float of 32 bits"));
+        return Err(out_of_range(column, object, "a 32-bit float"));
     }
     Ok(narrow)
 }
@@ -185,11 +185,10 @@ fn decimal(column: &Column, object: &Bound<'_, PyAny>, precision: u8, scale: u8)
     parse_decimal(text.to_str()?, precision, scale).map_err(|error| {
         let expected = match error {
             DecimalError::NotFinite => "a finite Decimal".to_owned(),
-            DecimalError::Scale => format!("a Decimal of at most {scale} digits after the point"),
-            DecimalError::Precision => format!(
-                "a Decimal of at most {} digits before the point",
-                precision - scale
-            ),
+            DecimalError::Scale => format!("a Decimal of at most {scale} decimal places"),
+            DecimalError::Precision => {
+                format!("a Decimal of at most {} integer digits", precision - scale)
+            }
         };
         out_of_range(column, object, &expected)
     })
@@ -261,7 +260,7 @@ fn timestamp(column: &Column, object: &Bound<'_, PyAny>, zoned: bool) -> PyResul
                 Err(out_of_range(
                     column,
                     object,
-                    "a moment within the years 1 to 9999 of UTC",
+                    "a timestamp within the years 1 to 9999 in UTC",
                 ))
             }
         }
@@ -299,9 +298,9 @@ fn json(column: &Column, object: &Bound<'_, PyAny>) -> PyResult<String> {
         Err(error) if error.is_instance_of::<PyValueError>(py) => Err(out_of_range(
             column,
             object,
-            "what JSON can say: no NaN, no infinity, nothing within itself",
+            "valid JSON (no NaN, infinity or circular reference)",
         )),
-        Err(_) => Err(mismatch(column, object, "what json.dumps takes")),
+        Err(_) => Err(mismatch(column, object, "a JSON-serializable value")),
     }
 }
 

@@ -221,14 +221,16 @@ impl Slots {
             .map(|name| Ok(slot(class, name.bind(py).to_str()?)?.unbind()))
             .collect::<PyResult<Vec<Py<PyAny>>>>()?;
         let Some(first) = slots.first() else {
-            return Err(PyTypeError::new_err("a row class has columns"));
+            return Err(PyTypeError::new_err(
+                "a row class must have at least one column",
+            ));
         };
         let kind = first.bind(py).get_type();
         if slots.iter().any(|slot| !slot.bind(py).get_type().is(&kind))
             || kind.name()? != "member_descriptor"
         {
             return Err(PyTypeError::new_err(
-                "a row class keeps every column in a slot",
+                "a row class must store every column in a slot",
             ));
         }
         let (get, set) = descriptor_functions(&kind)?;
@@ -283,7 +285,7 @@ fn descriptor_functions(
     match functions {
         (Some(get), Some(set)) => Ok((get, set)),
         _ => Err(PyTypeError::new_err(
-            "a slot's descriptor can be read and set",
+            "a slot's descriptor must be readable and writable",
         )),
     }
 }

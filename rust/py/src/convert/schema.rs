@@ -10,7 +10,7 @@ use pyo3_arrow::PySchema as ArrowArgument;
 
 use crate::exceptions::Raise;
 
-/// Columns and key of a table.
+/// The columns and primary key of a table.
 #[pyclass(name = "Schema", module = "aurora_engine._engine", frozen, eq, hash)]
 pub struct PySchema(pub Arc<Schema>);
 
@@ -40,13 +40,13 @@ impl PySchema {
             .into_iter()
             .map(|(name, kind, nullable)| match parse_type(&kind) {
                 Some(data_type) => Ok((name, data_type, nullable)),
-                None => Err(schema_error(py, Some(&name), "a column type", &kind)),
+                None => Err(unknown_type(py, &name, &kind)),
             })
             .collect::<PyResult<Vec<_>>>()?;
         build(py, columns, &key)
     }
 
-    /// A schema from anything with `__arrow_c_schema__`, whose key columns are named here.
+    /// Builds a schema from an object with `__arrow_c_schema__` and the names of its key columns.
     #[staticmethod]
     #[pyo3(signature = (schema, key))]
     fn from_arrow(
@@ -166,10 +166,14 @@ fn build(
                 None => {
                     let names: Vec<&str> =
                         columns.iter().map(|column| column.name.as_str()).collect();
+                    let names = names.join(", ");
+                    let message =
+                        format!("key column {name:?} does not exist; the columns are {names}");
                     Err(schema_error(
                         py,
-                        Some(name),
-                        &format!("a key column among {}", names.join(", ")),
+                        message,
+                        name,
+                        &format!("a key column among {names}"),
                         name,
                     ))
                 }
@@ -181,17 +185,18 @@ fn build(
     Ok(PySchema(Arc::new(schema)))
 }
 
-fn schema_error(py: Python<'_>, column: Option<&str>, expected: &str, got: &str) -> PyErr {
-    let at = column.map_or_else(String::new, |name| format!("column {name:?}: "));
-    Raise::new(
-        py,
-        "SchemaError",
-        format!("{at}expected {expected}, got {got}"),
-    )
-    .with("column", column)
-    .with("expected", expected)
-    .with("got", got)
-    .err()
+/// The exception for a type name that is not a column type.
+pub fn unknown_type(py: Python<'_>, column: &str, kind: &str) -> PyErr {
+    let message = format!("column {column:?}: {kind} is not a column type");
+    schema_error(py, message, column, "a column type", kind)
+}
+
+fn schema_error(py: Python<'_>, message: String, column: &str, expected: &str, got: &str) -> PyErr {
+    Raise::new(py, "SchemaError", message)
+        .with("column", column)
+        .with("expected", expected)
+        .with("got", got)
+        .err()
 }
 
 /// The type of its name, as `DataType`'s display writes it.

@@ -136,7 +136,7 @@ impl UuidMaker {
         if ours.eq(&theirs)? && ours.str()?.to_str()? == theirs.str()?.to_str()? {
             Ok(maker)
         } else {
-            Err(PyValueError::new_err("uuid.UUID has other slots"))
+            Err(PyValueError::new_err("uuid.UUID has an unsupported layout"))
         }
     }
 
@@ -151,6 +151,6 @@ impl UuidMaker {
 
 fn out_of_range(what: &str, value: i64) -> PyErr {
     PyValueError::new_err(format!(
-        "stored {what} {value} is outside what Python's {what} can hold"
+        "stored {what} {value} is out of range for Python's {what}"
     ))
 }

@@ -21,7 +21,7 @@ use crate::convert::from_py::datetime_us;
 use crate::convert::pytypes::types;
 use crate::convert::schema::parse_type;
 use crate::convert::to_py::EPOCH_ORDINAL;
-use crate::exceptions::{Raise, describe, invalid_option};
+use crate::exceptions::{Raise, describe, invalid_option, misused_option};
 use crate::expr::functions::{TextFunctions, TimeFunctions};
 use crate::interpreter::hooks::hooks;
 
@@ -55,7 +55,7 @@ impl Size {
     }
 }
 
-/// The value of the column of this name.
+/// Refers to a column by name.
 #[pyfunction]
 pub fn col(name: String) -> Expr {
     Expr::leaf(Tree::column(name))
@@ -81,15 +81,22 @@ pub fn coalesce(py: Python<'_>, values: Vec<Bound<'_, PyAny>>) -> PyResult<Expr>
         .iter()
         .find(|value| value.is_instance_of::<PyString>())
     {
-        let expected =
-            "texts, which are constants, only as the last value (a column is col(\"name\"))";
-        return Err(invalid_option(py, "coalesce", expected, &describe(text)));
+        let got = describe(text);
+        let fault =
+            format!("{got} is a constant, so it must come last; use col(\"name\") for a column");
+        return Err(misused_option(
+            py,
+            "coalesce",
+            &fault,
+            "a str only as the last value",
+            &got,
+        ));
     }
     let of = operands(&values)?;
     Expr::new(py, |of| Tree::Coalesce(of.into()), of)
 }
 
-/// The value of the first branch whose condition is true, else the last.
+/// The value of the first branch whose condition is true, or else `otherwise`.
 #[pyfunction]
 #[pyo3(signature = (branches, otherwise))]
 pub fn _case(
@@ -226,17 +233,17 @@ impl Expr {
         })
     }
 
-    /// Whether there is no value.
+    /// Whether the value is null.
     fn is_null(&self, py: Python<'_>) -> PyResult<Expr> {
         self.wrap(py, Tree::IsNull)
     }
 
-    /// Whether there is a value.
+    /// Whether the value is not null.
     fn is_not_null(&self, py: Python<'_>) -> PyResult<Expr> {
         self.wrap(py, |of| Tree::Not(Arc::new(Tree::IsNull(of))))
     }
 
-    /// Whether the value is one of these.
+    /// Whether the value is in a list.
     fn is_in(&self, py: Python<'_>, values: &Bound<'_, PyAny>) -> PyResult<Expr> {
         if values.is_instance_of::<PyString>() || values.is_instance_of::<PyBytes>() {
             return Err(invalid_option(
@@ -253,7 +260,7 @@ impl Expr {
         self.wrap(py, |of| Tree::In(of, list.into()))
     }
 
-    /// Whether the value lies between two others, both included.
+    /// Whether the value is between two bounds, inclusive.
     fn is_between(&self, lower: &Bound<'_, PyAny>, upper: &Bound<'_, PyAny>) -> PyResult<Expr> {
         let py = lower.py();
         let lower = self.__richcmp__(lower, CompareOp::Ge)?;
@@ -262,45 +269,45 @@ impl Expr {
         Expr::checked(py, size, Tree::And(lower.tree, upper.tree))
     }
 
-    /// The value, or another one where there is none.
+    /// Replaces null with another value.
     fn fill_null(&self, value: &Bound<'_, PyAny>) -> PyResult<Expr> {
         self.joined(value, false, |left, right| {
             Tree::Coalesce([Tree::clone(&left), Tree::clone(&right)].into())
         })
     }
 
-    /// Rounds a number to this many digits after the point, halves to the even neighbour.
+    /// Rounds to a number of decimal places, with ties to even.
     #[pyo3(signature = (scale = 0))]
     fn round(&self, py: Python<'_>, scale: u8) -> PyResult<Expr> {
         self.wrap(py, |of| Tree::Round(of, scale.min(POW10_MAX)))
     }
 
-    /// The number without its sign.
+    /// The absolute value.
     fn abs(&self, py: Python<'_>) -> PyResult<Expr> {
         self.call(py, Function::Abs)
     }
 
-    /// The largest whole number that is not above it.
+    /// Rounds down to a whole number.
     fn floor(&self, py: Python<'_>) -> PyResult<Expr> {
         self.call(py, Function::Floor)
     }
 
-    /// The smallest whole number that is not below it.
+    /// Rounds up to a whole number.
     fn ceil(&self, py: Python<'_>) -> PyResult<Expr> {
         self.call(py, Function::Ceil)
     }
 
-    /// The square root, a float.
+    /// The square root, as a float.
     fn sqrt(&self, py: Python<'_>) -> PyResult<Expr> {
         self.call(py, Function::Sqrt)
     }
 
-    /// The power of e, a float.
+    /// e raised to the value, as a float.
     fn exp(&self, py: Python<'_>) -> PyResult<Expr> {
         self.call(py, Function::Exp)
     }
 
-    /// The logarithm to a base, a float.
+    /// The logarithm to a base, as a float.
     #[pyo3(signature = (base = std::f64::consts::E))]
     fn log(&self, py: Python<'_>, base: f64) -> PyResult<Expr> {
         let natural = self.call(py, Function::Ln)?;
@@ -308,7 +315,7 @@ impl Expr {
             return Ok(natural);
         }
         if !(base > 0.0 && base != 1.0 && base.is_finite()) {
-            let expected = "a base above 0 that is not 1";
+            let expected = "a positive base other than 1";
             return Err(invalid_option(py, "log", expected, &base.to_string()));
         }
         natural.wrap(py, |of| {
@@ -318,17 +325,17 @@ impl Expr {
         })
     }
 
-    /// The number to the power of another.
+    /// The value raised to a power.
     fn pow(&self, exponent: &Bound<'_, PyAny>) -> PyResult<Expr> {
         self.call_with(Function::Pow, &[exponent])
     }
 
-    /// Whether a float is not a number.
+    /// Whether a float is NaN.
     fn is_nan(&self, py: Python<'_>) -> PyResult<Expr> {
         self.call(py, Function::IsNan)
     }
 
-    /// The value as another type: a Python type, an annotation of a column, or a stored type by its name.
+    /// Converts the value to a Python type, a column annotation, or a stored type given by name.
     fn cast(&self, to: &Bound<'_, PyAny>) -> PyResult<Expr> {
         let py = to.py();
         let stored: String = match to.cast::<PyString>() {
@@ -344,8 +351,8 @@ impl Expr {
         self.wrap(py, |of| Tree::Cast(of, to))
     }
 
-    /// The value where a condition is true, and none elsewhere: aggregates leave that out. An aggregate is one of the rows for which it
-    /// is true.
+    /// The value where a condition is true, and null elsewhere. On an aggregate, restricts it to
+    /// the rows for which the condition is true.
     fn filter(&self, condition: &Bound<'_, PyAny>) -> PyResult<Expr> {
         let where_true = |condition: &Tree, value: Tree| {
             let branches = [(condition.clone(), value)];
@@ -364,13 +371,13 @@ impl Expr {
         })
     }
 
-    /// Functions of texts.
+    /// String functions.
     #[getter]
     fn str(slf: Bound<'_, Self>) -> TextFunctions {
         TextFunctions(slf.unbind())
     }
 
-    /// Functions of dates, times and timestamps.
+    /// Date, time and timestamp functions.
     #[getter]
     fn dt(slf: Bound<'_, Self>) -> TimeFunctions {
         TimeFunctions(slf.unbind())
@@ -391,33 +398,33 @@ impl Expr {
         self.aggregate(py, AggregateFunction::Max)
     }
 
-    /// The mean of a group, a float.
+    /// The mean of a group, as a float.
     fn mean(&self, py: Python<'_>) -> PyResult<Py<Agg>> {
         self.aggregate(py, AggregateFunction::Mean)
     }
 
-    /// How many values of a group are not null.
+    /// The number of non-null values in a group.
     fn count(&self, py: Python<'_>) -> PyResult<Py<Agg>> {
         self.aggregate(py, AggregateFunction::Count)
     }
 
-    /// How many different values a group has, null not counted.
+    /// The number of distinct non-null values in a group.
     fn n_unique(&self, py: Python<'_>) -> PyResult<Py<Agg>> {
         self.aggregate(py, AggregateFunction::CountDistinct)
     }
 
-    /// Roughly how many different values a group has: within 2 % two times of three.
+    /// An estimate of the number of distinct values, within 2% in two cases out of three.
     fn approx_n_unique(&self, py: Python<'_>) -> PyResult<Py<Agg>> {
         self.aggregate(py, AggregateFunction::ApproxDistinct)
     }
 
-    /// The middle value of a group, a float; the mean of the middle two.
+    /// The median of a group, as a float. For an even count it is the mean of the middle two.
     fn median(&self, py: Python<'_>) -> PyResult<Py<Agg>> {
         let half = Share::new(0.5).unwrap_or_else(|| unreachable!("from 0 to 1"));
         self.aggregate(py, AggregateFunction::Quantile(half, Interpolation::Linear))
     }
 
-    /// The value below which a share of a group's values lie, a float.
+    /// A quantile of a group, as a float.
     #[pyo3(signature = (quantile, interpolation="nearest"))]
     fn quantile(&self, py: Python<'_>, quantile: f64, interpolation: &str) -> PyResult<Py<Agg>> {
         let between = Interpolation::from_name(interpolation).ok_or_else(|| {
@@ -428,24 +435,24 @@ impl Expr {
         self.aggregate(py, AggregateFunction::Quantile(share, between))
     }
 
-    /// The same within 1 % of the value, in memory that does not grow with the number of values.
+    /// An estimate of a quantile, within 1% of its value, computed in bounded memory.
     fn approx_quantile(&self, py: Python<'_>, quantile: f64) -> PyResult<Py<Agg>> {
         let share = share(py, quantile)?;
         self.aggregate(py, AggregateFunction::ApproxQuantile(share))
     }
 
-    /// The sample variance of a group, a float.
+    /// The sample variance of a group, as a float.
     fn var(&self, py: Python<'_>) -> PyResult<Py<Agg>> {
         self.aggregate(py, AggregateFunction::Variance)
     }
 
-    /// The sample standard deviation of a group, a float.
+    /// The sample standard deviation of a group, as a float.
     fn std(&self, py: Python<'_>) -> PyResult<Py<Agg>> {
         self.aggregate(py, AggregateFunction::StdDev)
     }
 
     fn __bool__(&self, py: Python<'_>) -> PyResult<bool> {
-        let message = "an expression has no truth value: it is evaluated in the rows (use &, | and ~ for and, or and not)";
+        let message = "an expression has no truth value: use &, | and ~ instead of and, or and not";
         Err(Raise::new(py, "TypeMismatch", message).err())
     }
 
@@ -458,14 +465,14 @@ impl Expr {
 fn no_modulo(modulo: Option<&Bound<'_, PyAny>>) -> PyResult<()> {
     match modulo {
         Some(got) if !got.is_none() => {
-            let expected = "two numbers (the rest of a division is %)";
+            let expected = "two numbers (use % for a remainder)";
             Err(invalid_option(got.py(), "pow", expected, "three"))
         }
         _ => Ok(()),
     }
 }
 
-/// What is computed from the rows of a group: `col("total").sum()`.
+/// An aggregate over the rows of a group: `col("total").sum()`.
 #[pyclass(module = "aurora_engine._engine", frozen, extends = Expr)]
 pub struct Agg;
 
@@ -481,7 +488,7 @@ fn share(py: Python<'_>, quantile: f64) -> PyResult<Share> {
     Share::new(quantile).ok_or_else(wrong)
 }
 
-/// How many rows a group has.
+/// The number of rows in a group.
 #[pyfunction]
 pub fn count(py: Python<'_>) -> PyResult<Py<Agg>> {
     let rows = Aggregate {
@@ -645,24 +652,26 @@ impl Expr {
 
 /// The exception for an expression of more than [`PARTS_MAX`] parts.
 pub fn too_many_parts(py: Python<'_>) -> PyErr {
-    let expected = format!(
-        "at most {PARTS_MAX} columns, constants and operations, with those that its columns are computed from"
+    let expected = format!("at most {PARTS_MAX} columns, constants and operations");
+    let fault = format!(
+        "too large: the limit is {PARTS_MAX} columns, constants and operations, including those of computed columns"
     );
-    invalid_option(py, "expression", &expected, "more")
+    misused_option(py, "expression", &fault, &expected, "more")
 }
 
 /// The exception for an expression that makes no sense for the rows; `context` says where it stands.
 pub fn raise_expr(py: Python<'_>, context: &str, column: Option<&str>, error: ExprError) -> PyErr {
     match error {
         ExprError::UnknownColumn { name, expected } => {
-            let message = format!("{context}: the table has no column {name:?}, but {expected}");
+            let message =
+                format!("{context}: column {name:?} does not exist; the columns are {expected}");
             Raise::new(py, "UnknownColumn", message)
                 .with("column", name)
                 .with("expected", expected)
                 .err()
         }
         ExprError::Types { expected, got, .. } => {
-            refuse(py, "TypeMismatch", context, column, &expected, &got)
+            refuse(py, "TypeMismatch", (context, None), column, &expected, &got)
         }
         ExprError::TooDeep { expected, got } => invalid_option(
             py,
@@ -675,39 +684,55 @@ pub fn raise_expr(py: Python<'_>, context: &str, column: Option<&str>, error: Ex
 
 /// The exception for a row that an expression has no value for.
 pub fn raise_eval(py: Python<'_>, context: &str, column: Option<&str>, error: &EvalError) -> PyErr {
-    let (class, expected, got) = match error {
-        EvalError::OutOfRange { expected, got } => {
-            ("ValueOutOfRange", expected.clone(), got.clone())
-        }
+    let (fault, expected, got) = match error {
+        EvalError::OutOfRange { expected, got } => (None, expected.as_str(), got.as_str()),
         EvalError::DivisionByZero => (
-            "ValueOutOfRange",
-            "a divisor that is not zero".into(),
-            "zero".into(),
+            Some("division by zero"),
+            "a divisor that is not zero",
+            "zero",
         ),
         EvalError::LongValue { .. } | EvalError::WrongKind { .. } => {
             let message = format!("{context}: {error}");
             return Raise::new(py, "InternalError", message).err();
         }
     };
-    refuse(py, class, context, column, &expected, &got)
+    refuse(
+        py,
+        "ValueOutOfRange",
+        (context, fault),
+        column,
+        expected,
+        got,
+    )
 }
 
 /// The exception for a row of which an expression makes null, for a column that takes none.
 pub fn raise_null(py: Python<'_>, context: &str, column: &Column) -> PyErr {
     let expected = format!("a result that fits {}", column.data_type);
     let name = Some(column.name.as_str());
-    refuse(py, "NullViolation", context, name, &expected, "null")
+    let fault = Some("the result is null, but the column is not nullable");
+    refuse(
+        py,
+        "NullViolation",
+        (context, fault),
+        name,
+        &expected,
+        "null",
+    )
 }
 
 fn refuse(
     py: Python<'_>,
     class: &'static str,
-    context: &str,
+    (context, fault): (&str, Option<&str>),
     column: Option<&str>,
     expected: &str,
     got: &str,
 ) -> PyErr {
-    let message = format!("{context}: expected {expected}, got {got}");
+    let message = match fault {
+        Some(fault) => format!("{context}: {fault}"),
+        None => format!("{context}: expected {expected}, got {got}"),
+    };
     let raise = Raise::new(py, class, message);
     let raise = match column {
         Some(column) => raise.with("column", column),
@@ -806,7 +831,7 @@ fn duration(object: &Bound<'_, PyAny>) -> PyResult<Literal> {
         refuse(
             object.py(),
             "ValueOutOfRange",
-            "expression",
+            ("expression", None),
             None,
             expected,
             &got,
@@ -835,7 +860,7 @@ fn exact(object: &Bound<'_, PyAny>) -> PyResult<Literal> {
         refuse(
             object.py(),
             "ValueOutOfRange",
-            "expression",
+            ("expression", None),
             None,
             expected,
             &got,
@@ -844,12 +869,13 @@ fn exact(object: &Bound<'_, PyAny>) -> PyResult<Literal> {
 }
 
 fn not_a_literal(object: &Bound<'_, PyAny>) -> PyErr {
-    let expected = "a column, an int, float, Decimal or str, or another value of a column";
+    let expected =
+        "a column, an int, float, Decimal or str, or another value that a column can store";
     let got = describe(object);
     refuse(
         object.py(),
         "TypeMismatch",
-        "expression",
+        ("expression", None),
         None,
         expected,
         &got,

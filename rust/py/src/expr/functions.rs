@@ -5,33 +5,33 @@ use pyo3::prelude::*;
 
 use crate::expr::expression::Expr;
 
-/// Functions of texts: `col("name").str.starts_with("A")`.
+/// String functions: `col("name").str.starts_with("A")`.
 #[pyclass(module = "aurora_engine._engine", frozen)]
 pub struct TextFunctions(pub Py<Expr>);
 
 #[pymethods]
 impl TextFunctions {
-    /// The text in lower case.
+    /// The string in lower case.
     fn to_lowercase(&self, py: Python<'_>) -> PyResult<Expr> {
         self.0.get().call(py, Function::Lower)
     }
 
-    /// The text in upper case.
+    /// The string in upper case.
     fn to_uppercase(&self, py: Python<'_>) -> PyResult<Expr> {
         self.0.get().call(py, Function::Upper)
     }
 
-    /// How many characters it has.
+    /// The length in characters.
     fn len_chars(&self, py: Python<'_>) -> PyResult<Expr> {
         self.0.get().call(py, Function::Length)
     }
 
-    /// How many bytes it has as UTF-8.
+    /// The length in UTF-8 bytes.
     fn len_bytes(&self, py: Python<'_>) -> PyResult<Expr> {
         self.0.get().call(py, Function::LengthBytes)
     }
 
-    /// `length` characters from one on, or all that follow; a negative `offset` counts from the end.
+    /// `length` characters from `offset`, or all the rest. A negative `offset` counts from the end.
     #[pyo3(signature = (offset, length=None))]
     fn slice(
         &self,
@@ -42,41 +42,41 @@ impl TextFunctions {
         self.0.get().call_with(Function::Slice, &others)
     }
 
-    /// The text without white space at its ends, or without any of some characters.
+    /// Removes whitespace, or the given characters, from both ends.
     #[pyo3(signature = (characters=None))]
     fn strip_chars(&self, py: Python<'_>, characters: Option<&str>) -> PyResult<Expr> {
         self.strip(py, Function::Trim, characters)
     }
 
-    /// The same at the beginning.
+    /// Removes whitespace, or the given characters, from the start.
     #[pyo3(signature = (characters=None))]
     fn strip_chars_start(&self, py: Python<'_>, characters: Option<&str>) -> PyResult<Expr> {
         self.strip(py, Function::TrimStart, characters)
     }
 
-    /// The same at the end.
+    /// Removes whitespace, or the given characters, from the end.
     #[pyo3(signature = (characters=None))]
     fn strip_chars_end(&self, py: Python<'_>, characters: Option<&str>) -> PyResult<Expr> {
         self.strip(py, Function::TrimEnd, characters)
     }
 
-    /// The text without another at its beginning.
+    /// Removes a prefix, if present.
     fn strip_prefix(&self, prefix: &Bound<'_, PyAny>) -> PyResult<Expr> {
         self.0.get().call_with(Function::StripPrefix, &[prefix])
     }
 
-    /// The text without another at its end.
+    /// Removes a suffix, if present.
     fn strip_suffix(&self, suffix: &Bound<'_, PyAny>) -> PyResult<Expr> {
         self.0.get().call_with(Function::StripSuffix, &[suffix])
     }
 
-    /// The text with the first find of a regular expression replaced.
+    /// Replaces the first match of a regular expression.
     #[pyo3(signature = (pattern, value, *, literal=false))]
     fn replace(&self, py: Python<'_>, pattern: &str, value: &str, literal: bool) -> PyResult<Expr> {
         self.replaced(py, Function::Replace, (pattern, value), literal)
     }
 
-    /// The text with every find replaced.
+    /// Replaces every match of a regular expression.
     #[pyo3(signature = (pattern, value, *, literal=false))]
     fn replace_all(
         &self,
@@ -88,24 +88,24 @@ impl TextFunctions {
         self.replaced(py, Function::ReplaceAll, (pattern, value), literal)
     }
 
-    /// What a group of a regular expression finds; 0 is all of the find.
+    /// A capture group of a regular expression. Group 0 is the whole match.
     #[pyo3(signature = (pattern, group_index=1))]
     fn extract(&self, py: Python<'_>, pattern: &str, group_index: i64) -> PyResult<Expr> {
         let arguments = vec![Tree::text(pattern), Tree::int(group_index)];
         self.0.get().call_of(py, Function::Extract, arguments)
     }
 
-    /// Whether it begins with another text.
+    /// Whether the string starts with a prefix.
     fn starts_with(&self, prefix: &Bound<'_, PyAny>) -> PyResult<Expr> {
         self.0.get().call_with(Function::StartsWith, &[prefix])
     }
 
-    /// Whether it ends with another text.
+    /// Whether the string ends with a suffix.
     fn ends_with(&self, suffix: &Bound<'_, PyAny>) -> PyResult<Expr> {
         self.0.get().call_with(Function::EndsWith, &[suffix])
     }
 
-    /// Whether a regular expression is found in it; with `literal`, whether another text is.
+    /// Whether the string contains a match of a regular expression or, with `literal`, a substring.
     #[pyo3(signature = (pattern, *, literal=false))]
     fn contains(&self, pattern: &Bound<'_, PyAny>, literal: bool) -> PyResult<Expr> {
         let function = match literal {
@@ -115,12 +115,12 @@ impl TextFunctions {
         self.0.get().call_with(function, &[pattern])
     }
 
-    /// Whether it is like a pattern: `%` is any run of characters, `_` any one.
+    /// SQL `LIKE`: `%` matches any run of characters and `_` matches one.
     fn like(&self, pattern: &Bound<'_, PyAny>) -> PyResult<Expr> {
         self.0.get().call_with(Function::Like, &[pattern])
     }
 
-    /// The same whatever the case.
+    /// Case-insensitive `like`.
     fn ilike(&self, pattern: &Bound<'_, PyAny>) -> PyResult<Expr> {
         self.0.get().call_with(Function::Ilike, &[pattern])
     }
@@ -148,7 +148,7 @@ impl TextFunctions {
     }
 }
 
-/// Functions of dates, times and timestamps: `col("day").dt.year()`.
+/// Date, time and timestamp functions: `col("day").dt.year()`.
 #[pyclass(module = "aurora_engine._engine", frozen)]
 pub struct TimeFunctions(pub Py<Expr>);
 
@@ -219,17 +219,17 @@ impl TimeFunctions {
         self.0.get().call(py, Function::OrdinalDay)
     }
 
-    /// The week of ISO 8601, 1 to 53.
+    /// The ISO 8601 week number, 1 to 53.
     fn week(&self, py: Python<'_>) -> PyResult<Expr> {
         self.0.get().call(py, Function::Week)
     }
 
-    /// The year that this week belongs to.
+    /// The ISO 8601 year of the week.
     fn iso_year(&self, py: Python<'_>) -> PyResult<Expr> {
         self.0.get().call(py, Function::IsoYear)
     }
 
-    /// The beginning of the span that it lies in: `15m`, `1h`, `1d`, `1w`, `1mo`, `1q`, `1y`.
+    /// Rounds down to the start of an interval: `15m`, `1h`, `1d`, `1w`, `1mo`, `1q`, `1y`.
     fn truncate(&self, py: Python<'_>, every: &str) -> PyResult<Expr> {
         let every = vec![Tree::text(every)];
         self.0.get().call_of(py, Function::Truncate, every)

@@ -21,7 +21,7 @@ thread_local! {
     static CANCELLED: RefCell<Option<Arc<AtomicBool>>> = const { RefCell::new(None) };
 }
 
-/// A function for another thread, which ends where Ctrl-C would end it once it is cancelled.
+/// A function to run in another thread. Cancelling stops it wherever Ctrl-C would.
 #[pyclass(module = "aurora_engine._engine", frozen, generic)]
 pub struct Cancellable {
     call: Py<PyAny>,
@@ -46,7 +46,7 @@ impl Cancellable {
         outcome
     }
 
-    /// Has the call raise `CancelledError` soon.
+    /// Makes the running call raise `CancelledError` at its next check.
     fn cancel(&self) {
         self.cancelled.store(true, Ordering::Relaxed);
     }

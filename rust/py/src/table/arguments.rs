@@ -12,8 +12,8 @@ use crate::table::index::PyIndex;
 pub fn table<'a, 'py>(got: &'a Bound<'py, PyAny>) -> PyResult<&'a Bound<'py, PyTable>> {
     got.cast().map_err(|_| {
         let expected = match got.is_instance_of::<PyIndex>() {
-            true => "a table (an index is for get and range)",
-            false => "a table, as create_table or table gives it",
+            true => "a table (only get and range accept an index)",
+            false => "a table from db.create_table or db.table",
         };
         wrong_type("table", expected, got)
     })

@@ -19,7 +19,7 @@ const KIND: &str = "_change";
 /// Rows of a record batch.
 const BATCH_ROWS: usize = 64 << 10;
 
-/// Record batches: hand them to anything that takes an Arrow stream.
+/// Record batches that any consumer of Arrow streams can read.
 #[pyclass(module = "aurora_engine._engine", frozen)]
 pub struct Batches {
     schema: Arc<Schema>,

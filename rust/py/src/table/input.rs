@@ -196,7 +196,7 @@ fn no_row(table: &PyTable, row: &Bound<'_, PyAny>) -> PyErr {
     // As when a module was loaded again, or a class was written that the table's was made from.
     let namesake = match name(&row.get_type()) == class {
         true => format!(
-            ", of another class {class}: db.table(name, {class}) gives a table that takes its rows"
+            ", of another class named {class}; open the table with db.table(name, {class}) to use that class"
         ),
         false => String::new(),
     };

@@ -19,7 +19,8 @@ use crate::table::definition::row_class;
 use crate::table::handle::PyTable;
 use crate::table::index::GetBy;
 
-/// A consistent view of the cluster at one LSN. Close it, or use it in a `with` statement: it keeps old versions.
+/// A read-only snapshot of the cluster at one LSN. It holds back garbage collection, so close it or
+/// use it in a `with` statement.
 #[pyclass(module = "aurora_engine._engine", frozen)]
 pub struct View {
     core: Arc<Core>,
@@ -58,18 +59,18 @@ impl View {
         format!("<View at LSN {}{closed}>", self.lsn)
     }
 
-    /// Ends the view and gives its LSN free.
+    /// Closes the view and releases its snapshot.
     fn close(&self, py: Python<'_>) {
         self.core.roll_back(py);
     }
 
-    /// What the view sees: everything up to this LSN.
+    /// The view sees every commit up to this LSN.
     #[getter]
     fn lsn(&self) -> u64 {
         self.lsn.0
     }
 
-    /// A table as the view sees it, with rows of a class made from its schema of that time.
+    /// A table as of the view's LSN, with a row class generated from its schema at that point.
     fn table(&self, py: Python<'_>, name: &str) -> PyResult<PyTable> {
         let branch = self.core.db.cluster(py)?.engine().branch();
         let found = self
@@ -81,7 +82,7 @@ impl View {
         PyTable::new(self.core.db.clone(), table, &class, &class, branch)
     }
 
-    /// The row of a key, or None.
+    /// The row with a key, or None.
     #[pyo3(signature = (table, key, *, columns=None))]
     fn get<'py>(
         &self,
@@ -94,7 +95,7 @@ impl View {
             .run(py, GetBy::new(&self.core, table, key, columns)?)
     }
 
-    /// The rows of many keys.
+    /// The rows with the given keys.
     #[pyo3(signature = (table, keys, *, columns=None))]
     fn get_many<'py>(
         &self,
@@ -109,7 +110,7 @@ impl View {
             .cast_into()?)
     }
 
-    /// The rows from one key up to another, in the order of the key.
+    /// The rows between two keys, in key order.
     #[expect(clippy::too_many_arguments, reason = "each is an argument of Python's")]
     #[pyo3(signature = (table, lo=None, hi=None, *, prefix=None, limit=None, reverse=false, columns=None, r#where=None))]
     fn range<'py>(
@@ -138,13 +139,13 @@ impl View {
         )
     }
 
-    /// Says where its queries run unless they say otherwise.
+    /// Sets the default parallel query mode for the view's scans.
     fn set_parallel_query(&self, py: Python<'_>, mode: Option<&str>) -> PyResult<()> {
         *self.core.parallel_query.lock() = mode.map(|mode| parse_mode(py, mode)).transpose()?;
         Ok(())
     }
 
-    /// The rows of a range, as rows or as an Arrow stream.
+    /// A lazy query over a table or a key range, readable as rows or as an Arrow stream.
     #[expect(
         clippy::too_many_arguments,
         reason = "they are the keywords that Python sees"
