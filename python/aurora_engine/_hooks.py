@@ -6,19 +6,20 @@ from collections.abc import Sequence
 from typing import Any
 
 from aurora_engine import _engine
-from aurora_engine.aio_reads import restore_in, scan_in
-from aurora_engine.defaults import makers
-from aurora_engine.history import Snapshot, restoration
-from aurora_engine.numpy_columns import to_numpy
-from aurora_engine.progress import late_bar
-from aurora_engine.rows import part_class, row_class
-from aurora_engine.rules import Check, ForeignKey
-from aurora_engine.sources import plain_stream
-from aurora_engine.types import stored_type
+from aurora_engine._query.load_sources import plain_stream
+from aurora_engine._query.numpy import to_numpy
+from aurora_engine._schema.constraints import Check, ForeignKey
+from aurora_engine._schema.defaults import makers
+from aurora_engine._schema.rows import part_class, row_class
+from aurora_engine._schema.types import stored_type
+from aurora_engine._util.progress import late_bar
+from aurora_engine.aio.reads import restore_in, scan_in
+from aurora_engine.history.diff import restoration
+from aurora_engine.history.records import Snapshot
 
 
 def _partitions(parts: Sequence[_engine.Scan[Any]]) -> object:
-    from aurora_engine.partitions import Partitions  # noqa: PLC0415 - multiprocessing is slow to import
+    from aurora_engine._query.partitions import Partitions  # noqa: PLC0415 - multiprocessing is slow to import
 
     return Partitions(parts)
 
