@@ -5,8 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use aurora_page::planted::{self, Fault};
-use aurora_page::{Lsn, VolumeId};
+use aurora_page::{Lsn, VolumeId, inject_bug};
 use aurora_redo::{History, Interval};
 
 mod doomed;
@@ -123,7 +122,8 @@ fn has(base: &BaseFacts, history: &History, first: Lsn, last: Lsn) -> bool {
     }
     let wanted = history.clip(last);
     let known = base.histories.iter().any(|kept| kept.includes(&wanted));
-    first >= base.floor && (known || planted::is(Fault::BaseServesAny))
+    inject_bug!(BaseServesAny => let known = true);
+    first >= base.floor && known
 }
 
 /// Up to where a base has everything of a History that counts for `at`: to where it was taken, or to the end of what had been left by then.
@@ -151,7 +151,8 @@ pub fn uncovered(
                 done = range.to;
             }
         }
-        if done < last && !planted::is(Fault::RangeHoleAccepted) {
+        inject_bug!(RangeHoleAccepted => continue);
+        if done < last {
             return Some((done, last));
         }
     }
@@ -268,20 +269,15 @@ pub fn eras(known: &[Era], abandoned: &[Era], present: &Era) -> Vec<Era> {
 pub fn era_at(eras: &[Era], time_us: i64) -> Option<&Era> {
     let holds =
         |era: &&Era| time_us >= era.since_us && era.until_us.is_none_or(|until| time_us < until);
-    if planted::is(Fault::AbandonedCounts) {
-        return eras.last();
-    }
+    inject_bug!(AbandonedCounts => return eras.last());
     eras.iter().rev().find(holds).or_else(|| eras.first())
 }
 
 /// The History of a volume that begins as a branch of another at `at`, with nodes that may lack versions below `floor`. What it gives out
 /// lies above that, or reads of its own commits would ask for versions that are collected.
 pub fn branched(history: &History, at: Lsn, floor: Lsn, origin: VolumeId, window: u64) -> History {
-    let past = match planted::is(Fault::BranchBelowFloor) {
-        true => Lsn::NONE,
-        false => floor,
-    };
-    history.branch_past(at, past, origin, window)
+    inject_bug!(BranchBelowFloor => let floor = Lsn::NONE);
+    history.branch_past(at, floor, origin, window)
 }
 
 /// Whether anything reaches into an era that a backup has from a time on.
@@ -354,9 +350,8 @@ pub fn keep(
     keep.ranges.extend(ranges.len().checked_sub(1));
     // A moment from before the backup began cannot be given back, whatever is kept.
     let mut needs = |parts: Result<Parts, Lacks>| {
-        if let Ok(parts) = parts
-            && !planted::is(Fault::RetireTakesNeeded)
-        {
+        inject_bug!(RetireTakesNeeded => return);
+        if let Ok(parts) = parts {
             keep.bases.insert(bases[parts.base].id);
             keep.ranges.extend(parts.ranges);
         }

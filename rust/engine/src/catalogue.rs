@@ -2,10 +2,9 @@
 
 use std::sync::Arc;
 
-use aurora_page::planted::{self, Fault};
 use aurora_page::{
     ExtentState, KeyBuf, LeafRef, Lsn, ObjectId, OverflowRef, PageId, PageKind, Schema, Value,
-    ValueRef, encode_row,
+    ValueRef, encode_row, inject_bug,
 };
 use aurora_proto::Volume;
 use aurora_redo::Op;
@@ -21,7 +20,7 @@ use crate::error::{Attempt, EngineError, Stop};
 use crate::extents::Run;
 use crate::index::{Index, IndexSpec};
 use crate::overflow::{Chains, read_chain, spill};
-use crate::sync::{self, RwLock};
+use crate::sync::RwLock;
 use crate::table::{DropMark, FIRST_USER_OBJECT, RESERVED_PREFIX, Table, tables_column};
 use crate::txn::{Commit, Txn};
 
@@ -311,8 +310,8 @@ impl<V: Volume> Engine<V> {
             let table = edit.read_table(name)?;
             let parents = edit.without_child(&table)?;
             edit.delete_entry(name, &mut chains)?;
-            let kept = planted::is(Fault::DropKeepsExtents);
-            for object in table.objects().filter(|_| !kept) {
+            for object in table.objects() {
+                inject_bug!(DropKeepsExtents => continue);
                 edit.free_object(object)?;
             }
             edit.forget_sequence(table.id)?;
@@ -396,9 +395,7 @@ impl<V: Volume> Engine<V> {
     /// What has become of a table that the catalogue does not have. Without the commit lock it may have been emptied or renamed since the
     /// names were asked; they know of that before it is published.
     fn successor(&self, table: &Table) -> Option<Arc<Table>> {
-        if sync::planted("a table that was just emptied is taken for gone") {
-            return None;
-        }
+        inject_bug!("a table that was just emptied is taken for gone" => return None);
         self.names.read().first_after(table).cloned()
     }
 
@@ -526,8 +523,8 @@ impl<V: Volume> Engine<V> {
     /// definition stays.
     pub(crate) fn note_live(&self, table: &Arc<Table>) -> bool {
         let mut names = self.names.write();
-        let live = names.has_tree(table)
-            || sync::planted("a table that was just emptied is taken for live");
+        let live = names.has_tree(table);
+        inject_bug!("a table that was just emptied is taken for live" => let live = true);
         if live {
             let head = names.live.entry(table.id).or_insert_with(|| table.clone());
             if head.version < table.version {

@@ -19,8 +19,9 @@
 //! come through, and the attempt starts again. Before that all other pages that it will need are gathered, without the lock
 //! (`ahead`): an attempt for each of them would cost the square of their number.
 
-use aurora_page::planted::{self, Fault};
-use aurora_page::{KeyBuf, LeafRef, Lsn, ObjectId, OverflowRef, PageError};
+use aurora_page::{
+    KeyBuf, LeafRef, Lsn, ObjectId, OverflowRef, PageError, inject_bug, skip_if_bug,
+};
 use aurora_page::{Value, ValueRef, encode_changes, encode_row, read_row};
 use aurora_proto::Volume;
 use rustc_hash::FxHashMap;
@@ -69,10 +70,8 @@ impl<V: Volume> Engine<V> {
     }
 
     fn close_unchanged(&self, txn: &mut Txn, now_us: i64) -> Commit {
-        let after = match planted::is(Fault::AfterForgotten) {
-            true => Lsn::NONE,
-            false => txn.newest_read(),
-        };
+        let after = txn.newest_read();
+        inject_bug!(AfterForgotten => let after = Lsn::NONE);
         txn.close();
         Commit {
             lsn: after,
@@ -107,9 +106,8 @@ impl<V: Volume> Engine<V> {
                     Ok((table.id, head))
                 })
                 .collect::<Attempt<FxHashMap<_, _>>>()?;
-            if let Some(reads) = reads
-                && !planted::is(Fault::ReadsNotChecked)
-            {
+            inject_bug!(ReadsNotChecked => let reads = &None);
+            if let Some(reads) = reads {
                 self.check_reads(reads, conflicts, snapshot, edit.at)?;
             }
             let mut noted = Vec::with_capacity(writes.len());
@@ -153,19 +151,20 @@ impl<V: Volume> Engine<V> {
                 Isolation::ReadCommitted => edit.at,
                 Isolation::Snapshot | Isolation::Serializable => snapshot,
             };
-            if !planted::is(Fault::IndexNotKept) {
-                derived.apply(edit, seen, &mut noted, &|edit, name| {
-                    self.head_in(edit, name)
-                })?;
-            }
-            if let Some(token) = token.filter(|_| !planted::is(Fault::TokenNotWritten)) {
+            skip_if_bug!(
+                IndexNotKept,
+                derived.apply(edit, seen, &mut noted, &|edit, name| self
+                    .head_in(edit, name))?
+            );
+            inject_bug!(TokenNotWritten => let token = None);
+            if let Some(token) = token {
                 tokens::insert(edit, token)?;
             }
             Ok(noted)
         };
         let note = |conflicts: &mut Conflicts, lsn: Lsn, noted: &Vec<(ObjectId, KeyBuf)>| {
-            let forgotten = planted::is(Fault::ConflictNotNoted);
-            for (object, key) in noted.iter().filter(|_| !forgotten) {
+            for (object, key) in noted {
+                inject_bug!(ConflictNotNoted => continue);
                 conflicts.note(*object, key, lsn);
             }
             conflicts.trim(oldest);

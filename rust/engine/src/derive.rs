@@ -10,10 +10,9 @@
 
 use std::sync::Arc;
 
-use aurora_page::planted::{self, Fault};
 use aurora_page::{
     DataType, InnerRef, KEY_BYTES_MAX, KeyBuf, LeafRef, Lsn, ObjectId, OverflowRef, Value,
-    ValueRef, encode_row,
+    ValueRef, encode_row, inject_bug,
 };
 
 use crate::btree::{Pages, column_map, descend_with};
@@ -68,10 +67,10 @@ impl<'t> Derived<'t> {
         let before = before.entries.into_iter().chain(none());
         let after = after.entries.into_iter().chain(none());
         for ((index, before), after) in table.indexes.iter().zip(before).zip(after) {
-            let forgotten = !index.is_ready() && planted::is(Fault::BuildNotKept);
             let same =
                 before.as_ref().map(|entry| &entry.key) == after.as_ref().map(|entry| &entry.key);
-            if same || forgotten {
+            inject_bug!(BuildNotKept => let same = same || !index.is_ready());
+            if same {
                 continue;
             }
             self.leaving
@@ -238,8 +237,8 @@ impl Edit<'_> {
         entry: &Entry,
         snapshot: Lsn,
     ) -> Attempt<()> {
-        let unique = entry.unique_prefix();
-        let Some(prefix) = unique.filter(|_| !planted::is(Fault::UniqueIgnored)) else {
+        inject_bug!(UniqueIgnored => return Ok(()));
+        let Some(prefix) = entry.unique_prefix() else {
             return Ok(());
         };
         let Some((key, seen)) = first_from(self, &index.tree, prefix)? else {

@@ -2,8 +2,7 @@
 
 use std::sync::{Arc, OnceLock};
 
-use aurora_page::planted::{self, Fault};
-use aurora_page::{Geometry, KeyBuf, Lsn, Page, PageId};
+use aurora_page::{Geometry, KeyBuf, Lsn, Page, PageId, inject_bug};
 use aurora_proto::Volume;
 use aurora_redo::History;
 
@@ -21,7 +20,7 @@ use crate::sequence::Sequences;
 use crate::space::Space;
 use crate::statistics::RowCounts;
 use crate::sync::atomic::{AtomicU64, Ordering};
-use crate::sync::{self, Mutex, RwLock};
+use crate::sync::{Mutex, RwLock};
 use crate::table::System;
 use crate::txn::{Commit, Isolation, Mode, Txn};
 use crate::work::Work;
@@ -210,9 +209,7 @@ impl<V: Volume> Engine<V> {
 
     /// The newest state that is numbered and whole in memory: what read-write transactions read.
     pub fn published(&self) -> Lsn {
-        if sync::planted("what is numbered is taken for published") {
-            return self.volume.numbered();
-        }
+        inject_bug!("what is numbered is taken for published" => return self.volume.numbered());
         Lsn(self.published.load(Ordering::Acquire))
     }
 
@@ -221,9 +218,7 @@ impl<V: Volume> Engine<V> {
     pub fn readable(&self) -> Lsn {
         // In this order: publishing comes after numbering, so what is published now is no older than the VDL was.
         let published = self.published();
-        if planted::is(Fault::ReadOnlyAtNumbered) {
-            return published;
-        }
+        inject_bug!(ReadOnlyAtNumbered => return published);
         self.volume.vdl().min(published)
     }
 
@@ -350,9 +345,7 @@ impl<V: Volume> Engine<V> {
     /// The oldest read point in use (PGMRPL): storage must serve it, and everything after it.
     pub fn oldest_read_point(&self) -> Lsn {
         let readable = self.readable();
-        if planted::is(Fault::ReadPointIgnored) {
-            return readable;
-        }
+        inject_bug!(ReadPointIgnored => return readable);
         self.points
             .oldest()
             .map_or(readable, |oldest| oldest.min(readable))
@@ -431,10 +424,8 @@ impl<V: Volume> Engine<V> {
             ..
         } = &mut *committing;
         let vdl = self.volume.vdl();
-        let time_us = match planted::is(Fault::ClockTrusted) {
-            true => now_us,
-            false => now_us.max(last_time_us.saturating_add(1)),
-        };
+        let time_us = now_us.max(last_time_us.saturating_add(1));
+        inject_bug!(ClockTrusted => let time_us = now_us);
         let mut edit = Edit {
             work: Work::new(
                 &self.pool,

@@ -5,10 +5,9 @@
 //! does not search the maps of the whole volume. The system tables' own extents are not listed: they are never dropped,
 //! and listing them would need pages while pages are being given.
 
-use aurora_page::planted::{self, Fault};
 use aurora_page::{
     ExtentEntry, ExtentRef, ExtentState, InnerRef, LeafRef, Lsn, ObjectId, Page, PageId, PageKind,
-    Value, ValueRef, prefix_end,
+    Value, ValueRef, inject_bug, prefix_end, skip_if_bug,
 };
 use aurora_proto::Volume;
 use aurora_redo::Op;
@@ -128,15 +127,11 @@ impl Edit<'_> {
             return Ok(None);
         }
         let (map, index) = self.geometry.map_place(extent);
-        if !planted::is(Fault::PageNotMarked) {
-            self.change(
-                map,
-                &Op::ExtentUse {
-                    extent: index as u32,
-                    bit: free as u8,
-                },
-            )?;
-        }
+        let mark_used = Op::ExtentUse {
+            extent: index as u32,
+            bit: free as u8,
+        };
+        skip_if_bug!(PageNotMarked, self.change(map, &mark_used)?);
         self.space.fills(object, extent);
         Ok(Some(PageId(
             self.geometry.page_range(extent).start + u64::from(free),
@@ -145,9 +140,7 @@ impl Edit<'_> {
 
     /// Gives a page back, and its extent with the last one.
     pub fn release(&mut self, page: PageId) -> Attempt<()> {
-        if planted::is(Fault::PageNotReleased) {
-            return Ok(());
-        }
+        inject_bug!(PageNotReleased => return Ok(()));
         let Some(extent) = self.geometry.extent_of(page) else {
             return Err(EngineError::corrupt(
                 page,

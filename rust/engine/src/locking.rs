@@ -2,8 +2,7 @@
 
 use std::sync::Arc;
 
-use aurora_page::planted::{self, Fault};
-use aurora_page::{KeyBuf, LeafRef, Lsn};
+use aurora_page::{KeyBuf, LeafRef, Lsn, inject_bug};
 use aurora_proto::Volume;
 
 use crate::btree::descend;
@@ -13,7 +12,7 @@ use crate::error::{Attempt, EngineError};
 use crate::locks::{LockName, LockWaiting, Taken};
 use crate::read::merged;
 use crate::row::RowView;
-use crate::sync;
+
 use crate::table::Table;
 use crate::txn::{Isolation, Txn, Write};
 
@@ -144,9 +143,8 @@ impl<V: Volume> Engine<V> {
             true => txn.snapshot(),
             false => self.published(),
         };
-        if !sync::planted("a locked row is read in a tree that is gone") {
-            self.check_definition(table, at)?;
-        }
+        inject_bug!("a locked row is read in a tree that is gone" => return Ok(at));
+        self.check_definition(table, at)?;
         Ok(at)
     }
 
@@ -159,9 +157,9 @@ impl<V: Volume> Engine<V> {
             Some(by) => Verdict::Changed(by),
             None => conflicts.since(key_hash(table.id, key), snapshot),
         };
+        inject_bug!(FirstCommitterIgnored => return Ok(()));
         match changed {
             Verdict::Unchanged => Ok(()),
-            _ if planted::is(Fault::FirstCommitterIgnored) => Ok(()),
             Verdict::Changed(by) => {
                 txn.point.note(newest);
                 Err(EngineError::WriteConflict {
@@ -172,8 +170,10 @@ impl<V: Volume> Engine<V> {
                 }
                 .into())
             }
-            Verdict::Unknown(_) if planted::is(Fault::ConflictFloorIgnored) => Ok(()),
-            Verdict::Unknown(floor) => Err(EngineError::SnapshotTooOld { snapshot, floor }.into()),
+            Verdict::Unknown(floor) => {
+                inject_bug!(ConflictFloorIgnored => return Ok(()));
+                Err(EngineError::SnapshotTooOld { snapshot, floor }.into())
+            }
         }
     }
 }

@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use aurora_page::Lsn;
+use aurora_page::{Lsn, inject_bug};
 
+use crate::sync::Mutex;
 use crate::sync::atomic::{AtomicU64, Ordering};
-use crate::sync::{Mutex, planted};
 
 /// How many read at one point.
 #[derive(Clone, Copy, Default)]
@@ -52,10 +52,7 @@ impl ReadPoints {
     ) -> Arc<ReadPoint> {
         let mut open = self.open.lock();
         let at = choose();
-        if planted("a read point is chosen before the lock") {
-            drop(open);
-            open = self.open.lock();
-        }
+        inject_bug!("a read point is chosen before the lock" => open = { drop(open); self.open.lock() });
         let count = open.entry(at).or_default();
         *(if writes {
             &mut count.writers

@@ -10,8 +10,7 @@
 
 use std::sync::Arc;
 
-use aurora_page::planted::{self, Fault};
-use aurora_page::{KeyBuf, Lsn, PageId};
+use aurora_page::{KeyBuf, Lsn, PageId, inject_bug, skip_if_bug};
 use aurora_proto::{Redo, Volume};
 use aurora_redo::{History, Op, Record};
 use smallvec::SmallVec;
@@ -164,7 +163,8 @@ impl<V: Volume> Engine<V> {
     /// way and none will come.
     pub fn retire(&self, role: Role) -> HandOver {
         let mut committing = self.committing.lock();
-        let crashed = !planted::is(Fault::RetiredWrites) && self.role.set(role);
+        let mut crashed = false;
+        skip_if_bug!(RetiredWrites, crashed = self.role.set(role));
         let newest = self.volume.numbered();
         let anew = Committing::new(
             &self.config,
@@ -254,9 +254,7 @@ impl<V: Volume> Engine<V> {
         let mut committing = self.committing.lock();
         let at = self.volume.vdl();
         let last_time_us = committing.last_time_us.max(last_time_us);
-        if handed.is_none() && planted::is(Fault::LoadsForgotten) {
-            self.names.write().loads.clear();
-        }
+        inject_bug!(LoadsForgotten => self.names.write().loads.retain(|_| handed.is_some()));
         *committing = match handed {
             Some(handed) => Committing {
                 // What ended meanwhile told the one before, who had given this away.

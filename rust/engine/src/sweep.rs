@@ -1,7 +1,6 @@
 //! What is left over from drops and from bulk loads that never ended: extents to give back, a part at a time.
 
-use aurora_page::planted::{self, Fault};
-use aurora_page::{InnerRef, KeyBuf, LeafRef, Lsn, ObjectId, Value, ValueRef};
+use aurora_page::{InnerRef, KeyBuf, LeafRef, Lsn, ObjectId, Value, ValueRef, inject_bug};
 use aurora_proto::Volume;
 
 use crate::btree::descend_with;
@@ -103,8 +102,10 @@ impl<V: Volume> Engine<V> {
             let (page, fences) = descend_with(&view, table, choose, &mut Lsn::default())?;
             let leaf = LeafRef::new(&page)?;
             let names = self.names.read();
-            let under_way =
-                |load: u32| names.loads.contains(&load) && !planted::is(Fault::SweepTakesLoads);
+            let under_way = |load: u32| {
+                inject_bug!(SweepTakesLoads => return false);
+                names.loads.contains(&load)
+            };
             for rank in leaf.lower_bound(&from)..leaf.len() {
                 let run = Run::of_row(&leaf, rank);
                 if let ValueRef::Int(object) = leaf.value_at(rank, 0)

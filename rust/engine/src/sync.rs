@@ -4,8 +4,8 @@
 pub(crate) use parking_lot::{Mutex, RwLock};
 pub(crate) use std::sync::atomic;
 
-/// Whether a mistake is planted here: never. In `rust/testing/shuttle` one can be, to see that its scenarios find it.
+/// Whether this concurrency bug is injected: never, except in `rust/testing/shuttle`.
 #[inline(always)]
-pub(crate) const fn planted(_mistake: &str) -> bool {
+pub(crate) const fn planted(_bug: &str) -> bool {
     false
 }

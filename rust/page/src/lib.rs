@@ -25,12 +25,13 @@ mod evolve;
 mod extent;
 mod header;
 mod ids;
+pub mod injected_bug;
 mod inner;
 mod key;
 mod leaf;
 mod overflow;
 mod page;
-pub mod planted;
+
 mod prefetch;
 mod row;
 mod row_batch;

@@ -22,8 +22,7 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use aurora_page::Lsn;
-use aurora_page::planted::{self, Fault};
+use aurora_page::{Lsn, inject_bug};
 use aurora_redo::{History, PgBatch, PgId, Record};
 
 use crate::answer::{
@@ -540,7 +539,8 @@ impl Copy {
 
     fn advance(&mut self) {
         while let Some(held) = self.held.get(self.above) {
-            let gap = held.link.prev > self.state.scl && !planted::is(Fault::SclOverGap);
+            let gap = held.link.prev > self.state.scl;
+            inject_bug!(SclOverGap => let gap = false);
             if held.ticket != ON_DISK || gap {
                 break;
             }

@@ -7,8 +7,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use aurora_page::planted::{self, Fault};
-use aurora_page::{Geometry, Lsn, VolumeId};
+use aurora_page::{Geometry, Lsn, VolumeId, inject_bug};
 use aurora_redo::{History, PgId};
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
@@ -466,7 +465,7 @@ impl Manifest {
         let shared = |past: &Abandoned| self.shared_with(past);
         let last = self.abandoned.last().map_or(Lsn::NONE, shared);
         let most = self.abandoned.iter().map(shared).max();
-        let most = most.filter(|_| !planted::is(Fault::LeftNotRecalled));
+        inject_bug!(LeftNotRecalled => return Lsn::NONE);
         most.filter(|most| *most > last).unwrap_or(Lsn::NONE)
     }
 
@@ -564,10 +563,7 @@ impl Manifest {
         if at < floor {
             return Err(EditError::Collected { at, floor });
         }
-        let at = match planted::is(Fault::BranchTakesNext) {
-            true => from.next_after(at).unwrap_or(at),
-            false => at,
-        };
+        inject_bug!(BranchTakesNext => let at = from.next_after(at).unwrap_or(at));
         // No LSN of the present branch may be given again, however far back `at` lies [3].
         let past = vdl.max(self.history.first_new_lsn().prev());
         let mut next = self.edit();

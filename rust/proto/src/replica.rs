@@ -14,8 +14,7 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use aurora_page::planted::{self, Fault};
-use aurora_page::{Lsn, VolumeId};
+use aurora_page::{Lsn, VolumeId, inject_bug};
 use aurora_redo::{Mtr, Record};
 
 use crate::volume::Numbered;
@@ -127,11 +126,12 @@ impl RedoLog {
         let start = self
             .mtrs
             .partition_point(|redo| redo.numbered.last <= applied);
+        inject_bug!(RedoAboveVdl => let vdl = Lsn(u64::MAX));
         let due = self
             .mtrs
             .range(start..)
             .take(count_max)
-            .take_while(|redo| redo.numbered.last <= vdl || planted::is(Fault::RedoAboveVdl));
+            .take_while(|redo| redo.numbered.last <= vdl);
         let due: Vec<_> = due.cloned().collect();
         if due.is_empty() {
             Next::Nothing

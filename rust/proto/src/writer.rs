@@ -13,8 +13,7 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use aurora_page::planted::{self, Fault};
-use aurora_page::{Lsn, VolumeId};
+use aurora_page::{Lsn, VolumeId, inject_bug};
 use aurora_redo::{History, Mtr, PgBatch, PgId, Prev, Record};
 
 use crate::answer::{Ack, Link};
@@ -250,9 +249,7 @@ impl Writer {
         let full =
             self.bytes_in_flight > 0 && self.bytes_in_flight + u64::from(bytes) > self.bytes_max;
         let lal = self.lal();
-        if planted::is(Fault::LalIgnored) {
-            return Ok(bytes);
-        }
+        inject_bug!(LalIgnored => return Ok(bytes));
         if full || self.next.offset(mtr.records.len() as u64 - 1) > lal {
             return Err(Refused::BackPressure { vdl: self.vdl, lal });
         }

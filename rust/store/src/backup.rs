@@ -11,8 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use aurora_page::planted::{self, Fault};
-use aurora_page::{Lsn, PageId, VolumeId};
+use aurora_page::{Lsn, PageId, VolumeId, inject_bug};
 use aurora_proto::CopyState;
 use aurora_redo::{BlobId, History, Op, Record};
 
@@ -142,9 +141,7 @@ impl NodeStore {
             }
         })?;
         found.retain(|(lsn, _), _| *lsn <= complete);
-        if planted::is(Fault::RangeCutShort) {
-            complete = upto;
-        }
+        inject_bug!(RangeCutShort => complete = upto);
         Ok((found.into_values().collect(), complete))
     }
 

@@ -9,8 +9,7 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use aurora_page::crc32c_append;
-use aurora_page::planted::{self, Fault};
+use aurora_page::{crc32c_append, inject_bug};
 use aurora_proto::NodeId;
 use aurora_redo::BlobId;
 use bytes::Bytes;
@@ -194,7 +193,8 @@ impl BlobWriter {
     }
 
     fn publish(mut self) -> Result<PersistedBlob, StoreError> {
-        let durable = !planted::is(Fault::BlobNotSynced);
+        let durable = true;
+        inject_bug!(BlobNotSynced => let durable = false);
         if durable {
             self.file.sync_data().map_err(StoreError::io(&self.temp))?;
         }

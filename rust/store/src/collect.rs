@@ -7,8 +7,7 @@
 use std::collections::BTreeSet;
 use std::sync::{Arc, Weak};
 
-use aurora_page::planted::{self, Fault};
-use aurora_page::{Lsn, PageId};
+use aurora_page::{Lsn, PageId, inject_bug};
 use aurora_redo::{BlobId, History, Op, PgId};
 
 use crate::commits::Bound;
@@ -94,18 +93,7 @@ impl NodeStore {
     /// Makes `roots.floor` durable, then looks for layers that are mostly garbage and rewrites or removes them, until
     /// about `budget` bytes are used; gives the bytes used. From then on, reads below the floor are refused.
     pub fn collect(&self, budget: u64, roots: &Roots) -> Result<u64, StoreError> {
-        let everything;
-        let roots = match planted::is(Fault::CollectIgnoresFloor) {
-            true => {
-                let floor = roots.vdl;
-                everything = Roots {
-                    floor,
-                    ..roots.clone()
-                };
-                &everything
-            }
-            false => roots,
-        };
+        inject_bug!(CollectIgnoresFloor => let roots = &Roots { floor: roots.vdl, ..roots.clone() });
         let mut background = self.background.lock();
         if roots.histories.is_empty() {
             return Ok(0);
@@ -316,7 +304,9 @@ impl NodeStore {
             .max()
             .unwrap_or(0);
         for blob in here.iter().filter(|b| !used.contains(b)) {
-            if self.blobs.epoch(*blob)? < epoch || planted::is(Fault::BlobCollectedEarly) {
+            let is_orphan = self.blobs.epoch(*blob)? < epoch;
+            inject_bug!(BlobCollectedEarly => let is_orphan = true);
+            if is_orphan {
                 self.blobs.remove(*blob)?;
             }
         }

@@ -12,7 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use aurora_page::planted::{self, Fault};
+use aurora_page::inject_bug;
 use aurora_proto::CopyState;
 
 use crate::disk::Disk;
@@ -205,17 +205,13 @@ impl Fork<'_> {
 
 impl NodeStore {
     fn memory_to_fork(&self) -> Vec<Arc<MemLayer>> {
-        match planted::is(Fault::ForkForgetsMemory) {
-            true => Vec::new(),
-            false => self.freeze().0,
-        }
+        inject_bug!(ForkForgetsMemory => return Vec::new());
+        self.freeze().0
     }
 
     fn read_blobs_of(&self, source: &NodeStore) -> Result<(), StoreError> {
-        match planted::is(Fault::ForkWithoutBlobs) {
-            true => Ok(()),
-            false => self.blobs.borrow_from(&source.blobs),
-        }
+        inject_bug!(ForkWithoutBlobs => return Ok(()));
+        self.blobs.borrow_from(&source.blobs)
     }
 }
 

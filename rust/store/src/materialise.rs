@@ -2,8 +2,9 @@
 
 use std::sync::Arc;
 
-use aurora_page::planted::{self, Fault};
-use aurora_page::{Lsn, Page, PageId, PageKind, PatchedLeaf, SealedRef, sealed_header, unseal};
+use aurora_page::{
+    Lsn, Page, PageId, PageKind, PatchedLeaf, SealedRef, inject_bug, sealed_header, unseal,
+};
 use aurora_redo::{History, Op, Record, RedoError, apply, apply_reference, patch_leaf};
 use bytes::Bytes;
 
@@ -93,7 +94,8 @@ impl NodeStore {
         let Some((leaf, lsn)) = self.sealed_start(page, &chain.image, start)? else {
             return Ok(None);
         };
-        if later.is_empty() || planted::is(Fault::PatchesIgnored) {
+        inject_bug!(PatchesIgnored => return Ok(Some(ScanPage::Sealed { leaf, lsn })));
+        if later.is_empty() {
             return Ok(Some(ScanPage::Sealed { leaf, lsn }));
         }
         // Whatever is wrong with a record, building the plain page finds it.

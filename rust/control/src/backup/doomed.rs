@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeSet, VecDeque};
 
-use aurora_page::planted::{self, Fault};
+use aurora_page::inject_bug;
 
 /// Objects that no manifest names since a time, in microseconds of a clock that never goes back.
 #[derive(Clone, Debug, Default)]
@@ -26,7 +26,8 @@ impl Doomed {
     pub fn due(&self, now_us: u64, delete_after_us: u64) -> Option<&str> {
         let (since, name) = self.0.front()?;
         let waited = now_us.saturating_sub(*since) >= delete_after_us;
-        (waited || planted::is(Fault::DeletedAtOnce)).then_some(name.as_str())
+        inject_bug!(DeletedAtOnce => let waited = true);
+        waited.then_some(name.as_str())
     }
 
     /// The first one was deleted, or is needed again.

@@ -1,8 +1,7 @@
 //! What the owner of a backup does next: where its log goes on, which node can give it, whether a base is due, what can be restored
 //! by then.
 
-use aurora_page::Lsn;
-use aurora_page::planted::{self, Fault};
+use aurora_page::{Lsn, inject_bug};
 use aurora_proto::{Abandoned, Manifest, NodeId};
 use aurora_redo::History;
 
@@ -36,10 +35,8 @@ pub fn log_from(
     bases: impl Iterator<Item = Lsn>,
     collection_floor: Lsn,
 ) -> Option<Lsn> {
-    let floor = match planted::is(Fault::LogGoesOnOverCollected) {
-        true => Lsn::NONE,
-        false => collection_floor,
-    };
+    let floor = collection_floor;
+    inject_bug!(LogGoesOnOverCollected => let floor = Lsn::NONE);
     match ranges.iter().map(|range| range.to).max() {
         Some(last) if last >= floor => Some(last),
         // What came after the last range is collected in part: it goes on after a newer base.
@@ -68,7 +65,8 @@ pub fn known_histories(manifest: &Manifest, nodes: &[KnownAs]) -> Vec<History> {
     let known = known.map(|past| &past.history).chain([&manifest.history]);
     let known: Vec<&History> = known.collect();
     let has = |history: &&History| {
-        planted::is(Fault::LeftCountsAsKnown) || known.iter().any(|known| known.includes(history))
+        inject_bug!(LeftCountsAsKnown => return true);
+        known.iter().any(|known| known.includes(history))
     };
     manifest.histories().filter(has).cloned().collect()
 }

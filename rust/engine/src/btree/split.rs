@@ -2,8 +2,7 @@
 
 use std::ops::Range;
 
-use aurora_page::planted::{self, Fault};
-use aurora_page::{InnerRef, KeyBuf, LeafRef, PageId, PageKind};
+use aurora_page::{InnerRef, KeyBuf, LeafRef, PageId, PageKind, inject_bug};
 use aurora_redo::{EntriesRef, Op, RowsRef};
 
 use super::descend::path_to;
@@ -176,9 +175,9 @@ impl Edit<'_> {
     ) -> Attempt<PageId> {
         let page = self.allocate(table.id, near)?;
         self.start(page, &format_op(table, &group.layout))?;
-        let mut range = group.range.clone();
-        range.end -= usize::from(planted::is(Fault::SplitLosesRow) && range.len() > 1);
-        self.append_rows(page, &rows.rows[range])?;
+        let moved = &rows.rows[group.range.clone()];
+        inject_bug!(SplitLosesRow => let moved = &moved[..moved.len() - usize::from(moved.len() > 1)]);
+        self.append_rows(page, moved)?;
         Ok(page)
     }
 

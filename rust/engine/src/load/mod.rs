@@ -24,8 +24,7 @@ mod tree;
 
 use std::sync::Arc;
 
-use aurora_page::planted::{self, Fault};
-use aurora_page::{KeyBuf, Lsn, PageError, PageId, Value, decode_row, encode_row};
+use aurora_page::{KeyBuf, Lsn, PageError, PageId, Value, decode_row, encode_row, inject_bug};
 use aurora_proto::Volume;
 use aurora_redo::{BlobId, Op};
 
@@ -253,7 +252,9 @@ impl<V: Volume> Engine<V> {
     /// Under the commit lock: the load is under way, and the table is there, and what it was when the load began.
     fn check_loadable(&self, edit: &Edit<'_>, load: u32, table: &Table) -> Attempt<Arc<Table>> {
         // Otherwise its extents are given back, and may be somebody else's by now.
-        if !self.names.read().loads.contains(&load) && !planted::is(Fault::LoadsForgotten) {
+        let is_running = self.names.read().loads.contains(&load);
+        inject_bug!(LoadsForgotten => let is_running = true);
+        if !is_running {
             let table = table.name.clone();
             return Err(EngineError::LoadConflict { table }.into());
         }

@@ -13,8 +13,7 @@
 
 use std::collections::BTreeMap;
 
-use aurora_page::planted::{self, Fault};
-use aurora_page::{ExtentState, KeyBuf, LeafRef, Lsn, Value, encode_row};
+use aurora_page::{ExtentState, KeyBuf, LeafRef, Lsn, Value, encode_row, inject_bug};
 use aurora_proto::Volume;
 use aurora_redo::Op;
 use rustc_hash::FxHashSet;
@@ -119,9 +118,7 @@ impl<V: Volume> Engine<V> {
         let changed = conflicts
             .watched(table.id, u64::from(load))
             .ok_or_else(conflict)?;
-        if planted::is(Fault::CarryForgotten) {
-            return Ok(Vec::new());
-        }
+        inject_bug!(CarryForgotten => return Ok(Vec::new()));
         let mut carried = Vec::with_capacity(changed.len());
         for key in changed {
             let was_there = match over.known.get(key) {

@@ -12,7 +12,7 @@ mod tests;
 
 use std::sync::{Arc, OnceLock};
 
-use aurora_page::planted::{self, Fault};
+use aurora_page::inject_bug;
 use aurora_proto::Volume;
 
 use crate::engine::Engine;
@@ -117,9 +117,7 @@ impl Held {
         waiting: LockWaiting,
         name: impl Fn() -> LockName,
     ) -> Result<Taken, Stop> {
-        if planted::is(Fault::LockNotKept) {
-            self.give_back(None);
-        }
+        inject_bug!(LockNotKept => self.give_back(None));
         let mut table = self.locks.table.lock();
         if let Some(earlier) = self.waiting.take_if(|earlier| *earlier != place) {
             // The step that waited was given up.
@@ -160,7 +158,8 @@ impl Held {
     /// Takes locks, one after the other, as long as nobody else holds them: how many the transaction has now, and whether one
     /// is new. While it waits for a lock it takes no others.
     pub fn take_free(&mut self, places: impl ExactSizeIterator<Item = Place>) -> (usize, bool) {
-        if self.waiting.is_some() || planted::is(Fault::LockNotKept) {
+        inject_bug!(LockNotKept => return (0, false));
+        if self.waiting.is_some() {
             return (0, false);
         }
         let (held, mut taken) = (self.places.len(), 0);

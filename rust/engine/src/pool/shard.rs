@@ -2,15 +2,13 @@
 
 use std::sync::Arc;
 
-use aurora_page::planted::{self, Fault};
-use aurora_page::{Lsn, Page, PageId};
+use aurora_page::{Lsn, Page, PageId, inject_bug, skip_if_bug};
 use aurora_redo::{History, Record};
 use rustc_hash::FxHashMap;
 
 use super::CacheStats;
 use super::frame::{Frame, Lookup};
 use crate::error::EngineError;
-use crate::sync;
 
 /// Frames that may be dropped and yet stay while others that may not take the whole budget.
 const KEEP_MIN: usize = 12;
@@ -147,15 +145,12 @@ impl Shard {
             .superseded
             .get(&page)
             .map_or(self.floor, |lsn| self.floor.max(*lsn));
+        inject_bug!(FetchOverNewer => let floor = at);
+        inject_bug!("a fetch goes over what is newer" => let floor = at);
         self.change(page, |frame| match frame.head() {
             // What was fetched is what is here.
             Some(head) if head.lsn() <= at => {}
-            None if at >= floor
-                || planted::is(Fault::FetchOverNewer)
-                || sync::planted("a fetch goes over what is newer") =>
-            {
-                frame.set_head(version)
-            }
+            None if at >= floor => frame.set_head(version),
             _ => {
                 frame.keep(version.clone(), at);
                 frame.catch_up(&version);
@@ -206,9 +201,7 @@ impl Shard {
                 Follow::Change(head, base)
             }
             None => {
-                if !planted::is(Fault::RedoNotNoted) {
-                    self.floor = self.floor.max(last);
-                }
+                skip_if_bug!(RedoNotNoted, self.floor = self.floor.max(last));
                 if self.index.contains_key(&page) {
                     self.change(page, |frame| frame.note_passed(records.to_vec()));
                     self.sweep(last);
@@ -238,9 +231,7 @@ impl Shard {
 
     /// Drops everything.
     pub fn restart(&mut self, floor: Lsn) {
-        if planted::is(Fault::RejoinKeepsPages) {
-            return;
-        }
+        inject_bug!(RejoinKeepsPages => return);
         self.index.clear();
         self.frames.clear();
         self.superseded.clear();

@@ -2,8 +2,7 @@
 
 use std::path::Path;
 
-use aurora_page::planted::{self, Fault};
-use aurora_page::{crc32c, crc32c_append};
+use aurora_page::{crc32c, crc32c_append, inject_bug};
 use bytes::Bytes;
 
 use crate::disk::DiskFile;
@@ -115,7 +114,8 @@ fn check_block(bytes: &[u8], path: &Path, offset: u64) -> Result<(u32, usize), S
         crc32c_append(crc32c(&bytes[..12]), &bytes[FRAME_BYTES..]),
         u32_at(bytes, 12),
     );
-    let differs = got != expected && !planted::is(Fault::CrcIgnored);
+    let differs = got != expected;
+    inject_bug!(CrcIgnored => let differs = false);
     if differs || stored_len != len - FRAME_BYTES {
         let (expected, got) = (format!("crc {expected:08x}"), format!("crc {got:08x}"));
         return Err(StoreError::corrupt(path, offset, expected, got));

@@ -4,8 +4,7 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use aurora_page::planted::{self, Fault};
-use aurora_page::{Lsn, PageId};
+use aurora_page::{Lsn, PageId, skip_if_bug};
 use aurora_redo::{BlobId, Op, Record};
 use bytes::Bytes;
 
@@ -115,9 +114,10 @@ impl NewFile {
     /// Durable, and under its name.
     fn finish(mut self, footer: &Footer, bytes: u64, meta: Arc<Meta>) -> Result<Layer, StoreError> {
         self.write(&footer.encode_front(), 0, false)?;
-        if !planted::is(Fault::LayerNotSynced) {
-            self.file.sync_data().map_err(StoreError::io(&self.temp))?;
-        }
+        skip_if_bug!(
+            LayerNotSynced,
+            self.file.sync_data().map_err(StoreError::io(&self.temp))?
+        );
         let path = self.dir.path(self.layer);
         self.dir
             .disk

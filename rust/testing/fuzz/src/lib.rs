@@ -5,7 +5,7 @@
 //! ```
 //! A checksum finds nearly every wrong byte, so what lies behind it would never be reached: most inputs get a right one. Where
 //! one cannot be made from outside - blocks of layers, fragments of the log - the mistakes that leave it out are built in
-//! ([`aurora_page::planted`]). The same seed and number give the same input on every machine.
+//! ([`aurora_page::injected_bug`]). The same seed and number give the same input on every machine.
 //!
 //! | module | part |
 //! |---|---|
@@ -78,7 +78,7 @@ pub fn run(target: &Target, bytes: &[u8]) -> Result<(), String> {
     let allowed = target.allowed_bytes + TIMES_LENGTH * bytes.len();
     let decode = AssertUnwindSafe(|| alloc::peak_of(|| (target.run)(bytes)));
     let ran = catch_unwind(decode);
-    aurora_page::planted::set(None);
+    aurora_page::injected_bug::set(None);
     match ran {
         Ok(peak) if peak <= allowed => Ok(()),
         Ok(peak) => Err(format!(

@@ -1,11 +1,11 @@
 //! Mistakes that are built into a run, so that a checker can show that it sees them.
 //!
 //! Each stands for a line of the product that could be missing or wrong. Those of the shell are in this crate: there the simulator
-//! does what a driver does. Those of the product are lines `planted::is(Fault::...)` in its crates, which are
+//! does what a driver does. Those of the product are lines `inject_bug!(...)` in its crates, which are
 //! `false` at compile time unless this crate is built: the feature `planted` of `aurora-page` turns them on, and nothing that is
 //! shipped has it.
 
-use aurora_page::planted::Fault;
+use aurora_page::injected_bug::Bug;
 
 use crate::config::Kind;
 use crate::workloads::Workload;
@@ -126,7 +126,7 @@ pub enum Planted {
     /// A session does not wait for what it has seen.
     SessionForgets,
     /// A mistake in the product itself.
-    In(Fault),
+    In(Bug),
 }
 
 impl Planted {
@@ -192,7 +192,7 @@ impl Planted {
 
     /// All of them.
     pub fn all() -> impl Iterator<Item = Planted> {
-        let product = Fault::ALL.into_iter().map(Planted::In);
+        let product = Bug::ALL.into_iter().map(Planted::In);
         Planted::SHELL.into_iter().chain(product)
     }
 
@@ -207,22 +207,22 @@ impl Planted {
             | Planted::BlobOverwritten
             | Planted::LostRangeLeftOut
             | Planted::In(
-                Fault::RangeCutShort
-                | Fault::RangeHoleAccepted
-                | Fault::BaseServesAny
-                | Fault::LeftCountsAsKnown
-                | Fault::AbandonedCounts
-                | Fault::RetireTakesNeeded
-                | Fault::LogGoesOnOverCollected
-                | Fault::BranchBelowFloor
-                | Fault::DeletedAtOnce,
+                Bug::RangeCutShort
+                | Bug::RangeHoleAccepted
+                | Bug::BaseServesAny
+                | Bug::LeftCountsAsKnown
+                | Bug::AbandonedCounts
+                | Bug::RetireTakesNeeded
+                | Bug::LogGoesOnOverCollected
+                | Bug::BranchBelowFloor
+                | Bug::DeletedAtOnce,
             ) => Some(Kind::Backup),
             Planted::TailReleasesAll | Planted::TailPassesForFull => Some(Kind::Tails),
-            Planted::PagesFoldedTwice | Planted::In(Fault::PatchesIgnored) => {
+            Planted::PagesFoldedTwice | Planted::In(Bug::PatchesIgnored) => {
                 Some(Kind::Database(Workload::Scans))
             }
-            Planted::In(Fault::ForkForgetsMemory | Fault::ForkWithoutBlobs) => Some(Kind::Branches),
-            Planted::In(Fault::LoadsForgotten) => Some(Kind::Database(Workload::Followed)),
+            Planted::In(Bug::ForkForgetsMemory | Bug::ForkWithoutBlobs) => Some(Kind::Branches),
+            Planted::In(Bug::LoadsForgotten) => Some(Kind::Database(Workload::Followed)),
             Planted::TierIgnored => Some(Kind::Service),
             Planted::SilenceUnnoticed
             | Planted::HangUnnoticed

@@ -88,7 +88,7 @@ impl World {
     /// A panic of the product is a failure of the world like any other: what had happened by then is reported as ever.
     fn run_caught(config: Config, trace: Trace) -> Report {
         let seed = config.seed;
-        aurora_page::planted::set(match config.planted {
+        aurora_page::injected_bug::set(match config.planted {
             Some(Planted::In(fault)) => Some(fault),
             _ => None,
         });
@@ -104,7 +104,7 @@ impl World {
                 ..Report::blank(seed)
             },
         };
-        aurora_page::planted::set(None);
+        aurora_page::injected_bug::set(None);
         report
     }
 

@@ -5,7 +5,7 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use aurora_page::planted::{self, Fault};
+use aurora_page::injected_bug::{self, Bug};
 use aurora_page::{
     Column, DataType, KeyPart, Lsn, ObjectId, Page, PageId, Schema, Value, VolumeId, crc32c,
     encode_row, format_overflow, leaf_layout, seal,
@@ -158,7 +158,7 @@ fn config() -> NodeConfig {
 }
 
 fn open_node(disk: &MemDisk) {
-    planted::set(Some(Fault::CrcIgnored));
+    injected_bug::set(Some(Bug::CrcIgnored));
     let arc: Arc<dyn Disk> = Arc::new(disk.clone());
     let Ok(node) = NodeStore::open(arc, DIR.as_ref(), CLUSTER, NODE, config()) else {
         return;
@@ -184,7 +184,7 @@ fn open_node(disk: &MemDisk) {
 }
 
 fn open_log(disk: &MemDisk) {
-    planted::set(Some(Fault::TornTailAccepted));
+    injected_bug::set(Some(Bug::TornTailAccepted));
     let arc: Arc<dyn Disk> = Arc::new(disk.clone());
     let opened = LogDevice::open(arc, LOG.as_ref(), NodeSet::one(NODE), SALT, LOG_CONFIG);
     if let Ok((_, replay)) = opened {

@@ -1,11 +1,62 @@
-//! Mistakes that the simulator builds into a run to see whether its checkers notice them.
+//! Bugs that the simulator injects into a run, to prove that its checkers catch them.
 //!
-//! A place in the product that could be wrong asks [`is`]. Without the feature `planted`, which only `aurora-sim` turns on, that is
-//! `false` at compile time and nothing of it is left in a program. `grep -rn planted::is rust` lists the places.
+//! Each bug is a line of [`inject_bug!`](crate::inject_bug) or
+//! [`skip_if_bug!`](crate::skip_if_bug) in the product's code. Only the simulator and the fuzzer
+//! enable the feature `planted`. Without it, [`is_active`] is `false` at compile time and those
+//! lines compile to nothing. `grep -rn '_bug!' rust` lists them.
+//!
+//! The macros name a [`Bug`], or take a string that names a concurrency bug. They pass a string to
+//! the calling crate's `sync::planted`, which `rust/testing/shuttle` replaces.
 
-/// A mistake; the text says what it is in the product's terms.
+/// Makes the surrounding code misbehave while a bug is injected. Removing the line leaves the
+/// correct code.
+///
+/// - `inject_bug!(Name => return Ok(()));` runs an extra statement.
+/// - `inject_bug!(Name => let synced = true);` shadows a variable with a wrong value.
+#[macro_export]
+macro_rules! inject_bug {
+    ($bug:tt => let $name:ident = $wrong:expr) => {
+        let $name = if $crate::bug_is_active!($bug) {
+            $wrong
+        } else {
+            $name
+        };
+    };
+    ($bug:tt => $wrong:expr) => {
+        if $crate::bug_is_active!($bug) {
+            $wrong;
+        }
+    };
+}
+
+/// Runs a statement, except while the bug is injected: `skip_if_bug!(Name, file.sync_data()?);`.
+#[macro_export]
+macro_rules! skip_if_bug {
+    ($bug:tt, $correct:expr) => {
+        if !$crate::bug_is_active!($bug) {
+            $correct;
+        }
+    };
+}
+
+/// The condition behind [`inject_bug!`](crate::inject_bug) and [`skip_if_bug!`](crate::skip_if_bug).
+#[macro_export]
+#[expect(
+    clippy::crate_in_macro_def,
+    reason = "shuttle replaces the `sync` of the calling crate"
+)]
+macro_rules! bug_is_active {
+    ($bug:ident) => {
+        $crate::injected_bug::is_active($crate::injected_bug::Bug::$bug)
+    };
+    ($bug:literal) => {
+        crate::sync::planted($bug)
+    };
+}
+
+/// A bug that can be injected into the product's code.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Fault {
+pub enum Bug {
     /// Engine: a read-only transaction reads at the numbered LSN instead of the durable one.
     ReadOnlyAtNumbered,
     /// Engine: a commit does not look whether somebody else was first.
@@ -102,87 +153,80 @@ pub enum Fault {
     DeletedAtOnce,
 }
 
-impl Fault {
+impl Bug {
     /// All of them.
-    pub const ALL: [Fault; 47] = [
-        Fault::ReadOnlyAtNumbered,
-        Fault::FirstCommitterIgnored,
-        Fault::ConflictNotNoted,
-        Fault::ConflictFloorIgnored,
-        Fault::LockNotKept,
-        Fault::ReadsNotChecked,
-        Fault::AfterForgotten,
-        Fault::TokenNotWritten,
-        Fault::ReadPointIgnored,
-        Fault::FetchOverNewer,
-        Fault::PageNotMarked,
-        Fault::PageNotReleased,
-        Fault::SplitLosesRow,
-        Fault::ClockTrusted,
-        Fault::IndexNotKept,
-        Fault::BuildNotKept,
-        Fault::UniqueIgnored,
-        Fault::SweepTakesLoads,
-        Fault::LoadsForgotten,
-        Fault::CarryForgotten,
-        Fault::RejoinKeepsPages,
-        Fault::RedoNotNoted,
-        Fault::RetiredWrites,
-        Fault::RedoAboveVdl,
-        Fault::DropKeepsExtents,
-        Fault::LalIgnored,
-        Fault::SclOverGap,
-        Fault::LeftNotRecalled,
-        Fault::BranchTakesNext,
-        Fault::CollectIgnoresFloor,
-        Fault::CrcIgnored,
-        Fault::LayerNotSynced,
-        Fault::TornTailAccepted,
-        Fault::BlobNotSynced,
-        Fault::BlobCollectedEarly,
-        Fault::RangeCutShort,
-        Fault::PatchesIgnored,
-        Fault::ForkForgetsMemory,
-        Fault::ForkWithoutBlobs,
-        Fault::RangeHoleAccepted,
-        Fault::BaseServesAny,
-        Fault::LeftCountsAsKnown,
-        Fault::AbandonedCounts,
-        Fault::RetireTakesNeeded,
-        Fault::LogGoesOnOverCollected,
-        Fault::BranchBelowFloor,
-        Fault::DeletedAtOnce,
+    pub const ALL: [Bug; 47] = [
+        Bug::ReadOnlyAtNumbered,
+        Bug::FirstCommitterIgnored,
+        Bug::ConflictNotNoted,
+        Bug::ConflictFloorIgnored,
+        Bug::LockNotKept,
+        Bug::ReadsNotChecked,
+        Bug::AfterForgotten,
+        Bug::TokenNotWritten,
+        Bug::ReadPointIgnored,
+        Bug::FetchOverNewer,
+        Bug::PageNotMarked,
+        Bug::PageNotReleased,
+        Bug::SplitLosesRow,
+        Bug::ClockTrusted,
+        Bug::IndexNotKept,
+        Bug::BuildNotKept,
+        Bug::UniqueIgnored,
+        Bug::SweepTakesLoads,
+        Bug::LoadsForgotten,
+        Bug::CarryForgotten,
+        Bug::RejoinKeepsPages,
+        Bug::RedoNotNoted,
+        Bug::RetiredWrites,
+        Bug::RedoAboveVdl,
+        Bug::DropKeepsExtents,
+        Bug::LalIgnored,
+        Bug::SclOverGap,
+        Bug::LeftNotRecalled,
+        Bug::BranchTakesNext,
+        Bug::CollectIgnoresFloor,
+        Bug::CrcIgnored,
+        Bug::LayerNotSynced,
+        Bug::TornTailAccepted,
+        Bug::BlobNotSynced,
+        Bug::BlobCollectedEarly,
+        Bug::RangeCutShort,
+        Bug::PatchesIgnored,
+        Bug::ForkForgetsMemory,
+        Bug::ForkWithoutBlobs,
+        Bug::RangeHoleAccepted,
+        Bug::BaseServesAny,
+        Bug::LeftCountsAsKnown,
+        Bug::AbandonedCounts,
+        Bug::RetireTakesNeeded,
+        Bug::LogGoesOnOverCollected,
+        Bug::BranchBelowFloor,
+        Bug::DeletedAtOnce,
     ];
 }
 
 #[cfg(feature = "planted")]
-mod switch {
-    use std::cell::Cell;
-
-    use super::Fault;
-
-    thread_local! {
-        // Each world has a thread of its own, so worlds with different mistakes run side by side.
-        static BUILT_IN: Cell<Option<Fault>> = const { Cell::new(None) };
-    }
-
-    /// Is this mistake built in on this thread?
-    pub fn is(fault: Fault) -> bool {
-        BUILT_IN.get() == Some(fault)
-    }
-
-    /// Builds a mistake in on this thread, or none.
-    pub fn set(fault: Option<Fault>) {
-        BUILT_IN.set(fault);
-    }
+thread_local! {
+    // Each simulation run has its own thread, so runs with different bugs execute in parallel.
+    static ACTIVE: std::cell::Cell<Option<Bug>> = const { std::cell::Cell::new(None) };
 }
 
+/// Injects a bug on this thread, or removes the current one.
 #[cfg(feature = "planted")]
-pub use switch::{is, set};
+pub fn set(bug: Option<Bug>) {
+    ACTIVE.set(bug);
+}
 
-/// Is this mistake built in? Not here.
+/// Whether this bug is injected on this thread.
+#[cfg(feature = "planted")]
+pub fn is_active(bug: Bug) -> bool {
+    ACTIVE.get() == Some(bug)
+}
+
+/// Whether this bug is injected: never, in a build without the feature `planted`.
 #[cfg(not(feature = "planted"))]
 #[inline(always)]
-pub const fn is(_: Fault) -> bool {
+pub const fn is_active(_: Bug) -> bool {
     false
 }
