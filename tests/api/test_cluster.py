@@ -74,7 +74,7 @@ def test_tables(cluster_dir: Path) -> None:
             db.table("nothing")
         assert caught.value.table == "nothing"
         for name in ("", "aurora.tables", "x" * 1000):
-            with pytest.raises(ex.InvalidOption, match="table name: expected"):
+            with pytest.raises(ex.InvalidOption, match=r"invalid table name .*: expected"):
                 db.create_table(name, Item)
         db.drop_table("items")
         assert db.tables() == []

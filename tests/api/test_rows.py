@@ -181,12 +181,12 @@ def test_keys_that_cannot_be() -> None:
 
     assert (caught.value.column, caught.value.got) == ("y", "y")
 
-    with pytest.raises(ex.SchemaError, match="key part 1: expected a column below 1 that is not yet in the key, got 0"):
+    with pytest.raises(ex.SchemaError, match="key part 1: column position 0 is repeated or out of range"):
 
         class Twice(au.Row, key=("x", "x")):
             x: int
 
-    with pytest.raises(ex.SchemaError, match="a key has at least one column"):
+    with pytest.raises(ex.SchemaError, match="a primary key must have at least one column"):
 
         class Empty(au.Row, key=()):
             x: int

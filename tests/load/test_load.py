@@ -95,13 +95,13 @@ def test_columns_are_matched_by_name_and_missing_nullable_ones_are_null(db: au.C
 
 def test_rows_out_of_order_are_sorted_unless_they_must_not_be(db: au.Cluster, table: au.Table[Line]) -> None:
     backwards = lines(1_000).take(list(reversed(range(1_000))))
-    with pytest.raises(ex.LoadOrder, match="expected rows in ascending key order") as caught:
+    with pytest.raises(ex.LoadOrder, match="are not in ascending key order") as caught:
         db.load(table, backwards, sort=False)
     assert (caught.value.last, caught.value.got) == ("(249, 3)", "(249, 2)")
     assert db.load(table, backwards) == 1_000
     assert [row.line for row in db.scan(table, hi=1)] == [0, 1, 2, 3]
     other = db.create_table("other", Line)
-    with pytest.raises(ex.DuplicateKey, match=r"row 5: expected no row with key \(0, 0\), got row 0") as twice:
+    with pytest.raises(ex.DuplicateKey, match=r"row 5: duplicate key \(0, 0\) .*also in row 0") as twice:
         db.load(other, pa.concat_tables([lines(5), lines(5)]))
     assert (twice.value.row, twice.value.key) == (5, "(0, 0)")
     assert db.scan(other).count() == 0
@@ -120,7 +120,7 @@ def test_order_that_ends_after_the_first_rows(db: au.Cluster, table: au.Table[Li
 
 def test_a_key_that_comes_twice_in_a_row_is_a_duplicate(db: au.Cluster, table: au.Table[Line]) -> None:
     """Among the first rows it was, and later it was rows out of order."""
-    with pytest.raises(ex.DuplicateKey, match=r"row 3: expected no row with key \(0, 2\), got row 2"):
+    with pytest.raises(ex.DuplicateKey, match=r"row 3: duplicate key \(0, 2\) .*also in row 2"):
         db.load(table, lines(3).take([0, 1, 2, 2]), sort=False)
 
 
@@ -146,9 +146,7 @@ def test_what_does_not_fit_into_memory_is_sorted_in_files_that_are_gone(tmp_path
 
 def test_a_table_with_rows_takes_more(db: au.Cluster, table: au.Table[Line]) -> None:
     assert db.load(table, lines(10)) == 10
-    with pytest.raises(
-        ex.DuplicateKey, match=r"row 3: expected no row with key \(0, 3\), got one in the table"
-    ) as caught:
+    with pytest.raises(ex.DuplicateKey, match=r"row 3: duplicate key \(0, 3\) .*the table already has it") as caught:
         db.load(table, lines(20).slice(0, 20).take([18, 17, 16, 3, 19]))
     assert (caught.value.table, caught.value.row) == ("lines", 3)
     assert db.scan(table).count() == 10
@@ -241,8 +239,8 @@ def test_a_writer_beside_a_merge_loses_nothing(db: au.Cluster, table: au.Table[L
 @pytest.mark.parametrize(
     ("change", "error", "message"),
     [
-        (lambda t: t.append_column("extra", pa.array(range(10))), ex.UnknownColumn, 'got "extra"'),
-        (lambda t: t.drop_columns(["price"]), ex.NullViolation, 'expected column "price"'),
+        (lambda t: t.append_column("extra", pa.array(range(10))), ex.UnknownColumn, 'column "extra" does not exist'),
+        (lambda t: t.drop_columns(["price"]), ex.NullViolation, 'column "price" is missing'),
         (
             lambda t: t.set_column(2, "price", pa.array(["x"] * 10)),
             ex.TypeMismatch,

@@ -70,7 +70,7 @@ def test_the_bad_row_of_a_load_among_others_is_named(
     rows.insert(95, bad)
     if on_conflict != "error":
         rows.append(Account(-1, 1, "other@x", 1) if on_conflict == "skip" else Account(-1, 1, "taken@x", 6))
-    with pytest.raises(kind, match=rf'row 95: row with key \(50\): table "accounts".*{rule}') as caught:
+    with pytest.raises(kind, match=rf'row 95: row with key \(50\): .*table "accounts".*{rule}') as caught:
         db.load(accounts, rows, on_conflict=on_conflict)
     error = caught.value
     assert (error.table, error.row, error.row_key) == ("accounts", 95, "(50)")
@@ -253,7 +253,7 @@ def test_the_bad_row_of_one_call_is_named(
     data: Any = {"rows": iter(rows), "dicts": dicts, "batches": reader}[form]
     with db.transaction() as tx:
         tx.insert(accounts, Account(-2, 1))
-        with pytest.raises(kind, match=rf'row 95: row with key \(50\): table "accounts".*{rule}') as caught:
+        with pytest.raises(kind, match=rf'row 95: row with key \(50\): .*table "accounts".*{rule}') as caught:
             getattr(tx, way)(accounts, data)
         error = caught.value
         assert (error.table, error.row, error.row_key) == ("accounts", 95, "(50)")

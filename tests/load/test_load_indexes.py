@@ -117,7 +117,7 @@ def test_a_table_with_rows_is_merged_and_its_indexes_built_anew(db: au.Cluster, 
 
 BAD: list[tuple[dict[str, Any], type[ex.AuroraError], str]] = [
     ({"email": f"{7919:07}@x"}, ex.DuplicateKey, "row 70.*by_email"),
-    ({"owner": OWNERS + 3}, ex.ForeignKeyViolation, f'row 70000: .*owners".*{OWNERS + 3}'),
+    ({"owner": OWNERS + 3}, ex.ForeignKeyViolation, f'row 70000: .*{OWNERS + 3}.*owners"'),
     ({"balance": -1}, ex.CheckViolation, "row 70000: .*solvent.*balance = -1"),
 ]
 
@@ -147,7 +147,7 @@ def test_a_row_of_the_table_that_has_the_values_already_is_found(db: au.Cluster,
     rows = stream(range(1, 120_002)).to_pylist()
     taken = next(row for row in rows if row["id"] == 601)
     taken["email"] = f"{600 * 7919 % 1_000_003:07}@x"
-    with pytest.raises(ex.DuplicateKey, match='row 600: table "accounts", index "by_email"'):
+    with pytest.raises(ex.DuplicateKey, match=r'row 600: duplicate key .* in table "accounts", index "by_email"'):
         db.load(accounts, rows)
     check(db, accounts, {-1})
 
@@ -210,7 +210,7 @@ def test_a_unique_value_committed_meanwhile_is_found(db: au.Cluster, accounts: a
                     tx.insert(accounts, Account(20, 1, "new@x", 1))
             yield Account(i, None, "new@x" if i == 200_005 else None, 1)
 
-    with pytest.raises(ex.DuplicateKey, match=r'row 5: .*index "by_email".*new@x'):
+    with pytest.raises(ex.DuplicateKey, match=r'row 5: duplicate key .*new@x.*index "by_email"'):
         db.load(accounts, rows())
     check(db, accounts, {*range(10), 20})
 

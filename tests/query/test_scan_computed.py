@@ -183,11 +183,11 @@ def test_explain_says_what_is_pushed(db: au.Cluster, items: au.Table[Item]) -> N
             r"x: expected an aggregate, such as .*, or a key of the groups \(user\), got the column a",
         ),
         (lambda s: s.agg(x=col("a")), ex.InvalidOption, "got the column a"),
-        (lambda s: s.agg(x=col("a").sum().max()), ex.TypeMismatch, r"got sum\(a\), an aggregate of many"),
-        (lambda s: s.filter(col("a").sum() > 5), ex.TypeMismatch, "expected a value of one row"),
-        (lambda s: s.select("id", "a").filter(col("a").sum() > 5), ex.TypeMismatch, "expected a value of one row"),
-        (lambda s: s.agg(n=au.count()).with_columns(m=au.count()), ex.TypeMismatch, "expected a value of one row"),
-        (lambda s: s.agg(x=col("price").sum() / col("b").sum()), ex.TypeMismatch, "an exact quotient of decimals"),
+        (lambda s: s.agg(x=col("a").sum().max()), ex.TypeMismatch, r"got the aggregate sum\(a\)"),
+        (lambda s: s.filter(col("a").sum() > 5), ex.TypeMismatch, "expected a per-row expression"),
+        (lambda s: s.select("id", "a").filter(col("a").sum() > 5), ex.TypeMismatch, "expected a per-row expression"),
+        (lambda s: s.agg(n=au.count()).with_columns(m=au.count()), ex.TypeMismatch, "expected a per-row expression"),
+        (lambda s: s.agg(x=col("price").sum() / col("b").sum()), ex.TypeMismatch, "decimal division is not exact"),
         (lambda s: s.agg(n=au.count()).select("a"), ex.UnknownColumn, 'no column "a", but n'),
         (lambda s: s.agg(n=au.count()).filter(col("n") + 1), ex.TypeMismatch, "expected a condition"),
         (lambda s: s.agg(n=au.count()).sort("n").select("n"), ex.InvalidOption, "select before sort"),
@@ -203,7 +203,7 @@ def test_what_makes_no_sense(
 
 def test_an_aggregate_is_no_value_of_a_row(db: au.Cluster, items: au.Table[Item]) -> None:
     with db.transaction() as tx:
-        with pytest.raises(ex.TypeMismatch, match="an aggregate of many"):
+        with pytest.raises(ex.TypeMismatch, match="got the aggregate"):
             tx.update(items, 1, b=col("b").sum())
         tx.rollback()
 

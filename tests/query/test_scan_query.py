@@ -320,7 +320,7 @@ def test_counters_and_instance_classes(db: au.Cluster, orders: au.Table[Order]) 
         (lambda s: s.filter("id > 5"), ex.InvalidOption, "expected a condition"),
         (lambda s: s.select(), ex.InvalidOption, "at least one column"),
         (lambda s: s.select(col("id") + 1), ex.InvalidOption, "a name for what is computed"),
-        (lambda s: s.select("id", id=col("id")), ex.TypeMismatch, "columns of different names"),
+        (lambda s: s.select("id", id=col("id")), ex.TypeMismatch, "distinct column names"),
         (lambda s: s.select("id").filter(col("total") > 1), ex.UnknownColumn, 'no column "total", but id'),
         (lambda s: s.agg(n="id"), ex.InvalidOption, "an aggregate"),
         (lambda s: s.agg(n=col("status").sum()), ex.TypeMismatch, "values to take the sum of, got text"),

@@ -69,14 +69,14 @@ def test_a_check_holds_for_all_rows_from_then_on(db: au.Cluster, accounts: au.Ta
         with pytest.raises(ex.CheckViolation, match="solvent"):
             tx.update(accounts, 7, balance=-7)
         tx.update(accounts, 7, balance=0)
-    with pytest.raises(ex.SchemaError, match="each name once"):
+    with pytest.raises(ex.SchemaError, match="a unique name, got a duplicate"):
         db.add_check("accounts", "solvent", col("balance") >= 0)
     with pytest.raises(ex.SchemaError, match="condition"):
         db.add_check("accounts", "other", col("balance") + 1)
     db.drop_constraint(accounts, "solvent")
     with db.transaction() as tx:
         tx.update(accounts, 7, balance=-7)
-    with pytest.raises(ex.UnknownConstraint, match='expected a constraint "solvent", got none'):
+    with pytest.raises(ex.UnknownConstraint, match='constraint "solvent" does not exist'):
         db.drop_constraint(accounts, "solvent")
 
 
@@ -217,7 +217,7 @@ def test_a_tuple_goes_into_no_columns_but_those_that_it_was_made_for(
 def test_a_column_of_a_new_index_stays_not_null(db: au.Cluster, accounts: au.Table[Account]) -> None:
     db.set_not_null(accounts, "balance")
     db.create_index(db.table("accounts"), "by_balance", "balance")
-    with pytest.raises(ex.SchemaError, match='got one of index "by_balance"'):
+    with pytest.raises(ex.SchemaError, match='is used by index "by_balance"'):
         db.drop_not_null("accounts", "balance")
 
 

@@ -56,11 +56,11 @@ def test_rows_that_are_there_get_the_default() -> None:
         now = db.add_column(accounts, "balance", Annotated[Decimal, au.precision(10, 2)], default=Decimal("1.50"))
         assert db.get(now, 3).balance == Decimal("1.50")
         assert [row.balance for row in db.scan(now)] == [Decimal("1.50")] * 50
-        with pytest.raises(exceptions.SchemaError, match="expected a default"):
+        with pytest.raises(exceptions.SchemaError, match="give it a default"):
             db.add_column(accounts, "more", int)
         with pytest.raises(exceptions.TypeMismatch):
             db.add_column(accounts, "more", int, default="text")
-        with pytest.raises(exceptions.SchemaError, match="there twice"):
+        with pytest.raises(exceptions.SchemaError, match="duplicate column name"):
             db.add_column(accounts, "owner", int, default=1)
 
 
@@ -80,7 +80,7 @@ def test_columns_go_get_names_and_widen() -> None:
         for wrong in (lambda: db.drop_column(now, "id"), lambda: db.alter_column(now, "id", au.Int64)):
             with pytest.raises(exceptions.SchemaError, match="key"):
                 wrong()
-        with pytest.raises(exceptions.SchemaError, match="holds every int64"):
+        with pytest.raises(exceptions.SchemaError, match=r"from int64 to .*must hold every value"):
             db.alter_column(now, "seen", au.Int8)
         with pytest.raises(exceptions.UnknownColumn) as unknown:
             db.drop_column(now, "nobody")

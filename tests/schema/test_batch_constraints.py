@@ -103,7 +103,7 @@ BAD: list[tuple[Any, type[Exception], str]] = [
     ({"iban": "taken"}, ex.DuplicateKey, "by_iban"),
     ({"iban": "DE2"}, ex.DuplicateKey, "by_iban"),
 ]
-TAKEN = ({"id": 1}, ex.DuplicateKey, r"accounts.*\(1\)")
+TAKEN = ({"id": 1}, ex.DuplicateKey, r"\(1\).*accounts")
 
 
 @pytest.mark.parametrize(

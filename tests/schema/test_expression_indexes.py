@@ -59,7 +59,7 @@ def test_rows_are_found_by_what_is_computed(db: au.Cluster) -> None:
         found = tx.get(by_mail, "ann@x")
         assert found is not None
         assert found.id == 1
-        with pytest.raises(ex.DuplicateKey, match=r'index "by_mail": expected no row with key \("ann@x"\)'):
+        with pytest.raises(ex.DuplicateKey, match=r'duplicate key \("ann@x"\) in .*index "by_mail"'):
             tx.insert(accounts, Account(3, "cid", "aNN@x"))
         tx.insert(accounts, Account(3, "cid", None, Decimal("2.00"), 5))
     with db.view() as view:
@@ -103,7 +103,7 @@ def test_a_row_without_a_value_is_refused_and_named(db: au.Cluster) -> None:
     db.insert_many(plain, [Plain(i, i + 1, "") for i in range(500)])
     db.create_index(plain, "by_share", 1000 // col("n"))
     with db.transaction() as tx:
-        with pytest.raises(ex.ValueOutOfRange, match=r'index "by_share", key \(7\).*divisor') as caught:
+        with pytest.raises(ex.ValueOutOfRange, match=r'index "by_share": .*key \(7\): division by zero') as caught:
             tx.update(plain, 7, n=0)
         assert (caught.value.index, caught.value.key) == ("by_share", "(7)")
         with pytest.raises(ex.ValueOutOfRange):
@@ -116,7 +116,7 @@ def test_a_row_without_a_value_is_refused_and_named(db: au.Cluster) -> None:
         db.create_index(plain, "by_double", (col("n") * 4).cast(int))
     assert plain.indexes == ()
     db.create_index(plain, "by_share", 1000 // col("n"))
-    with pytest.raises(ex.ValueOutOfRange, match=r'index "by_share", key \(2001\)'):
+    with pytest.raises(ex.ValueOutOfRange, match=r'index "by_share": .*key \(2001\)'):
         db.load(plain, [Plain(2000, 1, ""), Plain(2001, 0, "")])
 
 

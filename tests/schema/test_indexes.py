@@ -223,7 +223,7 @@ def test_wrong_uses_say_what_was_expected(db: au.Cluster) -> None:
     accounts = db.create_table("accounts", Account)
     by_owner = accounts.index("by_owner")
     with db.transaction() as tx:
-        with pytest.raises(ex.InvalidOption, match="expected a unique index"):
+        with pytest.raises(ex.InvalidOption, match="is not unique"):
             tx.get(by_owner, ("ann", 1))
         with pytest.raises(ex.TypeMismatch, match="a tuple of 2 values"):
             tx.get(by_owner, "ann")
@@ -459,7 +459,7 @@ def test_a_handle_is_of_one_index_and_not_of_its_name(db: au.Cluster) -> None:
     handle = db.create_index(table, "by", "group")
     db.drop_index(table, "by")
     db.create_index(table, "by", "text")
-    with pytest.raises(ex.UnknownIndex, match="another one of this name"):
+    with pytest.raises(ex.UnknownIndex, match="has a different definition"):
         list(db.scan(handle, 10, 11))
     db.drop_index(table, "by")
     db.create_index(table, "by", "group")

@@ -268,7 +268,7 @@ def test_a_serialization_failure_says_what_was_read() -> None:
         error = caught.value
         assert (error.table, error.what) == ("items", "range from (5) to (9)")
         assert error.by > error.snapshot
-        assert str(error).startswith('table "items", range from (5) to (9): expected no change of what')
+        assert str(error).startswith('serialization failure in table "items": range from (5) to (9) was read at')
 
 
 def test_read_only_transactions_never_fail(world: World) -> None:

@@ -131,9 +131,7 @@ def test_nowait_and_skip_locked(db: au.Cluster, accounts: au.Table[Account]) -> 
         error = caught.value
         assert isinstance(error, ex.Retryable)
         assert (error.table, error.key, error.holder) == ("accounts", "(3)", holder.id)
-        expected = (
-            f'table "accounts", key (3): expected the row\'s lock to be free, got one held by transaction {holder.id}'
-        )
+        expected = f'key (3) in table "accounts" is locked by transaction {holder.id}'
         assert str(error) == expected
         assert other.get(accounts, 3, for_update=True, skip_locked=True) is None
         rows = other.range(accounts, 2, for_update=True, skip_locked=True, limit=3)
@@ -170,7 +168,7 @@ def test_a_lock_that_does_not_come(db: au.Cluster, accounts: au.Table[Account], 
         error = caught.value
         assert isinstance(error, ex.Retryable)
         assert (error.table, error.key, error.holder) == ("accounts", "(3)", holder.id)
-        assert str(error).endswith(f"transaction {holder.id} holds it")
+        assert str(error).endswith(f"is locked by transaction {holder.id}")
         # It goes on: with other rows, and with this one when that is free.
         other.update(accounts, 4, balance=4)
         holder.rollback()
@@ -497,7 +495,7 @@ def test_savepoints(db: au.Cluster, accounts: au.Table[Account]) -> None:
         tx.savepoint("b")
         tx.delete(accounts, 6)
         tx.rollback_to("a")
-        with pytest.raises(ex.UnknownSavepoint, match='savepoint "b": expected one of this transaction') as caught:
+        with pytest.raises(ex.UnknownSavepoint, match='savepoint "b" does not exist in this transaction') as caught:
             tx.rollback_to("b")
         assert caught.value.name == '"b"'
         tx.delete(accounts, 7)
@@ -573,7 +571,7 @@ def test_a_dropped_table_says_so(db: au.Cluster, accounts: au.Table[Account]) ->
                 other.commit()
         # The snapshot still has it, but it is not to be changed any more.
         assert tx.get(accounts, 1) == Account(1, 100)
-        with pytest.raises(ex.TableDropped, match='table "accounts": expected one, got one that was dropped at LSN'):
+        with pytest.raises(ex.TableDropped, match='table "accounts" was dropped at LSN'):
             tx.update(accounts, 1, balance=1)
     reads: list[Callable[[], object]] = [
         lambda: db.get(accounts, 1),
@@ -636,7 +634,7 @@ def test_at_read_committed_a_unique_value_is_waited_for_and_then_a_duplicate() -
             getattr(first, ending)()
             threads.join()
             if ending == "commit":
-                assert heard == ['table "coded", index "by_code": expected no row with key ("one"), got one']
+                assert heard == ['duplicate key ("one") in table "coded", index "by_code"']
                 assert [row.id for row in db.scan(coded)] == [1, 3, 9]
             else:
                 assert heard == []

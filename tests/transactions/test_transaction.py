@@ -79,7 +79,7 @@ def test_every_kind_of_change(db: au.Cluster, accounts: au.Table[Account]) -> No
 
 def test_refused_changes(db: au.Cluster, accounts: au.Table[Account]) -> None:
     with (
-        pytest.raises(ex.DuplicateKey, match=r'table "accounts": expected no row with key \(1\), got one') as caught,
+        pytest.raises(ex.DuplicateKey, match=r'duplicate key \(1\) in table "accounts"') as caught,
         db.transaction() as tx,
     ):
         tx.insert(accounts, Account(1, "Ann"))
@@ -87,7 +87,7 @@ def test_refused_changes(db: au.Cluster, accounts: au.Table[Account]) -> None:
     assert caught.value.seen > 0
     with pytest.raises(ex.RowNotFound, match=r"expected a row with key \(77\)"), db.transaction() as tx:
         tx.update(accounts, 77, balance=1)
-    with pytest.raises(ex.KeyUpdate, match="a column outside the key"), db.transaction() as tx:
+    with pytest.raises(ex.KeyUpdate, match="cannot update primary key column"), db.transaction() as tx:
         tx.update(accounts, 1, id=5)
     with pytest.raises(ex.UnknownColumn, match="a column among id, owner, balance, got salary"), db.transaction() as tx:
         tx.update(accounts, 1, salary=5)

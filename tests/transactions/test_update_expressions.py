@@ -86,9 +86,9 @@ def test_own_changes_are_seen(db: au.Cluster) -> None:
     [
         ("tiny", col("tiny") + 100, ex.ValueOutOfRange, "a result that fits int8, got an int outside its range"),
         ("count", col("count") * (2**62), ex.ValueOutOfRange, "more than 64 bits"),
-        ("price", col("price") * Decimal("1.05"), ex.ValueOutOfRange, "more digits after the point"),
+        ("price", col("price") * Decimal("1.05"), ex.ValueOutOfRange, "more decimal places"),
         ("price", col("price") * 10**9, ex.ValueOutOfRange, "more digits than the column has"),
-        ("price", col("price") + 0.5, ex.TypeMismatch, "numbers of one kind to add, got decimal and float"),
+        ("price", col("price") + 0.5, ex.TypeMismatch, "numbers of the same type to add, got decimal and float"),
         ("count", col("count") / 2, ex.TypeMismatch, "expected int64, got float"),
         ("ratio", col("ratio") / 0, ex.ValueOutOfRange, "division by zero"),
         ("count", col("name") + 1, ex.TypeMismatch, "text and int"),

@@ -27,7 +27,7 @@ pub const COPIES_PER_ZONE: usize = 2;
 #[derive(Clone, PartialEq, Eq, Debug, Error)]
 pub enum PlacementError {
     /// Copies lie in three zones.
-    #[error("a group lies in {expected} zones, the nodes are in {got}: {zones:?}")]
+    #[error("a protection group needs {expected} zones, but the nodes are in {got}: {zones:?}")]
     Zones {
         /// Zones there must be.
         expected: usize,
@@ -37,7 +37,7 @@ pub enum PlacementError {
         zones: Vec<String>,
     },
     /// A zone has too few nodes that take a copy.
-    #[error("{zone} has {got} nodes that can take a copy of {pg}, expected {expected}")]
+    #[error("too few nodes in {zone} can hold a copy of {pg}: expected {expected}, got {got}")]
     TooFew {
         /// The zone.
         zone: String,

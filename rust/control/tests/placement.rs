@@ -164,7 +164,7 @@ fn a_zone_without_room_is_named() {
     let error = placement.place(PgId(3)).unwrap_err();
     assert_eq!(
         error.to_string(),
-        "az2 has 1 nodes that can take a copy of pg3, expected 2"
+        "too few nodes in az2 can hold a copy of pg3: expected 2, got 1"
     );
     let two_zones = &nodes([3, 3, 0])[..];
     let error = Placement::of(two_zones, NodeSet::EMPTY, &[]).unwrap_err();
@@ -176,7 +176,7 @@ fn a_zone_without_room_is_named() {
     let error = rebalance(&six, NodeSet::one(NodeId(4)), &volume(&six, 1)).unwrap_err();
     assert_eq!(
         error.to_string(),
-        "az3 has 0 nodes that can take a copy of pg0, expected 1"
+        "too few nodes in az3 can hold a copy of pg0: expected 1, got 0"
     );
 }
 

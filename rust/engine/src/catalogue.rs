@@ -662,7 +662,7 @@ fn constraint_difference(table: &Table, spec: &TableSpec) -> Option<String> {
     for want in &spec.checks {
         let def = Check::def_of(table, want).ok();
         if !def.is_some_and(|def| table.definition.checks.contains(&def)) {
-            return Some(format!("no such check {:?}", want.name));
+            return Some(format!("it has no such check {:?}", want.name));
         }
     }
     for want in &spec.references {
@@ -672,19 +672,19 @@ fn constraint_difference(table: &Table, spec: &TableSpec) -> Option<String> {
                 && have.columns == want.columns
         };
         if !table.references.iter().any(is_wanted) {
-            return Some(format!("no such foreign key {:?}", want.name));
+            return Some(format!("it has no such foreign key {:?}", want.name));
         }
     }
-    (table.auto != spec.auto).then(|| "another auto-increment column".to_owned())
+    (table.auto != spec.auto).then(|| "the auto-increment column differs".to_owned())
 }
 
 fn index_difference(table: &Table, spec: &TableSpec) -> Option<String> {
     for want in &spec.indexes {
         let Some(have) = table.index(&want.name) else {
-            return Some(format!("no index {:?}", want.name));
+            return Some(format!("it has no index {:?}", want.name));
         };
         if !have.is_as(table, want) {
-            return Some(format!("index {:?} of other columns", want.name));
+            return Some(format!("index {:?} is defined differently", want.name));
         }
     }
     None
@@ -693,7 +693,7 @@ fn index_difference(table: &Table, spec: &TableSpec) -> Option<String> {
 fn schema_difference(have: &Schema, want: &Schema) -> Option<String> {
     if have.columns().len() != want.columns().len() {
         return Some(format!(
-            "{} columns, asked for {}",
+            "it has {} columns, not {}",
             have.columns().len(),
             want.columns().len()
         ));
@@ -708,10 +708,10 @@ fn schema_difference(have: &Schema, want: &Schema) -> Option<String> {
                     if c.nullable { " or null" } else { "" }
                 )
             };
-            return Some(format!("column {}, asked for {}", show(a), show(b)));
+            return Some(format!("it has column {}, not {}", show(a), show(b)));
         }
     }
-    (have.key() != want.key()).then(|| "another key".to_owned())
+    (have.key() != want.key()).then(|| "the primary key differs".to_owned())
 }
 
 impl Edit<'_> {
@@ -828,7 +828,7 @@ impl Edit<'_> {
                 table.root,
                 self.at,
                 "a page of an extent",
-                "one of no extent",
+                "a page outside every extent",
             )
             .into());
         };

@@ -178,7 +178,7 @@ impl Reference {
         let key = parent.schema.key();
         if spec.columns.len() != key.len() {
             let expected = format!(
-                "as many columns as the key of table {:?} has, {}",
+                "as many columns as the primary key of table {:?} ({})",
                 parent.name,
                 key.len()
             );
@@ -191,14 +191,17 @@ impl Reference {
             let target = parent.schema.key_column(*part);
             if column.data_type != target.data_type {
                 let expected = format!(
-                    "column {:?} of type {}, as {:?} of table {:?}",
+                    "column {:?} to have type {}, like column {:?} of table {:?}",
                     column.name, target.data_type, target.name, parent.name
                 );
                 return wrong(expected, column.data_type.to_string());
             }
             if spec.on_delete == OnDelete::SetNull && !column.nullable {
-                let expected = format!("column {:?} nullable, for on delete set null", column.name);
-                return wrong(expected, "one that is not".into());
+                let expected = format!(
+                    "column {:?} to be nullable for on delete set null",
+                    column.name
+                );
+                return wrong(expected, "a column that is not nullable".into());
             }
         }
         Ok(())

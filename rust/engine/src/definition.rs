@@ -206,13 +206,13 @@ impl Definition {
                 tag::DEFAULT => definition.defaults.push(DefaultDef::decode(&mut reader)?),
                 tag::STATISTICS => definition.statistics = Some(Statistics::decode(&mut reader)?),
                 other => {
-                    let got = format!("tag {other}, of a newer version of aurora-engine");
+                    let got = format!("tag {other}, written by a newer version of aurora-engine");
                     return Err(reader.wrong(offset, "a tag from 1 to 6, or 32", got));
                 }
             }
             if reader.offset != end {
                 let got = format!("{} bytes", reader.offset.abs_diff(end));
-                return Err(reader.wrong(offset, "a section as long as it says", got));
+                return Err(reader.wrong(offset, "a section of its declared length", got));
             }
         }
         Ok(definition)
@@ -309,7 +309,7 @@ impl ReferenceDef {
         let name = reader.name("a foreign key's name")?;
         let parent = reader.name("a table's name")?;
         let offset = reader.offset;
-        let on_delete = match reader.u8("what to do on delete, 0 to 2")? {
+        let on_delete = match reader.u8("an on-delete action, 0 to 2")? {
             0 => OnDelete::Restrict,
             1 => OnDelete::Cascade,
             2 => OnDelete::SetNull,

@@ -56,7 +56,7 @@ pub enum EngineError {
     // Retry.
     /// Another transaction committed a change of the same row first.
     #[error(
-        "table {table:?}, key {key}: expected no change since this transaction's snapshot {snapshot}, got one at {by} (first committer wins)"
+        "write conflict in table {table:?}: key {key} was modified at LSN {by}, after this transaction's snapshot at LSN {snapshot}; retry the transaction"
     )]
     WriteConflict {
         /// The table.
@@ -70,7 +70,7 @@ pub enum EngineError {
     },
     /// What the transaction or view reads was left by a backtrack, or the volume goes over to another branch.
     #[error(
-        "the cluster has gone over to another history since LSN {at} was read: begin the transaction or view again"
+        "the cluster was backtracked or recovered after the snapshot at LSN {at} was taken; start a new transaction or view"
     )]
     Branched {
         /// What was read.
@@ -78,7 +78,7 @@ pub enum EngineError {
     },
     /// Another transaction committed a change of what a serializable transaction has read.
     #[error(
-        "table {table:?}, {what}: expected no change of what this serializable transaction has read since {snapshot}, got one at {by}"
+        "serialization failure in table {table:?}: {what} was read at LSN {snapshot} and modified at LSN {by}; retry the transaction"
     )]
     SerializationFailure {
         /// The table.
@@ -97,9 +97,7 @@ pub enum EngineError {
         cycle: Vec<WaitsFor>,
     },
     /// Another transaction has locked the row, and the caller does not wait.
-    #[error(
-        "table {table:?}, key {key}: expected the row's lock to be free, got one held by {holder}"
-    )]
+    #[error("key {key} in table {table:?} is locked by {holder}")]
     LockNotAvailable {
         /// The table.
         table: String,
@@ -110,7 +108,7 @@ pub enum EngineError {
     },
     /// The row's lock did not come within the time that the caller waits.
     #[error(
-        "table {table:?}, key {key}: expected the row's lock within {waited_ms} ms, got none: {holder} holds it"
+        "lock timeout after {waited_ms} ms: key {key} in table {table:?} is locked by {holder}"
     )]
     LockTimeout {
         /// The table.
@@ -124,7 +122,7 @@ pub enum EngineError {
     },
     /// The engine no longer knows what happened since so old a snapshot.
     #[error(
-        "expected a snapshot of at least {floor}, got {snapshot}: the record of changes no longer reaches back so far"
+        "snapshot too old: conflicts can be checked back to LSN {floor}, but the snapshot is at LSN {snapshot}; retry the transaction"
     )]
     SnapshotTooOld {
         /// What this transaction reads.
@@ -133,15 +131,13 @@ pub enum EngineError {
         floor: Lsn,
     },
     /// The table was changed while it was being loaded, in a way that the load cannot be merged with.
-    #[error(
-        "table {table:?}: expected no changes during the load that it cannot be merged with, got some: load again"
-    )]
+    #[error("concurrent writes to table {table:?} conflict with the load; retry the load")]
     LoadConflict {
         /// The table.
         table: String,
     },
     /// The instance does not write any more, or not now: the same transaction goes on at another one.
-    #[error("this instance {what}{}: run the transaction again", writer.as_ref().map_or(String::new(), |writer| format!(" to {writer}")))]
+    #[error("this instance {what}{}; retry the transaction", writer.as_ref().map_or(String::new(), |writer| format!(" to {writer}")))]
     WriterMoved {
         /// What became of the instance.
         what: &'static str,
@@ -151,7 +147,7 @@ pub enum EngineError {
 
     /// The table's definition has changed since the one at hand was looked up.
     #[error(
-        "table {table:?}: expected its present definition, got that of LSN {since}; it was changed at {by} (look the table up again)"
+        "the definition of table {table:?} from LSN {since} was changed at LSN {by}; look the table up again"
     )]
     SchemaChanged {
         /// The table.
@@ -164,18 +160,13 @@ pub enum EngineError {
 
     // Caller.
     /// A write at a replica.
-    #[error(
-        "expected the writer for a read-write transaction, got a replica: the writer is {writer}"
-    )]
+    #[error("cannot start a read-write transaction on a replica: the writer is {writer}")]
     ReadOnlyInstance {
         /// Who writes.
         writer: String,
     },
     /// A row with this key, or with these values of a unique index, is there already.
-    #[error(
-        "table {table:?}{}: expected no row with key {key}, got one",
-        in_index(index)
-    )]
+    #[error("duplicate key {key} in table {table:?}{}", in_index(index))]
     DuplicateKey {
         /// The table.
         table: String,
@@ -187,7 +178,7 @@ pub enum EngineError {
         seen: Lsn,
     },
     /// There is no such table at this read point.
-    #[error("table {table:?}: expected one at LSN {at}, got none")]
+    #[error("table {table:?} does not exist at LSN {at}")]
     UnknownTable {
         /// Its name.
         table: String,
@@ -195,7 +186,7 @@ pub enum EngineError {
         at: Lsn,
     },
     /// The table has been dropped.
-    #[error("table {table:?}: expected one, got one that was dropped at LSN {dropped}")]
+    #[error("table {table:?} was dropped at LSN {dropped}")]
     TableDropped {
         /// Its name.
         table: String,
@@ -203,15 +194,13 @@ pub enum EngineError {
         dropped: Lsn,
     },
     /// A table of this name is there already.
-    #[error("table {table:?}: expected no table of this name, got one")]
+    #[error("table {table:?} already exists")]
     TableExists {
         /// Its name.
         table: String,
     },
     /// A table of this name is there already, with another schema.
-    #[error(
-        "table {table:?}: expected the schema of the existing table, got another ({difference})"
-    )]
+    #[error("table {table:?} already exists with a different schema: {difference}")]
     TableDiffers {
         /// Its name.
         table: String,
@@ -219,7 +208,7 @@ pub enum EngineError {
         difference: String,
     },
     /// A name that no table can have.
-    #[error("table name: expected {expected}, got {got:?}")]
+    #[error("invalid table name {got:?}: expected {expected}")]
     TableName {
         /// What a name must be.
         expected: &'static str,
@@ -236,7 +225,7 @@ pub enum EngineError {
     },
     /// A schema whose rows are too wide for a page.
     #[error(
-        "table {table:?}: expected rows of which two fit into a page of {page_bytes} bytes, got {columns} columns that are too wide"
+        "rows of table {table:?} are too wide: two rows of these {columns} columns do not fit in a page of {page_bytes} bytes; use fewer columns or larger pages"
     )]
     SchemaTooWide {
         /// Its name.
@@ -255,9 +244,7 @@ pub enum EngineError {
         source: EvolveError,
     },
     /// A column that something else rests on cannot be dropped or widened.
-    #[error(
-        "table {table:?}, column {column:?}: expected a column that nothing else uses, got one of {by}"
-    )]
+    #[error("cannot change column {column:?} of table {table:?}: it is used by {by}")]
     ColumnInUse {
         /// The table.
         table: String,
@@ -268,7 +255,7 @@ pub enum EngineError {
     },
     /// Defaults of added columns that are too long for every row to have them.
     #[error(
-        "table {table:?}: expected at most {limit} bytes of texts, bytes and json as defaults of added columns, got {got}"
+        "table {table:?}: the text, bytes and JSON defaults of added columns are too large: expected at most {limit} bytes in total, got {got}"
     )]
     InitialsTooLarge {
         /// The table.
@@ -305,9 +292,7 @@ pub enum EngineError {
         source: Box<KeyError>,
     },
     /// An expression of an index has no value for a row.
-    #[error(
-        "table {table:?}, index {index:?}, key {key}: expected a value of {expected}, got none: {got}"
-    )]
+    #[error("table {table:?}, index {index:?}: cannot evaluate {expected} for key {key}: {got}")]
     IndexExpr {
         /// The table.
         table: String,
@@ -321,7 +306,7 @@ pub enum EngineError {
         got: Box<str>,
     },
     /// There is no such index at this read point, or it does not have every row yet.
-    #[error("table {table:?}: expected an index {index:?} that is ready at LSN {at}, got {got}")]
+    #[error("index {index:?} of table {table:?} {got} at LSN {at}")]
     UnknownIndex {
         /// The table.
         table: String,
@@ -329,11 +314,11 @@ pub enum EngineError {
         index: String,
         /// The read point.
         at: Lsn,
-        /// What there is.
+        /// Why it cannot be used, as a predicate: "does not exist".
         got: &'static str,
     },
     /// An index of this name is there already.
-    #[error("table {table:?}: expected no index {index:?}, got one")]
+    #[error("index {index:?} already exists on table {table:?}")]
     IndexExists {
         /// The table.
         table: String,
@@ -341,7 +326,7 @@ pub enum EngineError {
         index: String,
     },
     /// An index that cannot be.
-    #[error("table {table:?}, index {index:?}: expected {expected}, got {got}")]
+    #[error("invalid index {index:?} on table {table:?}: expected {expected}, got {got}")]
     IndexSpec {
         /// The table.
         table: String,
@@ -353,7 +338,9 @@ pub enum EngineError {
         got: String,
     },
     /// A row that makes a check false.
-    #[error("table {table:?}, check {constraint:?}, key {key}: expected {expected}, got {got}")]
+    #[error(
+        "key {key} in table {table:?} violates check {constraint:?}: expected {expected}, got {got}"
+    )]
     CheckViolation {
         /// The table.
         table: String,
@@ -368,7 +355,7 @@ pub enum EngineError {
     },
     /// A row whose parent is not there.
     #[error(
-        "table {table:?}, foreign key {constraint:?}: expected a row of table {parent:?} with key {key}, got none"
+        "table {table:?} violates foreign key {constraint:?}: key {key} does not exist in table {parent:?}"
     )]
     ParentMissing {
         /// The table.
@@ -382,7 +369,7 @@ pub enum EngineError {
     },
     /// A parent that is to be deleted while rows refer to it.
     #[error(
-        "table {parent:?}, key {key}: expected no row of table {table:?} that refers to it (foreign key {constraint:?}, on delete restrict), got one"
+        "cannot delete key {key} from table {parent:?}: table {table:?} still references it (foreign key {constraint:?}, on delete restrict)"
     )]
     ParentReferenced {
         /// The table with the foreign key.
@@ -395,9 +382,7 @@ pub enum EngineError {
         key: String,
     },
     /// A table that is to be dropped while another has a foreign key to it, or to be renamed while it has one itself.
-    #[error(
-        "table {table:?}: expected no foreign key between it and others, got one that it shares with table {by:?} (drop that first)"
-    )]
+    #[error("a foreign key links table {table:?} and table {by:?}; drop the foreign key first")]
     TableReferenced {
         /// The table.
         table: String,
@@ -405,7 +390,7 @@ pub enum EngineError {
         by: String,
     },
     /// A constraint that cannot be.
-    #[error("table {table:?}, constraint {constraint:?}: expected {expected}, got {got}")]
+    #[error("invalid constraint {constraint:?} on table {table:?}: expected {expected}, got {got}")]
     ConstraintSpec {
         /// The table.
         table: String,
@@ -425,7 +410,7 @@ pub enum EngineError {
         source: Box<EngineError>,
     },
     /// A constraint that is not there.
-    #[error("table {table:?}: expected a constraint {constraint:?}, got none")]
+    #[error("constraint {constraint:?} does not exist on table {table:?}")]
     UnknownConstraint {
         /// The table.
         table: String,
@@ -434,7 +419,7 @@ pub enum EngineError {
     },
     /// An auto-increment column has no number left.
     #[error(
-        "table {table:?}, column {column:?}: expected a number after {last}, got none: the column's type ends there"
+        "table {table:?}, column {column:?}: auto-increment overflow after {last}; use a wider integer type"
     )]
     AutoIncrementEnd {
         /// The table.
@@ -446,7 +431,7 @@ pub enum EngineError {
     },
     /// A look-up of one row by an index that may lead to several.
     #[error(
-        "table {table:?}, index {index:?}: expected a unique index to get a row by, got one that is not (use a range)"
+        "index {index:?} of table {table:?} is not unique, so it cannot look up a single row; use a range"
     )]
     IndexNotUnique {
         /// The table.
@@ -455,7 +440,7 @@ pub enum EngineError {
         index: String,
     },
     /// A change names a column that is not there.
-    #[error("table {table:?}: expected a column index below {columns}, got {got}")]
+    #[error("table {table:?} has no column at position {got}: it has {columns} columns")]
     UnknownColumn {
         /// The table.
         table: String,
@@ -466,7 +451,7 @@ pub enum EngineError {
     },
     /// An update of a key column.
     #[error(
-        "table {table:?}, column {column:?}: expected a column outside the key, got one of it (delete the row and insert another)"
+        "cannot update primary key column {column:?} of table {table:?}; delete the row and insert a new one"
     )]
     KeyColumn {
         /// The table.
@@ -475,7 +460,9 @@ pub enum EngineError {
         column: String,
     },
     /// A value longer than values may be.
-    #[error("table {table:?}, column {column:?}: expected at most {limit} bytes, got {got}")]
+    #[error(
+        "table {table:?}, column {column:?}: value too large: expected at most {limit} bytes, got {got}"
+    )]
     ValueTooLarge {
         /// The table.
         table: String,
@@ -488,7 +475,7 @@ pub enum EngineError {
     },
     /// A row that does not fit a page even with its long values outside.
     #[error(
-        "table {table:?}, key {key}: expected a row of at most {limit} bytes beside its overflow values, got {got}"
+        "table {table:?}, key {key}: row too large: expected at most {limit} bytes, not counting overflow values, got {got}"
     )]
     RowTooLarge {
         /// The table.
@@ -502,7 +489,7 @@ pub enum EngineError {
     },
     /// More changes than one transaction may make.
     #[error(
-        "expected a transaction of at most {limit} {what}, got {got}: use smaller transactions, or bulk load"
+        "transaction too large: expected at most {limit} {what}, got {got}; use smaller transactions, or bulk load"
     )]
     TransactionTooLarge {
         /// `bytes` or `changes`.
@@ -513,25 +500,25 @@ pub enum EngineError {
         got: u64,
     },
     /// A write through a read-only transaction.
-    #[error("expected a read-write transaction for {operation}, got a read-only one")]
+    #[error("{operation} is not allowed in a read-only transaction")]
     ReadOnlyTransaction {
         /// What was attempted.
         operation: &'static str,
     },
     /// The transaction has been committed.
-    #[error("expected an open transaction for {operation}, got one that is closed")]
+    #[error("the transaction is closed, so {operation} is not allowed")]
     TransactionClosed {
         /// What was attempted.
         operation: &'static str,
     },
     /// A savepoint that is not there: never made, released, or rolled back over.
-    #[error("savepoint {name}: expected one of this transaction, got none")]
+    #[error("savepoint {name} does not exist in this transaction")]
     UnknownSavepoint {
         /// Its name.
         name: String,
     },
     /// A commit token that cannot be.
-    #[error("commit token: expected 1 to {limit} bytes, got {got}")]
+    #[error("invalid commit token: expected 1 to {limit} bytes, got {got}")]
     Token {
         /// Most bytes of a token.
         limit: usize,
@@ -540,7 +527,7 @@ pub enum EngineError {
     },
     /// The token was used by an earlier commit: that transaction has happened, this one must not happen again.
     #[error(
-        "commit token {token:?}: expected an unused one, got one that was committed at time {time_us} us"
+        "commit token {token:?} was already used by a transaction that committed at time {time_us} us"
     )]
     TokenUsed {
         /// The token.
@@ -551,7 +538,7 @@ pub enum EngineError {
         seen: Lsn,
     },
     /// Bulk load into a table that has rows.
-    #[error("table {table:?}: expected an empty table to load into, got one with rows")]
+    #[error("cannot load into table {table:?}: it is not empty")]
     TableNotEmpty {
         /// The table.
         table: String,
@@ -565,7 +552,7 @@ pub enum EngineError {
         source: Box<EngineError>,
     },
     /// A row of a bulk load whose key is taken.
-    #[error("table {table:?}: row {row}: expected no row with key {key}, got {}", shown(*other))]
+    #[error("row {row}: duplicate key {key} in table {table:?} ({})", other_row(*other))]
     LoadDuplicate {
         /// The table.
         table: String,
@@ -578,7 +565,7 @@ pub enum EngineError {
     },
     /// Rows of a bulk load out of order.
     #[error(
-        "table {table:?}: expected rows in ascending key order without duplicates, got key {got} after {last}"
+        "rows loaded into table {table:?} are not in ascending key order: key {got} follows key {last}"
     )]
     LoadOrder {
         /// The table.
@@ -589,9 +576,7 @@ pub enum EngineError {
         got: String,
     },
     /// A row of a bulk load with the key of the one before it. Who numbers the rows makes [`EngineError::LoadDuplicate`] of it.
-    #[error(
-        "table {table:?}: expected rows in ascending key order without duplicates, got key {key} after {key}"
-    )]
+    #[error("duplicate key {key} in the rows loaded into table {table:?}")]
     LoadRepeat {
         /// The table.
         table: String,
@@ -599,7 +584,7 @@ pub enum EngineError {
         key: String,
     },
     /// A step of a bulk load that is not due.
-    #[error("load of table {table:?}: expected {expected}, got {got}")]
+    #[error("load of table {table:?}: step out of order: expected {expected}, got {got}")]
     LoadStep {
         /// The table.
         table: String,
@@ -611,12 +596,14 @@ pub enum EngineError {
 
     // Volume.
     /// The volume does not take the change.
-    #[error("the volume refused the change: {0}")]
+    #[error("the volume rejected the write: {0}")]
     Volume(Refused),
 
     // Corrupt.
     /// What the catalogue has of a table is damaged, or of a newer version.
-    #[error("table {table:?}, stored definition, byte {offset}: expected {expected}, got {got}")]
+    #[error(
+        "the stored definition of table {table:?} is unreadable at byte {offset}: expected {expected}, got {got}"
+    )]
     Definition {
         /// The table.
         table: String,
@@ -628,13 +615,13 @@ pub enum EngineError {
         got: String,
     },
     /// A page is damaged.
-    #[error("damaged page: {0}")]
+    #[error("corrupt page: {0}")]
     Page(#[from] PageError),
     /// A record does not fit its page.
-    #[error("damaged page or record: {0}")]
+    #[error("corrupt page or redo record: {0}")]
     Redo(#[from] RedoError),
     /// A page is not what the page that led to it says.
-    #[error("page {page} at LSN {at}: expected {expected}, got {got}")]
+    #[error("page {page} is corrupt at LSN {at}: expected {expected}, got {got}")]
     Corrupt {
         /// The page.
         page: PageId,
@@ -750,6 +737,9 @@ impl From<RedoError> for Stop {
     }
 }
 
-fn shown(other: Option<u64>) -> String {
-    other.map_or_else(|| "one in the table".to_owned(), |row| format!("row {row}"))
+fn other_row(other: Option<u64>) -> String {
+    other.map_or_else(
+        || "the table already has it".to_owned(),
+        |row| format!("also in row {row}"),
+    )
 }

@@ -146,7 +146,7 @@ impl Edit<'_> {
                 page,
                 self.at,
                 "a page of an extent",
-                "one of no extent",
+                "a page outside every extent",
             )
             .into());
         };

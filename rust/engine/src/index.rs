@@ -409,7 +409,7 @@ fn stored_expr(table: &Table, spec: &IndexSpec, expr: &Expr) -> Result<Vec<u8>, 
         .bind(&table.schema)
         .map_err(|error| wrong(error.to_string()))?;
     if bound.data_type().is_none() || bound.columns().is_empty() {
-        return Err(wrong(format!("{expr}, which reads none")));
+        return Err(wrong(format!("{expr}, which uses no column")));
     }
     let stored = expr.with_ids(&table.schema);
     Ok(stored.map_err(|error| wrong(error.to_string()))?.encode())
@@ -423,7 +423,7 @@ fn check_spec(table: &Table, spec: &IndexSpec) -> Result<(), EngineError> {
         got,
     };
     if spec.name.is_empty() || spec.name.len() > INDEX_NAME_BYTES_MAX {
-        let got = format!("one of {} bytes", spec.name.len());
+        let got = format!("{} bytes", spec.name.len());
         return Err(wrong(
             format!("a name of 1 to {INDEX_NAME_BYTES_MAX} bytes"),
             got,
@@ -445,7 +445,7 @@ fn check_spec(table: &Table, spec: &IndexSpec) -> Result<(), EngineError> {
             IndexOn::Expr(expr) => expr.to_string(),
         };
         if spec.parts[..place].iter().any(|(earlier, _)| earlier == on) {
-            return Err(wrong("each column once".into(), format!("{name} twice")));
+            return Err(wrong("distinct columns".into(), format!("{name} twice")));
         }
     }
     Ok(())

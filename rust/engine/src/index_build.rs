@@ -193,8 +193,8 @@ impl<V: Volume> Engine<V> {
                 return Err(EngineError::IndexSpec {
                     table: head.name.clone(),
                     index: index.name().to_owned(),
-                    expected: "an index that no foreign key needs".to_owned(),
-                    got: format!("that of foreign key {:?}", reference.def.name),
+                    expected: "an index that no foreign key uses".to_owned(),
+                    got: format!("the index of foreign key {:?}", reference.def.name),
                 }
                 .into());
             }
@@ -244,7 +244,7 @@ impl IndexBuild {
                 table: head.name.clone(),
                 index: name.map_or_else(String::new, |def| def.name.clone()),
                 at,
-                got: "none: it was dropped while it was built",
+                got: "was dropped during its build",
             }
             .into()
         })

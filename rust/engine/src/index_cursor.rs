@@ -67,7 +67,7 @@ impl<V: Volume> Engine<V> {
                 table: table.name.clone(),
                 index: name.to_owned(),
                 at: txn.snapshot(),
-                got: "none",
+                got: "does not exist",
             }
             .into()),
         }
@@ -83,7 +83,7 @@ impl<V: Volume> Engine<V> {
             table: table.name.clone(),
             index: known.name().to_owned(),
             at: txn.snapshot(),
-            got: "another one of this name",
+            got: "has a different definition",
         }
         .into())
     }
@@ -163,10 +163,10 @@ impl<V: Volume> Engine<V> {
             at: txn.snapshot(),
             got: match index.is_ready() {
                 true if readable(index, txn.snapshot()) => {
-                    "one that came or went between the transaction's changes"
+                    "was created or dropped between the writes of the transaction that reads"
                 }
-                true => "one that became so later",
-                false => "one that is being built",
+                true => "was not ready yet",
+                false => "is still being built",
             },
         }
         .into())

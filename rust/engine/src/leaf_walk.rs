@@ -170,7 +170,7 @@ impl LeafWalk {
 
 fn too_deep(table: &Table, at: Lsn) -> crate::error::Stop {
     let expected = format!("a tree of at most {LEVELS_MAX} levels");
-    EngineError::corrupt(table.root, at, expected, "more: its pages form a circle").into()
+    EngineError::corrupt(table.root, at, expected, "a cycle of pages").into()
 }
 
 impl<V: Volume> Engine<V> {

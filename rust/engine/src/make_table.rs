@@ -15,7 +15,7 @@ use crate::table::{FIRST_USER_OBJECT, Table};
 /// The auto-increment column is one of whole numbers.
 fn check_auto(table: &Table, auto: u16) -> Result<u16, EngineError> {
     let wrong = |got: String| {
-        let expected = "a column of whole numbers that is not nullable";
+        let expected = "an integer column that is not nullable";
         constraint_error(&table.name, "auto-increment", expected, got)
     };
     match table.schema.columns().get(usize::from(auto)) {
@@ -133,11 +133,11 @@ impl Edit<'_> {
             .map(|reference| &reference.name);
         if name.is_empty() || name.len() > INDEX_NAME_BYTES_MAX {
             let expected = format!("a name of 1 to {INDEX_NAME_BYTES_MAX} bytes");
-            let got = format!("one of {} bytes", name.len());
+            let got = format!("{} bytes", name.len());
             return Err(constraint_error(&table.name, name, expected, got).into());
         }
         if checks.chain(references).any(|other| other == name) {
-            return Err(constraint_error(&table.name, name, "each name once", "it twice").into());
+            return Err(constraint_error(&table.name, name, "a unique name", "a duplicate").into());
         }
         Ok(())
     }

@@ -147,7 +147,7 @@ impl Edit<'_> {
                     "a chain of {count} pages for a value of {} bytes",
                     reference.len
                 );
-                let got = format!("its end after {}", walked.len());
+                let got = format!("only {}", walked.len());
                 return Err(EngineError::corrupt(reference.first, self.at, expected, got).into());
             }
             // Fetched before it is noted, so that a restart goes on here.
@@ -169,7 +169,7 @@ pub(crate) fn read_chain(pages: &impl Pages, reference: OverflowRef) -> Attempt<
         let piece = OverflowView::new(&page)?;
         if piece.chunk().is_empty() {
             let expected = format!("a value of {} bytes", reference.len);
-            let got = format!("its end after {}", bytes.len());
+            let got = format!("only {}", bytes.len());
             return Err(EngineError::corrupt(next, pages.at(), expected, got).into());
         }
         bytes.extend_from_slice(piece.chunk());

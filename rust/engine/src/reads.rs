@@ -84,7 +84,7 @@ impl Reads {
         let got = noted.bytes + NOTE_BYTES + key_bytes as u64;
         if got > self.bytes_max {
             return Err(EngineError::TransactionTooLarge {
-                what: "bytes of keys read (a serializable transaction remembers them)",
+                what: "bytes of keys in the read set of a serializable transaction",
                 limit: self.bytes_max,
                 got,
             });

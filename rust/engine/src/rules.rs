@@ -177,7 +177,7 @@ impl<V: Volume> Engine<V> {
                 let is_it = |index: &&Arc<Index>| index.is_ready() && index.is_as(table, &wanted);
                 let index = table.indexes.iter().find(is_it).cloned();
                 let index = index.ok_or_else(|| {
-                    let expected = "an index of its name by its columns, not unique";
+                    let expected = "a non-unique index with the same name and columns";
                     constraint_error(&table.name, &spec.name, expected, "none")
                 })?;
                 Ok(Rule::Reference {

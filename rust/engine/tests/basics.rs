@@ -102,7 +102,7 @@ fn bad_calls_get_errors_that_say_what_is_wrong() {
     };
     assert_eq!(
         failed(person(1, "Ann", 1)),
-        "table \"people\": expected no row with key (1), got one"
+        "duplicate key (1) in table \"people\""
     );
     let text = vec![Value::Text("1".into()), Value::Null, Value::Int(1)];
     assert_eq!(
@@ -116,7 +116,7 @@ fn bad_calls_get_errors_that_say_what_is_wrong() {
     assert!(
         error
             .to_string()
-            .contains("column \"id\": expected a column outside the key"),
+            .contains("cannot update primary key column \"id\""),
         "{error}"
     );
     let error = db
@@ -125,7 +125,7 @@ fn bad_calls_get_errors_that_say_what_is_wrong() {
     assert!(
         error
             .to_string()
-            .contains("expected a column index below 3, got 7"),
+            .contains("has no column at position 7: it has 3 columns"),
         "{error}"
     );
     let mut reader = db.run(|engine| engine.begin(RO)).unwrap();
@@ -134,7 +134,7 @@ fn bad_calls_get_errors_that_say_what_is_wrong() {
         .unwrap_err();
     assert_eq!(
         error.to_string(),
-        "expected a read-write transaction for delete, got a read-only one"
+        "delete is not allowed in a read-only transaction"
     );
     db.run(|engine| engine.commit(&mut txn, db.now(), None))
         .unwrap();
@@ -143,7 +143,7 @@ fn bad_calls_get_errors_that_say_what_is_wrong() {
         .unwrap_err();
     assert_eq!(
         error.to_string(),
-        "expected an open transaction for get, got one that is closed"
+        "the transaction is closed, so get is not allowed"
     );
     let error = db
         .run(|engine| engine.create_table("people", people(), false, db.now()))

@@ -282,13 +282,13 @@ fn each_violation_says_what_and_where_and_leaves_the_transaction_usable() {
         insert(&mut txn, child(2, Some(9), 5))
             .unwrap_err()
             .to_string(),
-        "table \"children\", foreign key \"to_parent\": expected a row of table \"parents\" with key (9), got none"
+        "table \"children\" violates foreign key \"to_parent\": key (9) does not exist in table \"parents\""
     );
     assert_eq!(
         insert(&mut txn, child(2, None, -5))
             .unwrap_err()
             .to_string(),
-        "table \"children\", check \"not_negative\", key (2): expected count >= 0, got count = -5"
+        "key (2) in table \"children\" violates check \"not_negative\": expected count >= 0, got count = -5"
     );
     let key = World::id(&world.parents, 1);
     let refused = world
@@ -297,8 +297,8 @@ fn each_violation_says_what_and_where_and_leaves_the_transaction_usable() {
         .unwrap_err();
     assert_eq!(
         refused.to_string(),
-        "table \"parents\", key (1): expected no row of table \"children\" that refers to it (foreign key \
-         \"to_parent\", on delete restrict), got one"
+        "cannot delete key (1) from table \"parents\": table \"children\" still references it (foreign key \
+         \"to_parent\", on delete restrict)"
     );
     // A null passes a check.
     insert(
@@ -391,7 +391,9 @@ fn constraints_that_cannot_be_are_refused() {
     spec.references[0].columns = vec![1, 2];
     let refused = create("children", &spec).unwrap_err().to_string();
     assert!(
-        refused.contains("expected as many columns as the key of table \"parents\" has, 1, got 2"),
+        refused.contains(
+            "expected as many columns as the primary key of table \"parents\" (1), got 2"
+        ),
         "{refused}"
     );
     let mut spec = child_spec(OnDelete::SetNull);

@@ -518,7 +518,7 @@ fn two_concurrent_inserts_of_one_unique_value_do_not_both_commit() {
         .unwrap_err();
     assert_eq!(
         refused.to_string(),
-        "table \"t\", index \"by_email\": expected no row with key (\"ann@x\"), got one"
+        "duplicate key (\"ann@x\") in table \"t\", index \"by_email\""
     );
     // And the transaction goes on.
     world

@@ -166,7 +166,9 @@ fn loads_meet_writers_and_bad_rows() {
         .run(|engine| engine.load_push(&mut load, &row(99), db.now()))
         .unwrap_err();
     assert!(
-        error.to_string().ends_with("got key (99) after (99)"),
+        error
+            .to_string()
+            .starts_with("duplicate key (99) in the rows loaded into"),
         "{error}"
     );
     let error = db

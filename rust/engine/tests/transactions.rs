@@ -270,10 +270,7 @@ fn locks_that_do_not_come() {
     let error = world.lock(&mut other, 1, LockWaiting::NoWait).unwrap_err();
     assert_eq!(
         error.to_string(),
-        format!(
-            "table \"people\", key (1): expected the row's lock to be free, got one held by {}",
-            holder.id()
-        )
+        format!("key (1) in table \"people\" is locked by {}", holder.id())
     );
     assert_eq!(error.class(), ErrorClass::Retry);
     assert_eq!(world.lock(&mut other, 1, LockWaiting::Skip).unwrap(), None);
@@ -341,7 +338,7 @@ fn the_first_committer_wins() {
                 matches!(&error, EngineError::WriteConflict { by, .. } if *by == first),
                 "{error}"
             );
-            assert!(error.to_string().contains("\"people\", key (1)"), "{error}");
+            assert!(error.to_string().contains("\"people\": key (1)"), "{error}");
         }
         // Another row of the same page is no conflict, nor is one that was inserted and is not there at the snapshot.
         assert!(world.set(&mut slow, 2, 8).unwrap());
@@ -441,7 +438,7 @@ fn serializable_transactions_notice_that_what_they_read_has_changed() {
     assert!(
         error
             .to_string()
-            .starts_with("table \"people\", key (1): expected no change of what"),
+            .starts_with("serialization failure in table \"people\": key (1) was read at"),
         "{error}"
     );
     assert_eq!(error.class(), ErrorClass::Retry);
@@ -690,7 +687,7 @@ fn savepoints_that_are_not_there() {
     let gone = txn.rollback_to(inner).unwrap_err();
     assert_eq!(
         gone.to_string(),
-        "savepoint number 2: expected one of this transaction, got none"
+        "savepoint number 2 does not exist in this transaction"
     );
     txn.release(outer).unwrap();
     assert!(!txn.has_savepoint(outer));

@@ -1,4 +1,4 @@
-//! What can be wrong with a page or with the bytes of a row. Every message says expected and got.
+//! Errors in a page or in the bytes of a row.
 
 use crate::ids::PageId;
 use crate::page::PageKind;
@@ -17,7 +17,7 @@ pub enum PageError {
         got: usize,
     },
     /// The bytes do not begin as a page does.
-    #[error("page {page}: expected magic {expected:02x?}, got {got:02x?}")]
+    #[error("page {page}: bad magic number: expected {expected:02x?}, got {got:02x?}")]
     Magic {
         /// The page that was to be read.
         page: PageId,
@@ -27,7 +27,7 @@ pub enum PageError {
         got: [u8; 4],
     },
     /// The page is of a format that this version does not read.
-    #[error("page {page}: expected format version {expected}, got {got}")]
+    #[error("page {page}: unsupported format version: expected {expected}, got {got}")]
     Format {
         /// The page that was to be read.
         page: PageId,
@@ -37,7 +37,7 @@ pub enum PageError {
         got: u16,
     },
     /// Another page lies where this one should.
-    #[error("page {page}: expected page id {page}, got {got}")]
+    #[error("page {page}: the stored bytes belong to page {got}")]
     Id {
         /// The page that was to be read.
         page: PageId,
@@ -45,7 +45,9 @@ pub enum PageError {
         got: PageId,
     },
     /// The bytes are not those that were written \[7\].
-    #[error("page {page}: expected CRC-32C {expected:08x} (computed), got {got:08x} (stored)")]
+    #[error(
+        "page {page}: checksum mismatch: expected CRC-32C {expected:08x} (computed), got {got:08x} (stored)"
+    )]
     Crc {
         /// The damaged page.
         page: PageId,
@@ -77,7 +79,7 @@ pub enum PageError {
         got: u64,
     },
     /// The place named is not in the page.
-    #[error("page {page}: expected {what} up to {max}, got {got}")]
+    #[error("page {page}: out of range: expected {what} up to {max}, got {got}")]
     OutOfRange {
         /// The page.
         page: PageId,
@@ -89,7 +91,7 @@ pub enum PageError {
         got: usize,
     },
     /// The change does not fit.
-    #[error("page {page}: expected room for {needed} {what}, got {free}")]
+    #[error("page {page} is full: {needed} {what} needed, {free} free")]
     Full {
         /// The page.
         page: PageId,
@@ -114,7 +116,7 @@ pub enum PageError {
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum RowError {
     /// The bytes end too early.
-    #[error("row ends early: expected {expected} more bytes at {at}, got {got}")]
+    #[error("row is truncated at byte {at}: expected {expected} more bytes, got {got}")]
     Truncated {
         /// Where in the bytes.
         at: usize,
@@ -124,13 +126,13 @@ pub enum RowError {
         got: usize,
     },
     /// A number of varying length that is not in its shortest form, or too large.
-    #[error("expected a shortest varint at {at}, got another form")]
+    #[error("row has a malformed varint at byte {at}")]
     Varint {
         /// Where in the bytes.
         at: usize,
     },
     /// Bytes are left over.
-    #[error("row has bytes after its end: expected {expected} in all, got {got}")]
+    #[error("row has trailing bytes: expected {expected} bytes, got {got}")]
     Trailing {
         /// Bytes of the row.
         expected: usize,
@@ -138,7 +140,7 @@ pub enum RowError {
         got: usize,
     },
     /// A column that does not allow it is null.
-    #[error("column {column}: expected a value, got null")]
+    #[error("column {column} cannot be null")]
     Null {
         /// Index of the column.
         column: usize,
@@ -154,7 +156,7 @@ pub enum RowError {
         got: u8,
     },
     /// A type code that does not exist.
-    #[error("column {column}: expected a type code, got {got}")]
+    #[error("column {column}: unknown type code {got}")]
     TypeCode {
         /// Index of the column.
         column: usize,
@@ -162,7 +164,7 @@ pub enum RowError {
         got: u8,
     },
     /// No such column, or columns of changes that do not ascend.
-    #[error("expected a column index from {min} to below {end}, got {got}")]
+    #[error("column index {got} is out of range {min}..{end}")]
     Column {
         /// The smallest index that may come here.
         min: usize,
@@ -182,7 +184,7 @@ pub enum RowError {
         got: u64,
     },
     /// A text or json value that is not UTF-8.
-    #[error("column {column}: expected UTF-8, got an invalid byte at {at}")]
+    #[error("column {column}: invalid UTF-8 at byte {at}")]
     Utf8 {
         /// Index of the column.
         column: usize,
@@ -198,15 +200,13 @@ pub enum RowError {
         got: u8,
     },
     /// A value of the key in overflow pages: it could not be compared.
-    #[error(
-        "column {column} is part of the key: expected its value within the row, got a reference to overflow pages"
-    )]
+    #[error("primary key column {column} cannot be stored in overflow pages")]
     KeyOverflow {
         /// Index of the column.
         column: usize,
     },
     /// A change would give the row another key; that is a delete and an insert.
-    #[error("column {column} is part of the key: expected its value unchanged, got another")]
+    #[error("cannot update primary key column {column}")]
     KeyChanged {
         /// Index of the column.
         column: usize,
@@ -216,7 +216,7 @@ pub enum RowError {
 /// A schema's rows cannot be laid out in pages of this size.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 #[error(
-    "rows are too wide: two of them take {expected} bytes with their column descriptors, a page has {got}"
+    "rows are too wide: two rows and their column descriptors take {expected} bytes, but a page has {got}"
 )]
 pub struct RowTooWide {
     /// Bytes that a page would have to have.

@@ -16,7 +16,7 @@ use crate::value::{Value, ValueRef};
 #[derive(Clone, PartialEq, Debug, Error)]
 pub enum EvolveError {
     /// There is no column of the name.
-    #[error("expected a column among {columns}, got {got:?}")]
+    #[error("column {got:?} does not exist; the columns are {columns}")]
     UnknownColumn {
         /// The columns that there are.
         columns: String,
@@ -24,7 +24,7 @@ pub enum EvolveError {
         got: String,
     },
     /// A column of the key can be renamed, and nothing else.
-    #[error("column {column:?}: expected one outside the key to {change}, got one of it")]
+    #[error("cannot {change} primary key column {column:?}")]
     InKey {
         /// The column.
         column: String,
@@ -32,7 +32,9 @@ pub enum EvolveError {
         change: &'static str,
     },
     /// A type that does not hold every value of the present one.
-    #[error("column {column:?}: expected a type that holds every {have} exactly, got {got}")]
+    #[error(
+        "cannot change column {column:?} from {have} to {got}: the new type must hold every value of the old type exactly"
+    )]
     NotWider {
         /// The column.
         column: String,
@@ -43,7 +45,7 @@ pub enum EvolveError {
     },
     /// A new column that is not nullable needs a value for the rows that are there.
     #[error(
-        "column {column:?}: expected a default for the rows that are there, or a nullable column, got neither"
+        "new column {column:?} has no value for the existing rows; give it a default or make it nullable"
     )]
     NoInitial {
         /// The column.
@@ -53,7 +55,9 @@ pub enum EvolveError {
     #[error(transparent)]
     Initial(#[from] crate::schema::ValueError),
     /// Every id has been given to a column at some time.
-    #[error("expected a table with fewer than {max} columns in all its life, got one more")]
+    #[error(
+        "the table has used all {max} column ids (dropped columns count); copy it to a new table"
+    )]
     Ids {
         /// Ids that there are.
         max: usize,
@@ -221,7 +225,7 @@ impl Schema {
     /// With a column that takes null, or none any more. In the latter case no row that is read by it may have one: whoever makes
     /// the change has looked.
     pub fn with_nullable(&self, name: &str, nullable: bool) -> Result<Schema, EvolveError> {
-        let index = self.outside_key(name, "say whether it takes null")?;
+        let index = self.outside_key(name, "change the nullability of")?;
         let mut columns = self.columns().to_vec();
         columns[index].nullable = nullable;
         Ok(self.next(columns, self.key().to_vec())?)
@@ -312,8 +316,8 @@ impl ColumnMap {
         match sources.find(lost) {
             Some((column, _)) if leaf.schema_version() > schema.version => Err(MapError {
                 column: column.name.clone(),
-                expected: format!("{} or what widens to it", column.data_type),
-                got: "no such column, and no value for it".to_owned(),
+                expected: format!("{} or a narrower type", column.data_type),
+                got: "a page without this column and no default".to_owned(),
             }),
             _ => Ok(Some(map)),
         }
@@ -328,7 +332,7 @@ impl ColumnMap {
         let sources = schema.columns().iter().enumerate().map(|(index, column)| {
             let wrong = |got: String| MapError {
                 column: column.name.clone(),
-                expected: format!("{} or what widens to it", column.data_type),
+                expected: format!("{} or a narrower type", column.data_type),
                 got,
             };
             let place = stored.iter().position(|(id, ..)| *id == column.id);

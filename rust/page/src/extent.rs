@@ -434,7 +434,7 @@ mod tests {
         let error = map.mark_used(39, 0).unwrap_err();
         assert_eq!(
             error.to_string(),
-            "page 0: expected an extent up to 38, got 39"
+            "page 0: out of range: expected an extent up to 38, got 39"
         );
         assert!(map.mark_used(0, 64).is_err());
         assert!(format_extent_map(&mut page, 0, 40).is_err());

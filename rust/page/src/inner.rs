@@ -203,7 +203,7 @@ impl<'a> InnerRef<'a> {
             }
             if pos > 0 && self.key(pos - 1) >= self.key(pos) {
                 return corrupt(
-                    "position of the first separator that does not ascend, none below",
+                    "position of the first separator out of order, at least",
                     self.len,
                     pos,
                 );

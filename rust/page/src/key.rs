@@ -37,7 +37,7 @@ const ESCAPED: u8 = 0xFF;
 #[derive(Clone, PartialEq, Eq, Debug, Error)]
 pub enum KeyError {
     /// The encoded key is longer than a page can index.
-    #[error("expected a key of at most {KEY_BYTES_MAX} bytes when encoded, got {got}")]
+    #[error("key too long: expected at most {KEY_BYTES_MAX} bytes when encoded, got {got}")]
     TooLong {
         /// Its bytes.
         got: usize,
@@ -47,7 +47,7 @@ pub enum KeyError {
     Value(#[from] ValueError),
     /// A value in an overflow chain cannot be compared.
     #[error(
-        "key column {column:?}: expected a value within the row, got one of {bytes} bytes in an overflow chain"
+        "key column {column:?}: a value of {bytes} bytes in overflow pages cannot be part of a key"
     )]
     Overflow {
         /// The column's name.
@@ -56,7 +56,7 @@ pub enum KeyError {
         bytes: u64,
     },
     /// More values than the key has columns.
-    #[error("expected at most {expected} key values, got {got}")]
+    #[error("too many key values: expected at most {expected}, got {got}")]
     Count {
         /// Columns of the key.
         expected: usize,
@@ -64,7 +64,7 @@ pub enum KeyError {
         got: usize,
     },
     /// Bytes that are no encoded key of the schema.
-    #[error("encoded key, byte {offset} (column {column:?}): expected {expected}, got {got}")]
+    #[error("malformed key at byte {offset} (column {column:?}): expected {expected}, got {got}")]
     Encoding {
         /// Where in the key.
         offset: usize,
@@ -204,7 +204,7 @@ pub fn decode_key(schema: &Schema, key: &[u8]) -> Result<Vec<Value>, KeyError> {
                 .last()
                 .map_or_else(String::new, |part| schema.key_column(*part).name.clone()),
             expected: "the end",
-            got: format!("{} bytes more", key.len() - offset),
+            got: format!("{} trailing bytes", key.len() - offset),
         });
     }
     Ok(values)

@@ -68,13 +68,13 @@ pub struct Schema {
 #[derive(Clone, PartialEq, Eq, Debug, Error)]
 pub enum SchemaError {
     /// No columns, or too many.
-    #[error("a table has 1 to {COLUMNS_MAX} columns, got {got}")]
+    #[error("a table must have 1 to {COLUMNS_MAX} columns, got {got}")]
     ColumnCount {
         /// How many there are.
         got: usize,
     },
     /// A name that is empty or too long.
-    #[error("a column name has 1 to {COLUMN_NAME_BYTES_MAX} bytes, got {got} ({name:?})")]
+    #[error("invalid column name {name:?}: expected 1 to {COLUMN_NAME_BYTES_MAX} bytes, got {got}")]
     ColumnName {
         /// The name.
         name: String,
@@ -82,19 +82,19 @@ pub enum SchemaError {
         got: usize,
     },
     /// A name with a zero byte, which ends a name in Arrow's C interface.
-    #[error("column {name:?}: expected a name without zero bytes, got one")]
+    #[error("column name {name:?} contains a zero byte")]
     ZeroInName {
         /// The name.
         name: String,
     },
     /// Two columns share a name.
-    #[error("column {name:?} is there twice")]
+    #[error("duplicate column name {name:?}")]
     DuplicateColumn {
         /// The name.
         name: String,
     },
     /// Two columns share an id.
-    #[error("column id {id} is there twice")]
+    #[error("duplicate column id {id}")]
     DuplicateId {
         /// The id.
         id: u16,
@@ -108,11 +108,11 @@ pub enum SchemaError {
         got: DataType,
     },
     /// A key without columns.
-    #[error("a key has at least one column, got none")]
+    #[error("a primary key must have at least one column")]
     NoKey,
     /// A key that names a column which is not there, or one twice.
     #[error(
-        "key part {part}: expected a column below {columns} that is not yet in the key, got {column}"
+        "key part {part}: column position {column} is repeated or out of range (the table has {columns} columns)"
     )]
     BadKey {
         /// Index of the key part.
@@ -123,7 +123,7 @@ pub enum SchemaError {
         columns: usize,
     },
     /// Bytes that are no encoded schema.
-    #[error("encoded schema, byte {offset}: expected {expected}, got {got}")]
+    #[error("malformed schema at byte {offset}: expected {expected}, got {got}")]
     Encoding {
         /// Where in the bytes.
         offset: usize,
@@ -293,7 +293,7 @@ impl Schema {
         let changed = changed.transpose()?;
         if reader.offset != bytes.len() {
             let rest = bytes.len() - reader.offset;
-            return Err(reader.wrong(reader.offset, "the end", format!("{rest} bytes more")));
+            return Err(reader.wrong(reader.offset, "the end", format!("{rest} trailing bytes")));
         }
         let schema = Schema::new(version, columns, key)?;
         Ok(match changed {
@@ -403,7 +403,7 @@ pub(crate) fn describe(value: ValueRef<'_>) -> String {
         ValueRef::Time(us) => format!("time {us} (us)"),
         ValueRef::Timestamp(us) => format!("timestamp {us} (us)"),
         ValueRef::Text(text) => format!("text of {} bytes", text.len()),
-        ValueRef::Bytes(bytes) => format!("bytes, {} of them", bytes.len()),
+        ValueRef::Bytes(bytes) => format!("bytes of length {}", bytes.len()),
         ValueRef::Uuid(_) => "uuid".to_owned(),
         ValueRef::Json(json) => format!("json of {} bytes", json.len()),
         ValueRef::Overflow(overflow) => format!("an overflow value of {} bytes", overflow.len),

@@ -50,7 +50,7 @@ fn errors_say_expected_and_got() {
     let read = |bytes: Box<[u8]>, id| Page::from_disk(bytes, PageId(id)).unwrap_err().to_string();
     assert_eq!(
         read(good.clone(), 43),
-        "page 43: expected page id 43, got 42"
+        "page 43: the stored bytes belong to page 42"
     );
     assert_eq!(
         read(good[..1000].into(), 42),
@@ -63,11 +63,14 @@ fn errors_say_expected_and_got() {
     let zeros = vec![0; 1024].into_boxed_slice();
     assert_eq!(
         read(zeros, 42),
-        "page 42: expected magic [41, 50, 47, 31], got [00, 00, 00, 00]"
+        "page 42: bad magic number: expected [41, 50, 47, 31], got [00, 00, 00, 00]"
     );
     let mut newer = good.clone();
     newer[4] = 2;
-    assert_eq!(read(newer, 42), "page 42: expected format version 1, got 2");
+    assert_eq!(
+        read(newer, 42),
+        "page 42: unsupported format version: expected 1, got 2"
+    );
     // Half of a longer page, with a CRC of its own.
     let mut claimed = good;
     claimed[52..56].copy_from_slice(&2048u32.to_le_bytes());

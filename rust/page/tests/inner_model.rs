@@ -149,6 +149,6 @@ fn append_is_all_or_nothing() {
     let error = inner.set_child(3, PageId(0)).unwrap_err();
     assert_eq!(
         error.to_string(),
-        "page 8: expected a position up to 2, got 3"
+        "page 8: out of range: expected a position up to 2, got 3"
     );
 }

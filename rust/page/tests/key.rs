@@ -223,15 +223,15 @@ fn errors_say_expected_and_got() {
     );
     assert_eq!(
         message(&[Value::Int(1), Value::Int(2)]),
-        "expected at most 1 key values, got 2"
+        "too many key values: expected at most 1, got 2"
     );
     assert_eq!(
         decode_key(&int, &[1, 2]).unwrap_err().to_string(),
-        "encoded key, byte 1 (column \"k\"): expected the end, got 1 bytes more"
+        "malformed key at byte 1 (column \"k\"): expected the end, got 1 trailing bytes"
     );
     assert_eq!(
         decode_key(&text, &[0x61, 0, 7]).unwrap_err().to_string(),
-        "encoded key, byte 2 (column \"k\"): expected 00 or FF after 00, got 07"
+        "malformed key at byte 2 (column \"k\"): expected 00 or FF after 00, got 07"
     );
 }
 

@@ -246,24 +246,24 @@ fn wrong_changes_are_refused_and_change_nothing() {
     let text = |result: Result<(), PageError>| result.unwrap_err().to_string();
     assert_eq!(
         text(leaf.insert(2, &row(3))),
-        "page 42: expected room for 1 rows, got 0"
+        "page 42 is full: 1 rows needed, 0 free"
     );
     assert_eq!(
         text(leaf.insert(3, &row(3))),
-        "page 42: expected a rank up to 2, got 3"
+        "page 42: out of range: expected a rank up to 2, got 3"
     );
     assert_eq!(
         text(leaf.delete(2)),
-        "page 42: expected a rank up to 1, got 2"
+        "page 42: out of range: expected a rank up to 1, got 2"
     );
     assert_eq!(
         text(leaf.truncate(3)),
-        "page 42: expected a rank up to 2, got 3"
+        "page 42: out of range: expected a rank up to 2, got 3"
     );
     let key_change = encode_changes(&schema, &[(0, Value::Int(7))]);
     assert_eq!(
         text(leaf.update(0, &key_change)),
-        "page 42: column 0 is part of the key: expected its value unchanged, got another"
+        "page 42: cannot update primary key column 0"
     );
     let other = int_schema(DataType::Text, false);
     let wrong_type = encode_changes(&other, &[(0, Value::Text("x".into()))]);
@@ -272,16 +272,16 @@ fn wrong_changes_are_refused_and_change_nothing() {
         "page 42: column 0: expected type code 5, got 12"
     );
     let long = encode_changes(&schema, &[(1, Value::Text("x".repeat(1000)))]);
-    assert!(text(leaf.update(0, &long)).starts_with("page 42: expected room for 1000 bytes, got "));
+    assert!(text(leaf.update(0, &long)).starts_with("page 42 is full: 1000 bytes needed, "));
     let mut cut = row(3);
     cut.pop();
     assert_eq!(
         text(leaf.insert(0, &cut)),
-        "page 42: row ends early: expected 8 more bytes at 1, got 7"
+        "page 42: row is truncated at byte 1: expected 8 more bytes, got 7"
     );
     assert_eq!(
         text(leaf.append_rows([cut.as_slice()])),
-        "page 42: row ends early: expected 8 more bytes at 1, got 7"
+        "page 42: row is truncated at byte 1: expected 8 more bytes, got 7"
     );
     leaf.update(0, &encode_changes(&schema, &[(0, Value::Int(1))]))
         .unwrap();

@@ -148,7 +148,7 @@ fn rows_are_checked() {
     );
     assert_eq!(
         with(1, Value::Bytes(vec![1])),
-        "column \"owner\": expected text or null, got bytes, 1 of them"
+        "column \"owner\": expected text or null, got bytes of length 1"
     );
     assert_eq!(
         with(2, Value::Decimal(100_000)),

@@ -241,7 +241,7 @@ fn errors_say_expected_and_got() {
         |bytes: &[u8], id, page_bytes| unseal(bytes, id, page_bytes).unwrap_err().to_string();
     assert_eq!(
         error(&sealed, PageId(8), PAGE_BYTES),
-        "page 8: expected page id 8, got 77"
+        "page 8: the stored bytes belong to page 77"
     );
     assert_eq!(
         error(&sealed, ID, 32 * 1024),
@@ -255,7 +255,7 @@ fn errors_say_expected_and_got() {
     newer[4] = 9;
     assert_eq!(
         error(&newer, ID, PAGE_BYTES),
-        "page 77: expected format version 1, got 9"
+        "page 77: unsupported format version: expected 1, got 9"
     );
     let header = sealed_header(&sealed, ID).unwrap();
     assert_eq!(

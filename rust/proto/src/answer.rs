@@ -103,13 +103,13 @@ pub enum Refuse {
         got: u64,
     },
     /// The copy has its History already; the message is for one that is being recovered.
-    #[error("epoch {epoch} is open here: not under a fence")]
+    #[error("this copy is not fenced: epoch {epoch} is already open")]
     NotFenced {
         /// The epoch.
         epoch: u64,
     },
     /// A record that did not happen.
-    #[error("record {lsn} of volume {origin} is not in the history")]
+    #[error("record {lsn} of volume {origin} is not on the current timeline")]
     NotInHistory {
         /// The record's origin.
         origin: VolumeId,
@@ -117,7 +117,7 @@ pub enum Refuse {
         lsn: Lsn,
     },
     /// A batch for another group.
-    #[error("batch for another group: expected {expected}, got {got}")]
+    #[error("batch for the wrong protection group: expected {expected}, got {got}")]
     WrongPg {
         /// The group of this copy.
         expected: PgId,
@@ -125,7 +125,7 @@ pub enum Refuse {
         got: PgId,
     },
     /// LSNs or links that do not ascend.
-    #[error("malformed batch: record {lsn} follows {after}, and links to {prev}")]
+    #[error("malformed batch: record {lsn} follows {after} but links to {prev}")]
     Malformed {
         /// The record.
         lsn: Lsn,

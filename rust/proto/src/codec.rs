@@ -42,7 +42,9 @@ pub enum ManifestError {
         got: Vec<u8>,
     },
     /// Written by a newer version.
-    #[error("the manifest has format {got}, this version reads formats up to {expected}")]
+    #[error(
+        "the manifest has format {got}, but this release reads formats up to {expected}; upgrade aurora-engine"
+    )]
     NewerFormat {
         /// The newest format that is understood.
         expected: u32,
@@ -50,7 +52,7 @@ pub enum ManifestError {
         got: u32,
     },
     /// Cut short, or followed by something else.
-    #[error("the manifest should have {expected} bytes, it has {got}")]
+    #[error("the manifest has the wrong length: expected {expected} bytes, got {got}")]
     Length {
         /// Bytes it should have.
         expected: usize,
@@ -58,7 +60,7 @@ pub enum ManifestError {
         got: usize,
     },
     /// Damaged.
-    #[error("the manifest's {part} is damaged: expected CRC {expected:08x}, got {got:08x}")]
+    #[error("the manifest's {part} is corrupt: expected CRC {expected:08x}, got {got:08x}")]
     Crc {
         /// Header or body.
         part: &'static str,
@@ -68,13 +70,13 @@ pub enum ManifestError {
         got: u32,
     },
     /// The body does not parse though its CRC is right.
-    #[error("the manifest's body does not parse: {0}")]
+    #[error("cannot parse the manifest's body: {0}")]
     Body(String),
     /// The History does not parse.
-    #[error("the manifest's history: {0}")]
+    #[error("cannot parse the manifest's timeline: {0}")]
     History(String),
     /// A field has a value that cannot be.
-    #[error("the manifest's {field}: expected {expected}, got {got}")]
+    #[error("the manifest's {field} is invalid: expected {expected}, got {got}")]
     Field {
         /// The field.
         field: &'static str,
@@ -328,7 +330,7 @@ fn check_fields(body: &Body) -> Result<(), ManifestError> {
         if members.counted() == 0 || members.moves().count() > Membership::MOVES_MAX {
             return field(
                 "members",
-                "at least one place and few moves",
+                "at least one member and a limited number of replacements",
                 format!("{members:?}"),
             );
         }

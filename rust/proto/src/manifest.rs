@@ -145,7 +145,7 @@ pub struct NewCluster {
 #[derive(Clone, PartialEq, Eq, Debug, Error)]
 pub enum EditError {
     /// The edit belongs to another state.
-    #[error("this edit needs the volume to be {expected:?}, it is {got:?}")]
+    #[error("cannot edit the manifest: the volume's state is {got:?}, not {expected:?}")]
     State {
         /// The state it needs.
         expected: VolumeState,
@@ -153,7 +153,7 @@ pub enum EditError {
         got: VolumeState,
     },
     /// No such protection group.
-    #[error("no protection group {pg}: the volume has {count}")]
+    #[error("protection group {pg} does not exist: the volume has {count}")]
     NoSuchPg {
         /// The group named.
         pg: PgId,
@@ -161,7 +161,7 @@ pub enum EditError {
         count: usize,
     },
     /// A membership step was computed from another epoch.
-    #[error("membership of {pg}: expected epoch {expected}, got {got}")]
+    #[error("the membership of {pg} has changed: expected epoch {expected}, got {got}")]
     MembershipEpoch {
         /// The group.
         pg: PgId,
@@ -171,7 +171,7 @@ pub enum EditError {
         got: u64,
     },
     /// A branch point that did not happen.
-    #[error("cannot branch at {at}: it is not in the history {history}")]
+    #[error("cannot branch at LSN {at}: it is not on the timeline {history}")]
     NotInHistory {
         /// The point named.
         at: Lsn,
@@ -179,7 +179,9 @@ pub enum EditError {
         history: String,
     },
     /// A branch point whose versions may be gone.
-    #[error("cannot branch at {at}: versions below {floor} may have been collected")]
+    #[error(
+        "cannot branch at LSN {at}: versions below LSN {floor} may have been garbage collected"
+    )]
     Collected {
         /// The point named.
         at: Lsn,
@@ -187,13 +189,13 @@ pub enum EditError {
         floor: Lsn,
     },
     /// A snapshot of this name is there already.
-    #[error("expected no snapshot {name:?}, got one")]
+    #[error("snapshot {name:?} already exists")]
     SnapshotExists {
         /// The name.
         name: String,
     },
     /// No snapshot has this name.
-    #[error("expected a snapshot {name:?}, got none")]
+    #[error("snapshot {name:?} does not exist")]
     NoSuchSnapshot {
         /// The name.
         name: String,
@@ -641,7 +643,7 @@ impl Manifest {
 #[derive(Debug, Error)]
 pub enum MetaError {
     /// Somebody else has changed it since.
-    #[error("the manifest has changed: expected version {expected}, found {found}")]
+    #[error("the manifest was changed concurrently: expected version {expected}, got {found}")]
     Conflict {
         /// The version that the change was made from.
         expected: u64,
@@ -649,7 +651,7 @@ pub enum MetaError {
         found: u64,
     },
     /// Too few places hold a whole manifest to decide which is the latest.
-    #[error("the manifest is complete in {got} of {of} places, {needed} are needed")]
+    #[error("too few manifest replicas are intact: {got} of {of}, {needed} needed")]
     TooFew {
         /// Places that hold it.
         got: usize,

@@ -51,7 +51,7 @@ impl Place {
 #[derive(Clone, PartialEq, Eq, Debug, Error)]
 pub enum MembershipError {
     /// The node named does not hold a place by itself.
-    #[error("{node} is not a settled member: members are {members}")]
+    #[error("{node} is not a stable member; the members are {members}")]
     NotMember {
         /// The node named.
         node: NodeId,
@@ -59,7 +59,7 @@ pub enum MembershipError {
         members: NodeSet,
     },
     /// The new node is a member already.
-    #[error("{node} is a member already: members are {members}")]
+    #[error("{node} is already a member; the members are {members}")]
     AlreadyMember {
         /// The node named.
         node: NodeId,
@@ -67,7 +67,7 @@ pub enum MembershipError {
         members: NodeSet,
     },
     /// No such replacement is under way.
-    #[error("no replacement of {from} by {to} is under way")]
+    #[error("no replacement of {from} by {to} is in progress")]
     NotMoving {
         /// The member that was to go.
         from: NodeId,
@@ -75,7 +75,7 @@ pub enum MembershipError {
         to: NodeId,
     },
     /// So few places would count that a write quorum would not outlive the loss of one node.
-    #[error("{counted} places would count, at least {least} must")]
+    #[error("too few members would remain in the quorum: expected at least {least}, got {counted}")]
     TooFewCount {
         /// Places that would count.
         counted: usize,
@@ -83,7 +83,7 @@ pub enum MembershipError {
         least: usize,
     },
     /// The node's place is not out.
-    #[error("{node} is not out: members that are out are {out}")]
+    #[error("{node} is not excluded from the quorum; the excluded members are {out}")]
     NotOut {
         /// The node named.
         node: NodeId,
@@ -91,13 +91,13 @@ pub enum MembershipError {
         out: NodeSet,
     },
     /// Each replacement doubles the number of groups, so few run at once.
-    #[error("{limit} replacements are under way already, which is the limit")]
+    #[error("too many replacements are in progress (the limit is {limit})")]
     TooManyMoves {
         /// The limit.
         limit: usize,
     },
     /// The node id does not fit a node set.
-    #[error("node id {node} is not below {limit}")]
+    #[error("node id {node} is out of range: it must be below {limit}")]
     BadNodeId {
         /// The id given.
         node: u16,

@@ -45,7 +45,7 @@ pub struct Replacement {
 #[derive(Clone, PartialEq, Eq, Debug, Error)]
 pub enum RecoveryError {
     /// The manifest was not set to recovering.
-    #[error("the manifest is {got:?}, a recovery needs {expected:?}")]
+    #[error("cannot recover: the manifest's state is {got:?}, not {expected:?}")]
     State {
         /// What it needs.
         expected: VolumeState,
@@ -53,7 +53,7 @@ pub enum RecoveryError {
         got: VolumeState,
     },
     /// An answer to another fence.
-    #[error("inventory of {node} is of epoch {got}, this recovery has epoch {expected}")]
+    #[error("the inventory of {node} has epoch {got}, but this recovery has epoch {expected}")]
     Epoch {
         /// Who answered.
         node: NodeId,
@@ -63,7 +63,7 @@ pub enum RecoveryError {
         got: u64,
     },
     /// An answer about a group that there is not.
-    #[error("inventory of {node} names {pg}, the volume has {count} groups")]
+    #[error("the inventory of {node} lists {pg}, but the volume has {count} protection groups")]
     NoSuchPg {
         /// Who answered.
         node: NodeId,
@@ -73,7 +73,7 @@ pub enum RecoveryError {
         count: usize,
     },
     /// Too few copies answered: acknowledged commits may lie on the others, or still be made there.
-    #[error("{pg}: only {fenced} answered, which is not enough; missing {missing}")]
+    #[error("{pg}: no recovery quorum: only {fenced} responded; missing {missing}")]
     NotEnough {
         /// The group.
         pg: PgId,
@@ -83,7 +83,9 @@ pub enum RecoveryError {
         missing: NodeSet,
     },
     /// More is lost than the quorum bears: a record that was durable is on no copy that answered.
-    #[error("{pg}: nobody who answered has the records above {after} up to {upto}")]
+    #[error(
+        "{pg}: the records after LSN {after} up to LSN {upto} are on none of the copies that responded"
+    )]
     Hole {
         /// The group.
         pg: PgId,
@@ -96,7 +98,7 @@ pub enum RecoveryError {
     #[error(transparent)]
     Membership(#[from] MembershipError),
     /// A node created anew must have a higher incarnation, or its emptiness would pass for knowledge.
-    #[error("{node} was created anew: expected an incarnation above {above}, got {got}")]
+    #[error("{node} was rebuilt with a stale incarnation: expected one above {above}, got {got}")]
     Incarnation {
         /// The node.
         node: NodeId,

@@ -46,7 +46,7 @@ pub struct Numbered {
 pub enum Refused {
     /// The durable point is too far behind: wait until it has moved.
     #[error(
-        "back-pressure: the durable point is {vdl}, nothing above {lal} is given out, or too many bytes are in flight"
+        "back-pressure: too many writes are not yet durable (the VDL is {vdl}, the LSN allocation limit is {lal})"
     )]
     BackPressure {
         /// The volume durable LSN.
@@ -55,7 +55,7 @@ pub enum Refused {
         lal: Lsn,
     },
     /// Another writer has opened the volume: this one is finished.
-    #[error("fenced: this writer has epoch {epoch}, the volume is at epoch {by}")]
+    #[error("fenced by a newer writer: this writer has epoch {epoch}, the volume is at epoch {by}")]
     Fenced {
         /// The epoch of this writer.
         epoch: u64,
@@ -63,15 +63,15 @@ pub enum Refused {
         by: u64,
     },
     /// Too few copies are left to make anything durable.
-    #[error("the write quorum is lost: missing {missing}")]
+    #[error("write quorum lost: missing {missing}")]
     QuorumLost {
         /// The nodes that are missing.
         missing: NodeSet,
     },
     /// The volume is going over to another branch: whoever began before it begins again.
-    #[error("the volume is going over to another History")]
+    #[error("the volume is switching to another timeline; retry the transaction")]
     Branching,
     /// A page lies beyond the last segment: the volume must grow first.
-    #[error("the volume must grow by a segment first")]
+    #[error("the volume needs another segment for this write")]
     NeedSegment,
 }

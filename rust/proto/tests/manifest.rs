@@ -107,7 +107,7 @@ fn bytes_that_are_no_manifest() {
     );
     assert_eq!(
         newer.to_string(),
-        "the manifest has format 5, this version reads formats up to 4"
+        "the manifest has format 5, but this release reads formats up to 4; upgrade aurora-engine"
     );
 }
 

@@ -253,7 +253,7 @@ fn check_flags(flags: u8, last: &Last) -> Result<u8, RedoError> {
         || flags & both == both
         || (!last.any && (flags & leaning != 0 || flags & flag::ORIGIN == 0));
     if bad {
-        let expected = "known bits that agree";
+        let expected = "a valid combination of flags";
         return Err(RedoError::Unknown {
             what: "batch",
             field: "record flags",

@@ -8,7 +8,7 @@ use crate::BlobId;
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RedoError {
     /// The bytes end too early.
-    #[error("{what} is cut short at byte {at}: expected {needed} more bytes, got {got}")]
+    #[error("{what} is truncated at byte {at}: expected {needed} more bytes, got {got}")]
     Truncated {
         /// What was being read.
         what: &'static str,
@@ -28,7 +28,7 @@ pub enum RedoError {
         at: usize,
     },
     /// Bytes after the end.
-    #[error("{what} is followed by {got} bytes, expected none")]
+    #[error("{what} has {got} trailing bytes")]
     TrailingBytes {
         /// What was being read.
         what: &'static str,
@@ -80,7 +80,9 @@ pub enum RedoError {
         got: PageId,
     },
     /// The record does not follow the page's newest change [5].
-    #[error("record {lsn} of page {page} follows page LSN {expected}, but the page is at {got}")]
+    #[error(
+        "record {lsn} of page {page} follows page LSN {expected}, but the page is at LSN {got}"
+    )]
     WrongPrev {
         /// The page.
         page: PageId,
@@ -92,7 +94,9 @@ pub enum RedoError {
         got: Lsn,
     },
     /// A record that starts a page's life names a predecessor.
-    #[error("record {lsn} starts the life of page {page} and must have no predecessor, got {got}")]
+    #[error(
+        "record {lsn} initializes page {page}, so it cannot have a predecessor, but it links to LSN {got}"
+    )]
     LifeHasPrev {
         /// The page.
         page: PageId,
@@ -102,7 +106,7 @@ pub enum RedoError {
         got: Lsn,
     },
     /// The page's content is page `index` of a blob, which only the caller can fetch.
-    #[error("the content of the page is page {index} of blob {blob}, which must be fetched first")]
+    #[error("the page is stored as page {index} of blob {blob}, which must be fetched first")]
     NeedsBlob {
         /// The blob.
         blob: BlobId,

@@ -238,7 +238,7 @@ fn date<'a>(array: &'a dyn Array) -> Option<Read<'a>> {
         Arrow::Date32 => primitive::<Date32Type, _>(array, |days| day(days.into())),
         Arrow::Date64 => primitive::<Date64Type, _>(array, |ms| match ms % MS_PER_DAY {
             0 => day(ms / MS_PER_DAY),
-            _ => Err(format!("{ms} ms, which are no whole days")),
+            _ => Err(format!("{ms} ms, which is not a whole number of days")),
         }),
         _ => return None,
     })
@@ -314,7 +314,9 @@ fn microseconds(count: i64, unit: TimeUnit) -> Result<i64, String> {
         TimeUnit::Microsecond => (Some(count), "us"),
         TimeUnit::Nanosecond => ((count % 1_000 == 0).then_some(count / 1_000), "ns"),
     };
-    us.ok_or_else(|| format!("{count} {name}, which are no whole microseconds in range"))
+    us.ok_or_else(|| {
+        format!("{count} {name}, which is out of range or not a whole number of microseconds")
+    })
 }
 
 /// Texts. Arrays that came from elsewhere are of this type because they say so: their bytes are checked before any of them

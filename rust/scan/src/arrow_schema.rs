@@ -37,7 +37,7 @@ pub const TIMESTAMP_ZONE: &str = "UTC";
 #[derive(Clone, PartialEq, Debug, Error)]
 pub enum ArrowSchemaError {
     /// A type that no type of ours can hold.
-    #[error("column {column:?}: expected {TAKEN}, got {got}")]
+    #[error("column {column:?}: unsupported Arrow type: expected {TAKEN}, got {got}")]
     Type {
         /// The field's name.
         column: String,
@@ -45,7 +45,7 @@ pub enum ArrowSchemaError {
         got: Arrow,
     },
     /// A key names a column that is not there.
-    #[error("expected key columns among {columns:?}, got {got:?}")]
+    #[error("key column {got:?} does not exist; the columns are {columns:?}")]
     KeyColumn {
         /// The names there are.
         columns: Vec<String>,
@@ -53,7 +53,7 @@ pub enum ArrowSchemaError {
         got: String,
     },
     /// More fields than a table can have columns.
-    #[error("expected at most 65535 fields, got {got}")]
+    #[error("too many columns: expected at most 65535, got {got}")]
     FieldCount {
         /// How many there are.
         got: usize,
@@ -330,7 +330,7 @@ mod tests {
             assert!(
                 error
                     .to_string()
-                    .starts_with("column \"c\": expected bool, an integer"),
+                    .starts_with("column \"c\": unsupported Arrow type: expected bool, an integer"),
                 "{error}"
             );
         }
@@ -338,7 +338,7 @@ mod tests {
         let error = from_arrow_schema(&arrow, 1, &[("b", false)]).unwrap_err();
         assert_eq!(
             error.to_string(),
-            "expected key columns among [\"a\"], got \"b\""
+            "key column \"b\" does not exist; the columns are [\"a\"]"
         );
         let error = from_arrow_schema(&arrow, 1, &[]).unwrap_err();
         assert_eq!(error, ArrowSchemaError::Schema(SchemaError::NoKey));

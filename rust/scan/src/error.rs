@@ -23,7 +23,9 @@ pub enum ScanError {
     #[error(transparent)]
     Page(#[from] MapError),
     /// Groups or rows take more memory than they may.
-    #[error("expected groups and rows of at most {limit} bytes in memory, got {got}")]
+    #[error(
+        "the query exceeds its memory limit: its groups and rows take {got} bytes, and the limit is {limit}"
+    )]
     Memory {
         /// What they may take.
         limit: usize,

@@ -17,7 +17,7 @@ const ROWS_AT_ONCE: usize = 128;
 #[derive(Clone, PartialEq, Debug, Error)]
 pub enum FromArrowError {
     /// The batch has a column that the table lacks.
-    #[error("expected columns among {columns:?}, got {got:?}")]
+    #[error("column {got:?} does not exist; the columns are {columns:?}")]
     UnknownColumn {
         /// The table's columns.
         columns: Vec<String>,
@@ -25,13 +25,13 @@ pub enum FromArrowError {
         got: String,
     },
     /// The batch has two columns of one name.
-    #[error("expected column {column:?} once, got it twice")]
+    #[error("column {column:?} appears twice")]
     RepeatedColumn {
         /// The name.
         column: String,
     },
     /// A column is missing, and it cannot be null.
-    #[error("expected column {column:?} (not nullable), got none")]
+    #[error("column {column:?} is missing and is not nullable")]
     MissingColumn {
         /// The name.
         column: String,

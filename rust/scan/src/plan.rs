@@ -213,7 +213,7 @@ fn typed(
     let column = |((name, expr), bound): (&(String, Expr), &BoundExpr)| {
         let data_type = bound.data_type().ok_or_else(|| ExprError::Types {
             expression: expr.to_string(),
-            expected: "a value of some type (cast it)".into(),
+            expected: "a typed value (add a cast)".into(),
             got: "null".into(),
         });
         data_type.map(|data_type| (name.clone(), data_type))
@@ -239,7 +239,7 @@ fn output_schema(columns: Vec<(String, DataType)>) -> Result<Schema, ExprError> 
     }];
     Schema::new(0, nullable(columns), key).map_err(|error| ExprError::Types {
         expression: "result".into(),
-        expected: "columns of different names".into(),
+        expected: "distinct column names".into(),
         got: error.to_string(),
     })
 }
@@ -349,7 +349,7 @@ mod tests {
         );
         assert_eq!(
             folded().finish().unwrap_err().to_string(),
-            "(sum(a) / sum(b)): expected a divisor that is not zero, got zero"
+            "(sum(a) / sum(b)): division by zero"
         );
     }
 

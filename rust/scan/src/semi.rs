@@ -51,7 +51,7 @@ pub fn join_key(left: &Expr, schema: &Schema, right: Kind) -> Result<(Expr, Kind
     match kind.unify(right) {
         None => Err(ExprError::Types {
             expression: left.to_string(),
-            expected: format!("{right}, as the other side of the join has it"),
+            expected: format!("{right}, to match the other side of the join"),
             got: kind.to_string(),
         }),
         Some(Kind::Float) if kind == Kind::Int => {
@@ -125,7 +125,7 @@ impl KeySetBuilder {
         let mut key: SmallVec<[Datum<'v>; 4]> = SmallVec::new();
         for (value, (from, to)) in values.into_iter().zip(&self.parts) {
             let datum = Datum::load(value, 0).map_err(|_| {
-                ScanError::Long("expected a join key, got a value that was not fetched".into())
+                ScanError::Long("a join key has not been fetched from its overflow pages".into())
             })?;
             match brought(datum, *from, *to) {
                 Some(datum) => key.push(datum),

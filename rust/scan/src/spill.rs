@@ -29,7 +29,7 @@ use crate::quantile::{DistinctSketch, SizeSketch};
 use crate::state::{State, StateKind};
 
 /// A part of a group that cannot be read is not what was written.
-const DAMAGED: &str = "a group that was written to a file cannot be read";
+const DAMAGED: &str = "cannot decode a group from a spill file";
 
 impl Partial {
     /// Whether it takes more than so many bytes, roughly, and can be given away.

@@ -306,7 +306,10 @@ fn foreign_rows_are_refused() {
         "{error}"
     );
     let error = BatchBuilder::new(&schema, Some(&[2]), 10).err().unwrap();
-    assert_eq!(error.to_string(), "expected column indexes below 2, got 2");
+    assert_eq!(
+        error.to_string(),
+        "there is no column at position 2: the table has 2 columns"
+    );
 }
 
 #[test]

@@ -268,11 +268,11 @@ fn types_are_checked_before_any_row() {
     for (expr, expected) in [
         (
             col("nowhere"),
-            "expected a column among n, price, ratio, name, day, ok, doc, got \"nowhere\"",
+            "column \"nowhere\" does not exist; the columns are n, price, ratio, name, day, ok, doc",
         ),
         (
             col("price").arithmetic(Arithmetic::Add, float.clone()),
-            "numbers of one kind to add, got decimal and float",
+            "numbers of the same type to add, got decimal and float",
         ),
         (
             col("price").compare(Comparison::Lt, float),
@@ -280,11 +280,11 @@ fn types_are_checked_before_any_row() {
         ),
         (
             col("price").arithmetic(Arithmetic::Div, Expr::int(2)),
-            "an exact quotient of decimals may not exist",
+            "decimal division is not exact",
         ),
         (
             col("name").compare(Comparison::Eq, Expr::int(5)),
-            "values of one type to compare, got text and int",
+            "values of the same type to compare, got text and int",
         ),
         (
             col("n").and(col("ok")),
@@ -292,7 +292,7 @@ fn types_are_checked_before_any_row() {
         ),
         (
             col("doc").compare(Comparison::Eq, Expr::text("{}")),
-            "values of one type",
+            "values of the same type",
         ),
         (
             call(Function::Year, [col("n")]),
@@ -300,11 +300,11 @@ fn types_are_checked_before_any_row() {
         ),
         (
             Expr::Cast(Arc::new(col("ok")), DataType::Date),
-            "expected a value that can be made date, got bool",
+            "expected a value that can be cast to date, got bool",
         ),
         (
             Expr::In(Arc::new(col("n")), [Literal::Text("x".into())].into()),
-            "a list of values of one type",
+            "a list of values of the same type",
         ),
     ] {
         let error = expr.bind(&schema()).expect_err("it is refused").to_string();
@@ -344,7 +344,7 @@ fn results_are_held_against_their_column() {
     assert!(
         store(times(105, 2), 1)
             .unwrap_err()
-            .contains("round it where that is meant")
+            .contains("round the value first")
     );
     assert!(
         store(times(1_000_000_000, 0), 1)
@@ -461,7 +461,7 @@ fn regular_expressions_are_found_anywhere_and_compiled_once() {
     let computed = refused(col("name"));
     assert!(computed.contains("that is a constant"), "{computed}");
     let large = refused(Expr::text(r"\w{1000}{1000}"));
-    assert!(large.contains("bytes, compiled"), "{large}");
+    assert!(large.contains("compiles to more than"), "{large}");
 }
 
 /// A date that no timestamp reaches: the multiplication overflowed, and without checks gave another moment (found by a random
@@ -615,7 +615,10 @@ fn a_text_becomes_json_only_if_it_is() {
     assert_eq!(json("[1, {}]"), Ok(Datum::Text("[1, {}]".into())));
     for bad in ["", "{x", "NaN"] {
         let error = json(bad).unwrap_err().to_string();
-        assert!(error.contains("expected a text of JSON, got"), "{error}");
+        assert!(
+            error.contains("expected a valid JSON string, got"),
+            "{error}"
+        );
     }
 }
 
@@ -633,7 +636,7 @@ fn the_format_stays() {
     assert_eq!(Expr::decode(&expected), Ok(expr));
     assert_eq!(
         Expr::decode(&[2]).unwrap_err().to_string(),
-        "encoded expression, byte 1: expected format 1, got 2"
+        "malformed expression at byte 1: expected format 1, got 2"
     );
 }
 

@@ -159,10 +159,11 @@ fn times_of_other_units() {
     );
     assert_eq!(
         message(naive, Arc::new(ns(vec![1]))),
-        "row 100, column \"c\": expected timestamp, got 1 ns, which are no whole microseconds in range"
+        "row 100, column \"c\": expected timestamp, got 1 ns, which is out of range or not a whole number of microseconds"
     );
     assert!(
-        message(naive, Arc::new(TimestampSecondArray::from(vec![i64::MAX]))).contains("in range")
+        message(naive, Arc::new(TimestampSecondArray::from(vec![i64::MAX])))
+            .contains("out of range")
     );
     assert_eq!(
         message(naive, Arc::new(ns(vec![0]).with_timezone("UTC"))),
@@ -175,7 +176,7 @@ fn times_of_other_units() {
     );
     assert!(
         message(DataType::Date, Arc::new(Date64Array::from(vec![day + 1])))
-            .contains("no whole days")
+            .contains("not a whole number of days")
     );
     assert_eq!(
         read(DataType::Time, Arc::new(Time32SecondArray::from(vec![1]))),
@@ -344,15 +345,15 @@ fn columns_are_matched_by_name() {
     };
     assert_eq!(
         error(vec![("note", &notes)]),
-        "expected column \"id\" (not nullable), got none"
+        "column \"id\" is missing and is not nullable"
     );
     assert_eq!(
         error(vec![("id", &ids), ("other", &ids)]),
-        "expected columns among [\"id\", \"note\", \"n\"], got \"other\""
+        "column \"other\" does not exist; the columns are [\"id\", \"note\", \"n\"]"
     );
     assert_eq!(
         error(vec![("id", &ids), ("id", &ids)]),
-        "expected column \"id\" once, got it twice"
+        "column \"id\" appears twice"
     );
 }
 
@@ -370,7 +371,7 @@ fn keys_are_checked() {
         .to_string();
     assert_eq!(
         error,
-        "row 41: expected a key of at most 1024 bytes when encoded, got 2002"
+        "row 41: key too long: expected at most 1024 bytes when encoded, got 2002"
     );
     let nulls = batch(vec![("c", Arc::new(StringArray::from(vec![None::<&str>])))]);
     let error = BatchRows::new(&schema, &nulls, 41)

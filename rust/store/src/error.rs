@@ -11,13 +11,13 @@ use aurora_redo::{BlobId, RedoError};
 #[derive(Debug, thiserror::Error)]
 pub enum LogError {
     /// There is no log where one is recorded: what was only in it is lost on this device.
-    #[error("{path}: expected a log, found none")]
+    #[error("{path}: the WAL is missing")]
     Missing {
         /// The log's directory, or the file missing from its middle.
         path: PathBuf,
     },
     /// No room for another log file. Nothing was written; appending may succeed later.
-    #[error("{path}: no room for {needed} bytes more of the log: {source}")]
+    #[error("{path}: no space for {needed} more bytes of WAL: {source}")]
     Full {
         /// The log's directory.
         path: PathBuf,
@@ -28,7 +28,9 @@ pub enum LogError {
     },
     /// A write or sync failed, now or earlier: what is on disk is unknown, so the device takes nothing more until it is
     /// opened again. It is never retried.
-    #[error("{path}: the log takes nothing more since {reason}")]
+    #[error(
+        "{path}: the WAL accepts no more writes after an I/O failure ({reason}); reopen the cluster"
+    )]
     Poisoned {
         /// The log's directory.
         path: PathBuf,
@@ -36,7 +38,7 @@ pub enum LogError {
         reason: String,
     },
     /// Bytes in the middle of the log are damaged in every copy.
-    #[error("{path}: damaged at byte {offset}: expected {expected}, got {got}")]
+    #[error("{path}: corrupt at byte {offset}: expected {expected}, got {got}")]
     Damaged {
         /// The file.
         path: PathBuf,
@@ -48,7 +50,7 @@ pub enum LogError {
         got: String,
     },
     /// The log belongs to other nodes.
-    #[error("{path}: expected the log of nodes {expected:?}, got that of {got:?}")]
+    #[error("{path}: the WAL belongs to other nodes: expected {expected:?}, got {got:?}")]
     Slots {
         /// The file.
         path: PathBuf,
@@ -58,7 +60,9 @@ pub enum LogError {
         got: NodeSet,
     },
     /// The log was written by a newer version.
-    #[error("{path}: expected log format {expected}, got {got}")]
+    #[error(
+        "{path}: WAL format {got} is not supported (this release uses format {expected}); upgrade aurora-engine"
+    )]
     NewerFormat {
         /// The file.
         path: PathBuf,
@@ -101,7 +105,7 @@ pub struct NotHere {
 #[derive(Debug, thiserror::Error)]
 pub enum StoreError {
     /// Bytes on disk are not what was written. The caller reads another copy and has this one repaired.
-    #[error("{path}: damaged at byte {offset}: expected {expected}, got {got}")]
+    #[error("{path}: corrupt at byte {offset}: expected {expected}, got {got}")]
     Corrupt {
         /// The file.
         path: PathBuf,
@@ -113,7 +117,9 @@ pub enum StoreError {
         got: String,
     },
     /// Records of a page are missing here: the caller reads another copy and has this one repaired.
-    #[error("page {page}: record {lsn} follows {expected}, but this copy has {got}")]
+    #[error(
+        "page {page}: this copy is missing records: record {lsn} follows LSN {expected}, but the copy is at LSN {got}"
+    )]
     Gap {
         /// The page.
         page: PageId,
@@ -125,7 +131,9 @@ pub enum StoreError {
         got: Lsn,
     },
     /// The read is older than what is kept.
-    #[error("page {page}: versions below {floor} are collected, {at} was asked for")]
+    #[error(
+        "page {page}: cannot read at LSN {at}: versions below LSN {floor} have been garbage collected"
+    )]
     BelowFloor {
         /// The page.
         page: PageId,
@@ -135,7 +143,7 @@ pub enum StoreError {
         floor: Lsn,
     },
     /// This copy is a tail, which keeps the end of the log and no pages: the caller reads a full one.
-    #[error("page {page}: a tail has given up its records up to {released}")]
+    #[error("page {page}: this log-only copy is truncated up to LSN {released}")]
     Released {
         /// The page.
         page: PageId,
@@ -143,13 +151,13 @@ pub enum StoreError {
         released: Lsn,
     },
     /// The copy of this page's group has gone to another node: the caller reads it there.
-    #[error("page {page}: this node has no copy of its group any more")]
+    #[error("page {page}: this node no longer holds a copy of its protection group")]
     Left {
         /// The page.
         page: PageId,
     },
     /// A page's content is in a blob that this copy does not have.
-    #[error("page {page}: blob {blob} is missing in this copy")]
+    #[error("page {page}: blob {blob} is missing from this copy")]
     BlobMissing {
         /// The page.
         page: PageId,
@@ -157,7 +165,7 @@ pub enum StoreError {
         blob: BlobId,
     },
     /// The directory is not this node's, or not a node's at all.
-    #[error("{path}: expected {expected}, got {got}")]
+    #[error("{path}: wrong node directory: expected {expected}, got {got}")]
     Identity {
         /// The file.
         path: PathBuf,
@@ -167,7 +175,9 @@ pub enum StoreError {
         got: String,
     },
     /// Written by a newer version.
-    #[error("{path}: expected format {expected}, got {got}")]
+    #[error(
+        "{path}: format {got} is not supported (this release uses format {expected}); upgrade aurora-engine"
+    )]
     NewerFormat {
         /// The file.
         path: PathBuf,
@@ -177,7 +187,7 @@ pub enum StoreError {
         got: u16,
     },
     /// The disk is full. Nothing was lost: what could not be written stays in memory and in the log.
-    #[error("{path}: no room: {source}")]
+    #[error("{path}: out of disk space or file descriptors: {source}")]
     Full {
         /// The file.
         path: PathBuf,
@@ -185,7 +195,7 @@ pub enum StoreError {
         source: io::Error,
     },
     /// The file comes from elsewhere, this part of it is not here yet, and it cannot be had now. The other copies have no more.
-    #[error("{path} has not come yet: {source}")]
+    #[error("{path} has not been restored from the backup yet: {source}")]
     Away {
         /// The file.
         path: PathBuf,

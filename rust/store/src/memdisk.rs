@@ -98,7 +98,7 @@ impl FaultState {
             .fail_syncs
             .fetch_update(Ordering::Relaxed, Ordering::Relaxed, |n| n.checked_sub(1));
         if due.is_ok() {
-            return Err(io::Error::other("sync failed (fault)"));
+            return Err(io::Error::other("fsync failed (injected fault)"));
         }
         Ok(())
     }

@@ -193,7 +193,7 @@ impl MemFile {
         }
         Err(io::Error::new(
             io::ErrorKind::PermissionDenied,
-            "opened for reading",
+            "the file is open read-only",
         ))
     }
 

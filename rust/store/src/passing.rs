@@ -103,7 +103,7 @@ impl BlockCheck {
         let behind = self.held.len();
         match self.kind {
             SealedKind::Blob if behind == 0 => Ok(()),
-            SealedKind::Blob => Err(self.corrupt(0, "nothing behind the table", behind)),
+            SealedKind::Blob => Err(self.corrupt(0, "no bytes after the table", behind)),
             SealedKind::Layer => {
                 let content = behind.saturating_sub(8);
                 let (content, end) = self.held.split_at(content);
@@ -111,7 +111,7 @@ impl BlockCheck {
                 let sound = end.len() == 8 && [u32_at(end, 0), u32_at(end, 4)] == expected;
                 match sound {
                     true => Ok(()),
-                    false => Err(self.corrupt(0, "a sound footer at the back", "another")),
+                    false => Err(self.corrupt(0, "a valid footer at the end", "an invalid one")),
                 }
             }
         }

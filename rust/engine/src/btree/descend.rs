@@ -184,5 +184,5 @@ pub(crate) fn child_below(inner: &InnerRef<'_>, bound: &[u8]) -> usize {
 
 fn too_deep(table: &Table, at: Lsn) -> Stop {
     let expected = format!("a tree of at most {LEVELS_MAX} levels");
-    EngineError::corrupt(table.root, at, expected, "more: its pages form a circle").into()
+    EngineError::corrupt(table.root, at, expected, "a cycle of pages").into()
 }

@@ -242,7 +242,7 @@ impl Edit<'_> {
     pub(super) fn retire_tree(&mut self, table: &Table, load: u32) -> Attempt<()> {
         let extents = self.system.extents.clone();
         let Some(home) = self.geometry.extent_of(table.root) else {
-            let (expected, got) = ("a root page of an extent", "one of no extent");
+            let (expected, got) = ("a root page of an extent", "a page outside every extent");
             return Err(EngineError::corrupt(table.root, self.at, expected, got).into());
         };
         let old = self.runs_of(table.id, usize::MAX)?;

@@ -207,7 +207,7 @@ fn a_page_that_is_not_what_was_asked_for_is_refused() {
         .unwrap_err();
     assert_eq!(
         error.to_string(),
-        "page 9 at LSN 25: expected page 9 of 1024 bytes, no newer than 25, got page 9 of 1024 bytes, LSN 30"
+        "page 9 is corrupt at LSN 25: expected page 9 of 1024 bytes, no newer than 25, got page 9 of 1024 bytes, LSN 30"
     );
     assert!(
         pool.install(PageId(8), version(ID, 10), Lsn(25), Lsn(25), 0)

@@ -158,7 +158,7 @@ impl LeafRef<'_> {
             let key = self.key_at(rank);
             if key <= before {
                 return Err(self.corrupt(
-                    "rank of the first key that does not ascend, none below",
+                    "rank of the first key out of order, at least",
                     self.shape.len,
                     rank,
                 ));

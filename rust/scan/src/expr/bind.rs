@@ -263,7 +263,7 @@ impl Binder<'_> {
         let wrong = || {
             types(
                 expr,
-                &format!("numbers of one kind to {verb}"),
+                &format!("numbers of the same type to {verb}"),
                 format!("{a} and {b}"),
             )
         };
@@ -283,13 +283,13 @@ impl Binder<'_> {
             (Add | Sub, Kind::Timestamp { zoned }, Kind::Int)
             | (Add, Kind::Int, Kind::Timestamp { zoned }) => Kind::Timestamp { zoned },
             (Div, Kind::Decimal { .. }, _) | (Div, _, Kind::Decimal { .. }) => {
-                let expected = "floats or integers to divide (an exact quotient of decimals may not exist: cast, or multiply by a Decimal)";
+                let expected = "floats or integers to divide (decimal division is not exact; cast to float, or multiply by a Decimal)";
                 return Err(types(expr, expected, format!("{a} and {b}")));
             }
             (Mul, Kind::Int | Kind::Decimal { .. }, Kind::Int | Kind::Decimal { .. }) => {
                 let scale = a.scale().unwrap_or(0) + b.scale().unwrap_or(0);
                 if scale > POW10_MAX {
-                    let expected = "factors with at most 38 digits after the point together";
+                    let expected = "factors with a combined scale of at most 38";
                     return Err(types(expr, expected, scale.to_string()));
                 }
                 if (a, b) == (Kind::Int, Kind::Int) {
@@ -326,7 +326,11 @@ impl Binder<'_> {
         let (mut left, mut right) = self.pair(expr, left, right)?;
         let (a, b) = (left.kind, right.kind);
         let Some(kind) = a.unify(b).filter(|kind| *kind != Kind::Json) else {
-            return Err(types(expr, "values of one type to compare", pair(a, b)));
+            return Err(types(
+                expr,
+                "values of the same type to compare",
+                pair(a, b),
+            ));
         };
         if let Node::Literal(Datum::Float(wide)) = &mut left.node {
             *wide = self.narrow(*wide, &right);
@@ -389,7 +393,11 @@ impl Binder<'_> {
                 }
                 (from, to, datum) if from == to && to != Kind::Json => data.push(datum),
                 (from, to, _) => {
-                    return Err(types(expr, "a list of values of one type", pair(to, from)));
+                    return Err(types(
+                        expr,
+                        "a list of values of the same type",
+                        pair(to, from),
+                    ));
                 }
             }
         }
@@ -430,7 +438,7 @@ impl Binder<'_> {
         let of = self.bind(of)?;
         let kind = Kind::of(to);
         if !to.is_valid() || !cast::is_possible(of.kind, kind) {
-            let expected = format!("a value that can be made {to}");
+            let expected = format!("a value that can be cast to {to}");
             return Err(types(expr, &expected, of.kind.to_string()));
         }
         let node = match has_kernel(of.kind, kind) {
@@ -518,7 +526,7 @@ fn unified<'t>(expr: &Expr, of: impl Iterator<Item = &'t Typed>) -> Result<Kind,
     for typed in of {
         kind = kind
             .unify(typed.kind)
-            .ok_or_else(|| types(expr, "values of one type", pair(kind, typed.kind)))?;
+            .ok_or_else(|| types(expr, "values of the same type", pair(kind, typed.kind)))?;
     }
     Ok(kind)
 }

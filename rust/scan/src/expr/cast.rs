@@ -45,7 +45,7 @@ pub(super) fn cast<'a>(
             Datum::Exact(parsed.map_err(|_| unreadable(&v, to))?)
         }
         (Datum::Text(v), Kind::Json) if from == Kind::Text => {
-            let not_json = |got| EvalError::out_of_range("a text of JSON", got);
+            let not_json = |got| EvalError::out_of_range("a valid JSON string", got);
             check_json(&v).map_err(not_json)?;
             Datum::Text(v)
         }
@@ -77,7 +77,7 @@ fn float_to_decimal(v: f64, scale: u8) -> Result<Datum<'static>, EvalError> {
         Ok(Datum::Exact(scaled as i128))
     } else {
         Err(EvalError::out_of_range(
-            "a float that can be made decimal",
+            "a float that can be cast to decimal",
             format!("{v:?}"),
         ))
     }
@@ -134,5 +134,8 @@ fn check(value: Datum<'_>, limit: DataType) -> Result<Datum<'_>, EvalError> {
 pub(super) fn unreadable(text: &str, to: Kind) -> EvalError {
     const SHOWN: usize = 40;
     let shown: String = text.chars().take(SHOWN).collect();
-    EvalError::out_of_range(format!("a text of a {to}"), format!("{shown:?}"))
+    EvalError::out_of_range(
+        format!("a string that can be parsed as {to}"),
+        format!("{shown:?}"),
+    )
 }

@@ -30,7 +30,7 @@ pub const EXPR_FORMAT: u8 = 1;
 
 /// Bytes that are no expression.
 #[derive(Clone, PartialEq, Eq, Debug, Error)]
-#[error("encoded expression, byte {offset}: expected {expected}, got {got}")]
+#[error("malformed expression at byte {offset}: expected {expected}, got {got}")]
 pub struct CodecError {
     /// Where in the bytes.
     pub offset: usize,
@@ -61,7 +61,7 @@ impl Expr {
         let expr = reader.expr(1)?;
         if reader.at != bytes.len() {
             let left = bytes.len() - reader.at;
-            return Err(reader.wrong("the end", format!("{left} bytes more")));
+            return Err(reader.wrong("the end", format!("{left} trailing bytes")));
         }
         Ok(expr)
     }
@@ -315,7 +315,7 @@ impl Reader<'_> {
         let left = self.bytes.len() - self.at;
         match usize::try_from(count) {
             Ok(count) if count <= left => Ok(count),
-            _ => Err(self.wrong("a count of what follows", count.to_string())),
+            _ => Err(self.wrong("a count within the remaining bytes", count.to_string())),
         }
     }
 

@@ -9,7 +9,7 @@ use super::Expr;
 #[derive(Clone, PartialEq, Eq, Debug, Error)]
 pub enum ExprError {
     /// A column that is not there.
-    #[error("expected a column among {expected}, got {name:?}")]
+    #[error("column {name:?} does not exist; the columns are {expected}")]
     UnknownColumn {
         /// The name, or `#` and the id.
         name: String,
@@ -27,7 +27,7 @@ pub enum ExprError {
         got: String,
     },
     /// Nested too deeply.
-    #[error("expected an expression of at most {expected} levels, got {got}")]
+    #[error("expression is nested too deeply: expected at most {expected} levels, got {got}")]
     TooDeep {
         /// The limit.
         expected: usize,
@@ -41,8 +41,8 @@ impl ExprError {
     pub fn aggregate(expr: &Expr) -> ExprError {
         ExprError::Types {
             expression: expr.to_string(),
-            expected: "a value of one row".into(),
-            got: format!("{expr}, an aggregate of many"),
+            expected: "a per-row expression".into(),
+            got: format!("the aggregate {expr}"),
         }
     }
 }
@@ -51,7 +51,7 @@ impl ExprError {
 #[derive(Clone, PartialEq, Eq, Debug, Error)]
 pub enum EvalError {
     /// A result that its type does not hold.
-    #[error("expected {expected}, got {got}")]
+    #[error("invalid value: expected {expected}, got {got}")]
     OutOfRange {
         /// What it should be.
         expected: String,
@@ -59,10 +59,10 @@ pub enum EvalError {
         got: String,
     },
     /// A division by zero.
-    #[error("expected a divisor that is not zero, got zero")]
+    #[error("division by zero")]
     DivisionByZero,
     /// A value that its row keeps in overflow pages: fetch it, and evaluate with it in its place.
-    #[error("column {column}: expected the value, got a reference to {} bytes in overflow pages", reference.len)]
+    #[error("column {column}: the value ({} bytes) has not been fetched from its overflow pages", reference.len)]
     LongValue {
         /// Index of the column.
         column: usize,
@@ -70,7 +70,7 @@ pub enum EvalError {
         reference: OverflowRef,
     },
     /// A row whose values are not of the types that the expression was bound to.
-    #[error("expected a {expected}, got a {got}: the row is of another schema")]
+    #[error("the row has a different schema: expected a {expected}, got a {got}")]
     WrongKind {
         /// The type that was bound.
         expected: &'static str,

@@ -90,7 +90,7 @@ fn stored_digits(v: i128, have: u8, want: u8, to: DataType) -> Result<i128, Eval
     if v % power != 0 {
         return Err(EvalError::out_of_range(
             fits(),
-            "more digits after the point (round it where that is meant)",
+            "more decimal places than it holds; round the value first",
         ));
     }
     Ok(v / power)

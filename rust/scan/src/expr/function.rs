@@ -256,15 +256,19 @@ impl Function {
                 "a float",
                 matches!(arguments, [Null | Int | Decimal { .. } | Float]).then_some(Bool),
             ),
-            Function::Lower | Function::Upper => {
-                ("a text", matches!(arguments, [Null | Text]).then_some(Text))
-            }
+            Function::Lower | Function::Upper => (
+                "a string",
+                matches!(arguments, [Null | Text]).then_some(Text),
+            ),
             Function::Trim | Function::TrimStart | Function::TrimEnd => {
                 let fits = matches!(arguments, [Null | Text] | [Null | Text, Null | Text]);
-                ("a text, and one of characters", fits.then_some(Text))
+                (
+                    "a string and a string of characters to strip",
+                    fits.then_some(Text),
+                )
             }
             Function::StripPrefix | Function::StripSuffix => (
-                "two texts",
+                "two strings",
                 matches!(arguments, [Null | Text, Null | Text]).then_some(Text),
             ),
             Function::Slice => {
@@ -272,17 +276,20 @@ impl Function {
                     arguments,
                     [Null | Text, Null | Int] | [Null | Text, Null | Int, Null | Int]
                 );
-                ("a text, an int, and a length", fits.then_some(Text))
+                ("a string, an int and a length", fits.then_some(Text))
             }
             Function::Replace | Function::ReplaceAll => (
-                "three texts",
+                "three strings",
                 matches!(arguments, [Null | Text, Text, Text]).then_some(Text),
             ),
             Function::Extract => (
-                "two texts and an int",
+                "two strings and an int",
                 matches!(arguments, [Null | Text, Text, Int]).then_some(Text),
             ),
-            Function::LengthBytes => ("a text", matches!(arguments, [Null | Text]).then_some(Int)),
+            Function::LengthBytes => (
+                "a string",
+                matches!(arguments, [Null | Text]).then_some(Int),
+            ),
             Function::Truncate => {
                 let kind = match arguments {
                     [kind @ (Null | Date | Timestamp { .. }), Text] => Some(*kind),
@@ -295,7 +302,7 @@ impl Function {
                 matches!(arguments, [Null | Time | Timestamp { .. }]).then_some(Time),
             ),
             Function::Length => (
-                "a text or bytes",
+                "a string or bytes",
                 matches!(arguments, [Null | Text | Bytes]).then_some(Int),
             ),
             Function::StartsWith
@@ -304,7 +311,7 @@ impl Function {
             | Function::Like
             | Function::Ilike
             | Function::Matches => (
-                "two texts",
+                "two strings",
                 matches!(arguments, [Null | Text, Null | Text]).then_some(Bool),
             ),
             Function::Year
@@ -413,7 +420,7 @@ fn floor(unscaled: i128, scale: u8) -> i128 {
 
 fn power(base: i128, exponent: i128) -> Result<i128, EvalError> {
     let exponent = u32::try_from(exponent).map_err(|_| {
-        let expected = "an exponent of an int that is not negative (cast one of them to float)";
+        let expected = "a non-negative exponent for an int (or cast either operand to float)";
         EvalError::out_of_range(expected, exponent.to_string())
     })?;
     base.checked_pow(exponent).ok_or_else(EvalError::digits)

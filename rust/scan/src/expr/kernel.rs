@@ -99,7 +99,7 @@ impl Kernel {
         datum_at(&*self.on_columns(&arrays), 0).ok_or_else(|| match (self, values) {
             (Kernel::Cast(to), [value]) => cast_kernel::refusal(value, arguments[0].kind, *to),
             (Kernel::Search(_), [Datum::Text(_), Datum::Text(pattern)]) => {
-                let got = format!("one of {} bytes", pattern.len());
+                let got = format!("a pattern of {} bytes", pattern.len());
                 EvalError::out_of_range("a pattern short enough to be compiled", got)
             }
             _ => EvalError::WrongKind {

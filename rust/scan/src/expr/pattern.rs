@@ -140,7 +140,9 @@ pub(super) fn compiled(regex: &str) -> Result<Regex, String> {
 fn compiled_within(regex: &str, bytes_max: usize) -> Result<Regex, String> {
     let compiled = RegexBuilder::new(regex).size_limit(bytes_max).build();
     compiled.map_err(|error| match error {
-        regex::Error::CompiledTooBig(bytes) => format!("one of more than {bytes} bytes, compiled"),
+        regex::Error::CompiledTooBig(bytes) => {
+            format!("a pattern that compiles to more than {bytes} bytes")
+        }
         // Several lines: the expression, a mark below what is wrong, and then what is.
         other => other
             .to_string()

@@ -71,7 +71,7 @@ pub(super) fn call(
             _,
         ) => {
             let expected = "a pattern, span or replacement that is a constant";
-            return Err(types(expr, expected, "another value".into()));
+            return Err(types(expr, expected, "a value that is not constant".into()));
         }
         _ => match Kernel::of(function) {
             Some(kernel) => Node::Kernel(kernel, arguments),
@@ -113,7 +113,11 @@ pub(super) fn counted(expr: &Expr, of: Typed, beside: &Typed) -> Result<Typed, E
     };
     if us % unit != 0 {
         let got = Expr::Literal(super::Literal::Duration(*us as i64)).to_string();
-        return Err(types(expr, "whole days beside dates", got));
+        return Err(types(
+            expr,
+            "a whole number of days to combine with a date",
+            got,
+        ));
     }
     Ok(Typed {
         kind: Kind::Int,

@@ -96,7 +96,7 @@ impl Rewrite {
         let regex = compiled(regex)?;
         let groups = regex.captures_len();
         let group = usize::try_from(group).ok().filter(|group| *group < groups);
-        let group = group.ok_or_else(|| format!("one of {} groups", groups - 1))?;
+        let group = group.ok_or_else(|| format!("a pattern with {} groups", groups - 1))?;
         Ok(Rewrite(Arc::new(Prepared {
             regex,
             becomes: Becomes::Group(group),

@@ -141,7 +141,12 @@ impl Footer {
         let content = front.get(8..8_usize.saturating_add(number(0) as usize));
         match content.filter(|content| crc32c(content) == number(4)) {
             Some(content) => Footer::decode(content, path, 0, file_len),
-            None => Err(StoreError::corrupt(path, 0, "a sound footer", "another")),
+            None => Err(StoreError::corrupt(
+                path,
+                0,
+                "a valid footer",
+                "an invalid one",
+            )),
         }
     }
 
@@ -173,7 +178,7 @@ impl Footer {
             got => return Err(StoreError::corrupt(path, at, "kind 1 or 2", got)),
         };
         let footer = Footer::numbers(kind, &content[7..])
-            .map_err(|e| StoreError::corrupt(path, at, "the numbers of a footer", e))?;
+            .map_err(|e| StoreError::corrupt(path, at, "valid footer fields", e))?;
         if footer
             .meta_offset
             .saturating_add(u64::from(footer.meta_len))

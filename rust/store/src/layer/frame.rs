@@ -70,7 +70,7 @@ pub(crate) fn read_stretch(
         return Err(StoreError::corrupt(
             path,
             offset,
-            "a block of sensible length",
+            "a valid block length",
             format!("{len} bytes"),
         ));
     }

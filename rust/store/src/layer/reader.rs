@@ -87,7 +87,7 @@ impl Layer {
             false => Err(StoreError::corrupt(
                 &self.path,
                 0,
-                "both footers as they were written",
+                "two intact footers",
                 "others",
             )),
         }

@@ -227,7 +227,7 @@ pub(super) fn decode_group(body: &Bytes, out: &mut Vec<LogEntry>) -> Result<(), 
                 let Some(node) = nodes.iter().next().filter(|_| nodes.len() == 1) else {
                     return Err(RedoError::Unknown {
                         what: "log group",
-                        field: "nodes of a node made anew",
+                        field: "node count of a rebuild entry",
                         expected: "one",
                         got: nodes.len() as u64,
                     });
@@ -235,7 +235,7 @@ pub(super) fn decode_group(body: &Bytes, out: &mut Vec<LogEntry>) -> Result<(), 
                 LogEntry::Anew { node, incarnation }
             }
             got => {
-                let expected = "batch, fence, install or anew";
+                let expected = "batch, fence, install or rebuild";
                 return Err(RedoError::Unknown {
                     what: "log group",
                     field: "kind",

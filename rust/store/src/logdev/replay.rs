@@ -64,7 +64,7 @@ pub(super) fn replay(
                     .values()
                     .next()
                     .map_or_else(Default::default, |f| f.path.clone());
-                let expected = format!("a file of generation {generation} beside it");
+                let expected = format!("a file of generation {generation} in the same directory");
                 return Err(LogError::Damaged {
                     path,
                     offset: 0,
