@@ -6,7 +6,7 @@
 //! | 3, 2, 1 | any two nodes | a zone, or any three nodes (two with tails) |
 //!
 //! Neither is better in all, so a copy leaves its zone only where that was asked for, and only one of a group: no zone ever has a write
-//! quorum. A zone that is away as a whole is a matter for [`crate::geometry`].
+//! quorum. A zone that is away as a whole is a matter for [`crate::degraded_quorum`].
 
 use std::collections::BTreeMap;
 

@@ -1,36 +1,38 @@
-//! Decisions about a cluster, without I/O, clock, threads or randomness: the facts are handed in, a plan comes out.
+//! Control-plane decisions. The caller passes in facts and gets a plan: no I/O, clock, threads or
+//! randomness.
 //!
 //! | Module | What it decides |
 //! |---|---|
-//! | [`backup`] | which objects of a backup a moment needs, and which may be deleted |
-//! | [`balance`] | which instance a reader's connection goes to |
-//! | [`displaced`] | where a copy goes whose zone has too few nodes left, and when it comes back |
-//! | [`geometry`] | whether writes need four of six, or three of four while a zone is away |
-//! | [`growth`] | when the volume gets its next segment |
-//! | [`health`] | how many healthy copies the groups have, for a status |
-//! | [`moves`] | which copies begin to move next, and how moves end |
-//! | [`placement`] | which nodes hold a protection group, and what moves when nodes come or go |
-//! | [`promotion`] | who is silent for too long, and who becomes the writer |
-//! | [`repair`] | what to do about node directories that are gone: at opening, and while running; order, budget and back-off of repairs |
-//! | [`retention`] | below which LSN versions may be collected, and which abandoned Histories are kept |
-//! | [`silence`] | whose disk hangs, and who has been away for long |
+//! | `backup` | which backup objects a restore needs, and which may be deleted |
+//! | `covering_sets` | which nodes together hold every protection group |
+//! | `growth` | when the volume gets its next segment |
+//! | `health` | how many healthy copies each protection group has |
+//! | `liveness` | which disks hang, and which nodes have been unreachable for too long |
+//! | `load_balancing` | which instance serves a reader's connection |
+//! | `promotion` | when the writer counts as failed, and which replica replaces it |
+//! | `retention` | the GC horizon, and which abandoned timelines are kept |
+//! | `placement` | which nodes hold a protection group, and what moves when nodes join or leave |
+//! | `displaced` | where a copy goes while its zone has too few nodes, and when it returns |
+//! | `degraded_quorum` | whether writes need four of six copies, or three of four |
+//! | `repair` | how lost nodes are rebuilt: order, budget and back-off |
+//! | `moves` | which copies start to move next, and how moves end |
 
 pub mod backup;
-pub mod balance;
-mod cover;
+mod covering_sets;
+pub mod degraded_quorum;
 pub mod displaced;
-pub mod geometry;
 pub mod growth;
 pub mod health;
+pub mod liveness;
+pub mod load_balancing;
 pub mod moves;
 pub mod placement;
 pub mod promotion;
 pub mod repair;
 pub mod retention;
-pub mod silence;
 
-pub use cover::covers;
-pub use geometry::{Geometry, geometry};
+pub use covering_sets::covers;
+pub use degraded_quorum::{Geometry, geometry};
 pub use placement::{Move, Placement, PlacementError, rebalance, rebalance_volume};
 pub use promotion::{CLASSES, Candidate, Detector, TIER_MAX, choose, class_rank};
 pub use repair::{Opening, Policy, Seen, by_need, opening, renewals};

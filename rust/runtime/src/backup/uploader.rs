@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use aurora_control::backup::{self as decide, Doomed, Era};
+use aurora_control::backup::{self as decide, Era, PendingDeletions};
 use aurora_page::Lsn;
 use aurora_proto::{Manifest, Volume};
 use aurora_redo::History;
@@ -69,7 +69,7 @@ pub(super) struct Uploader<'a> {
     /// The newest commit up to an LSN of a History, as the last range said.
     pub(super) newest: Option<Newest>,
     /// Objects that no manifest names any more.
-    doomed: Doomed,
+    doomed: PendingDeletions,
     /// When this owner began: what waits is counted from then.
     begun: Instant,
 }
@@ -186,7 +186,7 @@ impl<'a> Uploader<'a> {
             swept: false,
             registered: false,
             newest: None,
-            doomed: Doomed::default(),
+            doomed: PendingDeletions::default(),
             begun: Instant::now(),
         };
         uploader.reload(&moment)?;

@@ -13,7 +13,7 @@ use std::sync::{Arc, Weak};
 use std::thread::{Builder, JoinHandle};
 use std::time::{Duration, Instant};
 
-use aurora_control::balance::{self, Reader};
+use aurora_control::load_balancing::{self, Reader};
 use aurora_control::{CLASSES, Candidate, TIER_MAX, class_rank};
 use aurora_engine::{EngineConfig, EngineError, Role};
 use aurora_page::Lsn;
@@ -460,7 +460,7 @@ impl Shared {
             })
             .collect();
         let turn = self.instances.turn.fetch_add(1, Ordering::Relaxed);
-        match balance::pick(&readers, turn) {
+        match load_balancing::pick(&readers, turn) {
             Some(index) => living[index].clone(),
             None => self.instances.writer(),
         }

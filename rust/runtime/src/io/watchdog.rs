@@ -10,7 +10,7 @@ use std::sync::mpsc::{RecvTimeoutError, Sender, channel};
 use std::thread::Builder;
 use std::time::Duration;
 
-use aurora_control::silence::Calls;
+use aurora_control::liveness::Calls;
 use parking_lot::{Condvar, Mutex, MutexGuard};
 
 /// How often a caller looks whether the disk is taken for hung.

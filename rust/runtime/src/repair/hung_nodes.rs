@@ -10,7 +10,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use aurora_control::silence::Absences;
+use aurora_control::liveness::Absences;
 use aurora_proto::{NodeId, NodeSet};
 use parking_lot::Mutex;
 

@@ -1,9 +1,9 @@
-//! The reader endpoint of an opening, as `runtime::instances` has it: `control::balance` says which replica a connection goes to.
+//! The reader endpoint of an opening, as `runtime::instances` has it: `control::load_balancing` says which replica a connection goes to.
 
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 
-use aurora_control::balance::{Reader, pick};
+use aurora_control::load_balancing::{Reader, pick};
 
 use crate::check_readers::Choices;
 use crate::config::Planted;

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::sync::Arc;
 
-use aurora_control::backup::{self as decide, Doomed, Era};
+use aurora_control::backup::{self as decide, Era, PendingDeletions};
 use aurora_page::Lsn;
 use aurora_redo::{BlobId, History};
 use aurora_store::LogRange;
@@ -90,7 +90,7 @@ pub(super) struct Owner {
     known: BackupManifest,
     base: Option<BaseJob>,
     pub(super) base_wanted: bool,
-    doomed: Doomed,
+    doomed: PendingDeletions,
     swept: bool,
     rounds: u64,
     /// When the last manifest was written.
@@ -105,7 +105,7 @@ pub async fn own(desk: Rc<Desk>, rules: Rules, rng: Rng) {
         known: BackupManifest::default(),
         base: None,
         base_wanted: false,
-        doomed: Doomed::default(),
+        doomed: PendingDeletions::default(),
         swept: false,
         rounds: 0,
         written_us: 0,

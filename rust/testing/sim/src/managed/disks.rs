@@ -5,8 +5,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use aurora_control::liveness::{Absences, Calls};
 use aurora_control::moves::Presence;
-use aurora_control::silence::{Absences, Calls};
 use aurora_proto::{NodeId, NodeInfo, NodeSet};
 
 use super::{Occurrence, REPLACE_LOOKS, SILENT_LOOKS};

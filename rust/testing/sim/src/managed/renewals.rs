@@ -1,7 +1,7 @@
 //! Lost nodes are made anew in their places while the writer writes: forget, make, CAS and join, as in `runtime::rebuild`. They are
 //! filled by `repairs`, like any empty copy.
 
-use aurora_control::silence::Absences;
+use aurora_control::liveness::Absences;
 use aurora_control::{Seen, renewals};
 use aurora_proto::{Ack, Manifest, NodeId, NodeInfo, NodeSet};
 

@@ -1,4 +1,4 @@
-//! Which instance a connection of a reader endpoint goes to.
+//! Chooses the instance that serves a connection to a reader endpoint.
 
 /// A reader that is further behind than this is taken only when every other one is, too.
 pub const LAG_US_MAX: i64 = 1_000_000;

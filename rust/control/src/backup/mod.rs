@@ -1,4 +1,5 @@
-//! Decisions about backups: which objects a moment needs, when a base is due, what is merged, what may be deleted.
+//! Backup decisions: which objects a restore needs, when a base is due, which log ranges are
+//! merged and which objects may be deleted.
 //!
 //! A backup is *bases* (every layer that one complete node had) and *log ranges* (every record with an LSN in `(from, to]`). A moment
 //! is a History and an LSN in it. See `docs/design/backup.md`.
@@ -8,10 +9,10 @@ use std::collections::BTreeSet;
 use aurora_page::{Lsn, VolumeId, inject_bug};
 use aurora_redo::{History, Interval};
 
-mod doomed;
+mod pending_deletions;
 mod upload;
 
-pub use doomed::Doomed;
+pub use pending_deletions::PendingDeletions;
 pub use upload::{
     KnownAs, base_is_wanted, covered, first_base, is_whole, known_histories, knows_left, log_from,
     next_stretch, pinned, upto,

@@ -1,5 +1,5 @@
-//! When an object goes: once the newest manifest does not name it, and after a while in which whoever restores with an earlier one
-//! may still read it.
+//! Delays the deletion of a backup object that the newest manifest no longer lists, because a
+//! restore from an earlier manifest may still be reading it.
 
 use std::collections::{BTreeSet, VecDeque};
 
@@ -7,9 +7,9 @@ use aurora_page::inject_bug;
 
 /// Objects that no manifest names since a time, in microseconds of a clock that never goes back.
 #[derive(Clone, Debug, Default)]
-pub struct Doomed(VecDeque<(u64, String)>);
+pub struct PendingDeletions(VecDeque<(u64, String)>);
 
-impl Doomed {
+impl PendingDeletions {
     /// A manifest was written at `now_us` that does not name these any more.
     pub fn left(&mut self, now_us: u64, names: impl IntoIterator<Item = String>) {
         self.0.extend(names.into_iter().map(|name| (now_us, name)));
@@ -51,16 +51,16 @@ mod tests {
 
     #[test]
     fn each_waits_its_time_and_is_found_once() {
-        let mut doomed = Doomed::default();
-        doomed.left(10, named(&["a", "b"]));
-        doomed.found(15, named(&["b", "c"]));
-        assert_eq!(doomed.names().collect::<Vec<_>>(), ["a", "b", "c"]);
-        assert_eq!(doomed.due(19, 10), None);
-        assert_eq!(doomed.due(20, 10), Some("a"));
-        doomed.done();
-        assert_eq!(doomed.due(20, 10), Some("b"));
-        doomed.done();
-        assert_eq!(doomed.due(20, 10), None);
-        assert_eq!(doomed.due(25, 10), Some("c"));
+        let mut pending = PendingDeletions::default();
+        pending.left(10, named(&["a", "b"]));
+        pending.found(15, named(&["b", "c"]));
+        assert_eq!(pending.names().collect::<Vec<_>>(), ["a", "b", "c"]);
+        assert_eq!(pending.due(19, 10), None);
+        assert_eq!(pending.due(20, 10), Some("a"));
+        pending.done();
+        assert_eq!(pending.due(20, 10), Some("b"));
+        pending.done();
+        assert_eq!(pending.due(20, 10), None);
+        assert_eq!(pending.due(25, 10), Some("c"));
     }
 }

@@ -1,4 +1,5 @@
-//! For how long a disk has not answered, and for how long a node has been away. Time is an argument.
+//! Tracks how long a disk has been unresponsive and how long a node has been unreachable.
+//! The caller passes in the time.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

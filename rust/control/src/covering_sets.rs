@@ -1,4 +1,4 @@
-//! Nodes that together have everything: any whole one of six; of more, each of which has some of the groups, a few.
+//! Finds small sets of nodes that together hold every protection group.
 
 use std::cmp::Reverse;
 

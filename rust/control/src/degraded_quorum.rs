@@ -1,4 +1,4 @@
-//! Four of six, or three of four while a whole zone is away for long.
+//! Chooses the write quorum: four of six, or three of four during a long zone outage.
 //!
 //! | | writes need | may be lost besides | recovery hears |
 //! |---|---|---|---|
