@@ -37,14 +37,15 @@ ALLOWED: dict[str, set[str]] = {
     "store": {"page", "redo", "proto", "control"},
     "scan": {"page"},
     "engine": {"page", "redo", "proto", "control", "scan"},
-    "runtime": _BELOW_SHELL,
+    "backup": {"page", "redo", "proto", "control", "store"},
+    "runtime": _BELOW_SHELL | {"backup"},
     "sim": _BELOW_SHELL,
     "fuzz": _BELOW_SHELL | {"sim"},
     "shuttle": _BELOW_SHELL | {"runtime"},
     "session": _BELOW_SHELL | {"runtime"},
     "py": _BELOW_SHELL | {"runtime", "session"},
 }
-SHELLS = {"runtime", "session", "shuttle", "py"}
+SHELLS = {"backup", "runtime", "session", "shuttle", "py"}
 TESTING = {"sim", "fuzz", "shuttle"}
 # Crates that must list their modules in order.
 LAYERED = {"store", "scan", "engine", "backup", "runtime", "session"}

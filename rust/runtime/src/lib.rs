@@ -68,12 +68,13 @@ mod timeline;
 mod util;
 mod volume;
 
-pub use aurora_control::{CLASSES, Candidate};
-pub use backup::{
+pub use aurora_backup::{
     BackupKey, BackupList, BackupOptions, BackupSnapshot, BackupStatus, ObjectPlace, Pieces,
     PlaceError, PlaceFault, PlannedObject, RestoreAt, RestorePlan, RestoreProgress, RestoreStatus,
-    TableProof, copy_snapshot,
+    TableProof,
 };
+pub use aurora_control::{CLASSES, Candidate};
+pub use backup::copy_snapshot;
 pub use cluster::Cluster;
 pub use cluster::failover::Failover;
 pub use cluster::status::{

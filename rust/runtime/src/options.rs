@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use aurora_backup::BackupOptions;
 use aurora_control::placement::{COPIES_PER_ZONE, ZONES};
 
-use crate::backup::BackupOptions;
 use crate::error::Error;
 use crate::instance::set::REPLICAS_MAX;
 use crate::meta::placement::ALL_HOLD;
@@ -215,7 +215,7 @@ impl OpenOptions {
             backup.check()?;
             self.path
                 .iter()
-                .try_for_each(|path| backup.check_beside(path))?;
+                .try_for_each(|path| backup.check_overlap(path))?;
         }
         self.check_nodes()
     }

@@ -29,6 +29,7 @@
 //! never trusted: what fails its checksum is an error that says the file, the place, expected and got [7], and the shell
 //! reads another copy. `docs/design/store.md` is the long form.
 
+pub mod atomic_file;
 mod backup;
 mod blob;
 mod blobfile;

@@ -35,7 +35,7 @@ pub fn options(py: Python<'_>, place: Place) -> PyResult<BackupOptions> {
 
 fn backup_key(py: Python<'_>, key: Option<Vec<u8>>) -> PyResult<Option<BackupKey>> {
     let key = key.map(|bytes| BackupKey::new(&bytes)).transpose();
-    key.map_err(|error| raise(py, error))
+    key.map_err(|error| raise(py, error.into()))
 }
 
 /// Where a backup lies that is read.

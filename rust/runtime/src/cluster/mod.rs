@@ -15,6 +15,7 @@ use std::sync::mpsc::RecvTimeoutError;
 use std::thread::JoinHandle;
 use std::time::Duration;
 
+use aurora_backup::LazyRestore;
 use aurora_engine::{Attempt, Commit, Engine, EngineConfig, EngineError, Mode, Stop, Txn};
 use aurora_page::{Geometry, Lsn, Page, PageId};
 use aurora_proto::{Refused, Volume, Writer};
@@ -23,7 +24,6 @@ use aurora_store::Disk;
 use parking_lot::Mutex;
 
 use crate::backup::Backups;
-use crate::backup::filling::Filling;
 use crate::cluster::recover::first_acks;
 use crate::error::Error;
 use crate::faults::Faults;
@@ -84,7 +84,7 @@ pub(crate) struct Shared {
     pub(crate) rearranging: Rearranging,
     pub(crate) backups: Backups,
     /// What of a restore is still to come, or was when the cluster was opened.
-    pub(crate) filling: Option<Arc<Filling>>,
+    pub(crate) filling: Option<Arc<LazyRestore>>,
     pub(crate) stop: AtomicBool,
     pub(crate) work: Work,
     /// The window that was chosen by whoever has it open.
@@ -644,7 +644,7 @@ impl Shared {
     /// Refuses what reads or copies everything while a restore is under way.
     pub(crate) fn check_filled(&self, what: &str) -> Result<(), Error> {
         match &self.filling {
-            Some(filling) if !filling.is_complete() => Err(filling.incomplete(what)),
+            Some(filling) if !filling.is_complete() => Err(filling.incomplete(what).into()),
             _ => Ok(()),
         }
     }
@@ -730,7 +730,7 @@ impl Handle {
         if self.shared.stop.swap(true, Ordering::AcqRel) {
             return Ok(());
         }
-        self.shared.backups.stop();
+        self.shared.backups.state.stop();
         if let Some(filling) = &self.shared.filling {
             filling.stop();
         }

@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use aurora_backup::{Destination, LazyRestore, NodeDir, remove_restore_plan};
 use aurora_proto::{
     Job, Manifest, ManifestError, MetaError, MetaStore, NodeInfo, NodeSet, WriterStart,
 };
@@ -10,7 +11,6 @@ use aurora_store::{
     Disk, LogConfig, LogDevice, LogEntry, LogError, MemDisk, NodeConfig, NodeIdentity,
 };
 
-use crate::backup::filling::{self, FillDisk, Filling};
 use crate::cluster::create::create;
 use crate::cluster::recover;
 use crate::error::Error;
@@ -64,7 +64,7 @@ pub(crate) struct Site {
     pub(crate) dir: PathBuf,
     pub(crate) lock: Option<DirectoryLock>,
     /// What of a restore is still to come; its files are those of `disk`.
-    pub(crate) filling: Option<Arc<Filling>>,
+    pub(crate) filling: Option<Arc<LazyRestore>>,
     /// What keeps the syncs back while a cluster is made here; `disk` is this one then.
     pub(crate) making: Option<Arc<MakingDisk>>,
 }
@@ -262,7 +262,7 @@ pub(crate) fn clear_unfinished(site: &Site) -> Result<(), Error> {
                 });
             }
             create_cleanup::clear(&*site.disk, &site.dir, &places).map_err(io)?;
-            filling::forget_plan(&*site.disk, &site.dir).map_err(io)
+            remove_restore_plan(&*site.disk, &site.dir).map_err(io)
         }
         None => Ok(()),
     }
@@ -329,21 +329,41 @@ fn newest(
     }
 }
 
-/// Goes on with a restore that was opened before everything had come.
+impl Site {
+    /// The directories that a restore of this cluster writes to.
+    pub(crate) fn restore_destination(&self, manifest: &Manifest) -> Destination {
+        let tails = manifest.tails();
+        let node = |info| NodeDir {
+            identity: identity(manifest, info),
+            dir: layout::node_dir(&self.dir, info),
+            log_only: tails.contains(info.id),
+        };
+        Destination {
+            disk: self.disk.clone(),
+            dir: self.dir.clone(),
+            cluster: manifest.cluster,
+            nodes: manifest.nodes.iter().map(node).collect(),
+        }
+    }
+}
+
+/// Resumes an unfinished lazy restore.
 fn resume_restore(
     site: &mut Site,
     manifest: &Manifest,
     options: &OpenOptions,
 ) -> Result<(), Error> {
     let (from, bytes_per_s) = (options.restore.as_ref(), options.restore_bytes_per_s);
-    let Some(filling) = Filling::resume(site, manifest, from, bytes_per_s)? else {
+    let Some(filling) =
+        LazyRestore::resume(&site.restore_destination(manifest), from, bytes_per_s)?
+    else {
         return Ok(());
     };
     if options.read_only {
-        return Err(filling.incomplete("opening read-only"));
+        return Err(filling.incomplete("opening read-only").into());
     }
     let filling = Arc::new(filling);
-    site.disk = FillDisk::over(site.disk.clone(), filling.clone());
+    site.disk = filling.disk();
     site.filling = Some(filling);
     Ok(())
 }

@@ -5,6 +5,7 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use aurora_backup::record_writer_end;
 use aurora_control::{Opening, Policy, Seen, opening};
 use aurora_page::Lsn;
 use aurora_proto::{
@@ -14,7 +15,6 @@ use aurora_proto::{
 use aurora_redo::History;
 use aurora_store::{Disk, LogEntry, NodeIdentity, NodeStore, StoreError, Ticket};
 
-use crate::backup::lineage;
 use crate::cluster::create::make_log;
 use crate::cluster::open::{BYTES_IN_FLIGHT_MAX, OpenLog, Opened, Site, identity, node_config};
 use crate::error::Error;
@@ -105,7 +105,7 @@ pub(crate) fn recover(
     })?;
     clean_shutdown::forget(&mut opened);
     stale_copy::note_opened(&mut opened, &site.dir, &devices, ids(&nodes));
-    lineage::note_end(&mut opened, &manifest, plan.vdl());
+    record_writer_end(&mut opened, &manifest, plan.vdl());
     meta.cas(recovering.version, &opened)?;
     install(&opened, &nodes, &devices)?;
     let writer = plan.writer_start(&opened, BYTES_IN_FLIGHT_MAX);

@@ -6,7 +6,8 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::thread::{Builder, JoinHandle};
 
-use crate::backup::filling::Filling;
+use aurora_backup::LazyRestore;
+
 use crate::cluster::Shared;
 use crate::error::Error;
 use crate::io::watchdog_disk::Caller;
@@ -61,11 +62,11 @@ fn bodies(shared: &Arc<Shared>) -> Vec<(&'static str, Body)> {
         let fill = move || {
             if let Some(filling) = &shared.filling {
                 filling.run(&|| shared.lost_dirs());
-                shared.backups.wake();
+                shared.backups.state.wake();
                 shared.maintenance.wake();
             }
         };
-        bodies.push((Filling::thread_name(), Box::new(fill)));
+        bodies.push((LazyRestore::THREAD, Box::new(fill)));
     }
     let devices = shared.volume.devices();
     if devices.len() > 1 {
@@ -83,7 +84,7 @@ fn stop(shared: &Shared) {
     shared.volume.wake_threads();
     shared.maintenance.wake();
     shared.control.wake();
-    shared.backups.stop();
+    shared.backups.state.stop();
     if let Some(filling) = &shared.filling {
         filling.stop();
     }

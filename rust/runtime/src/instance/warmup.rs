@@ -17,12 +17,11 @@ use std::path::Path;
 
 use aurora_page::{PageId, crc32c};
 use aurora_proto::Volume;
-use aurora_store::Disk;
+use aurora_store::{Disk, atomic_file};
 use parking_lot::Mutex;
 
 use crate::cluster::Shared;
 use crate::instance::Instance;
-use crate::io::atomic_file;
 
 const NAME: &str = "warm";
 /// One that is being written.

@@ -81,7 +81,11 @@ impl Shared {
         let Some(window_start) = points.map(|point| point.lsn).max() else {
             return Ok(());
         };
-        let waits = self.options.backup.as_ref().map(|_| self.backups.pinned());
+        let waits = self
+            .options
+            .backup
+            .as_ref()
+            .map(|_| self.backups.state.pinned());
         let kept = waits.map(|waits| waits.max(rooms.lowest(FOR_CHOSEN)));
         let roots = retention::Roots {
             vdl: self.volume.vdl(),
@@ -97,7 +101,11 @@ impl Shared {
         short.given_up = Some((uncollected + rooms.given_up(floor), Instant::now()));
         let is_gap = waits.is_some_and(|waits| floor > waits);
         // Not one from before, when the cluster was open without its backup.
-        let covered = self.backups.covered().filter(|_| is_gap && kept > waits);
+        let covered = self
+            .backups
+            .state
+            .covered()
+            .filter(|_| is_gap && kept > waits);
         if covered.is_some_and(|covered| short.begins_gap(floor, covered)) {
             self.tell_gap();
         }

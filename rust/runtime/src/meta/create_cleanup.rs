@@ -11,9 +11,8 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use aurora_store::Disk;
+use aurora_store::{Disk, atomic_file};
 
-use crate::io::atomic_file;
 use crate::meta::manifest_store::is_manifest;
 
 /// Name of the mark.

@@ -17,10 +17,8 @@ use std::sync::Arc;
 use std::thread::ScopedJoinHandle;
 
 use aurora_proto::{Manifest, ManifestError, MetaError, MetaStore};
-use aurora_store::Disk;
+use aurora_store::{Disk, atomic_file};
 use parking_lot::Mutex;
-
-use crate::io::atomic_file;
 
 /// First part of the name of every version.
 const PREFIX: &str = "manifest-";

@@ -20,9 +20,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use aurora_page::crc32c;
-use aurora_store::{Disk, DiskFile, OpenMode};
+use aurora_store::{Disk, DiskFile, OpenMode, atomic_file};
 
-use crate::io::atomic_file;
 use crate::telemetry::events::Event;
 
 const NAME: &str = "events";

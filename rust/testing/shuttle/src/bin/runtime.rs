@@ -67,6 +67,7 @@ mod error {
 mod faults;
 #[path = "../runtime/stand_ins.rs"]
 mod stand_ins;
+use backup::object_store;
 use stand_ins::cluster;
 
 // The scenarios.

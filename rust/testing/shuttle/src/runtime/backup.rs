@@ -10,15 +10,16 @@ use aurora_shuttle::sync::one_in;
 
 use crate::sync::atomic::{AtomicBool, Ordering};
 use crate::sync::{Condvar, Mutex, thread};
+use crate::util::worker::Rounds;
 use crate::volume::EmbeddedVolume;
 use crate::world::{Commits, never, together, volume};
-use place::ObjectPlace;
-use progress::{Ended, Progress, Reached};
+use object_store::ObjectPlace;
+use progress::{Progress, UploadState, WaitError};
 
-#[path = "../../../../runtime/src/backup/progress.rs"]
+#[path = "../../../../backup/src/upload/progress.rs"]
 mod progress;
 
-mod place {
+pub(crate) mod object_store {
     /// Of an object store only how it is stopped.
     pub(crate) trait ObjectPlace: Send + Sync {
         fn stop(&self);
@@ -56,6 +57,7 @@ struct Store {
 struct Backup {
     volume: Arc<EmbeddedVolume>,
     commits: Commits,
+    rounds: Arc<Rounds>,
     progress: Progress,
     store: Mutex<Store>,
     closed: AtomicBool,
@@ -89,7 +91,7 @@ impl Backup {
         });
         if base.is_some() {
             // Its thread does so when it has ended.
-            self.progress.rounds.wake();
+            self.rounds.wake();
         }
     }
 
@@ -99,20 +101,27 @@ impl Backup {
         lsn
     }
 
-    fn wait(&self, done: impl Fn(&Reached) -> bool) -> Result<(), Ended> {
+    fn wait(&self, done: impl Fn(&UploadState) -> bool) -> Result<(), WaitError> {
         self.progress.wait(LONG, &|| self.is_closed(), &never, done)
     }
 
-    fn covers(&self, lsn: Lsn) -> Result<(), Ended> {
+    fn covers(&self, lsn: Lsn) -> Result<(), WaitError> {
         self.wait(|reached| reached.covers(lsn, &self.volume.history()))
     }
 }
 
+/// A progress that wakes the thread of these rounds.
+fn progress_of(rounds: Arc<Rounds>) -> Progress {
+    Progress::new(move || rounds.wake())
+}
+
 fn wait_for_backup() {
+    let rounds = Arc::new(Rounds::default());
     let backup = Arc::new(Backup {
         volume: volume(1),
         commits: Commits::default(),
-        progress: Progress::default(),
+        progress: progress_of(rounds.clone()),
+        rounds,
         store: Mutex::default(),
         closed: AtomicBool::new(false),
     });
@@ -120,7 +129,7 @@ fn wait_for_backup() {
         let backup = backup.clone();
         thread::spawn(move || {
             let mut base = None;
-            backup.progress.rounds.make(|| {
+            backup.rounds.make(|| {
                 backup.round(&mut base);
                 (!backup.is_closed()).then_some(LONG)
             });
@@ -141,7 +150,7 @@ fn wait_for_backup() {
         Box::new(move || {
             let lsn = backup.commit(page);
             backup.progress.want_base();
-            backup.wait(Reached::has_bases).expect("it is taken");
+            backup.wait(UploadState::has_bases).expect("it is taken");
             let newest = backup.store.lock().bases.iter().copied().max();
             assert!(
                 newest >= Some(lsn),
@@ -153,7 +162,7 @@ fn wait_for_backup() {
     // This one waits for what never comes.
     let late = {
         let backup = backup.clone();
-        thread::spawn(move || assert_eq!(backup.covers(Lsn::MAX), Err(Ended::Closed)))
+        thread::spawn(move || assert_eq!(backup.covers(Lsn::MAX), Err(WaitError::Closed)))
     };
     backup.closed.store(true, Ordering::Release);
     backup.progress.stop();
@@ -163,7 +172,7 @@ fn wait_for_backup() {
 
 /// Has the cluster close beside somebody who works with the progress of a backup and can ask whether it has closed.
 fn close_beside(work: impl FnOnce(&Progress, &dyn Fn() -> bool) + Send + 'static) {
-    let progress = Arc::new(Progress::default());
+    let progress = Arc::new(progress_of(Arc::default()));
     let closed = Arc::new(AtomicBool::new(false));
     let worker = {
         let (progress, closed) = (progress.clone(), closed.clone());
@@ -180,7 +189,7 @@ fn close_beside(work: impl FnOnce(&Progress, &dyn Fn() -> bool) + Send + 'static
 fn wait_for_nothing() {
     close_beside(|progress, is_closed| {
         let ended = progress.wait(LONG, is_closed, &never, |_| false);
-        assert_eq!(ended, Err(Ended::Closed));
+        assert_eq!(ended, Err(WaitError::Closed));
     });
 }
 

@@ -1,0 +1,73 @@
+//! The errors of backup and restore. The runtime converts each into its own error of that kind.
+
+use std::io;
+use std::ops::RangeInclusive;
+use std::path::{Path, PathBuf};
+
+use aurora_page::Lsn;
+use aurora_store::StoreError;
+
+/// An error of a backup, a restore or a snapshot copy.
+#[derive(Debug, thiserror::Error)]
+#[expect(missing_docs, reason = "each message explains its variant and fields")]
+pub enum Error {
+    #[error("interrupted")]
+    Interrupted,
+    #[error("the cluster is closed")]
+    Closed,
+    #[error("option {option}: expected {expected}, got {got}")]
+    InvalidOption {
+        option: &'static str,
+        expected: String,
+        got: String,
+    },
+    #[error("snapshot {name:?} does not exist")]
+    UnknownSnapshot { name: String },
+    #[error("LSN {lsn} is outside the restorable window {window:?}")]
+    LsnOutsideWindow {
+        lsn: Lsn,
+        window: RangeInclusive<Lsn>,
+    },
+    #[error("time {time_us} is outside the restorable window {window_us:?}")]
+    TimeOutsideWindow {
+        time_us: i64,
+        window_us: RangeInclusive<i64>,
+    },
+    #[error("backup at {url}: {detail}")]
+    Backup { url: String, detail: String },
+    #[error("the restore from {url} is not complete: {detail}")]
+    Incomplete { url: String, detail: String },
+    #[error("corrupt: {detail}")]
+    Corrupt { detail: String },
+    #[error("{} has format {got}, this release reads up to {expected}", path.display())]
+    NewerFormat {
+        path: PathBuf,
+        expected: u32,
+        got: u32,
+    },
+    #[error("no space left for {}", path.display())]
+    DiskFull { path: PathBuf },
+    #[error("{}: {source}", path.display())]
+    Io { path: PathBuf, source: io::Error },
+    #[error(transparent)]
+    Store(#[from] StoreError),
+    /// An error of the cluster itself, passed through unchanged.
+    #[error(transparent)]
+    Cluster(Box<dyn std::error::Error + Send + Sync>),
+}
+
+impl Error {
+    pub(crate) fn io(path: &Path, source: io::Error) -> Error {
+        let path = path.to_path_buf();
+        match aurora_store::is_full(&source) {
+            true => Error::DiskFull { path },
+            false => Error::Io { path, source },
+        }
+    }
+
+    /// A worker thread panicked. The panic hook has printed the cause.
+    pub(crate) fn panicked(thread: &str) -> Error {
+        let detail = format!("thread {thread} panicked");
+        Error::Corrupt { detail }
+    }
+}

@@ -1,0 +1,115 @@
+//! A disk that downloads the missing parts of a file when they are read.
+
+use std::io;
+use std::path::Path;
+use std::sync::Arc;
+
+use aurora_store::{Disk, DiskFile, OpenMode, forward};
+
+use super::LazyRestore;
+use super::object::PendingObject;
+
+/// Another disk, with files that come from an object store when they are read.
+#[derive(Debug)]
+struct LazyDisk {
+    inner: Arc<dyn Disk>,
+    restore: Arc<LazyRestore>,
+}
+
+impl LazyRestore {
+    /// The disk that the restored cluster must use in place of the destination's.
+    pub fn disk(self: &Arc<Self>) -> Arc<dyn Disk> {
+        let (inner, restore) = (self.disk.clone(), self.clone());
+        Arc::new(LazyDisk { inner, restore })
+    }
+}
+
+#[derive(Debug)]
+struct LazyFile {
+    inner: Arc<dyn DiskFile>,
+    restore: Arc<LazyRestore>,
+    pending: Arc<PendingObject>,
+}
+
+impl Disk for LazyDisk {
+    forward!(inner: create_dir_all, sync_dir, free_bytes, device_of);
+
+    fn open(&self, path: &Path, mode: OpenMode) -> io::Result<Arc<dyn DiskFile>> {
+        if self.restore.is_complete() {
+            return self.inner.open(path, mode);
+        }
+        if mode == OpenMode::Create {
+            self.restore.forget(path);
+            return self.inner.open(path, mode);
+        }
+        match self.restore.pending(path) {
+            None => self.inner.open(path, mode),
+            Some(pending) => Ok(Arc::new(LazyFile {
+                inner: self.restore.open_file(path, pending.entry.raw)?,
+                restore: self.restore.clone(),
+                pending,
+            })),
+        }
+    }
+
+    fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
+        self.restore.forget(from);
+        self.restore.forget(to);
+        self.inner.rename(from, to)
+    }
+
+    /// A second name is one of the whole file.
+    fn link(&self, from: &Path, to: &Path) -> io::Result<()> {
+        if let Some(pending) = self.restore.pending(from) {
+            self.restore.open_file(from, pending.entry.raw)?;
+            let all = 0..pending.entry.raw;
+            self.restore.ensure_for_read(&pending, all)?;
+        }
+        self.inner.link(from, to)
+    }
+
+    fn remove_file(&self, path: &Path) -> io::Result<()> {
+        let was_to_come = self.restore.pending(path).is_some();
+        self.restore.forget(path);
+        match self.inner.remove_file(path) {
+            // It was never made.
+            Err(error) if was_to_come && error.kind() == io::ErrorKind::NotFound => Ok(()),
+            removed => removed,
+        }
+    }
+
+    fn remove_dir_all(&self, path: &Path) -> io::Result<()> {
+        self.restore.forget(path);
+        self.inner.remove_dir_all(path)
+    }
+
+    fn list(&self, dir: &Path) -> io::Result<Vec<String>> {
+        let mut names = self.inner.list(dir)?;
+        if !self.restore.is_complete() {
+            let mut all = self.restore.names_in(dir);
+            all.extend(names);
+            names = all.into_iter().collect();
+        }
+        Ok(names)
+    }
+
+    fn exists(&self, path: &Path) -> bool {
+        let is_to_come = || {
+            let parent = path.parent().is_some_and(|dir| self.inner.exists(dir));
+            parent && self.restore.pending(path).is_some()
+        };
+        self.inner.exists(path) || (!self.restore.is_complete() && is_to_come())
+    }
+}
+
+impl DiskFile for LazyFile {
+    forward!(inner: write_all_at, sync_data, write_back, len, set_len, is_linked, evict);
+
+    fn read_exact_at(&self, buf: &mut [u8], offset: u64) -> io::Result<()> {
+        if !self.pending.is_whole() {
+            let wanted = offset..offset.saturating_add(buf.len() as u64);
+            self.restore.ensure_for_read(&self.pending, wanted)?;
+        }
+        self.inner.read_exact_at(buf, offset)
+    }
+}

@@ -1,0 +1,555 @@
+//! Lazy restore: the cluster opens before its objects have been downloaded.
+//!
+//! ```text
+//!   node 0 … node 5 ── read a layer or blob ──▶ LazyDisk ── it is here ──▶ the node's own file, sparse
+//!                                                   │ it is not
+//!                                                   ▼
+//!                                    fetch the chunks, write them into the files of all six nodes, then read
+//!   aurora-fill ── every object from its beginning, SHA-256 compared at its end ──▶ the same
+//! ```
+//! The nodes, and everything above them, know nothing of it: their files are complete, and some parts take longer to read. Only what
+//! would read everything waits until nothing is missing. Which bytes are here is in the cluster's directory (`plan`).
+
+mod disk;
+mod index;
+mod object;
+mod plan;
+mod spans;
+mod stream;
+
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::io;
+use std::ops::Range;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
+
+use aurora_proto::ClusterId;
+use aurora_store::{Disk, DiskFile, NodeIdentity, NotHere, OpenMode, is_full};
+use parking_lot::{Condvar, Mutex, RwLock};
+
+use crate::error::Error;
+use crate::format::manifest::ObjectEntry;
+use crate::options::BackupOptions;
+use crate::task::in_parallel;
+use object::{FetchError, PendingObject, Source, Turn, WHOLE_BYTES};
+use plan::{Plan, PlanObject};
+use spans::Spans;
+use stream::Rounds;
+
+/// Bytes that are copied at a time from one node's file to another's.
+const COPY_BYTES: u64 = 1 << 20;
+
+/// Objects whose files wait for the disk side by side.
+const SYNC_THREADS: usize = 16;
+/// Name of their threads.
+const SYNC_NAME: &str = "aurora-fill-sync";
+
+/// The directories of the cluster that a restore creates.
+pub struct Destination {
+    /// The disk that holds them.
+    pub disk: Arc<dyn Disk>,
+    /// The cluster's directory.
+    pub dir: PathBuf,
+    /// The new cluster's id.
+    pub cluster: ClusterId,
+    /// Its storage nodes.
+    pub nodes: Vec<NodeDir>,
+}
+
+/// A storage node of a [`Destination`].
+pub struct NodeDir {
+    /// The identity that its directory must have.
+    pub identity: NodeIdentity,
+    /// Its directory.
+    pub dir: PathBuf,
+    /// A log-only node has no pages, and a restore gives it no files.
+    pub log_only: bool,
+}
+
+impl Destination {
+    fn page_nodes(&self) -> impl Iterator<Item = &NodeDir> {
+        self.nodes.iter().filter(|node| !node.log_only)
+    }
+
+    /// The directories of the nodes that receive layers and blobs.
+    pub(crate) fn page_dirs(&self) -> Vec<PathBuf> {
+        self.page_nodes().map(|node| node.dir.clone()).collect()
+    }
+}
+
+impl NodeDir {
+    fn known_as(&self) -> (u16, u64) {
+        (self.identity.node.0, self.identity.incarnation)
+    }
+}
+
+/// An object that a restore needs, and the file below a node's directory that it becomes.
+pub(crate) struct Needed {
+    pub(crate) name: String,
+    pub(crate) entry: ObjectEntry,
+    pub(crate) file: PathBuf,
+}
+
+/// How a restore is doing whose cluster is open.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RestoreStatus {
+    /// Where it comes from.
+    pub url: String,
+    /// Bytes of layers and blobs that are here.
+    pub bytes: u64,
+    /// Bytes of all of them.
+    pub bytes_in_all: u64,
+    /// Whether all are: the backup is not needed any more.
+    pub complete: bool,
+    /// What went wrong last, if it still does.
+    pub last_error: Option<String>,
+}
+
+/// A lazy restore: the objects still to download, and its progress.
+#[derive(Debug)]
+pub struct LazyRestore {
+    source: Source,
+    /// The disk of the files, below [`LazyRestore::disk`].
+    disk: Arc<dyn Disk>,
+    dir: PathBuf,
+    cluster: String,
+    nodes: Vec<(u16, u64)>,
+    /// Directories of the nodes that began with it.
+    dirs: Vec<PathBuf>,
+    objects: Vec<Arc<PendingObject>>,
+    /// The files of the nodes that are filled, each with its object. A name that is given to another file is none of them.
+    files: RwLock<HashMap<PathBuf, usize>>,
+    /// Those that have refused something which others have.
+    lacking: Mutex<BTreeSet<PathBuf>>,
+    /// Held by whoever writes the plan.
+    saving: Mutex<()>,
+    /// Bytes that came since the plan was written.
+    unsaved: AtomicU64,
+    complete: AtomicBool,
+    stopped: AtomicBool,
+    rounds: Mutex<Rounds>,
+    told: Condvar,
+    bytes_per_s: Option<u64>,
+}
+
+impl LazyRestore {
+    /// Begins with nothing. Nobody knows of it until [`LazyRestore::save`].
+    pub(crate) fn begin(
+        to: &Destination,
+        from: &BackupOptions,
+        needed: Vec<Needed>,
+        bytes_per_s: Option<u64>,
+    ) -> Result<LazyRestore, Error> {
+        let object = |needed: Needed| PlanObject {
+            name: needed.name,
+            entry: needed.entry,
+            file: needed.file,
+            here: Vec::new(),
+        };
+        let url = crate::object_store::address::directory(&from.url)
+            .and_then(|path| path.to_str().map(String::from))
+            .unwrap_or_else(|| from.url.clone());
+        let cluster = to.cluster.to_string();
+        let mut plan = Plan::new(url, from.key.is_some(), cluster);
+        plan.nodes = to.page_nodes().map(NodeDir::known_as).collect();
+        plan.objects = needed.into_iter().map(object).collect();
+        let dirs = to.page_dirs();
+        check_room(to, &dirs, plan.objects.iter().map(|o| o.entry.raw).sum())?;
+        Ok(LazyRestore::of(to, plan, from.clone(), &dirs, bytes_per_s))
+    }
+
+    /// Resumes the restore of an earlier process. `None` if there is no unfinished restore.
+    pub fn resume(
+        to: &Destination,
+        from: Option<&BackupOptions>,
+        bytes_per_s: Option<u64>,
+    ) -> Result<Option<LazyRestore>, Error> {
+        let Some(plan) = Plan::read(&*to.disk, &to.dir)? else {
+            return Ok(None);
+        };
+        if plan.cluster != to.cluster.to_string() {
+            // Of a restore into this directory that did not come to a cluster.
+            Plan::remove(&*to.disk, &to.dir).map_err(|e| Error::io(&to.dir, e))?;
+            return Ok(None);
+        }
+        let mut from = from.cloned().unwrap_or_else(|| BackupOptions::new(""));
+        if from.url.is_empty() {
+            from.url.clone_from(&plan.url);
+        }
+        if plan.encrypted != from.key.is_some() {
+            let named = |key| match key {
+                true => "the key of the backup that it is restored from",
+                false => "no key: the backup that it is restored from is not encrypted",
+            };
+            return Err(Error::InvalidOption {
+                option: "restore_key",
+                expected: named(plan.encrypted).into(),
+                got: if plan.encrypted { "none" } else { "one" }.into(),
+            });
+        }
+        // A node that has been rebuilt since has its own files, even if their names are the same.
+        let same = |node: &&NodeDir| {
+            let found = NodeIdentity::read(&*to.disk, &node.dir);
+            plan.nodes.contains(&node.known_as()) && found.is_ok_and(|found| found == node.identity)
+        };
+        let nodes = to.nodes.iter().filter(same);
+        let dirs: Vec<PathBuf> = nodes.map(|node| node.dir.clone()).collect();
+        Ok(Some(LazyRestore::of(to, plan, from, &dirs, bytes_per_s)))
+    }
+
+    fn of(
+        to: &Destination,
+        plan: Plan,
+        from: BackupOptions,
+        dirs: &[PathBuf],
+        bytes_per_s: Option<u64>,
+    ) -> LazyRestore {
+        let (disk, mut files) = (to.disk.clone(), HashMap::new());
+        for (index, object) in plan.objects.iter().enumerate() {
+            let spans = object.spans();
+            if spans.covers(&(0..object.entry.raw)) {
+                continue;
+            }
+            for dir in dirs {
+                let path = dir.join(&object.file);
+                // What was there and is gone was taken away: it is not made again with less in it.
+                if spans.is_empty() || disk.exists(&path) {
+                    files.insert(path, index);
+                }
+            }
+        }
+        let objects = plan.objects.into_iter();
+        LazyRestore {
+            source: Source::new(from),
+            disk,
+            dir: to.dir.clone(),
+            cluster: plan.cluster,
+            nodes: plan.nodes,
+            dirs: dirs.to_vec(),
+            objects: objects.map(|o| Arc::new(PendingObject::new(o))).collect(),
+            files: RwLock::new(files),
+            lacking: Mutex::default(),
+            saving: Mutex::new(()),
+            unsaved: AtomicU64::new(0),
+            complete: AtomicBool::new(false),
+            stopped: AtomicBool::new(false),
+            rounds: Mutex::default(),
+            told: Condvar::new(),
+            bytes_per_s,
+        }
+    }
+
+    /// Whether every object has been restored, so that the backup is no longer needed.
+    pub fn is_complete(&self) -> bool {
+        self.complete.load(Ordering::Acquire)
+    }
+
+    /// The error for an operation, `what`, that needs the restore to be complete.
+    pub fn incomplete(&self, what: &str) -> Error {
+        let status = self.status();
+        let (here, all) = (status.bytes, status.bytes_in_all);
+        Error::Incomplete {
+            url: status.url,
+            detail: format!("{what} needs all {all} bytes, {here} have come: wait for the rest"),
+        }
+    }
+
+    /// The progress of the restore.
+    pub fn status(&self) -> RestoreStatus {
+        let complete = self.is_complete();
+        let bytes_in_all = self.objects.iter().map(|pending| pending.entry.raw).sum();
+        let here = || {
+            self.objects
+                .iter()
+                .map(|pending| pending.bytes_here())
+                .sum()
+        };
+        RestoreStatus {
+            url: self.source.options.url.clone(),
+            bytes: if complete { bytes_in_all } else { here() },
+            bytes_in_all,
+            complete,
+            last_error: self.rounds.lock().last_error.clone(),
+        }
+    }
+
+    /// Sees to it that bytes of an object are in the nodes' files.
+    fn ensure(&self, pending: &PendingObject, wanted: Range<u64>) -> Result<(), FetchError> {
+        let wanted = wanted.start..wanted.end.min(pending.entry.raw);
+        if pending.is_whole() || pending.has(&wanted) {
+            return Ok(());
+        }
+        if pending.entry.bytes <= WHOLE_BYTES {
+            return self.bring_whole(pending);
+        }
+        let (index, pieces) = pending.index(&self.source)?;
+        for (at, raw) in pieces {
+            self.keep(pending, at, &raw)?;
+        }
+        while let Turn::Fetch(chunks) = pending.turn(&index, &wanted) {
+            let fetched = pending.fetch(&self.source, &index, &chunks);
+            let kept = fetched.map_err(FetchError::from).and_then(|(_, raw)| {
+                let at = index.raw(&chunks).start;
+                self.keep(pending, at, &raw)
+            });
+            pending.ended(&chunks);
+            kept?;
+        }
+        Ok(())
+    }
+
+    fn bring_whole(&self, pending: &PendingObject) -> Result<(), FetchError> {
+        let raw = pending.whole_content(&self.source)?;
+        self.keep(pending, 0, &raw)?;
+        pending.set_sound();
+        if self.lacking(pending).is_empty() {
+            pending.set_whole();
+        }
+        Ok(())
+    }
+
+    /// Writes a piece of the content into the files of all nodes, from where on it is here.
+    fn keep(&self, pending: &PendingObject, at: u64, raw: &[u8]) -> Result<(), FetchError> {
+        self.with_files(pending, |file| file.write_all_at(raw, at))?;
+        self.unsaved.fetch_add(raw.len() as u64, Ordering::Relaxed);
+        pending.came(at..at + raw.len() as u64);
+        Ok(())
+    }
+
+    /// Does the same with the file of every node. They are opened while nobody gives their names to others: what is done later is done
+    /// to these files in any case.
+    ///
+    /// It counts when most of the nodes that began have done it, as for every write, or all that are left of them. A file that has refused
+    /// is lacking something from then on; what is read there fails its checksums, and the object is not whole before the file was mended.
+    fn with_files(
+        &self,
+        pending: &PendingObject,
+        work: impl Fn(&dyn DiskFile) -> io::Result<()>,
+    ) -> Result<(), FetchError> {
+        let mut opened = Vec::with_capacity(self.dirs.len());
+        {
+            let files = self.files.read();
+            let paths = self.dirs.iter().map(|dir| dir.join(&pending.file));
+            for path in paths.filter(|path| files.contains_key(path)) {
+                let file = self.open_file(&path, pending.entry.raw);
+                opened.push((path, file));
+            }
+        }
+        // What is missing is made: there is nothing only where the directory is gone, and the node with it.
+        let is_gone =
+            |file: &io::Result<_>| matches!(file, Err(e) if e.kind() == io::ErrorKind::NotFound);
+        opened.retain(|(_, file)| !is_gone(file));
+        let needed = opened.len().min(self.nodes.len() / 2 + 1);
+        let (mut done, mut failed) = (0, Vec::new());
+        for (path, file) in opened {
+            match file.and_then(|file| work(&*file)) {
+                Ok(()) => done += 1,
+                Err(error) => failed.push((path, error)),
+            }
+        }
+        if done < needed {
+            // No room is what somebody can do something about.
+            let full = failed.iter().position(|(_, error)| is_full(error));
+            let (path, error) = failed.swap_remove(full.unwrap_or(0));
+            return Err(FetchError::Disk(path, error));
+        }
+        let failed = failed.into_iter().map(|(path, _)| path);
+        self.lacking.lock().extend(failed);
+        Ok(())
+    }
+
+    /// The files of an object that lack something which others have.
+    fn lacking(&self, pending: &PendingObject) -> Vec<PathBuf> {
+        let (files, lacking) = (self.files.read(), self.lacking.lock());
+        let paths = self.dirs.iter().map(|dir| dir.join(&pending.file));
+        paths
+            .filter(|path| lacking.contains(path) && files.contains_key(path))
+            .collect()
+    }
+
+    /// Gives a file that lacks something all that another one has.
+    fn repair(&self, pending: &PendingObject) -> Result<(), FetchError> {
+        let lacking = self.lacking(pending);
+        for path in &lacking {
+            let sound = self.dirs.iter().map(|dir| dir.join(&pending.file));
+            let sound = sound.filter(|other| !lacking.contains(other));
+            self.copy(sound, path, pending.entry.raw)
+                .map_err(|error| FetchError::Copy(path.clone(), error))?;
+            pending.fresh.store(true, Ordering::Release);
+            self.lacking.lock().remove(path);
+        }
+        Ok(())
+    }
+
+    /// Copies the first of some files that can be read.
+    fn copy(&self, from: impl Iterator<Item = PathBuf>, to: &Path, bytes: u64) -> io::Result<()> {
+        let mut from = from.filter_map(|path| self.disk.open(&path, OpenMode::Read).ok());
+        let from = from.next().ok_or(io::ErrorKind::NotFound)?;
+        let to = match self.open_file(to, bytes) {
+            // The node is gone.
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
+            opened => opened?,
+        };
+        let mut at = 0;
+        while at < bytes {
+            let mut piece = vec![0; COPY_BYTES.min(bytes - at) as usize];
+            from.read_exact_at(&mut piece, at)?;
+            to.write_all_at(&piece, at)?;
+            at += piece.len() as u64;
+        }
+        Ok(())
+    }
+
+    /// A file of the length that it will have, made if this is the first time.
+    fn open_file(&self, path: &Path, bytes: u64) -> io::Result<Arc<dyn DiskFile>> {
+        let file = loop {
+            match self.disk.open(path, OpenMode::ReadWrite) {
+                Err(error) if error.kind() == io::ErrorKind::NotFound => {}
+                opened => break opened?,
+            }
+            match self.disk.open(path, OpenMode::Create) {
+                // Another thread was first.
+                Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}
+                made => break made?,
+            }
+        };
+        if file.len()? < bytes {
+            file.set_len(bytes)?;
+        }
+        Ok(file)
+    }
+
+    /// For a reader of a file.
+    fn ensure_for_read(&self, pending: &PendingObject, wanted: Range<u64>) -> io::Result<()> {
+        self.ensure(pending, wanted).map_err(|error| match error {
+            FetchError::Disk(_, error) | FetchError::Copy(_, error) => error,
+            FetchError::Store(_) => io::Error::other(NotHere {
+                from: self.source.options.url.clone(),
+                detail: error.detail(),
+            }),
+        })
+    }
+
+    /// Syncs the downloaded bytes, then records them in the plan.
+    pub fn save(&self) -> Result<(), Error> {
+        let _saving = self.saving.lock();
+        let io = |source| Error::io(&self.dir, source);
+        if self.is_complete() {
+            return Ok(());
+        }
+        self.unsaved.store(0, Ordering::Relaxed);
+        let mut plan = Plan::new(
+            self.source.options.url.clone(),
+            self.source.options.key.is_some(),
+            self.cluster.clone(),
+        );
+        plan.nodes.clone_from(&self.nodes);
+        // In this order: what comes meanwhile is synced or not, and is written down the next time.
+        let seen = |pending: &Arc<PendingObject>| (pending.is_whole(), pending.spans());
+        let seen: Vec<_> = self.objects.iter().map(seen).collect();
+        let dirs = self.sync_fresh()?;
+        let mut all = true;
+        for (pending, (whole, mut spans)) in self.objects.iter().zip(seen) {
+            all &= whole;
+            if !self.lacking(pending).is_empty() {
+                // Should the process die, it is fetched once more, for all of them.
+                spans = Spans::default();
+            }
+            plan.objects.push(PlanObject {
+                name: pending.name.clone(),
+                entry: pending.entry.clone(),
+                file: pending.file.clone(),
+                here: spans.ranges().collect(),
+            });
+        }
+        for dir in dirs {
+            // A node's directory may be gone, and the node with it.
+            if self.disk.exists(&dir) {
+                self.disk
+                    .sync_dir(&dir)
+                    .map_err(|source| Error::io(&dir, source))?;
+            }
+        }
+        match all {
+            false => plan.write(&*self.disk, &self.dir).map_err(io),
+            true => {
+                Plan::remove(&*self.disk, &self.dir).map_err(io)?;
+                self.complete.store(true, Ordering::Release);
+                self.told.notify_all();
+                Ok(())
+            }
+        }
+    }
+
+    /// Has everything that came since the last time written to disk; gives the directories whose names are to follow. A file system
+    /// commits what is asked for side by side together, and files one after the other each by itself.
+    fn sync_fresh(&self) -> Result<BTreeSet<PathBuf>, Error> {
+        let fresh = |pending: &&Arc<PendingObject>| pending.fresh.swap(false, Ordering::AcqRel);
+        let fresh: Vec<_> = self.objects.iter().filter(fresh).collect();
+        let next = AtomicUsize::new(0);
+        let some = || -> Result<(), Error> {
+            while let Some(pending) = fresh.get(next.fetch_add(1, Ordering::Relaxed)) {
+                self.with_files(pending, |file| file.sync_data())
+                    .map_err(|error| error.into_error(&self.source.options.url))?;
+            }
+            Ok(())
+        };
+        let synced = in_parallel(SYNC_NAME, SYNC_THREADS.min(fresh.len()), &some);
+        synced.inspect_err(|_| {
+            let all = fresh.iter();
+            all.for_each(|pending| pending.fresh.store(true, Ordering::Release));
+        })?;
+        let files = fresh.iter().flat_map(|pending| {
+            let dirs = self.dirs.iter();
+            dirs.map(|dir| dir.join(&pending.file))
+        });
+        Ok(files
+            .filter_map(|path| path.parent().map(Path::to_path_buf))
+            .collect())
+    }
+
+    /// The object whose file has this name.
+    fn pending(&self, path: &Path) -> Option<Arc<PendingObject>> {
+        let files = self.files.read();
+        let index = files.get(path)?;
+        self.objects.get(*index).cloned()
+    }
+
+    /// These names are given to other files, or to none: nothing is written there any more.
+    pub(crate) fn forget(&self, path: &Path) {
+        self.files.write().retain(|file, _| !file.starts_with(path));
+    }
+
+    /// Names in a directory that are to be.
+    fn names_in(&self, dir: &Path) -> BTreeSet<String> {
+        let files = self.files.read();
+        let inside = files.keys().filter(|path| path.parent() == Some(dir));
+        inside
+            .filter_map(|path| path.file_name()?.to_str().map(String::from))
+            .collect()
+    }
+}
+
+/// Removes the plan of a restore that failed before it created a cluster.
+pub fn remove_restore_plan(disk: &dyn Disk, dir: &Path) -> io::Result<()> {
+    Plan::remove(disk, dir)
+}
+
+/// All copies must have room, or the restore would open and never be complete.
+fn check_room(to: &Destination, dirs: &[PathBuf], bytes: u64) -> Result<(), Error> {
+    let mut nodes: BTreeMap<u64, (u64, &Path)> = BTreeMap::new();
+    for dir in dirs {
+        let device = to.disk.device_of(dir);
+        let device = device.map_err(|source| Error::io(dir, source))?;
+        nodes.entry(device).or_insert((0, dir)).0 += 1;
+    }
+    for (count, dir) in nodes.into_values() {
+        let free = to.disk.free_bytes(dir);
+        let free = free.map_err(|source| Error::io(dir, source))?;
+        if free < bytes.saturating_mul(count) {
+            return Err(Error::DiskFull { path: dir.into() });
+        }
+    }
+    Ok(())
+}

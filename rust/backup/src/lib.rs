@@ -1,0 +1,45 @@
+//! Continuous backup to an object store, and restore from it.
+//!
+//! The crate is below the runtime and never names a cluster. The uploader reads one through
+//! [`BackupSource`], and a restore writes into the directories of a [`Destination`]. The decisions
+//! are in `aurora_control::backup`. No call here is on the commit path, and no commit lock is held
+//! during a request to the object store.
+//!
+//! | Module | Purpose (bottom layer first) |
+//! |---|---|
+//! | `error` | the crate's error type |
+//! | `sync` | locks that the concurrency tests replace |
+//! | `format` | the stored formats: manifests and packed objects |
+//! | `object_store` | the object store interface, for directories and S3 |
+//! | `options` | the location, key and retention of a backup |
+//! | `objects` | verified reads and idempotent writes of objects |
+//! | `upload` | the uploader: base backups, log ranges, manifests, garbage collection |
+//! | `task` | long calls that report progress and can be cancelled |
+//! | `lazy_restore` | serves a restored cluster while its objects are still downloading |
+//! | `restore` | the catalog of a backup, restores and snapshot copies |
+
+mod error;
+mod format;
+mod lazy_restore;
+mod object_store;
+mod objects;
+mod options;
+mod restore;
+mod sync;
+mod task;
+mod upload;
+
+pub use self::object_store::{ObjectPlace, Pieces, PlaceError, PlaceFault};
+pub use error::Error;
+pub use format::manifest::TableProof;
+pub use lazy_restore::{Destination, LazyRestore, NodeDir, RestoreStatus, remove_restore_plan};
+pub use options::{BackupKey, BackupOptions};
+pub use restore::catalog::{BackupList, BackupSnapshot, PlannedObject, RestoreAt, RestorePlan};
+pub use restore::copy::copy_snapshot;
+pub use restore::job::{Restore, explain_restore, list_backup, restore};
+pub use task::RestoreProgress;
+pub use upload::lineage::record_writer_end;
+pub use upload::source::{BackupSource, SealedBase, SourceNode, known_as};
+pub use upload::state::{BackupState, BackupStatus};
+pub use upload::uploader::UploadLoop;
+pub use upload::wait::BackupWait;

@@ -1,0 +1,96 @@
+//! Parses the URL of a backup.
+
+use std::path::PathBuf;
+
+use crate::error::Error;
+
+/// An address of a backup.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Address {
+    Directory(PathBuf),
+    Bucket {
+        bucket: String,
+        prefix: String,
+        settings: Vec<(String, String)>,
+    },
+}
+
+/// Reads `s3://bucket/prefix?endpoint=…&region=…`, `file:///directory` or a directory.
+pub(crate) fn address(url: &str) -> Result<Address, Error> {
+    let invalid = |got: &str| Error::InvalidOption {
+        option: "backup",
+        expected: "a directory, file:///directory, or s3://bucket/prefix".into(),
+        got: format!("{got:?}"),
+    };
+    if let Some(rest) = url.strip_prefix("s3://") {
+        let (rest, query) = rest.split_once('?').unwrap_or((rest, ""));
+        let (bucket, prefix) = rest.split_once('/').unwrap_or((rest, ""));
+        if bucket.is_empty() {
+            return Err(invalid(url));
+        }
+        let mut settings = Vec::new();
+        for pair in query.split('&').filter(|pair| !pair.is_empty()) {
+            let (key, value) = pair.split_once('=').ok_or_else(|| invalid(url))?;
+            if !["endpoint", "region"].contains(&key) {
+                return Err(invalid(url));
+            }
+            settings.push((key.into(), value.into()));
+        }
+        return Ok(Address::Bucket {
+            bucket: bucket.into(),
+            prefix: prefix.trim_matches('/').into(),
+            settings,
+        });
+    }
+    let path = url.strip_prefix("file://").unwrap_or(url);
+    if path.is_empty() || path.contains("://") || path.contains('\0') {
+        return Err(invalid(url));
+    }
+    Ok(Address::Directory(path.into()))
+}
+
+/// The directory of an address, if it is one's.
+pub(crate) fn directory(url: &str) -> Option<PathBuf> {
+    match address(url) {
+        Ok(Address::Directory(path)) => std::path::absolute(path).ok(),
+        _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn addresses() {
+        assert_eq!(
+            address("/a/b").expect("a directory"),
+            Address::Directory("/a/b".into())
+        );
+        assert_eq!(
+            address("file:///a").expect("a directory"),
+            Address::Directory("/a".into())
+        );
+        let bucket = Address::Bucket {
+            bucket: "b".into(),
+            prefix: "p/q".into(),
+            settings: vec![("endpoint".into(), "http://127.0.0.1:1".into())],
+        };
+        assert_eq!(
+            address("s3://b/p/q/?endpoint=http://127.0.0.1:1").expect("a bucket"),
+            bucket
+        );
+        for bad in ["", "s3://", "gs://b", "s3://b?secret=1", "s3://b?x"] {
+            assert!(
+                matches!(
+                    address(bad),
+                    Err(Error::InvalidOption {
+                        option: "backup",
+                        ..
+                    })
+                ),
+                "{bad}"
+            );
+        }
+    }
+}

@@ -1,0 +1,91 @@
+//! The object store that holds a backup: a directory or an S3 bucket. All calls block.
+//!
+//! The layers above use only [`ObjectPlace`], so tests can substitute a store that fails, loses
+//! objects or corrupts them.
+
+pub(crate) mod address;
+pub(crate) mod remote;
+mod temp_uploads;
+
+use std::fmt;
+use std::ops::Range;
+
+/// Why an object could not be read or written.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{what}: {detail}")]
+pub struct PlaceError {
+    /// What the caller can do about it.
+    pub what: PlaceFault,
+    /// In the store's words.
+    pub detail: String,
+}
+
+/// Kinds of failures of an object store.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum PlaceFault {
+    /// There is no object of this name.
+    NotFound,
+    /// There is one already.
+    Exists,
+    /// The bucket or directory is not there.
+    NoPlace,
+    /// The credentials are missing, wrong, or do not allow it.
+    Denied,
+    /// No room.
+    Full,
+    /// Whoever asked is closing.
+    Stopped,
+    /// Anything else: it may work later.
+    Unreachable,
+}
+
+impl fmt::Display for PlaceFault {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            PlaceFault::NotFound => "no such object",
+            PlaceFault::Exists => "the object is there already",
+            PlaceFault::NoPlace => "no such bucket or directory",
+            PlaceFault::Denied => "the credentials are missing, wrong, or do not allow it",
+            PlaceFault::Full => "no space left",
+            PlaceFault::Stopped => "stopped",
+            PlaceFault::Unreachable => "the object store does not answer as it should",
+        })
+    }
+}
+
+impl PlaceError {
+    /// A failure in some words.
+    pub fn new(what: PlaceFault, detail: impl Into<String>) -> PlaceError {
+        PlaceError {
+            what,
+            detail: detail.into(),
+        }
+    }
+}
+
+/// Gives the next piece of an object that is written piece by piece; none at its end.
+pub type Pieces<'a> = dyn FnMut() -> Result<Option<Vec<u8>>, PlaceError> + 'a;
+
+/// A flat space of named objects.
+pub trait ObjectPlace: Send + Sync + fmt::Debug {
+    /// Writes an object; with `create_only`, one that is there is left alone and [`PlaceFault::Exists`].
+    fn put(&self, name: &str, bytes: Vec<u8>, create_only: bool) -> Result<(), PlaceError>;
+    /// Writes an object that may be large. It is there entirely or not at all.
+    fn put_pieces(&self, name: &str, pieces: &mut Pieces<'_>) -> Result<(), PlaceError>;
+    /// The bytes of an object.
+    fn get(&self, name: &str) -> Result<Vec<u8>, PlaceError>;
+    /// Some bytes of an object.
+    fn get_range(&self, name: &str, range: Range<u64>) -> Result<Vec<u8>, PlaceError>;
+    /// The length of an object; none where there is no such object.
+    fn size(&self, name: &str) -> Result<Option<u64>, PlaceError>;
+    /// Names that begin with `prefix` and a slash, ascending.
+    fn list(&self, prefix: &str) -> Result<Vec<String>, PlaceError>;
+    /// Removes an object; one that is not there is removed.
+    fn delete(&self, name: &str) -> Result<(), PlaceError>;
+    /// Removes what uploads have left whose process was killed, where the store has no rules that do so. None of the caller's is under way.
+    fn clear_unfinished(&self) -> Result<(), PlaceError> {
+        Ok(())
+    }
+    /// Ends what is under way and refuses what comes: whoever asked is closing.
+    fn stop(&self) {}
+}

@@ -1,0 +1,93 @@
+//! Removes the temporary files that killed uploads leave in a backup directory.
+//!
+//! `object_store` writes an object to `<object>#<number>` and renames that at the end. Files of such names it neither lists nor deletes.
+
+use std::fs::{read_dir, remove_file};
+use std::io::{self, ErrorKind};
+use std::path::Path;
+
+use crate::format::manifest::{FORMAT_NAME, MANIFESTS, is_object_name, manifest_number};
+
+/// Removes them, and nothing that is not a backup's. Whoever still writes to one finds at its end that it is gone, and has no object.
+pub(super) fn clear(place: &Path) -> io::Result<()> {
+    let mut dirs = vec![String::new()];
+    dirs.extend([MANIFESTS, "log", "blob"].map(|dir| format!("{dir}/")));
+    let nodes = names(&place.join("base"))?.into_iter();
+    dirs.extend(nodes.map(|node| format!("base/{node}/")));
+    for dir in dirs {
+        for file in names(&place.join(&dir))? {
+            let name = format!("{dir}{file}");
+            if is_staged(&name) {
+                remove_file(place.join(name))?;
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Names in a directory; none where there is no directory.
+fn names(dir: &Path) -> io::Result<Vec<String>> {
+    let entries = match read_dir(dir) {
+        Err(error) if [ErrorKind::NotFound, ErrorKind::NotADirectory].contains(&error.kind()) => {
+            return Ok(Vec::new());
+        }
+        entries => entries?,
+    };
+    let mut names = Vec::new();
+    for entry in entries {
+        // A name that is not UTF-8 is none of ours.
+        names.extend(entry?.file_name().into_string());
+    }
+    Ok(names)
+}
+
+/// Whether an object of a backup was written to a file of this name.
+fn is_staged(name: &str) -> bool {
+    let Some((object, number)) = name.rsplit_once('#') else {
+        return false;
+    };
+    let is_number = !number.is_empty() && number.bytes().all(|b| b.is_ascii_digit());
+    let is_ours =
+        object == FORMAT_NAME || manifest_number(object).is_some() || is_object_name(object);
+    is_number && is_ours
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs::{create_dir_all, remove_dir_all, write};
+
+    use super::*;
+
+    #[test]
+    fn only_what_uploads_of_a_backup_have_left_goes() {
+        let place = std::env::temp_dir().join(format!("aurora-staged-{}", std::process::id()));
+        let range = format!("log/{:020}-{:020}-{:016x}", 1, 2, 3);
+        let objects = [
+            FORMAT_NAME.to_owned(),
+            format!("{MANIFESTS}/{:020}", 7),
+            format!("base/n0-1/layer-{:016x}-{:08x}", 1, 2),
+            format!("blob/{:032x}", 5),
+            range.clone(),
+        ];
+        let left = objects.iter().map(|object| format!("{object}#12"));
+        let left: Vec<String> = left.collect();
+        let foreign = ["notes#1", "log/notes#1", "base/notes#1"].map(String::from);
+        let foreign = foreign.into_iter().chain([format!("{range}#old")]);
+        let kept: Vec<String> = objects.iter().cloned().chain(foreign).collect();
+        for name in left.iter().chain(&kept) {
+            let path = place.join(name);
+            create_dir_all(path.parent().expect("below the place")).expect("made");
+            write(path, "some bytes").expect("written");
+        }
+        clear(&place).expect("cleared");
+        clear(&place).expect("nothing is left");
+        for name in left {
+            assert!(!place.join(&name).exists(), "{name}");
+        }
+        for name in kept {
+            assert!(place.join(&name).exists(), "{name}");
+        }
+        remove_dir_all(&place).expect("removed");
+        clear(&place).expect("there is no such place");
+    }
+}

@@ -1,0 +1,274 @@
+//! Verified reads and idempotent writes of the objects of a backup.
+
+use aurora_proto::Manifest;
+use aurora_store::StoreError;
+
+use crate::error::Error;
+use crate::format::manifest::{
+    BackupManifest, FORMAT_NAME, FormatObject, MANIFESTS, ObjectEntry, manifest_name,
+    manifest_number,
+};
+use crate::format::pack::{self, FORMAT, Packed, TAIL_BYTES, Tail, unpack};
+use crate::object_store::address::directory;
+use crate::object_store::{ObjectPlace, PlaceError, PlaceFault};
+use crate::options::BackupOptions;
+
+/// Why a step of the backup did not go well.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum StepError {
+    #[error("{name}: {error}")]
+    Place { name: String, error: PlaceError },
+    #[error("object {name} is damaged {damage}")]
+    Damaged { name: String, damage: pack::Damaged },
+    /// A node has a damaged layer where the backup would take it from.
+    #[error("node {node}: {error}")]
+    Source { node: u16, error: StoreError },
+    /// Whatever lies there must not be written to.
+    #[error("{0}")]
+    Refused(String),
+    #[error(transparent)]
+    Other(#[from] Error),
+    #[error("packing: {0}")]
+    Pack(#[from] std::io::Error),
+}
+
+impl StepError {
+    /// For whoever asked for this backup.
+    pub(crate) fn of(self, options: &BackupOptions) -> Error {
+        match self {
+            StepError::Other(error) => error,
+            other => options.failed(other),
+        }
+    }
+}
+
+impl From<StoreError> for StepError {
+    fn from(error: StoreError) -> StepError {
+        StepError::Other(error.into())
+    }
+}
+
+impl From<aurora_redo::RedoError> for StepError {
+    fn from(error: aurora_redo::RedoError) -> StepError {
+        StepError::Refused(format!("a History in a manifest: {error}"))
+    }
+}
+
+pub(crate) fn at(name: &str) -> impl FnOnce(PlaceError) -> StepError + '_ {
+    move |error| StepError::Place {
+        name: name.into(),
+        error,
+    }
+}
+
+pub(crate) fn format_object(
+    manifest: &Manifest,
+    options: &BackupOptions,
+    created_us: i64,
+) -> FormatObject {
+    FormatObject {
+        format: FORMAT,
+        cluster: manifest.cluster.to_string(),
+        page_bytes: manifest.page_bytes,
+        segment_pages: manifest.segment_pages,
+        created_us,
+        compression: "zstd".into(),
+        encryption: options.key().map(|_| "aes-256-gcm".into()),
+        key_check: options.key().map(pack::Key::check),
+    }
+}
+
+/// Reads the object `format`.
+pub(crate) fn read_format(bytes: &[u8]) -> Result<FormatObject, StepError> {
+    let refused = |detail: String| StepError::Refused(format!("{FORMAT_NAME}: {detail}"));
+    let value: serde_json::Value =
+        serde_json::from_slice(bytes).map_err(|e| refused(e.to_string()))?;
+    match value.get("format").and_then(serde_json::Value::as_u64) {
+        Some(got) if got != u64::from(FORMAT) => Err(refused(format!(
+            "expected backup format {FORMAT}, got {got}: another release of aurora-engine reads it"
+        ))),
+        _ => serde_json::from_value(value).map_err(|e| refused(e.to_string())),
+    }
+}
+
+/// Says whose backup it is. Whoever was first has said it.
+pub(crate) fn begin(
+    place: &dyn ObjectPlace,
+    wanted: &FormatObject,
+) -> Result<FormatObject, StepError> {
+    let json = serde_json::to_vec_pretty(wanted).map_err(std::io::Error::other)?;
+    match place.put(FORMAT_NAME, json, true) {
+        Ok(()) => Ok(wanted.clone()),
+        Err(error) => match place.get(FORMAT_NAME) {
+            Ok(bytes) => read_format(&bytes),
+            Err(_) => Err(at(FORMAT_NAME)(error)),
+        },
+    }
+}
+
+pub(crate) fn check_format(found: &FormatObject, wanted: &FormatObject) -> Result<(), StepError> {
+    if found.cluster != wanted.cluster {
+        return Err(StepError::Refused(format!(
+            "expected the backup of cluster {}, got that of cluster {}: choose another place",
+            wanted.cluster, found.cluster
+        )));
+    }
+    check_key(found, wanted.key_check.as_deref()).map_err(StepError::Refused)
+}
+
+/// Whether this is the key of a backup; what was expected and got, where it is not.
+pub(crate) fn check_key(found: &FormatObject, got: Option<&str>) -> Result<(), String> {
+    let said = |check: Option<&str>| {
+        check.map_or("no key".into(), |check| {
+            format!("the key with check {check}")
+        })
+    };
+    let expected = found.key_check.as_deref();
+    match expected == got {
+        true => Ok(()),
+        false => Err(format!("expected {}, got {}", said(expected), said(got))),
+    }
+}
+
+/// The content of an object, checked against what the manifest says of it.
+pub(crate) fn read_object(
+    place: &dyn ObjectPlace,
+    options: &BackupOptions,
+    name: &str,
+    entry: Option<&ObjectEntry>,
+) -> Result<Vec<u8>, StepError> {
+    let object = place.get(name).map_err(at(name))?;
+    let damaged = |damage| StepError::Damaged {
+        name: name.into(),
+        damage,
+    };
+    let (raw, packed) = unpack(name, options.key(), &object).map_err(damaged)?;
+    let got = ObjectEntry::from(packed);
+    match entry {
+        Some(expected) if *expected != got => Err(StepError::Damaged {
+            name: name.into(),
+            damage: pack::Damaged {
+                at: 0,
+                expected: format!("sha-256 {}", expected.sha256),
+                got: format!("sha-256 {}", got.sha256),
+            },
+        }),
+        _ => Ok(raw),
+    }
+}
+
+/// What somebody else has uploaded under this name, or an upload that was interrupted, if it is whole and has so many raw bytes.
+pub(crate) fn there(
+    place: &dyn ObjectPlace,
+    name: &str,
+    raw_bytes: u64,
+) -> Result<Option<ObjectEntry>, StepError> {
+    let Some(size) = place.size(name).map_err(at(name))? else {
+        return Ok(None);
+    };
+    let from = size.saturating_sub(TAIL_BYTES as u64);
+    let tail = place.get_range(name, from..size).map_err(at(name))?;
+    let tail = Tail::read(&tail, size).ok();
+    let same = tail.filter(|tail| tail.raw == raw_bytes);
+    Ok(same.map(|tail| ObjectEntry {
+        bytes: size,
+        raw: tail.raw,
+        sha256: tail.sha256,
+    }))
+}
+
+/// Fails where all of the backup is gone: a directory that is not mounted any more takes files all the same, and nobody would find them.
+pub(crate) fn check_present(place: &dyn ObjectPlace) -> Result<(), StepError> {
+    if place.size(FORMAT_NAME).map_err(at(FORMAT_NAME))?.is_some() {
+        return Ok(());
+    }
+    let detail = "it was there: bring it back, or open the cluster again to begin another backup";
+    Err(at(FORMAT_NAME)(PlaceError::new(
+        PlaceFault::NoPlace,
+        detail,
+    )))
+}
+
+/// Checks that what was uploaded is in the backup, before a manifest names it: what a directory took while it was away is not. A bucket
+/// that is away takes nothing, and is not asked.
+pub(crate) fn check_arrived<'a>(
+    place: &dyn ObjectPlace,
+    url: &str,
+    uploaded: impl Iterator<Item = (&'a String, &'a ObjectEntry)>,
+) -> Result<(), StepError> {
+    let mut uploaded = uploaded.peekable();
+    if uploaded.peek().is_none() || directory(url).is_none() {
+        return Ok(());
+    }
+    // First: as long as it is away, they are found in what has its place.
+    check_present(place)?;
+    for (name, entry) in uploaded {
+        if there(place, name, entry.raw)?.as_ref() != Some(entry) {
+            let detail = "expected what was just uploaded, got nothing or something else: the directory may have been away";
+            return Err(at(name)(PlaceError::new(PlaceFault::NotFound, detail)));
+        }
+    }
+    Ok(())
+}
+
+/// Uploads an object that others may be uploading at this moment, and says which of them is there.
+///
+/// Never over a whole one: no two packings of one content are equal when they are encrypted, and a manifest has the SHA-256 of one.
+pub(crate) fn put_once(
+    place: &dyn ObjectPlace,
+    name: &str,
+    mut packed: impl FnMut() -> Result<(Vec<u8>, Packed), StepError>,
+) -> Result<ObjectEntry, StepError> {
+    let (object, ours) = packed()?;
+    let refused = match place.put(name, object, true) {
+        Ok(()) => return Ok(ours.into()),
+        Err(error) => error,
+    };
+    if refused.what != PlaceFault::Exists {
+        return Err(at(name)(refused));
+    }
+    if let Some(entry) = there(place, name, ours.raw)? {
+        return Ok(entry);
+    }
+    // Cut off by the store: nobody has named it in a manifest.
+    let (object, ours) = packed()?;
+    place.put(name, object, false).map_err(at(name))?;
+    Ok(ours.into())
+}
+
+pub(crate) fn read_manifest(
+    place: &dyn ObjectPlace,
+    options: &BackupOptions,
+    number: u64,
+) -> Result<BackupManifest, StepError> {
+    let name = manifest_name(number);
+    let json = read_object(place, options, &name, None)?;
+    let damaged = |error: serde_json::Error| StepError::Damaged {
+        name: name.clone(),
+        damage: pack::Damaged {
+            at: 0,
+            expected: "a manifest".into(),
+            got: error.to_string(),
+        },
+    };
+    serde_json::from_slice(&json).map_err(damaged)
+}
+
+/// The newest manifest in full, and the one that is whole which it is a change of.
+pub(crate) fn newest(
+    place: &dyn ObjectPlace,
+    options: &BackupOptions,
+) -> Result<Option<(BackupManifest, BackupManifest)>, StepError> {
+    let names = place.list(MANIFESTS).map_err(at("manifests"))?;
+    let Some(number) = names.iter().filter_map(|name| manifest_number(name)).max() else {
+        return Ok(None);
+    };
+    let found = read_manifest(place, options, number)?;
+    match found.on {
+        None => Ok(Some((found.clone(), found))),
+        Some(on) => {
+            let whole = read_manifest(place, options, on)?;
+            Ok(Some((found.upon(&whole), whole)))
+        }
+    }
+}

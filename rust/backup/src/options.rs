@@ -1,0 +1,134 @@
+//! The location, encryption key and retention of a backup.
+
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use aurora_control::backup::{RETENTION_DAYS_MAX, RETENTION_DAYS_MIN};
+
+use crate::error::Error;
+use crate::format::pack::{self, Key};
+use crate::object_store::address::{address, directory};
+use crate::object_store::{ObjectPlace, remote};
+
+/// What the upload of a base may use, unless the caller says otherwise.
+const BYTES_PER_S_DEFAULT: u64 = 64 << 20;
+/// No restore should read for longer than this from a manifest that is not the newest any more.
+const DELETE_AFTER_DEFAULT: Duration = Duration::from_secs(3600);
+
+/// Where backups go, and how.
+#[derive(Clone, Debug)]
+pub struct BackupOptions {
+    /// A directory, `file:///directory`, or `s3://bucket/prefix`.
+    pub url: String,
+    /// For how many days every commit can be restored: 1 to 35.
+    pub retention_days: u32,
+    /// 32 bytes with which everything is encrypted.
+    pub key: Option<BackupKey>,
+    /// What the upload of a base may use. Log goes as it comes.
+    pub bytes_per_s: u64,
+    /// An object that is needed no more stays for so long: a restore that has begun may still read it.
+    pub delete_after: Duration,
+    /// In place of what the address names: for tests.
+    pub place: Option<Arc<dyn ObjectPlace>>,
+}
+
+/// The key of an encrypted backup.
+#[derive(Clone, Debug)]
+pub struct BackupKey(pub(crate) Key);
+
+impl BackupKey {
+    /// A key of these bytes.
+    ///
+    /// # Errors
+    /// [`Error::InvalidOption`] where they are not 32.
+    pub fn new(bytes: &[u8]) -> Result<BackupKey, Error> {
+        let key = <[u8; pack::KEY_BYTES]>::try_from(bytes);
+        let key = key.map_err(|_| Error::InvalidOption {
+            option: "backup_key",
+            expected: "32 bytes".into(),
+            got: format!("{} bytes", bytes.len()),
+        })?;
+        Ok(BackupKey(Key::new(key)))
+    }
+}
+
+impl BackupOptions {
+    /// Backups at this address, kept for seven days, not encrypted.
+    pub fn new(url: impl Into<String>) -> BackupOptions {
+        BackupOptions {
+            url: url.into(),
+            retention_days: 7,
+            key: None,
+            bytes_per_s: BYTES_PER_S_DEFAULT,
+            delete_after: DELETE_AFTER_DEFAULT,
+            place: None,
+        }
+    }
+
+    /// Validates the options.
+    pub fn check(&self) -> Result<(), Error> {
+        if !(RETENTION_DAYS_MIN..=RETENTION_DAYS_MAX).contains(&self.retention_days) {
+            return Err(Error::InvalidOption {
+                option: "backup_retention_days",
+                expected: format!("{RETENTION_DAYS_MIN} to {RETENTION_DAYS_MAX}"),
+                got: self.retention_days.to_string(),
+            });
+        }
+        if self.bytes_per_s == 0 {
+            return Err(Error::InvalidOption {
+                option: "backup_bytes_per_s",
+                expected: "at least 1".into(),
+                got: "0".into(),
+            });
+        }
+        address(&self.url).map(drop)
+    }
+
+    /// Rejects a backup directory that overlaps the cluster's: losing one must not lose the other.
+    pub fn check_overlap(&self, cluster: &Path) -> Result<(), Error> {
+        let (Some(backup), Ok(cluster)) = (directory(&self.url), std::path::absolute(cluster))
+        else {
+            return Ok(());
+        };
+        match backup.starts_with(&cluster) || cluster.starts_with(&backup) {
+            true => Err(Error::InvalidOption {
+                option: "backup",
+                expected: format!(
+                    "a place apart from the cluster's directory {}",
+                    cluster.display()
+                ),
+                got: format!("{:?}", self.url),
+            }),
+            false => Ok(()),
+        }
+    }
+
+    /// Opens the object store. `create` creates a missing directory.
+    pub(crate) fn place(&self, create: bool) -> Result<Arc<dyn ObjectPlace>, Error> {
+        match &self.place {
+            Some(place) => Ok(place.clone()),
+            None => remote::connect(&self.url, create),
+        }
+    }
+
+    /// These options bound to an open object store, so that all their users share it.
+    pub(crate) fn bound_to(&self, place: &Arc<dyn ObjectPlace>) -> BackupOptions {
+        BackupOptions {
+            place: Some(place.clone()),
+            ..self.clone()
+        }
+    }
+
+    pub(crate) fn key(&self) -> Option<&Key> {
+        self.key.as_ref().map(|key| &key.0)
+    }
+
+    /// An error that names this backup.
+    pub(crate) fn failed(&self, detail: impl ToString) -> Error {
+        Error::Backup {
+            url: self.url.clone(),
+            detail: detail.to_string(),
+        }
+    }
+}

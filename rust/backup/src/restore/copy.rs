@@ -1,0 +1,198 @@
+//! Copies one snapshot to another location, as an independent backup.
+
+use std::collections::BTreeMap;
+
+use super::catalog::{Catalog, RestoreAt, RestorePlan, Wanted};
+use super::download::Content;
+use crate::error::Error;
+use crate::format::manifest::{
+    BackupManifest, EraEntry, FormatObject, ObjectEntry, Restorable, SnapshotEntry, manifest_name,
+};
+use crate::format::pack::{CHUNK_BYTES, Key, Packed, Packer, pack, random_id};
+use crate::object_store::{ObjectPlace, PlaceError, PlaceFault};
+use crate::objects::{StepError, at, begin, check_format, newest};
+use crate::options::BackupOptions;
+use crate::task::{RestoreProgress, Task, watched};
+
+/// Copies a snapshot of a backup to another place, packed anew with the key of that. An interrupted copy is no backup yet, and can be
+/// repeated.
+///
+/// # Errors
+/// [`Error::UnknownSnapshot`]; [`Error::Backup`] where the source cannot be read, or a backup lies there already;
+/// [`Error::Interrupted`].
+pub fn copy_snapshot(
+    from: &BackupOptions,
+    name: &str,
+    to: &BackupOptions,
+    watch: &dyn Fn(RestoreProgress) -> bool,
+) -> Result<RestorePlan, Error> {
+    to.check()?;
+    let (source, target) = (from.place(false)?, to.place(true)?);
+    let (from, to) = (from.bound_to(&source), to.bound_to(&target));
+    watched(&[&source, &target], watch, |task| {
+        let catalog = Catalog::open(&from)?;
+        let found = catalog.find(&RestoreAt::Snapshot(name.into()))?;
+        let plan = catalog.plan(&found)?;
+        task.expect(plan.objects.iter().map(|object| object.bytes).sum());
+        let copy = Copy {
+            catalog: &catalog,
+            to: &to,
+            place: &*target,
+            task,
+        };
+        copy.all(name, &catalog.wanted(&found)?, &plan)
+            .map_err(|failed| failed.of(&to))?;
+        Ok(plan)
+    })
+}
+
+struct Copy<'a> {
+    catalog: &'a Catalog,
+    to: &'a BackupOptions,
+    place: &'a dyn ObjectPlace,
+    task: &'a Task,
+}
+
+impl Copy<'_> {
+    /// First whose it is, then what it consists of; the manifest makes a backup of it, last.
+    fn all(&self, name: &str, wanted: &Wanted<'_>, plan: &RestorePlan) -> Result<(), StepError> {
+        let format = FormatObject {
+            encryption: self.to.key().map(|_| "aes-256-gcm".into()),
+            key_check: self.to.key().map(Key::check),
+            ..self.catalog.format.clone()
+        };
+        check_format(&begin(self.place, &format)?, &format)?;
+        if let Some((found, _)) = newest(self.place, self.to)? {
+            return Err(StepError::Refused(format!(
+                "expected a place without a backup, found manifest {}",
+                found.number
+            )));
+        }
+        let mut objects = BTreeMap::new();
+        for object in &plan.objects {
+            objects.insert(object.name.clone(), self.object(&object.name)?);
+        }
+        let manifest = self.manifest(name, wanted, plan, objects)?;
+        let json = serde_json::to_vec(&manifest).map_err(std::io::Error::other)?;
+        let name = manifest_name(manifest.number);
+        let (object, _) = pack(&name, self.to.key(), &json)?;
+        self.task.settle()?;
+        self.place.put(&name, object, true).map_err(at(&name))?;
+        // What earlier copies have left that were killed. This one is a backup, whether that goes or not.
+        let _ = self.place.clear_unfinished();
+        Ok(())
+    }
+
+    fn object(&self, name: &str) -> Result<ObjectEntry, StepError> {
+        let (packer, head) = Packer::new(name, self.to.key());
+        let mut pieces = Pieces {
+            content: Content::open(self.catalog, name, self.task)?,
+            first: Some(head),
+            packer: Some(packer),
+            raw: Vec::new(),
+            failed: None,
+            packed: None,
+        };
+        let put = self.place.put_pieces(name, &mut || pieces.next());
+        if let Some(failed) = pieces.failed {
+            // In the words of the place that it was read from.
+            return Err(StepError::Other(failed.of(&self.catalog.options)));
+        }
+        put.map_err(at(name))?;
+        let packed = pieces.packed.ok_or_else(|| {
+            let detail = "the store took less than the whole object";
+            at(name)(PlaceError::new(PlaceFault::Unreachable, detail))
+        })?;
+        Ok(packed.into())
+    }
+
+    fn manifest(
+        &self,
+        name: &str,
+        wanted: &Wanted<'_>,
+        plan: &RestorePlan,
+        objects: BTreeMap<String, ObjectEntry>,
+    ) -> Result<BackupManifest, StepError> {
+        let source = &self.catalog.manifest;
+        let named = |snapshot: &&SnapshotEntry| snapshot.name == name;
+        let snapshot = source.snapshots.iter().find(named);
+        let unknown = || Error::UnknownSnapshot { name: name.into() };
+        let snapshot = snapshot.ok_or_else(unknown)?;
+        let (lsn, time_us) = (plan.lsn.0, plan.time_us);
+        Ok(BackupManifest {
+            number: 1,
+            nonce: format!("{:016x}", random_id()),
+            epoch: source.epoch,
+            // Nothing is known of what was committed after it.
+            written_us: time_us,
+            retention_days: source.retention_days,
+            eras: vec![EraEntry {
+                history: snapshot.history.clone(),
+                since_us: source.volume.created_us,
+                until_us: None,
+            }],
+            snapshots: vec![snapshot.clone()],
+            restorable: Restorable {
+                from_lsn: lsn,
+                from_us: time_us,
+                lsn,
+                time_us,
+            },
+            bases: vec![wanted.base.clone()],
+            log: wanted.log.iter().map(|log| (*log).clone()).collect(),
+            objects,
+            ..BackupManifest::begin(source.cluster.clone(), source.volume.clone())
+        })
+    }
+}
+
+/// An object on its way from one place to another.
+struct Pieces<'a> {
+    content: Content<'a>,
+    first: Option<Vec<u8>>,
+    packer: Option<Packer>,
+    /// What was read and makes no whole chunk yet.
+    raw: Vec<u8>,
+    failed: Option<StepError>,
+    packed: Option<Packed>,
+}
+
+impl Pieces<'_> {
+    fn next(&mut self) -> Result<Option<Vec<u8>>, PlaceError> {
+        if let Some(first) = self.first.take() {
+            return Ok(Some(first));
+        }
+        self.piece().map_err(|failed| {
+            let told = PlaceError::new(PlaceFault::Stopped, failed.to_string());
+            self.failed = Some(failed);
+            told
+        })
+    }
+
+    fn piece(&mut self) -> Result<Option<Vec<u8>>, StepError> {
+        let Some(packer) = &mut self.packer else {
+            return Ok(None);
+        };
+        let mut ended = false;
+        while self.raw.len() < CHUNK_BYTES && !ended {
+            match self.content.next()? {
+                Some(raw) => self.raw.extend_from_slice(&raw),
+                None => ended = true,
+            }
+        }
+        let mut out = Vec::new();
+        let mut from = 0;
+        while self.raw.len() - from >= CHUNK_BYTES || (ended && from < self.raw.len()) {
+            let upto = self.raw.len().min(from + CHUNK_BYTES);
+            out.extend_from_slice(&packer.chunk(&self.raw[from..upto])?);
+            from = upto;
+        }
+        self.raw.drain(..from);
+        if ended && let Some(packer) = self.packer.take() {
+            let (end, packed) = packer.finish();
+            out.extend_from_slice(&end);
+            self.packed = Some(packed);
+        }
+        Ok(Some(out))
+    }
+}

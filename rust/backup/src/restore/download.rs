@@ -1,0 +1,283 @@
+//! Downloads objects into files, verified and in bounded memory.
+
+use std::collections::VecDeque;
+use std::ops::Range;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+use aurora_store::{Disk, DiskFile, OpenMode};
+use ring::digest::{self, SHA256};
+
+use super::catalog::Catalog;
+use crate::error::Error;
+use crate::format::manifest::ObjectEntry;
+use crate::format::pack::{
+    ChunkEntry, Damaged, HEAD_BYTES, TAIL_BYTES, Table, Tail, Unpacker, hex,
+};
+use crate::objects::{StepError, at, read_object};
+use crate::task::{THREAD, Task, in_parallel};
+
+/// Requests under way at a time: a store at a distance answers late, and not slowly.
+const THREADS: usize = 4;
+/// An object up to here is asked for at once; of a larger one, about as much at a time.
+const PART_BYTES: u64 = 8 << 20;
+
+/// An object and the files that it becomes, equal and apart from each other.
+pub(super) struct Copies {
+    pub(super) object: String,
+    pub(super) files: Vec<PathBuf>,
+}
+
+/// Brings every object into its files, several at a time. The first failure ends all.
+pub(super) fn download(
+    disk: &Arc<dyn Disk>,
+    catalog: &Catalog,
+    all: &[Copies],
+    task: &Task,
+) -> Result<(), Error> {
+    let (next, failed) = (AtomicUsize::new(0), AtomicUsize::new(0));
+    let some = || -> Result<(), Error> {
+        while let Some(one) = all.get(next.fetch_add(1, Ordering::Relaxed)) {
+            if failed.load(Ordering::Relaxed) > 0 {
+                break;
+            }
+            task.check()?;
+            one.bring(disk, catalog, task).inspect_err(|_| {
+                failed.fetch_add(1, Ordering::Relaxed);
+            })?;
+        }
+        Ok(())
+    };
+    in_parallel(THREAD, THREADS.min(all.len()), &some)
+}
+
+impl Copies {
+    fn bring(&self, disk: &Arc<dyn Disk>, catalog: &Catalog, task: &Task) -> Result<(), Error> {
+        let failed = |failed: StepError| failed.of(&catalog.options);
+        let mut out = Out::create(&**disk, &self.files)?;
+        let mut content = Content::open(catalog, &self.object, task).map_err(failed)?;
+        while let Some(raw) = content.next().map_err(failed)? {
+            out.push(&raw)?;
+        }
+        out.finish()
+    }
+}
+
+/// Equal files that are being written.
+struct Out<'a> {
+    files: Vec<(&'a Path, Arc<dyn DiskFile>)>,
+    at: u64,
+}
+
+impl<'a> Out<'a> {
+    fn create(disk: &dyn Disk, paths: &'a [PathBuf]) -> Result<Out<'a>, Error> {
+        let create = |path: &'a PathBuf| {
+            let file = disk.open(path, OpenMode::Create);
+            file.map(|file| (path.as_path(), file))
+                .map_err(|source| Error::io(path, source))
+        };
+        Ok(Out {
+            files: paths.iter().map(create).collect::<Result<_, _>>()?,
+            at: 0,
+        })
+    }
+
+    fn push(&mut self, bytes: &[u8]) -> Result<(), Error> {
+        for (path, file) in &self.files {
+            file.write_all_at(bytes, self.at)
+                .map_err(|source| Error::io(path, source))?;
+        }
+        self.at += bytes.len() as u64;
+        Ok(())
+    }
+
+    fn finish(self) -> Result<(), Error> {
+        for (path, file) in self.files {
+            file.sync_data().map_err(|source| Error::io(path, source))?;
+        }
+        Ok(())
+    }
+}
+
+/// The content of an object, piece by piece. Every byte of the object counts in its SHA-256, which is compared at the end: what was
+/// given until then is worth nothing when that fails.
+pub(super) struct Content<'a> {
+    catalog: &'a Catalog,
+    name: &'a str,
+    entry: &'a ObjectEntry,
+    task: &'a Task,
+    rest: Rest,
+}
+
+enum Rest {
+    /// A small object, as a whole.
+    Whole,
+    Parts(Box<Parts>),
+    Nothing,
+}
+
+/// What is left of an object that is read in parts.
+struct Parts {
+    tail: Tail,
+    table: Table,
+    table_bytes: Vec<u8>,
+    unpacker: Unpacker,
+    sha: digest::Context,
+    /// Chunks that are asked for together.
+    next: VecDeque<Range<usize>>,
+    /// The part that is there, and chunks of it that were not given yet.
+    here: Vec<u8>,
+    left: Range<usize>,
+    /// Where the part begins in the object.
+    begins: u64,
+}
+
+impl<'a> Content<'a> {
+    pub(super) fn open(
+        catalog: &'a Catalog,
+        name: &'a str,
+        task: &'a Task,
+    ) -> Result<Content<'a>, StepError> {
+        let entry = catalog.entry(name)?;
+        let mut content = Content {
+            catalog,
+            name,
+            entry,
+            task,
+            rest: Rest::Whole,
+        };
+        if entry.bytes > PART_BYTES {
+            content.rest = Rest::Parts(Box::new(content.parts()?));
+        }
+        Ok(content)
+    }
+
+    /// The next piece; none at the end, when all of it was sound.
+    pub(super) fn next(&mut self) -> Result<Option<Vec<u8>>, StepError> {
+        self.task.check()?;
+        match std::mem::replace(&mut self.rest, Rest::Nothing) {
+            Rest::Nothing => Ok(None),
+            Rest::Whole => {
+                let (place, options) = (&*self.catalog.place, &self.catalog.options);
+                let raw = read_object(place, options, self.name, Some(self.entry))?;
+                self.task.count(self.entry.bytes);
+                Ok(Some(raw))
+            }
+            Rest::Parts(mut parts) => {
+                if parts.left.is_empty() {
+                    let Some(next) = parts.next.pop_front() else {
+                        return self.check(*parts).map(|()| None);
+                    };
+                    self.fetch(&mut parts, next)?;
+                }
+                let raw = self.chunk(&mut parts)?;
+                self.rest = Rest::Parts(parts);
+                Ok(Some(raw))
+            }
+        }
+    }
+
+    fn parts(&self) -> Result<Parts, StepError> {
+        let damaged = |damage| self.damaged(damage);
+        let size = self.entry.bytes;
+        let there = self.catalog.place.size(self.name).map_err(at(self.name))?;
+        if there != Some(size) {
+            let got = there.map_or("no such object".into(), |got| format!("{got} bytes"));
+            return Err(self.other(format!("{size} bytes"), got));
+        }
+        let tail = self.range(size - TAIL_BYTES as u64..size)?;
+        let tail = Tail::read(&tail, size).map_err(damaged)?;
+        let table_bytes = self.range(tail.table_at(size))?;
+        let table = Table::read(&table_bytes, &tail, size).map_err(damaged)?;
+        let head = self.range(0..HEAD_BYTES as u64)?;
+        let unpacker = Unpacker::read(&head, self.name, self.catalog.options.key());
+        let mut sha = digest::Context::new(&SHA256);
+        sha.update(&head);
+        Ok(Parts {
+            next: parts(&table.0),
+            unpacker: unpacker.map_err(damaged)?,
+            tail,
+            table,
+            table_bytes,
+            sha,
+            here: Vec::new(),
+            left: 0..0,
+            begins: 0,
+        })
+    }
+
+    fn fetch(&self, parts: &mut Parts, next: Range<usize>) -> Result<(), StepError> {
+        let (first, last) = (parts.table.0[next.start], parts.table.0[next.end - 1]);
+        parts.begins = first.at;
+        parts.here = self.range(first.at..last.at + u64::from(last.stored))?;
+        parts.sha.update(&parts.here);
+        parts.left = next;
+        self.task.count(parts.here.len() as u64);
+        Ok(())
+    }
+
+    fn chunk(&self, parts: &mut Parts) -> Result<Vec<u8>, StepError> {
+        let number = parts.left.start;
+        parts.left.start += 1;
+        let chunk = parts.table.0[number];
+        let from = (chunk.at - parts.begins) as usize;
+        let stored = parts.here[from..from + chunk.stored as usize].to_vec();
+        let raw = parts.unpacker.chunk(number as u32, &chunk, stored);
+        raw.map_err(|damage| self.damaged(damage))
+    }
+
+    fn check(&self, parts: Parts) -> Result<(), StepError> {
+        let mut sha = parts.sha;
+        sha.update(&parts.table_bytes);
+        let got = hex(sha.finish().as_ref());
+        let expected = [&self.entry.sha256, &parts.tail.sha256];
+        if let Some(expected) = expected.into_iter().find(|expected| **expected != got) {
+            return Err(self.other(format!("sha-256 {expected}"), format!("sha-256 {got}")));
+        }
+        match parts.tail.raw == self.entry.raw {
+            true => Ok(()),
+            false => {
+                let expected = format!("{} raw bytes", self.entry.raw);
+                Err(self.other(expected, parts.tail.raw.to_string()))
+            }
+        }
+    }
+
+    fn damaged(&self, damage: Damaged) -> StepError {
+        StepError::Damaged {
+            name: self.name.into(),
+            damage,
+        }
+    }
+
+    fn other(&self, expected: String, got: String) -> StepError {
+        let at = 0;
+        self.damaged(Damaged { at, expected, got })
+    }
+
+    fn range(&self, range: Range<u64>) -> Result<Vec<u8>, StepError> {
+        let bytes = self.catalog.place.get_range(self.name, range);
+        bytes.map_err(at(self.name))
+    }
+}
+
+/// Chunks that are asked for together.
+fn parts(chunks: &[ChunkEntry]) -> VecDeque<Range<usize>> {
+    let mut parts: VecDeque<Range<usize>> = VecDeque::new();
+    let mut bytes = 0;
+    for (index, chunk) in chunks.iter().enumerate() {
+        let stored = u64::from(chunk.stored);
+        match parts.back_mut() {
+            Some(part) if bytes + stored <= PART_BYTES => {
+                part.end = index + 1;
+                bytes += stored;
+            }
+            _ => {
+                parts.push_back(index..index + 1);
+                bytes = stored;
+            }
+        }
+    }
+    parts
+}

@@ -1,0 +1,229 @@
+//! A restore: finds the objects of a point in time and downloads them into node directories.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use aurora_page::{Lsn, VolumeId};
+use aurora_proto::{ClusterId, Manifest, NewCluster};
+use aurora_redo::{BlobId, History};
+use aurora_store::{CommitPoint, blob_path, layer_path};
+
+use super::catalog::{BackupList, Catalog, RestoreAt, RestorePlan, Wanted};
+use super::download::{Copies, download};
+use crate::error::Error;
+use crate::lazy_restore::{Destination, LazyRestore, Needed};
+use crate::options::BackupOptions;
+use crate::task::{RestoreProgress, Task, watched};
+
+/// Lists the window and the snapshots that a backup can restore.
+pub fn list_backup(
+    from: &BackupOptions,
+    interrupt: &dyn Fn() -> bool,
+) -> Result<BackupList, Error> {
+    with_catalog(from, &|_| interrupt(), |catalog, _| Ok(catalog.list()))
+}
+
+/// Lists the objects that a restore to a point in time would read.
+pub fn explain_restore(
+    from: &BackupOptions,
+    to: &RestoreAt,
+    interrupt: &dyn Fn() -> bool,
+) -> Result<RestorePlan, Error> {
+    with_catalog(from, &|_| interrupt(), |catalog, _| {
+        catalog.plan(&catalog.find(to)?)
+    })
+}
+
+/// Calls `create`, on another thread, to build a cluster from a point in a backup.
+///
+/// `watch` receives the progress about every 50 ms, and cancels the restore by returning true.
+/// `create` must clean up when it fails: it is called again if the uploader has meanwhile merged
+/// and deleted an object that it needed.
+pub fn restore<T: Send>(
+    from: &BackupOptions,
+    to: &RestoreAt,
+    watch: &dyn Fn(RestoreProgress) -> bool,
+    create: impl Fn(&Restore<'_>) -> Result<T, Error> + Send,
+) -> Result<(T, RestorePlan), Error> {
+    with_catalog(from, watch, move |mut catalog, task| {
+        let found = catalog.find(to)?;
+        loop {
+            let plan = catalog.plan(&found)?;
+            let created = create(&Restore {
+                history: &found.history,
+                lsn: found.lsn,
+                wanted: catalog.wanted(&found)?,
+                catalog: &catalog,
+                task,
+            });
+            let failed = match created {
+                Err(failed @ Error::Backup { .. }) => failed,
+                created => return Ok((created?, plan)),
+            };
+            catalog = catalog.renewed(&plan).ok().flatten().ok_or(failed)?;
+        }
+    })
+}
+
+/// Opens the catalog and runs `work` as a task that the caller can cancel.
+fn with_catalog<T: Send>(
+    from: &BackupOptions,
+    watch: &dyn Fn(RestoreProgress) -> bool,
+    work: impl FnOnce(Catalog, &Task) -> Result<T, Error> + Send,
+) -> Result<T, Error> {
+    let place = from.place(false)?;
+    let from = from.bound_to(&place);
+    watched(&[&place], watch, |task| work(Catalog::open(&from)?, task))
+}
+
+/// One attempt to restore a point in a backup.
+pub struct Restore<'a> {
+    /// The timeline of the point.
+    pub history: &'a History,
+    /// Its last commit.
+    pub lsn: Lsn,
+    catalog: &'a Catalog,
+    wanted: Wanted<'a>,
+    task: &'a Task,
+}
+
+impl Restore<'_> {
+    /// Fails if the caller has cancelled the restore.
+    pub fn check(&self) -> Result<(), Error> {
+        self.task.check()
+    }
+
+    /// As [`Restore::check`]. After it succeeds, the restore can no longer be cancelled.
+    pub fn commit(&self) -> Result<(), Error> {
+        self.task.settle()
+    }
+
+    /// The GC horizon of the restored layers, and the last commit at or below it.
+    pub fn gc_horizon(&self) -> (Lsn, Option<CommitPoint>) {
+        (Lsn(self.wanted.base.floor), self.wanted.base.floor_commit())
+    }
+
+    /// The restored layers: the number of each, and its object.
+    pub fn layers(&self) -> Result<BTreeMap<u64, String>, Error> {
+        let layers = self.wanted.layers();
+        layers.map_err(|detail| self.catalog.options.failed(detail))
+    }
+
+    /// The manifest of the cluster that was backed up, with the fields that a clone inherits.
+    pub fn parent_manifest(&self) -> Result<Manifest, Error> {
+        let (catalog, wanted) = (self.catalog, &self.wanted);
+        let volume = &catalog.manifest.volume;
+        let cluster = u128::from_str_radix(&catalog.manifest.cluster, 16).map_err(|error| {
+            catalog
+                .options
+                .failed(format!("expected a cluster's id, got {error}"))
+        })?;
+        let mut parent = Manifest::create(NewCluster {
+            cluster: ClusterId(cluster),
+            origin: VolumeId(volume.origin),
+            region: volume.region.clone(),
+            page_bytes: volume.page_bytes,
+            segment_pages: volume.segment_pages,
+            window: volume.window,
+            nodes: Vec::new(),
+            config: volume.config.clone(),
+            created_us: volume.created_us,
+        });
+        parent.epoch = catalog.manifest.epoch;
+        parent.pgs =
+            vec![parent.pgs[0].clone(); wanted.base.segments.max(volume.segments) as usize];
+        parent.collection_floor = Lsn(wanted.base.floor);
+        Ok(parent)
+    }
+
+    /// Downloads everything. Each node gets its own files, so that one bad sector affects one copy.
+    /// With `hard_links`, for a disk in memory, the nodes share them.
+    pub fn download(&self, to: &Destination, hard_links: bool) -> Result<(), Error> {
+        let (parts, dirs) = (self.prepare(to)?, to.page_dirs());
+        let own = if hard_links { 1 } else { dirs.len() };
+        let copies = |(part, name): &(Part, String)| Copies {
+            object: name.clone(),
+            files: dirs[..own].iter().map(|dir| part.path(dir)).collect(),
+        };
+        let copies: Vec<Copies> = parts.iter().map(copies).collect();
+        let bytes = copies
+            .iter()
+            .map(|one| Ok(self.catalog.entry(&one.object)?.bytes));
+        self.task.expect(bytes.sum::<Result<u64, Error>>()?);
+        download(&to.disk, self.catalog, &copies, self.task)?;
+        for (part, _) in &parts {
+            for dir in &dirs[own..] {
+                let link = part.path(dir);
+                let linked = to.disk.link(&part.path(&dirs[0]), &link);
+                linked.map_err(|source| Error::io(&link, source))?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Downloads only the ends of each layer, which opening a node reads. The result fetches the rest.
+    pub fn download_lazily(
+        &self,
+        to: &Destination,
+        bytes_per_s: Option<u64>,
+    ) -> Result<Arc<LazyRestore>, Error> {
+        let needed = self.prepare(to)?.into_iter().map(|(part, name)| {
+            Ok(Needed {
+                entry: self.catalog.entry(&name)?.clone(),
+                name,
+                file: part.path(Path::new("")),
+            })
+        });
+        let needed = needed.collect::<Result<_, Error>>()?;
+        let restore = LazyRestore::begin(to, &self.catalog.options, needed, bytes_per_s)?;
+        restore.bring_ends(self.task)?;
+        restore.save()?;
+        Ok(Arc::new(restore))
+    }
+
+    /// Creates the directories for layers and blobs. Returns each file with its object.
+    fn prepare(&self, to: &Destination) -> Result<Vec<(Part, String)>, Error> {
+        let (catalog, wanted) = (self.catalog, &self.wanted);
+        let layers = self.layers()?.into_iter();
+        let layers = layers.map(|(number, name)| Ok((Part::Layer(number), name)));
+        let blobs = wanted.blobs().into_iter().map(|name| {
+            let id = name
+                .strip_prefix("blob/")
+                .and_then(|id| u128::from_str_radix(id, 16).ok());
+            let wrong = || format!("expected a blob's name, got {name:?}");
+            let id = id.ok_or_else(|| catalog.options.failed(wrong()))?;
+            Ok((Part::Blob(BlobId(id)), name))
+        });
+        let mut parts: Vec<_> = layers.chain(blobs).collect::<Result<_, Error>>()?;
+        // The newest log first: the source merges its ranges soon and deletes them, while older ones and a base stay for long.
+        let range = |(_, name): &(Part, String)| name.starts_with("log/").then(|| name.clone());
+        parts.sort_by_cached_key(|part| Reverse(range(part)));
+        let kinds = [Part::Layer(0), Part::Blob(BlobId(0))];
+        let dirs = to.page_dirs();
+        for path in dirs.iter().flat_map(|dir| kinds.map(|kind| kind.path(dir))) {
+            if let Some(dir) = path.parent() {
+                let made = to.disk.create_dir_all(dir);
+                made.map_err(|source| Error::io(dir, source))?;
+            }
+        }
+        Ok(parts)
+    }
+}
+
+/// The file that an object becomes in a node's directory.
+#[derive(Clone, Copy, Debug)]
+enum Part {
+    Layer(u64),
+    Blob(BlobId),
+}
+
+impl Part {
+    fn path(self, dir: &Path) -> PathBuf {
+        match self {
+            Part::Layer(number) => layer_path(dir, number),
+            Part::Blob(id) => blob_path(dir, id),
+        }
+    }
+}

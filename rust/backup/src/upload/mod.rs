@@ -1,0 +1,16 @@
+//! Keeps the backup of a running cluster up to date.
+//!
+//! ```text
+//!   aurora-backup   every second: new records --> log/...; changes --> manifests/N+1; garbage collection
+//!   aurora-base     when a base is due: the layers of one complete node --> base/...
+//! ```
+
+mod base;
+mod gc;
+pub(crate) mod lineage;
+pub(crate) mod progress;
+mod ranges;
+pub(crate) mod source;
+pub(crate) mod state;
+pub(crate) mod uploader;
+pub(crate) mod wait;

@@ -1,0 +1,85 @@
+//! The uploader's view of the cluster that it backs up.
+
+use std::path::Path;
+use std::sync::Arc;
+
+use aurora_control::backup::KnownAs;
+use aurora_page::Lsn;
+use aurora_proto::{Manifest, NodeInfo, Snapshot};
+use aurora_redo::{BlobId, History};
+use aurora_store::{CommitPoint, NodeStore, Sealed, SealedFile};
+
+use super::state::BackupState;
+use crate::error::Error;
+
+/// A cluster that is being backed up.
+pub trait BackupSource: Send + Sync {
+    /// The state that the cluster shares with its uploader.
+    fn state(&self) -> &BackupState;
+    /// Whether the cluster has been closed.
+    fn is_closed(&self) -> bool;
+    /// Fails if this process may no longer write: the volume is fenced, failed or closed.
+    fn check_writable(&self) -> Result<(), Error>;
+    /// The manifest and the VDL, read under one lock so that no backtrack comes between them.
+    fn manifest_and_vdl(&self) -> (Manifest, Lsn);
+    /// Durably replaces the manifest.
+    fn edit_manifest(&self, edit: &dyn Fn(&Manifest) -> Manifest) -> Result<(), Error>;
+    /// The current timeline.
+    fn history(&self) -> Arc<History>;
+    /// The highest LSN that has been assigned, durable or not.
+    fn assigned_lsn(&self) -> Lsn;
+    /// The recorded GC horizon. Records at or below it may be gone.
+    fn gc_horizon(&self) -> Lsn;
+    /// The newest commit of a timeline at or below an LSN.
+    fn commit_at(&self, lsn: Lsn, history: &History) -> Result<Option<CommitPoint>, Error>;
+    /// The time of a snapshot's last commit.
+    fn snapshot_time_us(&self, snapshot: &Snapshot) -> Result<i64, Error>;
+    /// Nodes that together hold every record up to `vdl`. Prefers nodes that also hold the
+    /// abandoned timelines above `from`. Fails if too many nodes are missing.
+    fn covering_nodes(
+        &self,
+        manifest: &Manifest,
+        vdl: Lsn,
+        from: Lsn,
+    ) -> Result<Vec<Arc<dyn SourceNode>>, Error>;
+    /// Flushes a covering set of nodes and seals their files, with maintenance paused.
+    fn seal(&self) -> Result<SealedBase, Error>;
+    /// Starts the repair of corruption that was reported to a node's store.
+    fn wake_repair(&self);
+    /// Records an event.
+    fn event(&self, kind: &'static str, subject: &str, detail: Option<String>);
+    /// The wall clock, in microseconds since 1970.
+    fn now_us(&self) -> i64;
+    /// The clock for retention, which does not follow a sudden forward jump of the wall clock.
+    fn retention_now_us(&self) -> i64;
+}
+
+/// A storage node that the uploader reads.
+pub trait SourceNode: Send + Sync {
+    /// The node's entry in the manifest.
+    fn info(&self) -> &NodeInfo;
+    /// The node's directory, for error messages.
+    fn dir(&self) -> &Path;
+    /// The node's layers, records and blobs.
+    fn store(&self) -> &NodeStore;
+    /// A verified copy of a blob, from another node if this node's copy is corrupt.
+    fn verified_blob(&self, blob: BlobId) -> Result<SealedFile, Error>;
+}
+
+/// The input of a base backup.
+pub struct SealedBase {
+    /// The manifest when the files were sealed.
+    pub manifest: Manifest,
+    /// The files hold every commit up to this LSN.
+    pub vdl: Lsn,
+    /// The time of the commit at `vdl`.
+    pub time_us: i64,
+    /// The sealed files of each node.
+    pub files: Vec<(Sealed, Arc<dyn SourceNode>)>,
+}
+
+/// The id and incarnation of each node, by which the manifest knows it.
+pub fn known_as(nodes: &[Arc<dyn SourceNode>]) -> Vec<KnownAs> {
+    let infos = nodes.iter().map(|node| node.info());
+    infos.map(|info| (info.id, info.incarnation)).collect()
+}

@@ -1,0 +1,117 @@
+//! The state that a cluster shares with its uploader, and the status derived from it.
+
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+use aurora_page::Lsn;
+use aurora_redo::History;
+use parking_lot::Mutex;
+
+use super::progress::{Progress, State};
+use crate::format::manifest::TableProof;
+use crate::options::BackupOptions;
+
+/// How a backup is doing.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct BackupStatus {
+    /// Where it lies.
+    pub url: String,
+    /// `starting`, `running`, `failing`, or `refused`: whatever is there is not this cluster's.
+    pub state: &'static str,
+    /// What went wrong last, if it still does.
+    pub last_error: Option<String>,
+    /// The latest commit that can be restored, and its time.
+    pub restorable: Option<(Lsn, i64)>,
+    /// The earliest commit of the window that can be restored, and its time.
+    pub earliest: Option<(Lsn, i64)>,
+    /// For how long the newest commit that cannot be restored yet has been waiting, at most.
+    pub lag: Duration,
+    /// Bytes written into the object store since the cluster was opened.
+    pub uploaded_bytes: u64,
+    /// Bytes of everything that the backup names.
+    pub stored_bytes: u64,
+    /// The newest manifest.
+    pub manifest: u64,
+    /// Days that every commit can be restored for.
+    pub retention_days: u32,
+    /// Whether a base is on its way.
+    pub base_in_progress: bool,
+    /// Snapshots that can be restored.
+    pub snapshots: Vec<String>,
+}
+
+/// The state that a cluster shares with the threads of its backup.
+pub struct BackupState {
+    pub(super) progress: Progress,
+    pub(super) uploaded: AtomicU64,
+    /// Row counts and digests of the snapshots taken since the cluster was opened.
+    pub(super) proofs: Mutex<BTreeMap<(String, Lsn), Vec<TableProof>>>,
+}
+
+impl BackupState {
+    /// `wake` must make the uploader's thread run its next round at once.
+    pub fn new(wake: impl Fn() + Send + Sync + 'static) -> BackupState {
+        BackupState {
+            progress: Progress::new(wake),
+            uploaded: AtomicU64::new(0),
+            proofs: Mutex::default(),
+        }
+    }
+
+    /// Garbage collection should keep the records above this LSN: they are not uploaded yet.
+    pub fn pinned(&self) -> Lsn {
+        self.progress
+            .read(|reached| reached.pinned)
+            .unwrap_or(Lsn::NONE)
+    }
+
+    /// The last LSN in the backup, once a manifest has been read or written.
+    pub fn covered(&self) -> Option<Lsn> {
+        self.progress
+            .read(|reached| (reached.manifest > 0).then_some(reached.covered))
+    }
+
+    /// Starts the uploader's next round at once.
+    pub fn wake(&self) {
+        (self.progress.wake)();
+    }
+
+    /// Cancels all requests to the object store and ends every wait. Call it after closing.
+    pub fn stop(&self) {
+        self.progress.stop();
+    }
+
+    /// Adds a snapshot's row counts and digests to the backup. The first record is final.
+    pub fn record_tables(&self, snapshot: &str, lsn: Lsn, tables: Vec<TableProof>) {
+        let key = (snapshot.into(), lsn);
+        self.proofs.lock().entry(key).or_insert(tables);
+        self.wake();
+    }
+
+    /// The status of the backup, given the cluster's VDL and timeline.
+    pub fn status(&self, options: &BackupOptions, vdl: Lsn, history: &History) -> BackupStatus {
+        self.progress.read(|reached| BackupStatus {
+            url: options.url.clone(),
+            state: match reached.state {
+                State::Starting => "starting",
+                State::Running => "running",
+                State::Failing => "failing",
+                State::Refused => "refused",
+            },
+            last_error: reached.last_error.clone(),
+            restorable: reached.restorable,
+            earliest: reached.earliest,
+            lag: match reached.caught_up {
+                Some(at) if !reached.covers(vdl, history) => at.elapsed(),
+                _ => Duration::ZERO,
+            },
+            uploaded_bytes: self.uploaded.load(Ordering::Relaxed),
+            stored_bytes: reached.stored_bytes,
+            manifest: reached.manifest,
+            retention_days: options.retention_days,
+            base_in_progress: reached.base_in_progress,
+            snapshots: reached.snapshots.clone(),
+        })
+    }
+}

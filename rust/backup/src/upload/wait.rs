@@ -1,0 +1,83 @@
+//! Waits until the backup holds certain commits, a base or a snapshot.
+
+use std::time::Duration;
+
+use aurora_page::Lsn;
+
+use super::progress::{MetadataVersion, State, UploadState, WaitError};
+use super::source::BackupSource;
+use super::uploader::ClusterState;
+use crate::error::Error;
+use crate::options::BackupOptions;
+
+/// A caller that waits for the uploader.
+///
+/// Each wait fails with [`Error::Backup`] and the last upload error if it times out or the backup
+/// is refused, and with [`Error::Interrupted`] or [`Error::Closed`].
+pub struct BackupWait<'a> {
+    /// The cluster.
+    pub source: &'a dyn BackupSource,
+    /// Its backup.
+    pub options: &'a BackupOptions,
+    /// The timeout.
+    pub limit: Duration,
+    /// Polled about every 50 ms. True ends the wait.
+    pub interrupt: &'a dyn Fn() -> bool,
+}
+
+impl BackupWait<'_> {
+    /// Waits until every commit up to `lsn` can be restored. Without `lsn`, waits for all current
+    /// commits, snapshots and table proofs. Returns the LSN waited for.
+    pub fn commits(&self, lsn: Option<Lsn>) -> Result<Lsn, Error> {
+        let wanted = lsn.map_or_else(
+            || self.everything(),
+            |lsn| (lsn, MetadataVersion::default()),
+        );
+        self.until(|reached| reached.has_all(wanted, &self.source.history()))?;
+        Ok(wanted.0)
+    }
+
+    /// Requests a base, and waits for it and for all current commits.
+    pub fn base(&self) -> Result<Lsn, Error> {
+        self.source.state().progress.want_base();
+        self.until(UploadState::has_bases)?;
+        self.commits(None)
+    }
+
+    /// Waits until a snapshot can be restored.
+    pub fn snapshot(&self, name: &str) -> Result<(), Error> {
+        // The name is not enough: the backup may hold an older snapshot of that name, or lack the proofs.
+        let (_, metadata) = self.everything();
+        self.until(|reached| {
+            reached.metadata.has(metadata) && reached.snapshots.iter().any(|s| s == name)
+        })
+    }
+
+    /// Waits for all current commits before a close, but only until an upload round fails.
+    pub fn last_commits(&self) -> Result<(), Error> {
+        let wanted = self.everything();
+        let first = self.source.state().progress.read(|reached| reached.rounds);
+        self.until(|reached| {
+            let healthy = matches!(reached.state, State::Running | State::Starting);
+            reached.has_all(wanted, &self.source.history()) || (!healthy && reached.rounds > first)
+        })
+    }
+
+    fn everything(&self) -> (Lsn, MetadataVersion) {
+        let now = ClusterState::of(self.source);
+        (now.vdl, now.metadata)
+    }
+
+    fn until(&self, done: impl Fn(&UploadState) -> bool) -> Result<(), Error> {
+        let (progress, limit) = (&self.source.state().progress, self.limit);
+        let waited = progress.wait(limit, &|| self.source.is_closed(), self.interrupt, done);
+        waited.map_err(|ended| match ended {
+            WaitError::Closed => Error::Closed,
+            WaitError::Interrupted => Error::Interrupted,
+            WaitError::Late(error) => {
+                let late = || format!("not done after {limit:?}");
+                self.options.failed(error.unwrap_or_else(late))
+            }
+        })
+    }
+}

@@ -1,0 +1,66 @@
+//! Converts between the errors of the runtime and those of the backup crate, without loss.
+
+use aurora_backup::Error as BackupError;
+
+use crate::error::Error;
+use crate::util::clock::utc;
+
+impl From<BackupError> for Error {
+    fn from(error: BackupError) -> Error {
+        match error {
+            BackupError::Interrupted => Error::Interrupted,
+            BackupError::Closed => Error::Closed,
+            BackupError::InvalidOption {
+                option,
+                expected,
+                got,
+            } => Error::InvalidOption {
+                option,
+                expected,
+                got,
+            },
+            BackupError::UnknownSnapshot { name } => Error::UnknownSnapshot { name },
+            BackupError::LsnOutsideWindow { lsn, window } => Error::OutsideWindow {
+                what: "LSN",
+                expected: format!("{} to {}", window.start(), window.end()),
+                got: lsn.to_string(),
+            },
+            BackupError::TimeOutsideWindow { time_us, window_us } => Error::OutsideWindow {
+                what: "time",
+                expected: format!("{} to {}", utc(*window_us.start()), utc(*window_us.end())),
+                got: utc(time_us),
+            },
+            BackupError::Backup { url, detail } => Error::Backup { url, detail },
+            BackupError::Incomplete { url, detail } => Error::Incomplete { url, detail },
+            BackupError::Corrupt { detail } => Error::Corrupt { detail },
+            BackupError::NewerFormat {
+                path,
+                expected,
+                got,
+            } => Error::NewerFormat {
+                path,
+                expected,
+                got,
+            },
+            BackupError::DiskFull { path } => Error::DiskFull { path },
+            BackupError::Io { path, source } => Error::io(&path, source),
+            BackupError::Store(error) => error.into(),
+            BackupError::Cluster(error) => match error.downcast::<Error>() {
+                Ok(error) => *error,
+                Err(other) => Error::Corrupt {
+                    detail: other.to_string(),
+                },
+            },
+        }
+    }
+}
+
+impl From<Error> for BackupError {
+    fn from(error: Error) -> BackupError {
+        match error {
+            // A restore retries on this variant, so it must not be boxed.
+            Error::Backup { url, detail } => BackupError::Backup { url, detail },
+            other => BackupError::Cluster(Box::new(other)),
+        }
+    }
+}

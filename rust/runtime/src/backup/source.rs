@@ -1,0 +1,151 @@
+//! The cluster and its nodes as the uploader sees them.
+
+use std::path::Path;
+use std::sync::Arc;
+
+use aurora_backup::{BackupSource, BackupState, Error, SealedBase, SourceNode, known_as};
+use aurora_control::backup::knows_left;
+use aurora_page::Lsn;
+use aurora_proto::{Manifest, NodeInfo, Snapshot, Volume};
+use aurora_redo::{BlobId, History, PgId};
+use aurora_store::{CommitPoint, NodeStore, SealedFile};
+
+use crate::cluster::Shared;
+use crate::node::Node;
+use crate::util::clock::{aged_us, wall_us};
+
+pub(super) struct Source(pub(super) Arc<Shared>);
+
+impl BackupSource for Source {
+    fn state(&self) -> &BackupState {
+        &self.0.backups.state
+    }
+
+    fn is_closed(&self) -> bool {
+        self.0.is_closed()
+    }
+
+    fn check_writable(&self) -> Result<(), Error> {
+        Ok(self.0.volume.check()?)
+    }
+
+    fn manifest_and_vdl(&self) -> (Manifest, Lsn) {
+        let meta = self.0.meta.lock();
+        (meta.manifest.clone(), self.0.volume.vdl())
+    }
+
+    fn edit_manifest(&self, edit: &dyn Fn(&Manifest) -> Manifest) -> Result<(), Error> {
+        self.0.edit(|manifest| Ok(edit(manifest)))?;
+        Ok(())
+    }
+
+    fn history(&self) -> Arc<History> {
+        self.0.volume.history()
+    }
+
+    fn assigned_lsn(&self) -> Lsn {
+        self.0.volume.numbered()
+    }
+
+    fn gc_horizon(&self) -> Lsn {
+        self.0.meta.lock().manifest.collection_floor
+    }
+
+    fn commit_at(&self, lsn: Lsn, history: &History) -> Result<Option<CommitPoint>, Error> {
+        Ok(self.0.commit_at(lsn, history)?)
+    }
+
+    fn snapshot_time_us(&self, snapshot: &Snapshot) -> Result<i64, Error> {
+        Ok(self.0.time_of_snapshot(snapshot)?)
+    }
+
+    fn covering_nodes(
+        &self,
+        manifest: &Manifest,
+        vdl: Lsn,
+        from: Lsn,
+    ) -> Result<Vec<Arc<dyn SourceNode>>, Error> {
+        let (shared, groups) = (&self.0, manifest.pgs.len());
+        let pgs = (0..groups as u32).map(PgId);
+        let tails: Vec<Lsn> = pgs.map(|pg| shared.volume.tail(pg).min(vdl)).collect();
+        let has = |node: &Arc<Node>, pg: PgId| {
+            let is_complete = shared.scl(node, pg) >= tails[pg.0 as usize];
+            is_complete && !shared.maintenance.repairs_group(node.id(), pg)
+        };
+        let mut living = shared.full();
+        living.retain(|node| node.acknowledges() && !shared.rebuilds.fills(node.id()));
+        // Nodes with known corruption come last.
+        living.sort_by_key(|node| !node.store.damage().is_empty());
+        let handle = |node| Arc::new(NodeHandle(shared.clone(), node)) as Arc<dyn SourceNode>;
+        let sets = shared.covers(&living, groups, has).into_iter();
+        let sets: Vec<Vec<_>> = sets
+            .map(|set| set.into_iter().map(handle).collect())
+            .collect();
+        // If no set holds all abandoned timelines, they were lost with their nodes and the log omits them.
+        let best = sets
+            .iter()
+            .find(|set| knows_left(manifest, &known_as(set), from));
+        let best = best.or(sets.first()).cloned();
+        Ok(best.ok_or_else(|| shared.volume.quorum_lost())?)
+    }
+
+    fn seal(&self) -> Result<SealedBase, Error> {
+        // Under this lock no layer is added or removed, and the volume neither branches nor grows.
+        let _work = self.0.working()?;
+        let (manifest, vdl) = self.manifest_and_vdl();
+        let nodes = self.covering_nodes(&manifest, vdl, Lsn::NONE)?;
+        for device in self.0.volume.devices().iter() {
+            if nodes
+                .iter()
+                .any(|node| device.nodes().contains(node.info().id))
+            {
+                self.0.flush(device)?;
+            }
+        }
+        let time_us = self.0.time_of(vdl, &manifest.history)?;
+        let seal = |node: Arc<dyn SourceNode>| Ok((node.store().sealed()?, node));
+        let files = nodes.into_iter().map(seal).collect::<Result<_, Error>>()?;
+        Ok(SealedBase {
+            manifest,
+            vdl,
+            time_us,
+            files,
+        })
+    }
+
+    fn wake_repair(&self) {
+        self.0.maintenance.wake();
+    }
+
+    fn event(&self, kind: &'static str, subject: &str, detail: Option<String>) {
+        self.0.instances.events.note(kind, subject, detail, None);
+    }
+
+    fn now_us(&self) -> i64 {
+        wall_us()
+    }
+
+    fn retention_now_us(&self) -> i64 {
+        aged_us()
+    }
+}
+
+struct NodeHandle(Arc<Shared>, Arc<Node>);
+
+impl SourceNode for NodeHandle {
+    fn info(&self) -> &NodeInfo {
+        &self.1.info
+    }
+
+    fn dir(&self) -> &Path {
+        &self.1.dir
+    }
+
+    fn store(&self) -> &NodeStore {
+        &self.1.store
+    }
+
+    fn verified_blob(&self, blob: BlobId) -> Result<SealedFile, Error> {
+        Ok(self.0.sound_blob(&self.1, blob)?)
+    }
+}
