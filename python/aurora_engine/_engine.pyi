@@ -41,6 +41,7 @@ __all__ = [
     "Index",
     "Instance",
     "Ready",
+    "Retry",
     "RowIterator",
     "Savepoint",
     "Scan",
@@ -856,6 +857,25 @@ class Cancellable(Generic[_T]):
         """Has the call raise ``CancelledError`` soon."""
     @classmethod
     def __class_getitem__(cls, key: Any) -> Any: ...
+
+@final
+class Retry:
+    """Decides what ``run`` does next: look its token up, try the transaction, return or raise."""
+
+    def __new__(cls, retries: int, token: str | None) -> Self: ...
+    @property
+    def lookup(self) -> str | None:
+        """The token to look up next, or ``None`` if the transaction is tried next."""
+    @property
+    def is_done(self) -> bool:
+        """Whether the token is committed, so that nothing is left to do."""
+    @property
+    def is_own_commit(self) -> bool:
+        """Whether the last attempt committed the token."""
+    def looked_up(self, commit: Commit | None) -> None:
+        """Reports the result of a lookup. Raises the last ``CommitUnknown`` if no retry is left."""
+    def failed(self, error: Exception) -> float:
+        """Reports the error of a lookup or an attempt. Returns the seconds to sleep, or raises if it is final."""
 
 @final
 class AsyncTransaction:

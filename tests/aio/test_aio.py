@@ -293,7 +293,7 @@ async def test_an_error_that_nobody_awaits_keeps_the_transaction_from_committing
     await tx.__aenter__()
     await tx.insert(accounts, Account(300, "new"))
     forgotten = tx.insert(accounts, Account(1, "twice"))
-    with pytest.raises(ex.AsyncMisuse, match="failed, and was not awaited") as refused:
+    with pytest.raises(ex.AsyncMisuse, match="failed and was not awaited") as refused:
         await tx.commit()
     assert isinstance(refused.value.__cause__, ex.DuplicateKey)
     with pytest.raises(ex.DuplicateKey):
@@ -320,10 +320,10 @@ async def test_what_other_tasks_do_beside_a_savepoint_is_refused(db: au.Cluster,
     async def second(tx: au.AsyncTransaction) -> None:
         await entered.wait()
         try:
-            with pytest.raises(ex.AsyncMisuse, match="no other task"):
+            with pytest.raises(ex.AsyncMisuse, match="another task"):
                 async with tx.savepoint():
                     pass
-            with pytest.raises(ex.AsyncMisuse, match="no other task"):
+            with pytest.raises(ex.AsyncMisuse, match="another task"):
                 await tx.insert(accounts, Account(301, "second"))
         finally:
             go_on.set()

@@ -77,7 +77,7 @@ def test_a_transaction_refuses_the_table_of_another_cluster(
 ) -> None:
     """A table's number says which of one cluster's tables it is: users were read and deleted as another's audit."""
     db, audit = foreign(two)
-    with pytest.raises(ex.InvalidOption, match='"audit" of another one'), db.transaction() as tx:
+    with pytest.raises(ex.InvalidOption, match='"audit" belongs to another cluster'), db.transaction() as tx:
         call(tx, audit)
     unharmed(db)
 
@@ -87,7 +87,7 @@ def test_a_cluster_refuses_the_table_of_another(
     two: tuple[au.Cluster, au.Cluster], call: Callable[[Any, Any], object]
 ) -> None:
     db, audit = foreign(two)
-    with pytest.raises(ex.InvalidOption, match='"audit" of another one'):
+    with pytest.raises(ex.InvalidOption, match='"audit" belongs to another cluster'):
         call(db, audit)
     unharmed(db)
 

@@ -93,8 +93,8 @@ def test_a_call_that_fails_leaves_the_transaction_as_it_was(
             ex.NullViolation,
             'row 1: table "accounts", key .2.: column "owner": expected text, got None',
         ),
-        ({"id": 2}, ex.NullViolation, 'row 1: table "accounts", key .2.: column "owner": expected text, got no value'),
-        ({"id": 2, "owner": "x", "size": 1}, ex.UnknownColumn, "row 1: .*expected a column among id, owner"),
+        ({"id": 2}, ex.NullViolation, 'row 1: table "accounts", key .2.: column "owner" is not nullable'),
+        ({"id": 2, "owner": "x", "size": 1}, ex.UnknownColumn, "row 1: .*does not exist .* are id, owner"),
         ((2, "x"), ex.TypeMismatch, r"row 1: .*expected 4 values \(id, owner, balance, note\), got 2 values"),
         ("abcd", ex.TypeMismatch, "row 1: .*expected a row: Account, a dict, a tuple or a pydantic model, got str"),
         ((2**64, "x", Decimal(0), None), ex.ValueOutOfRange, 'row 1: table "accounts": column "id"'),
@@ -261,7 +261,7 @@ def test_only_some_columns(db: au.Cluster, accounts: au.Table[Account]) -> None:
 def test_columns_that_cannot_be_asked_for(db: au.Cluster, accounts: au.Table[Account], columns: Any) -> None:
     with pytest.raises(ex.InvalidOption, match="columns: expected names of columns, each once, got"):
         db.get(accounts, 1, columns=columns)
-    with pytest.raises(ex.UnknownColumn, match="expected a column among id, owner, balance, note, got nothing"):
+    with pytest.raises(ex.UnknownColumn, match=r'"nothing" does not exist .* are id, owner, balance, note'):
         db.get(accounts, 1, columns=["id", "nothing"])
 
 
@@ -335,7 +335,7 @@ def test_pydantic_models_are_rows_and_describe_tables(db: au.Cluster, accounts: 
         balance: Annotated[Decimal, au.precision(12, 2)] = Decimal(0)
         size: int = 1
 
-    with pytest.raises(ex.UnknownColumn, match="expected a column among id, owner, balance, note, got size"):
+    with pytest.raises(ex.UnknownColumn, match=r'"size" does not exist .* are id, owner, balance, note'):
         db.insert_many(users, [Other(id=5, owner="x")])
     with pytest.raises(ex.SchemaMismatch, match='column "note"'):
         db.table("users", Other)

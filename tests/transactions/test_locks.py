@@ -148,9 +148,9 @@ def test_what_locks_cannot_be_asked_for(db: au.Cluster, accounts: au.Table[Accou
         with pytest.raises(ex.InvalidOption, match="for_update: expected nowait or skip_locked, got both"):
             tx.get(accounts, 1, for_update=True, nowait=True, skip_locked=True)
         for options in ({"nowait": True}, {"skip_locked": True}):
-            with pytest.raises(ex.InvalidOption, match="expected for_update=True beside them"):
+            with pytest.raises(ex.InvalidOption, match="expected for_update=True, got"):
                 tx.get(accounts, 1, **options)
-            with pytest.raises(ex.InvalidOption, match="expected for_update=True beside them"):
+            with pytest.raises(ex.InvalidOption, match="expected for_update=True, got"):
                 tx.range(accounts, **options)
     for wrong in (-1, "soon", float("nan"), dt.timedelta(seconds=-1)):
         with pytest.raises(ex.InvalidOption, match="lock_timeout: expected seconds, a timedelta, or None"):
@@ -382,10 +382,10 @@ async def test_gathered_operations_of_one_transaction_keep_their_order(
 async def test_what_is_not_awaited_is_refused_at_the_end(db: au.Cluster, accounts: au.Table[Account]) -> None:
     async with db.aio.transaction() as holder:
         await holder.update(accounts, 1, balance=0)
-        with pytest.raises(ex.AsyncMisuse, match="not awaited before its end"):
+        with pytest.raises(ex.AsyncMisuse, match="not awaited before the commit"):
             async with db.aio.transaction() as tx:
                 forgotten = tx.update(accounts, 1, balance=5)
-        with pytest.raises(ex.AsyncMisuse, match="to have been awaited"):  # noqa: PT012 - it takes two steps
+        with pytest.raises(ex.AsyncMisuse, match="still in progress"):  # noqa: PT012 - it takes two steps
             async with db.aio.transaction() as tx:
                 forgotten_too = tx.update(accounts, 1, balance=5)
                 tx.savepoint()
@@ -402,7 +402,7 @@ def test_a_transaction_belongs_to_its_event_loop(db: au.Cluster, accounts: au.Ta
         assert await tx.get(accounts, 1) == Account(1, 100)
 
     async def go_on() -> None:
-        expected = "expected that one to be running, got another one"
+        expected = "used with another event loop running"
         with pytest.raises(ex.AsyncMisuse, match=expected):
             await tx.get(accounts, 1)
         with pytest.raises(ex.AsyncMisuse, match=expected):
@@ -414,7 +414,7 @@ def test_a_transaction_belongs_to_its_event_loop(db: au.Cluster, accounts: au.Ta
 
     asyncio.run(begin())
     asyncio.run(go_on())
-    with pytest.raises(ex.AsyncMisuse, match="got none"):
+    with pytest.raises(ex.AsyncMisuse, match="no event loop"):
         tx.get(accounts, 1)
 
 

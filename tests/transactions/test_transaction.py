@@ -85,11 +85,11 @@ def test_refused_changes(db: au.Cluster, accounts: au.Table[Account]) -> None:
         tx.insert(accounts, Account(1, "Ann"))
     assert (caught.value.table, caught.value.key) == ("accounts", "(1)")
     assert caught.value.seen > 0
-    with pytest.raises(ex.RowNotFound, match=r"expected a row with key \(77\)"), db.transaction() as tx:
+    with pytest.raises(ex.RowNotFound, match=r"cannot update key \(77\)"), db.transaction() as tx:
         tx.update(accounts, 77, balance=1)
     with pytest.raises(ex.KeyUpdate, match="cannot update primary key column"), db.transaction() as tx:
         tx.update(accounts, 1, id=5)
-    with pytest.raises(ex.UnknownColumn, match="a column among id, owner, balance, got salary"), db.transaction() as tx:
+    with pytest.raises(ex.UnknownColumn, match=r"salary.* columns are id, owner, balance"), db.transaction() as tx:
         tx.update(accounts, 1, salary=5)
     with pytest.raises(ex.InvalidOption, match="at least one column to change"), db.transaction() as tx:
         tx.update(accounts, 1)
@@ -137,7 +137,7 @@ def test_a_transaction_is_used_inside_its_block_only(db: au.Cluster, accounts: a
         tx.get(accounts, 1)
     with pytest.raises(ex.TransactionClosed, match="has ended"):
         list(rows)
-    with pytest.raises(ex.TransactionClosed, match="entered once"), tx:
+    with pytest.raises(ex.TransactionClosed, match="entered only once"), tx:
         pass
 
 

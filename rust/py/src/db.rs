@@ -1,53 +1,31 @@
-//! The open cluster as the binding's classes share it: tries a step, and does what it stops for.
+//! The open cluster that the binding's classes share. Its methods call the session and raise its errors.
 
 use std::collections::BTreeMap;
+use std::ops::Deref;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Duration;
 
-use aurora_engine::{Attempt, Commit, LockWait, Stop};
+use aurora_engine::{Attempt, Commit};
 use aurora_page::Lsn;
-use aurora_runtime::{Cluster, EmbeddedVolume, Error, Instance, NotChosen, PqMode};
+use aurora_runtime::{Cluster, Error, NotChosen, PqMode};
+pub use aurora_session::Engine;
+use aurora_session::{Database, Waiter};
 use parking_lot::Mutex;
 use pyo3::prelude::*;
 
-use crate::convert::errors::raise;
-use crate::exceptions::Raise;
-use crate::interpreter::fork::ForkSafe;
-use crate::interpreter::signals::signalled;
-
-/// The engine of an embedded cluster.
-pub type Engine = aurora_engine::Engine<EmbeddedVolume>;
-
-/// Why a step with the interpreter attached did not come to its end.
-pub enum Halt {
-    /// The engine asks for something, or failed.
-    Stop(Stop),
-    /// A conversion failed.
-    Python(PyErr),
-}
-
-impl From<Stop> for Halt {
-    fn from(stop: Stop) -> Halt {
-        Halt::Stop(stop)
-    }
-}
-
-impl From<PyErr> for Halt {
-    fn from(error: PyErr) -> Halt {
-        Halt::Python(error)
-    }
-}
-
-/// What a step answers.
-pub type Tried<T> = Result<T, Halt>;
+use crate::session::{Gil, OrRaise, Tried};
 
 /// An open cluster.
 pub struct Db {
-    cluster: ForkSafe<Cluster>,
-    opened_by: u32,
-    closed: AtomicBool,
+    pub session: Database,
     queries: Mutex<Queries>,
+}
+
+impl Deref for Db {
+    type Target = Database;
+
+    fn deref(&self) -> &Database {
+        &self.session
+    }
 }
 
 /// Where this cluster's queries run unless they say otherwise, and what was decided so far.
@@ -88,11 +66,8 @@ impl Db {
 
     /// Shares a cluster that was opened in this process.
     pub fn new(cluster: Cluster) -> Arc<Db> {
-        let opened_by = std::process::id();
         Arc::new(Db {
-            cluster: ForkSafe::new(cluster),
-            opened_by,
-            closed: AtomicBool::new(false),
+            session: Database::new(cluster),
             queries: Mutex::default(),
         })
     }
@@ -100,183 +75,44 @@ impl Db {
     /// The cluster, unless this is a fork or it is closed.
     #[inline]
     pub fn cluster(&self, py: Python<'_>) -> PyResult<&Cluster> {
-        if self.cluster.is_foreign() || self.closed.load(Ordering::Relaxed) {
-            return Err(self.refusal(py));
-        }
-        Ok(&self.cluster)
+        self.session.cluster().or_raise(py)
     }
 
-    /// The cluster, to be asked or closed even when it is closed already.
+    /// The cluster, even if it is closed.
     pub fn cluster_any(&self, py: Python<'_>) -> PyResult<&Cluster> {
-        if self.cluster.is_foreign() {
-            Err(self.refusal(py))
-        } else {
-            Ok(&self.cluster)
-        }
+        self.session.cluster_even_if_closed().or_raise(py)
     }
 
-    /// The cluster for a thread that may not be attached; `None` in a fork or when it is closed.
+    /// The cluster for a thread that may not hold the GIL; `None` in a fork or when it is closed.
     pub fn cluster_unattached(&self) -> Option<&Cluster> {
-        if self.cluster.is_foreign() || self.is_closed() {
-            None
-        } else {
-            Some(&self.cluster)
-        }
+        self.session.cluster().ok()
     }
 
-    #[cold]
-    fn refusal(&self, py: Python<'_>) -> PyErr {
-        if !self.cluster.is_foreign() {
-            return Raise::new(py, "ClusterClosed", "the cluster is closed").err();
-        }
-        let pid = std::process::id();
-        let message = format!(
-            "the cluster was opened by process {}, this is its fork {pid}: open it here, or start workers with \
-             multiprocessing.set_start_method(\"spawn\")",
-            self.opened_by
-        );
-        Raise::new(py, "ForkedProcess", message)
-            .with("opened_by", self.opened_by)
-            .with("pid", pid)
-            .err()
+    /// Runs a step to its end at the writer.
+    pub fn run<T>(&self, py: Python<'_>, step: impl FnMut(&Engine) -> Tried<T>) -> PyResult<T> {
+        self.session.step(Gil(py), step).or_raise(py)
     }
 
-    /// Whether this is a fork of the process that opened the cluster.
-    pub fn is_foreign(&self) -> bool {
-        self.cluster.is_foreign()
+    /// The same for a step that makes no Python objects.
+    pub fn call<T>(&self, py: Python<'_>, step: impl FnMut(&Engine) -> Attempt<T>) -> PyResult<T> {
+        self.session.step(Gil(py), step).or_raise(py)
     }
 
-    /// Whether it was closed here.
-    pub fn is_closed(&self) -> bool {
-        self.closed.load(Ordering::Relaxed)
-    }
-
-    /// Nothing new may begin; true for the one caller that closes.
-    pub fn begin_close(&self) -> bool {
-        !self.closed.swap(true, Ordering::AcqRel)
-    }
-
-    /// Tries a step, and does what it stops for with the interpreter free, until it has come to its end.
-    pub fn run<T>(&self, py: Python<'_>, mut step: impl FnMut(&Engine) -> Tried<T>) -> PyResult<T> {
-        loop {
-            let writer = self.cluster(py)?.engine();
-            match step(&writer) {
-                Ok(done) => return Ok(done),
-                Err(Halt::Python(error)) => return Err(error),
-                Err(Halt::Stop(stop)) => {
-                    let cluster = self.cluster(py)?;
-                    interruptible(py, |interrupt| cluster.settle(&writer, stop, interrupt))?;
-                }
-            }
-        }
-    }
-
-    /// The same at one instance.
-    pub fn run_on<T>(
-        &self,
-        py: Python<'_>,
-        instance: &Instance,
-        mut step: impl FnMut(&Engine) -> Tried<T>,
-    ) -> PyResult<T> {
-        loop {
-            self.cluster(py)?;
-            match step(instance) {
-                Ok(done) => return Ok(done),
-                Err(Halt::Python(error)) => return Err(error),
-                Err(Halt::Stop(stop)) => self.settle(py, instance, stop)?,
-            }
-        }
-    }
-
-    /// Runs a step of the engine that makes no Python objects.
-    pub fn call<T>(
-        &self,
-        py: Python<'_>,
-        mut step: impl FnMut(&Engine) -> Attempt<T>,
-    ) -> PyResult<T> {
-        self.run(py, |engine| Ok(step(engine)?))
-    }
-
-    /// Does what a step stopped for, with the interpreter free.
-    #[cold]
-    pub fn settle(&self, py: Python<'_>, instance: &Instance, stop: Stop) -> PyResult<()> {
-        let cluster = self.cluster(py)?;
-        interruptible(py, move |interrupt| {
-            cluster.settle_on(instance, stop, interrupt)
-        })
-    }
-
-    /// Waits for a row's lock, with the interpreter free.
-    #[cold]
-    pub fn wait_lock(
-        &self,
-        py: Python<'_>,
-        wait: &LockWait,
-        limit: Option<Duration>,
-    ) -> PyResult<()> {
-        let cluster = self.cluster(py)?;
-        interruptible(py, |interrupt| cluster.wait_lock(wait, limit, interrupt))
-    }
-
-    /// Waits until everything up to `lsn` is durable, with the interpreter free.
-    pub fn wait_durable(&self, py: Python<'_>, lsn: Lsn) -> Result<(), WaitError> {
-        let cluster = self.cluster_any(py).map_err(WaitError::Python)?;
-        if cluster.is_told(lsn) {
-            return Ok(());
-        }
-        let pending = Mutex::new(None);
-        match py.detach(|| cluster.wait_told(lsn, &|| signalled(&pending))) {
-            Ok(()) => Ok(()),
-            Err(error) => Err(match pending.into_inner() {
-                Some(signal) => WaitError::Python(signal),
-                None => WaitError::Cluster(error),
-            }),
-        }
-    }
-}
-
-impl Db {
-    /// Waits until what a call has committed by itself is durable; there may be nothing. A failure leaves the outcome open, and
-    /// says so: whoever took it for undone would be wrong (`tests/schema/test_ddl_outcome_unknown.py`).
+    /// See [`Database::confirm`].
     pub fn confirm(&self, py: Python<'_>, commit: Option<Commit>) -> PyResult<()> {
-        let Some(commit) = commit else {
-            return Ok(());
-        };
-        let cluster = self.cluster_any(py)?;
-        if cluster.is_told(commit.lsn) {
-            return Ok(());
-        }
-        interruptible(py, |interrupt| cluster.confirm(&commit, interrupt))
+        self.session.confirm(Gil(py), commit).or_raise(py)
     }
 
-    /// Waits for durability on behalf of a call that is no commit.
+    /// See [`Database::wait_durable`].
     pub fn wait(&self, py: Python<'_>, lsn: Lsn) -> PyResult<()> {
-        let cluster = self.cluster(py)?;
-        if cluster.is_told(lsn) {
-            return Ok(());
-        }
-        interruptible(py, |interrupt| cluster.wait_durable(lsn, interrupt))
+        self.session.wait_durable(Gil(py), lsn).or_raise(py)
     }
 }
 
-/// Why a wait for durability ended early.
-pub enum WaitError {
-    /// A signal handler raised, or the caller may not wait.
-    Python(PyErr),
-    /// The volume failed.
-    Cluster(Error),
-}
-
-/// Calls with the interpreter free; a signal such as Ctrl-C ends the call, and its exception is what is raised.
+/// Calls with the GIL released. A signal such as Ctrl-C ends the call with the signal's exception.
 pub fn interruptible<T: Send>(
     py: Python<'_>,
     call: impl FnOnce(&dyn Fn() -> bool) -> Result<T, Error> + Send,
 ) -> PyResult<T> {
-    let pending = Mutex::new(None);
-    let result = py.detach(|| call(&|| signalled(&pending)));
-    match (result, pending.into_inner()) {
-        (Ok(value), _) => Ok(value),
-        (Err(_), Some(signal)) => Err(signal),
-        (Err(error), None) => Err(raise(py, error)),
-    }
+    Gil(py).block(call).or_raise(py)
 }

@@ -41,13 +41,18 @@ impl<'py> Raise<'py> {
     }
 
     fn build(self, py: Python<'py>) -> PyResult<PyErr> {
-        let module = EXCEPTIONS.get_or_try_init(py, || {
-            py.import("aurora_engine.exceptions").map(Bound::unbind)
-        })?;
-        let class = module.bind(py).getattr(self.class)?;
+        let class = class(py, self.class)?;
         let exception = class.call((self.message,), Some(&self.details))?;
         Ok(PyErr::from_value(exception))
     }
+}
+
+/// The exception class of this name.
+pub fn class<'py>(py: Python<'py>, name: &str) -> PyResult<Bound<'py, PyAny>> {
+    let module = EXCEPTIONS.get_or_try_init(py, || {
+        py.import("aurora_engine.exceptions").map(Bound::unbind)
+    })?;
+    module.bind(py).getattr(name)
 }
 
 /// Whether an error is of this class of `exceptions.py`.

@@ -9,10 +9,11 @@
 //!
 //! | module | contents |
 //! |---|---|
-//! | `interpreter` | the GIL, signals, forks, the allocator |
+//! | `interpreter` | the GIL, signals, the allocator |
 //! | `exceptions` | raising the classes of `aurora_engine.exceptions` |
 //! | `convert` | values, rows, schemas and errors between Rust and Python |
 //! | `expr` | expressions |
+//! | `session` | how the session crate blocks and fails under Python |
 //! | `db` | the open cluster that all classes share |
 //! | `table` | table and index handles, input rows |
 //! | `statement` | the operations of a transaction, for threads and event loops alike |
@@ -31,6 +32,7 @@ mod exceptions;
 mod expr;
 mod interpreter;
 mod query;
+mod session;
 mod statement;
 mod table;
 mod transaction;
@@ -93,6 +95,8 @@ mod _engine {
     #[pymodule_export]
     use super::transaction::blocking::Transaction;
     #[pymodule_export]
+    use super::transaction::retry::Retry;
+    #[pymodule_export]
     use super::transaction::savepoint::{AsyncSavepoint, Savepoint};
     #[pymodule_export]
     use super::transaction::view::View;
@@ -100,7 +104,7 @@ mod _engine {
     #[pymodule_init]
     fn init(module: &Bound<'_, PyModule>) -> PyResult<()> {
         crate::interpreter::allocator::configure();
-        crate::interpreter::fork::watch();
+        aurora_session::watch_forks();
         module.add("__version__", env!("CARGO_PKG_VERSION"))
     }
 }

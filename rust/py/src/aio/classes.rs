@@ -2,11 +2,12 @@
 //!
 //! - An operation is tried at once, on the loop's thread. If it is done, its awaitable is complete ([`Ready`]) and the
 //!   loop is not involved; what it does otherwise is in `pending`.
-//! - A commit is numbered at once and registered with the volume under an id. The volume's eventfd is a reader of
+//! - A commit gets its LSN at once and registered with the volume under an id. The volume's eventfd is a reader of
 //!   the loop: one wake-up takes every commit that the VDL has passed and resolves their futures.
 
 use std::sync::Arc;
 
+use aurora_session::Progress;
 use parking_lot::Mutex;
 use pyo3::exceptions::PyRuntimeError;
 use pyo3::gc::{PyTraverseError, PyVisit};
@@ -20,13 +21,15 @@ use crate::aio::ready::Ready;
 use crate::cluster::handle::Cluster;
 use crate::db::Db;
 use crate::exceptions::{Raise, is_a};
+use crate::interpreter::allocator::give_back_soon;
 use crate::interpreter::hooks::hooks;
+use crate::session::{Gil, OrRaise};
 use crate::statement::commit::PyCommit;
 use crate::statement::many::WriteMany;
 use crate::statement::ops::{Delete, Get, GetMany, Insert, Operation, Update, Upsert, listed};
 use crate::statement::range::{NextRow, RangeArgs, RowIterator};
-use crate::statement::txn::{AnyCall, Call, Core, Progress};
-use crate::statement::waiting::{LockTimeout, Options, isolation_name, locking};
+use crate::statement::txn::{AnyCall, Call, Core};
+use crate::statement::waiting::{LockTimeout, isolation_name, locking, options};
 use crate::table::arguments;
 use crate::table::handle::PyTable;
 use crate::table::index::{GetBy, IndexGet, LockBy, PyIndex, table_of};
@@ -62,15 +65,11 @@ fn later<'py>(
 struct InThread(Py<PyAny>);
 
 impl AnyCall for InThread {
-    fn try_once<'py>(&mut self, _: Python<'py>, _: &Core) -> PyResult<Progress<Bound<'py, PyAny>>> {
+    fn poll<'py>(&mut self, _: Python<'py>, _: &Core) -> PyResult<Progress<Bound<'py, PyAny>>> {
         Ok(Progress::Blocked)
     }
 
-    fn run_to_lock<'py>(
-        &mut self,
-        py: Python<'py>,
-        _: &Core,
-    ) -> PyResult<Progress<Bound<'py, PyAny>>> {
+    fn resume<'py>(&mut self, py: Python<'py>, _: &Core) -> PyResult<Progress<Bound<'py, PyAny>>> {
         self.0.bind(py).call0().map(Progress::Done)
     }
 }
@@ -116,7 +115,7 @@ impl Aio {
         #[pyo3(from_py_with = arguments::token_if_any)] token: Option<String>,
         lock_timeout: LockTimeout,
     ) -> PyResult<AsyncTransaction> {
-        let options = Options::new(py, isolation, read_only, lock_timeout)?;
+        let options = options(py, isolation, read_only, lock_timeout)?;
         let core = Core::new(self.db.clone(), token, options, None);
         Ok(AsyncTransaction(AsyncCore::new(
             core,
@@ -124,7 +123,7 @@ impl Aio {
         )))
     }
 
-    /// The row of a key as it is durable now, or None.
+    /// Returns the newest durable row of a key, or None.
     #[pyo3(signature = (table, key, *, columns=None))]
     fn get<'py>(
         &self,
@@ -146,7 +145,7 @@ impl Aio {
         }
     }
 
-    /// The rows of many keys as they are durable now.
+    /// Returns the newest durable rows of many keys, with None for each missing key.
     #[pyo3(signature = (table, keys, *, columns=None))]
     fn get_many<'py>(
         &self,
@@ -193,13 +192,13 @@ impl Aio {
     ) -> PyResult<Bound<'py, PyAny>> {
         let (core, _) = Core::view(py, self.db.clone(), None, None)?;
         let mut call = Call::new(op);
-        match core.try_call(py, &mut call) {
+        match call.poll(py, &core) {
             Ok(Progress::Done(row)) => return Ready::with(py, row),
             Err(error) if !is_a(py, &error, "HistoryChanged") => return Err(error),
             _ => {}
         }
         let cluster = self.cluster.clone_ref(py);
-        later(py, move |py| match core.run_call(py, &mut call) {
+        later(py, move |py| match core.run(py, call.op) {
             Err(error) if is_a(py, &error, "HistoryChanged") => again(py, cluster.get()),
             read => read.map(Bound::unbind),
         })
@@ -224,7 +223,7 @@ impl AsyncTransaction {
         let core = &self.0.core;
         if self.0.is_busy() {
             self.0.roll_back(py)?;
-            let message = "an operation of the transaction was not awaited before its end; it was rolled back";
+            let message = "an operation was not awaited before the commit, so the transaction was rolled back";
             return Err(Raise::new(py, "AsyncMisuse", message).err());
         }
         if let Err(error) = self.0.check_block(py) {
@@ -233,25 +232,22 @@ impl AsyncTransaction {
         }
         if let Some(unseen) = self.0.unseen(py) {
             self.0.roll_back(py)?;
-            let message = "an operation of the transaction failed, and was not awaited before its end; it was rolled back";
+            let message = "an operation failed and was not awaited before the commit, so the transaction was rolled back";
             let error = Raise::new(py, "AsyncMisuse", message).err();
             error.set_cause(py, Some(unseen));
             return Err(error);
         }
-        match core.try_number(py)? {
-            Some(numbered) if core.db.cluster(py)?.is_told(numbered.after) => {
-                core.acknowledged(numbered);
-                Ready::nothing(py)
-            }
-            Some(numbered) => self
-                .0
-                .in_flight
-                .wait(&self.0.event_loop(py)?, core, numbered),
-            None => {
-                let core = core.clone();
-                later(py, move |py| core.commit(py).map(|()| py.None()))
-            }
+        let Some(submitted) = core.try_submit().or_raise(py)? else {
+            let core = core.clone();
+            return later(py, move |py| core.commit(py).map(|()| py.None()));
+        };
+        give_back_soon();
+        if core.db.cluster(py)?.is_told(submitted.durable_at()) {
+            core.acknowledge(submitted, Ok(())).or_raise(py)?;
+            return Ready::nothing(py);
         }
+        let event_loop = self.0.event_loop(py)?;
+        self.0.in_flight.wait(&event_loop, core, submitted)
     }
 }
 
@@ -264,12 +260,12 @@ impl AsyncTransaction {
     fn __aenter__<'py>(slf: Bound<'py, Self>) -> PyResult<Bound<'py, PyAny>> {
         let (py, this) = (slf.py(), slf.get());
         this.0.settle_here(py)?;
-        if this.0.core.try_begin(py)? {
+        if this.0.core.try_begin().or_raise(py)? {
             return Ready::with(py, slf.into_any());
         }
         let (core, entered) = (this.0.core.clone(), slf.unbind().into_any());
         later(py, move |py| {
-            core.begin(py)?;
+            core.begin(Gil(py)).or_raise(py)?;
             Ok(entered)
         })
     }
@@ -294,7 +290,7 @@ impl AsyncTransaction {
         }
     }
 
-    /// The row of a key, or None; locked if it is for an update.
+    /// Returns the row of a key, or None. `for_update=True` also locks the row.
     #[expect(clippy::too_many_arguments, reason = "each is an argument of Python's")]
     #[pyo3(signature = (table, key, *, columns=None, for_update=false, nowait=false, skip_locked=false))]
     fn get<'py>(
@@ -314,7 +310,7 @@ impl AsyncTransaction {
         }
     }
 
-    /// The rows of many keys.
+    /// Returns the rows of many keys, with None for each missing key.
     #[pyo3(signature = (table, keys, *, columns=None))]
     fn get_many<'py>(
         &self,
@@ -328,7 +324,7 @@ impl AsyncTransaction {
         })
     }
 
-    /// Adds a row.
+    /// Inserts a row and returns it with its defaults and auto-increment value.
     fn insert<'py>(
         &self,
         py: Python<'py>,
@@ -338,7 +334,7 @@ impl AsyncTransaction {
         self.run(py, || Insert::new(&self.0.core.table(table)?, row))
     }
 
-    /// Adds a row, or replaces the one with its key.
+    /// Inserts a row, or replaces the row with the same key.
     fn upsert<'py>(
         &self,
         py: Python<'py>,
@@ -348,7 +344,7 @@ impl AsyncTransaction {
         self.run(py, || Upsert::new(&self.0.core.table(table)?, row))
     }
 
-    /// Adds rows, all of them or none; how many.
+    /// Inserts rows atomically and returns their count.
     fn insert_many<'py>(
         &self,
         py: Python<'py>,
@@ -358,7 +354,7 @@ impl AsyncTransaction {
         self.run(py, || WriteMany::insert(&self.0.core.table(table)?, rows))
     }
 
-    /// Adds rows, or replaces those with their keys; how many.
+    /// Inserts or replaces rows atomically and returns their count.
     fn upsert_many<'py>(
         &self,
         py: Python<'py>,
@@ -368,7 +364,7 @@ impl AsyncTransaction {
         self.run(py, || WriteMany::upsert(&self.0.core.table(table)?, rows))
     }
 
-    /// Changes columns of a row.
+    /// Updates columns of a row.
     #[pyo3(signature = (table, key, /, **changes))]
     fn update<'py>(
         &self,
@@ -380,7 +376,7 @@ impl AsyncTransaction {
         self.run(py, || Update::new(&self.0.core.table(table)?, key, changes))
     }
 
-    /// Removes the row of a key; whether there was one.
+    /// Deletes the row of a key and returns whether it existed.
     fn delete<'py>(
         &self,
         py: Python<'py>,
@@ -390,7 +386,7 @@ impl AsyncTransaction {
         self.run(py, || Delete::new(&self.0.core.table(table)?, key))
     }
 
-    /// The rows from one key up to another: `async for row in tx.range(...)`.
+    /// Iterates over the rows of a key range: `async for row in tx.range(...)`.
     #[expect(clippy::too_many_arguments, reason = "each is an argument of Python's")]
     #[pyo3(signature = (
         table, lo=None, hi=None, *, prefix=None, limit=None, reverse=false, columns=None, r#where=None,
@@ -428,12 +424,12 @@ impl AsyncTransaction {
         })
     }
 
-    /// Says where its queries run unless they say otherwise.
+    /// Sets the default parallel query mode of the transaction's queries.
     fn set_parallel_query(&self, py: Python<'_>, mode: Option<&str>) -> PyResult<()> {
         self._blocking().set_parallel_query(py, mode)
     }
 
-    /// A query over the rows as the transaction sees them, its own changes among them.
+    /// Starts a query over a table or key range. It sees the transaction's own changes.
     #[pyo3(signature = (table, lo=None, hi=None, **options))]
     fn scan<'py>(
         slf: &Bound<'py, Self>,
@@ -446,7 +442,7 @@ impl AsyncTransaction {
         scan.call((slf, table, lo, hi), options)
     }
 
-    /// Makes rows of a table what they were at a moment.
+    /// Restores rows of a table to their state at a point in time.
     #[pyo3(signature = (table, from_, r#where=None))]
     fn restore_rows<'py>(
         slf: &Bound<'py, Self>,
@@ -468,7 +464,7 @@ impl AsyncTransaction {
         self.0.start(py, InThread(read))
     }
 
-    /// A place to which the transaction can be rolled back: `async with tx.savepoint()`.
+    /// Sets a savepoint: `async with tx.savepoint()`.
     #[pyo3(signature = (name=None))]
     fn savepoint(
         &self,
@@ -479,7 +475,7 @@ impl AsyncTransaction {
         AsyncSavepoint::new(py, &self.0, name)
     }
 
-    /// Takes back what was changed since the newest savepoint of this name. The savepoint stays.
+    /// Undoes the changes since the newest savepoint of this name. The savepoint stays.
     fn rollback_to<'py>(
         &self,
         py: Python<'py>,
@@ -490,7 +486,7 @@ impl AsyncTransaction {
         Ready::nothing(py)
     }
 
-    /// Forgets the newest savepoint of this name, and those made after it; the changes stay.
+    /// Removes the newest savepoint of this name and all later ones. The changes stay.
     fn release<'py>(
         &self,
         py: Python<'py>,
@@ -501,19 +497,19 @@ impl AsyncTransaction {
         Ready::nothing(py)
     }
 
-    /// Its number in messages about locks; None before it was entered.
+    /// The transaction's id in lock errors, or None before it is entered.
     #[getter]
     fn id(&self) -> Option<u64> {
         self.0.core.id()
     }
 
-    /// What it is kept apart from.
+    /// The isolation level.
     #[getter]
     fn isolation(&self) -> &'static str {
         isolation_name(self.0.core.options.isolation)
     }
 
-    /// Gives up every change. The transaction ends.
+    /// Discards all changes and ends the transaction.
     fn rollback<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyAny>> {
         self.0.check_loop(py)?;
         self.0.roll_back(py)?;
@@ -540,7 +536,7 @@ impl AsyncTransaction {
         if !self.0.is_busy() {
             return Ok(());
         }
-        let message = "expected every operation before a savepoint to have been awaited, got one that is under way";
+        let message = "an operation is still in progress: await it before using a savepoint";
         Err(Raise::new(py, "AsyncMisuse", message).err())
     }
 }

@@ -10,14 +10,15 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use aurora_engine::LockWait;
 use aurora_runtime::Error;
+use aurora_session::Submitted;
 use parking_lot::Mutex;
 use pyo3::intern;
 use pyo3::prelude::*;
 
 use crate::aio::pending::Pending;
-use crate::convert::errors::commit_unknown;
 use crate::db::Db;
-use crate::statement::txn::{Core, Numbered};
+use crate::session::OrRaise;
+use crate::statement::txn::Core;
 
 /// One event loop that waits for commits.
 pub struct Home {
@@ -33,7 +34,7 @@ struct Waiting {
 enum What {
     /// A commit whose future is not yet resolved.
     Commit {
-        numbered: Numbered,
+        submitted: Submitted,
         core: Arc<Core>,
         future: Py<PyAny>,
     },
@@ -99,15 +100,15 @@ impl InFlight {
         self: &Arc<Self>,
         event_loop: &Bound<'py, PyAny>,
         core: &Arc<Core>,
-        numbered: Numbered,
+        submitted: Submitted,
     ) -> PyResult<Bound<'py, PyAny>> {
         let py = event_loop.py();
         let home = self.home(event_loop)?;
         let future = event_loop.call_method0(intern!(py, "create_future"))?;
         let id = self.new_id();
-        let after = numbered.after;
+        let after = submitted.durable_at();
         let what = What::Commit {
-            numbered,
+            submitted,
             core: core.clone(),
             future: future.clone().unbind(),
         };
@@ -189,21 +190,16 @@ impl InFlight {
 }
 
 fn resolve(py: Python<'_>, waiting: Waiting, outcome: Result<(), Error>) -> PyResult<()> {
-    let (numbered, core, future) = match waiting.what {
+    let (submitted, core, future) = match waiting.what {
         What::Lock(pending) => return Pending::wake(pending.bind(py), outcome),
         What::Commit {
-            numbered,
+            submitted,
             core,
             future,
-        } => (numbered, core, future),
+        } => (submitted, core, future),
     };
     let future = future.bind(py);
-    let failed = outcome
-        .err()
-        .map(|error| commit_unknown(py, numbered.commit.lsn(), core.token.as_deref(), error));
-    if failed.is_none() {
-        core.acknowledged(numbered);
-    }
+    let failed = core.acknowledge(submitted, outcome).or_raise(py).err();
     // A task that was cancelled while it waited has cancelled the future.
     if future.call_method0(intern!(py, "done"))?.is_truthy()? {
         return Ok(());

@@ -3,7 +3,8 @@
 //! - What waits for a row's lock waits without a thread: hundreds of tasks may wait for one row, and a thread pool full of
 //!   them would leave no thread to whoever is to give the lock back. The wake-up comes through the volume's completions, as a
 //!   durable commit's does; then the operation is tried again.
-//! - What waits for a page goes on in the loop's thread pool, until it is done or comes upon a lock.
+//! - An operation that waits for a page, or for the commit that caused its error to become durable, continues in the
+//!   loop's thread pool until it is done or meets a lock.
 //! - The operations of one transaction are done one after the other, in the order in which they were called.
 
 use std::collections::VecDeque;
@@ -13,6 +14,7 @@ use std::thread::{self, ThreadId};
 use std::time::Instant;
 
 use aurora_engine::LockWait;
+use aurora_session::Progress;
 use parking_lot::Mutex;
 use pyo3::exceptions::PyRuntimeError;
 use pyo3::intern;
@@ -25,7 +27,7 @@ use crate::aio::ready::{Failed, Ready, Unseen};
 use crate::convert::errors::raise;
 use crate::exceptions::{Raise, is_a};
 use crate::statement::ops::Operation;
-use crate::statement::txn::{AnyCall, Call, Core, Progress};
+use crate::statement::txn::{AnyCall, Call, Core};
 use crate::transaction::blocking::running_loop;
 
 /// A loop and the thread that ran it.
@@ -94,11 +96,11 @@ impl AsyncCore {
             return Ok(());
         }
         let got = match running_loop(py)? {
-            Some(_) => "another one",
-            None => "none",
+            Some(_) => "another event loop",
+            None => "no event loop",
         };
         let message = format!(
-            "the transaction belongs to the event loop that it was begun on: expected that one to be running, got {got}"
+            "the transaction was used with {got} running: use it only on the event loop where it began"
         );
         Err(Raise::new(py, "AsyncMisuse", message).err())
     }
@@ -164,7 +166,7 @@ impl AsyncCore {
         if open_blocks(py)?.contains(&innermost) {
             return Ok(());
         }
-        let message = "expected no other task to use the transaction while the block of a savepoint is open, got one outside of it";
+        let message = "another task has a savepoint block open on this transaction: wait until that block ends";
         Err(Raise::new(py, "AsyncMisuse", message).err())
     }
 
@@ -192,7 +194,7 @@ impl AsyncCore {
         let first = if self.is_busy() {
             None
         } else {
-            match call.try_once(py, &self.core)? {
+            match call.poll(py, &self.core)? {
                 Progress::Done(done) => return Ready::with(py, done),
                 waits => Some(waits),
             }
@@ -308,7 +310,7 @@ impl Pending {
         let Some(mut call) = this.call.lock().take() else {
             return Ok(());
         };
-        let tried = call.try_once(py, &this.txn.core);
+        let tried = call.poll(py, &this.txn.core);
         *this.call.lock() = Some(call);
         match tried {
             Ok(waits) => Pending::go_on(slf, waits),
@@ -445,15 +447,17 @@ impl PoolJob {
         let this = self.0.get();
         let Some(mut call) = this.call.lock().take() else {
             return Err(PyRuntimeError::new_err(
-                "an operation is in one place at a time",
+                "the operation is already running in another thread",
             ));
         };
-        let outcome = call.run_to_lock(py, &this.txn.core);
+        let outcome = call.resume(py, &this.txn.core);
         *this.call.lock() = Some(call);
         match outcome? {
             Progress::Lock(wait) => Ok(Bound::new(py, LockWanted(wait))?.into_any().unbind()),
             Progress::Done(value) => Ok(value.unbind()),
-            Progress::Blocked => Err(PyRuntimeError::new_err("a thread of the pool waits")),
+            Progress::Blocked => Err(PyRuntimeError::new_err(
+                "the operation did not finish in the thread pool",
+            )),
         }
     }
 }

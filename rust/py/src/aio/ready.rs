@@ -45,7 +45,7 @@ impl Unseen {
     }
 }
 
-/// What an operation came to that was tried at once and failed: whoever awaits it gets the exception, as from a coroutine.
+/// An operation that failed immediately. `await` raises its exception, as for a coroutine.
 #[pyclass(module = "aurora_engine._engine", frozen)]
 pub struct Failed {
     unseen: Arc<Unseen>,
@@ -83,7 +83,7 @@ impl Failed {
     fn __next__(&self) -> PyResult<()> {
         // Given away: the traceback that it gets then has whatever holds this.
         let error = self.unseen.0.lock()[self.place].take();
-        let again = || PyRuntimeError::new_err("the operation has failed, and was awaited already");
+        let again = || PyRuntimeError::new_err("the failed operation was already awaited");
         Err(error.unwrap_or_else(again))
     }
 }

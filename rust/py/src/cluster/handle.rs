@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use aurora_engine::{EngineError, Mode, Stop};
+use aurora_engine::Mode;
 use aurora_page::Lsn;
 use aurora_runtime::{EndpointRule, Error, NodePlacement, OpenOptions, ReplicaSpec, RestorePlan};
 use parking_lot::Mutex;
@@ -19,17 +19,18 @@ use crate::convert::errors::raise;
 use crate::convert::from_py::datetime_us;
 use crate::convert::pytypes::types;
 use crate::convert::schema::PySchema;
-use crate::db::{Db, Engine, interruptible};
+use crate::db::{Db, interruptible};
 use crate::exceptions::{Raise, describe, invalid_option, is_a};
 use crate::exceptions::{both_given, duration};
 use crate::interpreter::signals::signalled;
 use crate::query::choice::{mode_name, parse_mode};
 use crate::query::scan::Scan;
+use crate::session::{Gil, OrRaise};
 use crate::statement::commit::PyCommit;
 use crate::statement::ops::{Get, GetMany, Operation, listed};
 use crate::statement::range::RangeArgs;
-use crate::statement::txn::{Core, WRITE_QUORUM};
-use crate::statement::waiting::{LockTimeout, Options};
+use crate::statement::txn::Core;
+use crate::statement::waiting::{LockTimeout, options};
 use crate::table::arguments;
 use crate::table::handle::PyTable;
 use crate::table::index::{Extras, IndexGet, PyIndex, table_of};
@@ -90,7 +91,7 @@ impl Cluster {
         tails: Option<bool>,
         repair_across_zones: bool,
     ) -> PyResult<Cluster> {
-        crate::interpreter::fork::watch();
+        aurora_session::watch_forks();
         let mut options = match &path {
             Some(path) => OpenOptions::at(path),
             None => OpenOptions::memory(),
@@ -261,7 +262,7 @@ impl Cluster {
         #[pyo3(from_py_with = arguments::token_if_any)] token: Option<String>,
         lock_timeout: LockTimeout,
     ) -> PyResult<Transaction> {
-        let options = Options::new(py, isolation, read_only, lock_timeout)?;
+        let options = options(py, isolation, read_only, lock_timeout)?;
         Ok(Transaction::new(Core::new(
             self.db.clone(),
             token,
@@ -388,41 +389,8 @@ impl Cluster {
         py: Python<'_>,
         #[pyo3(from_py_with = arguments::token)] token: String,
     ) -> PyResult<Option<PyCommit>> {
-        let token = token.as_str();
-        let cluster = self.db.cluster(py)?;
-        let found = loop {
-            let status = |engine: &Engine| match engine.token_status(token) {
-                // It is asked of the present history, whichever that is by now.
-                Err(Stop::Failed(EngineError::Branched { .. })) => Ok(None),
-                found => Ok(Some(found?)),
-            };
-            let Some(found) = self.db.run(py, status)? else {
-                continue;
-            };
-            let Some(found) = found else { return Ok(None) };
-            let durable = interruptible(py, |interrupt| {
-                match cluster.wait_durable(found.lsn, interrupt) {
-                    // It was there, and the writer crashed before storage had it.
-                    Err(Error::WriterCrashed) => Ok(false),
-                    waited => waited.map(|()| true),
-                }
-            })?;
-            if durable {
-                break found;
-            }
-        };
-        // The engine knows an LSN by which the commit is in. Its time is its own, so the time leads to its own LSN, as long as
-        // that lies in the window.
-        let lsn = py
-            .detach(|| cluster.lsn_at(found.time_us))
-            .unwrap_or(found.lsn);
-        let token = Some(token.to_owned());
-        Ok(Some(PyCommit {
-            lsn: lsn.0,
-            time_us: found.time_us,
-            copies: WRITE_QUORUM,
-            token,
-        }))
+        let found = self.db.committed(Gil(py), &token).or_raise(py)?;
+        Ok(found.map(PyCommit::from))
     }
 
     #[expect(clippy::too_many_arguments, reason = "each is an argument of Python's")]

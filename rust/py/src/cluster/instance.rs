@@ -12,7 +12,7 @@ use crate::db::{Db, interruptible};
 use crate::exceptions::{both_given, duration};
 use crate::statement::ops::{Get, GetMany};
 use crate::statement::txn::Core;
-use crate::statement::waiting::{LockTimeout, Options};
+use crate::statement::waiting::{LockTimeout, options};
 use crate::table::arguments;
 use crate::table::definition::readable_on;
 use crate::table::handle::PyTable;
@@ -129,7 +129,7 @@ impl Instance {
         token: Option<String>,
         lock_timeout: LockTimeout,
     ) -> PyResult<Transaction> {
-        let options = Options::new(py, isolation, read_only, lock_timeout)?;
+        let options = options(py, isolation, read_only, lock_timeout)?;
         let core = Core::new(self.db.clone(), token, options, self.connect());
         Ok(Transaction::new(core))
     }

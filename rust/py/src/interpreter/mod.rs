@@ -1,8 +1,7 @@
-//! Cooperation with the Python process: the GIL, signals, forks and the allocator.
+//! Cooperation with the Python process: the GIL, signals and the allocator.
 
 pub(crate) mod allocator;
 pub(crate) mod attach;
-pub(crate) mod fork;
 pub(crate) mod hooks;
 pub(crate) mod lock;
 pub(crate) mod progress_bar;

@@ -3,8 +3,8 @@
 use aurora_engine::{Block, Cursor, IndexCursor, LeafWalk};
 use aurora_page::Lsn;
 use aurora_runtime::{Error, NotChosen};
+use aurora_session::ForkSafe;
 
-use crate::interpreter::fork::ForkSafe;
 use crate::statement::txn::Core;
 
 enum Source {
@@ -53,9 +53,7 @@ impl BlockSource {
         interrupt: &dyn Fn() -> bool,
     ) -> Result<Option<Block>, Error> {
         match self.source.get_mut() {
-            Source::Table(cursor) => {
-                core.run_unattached(interrupt, |engine| cursor.next_block(engine))
-            }
+            Source::Table(cursor) => core.scan_step(interrupt, |engine| cursor.next_block(engine)),
             Source::Index(cursor) => {
                 let next = core.run_within(interrupt, |engine, txn| {
                     let block = cursor.next_block(engine, txn)?;

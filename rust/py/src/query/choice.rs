@@ -147,9 +147,8 @@ impl Scan {
     fn estimate(&self, py: Python<'_>, walk: LeafWalk, returns: Returns) -> PyResult<Estimate> {
         let (core, cluster) = (&self.core, self.core.db.cluster(py)?);
         interruptible(py, |interrupt| {
-            let mut step = |walk: &mut LeafWalk| {
-                core.run_unattached(interrupt, |engine| walk.next_leaves(engine))
-            };
+            let mut step =
+                |walk: &mut LeafWalk| core.scan_step(interrupt, |engine| walk.next_leaves(engine));
             cluster.estimate(
                 &core.instance(cluster),
                 (walk, &mut step),

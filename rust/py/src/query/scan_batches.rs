@@ -8,8 +8,8 @@ use aurora_engine::{Block, LeafWalk};
 use aurora_page::{LeafRef, OverflowRef};
 use aurora_runtime::{Error, OrderedError, OrderedScan, ScanReport};
 use aurora_scan::{AppendError, BatchBuilder, Job, PageView};
+use aurora_session::ForkSafe;
 
-use crate::interpreter::fork::ForkSafe;
 use crate::interpreter::progress_bar::Bar;
 use crate::query::blocks::BlockSource;
 use crate::statement::txn::Core;
@@ -91,7 +91,7 @@ impl BatchReader {
         };
         let (core, bar) = (&self.core, &self.bar);
         let mut step =
-            |walk: &mut LeafWalk| core.run_unattached(interrupt, |engine| walk.next_leaves(engine));
+            |walk: &mut LeafWalk| core.scan_step(interrupt, |engine| walk.next_leaves(engine));
         let tell = |rows| bar.iter().for_each(|bar| bar.tell(rows, 0));
         let next = place.as_mut().map_or(Ok(None), |scan| {
             scan.next_batch(&mut step, (interrupt, &tell))

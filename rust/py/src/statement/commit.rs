@@ -1,28 +1,32 @@
-//! What a commit was.
+//! The `Commit` class.
 
 use aurora_page::{DataType, Lsn};
 use pyo3::prelude::*;
 
 use crate::convert::to_py::timestamp_to_py;
 
+/// The write quorum: the number of copies that have a commit when it is acknowledged.
+const WRITE_QUORUM: u32 = 4;
+
 /// A durable commit.
 #[pyclass(name = "Commit", module = "aurora_engine._engine", frozen, eq, hash)]
 #[derive(Clone, PartialEq, Eq, Hash)]
 pub struct PyCommit {
-    /// Where it is in the volume's history.
+    /// The commit's log sequence number.
     #[pyo3(get)]
     pub lsn: u64,
     pub time_us: i64,
-    /// How many copies are known to have it.
+    /// The number of storage copies that are known to have the commit.
     #[pyo3(get)]
     pub copies: u32,
-    /// The caller's token.
+    /// The commit token, if the transaction had one.
     #[pyo3(get)]
     pub token: Option<String>,
 }
 
 #[pymethods]
 impl PyCommit {
+    /// The commit time in UTC.
     #[getter]
     fn time<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyAny>> {
         timestamp_to_py(py, self.time_us, DataType::Timestamp { zoned: true })
@@ -44,8 +48,19 @@ impl PyCommit {
 }
 
 impl PyCommit {
-    /// The commit's place.
+    /// The commit's LSN.
     pub fn lsn(&self) -> Lsn {
         Lsn(self.lsn)
+    }
+}
+
+impl From<aurora_session::Commit> for PyCommit {
+    fn from(commit: aurora_session::Commit) -> PyCommit {
+        PyCommit {
+            lsn: commit.lsn.0,
+            time_us: commit.time_us,
+            copies: WRITE_QUORUM,
+            token: commit.token,
+        }
     }
 }

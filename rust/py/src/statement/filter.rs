@@ -3,15 +3,15 @@
 use std::sync::Arc;
 
 use aurora_engine::RowView;
-use aurora_page::{DataType, Lsn, OverflowRef, Value, ValueRef};
-use aurora_scan::expr::{BoundExpr, EvalError, Expr as Tree};
+use aurora_page::Lsn;
+use aurora_scan::expr::{BoundExpr, Expr as Tree};
+use aurora_session::LongValues;
 use pyo3::prelude::*;
-use smallvec::SmallVec;
 
-use crate::db::{Engine, Tried};
+use crate::db::Engine;
 use crate::exceptions::{Raise, describe};
 use crate::expr::expression::{Expr, raise_eval, raise_expr};
-use crate::statement::ops::LongValues;
+use crate::session::Tried;
 use crate::table::handle::PyTable;
 
 /// A condition that is bound to the columns of a table.
@@ -58,48 +58,14 @@ impl Filter {
         row: &RowView,
         long: &mut LongValues,
     ) -> Tried<bool> {
-        let mut stored: SmallVec<[(usize, ValueRef<'_>); 8]> = SmallVec::new();
-        for column in self.0.columns() {
-            stored.push((*column, row.value(*column)?));
-        }
-        // Values that lie outside of the row, once they were found to be needed.
-        let mut fetched: Vec<(usize, Value)> = Vec::new();
-        loop {
-            let lookup = |column: usize| {
-                let long = fetched.iter().find(|(of, _)| *of == column);
-                let here = || stored.iter().find(|(of, _)| *of == column);
-                long.map(|(_, value)| value.as_ref())
-                    .or_else(|| here().map(|(_, value)| *value))
-                    .unwrap_or(ValueRef::Null)
-            };
-            match self.0.test(&lookup) {
-                Ok(met) => return Ok(met == Some(true)),
-                Err(EvalError::LongValue { column, reference }) => {
-                    fetched.push((column, fetch(engine, at, table, column, reference, long)?));
-                }
-                Err(error) => {
-                    let context = format!("where={}", self.0.expr());
-                    return Err(raise_eval(py, &context, None, &error).into());
-                }
+        match long.evaluate(engine, at, &table.table, row, &self.0, |row| {
+            self.0.test(row)
+        })? {
+            Ok(met) => Ok(met == Some(true)),
+            Err(error) => {
+                let context = format!("where={}", self.0.expr());
+                Err(raise_eval(py, &context, None, &error).into())
             }
         }
     }
-}
-
-/// A value that lies in overflow pages.
-fn fetch(
-    engine: &Engine,
-    at: Lsn,
-    table: &PyTable,
-    column: usize,
-    reference: OverflowRef,
-    long: &mut LongValues,
-) -> Tried<Value> {
-    let bytes = long.get(engine, at, reference)?;
-    let text = || String::from_utf8_lossy(bytes).into_owned();
-    Ok(match table.columns()[column].data_type {
-        DataType::Bytes => Value::Bytes(bytes.to_vec()),
-        DataType::Json => Value::Json(text()),
-        _ => Value::Text(text()),
-    })
 }

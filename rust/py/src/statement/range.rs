@@ -6,18 +6,19 @@ use std::vec::IntoIter;
 
 use aurora_engine::{Cursor, IndexCursor, LockWaiting, LockingCursor, RangeSpec, RowView, Txn};
 use aurora_page::{KeyBuf, Lsn};
+use aurora_session::{ForkSafe, LongValues};
 use parking_lot::Mutex;
 use pyo3::exceptions::PyStopAsyncIteration;
 use pyo3::prelude::*;
 use pyo3::types::PyBool;
 
-use crate::db::{Engine, Halt, Tried};
+use crate::db::Engine;
 use crate::exceptions::{describe, in_table, invalid_option};
-use crate::interpreter::fork::ForkSafe;
 use crate::interpreter::lock::lock;
 use crate::interpreter::signals::check_interrupted;
+use crate::session::{Halt, Tried};
 use crate::statement::filter::Filter;
-use crate::statement::ops::{LongValues, Operation, make_row};
+use crate::statement::ops::{Operation, make_row};
 use crate::statement::txn::Core;
 use crate::table::handle::{Part, PyTable};
 use crate::table::index::{Order, PyIndex, table_of};

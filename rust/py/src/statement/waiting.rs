@@ -1,46 +1,26 @@
-//! What a caller says about isolation and locks, as the engine takes it.
+//! Converts the isolation and locking arguments.
 
 use std::time::Duration;
 
 use aurora_engine::{Isolation, LockWaiting};
 use aurora_runtime::LOCK_TIMEOUT_DEFAULT;
+use aurora_session::Options;
 use pyo3::prelude::*;
 
 use crate::exceptions::{describe, invalid_option};
 
-/// How a transaction is kept apart from others, and for how long it waits for them.
-#[derive(Clone, Copy, Debug)]
-pub struct Options {
-    pub isolation: Isolation,
-    pub read_only: bool,
-    /// For how long it waits for a lock; `None` for ever.
-    pub lock_timeout: Option<Duration>,
-}
-
-impl Options {
-    /// As a caller gives them.
-    pub fn new(
-        py: Python<'_>,
-        isolation: &str,
-        read_only: bool,
-        lock_timeout: LockTimeout,
-    ) -> PyResult<Options> {
-        Ok(Options {
-            isolation: self::isolation(py, isolation)?,
-            read_only,
-            lock_timeout: lock_timeout.0,
-        })
-    }
-}
-
-impl Default for Options {
-    fn default() -> Options {
-        Options {
-            isolation: Isolation::Snapshot,
-            read_only: true,
-            lock_timeout: Some(LOCK_TIMEOUT_DEFAULT),
-        }
-    }
+/// The options of a transaction, from its arguments.
+pub fn options(
+    py: Python<'_>,
+    isolation: &str,
+    read_only: bool,
+    lock_timeout: LockTimeout,
+) -> PyResult<Options> {
+    Ok(Options {
+        isolation: self::isolation(py, isolation)?,
+        read_only,
+        lock_timeout: lock_timeout.0,
+    })
 }
 
 /// The argument `lock_timeout`: seconds, a `timedelta`, or `None` for ever.
@@ -134,7 +114,7 @@ pub fn locking(
         (false, _, _) => Err(invalid_option(
             py,
             "nowait and skip_locked",
-            "for_update=True beside them",
+            "for_update=True",
             "for_update=False",
         )),
     }

@@ -1,44 +1,24 @@
-//! What a column is where a row does not say: what the handle's class says, otherwise what is kept with the table.
+//! Column defaults: those of the handle's row class, and those stored with the table.
 
 use aurora_engine::Table;
-use aurora_page::{Column, Value};
+use aurora_session::Defaults;
 use pyo3::prelude::*;
 use pyo3::types::{PyDict, PyType};
 
 use crate::convert::to_py::to_py;
 use crate::interpreter::hooks::hooks;
 
-/// The default of one column.
-pub enum ColumnDefault {
-    /// What makes that of the class.
-    OfClass(Py<PyAny>),
-    /// That of the table; null where it has none.
-    Stored(Value),
-}
-
-impl ColumnDefault {
-    /// Whether it is null.
-    pub fn is_null(&self) -> bool {
-        matches!(self, ColumnDefault::Stored(Value::Null))
-    }
-}
-
-/// The default of each column. A class knows columns by their names: ids are given again after a backtrack. The column that is numbered
-/// has none, whatever a class says.
-pub fn of_columns(class: &Bound<'_, PyType>, table: &Table) -> PyResult<Vec<ColumnDefault>> {
+/// The default of each column. The class's defaults are matched by name, because column ids are reused after a backtrack.
+pub fn of_columns(class: &Bound<'_, PyType>, table: &Table) -> PyResult<Defaults<Py<PyAny>>> {
     let py = class.py();
     let makers = hooks(py)?.default_makers.bind(py).call1((class,))?;
     let makers = makers.cast::<PyDict>()?;
-    let default = |(index, column): (u16, &Column)| {
-        Ok(match makers.get_item(&column.name)? {
-            Some(make) if table.auto != Some(index) => ColumnDefault::OfClass(make.unbind()),
-            _ => ColumnDefault::Stored(table.default_of(index.into())),
-        })
-    };
-    (0..).zip(table.schema.columns()).map(default).collect()
+    Defaults::new(table, |column| {
+        Ok(makers.get_item(&column.name)?.map(Bound::unbind))
+    })
 }
 
-/// The defaults that are kept with a table, by the names of their columns.
+/// The defaults that are stored with a table, by column name.
 pub fn stored<'py>(py: Python<'py>, table: &Table) -> PyResult<Bound<'py, PyDict>> {
     let all = PyDict::new(py);
     for (index, column) in table.schema.columns().iter().enumerate() {

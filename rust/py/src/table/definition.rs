@@ -1,59 +1,38 @@
-//! Which definition of a table an operation uses: that of what it reads, not that of when the handle was made.
+//! Replaces a stale table handle, and chooses the row class for the new definition.
 //!
-//! A handle stays usable when its table changes. If its row class still has room for every row of the table, or its rows
-//! were made from the table's schema in the first place, as dicts are, the handle goes on with the new
-//! definition; a class of the program's that does not describe the table any more is refused, because nobody but the
-//! program knows what to do about it.
+//! The class stays if it can hold every row of the new definition, and a generated class is
+//! generated again. A program's own class that no longer fits is an error.
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 
 use aurora_engine::Table;
 use aurora_page::Lsn;
+use aurora_session::TableHandle;
 use pyo3::intern;
 use pyo3::prelude::*;
 use pyo3::types::PyType;
 
 use crate::cluster::handle::Cluster;
-use crate::db::{Db, Engine};
-use crate::exceptions::{Raise, invalid_option};
-use crate::interpreter::hooks::hooks;
-use crate::table::arguments;
-
 use crate::convert::schema::PySchema;
+use crate::db::{Db, Engine};
+use crate::exceptions::Raise;
+use crate::interpreter::hooks::hooks;
+use crate::session::{Gil, OrRaise};
+use crate::table::arguments;
 use crate::table::handle::PyTable;
 
-/// Refuses the handle of another cluster's table: its number is that of some table here too.
-#[inline]
+/// Rejects the handle of another cluster's table.
 pub fn check_owner(db: &Db, table: &Bound<'_, PyTable>) -> PyResult<()> {
-    match std::ptr::eq(db, Arc::as_ptr(&table.get().db)) {
-        true => Ok(()),
-        false => Err(of_another(table)),
-    }
+    table.get().check_owner(db).or_raise(table.py())
 }
 
-/// The same for what is asked for by the name that the handle has.
+/// Raises `InvalidOption` if the table belongs to another cluster.
 #[pyfunction(name = "check_owner")]
 pub fn check_owner_of(
     cluster: &Cluster,
     #[pyo3(from_py_with = arguments::table)] table: &Bound<'_, PyTable>,
 ) -> PyResult<()> {
     check_owner(&cluster.db, table)
-}
-
-#[cold]
-fn of_another(table: &Bound<'_, PyTable>) -> PyErr {
-    let name = &table.get().table.name;
-    let got = format!("table {name:?} of another one");
-    let expected = "a table of this cluster, as its create_table or table gives";
-    invalid_option(table.py(), "table", expected, &got)
-}
-
-/// Whether the handle's definition may not be the one that counts.
-#[inline]
-pub fn may_differ(engine: &Engine, table: &PyTable) -> bool {
-    engine.newer_definition(&table.table).is_some()
-        || engine.branch() != table.branch.load(Ordering::Acquire)
 }
 
 /// The handle for what is durable now.
@@ -68,69 +47,55 @@ pub fn readable_on<'py>(
     engine: &Engine,
     table: &Bound<'py, PyTable>,
 ) -> PyResult<Bound<'py, PyTable>> {
-    check_owner(db, table)?;
-    if may_differ(engine, table.get()) {
-        seen_at(db, table, engine.readable())
-    } else {
-        Ok(table.clone())
-    }
+    at(db, engine, table, Engine::readable)
 }
 
-/// The handle for the newest state that is numbered: what changes are made by.
+/// The handle for the newest state that has an LSN, which writes use.
 pub fn newest<'py>(db: &Db, table: &Bound<'py, PyTable>) -> PyResult<Bound<'py, PyTable>> {
-    check_owner(db, table)?;
-    let engine = db.cluster(table.py())?.engine();
-    if may_differ(&engine, table.get()) {
-        seen_at(db, table, engine.published())
-    } else {
-        Ok(table.clone())
-    }
+    at(
+        db,
+        &db.cluster(table.py())?.engine(),
+        table,
+        Engine::published,
+    )
 }
 
-/// What a handle's table is at a read point.
-pub fn definition(db: &Db, table: &Bound<'_, PyTable>, at: Lsn) -> PyResult<Arc<Table>> {
-    let (py, this) = (table.py(), table.get());
-    let (engine, mine) = (db.cluster(py)?.engine(), &this.table);
-    let found_on = this.branch.load(Ordering::Acquire);
-    if let Some(seen) = engine.definition_at(mine, found_on, at) {
-        return Ok(seen);
-    }
-    // The volume has gone over to another branch since the handle was made: the table may have another name there. Where it is not, or was
-    // emptied, the one of its name is meant.
-    let found = db.call(py, |engine| {
-        match engine.same_table(mine, found_on, at)? {
-            Some(same) => Ok(Some(same)),
-            None => engine.table(&mine.name, at),
-        }
-    })?;
-    found.ok_or_else(|| crate::cluster::handle::unknown_table(py, &mine.name))
-}
-
-/// The handle for a read point.
-pub fn seen_at<'py>(
+#[inline]
+fn at<'py>(
     db: &Db,
+    engine: &Engine,
     table: &Bound<'py, PyTable>,
-    at: Lsn,
+    read_point: impl FnOnce(&Engine) -> Lsn,
 ) -> PyResult<Bound<'py, PyTable>> {
-    let (py, this) = (table.py(), table.get());
-    let branch = db.cluster(py)?.engine().branch();
-    let (mine, seen) = (&this.table, definition(db, table, at)?);
-    if seen.since == mine.since && seen.id == mine.id {
-        if seen.since <= at {
-            this.branch.store(branch, Ordering::Release);
-        }
+    check_owner(db, table)?;
+    if !table.get().may_be_stale(engine) {
         return Ok(table.clone());
     }
-    successor(table, seen, branch)
+    let waiter = Gil(table.py());
+    replace(
+        table,
+        table.get().replacement_at(waiter, read_point(engine)),
+    )
 }
 
-/// A handle like this one for another definition of its table. Made once.
+/// The Python handle for the session's replacement of `table`, or `table` if it needs none.
+#[inline]
+pub fn replace<'py>(
+    table: &Bound<'py, PyTable>,
+    replacement: aurora_session::Result<Option<TableHandle>>,
+) -> PyResult<Bound<'py, PyTable>> {
+    match replacement.or_raise(table.py())? {
+        Some(handle) => successor(table, handle),
+        None => Ok(table.clone()),
+    }
+}
+
+/// A handle like this one for another definition of its table. It is cached.
 fn successor<'py>(
     table: &Bound<'py, PyTable>,
-    definition: Arc<Table>,
-    branch: u64,
+    handle: TableHandle,
 ) -> PyResult<Bound<'py, PyTable>> {
-    let (py, this) = (table.py(), table.get());
+    let (py, this, definition) = (table.py(), table.get(), &handle.table);
     let made = this.successors.lock();
     let found = made.iter().find(|later| {
         let later = &later.get().table;
@@ -141,14 +106,14 @@ fn successor<'py>(
     }
     // Making a class runs Python code, under which no lock may be held.
     drop(made);
-    let class = class_for(py, this, &definition)?;
+    let class = class_for(py, this, definition)?;
     let is_kept = class.is(this.shape.class(py));
     let declared = if is_kept {
         this.declared.bind(py)
     } else {
         &class
     };
-    let mut handle = PyTable::new(this.db.clone(), definition, &class, declared, branch)?;
+    let mut handle = PyTable::of(this.db.clone(), handle, &class, declared)?;
     if is_kept {
         handle.described = this.described.clone();
     }
@@ -177,8 +142,7 @@ fn class_for<'py>(
     }
     let name = class.name()?;
     let message = format!(
-        "table {:?}: expected a row class that describes its present columns, got {name}: the table was altered at LSN {}; open \
-         it with db.table({:?}, row class)",
+        "row class {name} no longer matches table {:?}, which was altered at LSN {}: open it with db.table({:?}, row class)",
         definition.name, definition.since, definition.name
     );
     Err(Raise::new(py, "SchemaMismatch", message)

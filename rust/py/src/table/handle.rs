@@ -1,11 +1,11 @@
 //! A table: its place in the engine, its row class, and keys from Python objects.
 
+use std::ops::Deref;
 use std::sync::Arc;
-use std::sync::atomic::AtomicU64;
 
 use aurora_engine::Table;
 use aurora_page::{Column, DataType, KEY_BYTES_MAX, KeyBuf, Schema, Value};
-use aurora_scan::expr::BoundExpr;
+use aurora_session::{Changes, Defaults, Error, TableHandle};
 use parking_lot::Mutex;
 use pyo3::prelude::*;
 use pyo3::types::{PyDict, PyList, PyString, PyTuple, PyType};
@@ -14,29 +14,35 @@ use crate::convert::from_py::{is_null, push_key_part, to_value};
 use crate::convert::row_shape::RowShape;
 use crate::convert::schema::PySchema;
 use crate::db::Db;
-use crate::exceptions::{Raise, describe, invalid_option, is_a};
+use crate::exceptions::{Raise, describe, invalid_option};
 use crate::expr::expression::Expr;
-use crate::table::defaults::{self, ColumnDefault};
+use crate::session::{Gil, OrRaise, from_python};
+use crate::table::defaults;
 use crate::table::input::row_values;
 
 /// A table of rows of one class.
 #[pyclass(name = "Table", module = "aurora_engine._engine", frozen, generic)]
 pub struct PyTable {
     pub db: Arc<Db>,
-    pub table: Arc<Table>,
+    handle: TableHandle,
     pub shape: RowShape,
     /// The schema that the row class describes: the table's, or one that allows more nulls.
     pub described: Arc<Schema>,
     /// The class whose defaults it has: that of its rows, or the one that was given for dicts or tuples.
     pub declared: Py<PyType>,
-    /// Of each column.
-    defaults: Vec<ColumnDefault>,
-    /// The branch of the volume on which the definition was found.
-    pub branch: AtomicU64,
+    defaults: Defaults<Py<PyAny>>,
     /// Handles like this one for definitions that came later.
     pub successors: Mutex<Vec<Py<PyTable>>>,
     /// Shapes of some of the columns, as they were asked for lately.
     parts: Mutex<Vec<Arc<RowShape>>>,
+}
+
+impl Deref for PyTable {
+    type Target = TableHandle;
+
+    fn deref(&self) -> &TableHandle {
+        &self.handle
+    }
 }
 
 /// Parts whose shapes are kept.
@@ -65,7 +71,7 @@ impl PyTable {
         self.declared.clone_ref(py)
     }
 
-    /// The defaults that are kept with it, as they are now.
+    /// The defaults that are currently stored with the table, by column name.
     #[getter(defaults)]
     fn stored_defaults<'py>(slf: &Bound<'py, PyTable>) -> PyResult<Bound<'py, PyDict>> {
         defaults::stored(slf.py(), &*PyTable::head(slf)?)
@@ -85,7 +91,7 @@ impl PyTable {
         Ok(PySchema(Arc::new(head.schema.clone())))
     }
 
-    /// Its indexes as they are now.
+    /// The table's current indexes.
     #[getter]
     fn indexes<'py>(slf: &Bound<'py, PyTable>) -> PyResult<Bound<'py, PyTuple>> {
         let indexes = crate::table::index::indexes(slf)?;
@@ -93,13 +99,13 @@ impl PyTable {
         PyTuple::new(slf.py(), handles.collect::<PyResult<Vec<_>>>()?)
     }
 
-    /// Its checks and foreign keys as they are now.
+    /// The table's current check and foreign key constraints.
     #[getter]
     fn constraints<'py>(slf: &Bound<'py, PyTable>) -> PyResult<Bound<'py, PyTuple>> {
         crate::ddl::constraints::constraints(slf)
     }
 
-    /// Its index of a name.
+    /// Returns the index with this name.
     fn index(slf: &Bound<'_, PyTable>, name: &str) -> PyResult<crate::table::index::PyIndex> {
         crate::table::index::index(slf, name)
     }
@@ -114,8 +120,7 @@ impl PyTable {
 }
 
 impl PyTable {
-    /// The table with rows of this class, and the defaults of `declared`. The definition was asked for after the volume was known to be on this branch: it may
-    /// have gone over to another one since, and the handle finds out when it is used.
+    /// A handle whose rows are of `class`, with the defaults of `declared`. See [`TableHandle::new`] for `branch`.
     pub fn new(
         db: Arc<Db>,
         table: Arc<Table>,
@@ -123,20 +128,26 @@ impl PyTable {
         declared: &Bound<'_, PyType>,
         branch: u64,
     ) -> PyResult<PyTable> {
-        let shape = RowShape::new(class, &table.schema)?;
-        let described = Arc::new(table.schema.clone());
-        let (branch, successors) = (AtomicU64::new(branch), Mutex::default());
-        let parts = Mutex::default();
+        let handle = TableHandle::new(db.session.clone(), table, branch);
+        PyTable::of(db, handle, class, declared)
+    }
+
+    /// The same for a handle of the session.
+    pub fn of(
+        db: Arc<Db>,
+        handle: TableHandle,
+        class: &Bound<'_, PyType>,
+        declared: &Bound<'_, PyType>,
+    ) -> PyResult<PyTable> {
         Ok(PyTable {
+            shape: RowShape::new(class, &handle.table.schema)?,
+            described: Arc::new(handle.table.schema.clone()),
             declared: declared.clone().unbind(),
-            defaults: defaults::of_columns(declared, &table)?,
+            defaults: defaults::of_columns(declared, &handle.table)?,
             db,
-            table,
-            shape,
-            described,
-            branch,
-            successors,
-            parts,
+            handle,
+            successors: Mutex::default(),
+            parts: Mutex::default(),
         })
     }
 
@@ -185,9 +196,9 @@ impl PyTable {
             return Ok(this.table.clone());
         };
         let head = cluster.engine().published();
-        match crate::table::definition::definition(&this.db, slf, head) {
-            Err(error) if is_a(slf.py(), &error, "UnknownTable") => Ok(this.table.clone()),
-            found => found,
+        match this.definition_at(Gil(slf.py()), head) {
+            Err(Error::UnknownTable { .. }) => Ok(this.table.clone()),
+            found => found.or_raise(slf.py()),
         }
     }
 
@@ -212,25 +223,17 @@ impl PyTable {
 
     /// Places of the columns that have a default other than null.
     pub fn defaulted(&self) -> impl Iterator<Item = usize> {
-        (0..self.defaults.len()).filter(|index| !self.defaults[*index].is_null())
+        self.defaults.columns()
     }
 
     /// What a column is where a row does not say it: its default, or null.
     pub fn default(&self, py: Python<'_>, index: usize) -> PyResult<Value> {
-        let column = &self.columns()[index];
-        match &self.defaults[index] {
-            ColumnDefault::OfClass(make) => return to_value(column, &make.bind(py).call0()?),
-            ColumnDefault::Stored(value) if !value.is_null() => return Ok(value.clone()),
-            _ if column.nullable || self.is_auto(index) => return Ok(Value::Null),
-            _ => {}
-        }
-        let (expected, got) = (column.data_type.to_string(), "no value");
-        let message = format!("column {:?}: expected {expected}, got {got}", column.name);
-        Err(Raise::new(py, "NullViolation", message)
-            .with("column", &column.name)
-            .with("expected", expected)
-            .with("got", got)
-            .err())
+        let call = |make: &Py<PyAny>| {
+            let made = make.bind(py).call0();
+            made.and_then(|made| to_value(&self.columns()[index], &made))
+                .map_err(from_python)
+        };
+        self.defaults.value(index, call).or_raise(py)
     }
 
     /// The columns.
@@ -394,8 +397,9 @@ impl PyTable {
             .collect();
         let expected = format!("a column among {}", names.join(", "));
         let message = format!(
-            "table {:?}: expected {expected}, got {name}",
-            self.table.name
+            "column {name:?} does not exist in table {:?}; its columns are {}",
+            self.table.name,
+            names.join(", ")
         );
         Raise::new(py, "UnknownColumn", message)
             .with("table", &self.table.name)
@@ -409,10 +413,4 @@ impl PyTable {
 fn no_columns(got: &Bound<'_, PyAny>) -> PyErr {
     let expected = "names of columns, each once";
     invalid_option(got.py(), "columns", expected, &describe(got))
-}
-
-/// What an update changes.
-pub struct Changes {
-    pub values: Vec<(u16, Value)>,
-    pub expressions: Vec<(u16, Arc<BoundExpr>)>,
 }

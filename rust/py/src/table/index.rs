@@ -8,17 +8,18 @@ use aurora_engine::{
 };
 use aurora_page::{KEY_BYTES_MAX, KeyBuf, Lsn, Schema};
 use aurora_scan::expr::{ColumnName, Expr as Tree};
+use aurora_session::{ForkSafe, LongValues};
 use pyo3::prelude::*;
 use pyo3::types::PyTuple;
 
 use crate::cluster::handle::Cluster;
 use crate::convert::from_py::{is_null, push_key_part, to_value};
-use crate::db::{Db, Engine, Tried, interruptible};
+use crate::db::{Db, Engine, interruptible};
 use crate::exceptions::{Raise, describe, in_table, invalid_option, is_a};
 use crate::expr::expression::{Expr, raise_expr};
-use crate::interpreter::fork::ForkSafe;
 use crate::interpreter::signals::check_interrupted;
-use crate::statement::ops::{Get, GetForUpdate, LongValues, Operation, found};
+use crate::session::{Gil, OrRaise, Tried};
+use crate::statement::ops::{Get, GetForUpdate, Operation, found};
 use crate::statement::txn::Core;
 use crate::table::arguments::{self, wrong_type};
 use crate::table::handle::{Part, PyTable};
@@ -352,7 +353,7 @@ pub fn indexes<'py>(table: &Bound<'py, PyTable>) -> PyResult<Vec<PyIndex>> {
 pub fn head(table: &Bound<'_, PyTable>) -> PyResult<Arc<aurora_engine::Table>> {
     let (py, this) = (table.py(), table.get());
     let at = this.db.cluster(py)?.engine().published();
-    let seen = crate::table::definition::definition(&this.db, table, at)?;
+    let seen = this.definition_at(Gil(py), at).or_raise(py)?;
     this.db.call(py, |engine| engine.head_table(&seen))
 }
 

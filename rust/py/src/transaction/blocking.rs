@@ -15,6 +15,7 @@ use crate::interpreter::hooks::hooks;
 use crate::query::choice::parse_mode;
 use crate::query::key_range::{Bound as KeyBound, KeyRange};
 use crate::query::scan::Scan;
+use crate::session::{Gil, OrRaise};
 use crate::statement::commit::PyCommit;
 use crate::statement::many::WriteMany;
 use crate::statement::ops::{Delete, GetMany, Insert, Operation, Update, Upsert};
@@ -63,7 +64,7 @@ impl Transaction {
     fn __enter__<'py>(slf: Bound<'py, Self>) -> PyResult<Bound<'py, Self>> {
         let this = slf.get();
         let py = slf.py();
-        this.core.begin(py)?;
+        this.core.begin(Gil(py)).or_raise(py)?;
         if let Some(event_loop) = running_loop(py)? {
             // Runs only if the coroutine gives the loop a turn before the transaction has ended.
             event_loop.call_method1(
@@ -104,7 +105,7 @@ impl Transaction {
         }
     }
 
-    /// The row of a key, or None; locked if it is for an update.
+    /// Returns the row of a key, or None. `for_update=True` also locks the row.
     #[expect(clippy::too_many_arguments, reason = "each is an argument of Python's")]
     #[pyo3(signature = (table, key, *, columns=None, for_update=false, nowait=false, skip_locked=false))]
     fn get<'py>(
@@ -126,7 +127,7 @@ impl Transaction {
         }
     }
 
-    /// The rows of many keys.
+    /// Returns the rows of many keys, with None for each missing key.
     #[pyo3(signature = (table, keys, *, columns=None))]
     fn get_many<'py>(
         &self,
@@ -140,7 +141,7 @@ impl Transaction {
             .cast_into()?)
     }
 
-    /// Adds a row.
+    /// Inserts a row and returns it with its defaults and auto-increment value.
     fn insert<'py>(
         &self,
         py: Python<'py>,
@@ -150,7 +151,7 @@ impl Transaction {
         self.run(py, Insert::new(&self.core.table(table)?, row)?)
     }
 
-    /// Adds a row, or replaces the one with its key.
+    /// Inserts a row, or replaces the row with the same key.
     fn upsert(
         &self,
         py: Python<'_>,
@@ -161,7 +162,7 @@ impl Transaction {
             .map(drop)
     }
 
-    /// Adds rows, all of them or none; how many.
+    /// Inserts rows atomically and returns their count.
     fn insert_many<'py>(
         &self,
         py: Python<'py>,
@@ -171,7 +172,7 @@ impl Transaction {
         self.run(py, WriteMany::insert(&self.core.table(table)?, rows)?)
     }
 
-    /// Adds rows, or replaces those with their keys; how many.
+    /// Inserts or replaces rows atomically and returns their count.
     fn upsert_many<'py>(
         &self,
         py: Python<'py>,
@@ -181,7 +182,7 @@ impl Transaction {
         self.run(py, WriteMany::upsert(&self.core.table(table)?, rows)?)
     }
 
-    /// Changes columns of a row.
+    /// Updates columns of a row.
     #[pyo3(signature = (table, key, /, **changes))]
     fn update(
         &self,
@@ -194,7 +195,7 @@ impl Transaction {
             .map(drop)
     }
 
-    /// Removes the row of a key; whether there was one.
+    /// Deletes the row of a key and returns whether it existed.
     fn delete<'py>(
         &self,
         py: Python<'py>,
@@ -204,7 +205,7 @@ impl Transaction {
         self.run(py, Delete::new(&self.core.table(table)?, key)?)
     }
 
-    /// The rows from one key up to another, in the order of the key.
+    /// Iterates over the rows of a key range in key order.
     #[expect(clippy::too_many_arguments, reason = "each is an argument of Python's")]
     #[pyo3(signature = (
         table, lo=None, hi=None, *, prefix=None, limit=None, reverse=false, columns=None, r#where=None,
@@ -243,7 +244,7 @@ impl Transaction {
         Ok(rows.locking(locking))
     }
 
-    /// A place to which the transaction can be rolled back: `with tx.savepoint()`.
+    /// Sets a savepoint: `with tx.savepoint()`.
     #[pyo3(signature = (name=None))]
     fn savepoint(
         &self,
@@ -254,7 +255,7 @@ impl Transaction {
         Savepoint::new(py, &self.core, name)
     }
 
-    /// Takes back what was changed since the newest savepoint of this name. The savepoint stays.
+    /// Undoes the changes since the newest savepoint of this name. The savepoint stays.
     fn rollback_to(
         &self,
         py: Python<'_>,
@@ -264,7 +265,7 @@ impl Transaction {
         savepoint::rollback_to(py, &self.core, &name)
     }
 
-    /// Forgets the newest savepoint of this name, and those made after it; the changes stay.
+    /// Removes the newest savepoint of this name and all later ones. The changes stay.
     fn release(
         &self,
         py: Python<'_>,
@@ -274,25 +275,25 @@ impl Transaction {
         savepoint::release(py, &self.core, &name)
     }
 
-    /// Its number in messages about locks; None before it was entered.
+    /// The transaction's id in lock errors, or None before it is entered.
     #[getter]
     fn id(&self) -> Option<u64> {
         self.core.id()
     }
 
-    /// What it is kept apart from.
+    /// The isolation level.
     #[getter]
     fn isolation(&self) -> &'static str {
         isolation_name(self.core.options.isolation)
     }
 
-    /// Says where its queries run unless they say otherwise.
+    /// Sets the default parallel query mode of the transaction's queries.
     pub fn set_parallel_query(&self, py: Python<'_>, mode: Option<&str>) -> PyResult<()> {
         *self.core.parallel_query.lock() = mode.map(|mode| parse_mode(py, mode)).transpose()?;
         Ok(())
     }
 
-    /// The rows of a table or of a range of its keys as the transaction sees them, its own changes among them.
+    /// Starts a query over a table or key range. It sees the transaction's own changes.
     #[expect(
         clippy::too_many_arguments,
         reason = "they are the keywords that Python sees"
@@ -326,7 +327,7 @@ impl Transaction {
             .and_then(|scan| scan.with_options(py, mode, (memory_bytes, show_progress)))
     }
 
-    /// Makes rows of a table what they were at a moment.
+    /// Restores rows of a table to their state at a point in time.
     #[pyo3(signature = (table, from_, r#where=None))]
     fn restore_rows<'py>(
         slf: &Bound<'py, Self>,
@@ -357,7 +358,7 @@ impl Transaction {
         hooks(py)?.restoration.bind(py).call(args, Some(&named))
     }
 
-    /// Gives up every change. The transaction ends.
+    /// Discards all changes and ends the transaction.
     fn rollback(&self, py: Python<'_>) {
         self.core.roll_back(py);
     }

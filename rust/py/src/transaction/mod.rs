@@ -1,5 +1,6 @@
 //! Transactions, savepoints and read-only views for threads.
 
 pub(crate) mod blocking;
+pub(crate) mod retry;
 pub(crate) mod savepoint;
 pub(crate) mod view;

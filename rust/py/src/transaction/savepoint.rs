@@ -1,4 +1,4 @@
-//! Savepoints: a part of a transaction that can be taken back.
+//! The savepoint classes.
 
 use std::sync::Arc;
 
@@ -8,6 +8,7 @@ use pyo3::prelude::*;
 use crate::aio::pending::AsyncCore;
 use crate::aio::ready::Ready;
 use crate::exceptions::Raise;
+use crate::session::{Gil, OrRaise};
 use crate::statement::txn::Core;
 
 /// A savepoint, shared by its blocking and its asynchronous face.
@@ -19,7 +20,7 @@ struct Place {
 
 impl Place {
     fn new(py: Python<'_>, core: &Arc<Core>, name: Option<String>) -> PyResult<Place> {
-        let savepoint = core.edit(py, |txn| txn.savepoint(name.clone()))?;
+        let savepoint = core.savepoint(Gil(py), name.clone()).or_raise(py)?;
         Ok(Place {
             core: core.clone(),
             savepoint,
@@ -28,27 +29,17 @@ impl Place {
     }
 
     fn rollback(&self, py: Python<'_>) -> PyResult<()> {
-        self.core.edit(py, |txn| txn.rollback_to(self.savepoint))
+        self.core.rollback_to(Gil(py), self.savepoint).or_raise(py)
     }
 
     fn release(&self, py: Python<'_>) -> PyResult<()> {
-        self.core.edit(py, |txn| txn.release(self.savepoint))
+        self.core.release(Gil(py), self.savepoint).or_raise(py)
     }
 
-    /// The end of a with statement. What the block has ended itself, the transaction or the savepoint, stays as it is.
+    /// The end of a with statement.
     fn leave(&self, py: Python<'_>, failed: bool) -> PyResult<()> {
-        if !self.core.is_open() {
-            return Ok(());
-        }
-        self.core.edit(py, |txn| {
-            if !txn.has_savepoint(self.savepoint) {
-                return Ok(());
-            }
-            if failed {
-                txn.rollback_to(self.savepoint)?;
-            }
-            txn.release(self.savepoint)
-        })
+        let left = self.core.leave_savepoint(Gil(py), self.savepoint, failed);
+        left.or_raise(py)
     }
 
     fn describe(&self, class: &str) -> String {
@@ -59,20 +50,16 @@ impl Place {
     }
 }
 
-/// Takes back what the transaction has changed since the newest savepoint of this name.
+/// Undoes the changes since the newest savepoint of this name.
 pub fn rollback_to(py: Python<'_>, core: &Core, name: &str) -> PyResult<()> {
-    core.edit(py, |txn| {
-        let savepoint = txn.savepoint_named(name)?;
-        txn.rollback_to(savepoint)
-    })
+    let savepoint = core.savepoint_named(Gil(py), name).or_raise(py)?;
+    core.rollback_to(Gil(py), savepoint).or_raise(py)
 }
 
-/// Forgets the newest savepoint of this name, and those made after it.
+/// Removes the newest savepoint of this name and all later ones.
 pub fn release(py: Python<'_>, core: &Core, name: &str) -> PyResult<()> {
-    core.edit(py, |txn| {
-        let savepoint = txn.savepoint_named(name)?;
-        txn.release(savepoint)
-    })
+    let savepoint = core.savepoint_named(Gil(py), name).or_raise(py)?;
+    core.release(Gil(py), savepoint).or_raise(py)
 }
 
 /// A savepoint of a transaction: `with tx.savepoint()`.
@@ -104,17 +91,17 @@ impl Savepoint {
         Ok(false)
     }
 
-    /// Takes back what was changed since. The savepoint stays.
+    /// Undoes the changes since the savepoint. The savepoint stays.
     fn rollback(&self, py: Python<'_>) -> PyResult<()> {
         self.0.rollback(py)
     }
 
-    /// Forgets the savepoint; the changes stay.
+    /// Removes the savepoint. The changes stay.
     fn release(&self, py: Python<'_>) -> PyResult<()> {
         self.0.release(py)
     }
 
-    /// Its name, if it has one.
+    /// The savepoint's name, or None.
     #[getter]
     fn name(&self) -> Option<&str> {
         self.0.name.as_deref()
@@ -171,26 +158,26 @@ impl AsyncSavepoint {
         if !is_last && self.txn.core.is_open() {
             // What it would take back or keep is not only its own.
             self.txn.roll_back(py)?;
-            let message = "expected blocks of savepoints to end before those around them, got one that ends while a later one is open; the transaction was rolled back";
+            let message = "a savepoint block ended while a later one was still open, so the transaction was rolled back: nest savepoint blocks";
             return Err(Raise::new(py, "AsyncMisuse", message).err());
         }
         self.place.leave(py, !kind.is_none())?;
         Ready::nothing(py)
     }
 
-    /// Takes back what was changed since. The savepoint stays.
+    /// Undoes the changes since the savepoint. The savepoint stays.
     fn rollback<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyAny>> {
         self.place.rollback(py)?;
         Ready::nothing(py)
     }
 
-    /// Forgets the savepoint; the changes stay.
+    /// Removes the savepoint. The changes stay.
     fn release<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyAny>> {
         self.place.release(py)?;
         Ready::nothing(py)
     }
 
-    /// Its name, if it has one.
+    /// The savepoint's name, or None.
     #[getter]
     fn name(&self) -> Option<&str> {
         self.place.name.as_deref()

@@ -1,0 +1,153 @@
+//! Connects the session crate to Python: blocking releases the GIL, and errors become exceptions.
+
+use aurora_engine::Stop;
+use aurora_session::{Error, Waiter};
+use parking_lot::{Mutex, MutexGuard};
+use pyo3::exceptions::PyRuntimeError;
+use pyo3::prelude::*;
+
+use crate::convert::errors::{commit_unknown, raise};
+use crate::exceptions::{Raise, in_table};
+use crate::expr::expression::{raise_eval, raise_null};
+use crate::interpreter::lock::lock;
+use crate::interpreter::signals::signalled;
+
+/// The waiter of a thread that holds the GIL. A signal such as Ctrl-C ends a wait with the signal's exception.
+#[derive(Clone, Copy)]
+pub struct Gil<'py>(pub Python<'py>);
+
+impl Waiter for Gil<'_> {
+    fn block<T: Send>(
+        self,
+        call: impl FnOnce(&dyn Fn() -> bool) -> Result<T, aurora_runtime::Error> + Send,
+    ) -> Result<T, Error> {
+        let pending = Mutex::new(None);
+        let result = self.0.detach(|| call(&|| signalled(&pending)));
+        result.map_err(|error| pending.into_inner().map_or(error.into(), from_python))
+    }
+
+    fn lock<T: Send>(self, mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+        lock(self.0, mutex)
+    }
+}
+
+/// Why a step that makes Python objects did not finish.
+pub enum Halt {
+    /// The engine needs something, or failed.
+    Stop(Stop),
+    /// An exception was raised.
+    Python(PyErr),
+}
+
+/// The result of one attempt at such a step.
+pub type Tried<T> = Result<T, Halt>;
+
+impl Halt {
+    /// The halt of a statement of the session.
+    pub fn of(py: Python<'_>, halt: aurora_session::Halt) -> Halt {
+        match halt {
+            aurora_session::Halt::Stop(stop) => Halt::Stop(stop),
+            aurora_session::Halt::Failed(error) => Halt::Python(raise_session(py, error)),
+        }
+    }
+}
+
+impl From<Stop> for Halt {
+    fn from(stop: Stop) -> Halt {
+        Halt::Stop(stop)
+    }
+}
+
+impl From<PyErr> for Halt {
+    fn from(error: PyErr) -> Halt {
+        Halt::Python(error)
+    }
+}
+
+impl From<Halt> for aurora_session::Halt {
+    fn from(halt: Halt) -> Self {
+        match halt {
+            Halt::Stop(stop) => stop.into(),
+            Halt::Python(error) => from_python(error).into(),
+        }
+    }
+}
+
+/// Wraps an exception, so that it passes through the session unchanged.
+pub fn from_python(error: PyErr) -> Error {
+    Error::Caller(Box::new(error))
+}
+
+/// Converts the result of a session call.
+pub trait OrRaise<T> {
+    /// The value, or the error as an exception.
+    fn or_raise(self, py: Python<'_>) -> PyResult<T>;
+}
+
+impl<T> OrRaise<T> for Result<T, Error> {
+    #[inline]
+    fn or_raise(self, py: Python<'_>) -> PyResult<T> {
+        self.map_err(|error| raise_session(py, error))
+    }
+}
+
+/// The exception for an error of the session.
+#[cold]
+pub fn raise_session(py: Python<'_>, error: Error) -> PyErr {
+    let message = match &error {
+        // These arms have their own messages.
+        Error::Cluster(_) | Error::Caller(_) => String::new(),
+        Error::NotBegun => {
+            "the transaction has not been entered: use it in a with statement".into()
+        }
+        Error::Forked { .. } => {
+            format!("{error}, or start workers with multiprocessing.set_start_method(\"spawn\")")
+        }
+        _ => error.to_string(),
+    };
+    let new = |class| Raise::new(py, class, message);
+    match error {
+        Error::Cluster(error) => raise(py, error),
+        Error::Caller(error) => match error.downcast::<PyErr>() {
+            Ok(error) => *error,
+            Err(error) => PyRuntimeError::new_err(error.to_string()),
+        },
+        Error::Forked { opened_by, pid } => new("ForkedProcess")
+            .with("opened_by", opened_by)
+            .with("pid", pid)
+            .err(),
+        Error::NotBegun | Error::AlreadyBegun | Error::Ended => new("TransactionClosed").err(),
+        Error::CommitUnknown { lsn, token, source } => {
+            commit_unknown(py, lsn, token.as_deref(), *source)
+        }
+        Error::ForeignTable { table } => new("InvalidOption")
+            .with("option", "table")
+            .with("expected", "a table of this cluster")
+            .with("got", format!("table {table:?} of another cluster"))
+            .err(),
+        Error::UnknownTable { table } => new("UnknownTable").with("table", table).err(),
+        Error::RowNotFound { table, key } => new("RowNotFound")
+            .with("table", table)
+            .with("key", key)
+            .err(),
+        Error::MissingValue { column } => new("NullViolation")
+            .with("column", column.name)
+            .with("expected", column.data_type.to_string())
+            .with("got", "no value")
+            .err(),
+        Error::Assignment {
+            table,
+            key,
+            column,
+            expression,
+            source,
+        } => {
+            let context = format!("column {:?} = {expression}", column.name);
+            let error = match source {
+                Some(source) => raise_eval(py, &context, Some(&column.name), &source),
+                None => raise_null(py, &context, &column),
+            };
+            in_table(py, error, &table, Some(&key))
+        }
+    }
+}
