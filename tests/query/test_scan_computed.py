@@ -188,7 +188,7 @@ def test_explain_says_what_is_pushed(db: au.Cluster, items: au.Table[Item]) -> N
         (lambda s: s.select("id", "a").filter(col("a").sum() > 5), ex.TypeMismatch, "expected a per-row expression"),
         (lambda s: s.agg(n=au.count()).with_columns(m=au.count()), ex.TypeMismatch, "expected a per-row expression"),
         (lambda s: s.agg(x=col("price").sum() / col("b").sum()), ex.TypeMismatch, "decimal division is not exact"),
-        (lambda s: s.agg(n=au.count()).select("a"), ex.UnknownColumn, 'no column "a", but n'),
+        (lambda s: s.agg(n=au.count()).select("a"), ex.UnknownColumn, '"a" does not exist; the columns are n'),
         (lambda s: s.agg(n=au.count()).filter(col("n") + 1), ex.TypeMismatch, "expected a condition"),
         (lambda s: s.agg(n=au.count()).sort("n").select("n"), ex.InvalidOption, "select before sort"),
         (lambda s: s.agg(n=au.count()).group_by("n"), ex.InvalidOption, "group_by before agg"),

@@ -92,7 +92,7 @@ def test_own_changes_are_seen(db: au.Cluster) -> None:
         ("count", col("count") / 2, ex.TypeMismatch, "expected int64, got float"),
         ("ratio", col("ratio") / 0, ex.ValueOutOfRange, "division by zero"),
         ("count", col("name") + 1, ex.TypeMismatch, "text and int"),
-        ("count", col("nowhere") + 1, ex.UnknownColumn, 'no column "nowhere"'),
+        ("count", col("nowhere") + 1, ex.UnknownColumn, 'column "nowhere" does not exist'),
         ("count", col("maybe") + 1, ex.NullViolation, "the result is null"),
     ],
 )
