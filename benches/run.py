@@ -1,7 +1,8 @@
-"""Ours beside the peers in one run: `python -m benches.run [--only GROUP]`, as `make bench` calls it.
+"""Measures aurora-engine and its peers in one run: `python -m benches.run`, as `make bench` calls it.
 
-Groups are chosen by prefix, so that `--only commit,open` runs commit1, commit16, commit_async and open. The exit
-status tells whether everything could be measured; `--strict` makes a missed budget an error too.
+`--only commit,reads` selects groups by prefix: commit1, commit16, commit_async and reads. A run of all groups rewrites
+the benchmark page and the README's figures; a partial run does so only with `--publish`. The exit status is 1 if a
+measurement failed, and with `--strict` also if a target was missed.
 """
 
 from __future__ import annotations
@@ -16,72 +17,97 @@ import time
 import traceback
 from pathlib import Path
 
-from benches import report
-from benches.groups import GROUPS, Context
+from benches import publish, report
+from benches.groups import GROUPS, Context, select
 from benches.report import ROOT, Row
 
+SIZES = {
+    "rounds": (5, "rounds of each comparison"),
+    "seconds": (0.6, "length of one contestant's turn in a round"),
+    "updates": (2_000_000, "small updates in bytes; backtrack undoes at most half as many commits"),
+    "volume_gb": (5.0, "size of the large volume in reopen, clone and restore, and at most 1 GB of it in reprotect"),
+    "scale": (1.0, "TPC-H scale factor in load, scan, busy and replica_scan"),
+}
+"""The options that decide how much a run does, with their defaults."""
 
-def arguments() -> argparse.Namespace:
-    """Read the command line."""
+
+def _flag(name: str) -> str:
+    return f"--{name.replace('_', '-')}"
+
+
+def arguments(argv: list[str] | None = None) -> argparse.Namespace:
+    """Read the command line, and reject a selection that cannot be run or published before anything is measured."""
     parser = argparse.ArgumentParser(prog="python -m benches.run", description=__doc__.splitlines()[0])
-    parser.add_argument("--only", metavar="GROUP", help=f"groups that begin so, or so,so: {', '.join(GROUPS)}")
-    parser.add_argument("--rounds", type=int, default=5, help="rounds of each comparison (default 5)")
-    parser.add_argument("--seconds", type=float, default=0.6, help="length of one slot of a round (default 0.6)")
+    parser.add_argument("--only", metavar="PREFIXES", help=f"comma-separated prefixes of: {', '.join(GROUPS)}")
+    for name, (default, text) in SIZES.items():
+        parser.add_argument(_flag(name), type=type(default), default=default, help=f"{text} (default {default:,})")
+    parser.add_argument("--data", type=Path, default=ROOT / ".bench-data", help="a directory on the disk to measure")
+    parser.add_argument("--out", type=Path, default=ROOT / "bench-report.json", help="where the report is saved")
     parser.add_argument(
-        "--updates", type=int, default=2_000_000, help="small updates of the bytes group, of 10,000,000"
+        "--publish",
+        "--readme",
+        action=argparse.BooleanOptionalAction,
+        help=f"replace all figures in {publish.PAGE} and {publish.README} (default: only after a run of all groups)",
     )
-    parser.add_argument("--volume-gb", type=float, default=5.0, help="size of the big volume that is opened again")
-    parser.add_argument("--scale", type=float, default=1.0, help="scale factor of TPC-H's lineitem that is loaded")
-    parser.add_argument(
-        "--data", type=Path, default=ROOT / ".bench-data", help="where the files lie (the disk measured)"
-    )
-    parser.add_argument("--out", type=Path, default=ROOT / "bench-report.json")
-    parser.add_argument("--readme", action="store_true", help="put the table into README.md too")
-    parser.add_argument("--strict", action="store_true", help="exit with 1 when a budget is missed")
-    return parser.parse_args()
+    parser.add_argument("--strict", action="store_true", help="exit with 1 if a target is missed")
+    args = parser.parse_args(argv)
+    try:
+        args.groups = select(args.only)
+        if args.publish is None:
+            args.publish = len(args.groups) == len(GROUPS)
+        if args.publish:
+            publish.check_groups(set(args.groups))
+    except ValueError as error:
+        parser.error(str(error))
+    return args
+
+
+def command(args: argparse.Namespace) -> str:
+    """Return the make command that repeats this run."""
+    changed = [name for name, (default, _) in SIZES.items() if getattr(args, name) != default]
+    flags = " ".join(f"{_flag(name)} {getattr(args, name)}" for name in changed)
+    return "make bench" + (f" ONLY={args.only}" if args.only else "") + (f' BENCH_ARGS="{flags}"' if flags else "")
 
 
 def run_group(name: str, context: Context) -> list[Row]:
-    """Run one group in a folder of its own; what fails becomes a row that says so."""
+    """Run one group. A failure becomes a row, after the rows that the group had already measured."""
     started = time.perf_counter()
     report.progress(f"{name} ...")
+    rows: list[Row] = []
     try:
-        rows = list(importlib.import_module(f"benches.groups.{name}").run(context))
+        rows.extend(importlib.import_module(f"benches.groups.{name}").run(context))
     except Exception as error:  # noqa: BLE001 - one group that fails must not hide the others
         traceback.print_exc()
-        rows = [Row(name, name, None, "", note=f"failed: {error}")]
+        rows.append(Row(name, name, None, "", note=f"failed: {error}"))
     report.progress(f"{name}: {time.perf_counter() - started:.1f} s")
     return rows
 
 
-def main() -> int:
-    """Run what was asked for, print the table, write the report."""
-    args = arguments()
-    names = [name for name in GROUPS if name.startswith(tuple((args.only or "").split(",")))]
-    if not names:
-        print(f"no group begins with {args.only!r}; there are: {', '.join(GROUPS)}", file=sys.stderr)
-        return 2
+def main(argv: list[str] | None = None) -> int:
+    """Run the selected groups, print the table, save the report and publish it."""
+    args = arguments(argv)
+    sizes = {name: getattr(args, name) for name in SIZES}
     args.data.mkdir(parents=True, exist_ok=True)
     rows: list[Row] = []
-    for name in names:
+    for name in args.groups:
         folder = Path(tempfile.mkdtemp(prefix=f"{name}-", dir=args.data))
         try:
-            rows += run_group(
-                name, Context(folder, args.rounds, args.seconds, args.updates, args.volume_gb, args.scale)
-            )
+            rows += run_group(name, Context(folder, **sizes))
         finally:
             shutil.rmtree(folder, ignore_errors=True)
-            # The next group is not to wait for the disk to give up this one's files.
+            # The next group must not wait for the disk to free this one's files.
             os.sync()
     print(report.table(rows))
     notes = [f"- {row.what}: {row.note}" for row in rows if row.note]
     print("\n".join(["", *notes, "", report.summary(rows)]))
-    options = {"only": args.only, "rounds": args.rounds, "seconds": args.seconds}
-    environment = report.environment(args.data)
-    report.write(args.out, rows, environment, options)
-    if args.readme:
-        readme = ROOT / "README.md"
-        readme.write_text(report.put_into(readme.read_text(), rows, environment))
+    report.write(args.out, rows, report.environment(args.data), {"command": command(args), "only": args.only, **sizes})
+    if args.publish:
+        try:
+            publish.publish(args.out)
+        except ValueError as error:
+            report.progress(f"nothing was published: {error}")
+            return 1
+        report.progress(f"rewrote {publish.PAGE} and {publish.README}")
     failed = any(row.ours is None for row in rows)
     missed = args.strict and any(row.met is False for row in rows)
     return 1 if failed or missed else 0

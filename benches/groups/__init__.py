@@ -8,32 +8,30 @@ from typing import TYPE_CHECKING
 if TYPE_CHECKING:
     from pathlib import Path
 
-GROUPS = (
-    "open",
-    "commit1",
-    "commit16",
-    "hot_row",
-    "commit_async",
-    "reads",
-    "load",
-    "insert_many",
-    "mixes",
-    "sysbench",
-    "bytes",
-    "reopen",
-    "rss",
-    "busy",
-    "az_lost",
-    "scan",
-    "replica_lag",
-    "replica_scan",
-    "failover",
-    "reprotect",
-    "backtrack",
-    "clone",
-    "backup",
-    "restore",
-)
+SECTIONS = {
+    "Commits": ("commit1", "commit16", "hot_row", "commit_async", "busy"),
+    "Reads": ("reads",),
+    "Loads": ("load", "insert_many"),
+    "Queries": ("scan",),
+    "Mixed workloads": ("mixes", "sysbench"),
+    "Startup, disk space and memory": ("open", "reopen", "bytes", "rss"),
+    "Replicas and failover": ("replica_lag", "replica_scan", "failover", "postgres_replication"),
+    "Lost nodes": ("az_lost", "reprotect"),
+    "Backtrack, clones and backups": ("backtrack", "clone", "backup", "restore"),
+}
+"""The sections of the benchmark page, and the groups in each."""
+GROUPS = tuple(group for groups in SECTIONS.values() for group in groups)
+HEADLINE_GROUPS = ("commit1", "commit16", "reads", "scan")
+"""The groups that have a row in the README."""
+
+
+def select(only: str | None) -> list[str]:
+    """Return the groups whose names start with one of the comma-separated prefixes; all groups if there is none."""
+    prefixes = tuple(filter(None, map(str.strip, (only or "").split(","))))
+    for prefix in prefixes:
+        if not any(group.startswith(prefix) for group in GROUPS):
+            raise ValueError(f"no group starts with {prefix!r}; the groups are {', '.join(GROUPS)}")
+    return [group for group in GROUPS if not prefixes or group.startswith(prefixes)]
 
 
 @dataclass(frozen=True)

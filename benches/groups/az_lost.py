@@ -34,5 +34,5 @@ def run(context: Context) -> Iterator[Row]:
         healthy.close()
         wounded.close()
     a, b = ([sample.rate for sample in results[name]] for name in ("wounded", "healthy"))
-    what = f"commits/s, {THREADS} threads, one AZ lost"
-    yield Row("az_lost", what, median(a), "/s", "healthy", median(b), paired_ratio(a, b), Budget(">=", 0.9))
+    what = f"commits, {THREADS} threads, one zone down"
+    yield Row("az_lost", what, median(a), "/s", "all zones up", median(b), paired_ratio(a, b), Budget(">=", 0.9))

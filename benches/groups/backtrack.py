@@ -50,9 +50,9 @@ def _beside_restore(context: Context) -> Row:
                 if other.get(other.table("counters", Counter), 1) != Counter(1, 0):
                     raise RuntimeError("expected the row as it was first, got another")
                 restored.append((time.perf_counter() - begin) * 1e3)
-    what = f"backtrack of {count:,} commits, backed up"
+    what = f"backtrack of {count:,} commits, with a backup"
     ratio = paired_ratio(back, restored)
-    return Row("backtrack", what, median(back), "ms", "restore until a row is read", median(restored), ratio)
+    return Row("backtrack", what, median(back), "ms", "restore to the first read", median(restored), ratio)
 
 
 def run(context: Context) -> Iterator[Row]:
@@ -75,6 +75,7 @@ def run(context: Context) -> Iterator[Row]:
                 forward.append(ours.db.backtrack(to=last.from_lsn).seconds * 1e3)
             note = f"forward again {median(forward):.1f} ms"
             budget = Budget("<=", 20, "ours")
-            yield Row("backtrack", f"backtrack of {count:,} commits", median(back), "ms", budget=budget, note=note)
+            what = f"backtrack of {count:,} commit{'s' if count > 1 else ''}"
+            yield Row("backtrack", what, median(back), "ms", budget=budget, note=note)
     finally:
         ours.close()

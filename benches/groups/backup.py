@@ -49,9 +49,9 @@ def _rates(context: Context) -> Iterator[Row]:
             rates = {name: [sample.rate for sample in samples] for name, samples in results.items()}
             p99 = median([sample.p99_us for sample in results["on"]])
             ratio = paired_ratio(rates["on"], rates["off"])
-            what = f"commits/s, {threads} thread{'s' if threads > 1 else ''}, with a backup"
+            what = f"commits, {threads} thread{'s' if threads > 1 else ''}, with a backup"
             budget, note = Budget(">=", 0.95), f"p99 {p99:,.0f} us"
-            yield Row("backup", what, median(rates["on"]), "/s", "without", median(rates["off"]), ratio, budget, note)
+            yield Row("backup", what, median(rates["on"]), "/s", "no backup", median(rates["off"]), ratio, budget, note)
     finally:
         off.close()
         on.close()
@@ -113,7 +113,7 @@ def _lag(context: Context) -> Iterator[Row]:
         rate = _paced(ours, max(5.0, 25 * context.seconds), lags)
     finally:
         ours.close()
-    what = f"restorable lag under {RATE:,} commits/s, the longest"
+    what = f"longest backup lag at {RATE:,} commits/s"
     note = f"median {median(lags):.2f} s; {rate:,.0f} commits/s were reached"
     yield Row("backup", what, max(lags), "s", budget=Budget("<=", LAG_BUDGET_S, "ours"), note=note)
 

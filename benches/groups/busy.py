@@ -29,7 +29,7 @@ COMMITS_PER_S = 2_000
 MANY = 1_000
 MANIES_PER_S = 20
 """Calls of a thousand changed rows each."""
-CHURN = f"a thread that commits {MANY:,} rows {MANIES_PER_S} times a second"
+CHURN = f"{MANIES_PER_S} commits/s of {MANY:,} rows each"
 WIDE_ROWS = 200_000
 BACKLOG_ROWS = 15_000
 """Of a kilobyte each: some seconds of compaction at six nodes."""
@@ -154,6 +154,6 @@ def run(context: Context) -> Iterator[Row]:
     for what in ("compaction", "Q1", "compaction and Q1", CHURN):
         busy, quiet = zip(*(found[what] for found in rounds), strict=True)
         yield Row(
-            "busy", f"commit p99 at {COMMITS_PER_S:,}/s beside {what}", median(busy), "us", "quiet",
+            "busy", f"commit p99 at {COMMITS_PER_S:,}/s during {what}", median(busy), "us", "idle",
             median(quiet), paired_ratio(busy, quiet), None if what == CHURN else Budget("<=", 3),
         )  # fmt: skip

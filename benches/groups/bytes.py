@@ -98,7 +98,7 @@ def _stored_rows(context: Context) -> Iterator[Row]:
     six = _stored(context.folder / "six", updates, tails=False)
     half = _stored(context.folder / "tails", updates, tails=True)
     note = f"after a load of {STORED_BYTES / 1e6:,.0f} MB and {updates:,} small updates"
-    what = "stored by three full copies and three tails"
+    what = "disk space with three log-only copies"
     yield Row("bytes", what, half / 1e6, "MB", "six full copies", six / 1e6, half / six, note=note)
 
 
@@ -114,16 +114,16 @@ def run(context: Context) -> Iterator[Row]:
     finally:
         ours.close()
     budget = Budget("<=", 120, "ours")
-    yield Row("bytes", "hot log per copy and small update, one at a time", lone, "B", budget=budget)
-    yield Row("bytes", f"hot log per copy and small update, {IN_FLIGHT:,} in flight", grouped, "B", budget=budget)
+    yield Row("bytes", "WAL per small update and copy, one commit at a time", lone, "B", budget=budget)
+    yield Row("bytes", f"WAL per small update and copy, {IN_FLIGHT:,} in flight", grouped, "B", budget=budget)
     # What is still in the log at the end has not reached the layers: it is not among the updates they are divided by.
     flushed = context.updates - end.log_bytes / COPIES / grouped
     in_layers = _layer_bytes(end) - _layer_bytes(layers)
     everything = grouped + in_layers / COPIES / flushed if in_layers and flushed > 0 else float("nan")
     note = (
         f"{context.updates:,} of {FULL_UPDATES:,} updates of {ROWS:,} rows, one a transaction; "
-        f"with what stripes pad and rewrite, {written / COPIES / context.updates:,.0f} B were written"
+        f"including padding and rewritten stripes, {written / COPIES / context.updates:,.0f} B were written"
     )
-    what = "log and layers per copy and small update"
+    what = "WAL and layer files per small update and copy"
     yield Row("bytes", what, everything, "B", budget=Budget("<=", 400, "ours"), note=note)
     yield from _stored_rows(context)

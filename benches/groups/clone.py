@@ -39,15 +39,15 @@ def _rows(name: str, db: au.Cluster, context: Context, folder: Path | None, limi
 def run(context: Context) -> Iterator[Row]:
     """Clone what is in memory, what is small on disk, and what is large."""
     ours = Ours(None, rows=10_000)
-    yield from _rows("of 1 MB in memory, in memory", ours.db, context, None, 5)
+    yield from _rows("of 1 MB, memory to memory", ours.db, context, None, 5)
     ours.close()
     ours = Ours(context.folder / "small", rows=10_000)
-    yield from _rows("of 1 MB on disk, on disk", ours.db, context, context.folder, 50)
-    yield from _rows("of 1 MB on disk, in memory", ours.db, context, None, 5)
+    yield from _rows("of 1 MB, disk to disk", ours.db, context, context.folder, 50)
+    yield from _rows("of 1 MB, disk to memory", ours.db, context, None, 5)
     ours.close()
     large = context.folder / "large"
     fill(large, int(context.volume_gb * 1e9))
     with au.open(large) as db:
-        name = f"of {context.volume_gb:g} GB on disk"
-        yield from _rows(f"{name}, on disk", db, context, context.folder / "of-large", 50)
-        yield from _rows(f"{name}, in memory", db, context, None, 5)
+        name = f"of {context.volume_gb:g} GB"
+        yield from _rows(f"{name}, disk to disk", db, context, context.folder / "of-large", 50)
+        yield from _rows(f"{name}, disk to memory", db, context, None, 5)

@@ -29,12 +29,12 @@ def run(context: Context) -> Iterator[Row]:
             engine.close()
     ours, probe, sqlite = (results[engine.name] for engine in engines)
     for what, field, budget in (
-        ("p50", "p50_us", Budget("<=", 1.25)),
+        ("median", "p50_us", Budget("<=", 1.25)),
         ("p99", "p99_us", Budget("<=", 2.0)),
     ):
         a, b = ([getattr(sample, field) for sample in samples] for samples in (ours, probe))
-        name = f"commit, 1 thread, six copies, {what}"
+        name = f"commit latency, 1 thread, {what}"
         yield Row("commit1", name, median(a), "us", ProbePeer.name, median(b), paired_ratio(a, b), budget)
     a, b = ([sample.rate for sample in samples] for samples in (ours, sqlite))
-    what = "commits/s, 1 thread"
-    yield Row("commit1", what, median(a), "/s", SqlitePeer.name, median(b), paired_ratio(a, b), Budget(">=", 0.9))
+    what, ratio, budget = "durable commits, 1 thread", paired_ratio(a, b), Budget(">=", 0.9)
+    yield Row("commit1", what, median(a), "/s", SqlitePeer.name, median(b), ratio, budget, headline=True)

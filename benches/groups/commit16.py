@@ -36,8 +36,8 @@ def run(context: Context) -> Iterator[Row]:
     ours = rates.pop(Ours.name)
     best = max((name for name in rates if name != ProbePeer.name), key=lambda name: median(rates[name]))
     budgets = {ProbePeer.name: Budget(">=", 0.8), best: Budget(">=", 3.0)}
+    what, p99 = f"durable commits, {THREADS} threads", median([sample.p99_us for sample in results[Ours.name]])
     for name, peer in rates.items():
-        what = f"commits/s, {THREADS} threads, beside {name}" + (" (the best engine)" if name == best else "")
-        note = f"p99 {median([sample.p99_us for sample in results[Ours.name]]):,.0f} us" if name == best else ""
-        row = Row("commit16", what, median(ours), "/s", "", median(peer), paired_ratio(ours, peer), budgets.get(name))
-        yield Row(**{**vars(row), "note": note})
+        compared = name, median(peer), paired_ratio(ours, peer), budgets.get(name)
+        note = f"p99 {p99:,.0f} us; {name} is the fastest of the other engines" if name == best else ""
+        yield Row("commit16", what, median(ours), "/s", *compared, note, headline=name == best)

@@ -45,7 +45,7 @@ def run(context: Context) -> Iterator[Row]:
         samples = [asyncio.run(in_flight(steps, 2 * context.seconds)) for _ in range(context.rounds + 1)][1:]
     finally:
         ours.close()
-    what = f"commits/s, asyncio, {IN_FLIGHT:,} in flight"
+    what = f"asyncio, {IN_FLIGHT:,} in flight"
     rate, p50, p99 = (median([getattr(s, field) for s in samples]) for field in ("rate", "p50_us", "p99_us"))
-    yield Row("commit_async", what, rate, "/s", budget=Budget(">=", 40_000, "ours"))
-    yield Row("commit_async", f"{what}: p99", p99 / 1e3, "ms", note=f"p50 {p50 / 1e3:.1f} ms")
+    yield Row("commit_async", f"durable commits, {what}", rate, "/s", budget=Budget(">=", 40_000, "ours"))
+    yield Row("commit_async", f"commit latency, {what}, p99", p99 / 1e3, "ms", note=f"p50 {p50 / 1e3:.1f} ms")

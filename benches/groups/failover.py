@@ -69,6 +69,10 @@ def _load(db: au.Cluster, table: au.Table[Cell], during: Callable[[], None]) -> 
     return sorted(at for each in times for at in each), sum(retried)
 
 
+def _size(groups: int) -> str:
+    return f"{groups} protection group{'s' if groups > 1 else ''}"
+
+
 def _gap_ms(times: list[float]) -> float:
     return max(b - a for a, b in pairwise(times)) * MS
 
@@ -128,10 +132,10 @@ def _crashes(db: au.Cluster, table: au.Table[Cell], groups: int, limit: float, r
     """Measure crashes: commits in flight are cut off, and the volume goes on in a new epoch."""
     gaps, detection = [_crash_gap_ms(db, table) for _ in range(rounds)], DETECTION.total_seconds() * MS
     recoveries = [(event.took_s or 0) * MS for event in db.events() if event.what == "writer crashed"]
-    what = f"writer crash, {groups} group{'s' if groups > 1 else ''}: longest gap between commits, after detection"
+    what = f"writer crash, {_size(groups)}: longest gap between commits, minus detection time"
     note = (
         f"{median(gaps):.1f} ms with the {detection:.0f} ms of detection, worst {max(gaps):.1f} ms;"
-        f" the new epoch took {median(recoveries):.1f} ms, beside the detection"
+        f" the new epoch took {median(recoveries):.1f} ms, concurrently with detection"
     )
     return Row("failover", what, median(gaps) - detection, "ms", budget=Budget("<=", limit, "ours"), note=note)
 
@@ -149,10 +153,10 @@ def run(context: Context) -> Iterator[Row]:
                     times, tried = _load(db, table, fail_over)
                     gaps.append(_gap_ms(times))
                     retried += tried
-                what = f"{kind} failover, {groups} group{'s' if groups > 1 else ''}: longest gap between commits"
+                what = f"{kind} failover, {_size(groups)}: longest gap between commits"
                 note = (
-                    f"{quiet:.1f} ms without one; nobody could write for {median(inside) * MS:.2f} ms; worst gap"
-                    f" {max(gaps):.1f} ms; {retried} transactions were tried again; {db.status().segments} groups"
+                    f"{quiet:.1f} ms without a failover; writes blocked for {median(inside) * MS:.2f} ms; worst gap"
+                    f" {max(gaps):.1f} ms; {retried} transactions were retried; {db.status().segments} groups"
                 )
                 yield Row("failover", what, median(gaps), "ms", budget=Budget("<=", limit, "ours"), note=note)
             yield _crashes(db, table, groups, limit, context.rounds)
@@ -164,8 +168,8 @@ def run(context: Context) -> Iterator[Row]:
                 db.remove_replica(db.instances[-1])
             db.failover(force=True)
             cold = _first_reads_ms(db, table)
-            note = f"{warm:.1f} ms at a promoted replica, {cold:.1f} ms at a writer made anew"
-            what = f"{ROWS:,} rows read first thing after a failover, {groups} group{'s' if groups > 1 else ''}"
-            yield Row("failover", what, warm, "ms", "cold writer", cold, warm / cold, note=note)
+            note = f"{warm:.1f} ms at a promoted replica, {cold:.1f} ms at a restarted writer"
+            what = f"first read of {ROWS:,} rows after a failover, {_size(groups)}"
+            yield Row("failover", what, warm, "ms", "cold cache", cold, warm / cold, note=note)
         finally:
             db.close()

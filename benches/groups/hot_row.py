@@ -57,9 +57,10 @@ def run(context: Context) -> Iterator[Row]:
     best = max(rates, key=lambda name: median(rates[name]))
     for name, peer_rates in rates.items():
         budget = Budget(">=", 10.0) if name == best else None
-        what = f"updates/s of one row, {THREADS} threads, beside {name}"
+        what = f"updates of a single row, {THREADS} threads"
         ratio = paired_ratio(mine, peer_rates)
-        yield Row("hot_row", what, median(mine), "/s", "", median(peer_rates), ratio, budget)
-    what = f"commits/s of a {ProbePeer.name}, {THREADS} threads, beside {best}"
-    note = "no engine and no row: what this disk and this interpreter leave to a database"
-    yield Row("hot_row", what, median(bare), "/s", "", median(rates[best]), paired_ratio(bare, rates[best]), note=note)
+        yield Row("hot_row", what, median(mine), "/s", name, median(peer_rates), ratio, budget)
+    what = f"upper bound: {ProbePeer.name} without the engine, {THREADS} threads"
+    ratio = paired_ratio(bare, rates[best])
+    note = "the limit that this disk and the GIL set for any database"
+    yield Row("hot_row", what, median(bare), "/s", best, median(rates[best]), ratio, note=note)

@@ -57,15 +57,9 @@ def run(context: Context) -> Iterator[Row]:
     sqlite.close()
     duckdb.close()
     for what, name, peer, peer_name, budget in (
-        (f"insert_many of {MANY:,} tuples, rows/s", "tuples", "sqlite", "SQLite FULL+WAL", Budget(">=", 1.0)),
-        (f"insert_many of {MANY:,} tuples, rows/s, beside DuckDB", "tuples", "duckdb", "DuckDB", None),
-        (
-            f"insert_many of {MANY:,} typed rows that are made for it, rows/s",
-            "typed",
-            "sqlite",
-            "SQLite FULL+WAL",
-            None,
-        ),
+        (f"insert_many of {MANY:,} tuples", "tuples", "sqlite", "SQLite", Budget(">=", 1.0)),
+        (f"insert_many of {MANY:,} tuples", "tuples", "duckdb", "DuckDB", None),
+        (f"insert_many of {MANY:,} typed rows, including their construction", "typed", "sqlite", "SQLite", None),
     ):
         a, b = results[name], results[peer]
-        yield Row("insert_many", what, median(a), "/s", peer_name, median(b), paired_ratio(a, b), budget)
+        yield Row("insert_many", what, median(a), "rows/s", peer_name, median(b), paired_ratio(a, b), budget)

@@ -59,10 +59,10 @@ def run(context: Context) -> Iterator[Row]:
     figures = {name: median(found) for name, found in rates.items()}
     scale = f"SF{context.scale:g}"
     for what, name, budget in (
-        (f"load of lineitem {scale} from Arrow, six copies", "ours", Budget(">=", 500_000, "ours")),
-        (f"load of lineitem {scale}, shuffled: sorted on the way", "ours, shuffled", None),
+        (f"load of lineitem {scale} from Arrow, in key order", "ours", Budget(">=", 500_000, "ours")),
+        (f"load of lineitem {scale} from Arrow, shuffled", "ours, shuffled", None),
     ):
         for peer in ("DuckDB", "SQLite"):
             a, b = figures[name], figures[peer]
             limit = budget if peer == "DuckDB" else None
-            yield Row("load", f"{what}, beside {peer}'s one", a, " rows/s", peer, b, a / b, limit)
+            yield Row("load", what, a, "rows/s", peer, b, a / b, limit)

@@ -31,7 +31,7 @@ OPERATIONS = {
     "delete": "deletes",
     "get": "gets",
     "range": f"ranges of {RANGE}",
-    "index": "look-ups by an index",
+    "index": "index lookups",
 }
 THREADS = (1, 16)
 KEYS_PER_SLOT = 1_024

@@ -36,8 +36,8 @@ def run(context: Context) -> Iterator[Row]:
     for i in range(2 * context.rounds):
         disk.append(_open_ms(context.folder / str(i)))
         memory.append(_open_ms(memory=True))
-    for where, opened, limit in (("disk", disk, 500), ("memory", memory, 20)):
+    for where, opened, limit in (("on disk", disk, 500), ("in memory", memory, 20)):
         ours = median([open_ms for open_ms, _ in opened])
         first = median([first_ms for _, first_ms in opened])
         note = f"with a table and its first durable row {first:.1f} ms"
-        yield Row("open", f"open a new cluster, {where}", ours, "ms", budget=Budget("<=", limit, "ours"), note=note)
+        yield Row("open", f"create a cluster {where}", ours, "ms", budget=Budget("<=", limit, "ours"), note=note)

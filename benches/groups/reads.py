@@ -86,11 +86,11 @@ def run(context: Context) -> Iterator[Row]:
             results = interleave(slots, context.rounds)
     peer.close()
     for what, ours, other, name, budget in (
-        ("point reads/s, typed row: int, text, float", "plain", "plain, sqlite3", "sqlite3", Budget(">=", 1.5)),
-        ("point reads/s, typed row: decimal, uuid", "exact", "exact, sqlite3", "sqlite3", Budget(">=", 1.0)),
-        (f"rows/s, {MANY} keys at once, beside one by one", "many", "plain, sqlite3", "sqlite3", Budget(">=", 4.0)),
-        (f"rows/s, {MANY} keys at once, beside IN (...)", "many", "many, sqlite3", "sqlite3 IN", None),
-        ("point reads/s, each at the newest LSN (db.get)", "db.get", "plain, sqlite3", "sqlite3", None),
+        ("point reads of typed rows", "plain", "plain, sqlite3", "SQLite", Budget(">=", 1.5)),
+        ("point reads of rows with a decimal and a UUID", "exact", "exact, sqlite3", "SQLite", Budget(">=", 1.0)),
+        (f"rows read by get_many, {MANY} keys", "many", "plain, sqlite3", "SQLite, key by key", Budget(">=", 4.0)),
+        (f"rows read by get_many, {MANY} keys", "many", "many, sqlite3", "SQLite, IN list", None),
+        ("point reads without a view (db.get)", "db.get", "plain, sqlite3", "SQLite", None),
     ):
         a, b = results[ours], results[other]
-        yield Row("reads", what, median(a), "/s", name, median(b), paired_ratio(a, b), budget)
+        yield Row("reads", what, median(a), "/s", name, median(b), paired_ratio(a, b), budget, headline=ours == "plain")

@@ -85,7 +85,7 @@ def run(context: Context) -> Iterator[Row]:
         size = f"{data_bytes / 1e6:,.0f} MB" if data_bytes < 1e9 else f"{data_bytes / 1e9:.3g} GB"
         note = f"{_bytes_below(path) / 1e9:.2f} GB on disk in {COPIES} copies; slowest {max(times):.3f} s"
         if data_bytes > SMALL_BYTES and data_bytes < 5_000_000_000:
-            note += "; smaller than the 5 GB that the budget names"
+            note += "; smaller than the 5 GB that the target is set for"
         what = f"open after kill -9, {size}"
         yield Row("reopen", what, median(times), "s", budget=Budget("<=", 1.0, "ours"), note=note)
         shutil.rmtree(path)

@@ -68,5 +68,5 @@ def run(context: Context) -> Iterator[Row]:
             path = context.folder / f"{rate}-{replicas}"
             p50, p99, reached = _measure(path, replicas, rate, max(2.0, context.seconds) * context.rounds)
             what = f"replica lag p99, {rate:,} commits/s, {replicas} replica{'s' if replicas > 1 else ''}"
-            note = f"p50 {p50:.2f} ms; {reached:,.0f} commits/s reached; the slowest replica; the sync is in it"
+            note = f"p50 {p50:.2f} ms; {reached:,.0f} commits/s reached; slowest replica, including the fsync"
             yield Row("replica_lag", what, p99, "ms", budget=Budget("<=", LAG_MS_MAX, "ours"), note=note)

@@ -50,7 +50,7 @@ def run(context: Context) -> Iterator[Row]:
         results = interleave({str(count): slot for count, slot in slots.items()}, context.rounds)
     rates = {count: [sample.rate * data.height for sample in results[str(count)]] for count in REPLICAS}
     for count in REPLICAS[1:]:
-        what = f"Q1, rows scanned a second by {count} replicas at once"
+        what = f"rows scanned by Q1 on {count} replicas in parallel"
         note = f"{len(os.sched_getaffinity(0))} cores; {data.height:,} rows in the cache of each replica"
         ratio = paired_ratio(rates[count], rates[1])
         yield Row("replica_scan", what, median(rates[count]), "/s", "one replica", median(rates[1]), ratio, note=note)

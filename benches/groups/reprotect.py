@@ -27,8 +27,8 @@ LARGE_GB = 1.0
 NODE = "az3/node6"
 COMMITS_PER_S = 500
 SETTINGS: list[tuple[str, dict[str, int], Budget | None]] = [
-    ("by default", {}, Budget(">=", 0.5)),
-    ("held to 64 MiB/s", {"repair_bytes_per_s": 64 << 20}, None),
+    ("default rate", {}, Budget(">=", 0.5)),
+    ("limited to 64 MiB/s", {"repair_bytes_per_s": 64 << 20}, None),
 ]
 """Options of the cluster, and the budget of the speed: one that is held back has none."""
 QUIET_S = 3.0
@@ -124,8 +124,8 @@ def run(context: Context) -> Iterator[Row]:
     for limit, options, budget in SETTINGS:
         rounds = [_round(cluster, options) for _ in range(context.rounds)]
         speeds, copies, busy, quiet, whole = zip(*rounds, strict=True)
-        what, ratio = f"re-protection of a node of {size:g} GB, {limit}", paired_ratio(speeds, copies)
-        note = f"{median(whole):.1f} s from the loss to whole, a second of it waited"
+        what, ratio = f"rebuild of a {size:g} GB node, {limit}", paired_ratio(speeds, copies)
+        note = f"{median(whole):.1f} s from the loss to full redundancy, including the 1 s grace period"
         yield Row("reprotect", what, median(speeds), "MB/s", "cp and sync", median(copies), ratio, budget, note)
-        what, ratio = f"commit p99 at {COMMITS_PER_S:,}/s during re-protection, {limit}", paired_ratio(busy, quiet)
-        yield Row("reprotect", what, median(busy), "us", "quiet", median(quiet), ratio, Budget("<=", 2))
+        what, ratio = f"commit p99 at {COMMITS_PER_S:,}/s during a rebuild, {limit}", paired_ratio(busy, quiet)
+        yield Row("reprotect", what, median(busy), "us", "idle", median(quiet), ratio, Budget("<=", 2))

@@ -102,12 +102,12 @@ def _rows(context: Context, name: str, data_bytes: int, *, beside_cp: bool) -> I
     read = au.explain_restore(place).bytes
     note = f"{read / 1e6:,.0f} MB read, six copies written"
     first, complete = ([taken[at] for taken in ours] for at in (0, 1))
-    for at, what, mine in ((0, "until the first row is read", first), (1, "complete", complete)):
+    for at, what, mine in ((0, "to the first read", first), (1, "to completion", complete)):
         base = [taken[at] for taken in theirs]
         peers = ("pg_basebackup and recovery", median(base), paired_ratio(mine, base)) if base else ("", None, None)
-        yield Row("restore", f"restore of {name}: {what}", median(mine), "s", *peers, note=note)
+        yield Row("restore", f"restore of {name}, {what}", median(mine), "s", *peers, note=note)
     if beside_cp:
-        what, ratio = f"restore of {name}, complete", paired_ratio(complete, copies)
+        what, ratio = f"restore of {name}, to completion", paired_ratio(complete, copies)
         yield Row("restore", what, median(complete), "s", "cp and sync", median(copies), ratio, Budget("<=", 1.5))
 
 

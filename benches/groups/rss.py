@@ -25,9 +25,9 @@ def run(context: Context) -> Iterator[Row]:
     command = [sys.executable, "-m", "benches.children", "rss", str(path), str(CACHE_BYTES), str(rows)]
     output = subprocess.run(command, cwd=ROOT, check=True, stdout=subprocess.PIPE, text=True).stdout
     used = {name: float(mb) for name, mb in (line.split() for line in output.splitlines())}
-    what = f"resident memory over a cache of {CACHE_BYTES / 1e6:.0f} MB, peak"
-    note = f"all of the process, Python too: {used['opened']:.0f} MB opened, {used['peak']:.0f} MB at the peak"
+    what = f"peak resident memory beyond a {CACHE_BYTES / 1e6:.0f} MB cache"
+    note = f"whole process, including Python: {used['opened']:.0f} MB after open, {used['peak']:.0f} MB at the peak"
     yield Row("rss", what, used["peak"] - CACHE_BYTES / 1e6, "MB", budget=Budget("<=", 100, "ours"), note=note)
     over = used["queried"] - CACHE_BYTES / 1e6
-    note = "queries keep leaves in what the buffer pool does not use"
+    note = "the scan cache borrows the unused part of the buffer pool"
     yield Row("rss", f"{what}, after a query and more commits", over, "MB", budget=Budget("<=", 100, "ours"), note=note)

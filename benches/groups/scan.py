@@ -28,6 +28,7 @@ if TYPE_CHECKING:
     from benches.groups import Context
 
 CACHE_BYTES = 2 << 30
+LARGE = "2 GiB caches"
 WARM_UPS = 2
 """The first scan reads pages, the second packs their columns."""
 SETTLED_S_MAX = 180.0
@@ -111,7 +112,7 @@ def _load(context: Context, duck: Any) -> Iterator[Row]:
             duck.from_arrow(rows.to_arrow()).create(name)
             if name == "lineitem":
                 per_row = median([node.bytes for node in db.status().nodes]) / rows.height
-                yield Row("scan", "sealed lineitem per row and copy", per_row, "B", budget=Budget("<=", 60, "ours"))
+                yield Row("scan", "size of lineitem per row and copy", per_row, "B", budget=Budget("<=", 60, "ours"))
     duck.execute(f"attach '{context.folder / 'duck.db'}' as cold; copy from database memory to cold; detach cold")
 
 
@@ -132,7 +133,18 @@ def _cold(folder: Path) -> Iterator[Row]:
             au.open(folder / "cluster", cache_bytes=CACHE_BYTES, scan_cache_bytes=CACHE_BYTES) as db,
         ):
             ours, theirs = map(_timed, _both(query, db, duck))
-        yield Row("scan", f"{query.name}, cold", ours * 1e3, "ms", "DuckDB", theirs * 1e3, ours / theirs)
+        yield Row("scan", f"{query.name}, cold, {LARGE}", ours * 1e3, "ms", "DuckDB", theirs * 1e3, ours / theirs)
+
+
+def _with_default_caches(context: Context, duck: Any) -> Iterator[Row]:
+    """Repeat Q6 and Q1 on a cluster that is opened without options. At scale 1, lineitem exceeds its cache."""
+    with au.open(context.folder / "cluster") as db:
+        for query in (Q6, Q1):
+            pair = _both(query, db, duck)
+            _check_same(*(ask() for ask in pair))
+            ours, theirs, ratio = _pairs(*pair, 3 * context.rounds)
+            what = f"TPC-H {query.name} at scale {context.scale:g}, repeated, default caches"
+            yield Row("scan", what, ours * 1e3, "ms", "DuckDB", theirs * 1e3, ratio, headline=True)
 
 
 def _warm(db: au.Cluster, duck: Any, rounds: int) -> Iterator[Row]:
@@ -141,9 +153,9 @@ def _warm(db: au.Cluster, duck: Any, rounds: int) -> Iterator[Row]:
         _check_same(*(ask() for ask in pair))
         ours, theirs, ratio = _pairs(*pair, rounds)
         budget = Budget("<=", query.budget)
-        yield Row("scan", f"{query.name}, warm", ours * 1e3, "ms", "DuckDB", theirs * 1e3, ratio, budget)
+        yield Row("scan", f"{query.name}, warm, {LARGE}", ours * 1e3, "ms", "DuckDB", theirs * 1e3, ratio, budget)
     (returned,) = re.findall(r"(\d+) bytes returned", Q6.on(db).explain(analyze=True))
-    yield Row("scan", "returned by the nodes for Q6", int(returned), "B", budget=Budget("<=", 10_000, "ours"))
+    yield Row("scan", "data that the nodes return for Q6", int(returned), "B", budget=Budget("<=", 10_000, "ours"))
 
 
 def _on_two_cores(query: Query, db: au.Cluster, rounds: int) -> Row:
@@ -157,9 +169,9 @@ def _on_two_cores(query: Query, db: au.Cluster, rounds: int) -> Row:
     with ThreadPoolExecutor(2) as pool:
         slots = {"one": lambda: on(1), "two": lambda: on(2), "beside": lambda: _side_by_side(work, pool)}
         one, two, beside = interleave(slots, rounds).values()
-    note = f"two of them side by side, each on a core: {2 * paired_ratio(one, beside):.2f} x"
-    what, ratio = f"{query.name} on two cores", paired_ratio(one, two)
-    return Row("scan", what, median(two) * 1e3, "ms", "one core", median(one) * 1e3, ratio, Budget(">=", 1.8), note)
+    note = f"two independent queries, one on each core: {2 * paired_ratio(one, beside):.2f} x"
+    what, ratio = f"runs of {query.name} on two cores, {LARGE}", paired_ratio(one, two)
+    return Row("scan", what, 1 / median(two), "/s", "one core", 1 / median(one), ratio, Budget(">=", 1.8), note)
 
 
 def _ordered(db: au.Cluster) -> Iterator[Row]:
@@ -168,7 +180,7 @@ def _ordered(db: au.Cluster) -> Iterator[Row]:
     size = sum(batch.nbytes for batch in batches) / 1e6
     took, busy = time.perf_counter() - began, time.process_time() - began_busy
     yield Row("scan", "ordered scan to Arrow, all cores", size / took, "MB/s")
-    what = "ordered scan to Arrow, per second of a core"
+    what = "ordered scan to Arrow, per CPU second"
     yield Row("scan", what, size / busy, "MB/s", budget=Budget(">=", 1000, "ours"))
 
 
@@ -178,12 +190,12 @@ def _updated(db: au.Cluster, duck: Any, rounds: int) -> Iterator[Row]:
     keys = db.scan(lines).select(*KEYS["lineitem"]).to_arrow()
     for share in (0.01, 0.1):
         _changed(db, lines, keys, share)
-        after = f"after updates of {share:.0%} of the rows"
-        yield Row("scan", f"the first Q6 {after}", _timed(pairs["Q6"][0]) * 1e3, "ms")
+        after = f"after updating {share:.0%} of the rows"
+        yield Row("scan", f"first Q6 {after}", _timed(pairs["Q6"][0]) * 1e3, "ms")
         for name, pair in pairs.items():
             ours, theirs, ratio = _pairs(*pair, rounds)
             yield Row("scan", f"{name} {after}, warm", ours * 1e3, "ms", "DuckDB", theirs * 1e3, ratio, Budget("<=", 1))
-    what = "Q6 and Q1 as fast beside DuckDB as before the updates, after"
+    what = "time until Q6 and Q1 regain their speed after the updates"
     yield Row("scan", what, _until_as_before(before), "s", budget=Budget("<=", 60, "ours"))
 
 
@@ -191,6 +203,7 @@ def run(context: Context) -> Iterator[Row]:
     """Load once; ask both; change rows and ask again."""
     duck = duckdb.connect(config={"threads": 2})
     yield from _load(context, duck)
+    yield from _with_default_caches(context, duck)
     yield from _cold(context.folder)
     with au.open(context.folder / "cluster", cache_bytes=CACHE_BYTES, scan_cache_bytes=CACHE_BYTES) as db:
         yield from _warm(db, duck, 3 * context.rounds)

@@ -27,7 +27,7 @@ def run(context: Context, rows: int = ROWS) -> Iterator[Row]:
     if not isinstance(ours, Sample):
         raise AssertionError(f"expected our own figures, got {ours!r}")
     for name, theirs in found.items():
-        what = f"transactions/s like oltp_read_write, {THREADS} threads, beside {name}"
+        what = f"transactions like sysbench oltp_read_write, {THREADS} threads"
         if isinstance(theirs, Sample):
             note = f"p99 {ours.p99_us / 1e3:.1f} ms, of {name} {theirs.p99_us / 1e3:.1f} ms"
             yield Row("sysbench", what, ours.rate, "/s", name, theirs.rate, ours.rate / theirs.rate, None, note)

@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 class LmdbPeer:
     """One environment; LMDB itself lets one writer in at a time."""
 
-    name = "LMDB sync"
+    name = "LMDB"
 
     def __init__(self, folder: Path) -> None:
         folder.mkdir(parents=True, exist_ok=True)

@@ -62,7 +62,7 @@ class Keys:
 class SqliteMix:
     """One connection for each thread; writers take turns by a lock, which is faster than the busy handler."""
 
-    name = "SQLite FULL+WAL"
+    name = "SQLite"
 
     def __init__(self, folder: Path, rows: int, cache_bytes: int) -> None:
         folder.mkdir(parents=True, exist_ok=True)
@@ -124,7 +124,7 @@ def unpacked(key: bytes, value: bytes) -> tuple[int, int, str]:
 class LmdbMix:
     """LMDB, syncing at every commit; a second database is the index. It has no cache: the system caches its file."""
 
-    name = "LMDB sync"
+    name = "LMDB"
 
     def __init__(self, folder: Path, rows: int, _cache_bytes: int) -> None:
         import lmdb  # noqa: PLC0415 - only where the peers are installed
@@ -188,7 +188,7 @@ class LmdbMix:
 class RocksdbMix:
     """RocksDB through rocksdict, every write synced; keys of the index begin with an i, those of rows with an r."""
 
-    name = "RocksDB sync"
+    name = "RocksDB"
 
     def __init__(self, folder: Path, rows: int, cache_bytes: int) -> None:
         import rocksdict  # noqa: PLC0415 - only where the peers are installed

@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 class RocksdbPeer:
     """Raw bytes, no column families, the library's defaults otherwise."""
 
-    name = "RocksDB sync"
+    name = "RocksDB"
 
     def __init__(self, folder: Path) -> None:
         folder.mkdir(parents=True, exist_ok=True)

@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 class SqlitePeer:
     """One connection for each thread; who finds the file locked waits by SQLite's busy handler."""
 
-    name = "SQLite FULL+WAL"
+    name = "SQLite"
 
     def __init__(self, folder: Path) -> None:
         folder.mkdir(parents=True, exist_ok=True)
@@ -63,7 +63,7 @@ class SqlitePeer:
 class SqliteTurnsPeer(SqlitePeer):
     """The same, but a lock hands the turn on: the busy handler is faster on a quiet machine, this on a busy one."""
 
-    name = "SQLite FULL+WAL, turns"
+    name = "SQLite behind a lock"
 
     def committer(self, thread: int, threads: int) -> Callable[[int], None]:
         write, turn = super().committer(thread, threads), self._turn

@@ -1,11 +1,12 @@
 """The benchmark harness itself: what it calls met, how it pairs rounds, what it writes."""
 
 import json
+from pathlib import Path
 
 import pytest
 
-from benches import measure, report
-from benches.groups import GROUPS
+from benches import measure, publish, report, run
+from benches.groups import GROUPS, HEADLINE_GROUPS, select
 from benches.peers import ROWS, own_row
 from benches.report import ROOT, Budget, Row
 
@@ -46,7 +47,7 @@ def test_the_table_has_a_line_for_each_row():
     assert [cell.strip() for cell in lines[2].split("|")[1:-1]] == [
         "w",
         "50 us",
-        "100 us p",
+        "p: 100 us",
         "0.50 x",
         "<= 0.6 x",
         "yes",
@@ -65,13 +66,81 @@ def test_the_report_is_json_with_every_row(tmp_path):
     assert written["environment"]["cores"] >= 1
 
 
-def test_the_readme_gets_the_table_between_its_marks():
-    env = report.environment(ROOT)
-    text = report.put_into((ROOT / "README.md").read_text(), [row(budget=Budget("<=", 0.1))], env)
-    assert "0 of 1 budgets met; missed: w." in text
-    assert report.put_into(text, [row()], env).count(report.MARKS[0]) == 1
-    with pytest.raises(ValueError, match="expected the marks"):
-        report.put_into("nothing", [], env)
+def test_the_ratio_shown_is_the_quotient_of_the_figures_shown():
+    disputed = row(ours=2_227.0, peer=2_322.0, ratio=1.4, budget=Budget(">=", 1))
+    assert disputed.cells()[3:] == ["0.96 x", ">= 1 x", "noisy"]
+    assert disputed.met is False
+    assert report.summary([disputed]) == "0 of 1 targets met; missed: w"
+
+
+def test_the_file_system_is_named_as_it_is_mounted(tmp_path):
+    mounted = {line.split()[2] for line in Path("/proc/mounts").read_text().splitlines()}
+    assert report.environment(tmp_path)["filesystem"] in mounted
+
+
+def test_prefixes_select_groups():
+    assert select("commit,reads") == select("reads, commit,") == ["commit1", "commit16", "commit_async", "reads"]
+    assert select(None) == list(GROUPS)
+    with pytest.raises(ValueError, match="no group starts with 'raeds'"):
+        select("commit,raeds")
+
+
+def test_only_a_full_run_publishes_by_default():
+    assert run.arguments([]).publish
+    assert not run.arguments(["--no-publish"]).publish
+    assert not run.arguments(["--only", "commit,reads,scan"]).publish
+    assert run.arguments(["--only", "commit,reads,scan", "--readme"]).publish
+    with pytest.raises(SystemExit):
+        run.arguments(["--only", "commit,reads", "--publish"])
+
+
+@pytest.fixture
+def checkout(tmp_path):
+    for path in (publish.PAGE, publish.README):
+        (tmp_path / path).parent.mkdir(parents=True, exist_ok=True)
+        (tmp_path / path).write_text((ROOT / path).read_text())
+    return tmp_path
+
+
+def publish_run(checkout, monkeypatch, *argv):
+    """Runs the harness with groups that measure nothing, and publishes its report."""
+    rows = {name: [row(group=name, what=f"{name} row", headline=name in HEADLINE_GROUPS)] for name in GROUPS}
+    monkeypatch.setattr(run, "run_group", lambda name, context: rows[name])
+    monkeypatch.setattr(run.os, "sync", lambda: None)
+    saved = checkout / "report.json"
+    assert run.main([*argv, "--no-publish", "--data", str(checkout / "data"), "--out", str(saved)]) == 0
+    publish.publish(saved, checkout)
+    return (checkout / publish.PAGE).read_text(), (checkout / publish.README).read_text()
+
+
+def test_a_published_run_replaces_every_figure_and_names_the_groups_it_lacks(checkout, monkeypatch):
+    page, readme = publish_run(checkout, monkeypatch)
+    assert all(f"| {name} row | 50 us | p: 100 us | 0.50 x |" in page for name in GROUPS)
+    assert [name for name in GROUPS if f"| {name} row" in readme] == list(HEADLINE_GROUPS)
+    assert "did not include" not in page
+
+    page, readme = publish_run(checkout, monkeypatch, "--only", "commit,reads,scan", "--volume-gb", "0.5")
+    assert '$ make bench ONLY=commit,reads,scan BENCH_ARGS="--volume-gb 0.5"' in page
+    assert "clone row" not in page
+    assert "`clone`" in next(line for line in page.splitlines() if "did not include" in line)
+    assert page.count(publish.MARKS[0]) == readme.count(publish.MARKS[0]) == 1
+
+
+def test_a_run_without_the_headline_figures_changes_no_document(checkout, monkeypatch):
+    with pytest.raises(ValueError, match="needs figures from scan"):
+        publish_run(checkout, monkeypatch, "--only", "commit,reads")
+    assert all((checkout / path).read_text() == (ROOT / path).read_text() for path in (publish.PAGE, publish.README))
+
+
+def test_a_document_without_marks_is_rejected():
+    with pytest.raises(ValueError, match="lacks the marks"):
+        publish.put_into("nothing", "")
+
+
+def test_a_saved_report_is_read_back(tmp_path):
+    rows = [row(budget=Budget("<=", 0.1), headline=True), row(peer=None, ratio=None)]
+    report.write(tmp_path / "report.json", rows, {"cores": 2}, {"rounds": 1})
+    assert report.read(tmp_path / "report.json") == (rows, {"cores": 2}, {"rounds": 1})
 
 
 def test_rounds_take_turns_and_the_first_one_warms_up():

@@ -1,0 +1,90 @@
+"""Writes one run into the benchmark page and the README, replacing every figure that they held.
+
+`python -m benches.publish [REPORT]` does so from a saved `bench-report.json`, without measuring again.
+"""
+
+from __future__ import annotations
+
+import argparse
+from pathlib import Path
+from typing import Any
+
+from benches import report
+from benches.groups import GROUPS, HEADLINE_GROUPS, SECTIONS
+from benches.report import HEADER, ROOT, Row
+
+PAGE = Path("docs/reference/benchmarks.md")
+README = Path("README.md")
+MARKS = ("<!-- bench-table -->\n", "<!-- /bench-table -->")
+
+
+def _table(rows: list[Row], columns: int = len(HEADER)) -> str:
+    """Format rows as Markdown. A measurement that is compared with several peers is named once."""
+    lines, previous = [HEADER[:columns], ["---"] * columns], list[str]()
+    for row in rows:
+        cells = row.cells()[:columns]
+        if cells[:2] != previous:
+            lines.append(cells)
+        elif row.peer is not None:
+            lines.append(["", "", *cells[2:]])
+        previous = cells[:2]
+    return "\n".join(f"| {' | '.join(line)} |" for line in lines)
+
+
+def _machine(env: dict[str, Any]) -> str:
+    return f"{env['cores']} cores of {env['cpu']}, with all files on one {env['filesystem']} file system"
+
+
+def results(rows: list[Row], env: dict[str, Any], command: str) -> str:
+    """Return the generated part of the benchmark page."""
+    names = {"kernel": "Linux", "python": "Python", "sqlite": "SQLite", "duckdb": "DuckDB"}
+    versions = ", ".join(f"{name} {env[key]}" for key, name in names.items() if env.get(key))
+    parts = [f"All figures come from one run on {_machine(env)}{f' ({versions})' if versions else ''}:"]
+    parts.append(f"```console\n$ {command}\n```")
+    measured = {row.group for row in rows}
+    if absent := [f"`{group}`" for group in GROUPS if group not in measured]:
+        parts.append(f"The run did not include these groups, so they have no figures here: {', '.join(absent)}.")
+    for title, groups in SECTIONS.items():
+        if section := [row for row in rows if row.group in groups]:
+            included = ", ".join(f"`{group}`" for group in groups if group in measured)
+            parts += [f"### {title}", f"Groups: {included}.", _table(section)]
+    return "\n\n".join(parts)
+
+
+def headlines(rows: list[Row], env: dict[str, Any]) -> str:
+    """Return the generated part of the README."""
+    return f"Default settings, on {_machine(env)}:\n\n{_table([row for row in rows if row.headline], columns=4)}"
+
+
+def put_into(document: str, text: str) -> str:
+    """Return the document with the text between its marks replaced."""
+    head, begin, rest = document.partition(MARKS[0])
+    _, end, tail = rest.partition(MARKS[1])
+    if not begin or not end:
+        raise ValueError(f"the document lacks the marks {MARKS[0].strip()} and {MARKS[1]}")
+    return f"{head}{begin}{text}\n{end}{tail}"
+
+
+def check_groups(groups: set[str]) -> None:
+    """Reject a run that would leave the README without one of its figures."""
+    if absent := [group for group in HEADLINE_GROUPS if group not in groups]:
+        raise ValueError(f"the README needs figures from {', '.join(absent)}; add these groups to the run")
+
+
+def publish(saved: Path, root: Path = ROOT) -> None:
+    """Rewrite both documents from a saved report, or neither of them."""
+    rows, env, options = report.read(saved)
+    check_groups({row.group for row in rows if row.headline})
+    texts = {root / PAGE: results(rows, env, options["command"]), root / README: headlines(rows, env)}
+    documents = {path: put_into(path.read_text(), text) for path, text in texts.items()}
+    for path, document in documents.items():
+        path.write_text(document)
+
+
+if __name__ == "__main__":
+    parser = argparse.ArgumentParser(prog="python -m benches.publish", description=__doc__.splitlines()[0])
+    parser.add_argument("report", nargs="?", type=Path, default=ROOT / "bench-report.json")
+    try:
+        publish(parser.parse_args().report)
+    except (OSError, ValueError) as error:
+        parser.exit(1, f"nothing was published: {error}\n")
