@@ -1,5 +1,5 @@
 site_name: aurora-engine
-site_description: Aurora's architecture as a library
+site_description: An embedded transactional database for Python that implements Amazon Aurora's storage design
 docs_dir: docs
 site_dir: site
 strict: true
@@ -7,38 +7,83 @@ theme:
   name: material
   font: false
   features: [navigation.sections, content.code.copy, toc.follow]
-plugins: [search]
+plugins:
+  - search
+  - mkdocstrings:
+      handlers:
+        python:
+          paths: [python]
+          options:
+            # The sources and the stub of the compiled module are read, not imported, so no build is needed.
+            allow_inspection: false
+            docstring_options: {warnings: false}
+            filters: ["!^_"]
+            inherited_members: true
+            members_order: source
+            show_bases: false
+            show_if_no_docstring: true
+            show_root_full_path: false
+            show_root_heading: true
+            show_source: false
 nav:
   - Start: index.md
-  - Use it:
-      - From Python: python.md
-      - Transactions: transactions.md
-      - Limits: limits.md
-      - Verifying backups: verify.md
-      - Benchmarks: benchmarks.md
-  - How it works:
-      - The architecture: design/index.md
-      - Pages: design/page.md
-      - Types, keys and Arrow: design/types.md
-      - The log: design/redo.md
-      - Replication: design/replication.md
-      - The store: design/store.md
-      - The engine: design/engine.md
-      - The runtime: design/runtime.md
-      - Repair while it runs: design/repair.md
-      - More than six nodes: design/nodes.md
-      - Expressions and queries: design/scan.md
-      - Replicas and endpoints: design/replicas.md
-      - Failover: design/failover.md
-      - "History: backtrack, clones, snapshots": design/history.md
-      - Backup and restore: design/backup.md
-      - The binding: design/binding.md
-      - The simulator: design/simulation.md
-      - Orders of threads: design/shuttle.md
-      - Injected faults and the soak: design/faults.md
-  - Change it:
-      - Development: development.md
-      - Status: STATUS.md
+  - Tutorial: tutorial.md
+  - How-to guides:
+      - how-to/schema.md
+      - how-to/transactions.md
+      - how-to/queries.md
+      - how-to/bulk-load.md
+      - how-to/asyncio.md
+      - how-to/replicas-and-failover.md
+      - how-to/backup-and-restore.md
+      - how-to/time-travel.md
+      - how-to/operate-nodes.md
+      - how-to/test-with-faults.md
+  - Reference:
+      - reference/guarantees.md
+      - reference/limits.md
+      - reference/options.md
+      - reference/types.md
+      - reference/expressions.md
+      - reference/errors.md
+      - reference/status-events-metrics.md
+      - reference/cli-and-verify.md
+      - reference/benchmarks.md
+      - reference/glossary.md
+      - Python API:
+          - reference/api/cluster.md
+          - reference/api/tables.md
+          - reference/api/transactions.md
+          - reference/api/queries.md
+          - reference/api/asyncio.md
+          - reference/api/backup.md
+          - reference/api/status.md
+          - reference/api/faults.md
+          - reference/api/exceptions.md
+      - File formats:
+          - reference/formats/page.md
+          - reference/formats/redo.md
+          - reference/formats/backup.md
+  - Design:
+      - design/overview.md
+      - design/invariants.md
+      - design/replication.md
+      - design/storage-node.md
+      - design/engine.md
+      - design/runtime.md
+      - design/repair-and-membership.md
+      - design/replicas-and-failover.md
+      - design/timelines.md
+      - design/backup.md
+      - design/query.md
+      - design/binding.md
+      - design/performance.md
+      - design/encodings.md
+  - Contributing:
+      - contributing/development.md
+      - contributing/simulator.md
+      - contributing/concurrency-tests.md
+      - contributing/soak-and-fuzz.md
 validation:
   nav:
     omitted_files: warn

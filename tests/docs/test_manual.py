@@ -1,0 +1,89 @@
+"""The manual's examples run, and its reference pages list the whole API."""
+
+from __future__ import annotations
+
+import inspect
+import re
+import subprocess
+import sys
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+import aurora_engine as au
+
+ROOT = Path(__file__).parents[2]
+DOCS = ROOT / "docs"
+REFERENCE = DOCS / "reference"
+TRANSACTIONS = DOCS / "how-to" / "transactions.md"
+# A block with a title is a file for pytest. The other blocks of a page run in order, in one namespace.
+BLOCK = re.compile(r'^```python(?: title="(?P<file>[^"]+)")?\n(?P<code>.*?)^```', re.DOTALL | re.MULTILINE)
+PAGES = [
+    ROOT / "README.md",
+    DOCS / "tutorial.md",
+    *sorted((DOCS / "how-to").glob("*.md")),
+    *(page for page in sorted(REFERENCE.glob("*.md")) if "```python" in page.read_text()),
+]
+
+
+@pytest.fixture(autouse=True)
+def in_empty_directory(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.chdir(tmp_path)
+
+
+def run_examples(page: Path) -> dict[str, Any]:
+    """Runs a page's examples and returns their variables."""
+    text = page.read_text()
+    blocks = list(BLOCK.finditer(text))
+    assert 0 < len(blocks) == text.count("```py"), "every Python block must be one that this test runs"
+    names: dict[str, Any] = {"__name__": "__main__"}
+    for block in blocks:
+        if block["file"]:
+            Path(block["file"]).write_text(block["code"])
+            subprocess.run([sys.executable, "-m", "pytest", "-q", block["file"]], check=True)
+        else:
+            # The padding makes a traceback show the page's line numbers.
+            padding = "\n" * text.count("\n", 0, block.start("code"))
+            exec(compile(padding + block["code"], str(page), "exec", dont_inherit=True), names)
+    return names
+
+
+@pytest.mark.parametrize("page", [page for page in PAGES if page != TRANSACTIONS], ids=lambda page: page.stem)
+def test_the_examples_of_a_page_run(page: Path) -> None:
+    names = run_examples(page)
+    assert "db" not in names or names["db"].closed
+
+
+def test_the_transaction_examples_leave_the_expected_balances() -> None:
+    assert len(BLOCK.findall(TRANSACTIONS.read_text())) >= 7
+    names = run_examples(TRANSACTIONS)
+    with names["db"] as db:
+        balances = {row.id: row.balance for row in db.scan(names["accounts"])}
+    # The serializable transaction failed, the holder's 0 and the transfer were applied once, and so was the deposit.
+    assert [balances[key] for key in (1, 2, 3, 9, 50, 51)] == [-10, 10, 101, 100, 0, 1]
+
+
+def test_the_readme_example_prints_what_its_comments_say(capsys: pytest.CaptureFixture[str]) -> None:
+    readme = ROOT / "README.md"
+    run_examples(readme)
+    assert capsys.readouterr().out.splitlines() == re.findall(r"print\(.*# (.*)", readme.read_text())
+
+
+def quoted(page: str) -> set[str]:
+    return set(re.findall(r"`(\w+)`", (REFERENCE / page).read_text()))
+
+
+def test_every_option_is_documented() -> None:
+    assert set(inspect.signature(au.open).parameters) <= quoted("options.md")
+
+
+def test_every_exception_is_documented() -> None:
+    classes = inspect.getmembers(au.exceptions, inspect.isclass)
+    assert {name for name, kind in classes if issubclass(kind, au.AuroraError)} <= quoted("errors.md")
+
+
+def test_every_public_name_is_on_an_api_page() -> None:
+    pages = "".join(page.read_text() for page in (REFERENCE / "api").glob("*.md"))
+    listed = {name.rpartition(".")[2] for name in re.findall(r"^::: (\S+)", pages, re.MULTILINE)}
+    assert set(au.__all__) - set(dir(au.exceptions)) - {"__version__"} <= listed
