@@ -2,6 +2,9 @@ site_name: aurora-engine
 site_description: An embedded transactional database for Python that implements Amazon Aurora's storage design
 docs_dir: docs
 site_dir: site
+exclude_docs: |
+  *.py
+  __pycache__/
 strict: true
 theme:
   name: material
@@ -17,6 +20,7 @@ plugins:
             # The sources and the stub of the compiled module are read, not imported, so no build is needed.
             allow_inspection: false
             docstring_options: {warnings: false}
+            extensions: [docs/griffe_extension.py]
             filters: ["!^_"]
             inherited_members: true
             members_order: source
