@@ -1,54 +1,64 @@
-//! The shell: threads, files and clocks that drive the state machines of an embedded cluster.
+//! The I/O driver of an embedded cluster: the threads, files and clocks around the state machines.
 //!
-//! Everything below is pure: `proto` decides, `store` keeps pages over a disk that it is given, `engine` is a database whose steps
-//! stop when they need something. Only this crate blocks, starts threads, reads the clock and opens files.
+//! The core crates do no I/O of their own: `proto` decides, `store` keeps pages on a disk that it is
+//! given, and a step of `engine` stops when it needs a page, an LSN or a lock. This crate services
+//! those requests. Callers use it through [`Cluster`].
 //!
 //! ```text
-//!   Cluster ── run / settle ──> Engine ── append ──> EmbeddedVolume ── round ──> Device (log) ──> NodeStore x 6
-//!      │  a Stop asks for a page        │                │  the waiting thread leads      acks ──> VDL ──> waiters
-//!      └──────── Fetcher <──────────────┘                └─ maintenance: flush, compact, collect, scrub, repair
+//!   Cluster ── run ──> Engine ── append ──> EmbeddedVolume ── group commit ──> WAL ──> NodeStore x 6
+//!      │                 │                        │                                        │
+//!      │                 │                        └── waiters <── VDL <── acknowledgements ┤
+//!      └── Fetcher <─────┘ a page is missing           flush, compact, GC, scrub, repair ──┘
 //! ```
 //!
-//! | module | what is in it |
-//! |---|---|
-//! | [`Cluster`] | opening, closing, the loop that serves the engine's stops |
-//! | `open`, `create`, `unfinished`, `recover`, `restore` | from a directory to a volume that has every acknowledged commit [11][13] |
-//! | `volume`, `device`, `waiters`, `gather` | the commit path: group commit without a hop [8][9] |
-//! | `lockwait` | who waits for a row's lock |
-//! | `interrupt` | whether the caller wants a call to end |
-//! | `threads` | those of an open cluster: all or none |
-//! | `growth` | another segment for the volume, or the news that it has its largest size |
-//! | `fetch` | one read from one copy, another when it fails |
-//! | `branch`, `backtrack` | the same volume on another branch, while it is open [3] |
-//! | `backup` | what is kept elsewhere, and a cluster that begins with it |
-//! | `clone` | another cluster that begins as this one was |
-//! | `readonly` | opening without leaving a trace |
-//! | [`Instance`], `instances`, `stream` | the writer and its replicas, each with a cache of its own; the redo stream |
-//! | `roster` | which instances and custom endpoints are there after a restart |
-//! | `failover`, `events`, `eventfile` | another instance becomes the writer; what has happened, also before a restart |
-//! | `faults` | nodes, disks and the writer break when they are told to |
-//! | [`Ingest`], `sort`, `stored` | rows in any order into any table: sorted, merged with those that are there |
-//! | [`BulkLoad`] | rows in key order, as sealed pages stored at every copy |
-//! | `scan`, `scan_reads`, `scan_cache`, `scan_room`, `changes` | parallel query: plans on the storage nodes |
-//! | `ordered`, `ordered_pages`, `parts` | rows in the order of the key, made into batches some parts ahead |
-//! | `warm` | caches that are filled again after a restart |
-//! | `background`, `maintenance`, `flush`, `repair`, `hydrate`, `hydrate_check` | the background |
-//! | `tails` | copies that keep the end of the log and no pages |
-//! | `membership`, `rearrange` | which nodes hold a group, where there are more than six; copies that go from one to another |
-//! | `nodes` | nodes that are added, drained and removed |
-//! | `geometry` | three of four while a zone is away for long |
-//! | `silence`, `watched`, `watchdog` | nodes whose disks hang: found, and waited for by nobody |
-//! | `meter` | commits, reads and writes, counted for metrics |
-//! | `metastore`, `lock`, `layout` | the manifest in seven places, one owner, where things lie |
+//! # Layers
 //!
-//! Locks, in the order in which they may be taken: the manifest; the lead; a device's `io`; then one of: the writer, a node's copies,
-//! the waiters of both kinds, the completions, the redo stream. A change of instances comes before all of them. Nothing is called
-//! under the latter, and no reader takes the first three. A branch alone takes more than one: all devices', the engine's commit lock,
-//! the replicas', the writer and under it each node's copies in turn.
+//! Bottom first. A module imports only from those listed before it. A *part*, named in the last
+//! column, owns the state of its layer and holds the lower parts that it needs.
+//!
+//! | module | job | part |
+//! |---|---|---|
+//! | `sync` | locks, atomics and threads, which the shuttle tests replace | |
+//! | `error` | the errors of a cluster | |
+//! | `util` | the wall clock, interrupts, parking, worker threads | |
+//! | `io` | the OS disk, throttling, watchdogs, the directory lock, external sort | |
+//! | `meta` | the directory layout and the replicated manifest | |
+//! | `options` | the options of an open, and their validation | |
+//! | `telemetry` | metrics and the event log | |
+//! | `node` | one storage node, its copies and its fault gate | |
+//! | `volume` | the commit path: group commit, WAL devices, the redo stream [8][9] | [`EmbeddedVolume`] |
+//! | `storage` | the volume with its manifest and disk: page fetches, flush, growth | `Storage` |
+//! | `scan_cache` | leaves that scans have read | |
+//! | `instance` | the writer and its replicas; runs engine steps | `Instances` |
+//! | `query` | parallel query and ordered scans | `Query` |
+//! | `faults` | injected faults of nodes, disks and replicas | `Faults` |
+//! | `repair` | gossip, repair, node rebuilds, rebalancing, adding and removing nodes | `Repair` |
+//! | `startup` | open, create and recover [11][13] | |
+//! | `timeline` | branches, backtrack, snapshots and clones [3] | `Timeline` |
+//! | `failover` | failure detection, failover and injected writer crashes | `Supervisor` |
+//! | `backup` | the adapter to `aurora-backup` | `Backups` |
+//! | `maintenance` | the maintenance thread: compaction, garbage collection, scrub | `Maintenance` |
+//! | `cluster` | the facade: builds the parts, delegates to them, shuts them down | [`Cluster`] |
+//! | `load` | bulk loads, as a client of the facade | |
+//!
+//! # Lock order
+//!
+//! 1. `Instances::changing`: instances are added, removed or promoted.
+//! 2. The maintenance lock, `Storage::working`.
+//! 3. The manifest, `Storage::meta`.
+//! 4. The lead of the group commit.
+//! 5. A WAL device's `io`.
+//! 6. One of: the volume's writer, a node's copies, the LSN waiters, the lock waiters, the
+//!    completions, the redo stream. Nothing is called while one of these is held.
+//!
+//! Readers never take 3 to 5. Only a branch holds more, in this order: every device's `io`, the
+//! replicas' `applying`, the engine's commit lock, the volume's writer, then each node's copies in
+//! turn.
 
 mod backup;
 mod cluster;
 mod error;
+mod failover;
 mod faults;
 mod instance;
 mod io;
@@ -59,6 +69,8 @@ mod node;
 mod options;
 mod query;
 mod repair;
+mod scan_cache;
+mod startup;
 mod storage;
 mod sync;
 mod telemetry;
@@ -76,27 +88,32 @@ pub use aurora_backup::{
 pub use aurora_control::{CLASSES, Candidate};
 pub use backup::copy_snapshot;
 pub use cluster::Cluster;
-pub use cluster::failover::Failover;
 pub use cluster::status::{
     BackgroundStatus, CacheStatus, InstanceStatus, NodeState, NodeStatus, Status,
 };
 pub use error::Error;
-pub use faults::{CommitCrash, Corruption, Fault, FaultInfo, NodeName};
+pub use failover::Failover;
+pub use failover::crash::CommitCrash;
+pub use faults::corrupt::Corruption;
+pub use faults::{Fault, FaultInfo};
 pub use instance::lock_wait::LOCK_TIMEOUT_DEFAULT;
 pub use instance::registry::EndpointRule;
-pub use instance::set::{Choose, REPLICAS_MAX, ReplicaSpec};
+pub use instance::set::{Choose, ReplicaSpec};
 pub use instance::{Connection, Instance, InstanceSpec, Progress};
 pub use io::dir_lock::release_in_fork;
 pub use io::os_disk::OsDisk;
 pub use load::bulk::BulkLoad;
 pub use load::{Ingest, LoadOptions, LoadPhase, Loaded, OnConflict};
-pub use options::{NodePlacement, OpenOptions};
+pub use meta::layout::NodePlacement;
+pub use options::{OpenOptions, REPLICAS_MAX, WINDOW_MAX};
 pub use query::ordered::{OrderedError, OrderedScan, Walk};
 pub use query::pushdown::{Estimate, NotChosen, PqMode, Returns};
 pub use query::spill::{RowSort, RowsInOrder, Scanned, Spill, SpilledGroups, spill_share};
 pub use query::stats::{NodeReport, PqStatus, ScanReport};
+pub use storage::nodes::NodeName;
 pub use telemetry::events::Event;
 pub use telemetry::metrics::Activity;
-pub use timeline::backtrack::{Backtracked, SnapshotInfo, Target, WINDOW_MAX, Window};
+pub use timeline::backtrack::{Backtracked, SnapshotInfo, Window};
+pub use timeline::lookup::Target;
 pub use volume::EmbeddedVolume;
 pub use volume::completions::{Completion, CompletionQueue};

@@ -8,8 +8,14 @@ use aurora_backup::BackupOptions;
 use aurora_control::placement::{COPIES_PER_ZONE, ZONES};
 
 use crate::error::Error;
-use crate::instance::set::REPLICAS_MAX;
+use crate::meta::layout::NodePlacement;
 use crate::meta::placement::ALL_HOLD;
+
+/// The longest window, as in Aurora [UG].
+pub const WINDOW_MAX: Duration = Duration::from_secs(72 * 3600);
+
+/// Most replicas of a cluster.
+pub const REPLICAS_MAX: usize = 15;
 
 /// Page sizes a volume may have, in bytes.
 pub const PAGE_BYTES_ALLOWED: [usize; 3] = [16 << 10, 32 << 10, 64 << 10];
@@ -35,15 +41,6 @@ pub const NARROW_AFTER_DEFAULT: Duration = Duration::from_secs(600);
 pub const NODES_MAX: usize = 60;
 /// The largest volume: 128 TiB, as in Aurora.
 pub const VOLUME_BYTES_MAX: u64 = 128 << 40;
-
-/// The Availability Zone and directory of one storage node.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct NodePlacement {
-    /// The name of the Availability Zone, such as `az1`.
-    pub az: String,
-    /// The node's directory; relative paths are below the cluster's directory.
-    pub path: PathBuf,
-}
 
 /// How a cluster is opened. Build it with [`OpenOptions::memory`] or [`OpenOptions::at`], then set fields.
 #[derive(Clone, Debug)]
@@ -182,7 +179,7 @@ impl OpenOptions {
             return Err(invalid("volume_bytes_max", accepts, self.volume_bytes_max));
         }
         if let Some(window) = self.window
-            && window > crate::timeline::backtrack::WINDOW_MAX
+            && window > WINDOW_MAX
         {
             return Err(invalid(
                 "window",

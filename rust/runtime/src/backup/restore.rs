@@ -4,157 +4,30 @@ use std::collections::BTreeSet;
 use std::io;
 use std::path::Path;
 use std::sync::Arc;
-use std::time::Duration;
 
-use aurora_backup::{
-    BackupList, BackupOptions, Restore, RestoreAt, RestorePlan, RestoreProgress, RestoreStatus,
-};
+use aurora_backup::Restore;
 use aurora_proto::Manifest;
 use aurora_store::{Disk, NodeStore};
 
-use crate::cluster::Cluster;
-use crate::cluster::create::announce;
-use crate::cluster::open::{Opened, Site, prepare_site, site_on};
 use crate::error::Error;
 use crate::io::dir_lock::LOCK_FILE;
 use crate::meta::create_cleanup;
 use crate::node::Node;
 use crate::options::OpenOptions;
+use crate::startup::create::announce;
+use crate::startup::open::{Opened, prepare_site, site_on};
+use crate::storage::site::Site;
 use crate::timeline::clone::{Branch, Seed, begin_branch, check_new, clone_manifest, expects_new};
-
-impl Cluster {
-    /// Restores a point in a backup as a new cluster, in a new directory or in memory.
-    ///
-    /// # Errors
-    /// [`Error::Backup`] naming the object that is missing or damaged; [`Error::OutsideWindow`], [`Error::UnknownSnapshot`]; as
-    /// [`Cluster::open`] for the place.
-    pub fn restore(
-        options: OpenOptions,
-        from: &BackupOptions,
-        to: &RestoreAt,
-    ) -> Result<(Cluster, RestorePlan), Error> {
-        Cluster::restore_watched(options, from, to, &|_| false)
-    }
-
-    /// As [`Cluster::restore`]. `watch` receives the progress about every 50 ms. If it returns true,
-    /// the restore is cancelled and its files are removed.
-    ///
-    /// # Errors
-    /// As [`Cluster::restore`]; [`Error::Interrupted`] when it was ended.
-    pub fn restore_watched(
-        options: OpenOptions,
-        from: &BackupOptions,
-        to: &RestoreAt,
-        watch: &dyn Fn(RestoreProgress) -> bool,
-    ) -> Result<(Cluster, RestorePlan), Error> {
-        restore(options, from, to, watch, Mode::Full, None)
-    }
-
-    /// A lazy restore: the cluster opens at once, reads fetch what they need, and the rest downloads in the background
-    /// ([`Cluster::restore_status`], [`Cluster::restore_wait`]). A cluster in memory is restored in full.
-    ///
-    /// # Errors
-    /// As [`Cluster::restore_watched`]; reads, the status and waits report objects found missing or corrupt later.
-    pub fn restore_at_once(
-        options: OpenOptions,
-        from: &BackupOptions,
-        to: &RestoreAt,
-        watch: &dyn Fn(RestoreProgress) -> bool,
-    ) -> Result<(Cluster, RestorePlan), Error> {
-        let mode = match options.path {
-            Some(_) => Mode::Lazy,
-            None => Mode::Full,
-        };
-        restore(options, from, to, watch, mode, None)
-    }
-
-    /// The same on a disk that is handed in, for tests: as [`Cluster::open_on`].
-    ///
-    /// # Errors
-    /// As [`Cluster::restore_at_once`].
-    pub fn restore_at_once_on(
-        options: OpenOptions,
-        disk: Arc<dyn Disk>,
-        from: &BackupOptions,
-        to: &RestoreAt,
-    ) -> Result<(Cluster, RestorePlan), Error> {
-        restore(options, from, to, &|_| false, Mode::Lazy, Some(disk))
-    }
-
-    /// The progress of a lazy restore, or `None` for any other cluster.
-    pub fn restore_status(&self) -> Option<RestoreStatus> {
-        let filling = self.shared().filling.as_ref()?;
-        Some(filling.status())
-    }
-
-    /// Waits until a lazy restore is complete.
-    ///
-    /// # Errors
-    /// [`Error::Incomplete`] with the cause, if a further attempt fails or `limit` passes; the download
-    /// continues. [`Error::Interrupted`], [`Error::Closed`].
-    pub fn restore_wait(
-        &self,
-        limit: Option<Duration>,
-        interrupt: &dyn Fn() -> bool,
-    ) -> Result<(), Error> {
-        self.check_open()?;
-        let filling = self.shared().filling.as_ref();
-        filling.map_or(Ok(()), |filling| Ok(filling.wait(limit, interrupt)?))
-    }
-
-    /// Lists the objects that a restore would read.
-    ///
-    /// # Errors
-    /// As [`Cluster::restore_watched`].
-    pub fn explain_restore(
-        from: &BackupOptions,
-        to: &RestoreAt,
-        interrupt: &dyn Fn() -> bool,
-    ) -> Result<RestorePlan, Error> {
-        Ok(aurora_backup::explain_restore(from, to, interrupt)?)
-    }
-
-    /// Lists the window and the snapshots that a backup can restore.
-    ///
-    /// # Errors
-    /// [`Error::Backup`] if there is no backup or it cannot be read; [`Error::Interrupted`].
-    pub fn backups(
-        from: &BackupOptions,
-        interrupt: &dyn Fn() -> bool,
-    ) -> Result<BackupList, Error> {
-        Ok(aurora_backup::list_backup(from, interrupt)?)
-    }
-}
 
 /// Whether the download ends before the cluster opens, or after.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Mode {
+pub(crate) enum Mode {
     Full,
     Lazy,
 }
 
-fn restore(
-    options: OpenOptions,
-    from: &BackupOptions,
-    to: &RestoreAt,
-    watch: &dyn Fn(RestoreProgress) -> bool,
-    mode: Mode,
-    disk: Option<Arc<dyn Disk>>,
-) -> Result<(Cluster, RestorePlan), Error> {
-    options.check()?;
-    let (opened, plan) = aurora_backup::restore(from, to, watch, |restore| {
-        Ok(create(&options, disk.clone(), restore, mode)?)
-    })?;
-    let cluster = Cluster::start(options, opened)?;
-    if let Some(filling) = &cluster.shared().filling {
-        // Record what the open has read, so that the next open works without the object store.
-        filling.save()?;
-    }
-    Ok((cluster, plan))
-}
-
 /// Creates the new cluster, and removes its files again on failure.
-fn create(
+pub(crate) fn create(
     options: &OpenOptions,
     disk: Option<Arc<dyn Disk>>,
     restore: &Restore<'_>,

@@ -10,53 +10,52 @@ use aurora_proto::{Manifest, NodeInfo, Snapshot, Volume};
 use aurora_redo::{BlobId, History, PgId};
 use aurora_store::{CommitPoint, NodeStore, SealedFile};
 
-use crate::cluster::Shared;
+use crate::backup::Backups;
 use crate::node::Node;
+use crate::repair::Repair;
 use crate::util::clock::{aged_us, wall_us};
 
-pub(super) struct Source(pub(super) Arc<Shared>);
-
-impl BackupSource for Source {
+impl BackupSource for Backups {
     fn state(&self) -> &BackupState {
-        &self.0.backups.state
+        &self.state
     }
 
     fn is_closed(&self) -> bool {
-        self.0.is_closed()
+        self.storage.is_closed()
     }
 
     fn check_writable(&self) -> Result<(), Error> {
-        Ok(self.0.volume.check()?)
+        Ok(self.volume.check()?)
     }
 
     fn manifest_and_vdl(&self) -> (Manifest, Lsn) {
-        let meta = self.0.meta.lock();
-        (meta.manifest.clone(), self.0.volume.vdl())
+        let meta = self.storage.meta.lock();
+        (meta.manifest.clone(), self.volume.vdl())
     }
 
     fn edit_manifest(&self, edit: &dyn Fn(&Manifest) -> Manifest) -> Result<(), Error> {
-        self.0.edit(|manifest| Ok(edit(manifest)))?;
+        self.storage.edit(|manifest| Ok(edit(manifest)))?;
         Ok(())
     }
 
     fn history(&self) -> Arc<History> {
-        self.0.volume.history()
+        self.volume.history()
     }
 
     fn assigned_lsn(&self) -> Lsn {
-        self.0.volume.numbered()
+        self.volume.numbered()
     }
 
     fn gc_horizon(&self) -> Lsn {
-        self.0.meta.lock().manifest.collection_floor
+        self.storage.meta.lock().manifest.collection_floor
     }
 
     fn commit_at(&self, lsn: Lsn, history: &History) -> Result<Option<CommitPoint>, Error> {
-        Ok(self.0.commit_at(lsn, history)?)
+        Ok(self.timeline.commit_at(lsn, history)?)
     }
 
     fn snapshot_time_us(&self, snapshot: &Snapshot) -> Result<i64, Error> {
-        Ok(self.0.time_of_snapshot(snapshot)?)
+        Ok(self.timeline.time_of_snapshot(snapshot)?)
     }
 
     fn covering_nodes(
@@ -65,19 +64,19 @@ impl BackupSource for Source {
         vdl: Lsn,
         from: Lsn,
     ) -> Result<Vec<Arc<dyn SourceNode>>, Error> {
-        let (shared, groups) = (&self.0, manifest.pgs.len());
+        let groups = manifest.pgs.len();
         let pgs = (0..groups as u32).map(PgId);
-        let tails: Vec<Lsn> = pgs.map(|pg| shared.volume.tail(pg).min(vdl)).collect();
+        let tails: Vec<Lsn> = pgs.map(|pg| self.volume.tail(pg).min(vdl)).collect();
         let has = |node: &Arc<Node>, pg: PgId| {
-            let is_complete = shared.scl(node, pg) >= tails[pg.0 as usize];
-            is_complete && !shared.maintenance.repairs_group(node.id(), pg)
+            let is_complete = self.storage.scl(node, pg) >= tails[pg.0 as usize];
+            is_complete && !self.repair.repairs_group(node.id(), pg)
         };
-        let mut living = shared.full();
-        living.retain(|node| node.acknowledges() && !shared.rebuilds.fills(node.id()));
+        let mut living = self.storage.full();
+        living.retain(|node| node.acknowledges() && !self.repair.rebuilds.fills(node.id()));
         // Nodes with known corruption come last.
         living.sort_by_key(|node| !node.store.damage().is_empty());
-        let handle = |node| Arc::new(NodeHandle(shared.clone(), node)) as Arc<dyn SourceNode>;
-        let sets = shared.covers(&living, groups, has).into_iter();
+        let handle = |node| Arc::new(NodeHandle(self.repair.clone(), node)) as Arc<dyn SourceNode>;
+        let sets = self.storage.covers(&living, groups, has).into_iter();
         let sets: Vec<Vec<_>> = sets
             .map(|set| set.into_iter().map(handle).collect())
             .collect();
@@ -86,23 +85,23 @@ impl BackupSource for Source {
             .iter()
             .find(|set| knows_left(manifest, &known_as(set), from));
         let best = best.or(sets.first()).cloned();
-        Ok(best.ok_or_else(|| shared.volume.quorum_lost())?)
+        Ok(best.ok_or_else(|| self.volume.quorum_lost())?)
     }
 
     fn seal(&self) -> Result<SealedBase, Error> {
         // Under this lock no layer is added or removed, and the volume neither branches nor grows.
-        let _work = self.0.working()?;
+        let _work = self.storage.working()?;
         let (manifest, vdl) = self.manifest_and_vdl();
         let nodes = self.covering_nodes(&manifest, vdl, Lsn::NONE)?;
-        for device in self.0.volume.devices().iter() {
+        for device in self.volume.devices().iter() {
             if nodes
                 .iter()
                 .any(|node| device.nodes().contains(node.info().id))
             {
-                self.0.flush(device)?;
+                self.storage.flush(device)?;
             }
         }
-        let time_us = self.0.time_of(vdl, &manifest.history)?;
+        let time_us = self.timeline.time_of(vdl, &manifest.history)?;
         let seal = |node: Arc<dyn SourceNode>| Ok((node.store().sealed()?, node));
         let files = nodes.into_iter().map(seal).collect::<Result<_, Error>>()?;
         Ok(SealedBase {
@@ -114,11 +113,11 @@ impl BackupSource for Source {
     }
 
     fn wake_repair(&self) {
-        self.0.maintenance.wake();
+        self.storage.background.wake();
     }
 
     fn event(&self, kind: &'static str, subject: &str, detail: Option<String>) {
-        self.0.instances.events.note(kind, subject, detail, None);
+        self.storage.events.note(kind, subject, detail, None);
     }
 
     fn now_us(&self) -> i64 {
@@ -130,7 +129,7 @@ impl BackupSource for Source {
     }
 }
 
-struct NodeHandle(Arc<Shared>, Arc<Node>);
+struct NodeHandle(Arc<Repair>, Arc<Node>);
 
 impl SourceNode for NodeHandle {
     fn info(&self) -> &NodeInfo {

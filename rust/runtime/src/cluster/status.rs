@@ -1,6 +1,7 @@
 //! What a cluster reports about itself.
 
 use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use aurora_control::displaced::displaced_groups;
@@ -11,7 +12,7 @@ use aurora_page::Lsn;
 use aurora_proto::{Copy, NodeId, NodeInfo, Points, Volume};
 use aurora_redo::{History, Interval, PgId};
 
-use crate::cluster::{Cluster, Shared};
+use crate::cluster::{Cluster, Parts};
 use crate::instance::Instance;
 use crate::node::Node;
 use crate::storage::growth::segments_max;
@@ -250,36 +251,37 @@ impl Status {
 impl Cluster {
     /// What the volume has done in the latest period of about this length: five minutes at the most, and since it was opened.
     pub fn activity(&self, period: Duration) -> Activity {
-        let meter = &self.shared().volume.meter;
+        let meter = &self.parts().volume.meter;
         meter.within(period, meter.age())
     }
 
     /// What the cluster is like now.
     pub fn status(&self) -> Status {
-        let shared = self.shared();
-        let volume = &shared.volume;
-        shared.find_lost();
+        let parts = self.parts();
+        let volume = &parts.volume;
+        parts.storage.find_lost();
         let vdl = volume.vdl();
-        let meta = shared.meta.lock();
+        let meta = parts.storage.meta.lock();
         let manifest = &meta.manifest;
         let uptos = volume.durable_by_group(vdl);
-        let away = shared.away_for(shared.options.replace_after);
-        let segment_bytes = shared.segment_bytes();
+        let away = parts.repair.away_for(parts.storage.options.replace_after);
+        let segment_bytes = parts.storage.segment_bytes();
         let draining = manifest.draining();
         let groups = groups_by_node(manifest);
         let status = |info: &NodeInfo| NodeStatus {
             groups: groups.get(&info.id).copied().unwrap_or_default(),
             draining: draining.contains(info.id),
-            ..node_status(shared, info, vdl, &uptos)
+            ..node_status(parts, info, vdl, &uptos)
         };
         let nodes: Vec<NodeStatus> = manifest.nodes.iter().map(status).collect();
         let devices: std::collections::BTreeSet<u64> =
             nodes.iter().map(|node| node.device).collect();
-        let used_bytes = used_bytes(shared, &nodes);
-        let cache = shared.instances.writer().cache_stats();
+        let used_bytes = used_bytes(parts, &nodes);
+        let count = |counter: &AtomicU64| counter.load(Ordering::Relaxed);
+        let cache = parts.instances.writer().cache_stats();
         Status {
             cluster: manifest.cluster.to_string(),
-            path: (!shared.in_memory).then(|| shared.dir.display().to_string()),
+            path: (!parts.storage.in_memory).then(|| parts.storage.dir.display().to_string()),
             region: manifest.region.clone(),
             state: state(self),
             epoch: volume.epoch(),
@@ -290,7 +292,7 @@ impl Cluster {
             segment_bytes: manifest.segment_pages * u64::from(manifest.page_bytes),
             page_bytes: manifest.page_bytes as usize,
             nodes,
-            copies: copies(shared, &uptos),
+            copies: copies(parts, &uptos),
             devices: devices.len(),
             zone_out: volume
                 .out()
@@ -303,7 +305,7 @@ impl Cluster {
                 .collect(),
             displaced_groups: displaced_groups(manifest),
             used_bytes,
-            volume_bytes_max: segments_max(shared.options.volume_bytes_max, segment_bytes)
+            volume_bytes_max: segments_max(parts.storage.options.volume_bytes_max, segment_bytes)
                 * segment_bytes,
             change_records: records_between(&manifest.history, manifest.collection_floor, vdl),
             log_bytes: volume
@@ -314,36 +316,42 @@ impl Cluster {
             cache: CacheStatus {
                 hits: cache.hits,
                 misses: cache.misses,
-                prefetched: shared.prefetcher.fetched(),
+                prefetched: parts.instances.prefetcher.fetched(),
                 bytes: cache.bytes,
                 bytes_max: cache.bytes_max,
             },
-            instances: shared
+            instances: parts
                 .instances
                 .all()
                 .iter()
                 .map(|instance| instance_status(self, instance))
                 .collect(),
             background: BackgroundStatus {
-                budget_bytes_per_s: shared.options.background_bytes_per_s,
-                repair_bytes_per_s: shared.options.repair_bytes_per_s,
-                segments_ahead: shared.growth.ahead(),
-                moves_pending: shared.moving(manifest),
-                ..shared.maintenance.status()
+                budget_bytes_per_s: parts.storage.options.background_bytes_per_s,
+                repair_bytes_per_s: parts.storage.options.repair_bytes_per_s,
+                segments_ahead: parts.storage.growth.ahead(),
+                moves_pending: parts.repair.moving(manifest),
+                flushed_bytes: parts.storage.background.flushed_bytes(),
+                compacted_bytes: count(&parts.maintenance.compacted_bytes),
+                scrubbed_bytes: count(&parts.maintenance.scrubbed_bytes),
+                repaired_records: count(&parts.repair.repaired_records),
+                mended_parts: count(&parts.repair.mended_parts),
+                repairs_pending: parts.repair.pending(),
+                last_error: parts.storage.background.last_error(),
             },
         }
     }
 }
 
 /// Each zone has the whole volume, however many nodes share it. The fullest one is taken: another may have lost a node.
-fn used_bytes(shared: &Shared, nodes: &[NodeStatus]) -> u64 {
+fn used_bytes(parts: &Parts, nodes: &[NodeStatus]) -> u64 {
     let mut zones: BTreeMap<&str, u64> = BTreeMap::new();
     for status in nodes.iter().filter(|node| !node.tail) {
-        let node = shared.volume.node(status.id);
+        let node = parts.volume.node(status.id);
         let unflushed = node.map_or(0, |node| node.store.unflushed_bytes());
         *zones.entry(&status.az).or_default() += status.bytes + unflushed;
     }
-    let full_copies = if shared.has_tails() {
+    let full_copies = if parts.storage.has_tails() {
         1
     } else {
         COPIES_PER_ZONE as u64
@@ -361,8 +369,8 @@ fn records_between(history: &History, after: Lsn, upto: Lsn) -> u64 {
 }
 
 /// How many groups have so many copies with everything that is durable.
-fn copies(shared: &Shared, uptos: &[Lsn]) -> Vec<(usize, u64)> {
-    let nodes = shared.volume.nodes();
+fn copies(parts: &Parts, uptos: &[Lsn]) -> Vec<(usize, u64)> {
+    let nodes = parts.volume.nodes();
     let answering = nodes.iter().filter(|node| node.acknowledges());
     groups_by_health(answering.flat_map(|node| scls(node)), uptos)
 }
@@ -397,7 +405,7 @@ fn instance_status(cluster: &Cluster, instance: &Instance) -> InstanceStatus {
         cache: CacheStatus {
             hits: cache.hits,
             misses: cache.misses,
-            prefetched: cluster.shared().prefetcher.fetched(),
+            prefetched: cluster.parts().instances.prefetcher.fetched(),
             bytes: cache.bytes,
             bytes_max: cache.bytes_max,
         },
@@ -408,9 +416,9 @@ fn state(cluster: &Cluster) -> String {
     if cluster.is_closed() {
         return "closed".into();
     }
-    match (cluster.read_only(), cluster.shared().volume.failure()) {
+    match (cluster.read_only(), cluster.parts().volume.failure()) {
         (Some(reason), _) => format!("read-only: {reason}"),
-        (None, Some(_)) => match cluster.shared().volume.check() {
+        (None, Some(_)) => match cluster.parts().volume.check() {
             Err(error) => format!("failed: {error}"),
             Ok(()) => "open".into(),
         },
@@ -418,22 +426,22 @@ fn state(cluster: &Cluster) -> String {
     }
 }
 
-fn node_status(shared: &Shared, info: &NodeInfo, vdl: Lsn, uptos: &[Lsn]) -> NodeStatus {
+fn node_status(parts: &Parts, info: &NodeInfo, vdl: Lsn, uptos: &[Lsn]) -> NodeStatus {
     let status = |state, device, bytes, layers, complete_to| NodeStatus {
         id: info.id,
         az: info.az.clone(),
         path: info.path.clone(),
         device,
         state,
-        tail: shared.volume.is_tail(info.id),
+        tail: parts.volume.is_tail(info.id),
         bytes,
         layers,
         groups: 0,
         draining: false,
         complete_to,
-        progress: shared.rebuilds.progress(info.id),
+        progress: parts.repair.rebuilds.progress(info.id),
     };
-    let Some(node) = shared.volume.node(info.id).filter(|node| node.has_log()) else {
+    let Some(node) = parts.volume.node(info.id).filter(|node| node.has_log()) else {
         return status(NodeState::Lost, info.device, 0, 0, Lsn::NONE);
     };
     let complete_to = lowest_behind(scls(&node), uptos).unwrap_or(vdl);
@@ -449,8 +457,8 @@ fn node_status(shared: &Shared, info: &NodeInfo, vdl: Lsn, uptos: &[Lsn]) -> Nod
             complete_to,
         );
     }
-    let repairing = shared.maintenance.repairs(info.id)
-        || shared.rebuilds.fills(info.id)
+    let repairing = parts.repair.repairs(info.id)
+        || parts.repair.rebuilds.fills(info.id)
         || vdl.0 - complete_to.0 > LAG_MAX
         || !node.store.damage().is_empty();
     let state = if node.gate.is_cut() {
@@ -492,8 +500,8 @@ mod tests {
         };
         let disk = std::sync::Arc::new(aurora_store::MemDisk::new());
         let cluster = Cluster::open_on(options, disk).unwrap();
-        let shared = cluster.shared();
-        let mut meta = shared.meta.lock();
+        let parts = cluster.parts();
+        let mut meta = parts.storage.meta.lock();
         let mut placement = Placement::of_volume(&meta.manifest, NodeSet::EMPTY).unwrap();
         let more: Vec<_> = (1..groups)
             .map(|pg| placement.place(PgId(pg)).unwrap())
@@ -502,7 +510,7 @@ mod tests {
         next.pgs.extend_from_slice(&more[1..]);
         meta.advance(next).unwrap();
         more.into_iter()
-            .for_each(|members| shared.volume.add_segment(members));
+            .for_each(|members| parts.volume.add_segment(members));
         drop(meta);
         cluster
     }

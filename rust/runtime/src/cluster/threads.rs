@@ -8,7 +8,7 @@ use std::thread::{Builder, JoinHandle};
 
 use aurora_backup::LazyRestore;
 
-use crate::cluster::Shared;
+use crate::cluster::Parts;
 use crate::error::Error;
 use crate::io::watchdog_disk::Caller;
 use crate::volume::log_device::Device;
@@ -17,31 +17,29 @@ type Body = Box<dyn FnOnce() + Send>;
 
 /// Starts the threads of a cluster. Where one cannot be started, those before it have ended when this returns: none goes on
 /// writing to a directory that nobody holds.
-pub(crate) fn start(shared: &Arc<Shared>) -> Result<Vec<JoinHandle<()>>, Error> {
+pub(crate) fn start(parts: &Parts) -> Result<Vec<JoinHandle<()>>, Error> {
     let spawn = |name: &str, body| Builder::new().name(name.into()).spawn(body);
-    start_all(bodies(shared), spawn, || stop(shared))
+    start_all(bodies(parts), spawn, || stop(parts))
 }
 
 /// Name of the thread of a log.
 const DEVICE: &str = "aurora-device";
 
-fn of_device(shared: &Arc<Shared>, device: &Arc<Device>) -> Body {
-    let (device, shared) = (device.clone(), shared.clone());
-    Box::new(move || Caller::Log.runs(|| device.run(&shared.volume, &shared.stop)))
+fn of_device(parts: &Parts, device: &Arc<Device>) -> Body {
+    let (device, storage) = (device.clone(), parts.storage.clone());
+    Box::new(move || Caller::Log.runs(|| device.run(&storage.volume, &storage.stop)))
 }
 
 /// Starts the thread of a log that came while the cluster is open.
-pub(crate) fn start_device(
-    shared: &Arc<Shared>,
-    device: &Arc<Device>,
-) -> Result<JoinHandle<()>, Error> {
+pub(crate) fn start_device(parts: &Parts, device: &Arc<Device>) -> Result<JoinHandle<()>, Error> {
     let thread = Builder::new().name(DEVICE.into());
-    let thread = thread.spawn(of_device(shared, device));
+    let thread = thread.spawn(of_device(parts, device));
     thread.map_err(|source| Error::io(Path::new(DEVICE), source))
 }
 
-fn bodies(shared: &Arc<Shared>) -> Vec<(&'static str, Body)> {
-    let (log, maintained, controlled) = (shared.clone(), shared.clone(), shared.clone());
+fn bodies(parts: &Parts) -> Vec<(&'static str, Body)> {
+    let log = parts.storage.clone();
+    let (maintenance, supervisor) = (parts.maintenance.clone(), parts.supervisor.clone());
     let mut bodies: Vec<(&'static str, Body)> = vec![
         (
             "aurora-log",
@@ -49,43 +47,43 @@ fn bodies(shared: &Arc<Shared>) -> Vec<(&'static str, Body)> {
         ),
         (
             "aurora-maint",
-            Box::new(move || Caller::Background.runs(|| maintained.maintain())),
+            Box::new(move || Caller::Background.runs(|| maintenance.maintain())),
         ),
-        ("aurora-control", Box::new(move || controlled.control())),
+        ("aurora-control", Box::new(move || supervisor.control())),
     ];
-    if shared.options.backup.is_some() && shared.read_only.is_none() {
-        let shared = shared.clone();
-        bodies.push(("aurora-backup", Box::new(move || shared.back_up())));
+    if parts.storage.options.backup.is_some() && parts.storage.read_only.is_none() {
+        let backups = parts.backups.clone();
+        bodies.push(("aurora-backup", Box::new(move || backups.back_up())));
     }
-    if shared.is_filling() && shared.read_only.is_none() {
-        let shared = shared.clone();
+    if parts.storage.is_filling() && parts.storage.read_only.is_none() {
+        let (storage, backups) = (parts.storage.clone(), parts.backups.clone());
         let fill = move || {
-            if let Some(filling) = &shared.filling {
-                filling.run(&|| shared.lost_dirs());
-                shared.backups.state.wake();
-                shared.maintenance.wake();
+            if let Some(filling) = &storage.filling {
+                filling.run(&|| storage.lost_dirs());
+                backups.state.wake();
+                storage.background.wake();
             }
         };
         bodies.push((LazyRestore::THREAD, Box::new(fill)));
     }
-    let devices = shared.volume.devices();
+    let devices = parts.volume.devices();
     if devices.len() > 1 {
         for device in devices.iter() {
             device.begins_to_run();
-            bodies.push((DEVICE, of_device(shared, device)));
+            bodies.push((DEVICE, of_device(parts, device)));
         }
     }
     bodies
 }
 
 /// Has every thread look at its stop flag, which is set.
-fn stop(shared: &Shared) {
-    shared.stop.store(true, Ordering::Release);
-    shared.volume.wake_threads();
-    shared.maintenance.wake();
-    shared.control.wake();
-    shared.backups.state.stop();
-    if let Some(filling) = &shared.filling {
+fn stop(parts: &Parts) {
+    parts.storage.stop.store(true, Ordering::Release);
+    parts.volume.wake_threads();
+    parts.storage.background.wake();
+    parts.supervisor.control.wake();
+    parts.backups.state.stop();
+    if let Some(filling) = &parts.storage.filling {
         filling.stop();
     }
 }

@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use aurora_store::{LayerInfo, OpenMode, layer_path};
 
-use crate::cluster::Cluster;
 use crate::error::Error;
+use crate::faults::Faults;
 use crate::node::Node;
 
 /// Sector that is spoilt.
@@ -23,22 +23,15 @@ pub struct Corruption {
     pub bytes: u64,
 }
 
-impl Cluster {
-    /// Spoils a sector of a layer on a node's disk, drawn by the faults' dice. What is in memory is put into layers first, so that
-    /// there is one. Reads go to another copy; scrub, or the first read that comes upon it, has it rebuilt from one.
-    ///
-    /// # Errors
-    /// [`Error::InvalidOption`] for a node that is not there or has nothing on disk; what the disk says.
-    pub fn corrupt_page(&self, node: &str) -> Result<Corruption, Error> {
-        self.check_open()?;
-        let shared = self.shared();
-        let meant = shared.nodes_of(Some(node))?;
-        let dice = &shared.volume.late;
-        let mut nodes = shared.living();
+impl Faults {
+    pub(crate) fn corrupt_page(&self, node: &str) -> Result<Corruption, Error> {
+        let meant = self.nodes_of(Some(node))?;
+        let dice = &self.volume.late;
+        let mut nodes = self.storage.living();
         nodes.retain(|node| meant.contains(node.id()));
-        self.flush_now()?;
+        self.storage.flush_all()?;
         // Nobody merges meanwhile: a layer that is being written is none yet, and one that was replaced is gone.
-        let _work = shared.working()?;
+        let _work = self.storage.working()?;
         let layers = |node: &Arc<Node>| {
             let path = |layer: LayerInfo| layer_path(&node.dir, layer.layer);
             node.store
@@ -57,7 +50,11 @@ impl Cluster {
         }
         let path = files.swap_remove(dice.dice().below(files.len() as u64) as usize);
         let io = |source| Error::io(&path, source);
-        let file = shared.disk.open(&path, OpenMode::ReadWrite).map_err(io)?;
+        let file = self
+            .storage
+            .disk
+            .open(&path, OpenMode::ReadWrite)
+            .map_err(io)?;
         // The first half: that is data, the directory of a layer is at its end.
         let len = file.len().map_err(io)? / 2;
         let offset = dice.dice().below(len.max(1));
@@ -72,7 +69,7 @@ impl Cluster {
             path,
         };
         let detail = format!("{} at {}", done.path.display(), done.offset);
-        let events = &shared.instances.events;
+        let events = &self.storage.events;
         events.note("page corrupted", node, Some(detail), None);
         Ok(done)
     }

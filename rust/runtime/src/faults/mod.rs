@@ -11,33 +11,28 @@
 //! order. While nothing is on, each of these costs one atomic load.
 
 pub(crate) mod corrupt;
-pub(crate) mod crash;
-pub(crate) mod delayed;
-pub(crate) mod disk;
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU8, Ordering};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use aurora_proto::{NodeId, NodeSet};
-use aurora_redo::PgBatch;
+use aurora_proto::NodeSet;
 use parking_lot::Mutex;
 
-pub use self::corrupt::Corruption;
-pub use self::crash::CommitCrash;
-use self::disk::{DiskFaults, DiskRule};
-use crate::cluster::recover::device_of;
-use crate::cluster::{Cluster, Shared};
 use crate::error::Error;
+use crate::instance::set::Instances;
 use crate::node::Node;
 use crate::node::gate::Condition;
+use crate::storage::Storage;
+use crate::storage::fault_disk::DiskRule;
+use crate::storage::nodes::NodeName;
 use crate::volume::EmbeddedVolume;
 use crate::volume::log_device::Device;
 
 /// A slow disk is no slower than this: longer, and it is a paused one.
 const DELAY_MAX: Duration = Duration::from_secs(60);
 
-/// A fault that lasts until it is ended. Nodes are named as in [`Cluster::node_names`]; an Availability Zone stands for its nodes,
+/// A fault that lasts until it is ended. Nodes are named as in `Cluster::node_names`; an Availability Zone stands for its nodes,
 /// and `None` for all.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Fault {
@@ -84,17 +79,6 @@ pub enum Fault {
     },
 }
 
-/// How a storage node is called.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct NodeName {
-    /// `az1-a`: its zone and a letter.
-    pub name: String,
-    /// Its zone.
-    pub az: String,
-    /// Its directory, as in the status.
-    pub path: String,
-}
-
 /// A fault that is on.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FaultInfo {
@@ -120,16 +104,14 @@ struct Inner {
 
 /// The faults of a cluster.
 pub(crate) struct Faults {
-    disk: Arc<DiskFaults>,
+    storage: Arc<Storage>,
+    volume: Arc<EmbeddedVolume>,
+    instances: Arc<Instances>,
     inner: Mutex<Inner>,
     /// Some batches do not arrive: somebody must send them again.
     lossy: AtomicBool,
     /// Nodes that could not write their copies' states when the volume went over to another branch.
     unwritten: Mutex<NodeSet>,
-    /// What becomes of the next commit.
-    commit_crash: AtomicU8,
-    /// How often a crash during a commit was asked for: the number of the latest.
-    times_armed: Mutex<u64>,
 }
 
 impl Faults {
@@ -138,19 +120,14 @@ impl Faults {
         self.lossy.store(true, Ordering::Release);
     }
 
-    /// The faults of the disks.
-    pub(crate) fn disk(&self) -> Arc<DiskFaults> {
-        self.disk.clone()
-    }
-
-    pub(crate) fn new(disk: Arc<DiskFaults>) -> Faults {
+    pub(crate) fn new(storage: Arc<Storage>, instances: Arc<Instances>) -> Faults {
         Faults {
-            disk,
+            volume: storage.volume.clone(),
+            storage,
+            instances,
             inner: Mutex::default(),
             lossy: AtomicBool::new(false),
             unwritten: Mutex::new(NodeSet::EMPTY),
-            commit_crash: AtomicU8::new(0),
-            times_armed: Mutex::default(),
         }
     }
 }
@@ -229,89 +206,50 @@ impl Fault {
     }
 }
 
-impl EmbeddedVolume {
-    /// Whether a batch reaches a node now. What is late is on its way.
-    pub(crate) fn comes_through(&self, node: &Node, batch: &Arc<PgBatch>) -> bool {
-        if !node.gate.is_on() {
-            return true;
-        }
-        if node.gate.is_closed() || node.gate.is_stalled() {
-            return false;
-        }
-        let Some(rough) = node.gate.rough() else {
-            return true;
-        };
-        if self.late.dice().percent(rough.percent) {
-            return false;
-        }
-        if let Some(delay) = rough.delay {
-            let after = self.late.dice().between(delay);
-            self.late.put(node.id(), batch.clone(), after);
-            return false;
-        }
-        true
-    }
-
-    /// Has batches reach one node. A device without room holds them; a log that fails is on record.
-    pub(crate) fn deliver(&self, node: &Node, batches: &[Arc<PgBatch>]) {
-        if let Some(device) = device_of(&self.devices(), node.id()) {
-            let _ = self.write_to(device, batches, Some(node.id()));
-        }
-    }
-}
-
-impl Shared {
+impl Faults {
     /// Has the states of a node's copies be written when its disk takes them again.
     pub(crate) fn write_states_later(&self, node: &Node) {
-        self.faults.unwritten.lock().insert(node.id());
-        self.faults.look_again();
+        self.unwritten.lock().insert(node.id());
+        self.look_again();
     }
 
     fn write_states_again(&self) {
-        let unwritten = std::mem::replace(&mut *self.faults.unwritten.lock(), NodeSet::EMPTY);
+        let unwritten = std::mem::replace(&mut *self.unwritten.lock(), NodeSet::EMPTY);
         for node in self
+            .storage
             .living()
             .into_iter()
             .filter(|node| unwritten.contains(node.id()))
         {
-            let written = self.write_states(&node);
+            let written = self.storage.write_states(&node);
             match written {
                 Ok(()) => {}
                 Err(error) if node.gate.is_on() || matches!(error, Error::DiskFull { .. }) => {
-                    self.maintenance.note(error);
+                    self.storage.background.note(error);
                     self.write_states_later(&node);
                 }
                 Err(error) => {
                     self.volume.lose(&node, &error.to_string());
-                    self.maintenance.note(error);
+                    self.storage.background.note(error);
                 }
             }
         }
-    }
-
-    /// Writes down what a node's copies have.
-    pub(crate) fn write_states(&self, node: &Node) -> Result<(), Error> {
-        let (states, unsettled) = match device_of(&self.volume.devices(), node.id()) {
-            // Everything before this moment has reached the page store.
-            Some(device) => {
-                let _io = device.io_unless_stalled()?;
-                node.states()
-            }
-            None => node.states(),
-        };
-        node.store.flush_settled(&states, unsettled)?;
-        Ok(())
     }
 
     /// Sends what nodes have missed to those that are reached again. By whoever does the background's work.
     pub(crate) fn send_again(&self) {
         // Taken back first: whoever says so from here on is heard at the next look.
-        if !self.faults.lossy.swap(false, Ordering::AcqRel) {
+        if !self.lossy.swap(false, Ordering::AcqRel) {
             return;
         }
         self.write_states_again();
         let mut missed = false;
-        for node in self.living().into_iter().filter(|node| node.acknowledges()) {
+        for node in self
+            .storage
+            .living()
+            .into_iter()
+            .filter(|node| node.acknowledges())
+        {
             let late = &self.volume.late;
             match node.gate.rough() {
                 Some(rough) if late.dice().percent(rough.percent) => {}
@@ -330,9 +268,9 @@ impl Shared {
             }
         }
         self.volume.wake_waiters();
-        let inner = self.faults.inner.lock();
-        if missed || !inner.active.is_empty() || !self.faults.unwritten.lock().is_empty() {
-            self.faults.look_again();
+        let inner = self.inner.lock();
+        if missed || !inner.active.is_empty() || !self.unwritten.lock().is_empty() {
+            self.look_again();
         }
     }
 
@@ -345,25 +283,9 @@ impl Shared {
         !missed.is_empty()
     }
 
-    pub(crate) fn names(&self) -> Vec<(NodeId, NodeName)> {
-        let manifest = self.manifest();
-        let name = |index: usize| {
-            let info = &manifest.nodes[index];
-            let before = &manifest.nodes[..index];
-            let rank = before.iter().filter(|other| other.az == info.az).count();
-            let name = NodeName {
-                name: format!("{}-{}", info.az, letters(rank)),
-                az: info.az.clone(),
-                path: info.path.clone(),
-            };
-            (info.id, name)
-        };
-        (0..manifest.nodes.len()).map(name).collect()
-    }
-
     /// The nodes that a name stands for.
     pub(crate) fn nodes_of(&self, target: Option<&str>) -> Result<NodeSet, Error> {
-        let names = self.names();
+        let names = self.storage.names();
         let Some(target) = target else {
             return Ok(names.iter().map(|(id, _)| *id).collect());
         };
@@ -406,7 +328,7 @@ impl Shared {
     }
 
     /// What a fault is about, if it can be at all.
-    fn meant_by(&self, fault: &Fault) -> Result<(NodeSet, Vec<String>), Error> {
+    pub(crate) fn meant_by(&self, fault: &Fault) -> Result<(NodeSet, Vec<String>), Error> {
         fault.check()?;
         Ok(match fault {
             Fault::ReplicaFailure { to } => (NodeSet::EMPTY, self.replicas_of(to.as_deref())?),
@@ -414,19 +336,20 @@ impl Shared {
         })
     }
 
-    fn start_fault(self: &Arc<Self>, fault: Fault) -> Result<FaultInfo, Error> {
+    pub(crate) fn start_fault(&self, fault: Fault) -> Result<FaultInfo, Error> {
         let (nodes, replicas) = self.meant_by(&fault)?;
         let text = fault.text();
         if matches!(fault, Fault::DiskCongestion { .. }) {
-            self.deliver_late()?;
+            let storage = self.storage.clone();
+            self.volume.deliver_late(move || storage.is_closed())?;
         }
         let who = fault.target().unwrap_or("all").to_owned();
         let id = {
-            let mut inner = self.faults.inner.lock();
+            let mut inner = self.inner.lock();
             inner.next_id += 1;
             let id = inner.next_id;
             // Before it is on: what comes of it is noted after it.
-            let events = &self.instances.events;
+            let events = &self.storage.events;
             events.note("fault started", &who, Some(text.clone()), None);
             inner.active.push(Active {
                 id,
@@ -443,15 +366,15 @@ impl Shared {
     }
 
     /// Ends a fault; false when it has ended already.
-    fn end_fault(&self, id: u64) -> bool {
+    pub(crate) fn end_fault(&self, id: u64) -> bool {
         {
-            let mut inner = self.faults.inner.lock();
+            let mut inner = self.inner.lock();
             let Some(at) = inner.active.iter().position(|active| active.id == id) else {
                 return false;
             };
             let ended = inner.active.remove(at);
             let who = ended.fault.target().unwrap_or("all");
-            let events = &self.instances.events;
+            let events = &self.storage.events;
             events.note("fault ended", who, Some(ended.text), None);
             self.apply(&inner);
         }
@@ -461,15 +384,14 @@ impl Shared {
 
     /// Ends every fault.
     pub(crate) fn end_faults(&self) {
-        self.call_off_crash();
-        let ids: Vec<u64> = self.faults().iter().map(|fault| fault.id).collect();
+        let ids: Vec<u64> = self.active().iter().map(|fault| fault.id).collect();
         for id in ids {
             self.end_fault(id);
         }
     }
 
-    fn faults(&self) -> Vec<FaultInfo> {
-        let inner = self.faults.inner.lock();
+    pub(crate) fn active(&self) -> Vec<FaultInfo> {
+        let inner = self.inner.lock();
         let info = |active: &Active| FaultInfo {
             id: active.id,
             text: active.text.clone(),
@@ -479,7 +401,7 @@ impl Shared {
 
     /// Has every node be as the faults say that are on.
     pub(crate) fn apply_faults(&self) {
-        let inner = self.faults.inner.lock();
+        let inner = self.inner.lock();
         self.apply(&inner);
     }
 
@@ -509,13 +431,13 @@ impl Shared {
         for device in devices.iter() {
             device.set_full(self.is_full(inner, device));
         }
-        self.faults.disk.set(rules);
+        self.storage.disk_faults.set(rules);
         for replica in self.instances.replicas() {
             let failing = |active: &Active| active.replicas.iter().any(|n| n == replica.name());
             replica.set_cut(inner.active.iter().any(failing));
         }
         if !inner.active.is_empty() {
-            self.faults.lossy.store(true, Ordering::Release);
+            self.lossy.store(true, Ordering::Release);
         }
         self.volume.update_lost();
     }
@@ -530,71 +452,14 @@ impl Shared {
     /// What was kept away is sent once more, and who waits looks again.
     fn after_change(&self) {
         let is_reached = |node: &&Arc<Node>| node.acknowledges() && !node.gate.is_on();
-        for node in self.living().iter().filter(is_reached) {
+        for node in self.storage.living().iter().filter(is_reached) {
             self.send_missed(node);
         }
-        if !self.is_closed() {
+        if !self.storage.is_closed() {
             // What a full disk held back goes first. If it is full still, whoever writes next hears of it.
             let _ = self.volume.check_or_retry();
         }
         self.volume.wake_waiters();
-        self.maintenance.wake();
-    }
-}
-
-/// a to z, then aa, ab and so on.
-fn letters(rank: usize) -> String {
-    let last = char::from(b'a' + (rank % 26) as u8);
-    match rank / 26 {
-        0 => last.to_string(),
-        before => letters(before - 1) + &last.to_string(),
-    }
-}
-
-impl Cluster {
-    /// How the storage nodes are called.
-    pub fn node_names(&self) -> Vec<NodeName> {
-        let names = self.shared().names();
-        names.into_iter().map(|(_, name)| name).collect()
-    }
-
-    /// Has something break, until [`Cluster::end_fault`] or the cluster is closed.
-    ///
-    /// # Errors
-    /// [`Error::InvalidOption`] for a node that is not there, a share that is none, the writer where a replica is meant;
-    /// [`Error::UnknownInstance`].
-    pub fn start_fault(&self, fault: Fault) -> Result<FaultInfo, Error> {
-        self.check_open()?;
-        self.shared().start_fault(fault)
-    }
-
-    /// Whether [`Cluster::start_fault`] would take this one.
-    ///
-    /// # Errors
-    /// As [`Cluster::start_fault`].
-    pub fn check_fault(&self, fault: &Fault) -> Result<(), Error> {
-        self.check_open()?;
-        self.shared().meant_by(fault).map(drop)
-    }
-
-    /// Has it work again; false when it does already.
-    pub fn end_fault(&self, id: u64) -> bool {
-        self.shared().end_fault(id)
-    }
-
-    /// Ends every fault, also a crash that waits for a commit.
-    pub fn end_faults(&self) {
-        self.shared().end_faults();
-    }
-
-    /// The faults that are on.
-    pub fn faults(&self) -> Vec<FaultInfo> {
-        self.shared().faults()
-    }
-
-    /// Has all dice of the faults fall from a seed on.
-    pub fn seed_faults(&self, seed: u64) {
-        self.shared().faults.disk.dice.seed(seed);
-        self.shared().volume.late.dice().seed(seed);
+        self.storage.background.wake();
     }
 }

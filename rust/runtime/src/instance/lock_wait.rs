@@ -9,8 +9,8 @@ use std::time::Duration;
 use aurora_engine::{LockWait, LockWaker, TxnId};
 use rustc_hash::FxHashMap;
 
-use crate::cluster::{Cluster, Shared};
 use crate::error::Error;
+use crate::instance::set::Instances;
 use crate::sync::{Instant, Mutex, planted};
 use crate::util::waiters::Parker;
 use crate::volume::{EmbeddedVolume, INTERRUPT_EVERY};
@@ -75,7 +75,7 @@ impl LockWaker for LockWaiters {
     }
 }
 
-impl Shared {
+impl Instances {
     /// Waits until the lock has come; `limit` is how long at the most, `None` for ever.
     pub(crate) fn wait_lock(
         &self,
@@ -89,7 +89,7 @@ impl Shared {
             self.locks
                 .register(wait.txn, Waiter::Thread(parker.clone()));
             let looks = !planted("no look after registering for a lock");
-            if looks && !self.instances.writer().is_lock_awaited(wait) {
+            if looks && !self.writer().is_lock_awaited(wait) {
                 self.locks.unregister(wait.txn);
                 return Ok(());
             }
@@ -99,81 +99,54 @@ impl Shared {
             if woken {
                 continue;
             }
-            let failed = if self.is_closed() {
+            let failed = if self.storage.is_closed() {
                 Some(Error::Closed)
             } else if interrupt() {
                 Some(Error::Interrupted)
             } else if limit.is_some_and(|limit| begun.elapsed() >= limit) {
-                return self.leave_lock(wait, begun.elapsed());
+                return self.time_out(wait, begun.elapsed());
             } else {
                 None
             };
             if let Some(error) = failed {
-                let _ = self.instances.writer().leave_lock(wait, 0);
+                let _ = self.writer().leave_lock(wait, 0);
                 return Err(error);
             }
         }
     }
 
-    fn leave_lock(&self, wait: &LockWait, waited: Duration) -> Result<(), Error> {
+    fn time_out(&self, wait: &LockWait, waited: Duration) -> Result<(), Error> {
         let waited_ms = u64::try_from(waited.as_millis()).unwrap_or(u64::MAX);
-        match self.instances.writer().leave_lock(wait, waited_ms) {
+        match self.writer().leave_lock(wait, waited_ms) {
             Some(error) => Err(error.into()),
             None => Ok(()),
         }
     }
-}
 
-impl Cluster {
-    /// Waits until the lock has come, for at most `limit`; `None` waits for ever.
-    ///
-    /// # Errors
-    /// `EngineError::LockTimeout`, [`Error::Interrupted`] or [`Error::Closed`]; the place in the queue is given up then.
-    pub fn wait_lock(
-        &self,
-        wait: &LockWait,
-        limit: Option<Duration>,
-        interrupt: &dyn Fn() -> bool,
-    ) -> Result<(), Error> {
-        self.check_open()?;
-        self.shared().wait_lock(wait, limit, interrupt)
-    }
-
-    /// Has `id` appear in [`Cluster::completions`] when the lock has come, or the cluster closes.
-    pub fn notify_lock(&self, wait: &LockWait, id: u64) {
-        let shared = self.shared();
-        shared.locks.register(wait.txn, Waiter::Event(id));
-        let outcome = if self.is_closed() {
+    pub(crate) fn notify_lock(&self, wait: &LockWait, id: u64) {
+        self.locks.register(wait.txn, Waiter::Event(id));
+        let outcome = if self.storage.is_closed() {
             Err(Error::Closed)
-        } else if shared.instances.writer().is_lock_awaited(wait)
+        } else if self.writer().is_lock_awaited(wait)
             || planted("no look after registering an event for a lock")
         {
             return;
         } else {
             Ok(())
         };
-        if shared.locks.unregister(wait.txn) || planted("an event is told of its lock twice") {
-            shared.volume.completions.push(vec![(id, outcome)]);
+        if self.locks.unregister(wait.txn) || planted("an event is told of its lock twice") {
+            self.volume.completions.push(vec![(id, outcome)]);
         }
     }
 
-    /// Ends a wait of [`Cluster::notify_lock`] that has lasted for `waited`. `Ok` means that the lock has come after all, and
-    /// its completion is on the way.
-    ///
-    /// # Errors
-    /// `EngineError::LockTimeout`: the place in the queue is given up, and no completion comes.
-    pub fn leave_lock(&self, wait: &LockWait, waited: Duration) -> Result<(), Error> {
-        let shared = self.shared();
-        shared.leave_lock(wait, waited).inspect_err(|_| {
-            shared.locks.unregister(wait.txn);
+    pub(crate) fn leave_lock(&self, wait: &LockWait, waited: Duration) -> Result<(), Error> {
+        self.time_out(wait, waited).inspect_err(|_| {
+            self.locks.unregister(wait.txn);
         })
     }
 
-    /// Ends a wait of [`Cluster::notify_lock`] that nobody is interested in any more. If the lock has just come, it stays the
-    /// transaction's.
-    pub fn forget_lock(&self, wait: &LockWait) {
-        let shared = self.shared();
-        let _ = shared.instances.writer().leave_lock(wait, 0);
-        shared.locks.unregister(wait.txn);
+    pub(crate) fn forget_lock(&self, wait: &LockWait) {
+        let _ = self.writer().leave_lock(wait, 0);
+        self.locks.unregister(wait.txn);
     }
 }

@@ -3,7 +3,9 @@
 pub(crate) mod lock_wait;
 pub(crate) mod prefetch;
 pub(crate) mod registry;
+pub(crate) mod scan_budget;
 pub(crate) mod set;
+pub(crate) mod steps;
 pub(crate) mod warmup;
 
 use std::ops::Deref;

@@ -20,10 +20,9 @@ use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-use crate::cluster::{Cluster, Shared};
 use crate::error::Error;
 use crate::instance::InstanceSpec;
-use crate::instance::set::{CLASS_DEFAULT, ReplicaSpec, TIER_DEFAULT};
+use crate::instance::set::{CLASS_DEFAULT, Instances, ReplicaSpec, TIER_DEFAULT};
 
 /// The setting that keeps the list.
 const ROSTER_KEY: &str = "roster";
@@ -93,7 +92,7 @@ impl Roster {
         self.lists.lock().instances[0].clone()
     }
 
-    fn replicas(&self) -> Vec<InstanceSpec> {
+    pub(crate) fn replicas(&self) -> Vec<InstanceSpec> {
         self.lists.lock().instances[1..].to_vec()
     }
 
@@ -135,12 +134,20 @@ impl Roster {
         let text = json!(*self.lists.lock()).to_string();
         manifest.with_config(ROSTER_KEY, &text)
     }
+
+    pub(crate) fn endpoints(&self) -> Vec<EndpointRule> {
+        self.lists.lock().endpoints.clone()
+    }
+
+    pub(crate) fn set_endpoints(&self, endpoints: Vec<EndpointRule>) {
+        self.lists.lock().endpoints = endpoints;
+    }
 }
 
-impl Shared {
+impl Instances {
     /// Starts the replicas that belong to the cluster. One that cannot be started is missing until the next opening.
     pub(crate) fn start_kept_replicas(self: &Arc<Self>) {
-        let _changing = self.instances.changing.lock();
+        let _changing = self.changing.lock();
         for spec in self.roster.replicas() {
             let name = spec.name.clone();
             let started = self.start_replica(ReplicaSpec {
@@ -150,14 +157,14 @@ impl Shared {
                 region: None,
             });
             if let Err(error) = started {
-                let (events, detail) = (&self.instances.events, Some(error.to_string()));
+                let (events, detail) = (&self.storage.events, Some(error.to_string()));
                 events.note("restart failed", &name, detail, None);
             }
         }
     }
 
     fn keeps_roster(&self) -> bool {
-        !self.in_memory && self.read_only.is_none()
+        !self.storage.in_memory && self.storage.read_only.is_none()
     }
 
     /// Writes the list down, unless it is there already. A disk that refuses it is no reason to be without an instance.
@@ -165,19 +172,20 @@ impl Shared {
         match self.write_roster() {
             Ok(()) | Err(Error::Closed) => {}
             Err(error) => {
-                let (writer, detail) = (self.instances.writer(), Some(error.to_string()));
-                let events = &self.instances.events;
+                let (writer, detail) = (self.writer(), Some(error.to_string()));
+                let events = &self.storage.events;
                 events.note("instances not kept", writer.name(), detail, None);
             }
         }
     }
 
     fn write_roster(&self) -> Result<(), Error> {
-        if !self.keeps_roster() || self.roster.is_in(&self.meta.lock().manifest) {
+        if !self.keeps_roster() || self.roster.is_in(&self.storage.meta.lock().manifest) {
             return Ok(());
         }
         self.volume.check_or_retry()?;
-        self.edit(|manifest| Ok(self.roster.put_into(manifest)))
+        self.storage
+            .edit(|manifest| Ok(self.roster.put_into(manifest)))
             .map(drop)
     }
 
@@ -186,43 +194,20 @@ impl Shared {
         if !self.keeps_roster() || self.roster.is_due.swap(true, Ordering::AcqRel) {
             return;
         }
-        let shared = self.clone();
+        let instances = self.clone();
         let body = move || {
             let begun = Instant::now();
-            let is_time = || shared.is_closed() || begun.elapsed() >= AFTER_FAILOVER;
+            let is_time = || instances.storage.is_closed() || begun.elapsed() >= AFTER_FAILOVER;
             // Nobody interrupts it.
-            let _ = shared.instances.wait_until(&is_time, &|| false);
+            let _ = instances.wait_until(&is_time, &|| false);
             // First: whoever takes over from here on has it written once more.
-            shared.roster.is_due.store(false, Ordering::Release);
-            shared.keep_roster();
+            instances.roster.is_due.store(false, Ordering::Release);
+            instances.keep_roster();
         };
         match Builder::new().name("aurora-roster".into()).spawn(body) {
-            Ok(thread) => self.instances.join_later(thread),
+            Ok(thread) => self.join_later(thread),
             Err(_) => self.roster.is_due.store(false, Ordering::Release),
         }
-    }
-}
-
-impl Cluster {
-    /// The replicas that belong to the cluster, also where it is only read and they do not run.
-    pub fn kept_replicas(&self) -> Vec<InstanceSpec> {
-        self.shared().roster.replicas()
-    }
-
-    /// The custom endpoints that belong to the cluster.
-    pub fn endpoints(&self) -> Vec<EndpointRule> {
-        self.shared().roster.lists.lock().endpoints.clone()
-    }
-
-    /// Has these custom endpoints belong to the cluster, and no others.
-    ///
-    /// # Errors
-    /// [`Error::Closed`].
-    pub fn set_endpoints(&self, endpoints: Vec<EndpointRule>) -> Result<(), Error> {
-        self.check_open()?;
-        self.shared().roster.lists.lock().endpoints = endpoints;
-        self.shared().keep_roster();
-        Ok(())
     }
 }
 
@@ -232,6 +217,7 @@ mod tests {
 
     use super::*;
     use crate::OpenOptions;
+    use crate::cluster::Cluster;
 
     #[test]
     fn a_list_that_cannot_be_read_is_noted_and_stays_until_something_changes() {
@@ -243,8 +229,10 @@ mod tests {
             (unread.count(), cluster.instances().len())
         };
         let cluster = open();
-        let shared = cluster.shared();
-        let edited = shared.edit(|m| Ok(m.with_config(ROSTER_KEY, "of a later version")));
+        let parts = cluster.parts();
+        let edited = parts
+            .storage
+            .edit(|m| Ok(m.with_config(ROSTER_KEY, "of a later version")));
         edited.unwrap();
         cluster.close().unwrap();
         let cluster = open();

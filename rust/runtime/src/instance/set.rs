@@ -20,16 +20,21 @@ use aurora_page::Lsn;
 use aurora_proto::{Next, Volume};
 use parking_lot::{Mutex, RwLock};
 
-use crate::cluster::{Cluster, Shared};
 use crate::error::Error;
+use crate::instance::lock_wait::LockWaiters;
+use crate::instance::prefetch::Prefetcher;
+use crate::instance::registry::Roster;
+use crate::instance::warmup::Warm;
 use crate::instance::{Instance, InstanceSpec};
+use crate::options::REPLICAS_MAX;
+use crate::scan_cache::ScanCache;
+use crate::storage::Storage;
 use crate::telemetry::events::Events;
 use crate::util::clock::wall_us;
 use crate::util::waiters::{Parker, Waiters};
+use crate::volume::EmbeddedVolume;
 use crate::volume::redo_stream::Follower;
 
-/// Most replicas of a cluster.
-pub const REPLICAS_MAX: usize = 15;
 /// The class whose cache is what the cluster was opened with.
 pub const CLASS_DEFAULT: &str = "large";
 /// The tier of an instance unless the caller says otherwise.
@@ -46,6 +51,8 @@ pub type Choose = Arc<dyn Fn(&[Candidate]) -> Option<String> + Send + Sync>;
 
 /// The instances, and what is remembered of them.
 pub(crate) struct Instances {
+    pub(super) storage: Arc<Storage>,
+    pub(super) volume: Arc<EmbeddedVolume>,
     writer: RwLock<Arc<Instance>>,
     replicas: RwLock<Vec<Arc<Instance>>>,
     /// Those that were removed: what is open there still reads.
@@ -58,11 +65,28 @@ pub(crate) struct Instances {
     waiters: Waiters,
     threads: Mutex<Vec<JoinHandle<()>>>,
     pub(crate) choose: Mutex<Option<Choose>>,
-    pub(crate) events: Events,
+    /// The persisted list of instances and endpoints.
+    pub(crate) roster: Roster,
+    pub(crate) locks: Arc<LockWaiters>,
+    pub(crate) prefetcher: Arc<Prefetcher>,
+    /// Pages to load into the caches after a restart.
+    pub(crate) warm: Warm,
+    /// Leaves that scans have read. It borrows the memory that the writer's cache does not use.
+    pub(crate) scans: ScanCache,
+    /// When a full volume last reclaimed dropped extents. Held while reclaiming, except during interrupt checks.
+    pub(crate) given_back: Mutex<Option<Instant>>,
 }
 
 impl Instances {
-    pub(crate) fn new(writer: Instance) -> Instances {
+    pub(crate) fn new(storage: Arc<Storage>, writer: Instance, roster: Roster) -> Instances {
+        let volume = storage.volume.clone();
+        let locks = Arc::new(LockWaiters::new(volume.clone()));
+        // All instances share one table of locks.
+        writer.set_lock_waker(locks.clone());
+        let warm = match (&storage.options.path, &storage.read_only) {
+            (Some(_), None) => Warm::read(&*storage.disk, &storage.dir),
+            _ => Warm::default(),
+        };
         Instances {
             next_id: AtomicU64::new(writer.id + 1),
             writer: RwLock::new(Arc::new(writer)),
@@ -73,7 +97,14 @@ impl Instances {
             waiters: Waiters::default(),
             threads: Mutex::default(),
             choose: Mutex::new(None),
-            events: Events::default(),
+            roster,
+            locks,
+            prefetcher: Prefetcher::new(volume.clone(), storage.fetcher.clone()),
+            warm,
+            scans: ScanCache::default(),
+            given_back: Mutex::default(),
+            storage,
+            volume,
         }
     }
 
@@ -151,7 +182,7 @@ impl Instances {
     /// From now on this one is the writer. Whoever meets it finds what `note` says among the events, and the other way round.
     pub(crate) fn set_writer(&self, instance: Arc<Instance>, note: impl FnOnce(&Events)) {
         let mut writer = self.writer.write();
-        note(&self.events);
+        note(&self.storage.events);
         *writer = instance;
         drop(writer);
         self.waiters.wake_all();
@@ -237,12 +268,12 @@ pub(crate) fn cache_bytes(class: &str, usual_bytes: u64) -> u64 {
     usual_bytes.saturating_mul(QUARTERS[rank]) / 4
 }
 
-impl Shared {
+impl Instances {
     fn check_region(&self, region: Option<&str>) -> Result<(), Error> {
         let Some(got) = region else {
             return Ok(());
         };
-        let region = self.meta.lock().manifest.region.clone();
+        let region = self.storage.meta.lock().manifest.region.clone();
         if got == region {
             return Ok(());
         }
@@ -261,16 +292,16 @@ impl Shared {
         if class_rank(&class).is_none() {
             return Err(refused("instance_class", CLASSES.join(", "), class));
         }
-        let count = self.instances.replicas().len();
+        let count = self.replicas().len();
         if count >= REPLICAS_MAX {
             let expected = format!("at most {REPLICAS_MAX} replicas of one volume");
             return Err(refused("replicas", expected, count + 1));
         }
-        let name = spec.name.unwrap_or_else(|| self.instances.free_name());
+        let name = spec.name.unwrap_or_else(|| self.free_name());
         if name.is_empty() || name.len() > 63 {
             return Err(refused("name", "1 to 63 bytes".into(), name.len()));
         }
-        if self.instances.find(&name).is_ok() {
+        if self.find(&name).is_ok() {
             let expected = "a name that no instance of the cluster has".into();
             return Err(refused("name", expected, name));
         }
@@ -280,15 +311,15 @@ impl Shared {
     /// The configuration of an engine of a class.
     fn config(&self, class: &str) -> EngineConfig {
         EngineConfig {
-            cache_bytes: cache_bytes(class, self.options.cache_bytes),
+            cache_bytes: cache_bytes(class, self.storage.options.cache_bytes),
             ..EngineConfig::default()
         }
     }
 
     /// An instance that follows the writer from here on, with an empty cache. Its thread is yet to be started.
     pub(crate) fn follower(&self, spec: InstanceSpec) -> Result<Arc<Instance>, Error> {
-        let id = self.instances.next_id();
-        let writer = self.instances.writer();
+        let id = self.next_id();
+        let writer = self.writer();
         let joined = self.volume.join_stream(id);
         let made = writer.replica(self.config(&spec.class), writer.name(), joined);
         match made {
@@ -306,14 +337,14 @@ impl Shared {
 
     /// Starts the thread of a follower.
     pub(crate) fn start_following(self: &Arc<Self>, instance: &Arc<Instance>) -> Result<(), Error> {
-        let (shared, followed) = (self.clone(), instance.clone());
+        let (instances, followed) = (self.clone(), instance.clone());
         let body = move || {
-            let run = catch_unwind(AssertUnwindSafe(|| shared.run_instance(&followed)));
+            let run = catch_unwind(AssertUnwindSafe(|| instances.run_instance(&followed)));
             if run.is_err() {
                 // It beats no more, and is found.
                 followed.crash();
             }
-            shared.volume.stream.leave(followed.id);
+            instances.volume.stream.leave(followed.id);
             followed.set_thread(false);
         };
         let thread = Builder::new().name("aurora-replica".into()).spawn(body);
@@ -322,7 +353,7 @@ impl Shared {
             Error::io(Path::new("a replica's thread"), source)
         })?;
         instance.set_thread(true);
-        self.instances.join_later(thread);
+        self.join_later(thread);
         Ok(())
     }
 
@@ -334,7 +365,7 @@ impl Shared {
         let spec = self.check_spec(spec)?;
         let instance = self.follower(spec)?;
         self.start_following(&instance)?;
-        self.instances.put(instance.clone(), None);
+        self.put(instance.clone(), None);
         Ok(instance)
     }
 
@@ -346,17 +377,17 @@ impl Shared {
     ) -> Result<Arc<Instance>, Error> {
         // First: it may wait for a manifest that is being written, and meanwhile nobody could take over.
         self.check_region(spec.region.as_deref())?;
-        let changing = self.instances.changing.lock();
-        if self.is_closed() {
+        let changing = self.changing.lock();
+        if self.storage.is_closed() {
             return Err(Error::Closed);
         }
-        if let Some(reason) = &self.read_only {
+        if let Some(reason) = &self.storage.read_only {
             return Err(Error::ReadOnly {
                 reason: reason.clone(),
             });
         }
         let instance = self.start_replica(spec)?;
-        self.instances
+        self.storage
             .events
             .note("replica added", instance.name(), None, None);
         if kept {
@@ -367,17 +398,17 @@ impl Shared {
         Ok(instance)
     }
 
-    fn remove_replica(&self, name: &str) -> Result<(), Error> {
-        let changing = self.instances.changing.lock();
-        let instance = self.instances.find(name)?;
-        if instance.id == self.instances.writer().id {
+    pub(crate) fn remove_replica(&self, name: &str) -> Result<(), Error> {
+        let changing = self.changing.lock();
+        let instance = self.find(name)?;
+        if instance.id == self.writer().id {
             let expected = "a replica (fail over first)".into();
             return Err(refused("name", expected, format!("the writer {name}")));
         }
-        self.instances.drop_replica(instance.id);
-        self.instances.remove(&instance);
+        self.drop_replica(instance.id);
+        self.remove(&instance);
         self.volume.stream.leave(instance.id);
-        self.instances
+        self.storage
             .events
             .note("replica removed", name, None, None);
         self.roster.remove(name);
@@ -390,7 +421,7 @@ impl Shared {
     fn run_instance(&self, instance: &Arc<Instance>) {
         self.volume.stream.run(Follower {
             vdl: &|| self.volume.vdl(),
-            goes_on: &|| !self.is_closed() && !instance.is_removed() && instance.beats(),
+            goes_on: &|| !self.storage.is_closed() && !instance.is_removed() && instance.beats(),
             follow: &|| !instance.is_paused() && self.follow(instance, TAKE),
             may_sleep: &|| {
                 instance.is_paused()
@@ -449,7 +480,7 @@ impl Shared {
     }
 
     /// The instance that a read of these goes to; the writer when there is none.
-    fn reader(&self, among: &[Arc<Instance>]) -> Arc<Instance> {
+    pub(crate) fn reader(&self, among: &[Arc<Instance>]) -> Arc<Instance> {
         let living: Vec<_> = among.iter().filter(|instance| instance.beats()).collect();
         let readers: Vec<_> = living
             .iter()
@@ -459,10 +490,10 @@ impl Shared {
                     .then(|| self.lag_us(instance)),
             })
             .collect();
-        let turn = self.instances.turn.fetch_add(1, Ordering::Relaxed);
+        let turn = self.turn.fetch_add(1, Ordering::Relaxed);
         match load_balancing::pick(&readers, turn) {
             Some(index) => living[index].clone(),
-            None => self.instances.writer(),
+            None => self.writer(),
         }
     }
 
@@ -474,114 +505,13 @@ impl Shared {
     ) -> Result<(), Error> {
         let begun = Instant::now();
         let late = || begun.elapsed() > WRITER_WAIT;
-        let there = || self.instances.writer().is_writer();
-        let ends = || self.is_closed() || late() || interrupt();
-        match self.instances.wait_until(&there, &ends) {
-            Err(_) if self.is_closed() => Err(Error::Closed),
+        let there = || self.writer().is_writer();
+        let ends = || self.storage.is_closed() || late() || interrupt();
+        match self.wait_until(&there, &ends) {
+            Err(_) if self.storage.is_closed() => Err(Error::Closed),
             Err(_) if late() => Err(error.into()),
             waited => waited,
         }
-    }
-}
-
-impl Cluster {
-    /// The instance that writes.
-    pub fn writer(&self) -> Arc<Instance> {
-        self.shared().instances.writer()
-    }
-
-    /// All instances, the writer first.
-    pub fn instances(&self) -> Vec<Arc<Instance>> {
-        self.shared().instances.all()
-    }
-
-    /// The instance of this name.
-    ///
-    /// # Errors
-    /// [`Error::UnknownInstance`].
-    pub fn instance(&self, name: &str) -> Result<Arc<Instance>, Error> {
-        self.shared().instances.find(name)
-    }
-
-    /// Adds a replica: an instance with a cache of its own that reads this cluster's storage and follows its writer. It belongs to the
-    /// cluster, and is there after the next opening.
-    ///
-    /// # Errors
-    /// [`Error::InvalidOption`] for the sixteenth, for another region, for a name that is taken.
-    pub fn add_replica(&self, spec: ReplicaSpec) -> Result<Arc<Instance>, Error> {
-        self.check_open()?;
-        self.shared().add_replica(spec, true)
-    }
-
-    /// Removes a replica, for good. What is open there can still be read.
-    ///
-    /// # Errors
-    /// [`Error::UnknownInstance`]; [`Error::InvalidOption`] for the writer.
-    pub fn remove_replica(&self, name: &str) -> Result<(), Error> {
-        self.check_open()?;
-        self.shared().remove_replica(name)
-    }
-
-    /// The instance that a connection of the reader endpoint goes to: the replica with the fewest connections that keeps up, or
-    /// the writer when there is none.
-    pub fn reader(&self) -> Arc<Instance> {
-        let shared = self.shared();
-        shared.reader(&shared.instances.replicas())
-    }
-
-    /// The same among instances of these names; those that are gone are left out.
-    ///
-    /// # Errors
-    /// [`Error::UnknownInstance`] when none of them is left.
-    pub fn reader_among(&self, names: &[String]) -> Result<Arc<Instance>, Error> {
-        let shared = self.shared();
-        let mut among = shared.instances.all();
-        among.retain(|instance| names.iter().any(|name| name == instance.name()));
-        if among.is_empty() {
-            return Err(Error::UnknownInstance {
-                instance: names.join(", "),
-                there: shared
-                    .instances
-                    .all()
-                    .iter()
-                    .map(|i| i.name().to_owned())
-                    .collect(),
-            });
-        }
-        Ok(shared.reader(&among))
-    }
-
-    /// How far an instance is behind: milliseconds and LSNs.
-    pub fn lag(&self, instance: &Instance) -> (f64, u64) {
-        let shared = self.shared();
-        let lsns = shared.volume.vdl().0.saturating_sub(instance.readable().0);
-        let lsns = if instance.is_writer() { 0 } else { lsns };
-        (shared.lag_us(instance) as f64 / 1000.0, lsns)
-    }
-
-    /// Waits until an instance shows everything up to `lsn`.
-    ///
-    /// # Errors
-    /// [`Error::ReplicaLag`] after `limit`, [`Error::InstanceGone`], the volume's failure, [`Error::Interrupted`].
-    pub fn wait_shown(
-        &self,
-        instance: &Instance,
-        lsn: Lsn,
-        limit: Option<Duration>,
-        interrupt: &dyn Fn() -> bool,
-    ) -> Result<(), Error> {
-        self.check_open()?;
-        self.shared().volume.wait(lsn, interrupt)?;
-        let vdl = self.vdl();
-        if lsn > vdl {
-            // It was durable, and a backtrack has left it.
-            return Err(Error::OutsideWindow {
-                what: "LSN",
-                expected: format!("{} to {vdl}", self.floor()),
-                got: lsn.to_string(),
-            });
-        }
-        instance.wait_shown(lsn, limit, interrupt)
     }
 }
 
@@ -589,6 +519,7 @@ impl Cluster {
 mod tests {
     use super::*;
     use crate::OpenOptions;
+    use crate::cluster::Cluster;
 
     /// A failover was noted before the crash that it followed from, at times, and after others had written at the new writer.
     #[test]
@@ -599,17 +530,18 @@ mod tests {
             ..OpenOptions::memory()
         })
         .unwrap();
-        let (shared, told) = (cluster.shared(), Arc::new(Mutex::new(Vec::new())));
-        let (seen, by) = (Arc::downgrade(shared), told.clone());
+        let (parts, told) = (cluster.parts(), Arc::new(Mutex::new(Vec::new())));
+        let (seen, by) = (Arc::downgrade(&parts.instances), told.clone());
         let witness = move |what: &str| {
-            let Some(shared) = seen.upgrade() else { return };
-            let instances = &shared.instances;
+            let Some(instances) = seen.upgrade() else {
+                return;
+            };
             let nobody_changes = instances.changing.is_locked();
             let nobody_meets_the_writer = instances.writer.is_locked_exclusive();
             let event = (what.to_owned(), nobody_changes, nobody_meets_the_writer);
             by.lock().push(event);
         };
-        let events = &shared.instances.events;
+        let events = &parts.storage.events;
         assert!(events.witness.set(Box::new(witness)).is_ok());
         cluster.crash_writer().unwrap();
         cluster.failover(None, true, &|| false).unwrap();

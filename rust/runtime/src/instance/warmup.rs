@@ -20,8 +20,8 @@ use aurora_proto::Volume;
 use aurora_store::{Disk, atomic_file};
 use parking_lot::Mutex;
 
-use crate::cluster::Shared;
 use crate::instance::Instance;
+use crate::instance::set::Instances;
 
 const NAME: &str = "warm";
 /// One that is being written.
@@ -88,10 +88,10 @@ impl Warm {
     }
 }
 
-impl Shared {
+impl Instances {
     /// Asks for some of the pages that instances had before.
     pub(crate) fn warm_some(&self) {
-        for instance in self.instances.all() {
+        for instance in self.all() {
             let is_cached = |page| instance.is_cached(page);
             let pages = self.warm.take(instance.name(), is_cached);
             if pages.is_empty() {
@@ -109,13 +109,13 @@ impl Shared {
 
     /// Writes down which pages the instances have. Where that cannot be, the next opening begins cold.
     pub(crate) fn remember_warm(&self) {
-        let instances = self.instances.all();
+        let instances = self.all();
         let cached = instances
             .iter()
             .map(|instance| (instance.name().to_owned(), cached_pages(instance)));
         let bytes = encode(&cached.collect());
-        let written = write(&*self.disk, &self.dir, &bytes);
-        written.unwrap_or_else(|error| self.maintenance.note(error));
+        let written = write(&*self.storage.disk, &self.storage.dir, &bytes);
+        written.unwrap_or_else(|error| self.storage.background.note(error));
     }
 }
 

@@ -5,6 +5,7 @@ pub(crate) mod direct_io;
 pub(crate) mod external_sort;
 pub(crate) mod io_size;
 pub(crate) mod os_disk;
+pub(crate) mod parallel;
 pub(crate) mod priority;
 pub(crate) mod readonly_disk;
 pub(crate) mod throttle;

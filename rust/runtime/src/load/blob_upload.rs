@@ -16,9 +16,9 @@ use aurora_redo::{BlobId, PgId};
 use aurora_store::{BlobLayout, BlobPart, BlobWriter, StoreError};
 use bytes::Bytes;
 
-use crate::cluster::Shared;
 use crate::error::Error;
 use crate::node::Node;
+use crate::storage::Storage;
 
 /// A blob that is being written at the copies.
 pub(crate) struct Storing {
@@ -115,7 +115,7 @@ impl Storing {
     }
 }
 
-impl Shared {
+impl Storage {
     /// Stores a part of a blob at every living copy of its group. Gives the blob once all of it is durable at a write quorum, for only
     /// then may a reference be logged. A copy that failed, was away, or comes later gets it from its peers before it takes the reference.
     pub(crate) fn store_part(&self, coming: PartOnItsWay) -> Result<Option<BlobId>, Error> {

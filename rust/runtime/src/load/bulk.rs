@@ -104,13 +104,14 @@ impl Cluster {
             pushed: 0,
         };
         for _ in 0..STORING_THREADS {
-            let (shared, to_store, done) = (self.shared().clone(), to_store.clone(), done.clone());
+            let storage = self.parts().storage.clone();
+            let (to_store, done) = (to_store.clone(), done.clone());
             let store = move || {
                 loop {
                     // The lock goes to the next thread as soon as a part has come.
                     let part = to_store.lock().recv();
                     let Ok(part) = part else { return };
-                    if done.send(shared.store_part(part)).is_err() {
+                    if done.send(storage.store_part(part)).is_err() {
                         return;
                     }
                 }
@@ -305,7 +306,7 @@ impl BulkLoad {
         }
         let commit = self.step(interrupt, |engine, load| engine.load_link(load, wall_us()))?;
         self.cluster.confirm(&commit, interrupt)?;
-        self.cluster.shared().loaded();
+        self.cluster.parts().storage.loaded();
         Ok(commit)
     }
 

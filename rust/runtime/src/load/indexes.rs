@@ -60,8 +60,8 @@ impl Following {
             .any(|(_, parent)| parent.id == load.table().id);
         let count = indexes + references + usize::from(own);
         let bytes = (memory_bytes / count).max(SORTER_BYTES_MIN);
-        let shared = cluster.shared();
-        let sorter = || Sorter::new(shared.disk.clone(), &shared.dir, bytes);
+        let storage = &cluster.parts().storage;
+        let sorter = || Sorter::new(storage.disk.clone(), &storage.dir, bytes);
         let at = Some(load.seen());
         let txn = (references > 0)
             .then(|| cluster.run(interrupt, |engine| engine.begin(Mode::ReadOnly { at })));

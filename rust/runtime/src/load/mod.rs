@@ -153,7 +153,7 @@ impl Cluster {
         interrupt: &dyn Fn() -> bool,
     ) -> Result<Ingest, Error> {
         self.check_writable()?;
-        let shared = self.shared();
+        let storage = &self.parts().storage;
         let empty = self.run(interrupt, |engine| engine.is_empty(table))?;
         let head = self.run(interrupt, |engine| engine.head_table(table))?;
         // Rows wait sorted while entries of indexes are being sorted.
@@ -162,7 +162,7 @@ impl Cluster {
             _ => options.memory_bytes / 2,
         };
         let memory_bytes = options.memory_bytes - following_bytes;
-        let sorter = || Sorter::new(shared.disk.clone(), &shared.dir, memory_bytes);
+        let sorter = || Sorter::new(storage.disk.clone(), &storage.dir, memory_bytes);
         let state = match (empty, options.sort) {
             (true, Some(false)) => State::Building(Box::new(Building {
                 load: self.bulk_load(table, following_bytes, interrupt)?,

@@ -10,9 +10,9 @@ use aurora_page::Lsn;
 use aurora_proto::{Manifest, Volume};
 use aurora_redo::History;
 
-use crate::cluster::Shared;
 use crate::error::Error;
-use crate::maintenance::space_budget::{FOR_CHOSEN, Rooms};
+use crate::maintenance::Maintenance;
+use crate::timeline::space_budget::{FOR_CHOSEN, Rooms};
 use crate::util::clock::aged_us;
 
 /// What there is no room for, as far as it was told.
@@ -46,24 +46,26 @@ impl Short {
     }
 }
 
-impl Shared {
+impl Maintenance {
     /// Whether there may soon be too little room for history.
     pub(crate) fn is_tight(&self) -> bool {
-        self.rooms(self.floor()).is_tight(self.window_share())
+        self.timeline
+            .rooms(self.storage.floor())
+            .is_tight(self.timeline.window_share())
     }
 
     /// Moves the floor to where it belongs now. The manifest first, then the nodes: a floor that is not on record must not be collected
     /// to.
     pub(crate) fn move_floor(&self, short: &mut Short) -> Result<(), Error> {
         // Before the manifest's lock: disks and nodes are asked.
-        let manifest = self.manifest();
-        let mut rooms = self.rooms(manifest.collection_floor);
+        let manifest = self.storage.manifest();
+        let mut rooms = self.timeline.rooms(manifest.collection_floor);
         // Every byte is read and written once.
-        let uncollected = short.uncollected(self.options.background_bytes_per_s / 2);
+        let uncollected = short.uncollected(self.storage.options.background_bytes_per_s / 2);
         rooms.count_free(uncollected);
         self.tell_short_window(&manifest, &rooms, short)?;
         let start_us = self.window_start_us(&manifest, &rooms)?;
-        let mut meta = self.meta.lock();
+        let mut meta = self.storage.meta.lock();
         // Under the manifest's lock: a view that begins later asks for the floor, and finds the new one.
         let oldest = self.instances.oldest_read_point();
         if start_us <= meta.manifest.created_us {
@@ -75,6 +77,7 @@ impl Shared {
         }
         let history = self.volume.history();
         let points = self
+            .storage
             .full()
             .into_iter()
             .filter_map(|node| node.store.lsn_at(start_us, &history).ok().flatten());
@@ -82,6 +85,7 @@ impl Shared {
             return Ok(());
         };
         let waits = self
+            .storage
             .options
             .backup
             .as_ref()
@@ -114,13 +118,13 @@ impl Shared {
 
     /// The time at which the window begins: later than it should where there is no room for more.
     fn window_start_us(&self, manifest: &Manifest, rooms: &Rooms) -> Result<i64, Error> {
-        let window_us = i64::try_from(self.window().as_micros()).unwrap_or(i64::MAX);
+        let window_us = i64::try_from(self.timeline.window().as_micros()).unwrap_or(i64::MAX);
         let start_us = aged_us().saturating_sub(window_us);
-        let lowest = rooms.lowest(self.window_share());
+        let lowest = rooms.lowest(self.timeline.window_share());
         if lowest.is_none() {
             return Ok(start_us);
         }
-        let first = self.commit_at(lowest, &manifest.history)?;
+        let first = self.timeline.commit_at(lowest, &manifest.history)?;
         let first_us = first.map(|first| first.time_us);
         // What a backtrack has left goes as a whole: the floor stays below where it parted as long as it is kept.
         let holds = |history: &History| history.origin_of(lowest).is_some();
@@ -140,32 +144,34 @@ impl Shared {
         rooms: &Rooms,
         short: &mut Short,
     ) -> Result<(), Error> {
-        let target = self.window();
-        let allowed = match rooms.is_tight(self.window_share()) {
-            true => self.window_in(rooms, self.earliest(manifest)?.1),
+        let target = self.timeline.window();
+        let allowed = match rooms.is_tight(self.timeline.window_share()) {
+            true => self
+                .timeline
+                .window_in(rooms, self.timeline.earliest(manifest)?.1),
             false => target,
         };
         if allowed < target && !short.window {
             let detail = format!(
                 "with the room on the disks it will reach back {allowed:.0?} of the {target:?} that it should, if commits go on like this"
             );
-            let events = &self.instances.events;
+            let events = &self.storage.events;
             events.note("window shrinks", "backtrack", Some(detail), None);
         }
         // It is over once there is plenty of room, and not between two collections.
-        let is_over = !rooms.is_tight(2 * self.window_share());
+        let is_over = !rooms.is_tight(2 * self.timeline.window_share());
         short.window = allowed < target || short.window && !is_over;
         Ok(())
     }
 
     /// Tells that log was given up before the backup had it.
     fn tell_gap(&self) {
-        let Some(options) = &self.options.backup else {
+        let Some(options) = &self.storage.options.backup else {
             return;
         };
         let detail = "log waited for the backup until there was no more room for it: what is committed now can be \
                       restored once the next base is there, and what was committed meanwhile as far as that has it";
-        let events = &self.instances.events;
+        let events = &self.storage.events;
         events.note("backup has a gap", &options.url, Some(detail.into()), None);
     }
 }

@@ -16,8 +16,8 @@ use aurora_proto::{NodeSet, Volume};
 use aurora_redo::{History, PgId};
 use aurora_store::Roots;
 
-use crate::cluster::Shared;
 use crate::error::Error;
+use crate::maintenance::Maintenance;
 
 /// Groups whose maps are read in one round.
 const GROUPS_A_ROUND: usize = 16;
@@ -39,15 +39,15 @@ pub(crate) struct Survey {
     last: u32,
 }
 
-impl Shared {
+impl Maintenance {
     /// Releases groups that nobody needs any more, and notices those that are in use again.
     pub(crate) fn release_groups(&self, survey: &mut Survey) -> Result<(), Error> {
-        let roots = self.roots();
+        let roots = self.storage.roots();
         if survey.histories != roots.histories {
             survey.histories.clone_from(&roots.histories);
             survey.seen.clear();
         }
-        let before = self.released();
+        let before = self.storage.released();
         let (mut released, mut seen) = (before.clone(), Vec::new());
         for (pg, standing) in self.groups_due(survey, &before, roots.floor) {
             survey.last = pg.0;
@@ -63,20 +63,16 @@ impl Shared {
             }
         }
         if released != before {
-            self.edit(|manifest| Ok(manifest.with_released(&released)))?;
+            self.storage
+                .edit(|manifest| Ok(manifest.with_released(&released)))?;
             self.tell_groups("group released", &released - &before);
             self.tell_groups("group in use again", &before - &released);
             // What is in the log and in memory alone is not collected.
-            let flush_soon = &self.maintenance.flush_soon;
+            let flush_soon = &self.storage.background.flush_soon;
             flush_soon.fetch_or(!released.is_subset(&before), Ordering::Relaxed);
         }
         survey.seen.extend(seen);
         Ok(())
-    }
-
-    /// The groups that are released.
-    pub(crate) fn released(&self) -> BTreeSet<PgId> {
-        self.meta.lock().manifest.released()
     }
 
     /// The next groups for which the answer may have changed. The first group has the catalogue, and is always in use.
@@ -116,7 +112,7 @@ impl Shared {
                 Ok(false) => return (Some(false), true),
                 // The store has noted its damage, and records that are on their way will come.
                 Err(error) if error.other_copy_may_have_it() => {}
-                Err(error) => self.maintenance.note(error),
+                Err(error) => self.storage.background.note(error),
             }
         }
         ((unused > 0).then_some(true), unused == copies.len())
@@ -124,9 +120,7 @@ impl Shared {
 
     fn tell_groups(&self, what: &'static str, groups: BTreeSet<PgId>) {
         for pg in groups {
-            self.instances
-                .events
-                .note(what, &pg.to_string(), None, None);
+            self.storage.events.note(what, &pg.to_string(), None, None);
         }
     }
 }

@@ -22,7 +22,6 @@ use aurora_proto::{Manifest, NodeId, NodeInfo, NodeSet};
 use aurora_store::Disk;
 
 use crate::error::Error;
-use crate::options::NodePlacement;
 
 /// Directory of a hot log.
 pub(crate) const LOG_DIR: &str = "log";
@@ -251,4 +250,13 @@ pub(crate) fn logs(dir: &Path, manifest: &Manifest) -> Vec<LogPlace> {
     };
     let logs = entries.map(place);
     logs.filter(|log| !log.nodes.is_empty()).collect()
+}
+
+/// The Availability Zone and directory of one storage node.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct NodePlacement {
+    /// The name of the Availability Zone, such as `az1`.
+    pub az: String,
+    /// The node's directory; relative paths are below the cluster's directory.
+    pub path: PathBuf,
 }

@@ -20,6 +20,9 @@ use aurora_proto::{Manifest, ManifestError, MetaError, MetaStore};
 use aurora_store::{Disk, atomic_file};
 use parking_lot::Mutex;
 
+/// The setting that keeps the read window, in microseconds.
+pub(crate) const WINDOW_KEY: &str = "window_us";
+
 /// First part of the name of every version.
 const PREFIX: &str = "manifest-";
 /// A version that is being written.

@@ -10,7 +10,7 @@ use std::sync::{Arc, OnceLock};
 
 use aurora_page::{Lsn, PageId};
 use aurora_proto::{Accepted, Ack, Copy, CopyState, Fresh, NodeId, NodeInfo, Refuse};
-use aurora_redo::{BlobId, History, PgBatch, PgId};
+use aurora_redo::{BlobId, History, Op, PgBatch, PgId, Record};
 use aurora_store::{Damage, NodeStore, PersistedToken, StoreError};
 
 use crate::node::copies::Copies;
@@ -278,4 +278,13 @@ pub(crate) fn is_fatal(error: &StoreError) -> bool {
             | StoreError::Corrupt { .. }
             | StoreError::Away { .. }
     )
+}
+
+/// The blobs that records refer to, each once where its references follow one another.
+pub(crate) fn referenced(records: &[Record]) -> impl Iterator<Item = BlobId> + '_ {
+    let mut last = None;
+    records
+        .iter()
+        .filter_map(|record| Op::blob_in(&record.op))
+        .filter(move |blob| last.replace(*blob) != Some(*blob))
 }

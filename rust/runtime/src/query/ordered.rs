@@ -16,17 +16,19 @@ use arrow_array::RecordBatch;
 use aurora_engine::{LeafPlace, LeafWalk, OverflowReader};
 use aurora_page::{KeyBuf, LeafRef, Lsn, OverflowRef, Page, PageKind};
 use aurora_redo::History;
-use aurora_scan::{BatchBuilder, Counters, Job, PageReader, PageRows, PageRowsError, PageView};
-use aurora_scan::{ScanError, ToArrowError};
+use aurora_scan::{
+    BatchBuilder, Counters, Job, PageReader, PageRows, PageRowsError, PageView, ScanError,
+    ToArrowError,
+};
 use aurora_store::ScanPage;
 use parking_lot::Mutex;
 
-use crate::cluster::{Cluster, Shared};
 use crate::error::Error;
+use crate::query::Query;
 use crate::query::ordered_pages::LeafPages;
 use crate::query::routing::micros;
-use crate::query::runs::leaf_bytes;
 use crate::query::stats::{PqRequest, ScanReport};
+use crate::scan_cache::runs::leaf_bytes;
 use crate::util::cores::cores;
 use crate::util::cpu_yield::give_way;
 use crate::util::pipeline::Parts;
@@ -107,7 +109,7 @@ struct Made {
 
 /// What a batch is made with.
 struct Work {
-    shared: Arc<Shared>,
+    query: Arc<Query>,
     reader: PageReader,
     pages: LeafPages,
     table: aurora_page::ObjectId,
@@ -133,52 +135,6 @@ pub struct OrderedScan {
     /// Of the parts that were given out.
     report: ScanReport,
     began: Instant,
-}
-
-impl Cluster {
-    /// Begins to read the rows along a walk, with filter and projection if there is a job.
-    ///
-    /// # Errors
-    /// As [`Cluster::run`].
-    pub fn ordered_scan(
-        &self,
-        walk: LeafWalk,
-        job: Option<Arc<Job>>,
-        interrupt: &dyn Fn() -> bool,
-    ) -> Result<OrderedScan, Error> {
-        self.check_open()?;
-        let request = PqRequest::begin(self.shared());
-        let shared = self.shared().clone();
-        let at = walk.at();
-        shared.volume.wait(at, interrupt)?;
-        let history: Arc<History> = shared.volume.history();
-        let (low, high) = walk.range();
-        let (low, high) = (low.cloned(), high.cloned());
-        let table = walk.table().clone();
-        let work = Arc::new(Work {
-            pages: LeafPages::new(shared.clone(), table.clone(), history, at),
-            reader: PageReader::new(&table.schema, job),
-            shared,
-            table: table.id,
-            low,
-            high,
-            at,
-            builders: Mutex::default(),
-        });
-        Ok(OrderedScan {
-            work: work.clone(),
-            request,
-            report: ScanReport::default(),
-            began: Instant::now(),
-            parts: Parts::new(move |part, gone| work.make(part, gone)),
-            walk,
-            leaves: VecDeque::new(),
-            walked: false,
-            part_leaves: LEAVES_FIRST,
-            rest: None,
-            threads: cores().min(THREADS_MAX),
-        })
-    }
 }
 
 impl OrderedScan {
@@ -298,7 +254,7 @@ impl Work {
                     let Some(place) = part.leaves.pop_front() else {
                         break;
                     };
-                    if self.shared.is_closed() {
+                    if self.query.storage.is_closed() {
                         return Err(Error::Closed.into());
                     }
                     if gone.load(Ordering::Acquire) {
@@ -407,7 +363,49 @@ impl Work {
 
     fn long(&self, reference: OverflowRef) -> Result<Vec<u8>, Error> {
         let mut reader = OverflowReader::new(reference, self.at);
-        self.shared
+        self.query
+            .instances
             .serve(|engine| engine.read_overflow_on(&mut reader))
+    }
+}
+
+impl Query {
+    pub(crate) fn ordered_scan(
+        self: &Arc<Self>,
+        walk: LeafWalk,
+        job: Option<Arc<Job>>,
+        interrupt: &dyn Fn() -> bool,
+    ) -> Result<OrderedScan, Error> {
+        let request = PqRequest::begin(self);
+
+        let at = walk.at();
+        self.volume.wait(at, interrupt)?;
+        let history: Arc<History> = self.volume.history();
+        let (low, high) = walk.range();
+        let (low, high) = (low.cloned(), high.cloned());
+        let table = walk.table().clone();
+        let work = Arc::new(Work {
+            pages: LeafPages::new(self.clone(), table.clone(), history, at),
+            reader: PageReader::new(&table.schema, job),
+            query: self.clone(),
+            table: table.id,
+            low,
+            high,
+            at,
+            builders: Mutex::default(),
+        });
+        Ok(OrderedScan {
+            work: work.clone(),
+            request,
+            report: ScanReport::default(),
+            began: Instant::now(),
+            parts: Parts::new(move |part, gone| work.make(part, gone)),
+            walk,
+            leaves: VecDeque::new(),
+            walked: false,
+            part_leaves: LEAVES_FIRST,
+            rest: None,
+            threads: cores().min(THREADS_MAX),
+        })
     }
 }

@@ -15,16 +15,16 @@ use aurora_store::ScanPage;
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
 
-use crate::cluster::Shared;
 use crate::error::Error;
-use crate::query::cache::{CachedExtent, ScanPoint};
+use crate::query::Query;
 use crate::query::ordered::Held;
 use crate::query::routing::{ScanReads, Turn};
 use crate::query::scan::used_of;
+use crate::scan_cache::{CachedExtent, ScanPoint};
 
 /// See the module.
 pub(crate) struct LeafPages {
-    shared: Arc<Shared>,
+    query: Arc<Query>,
     table: Arc<Table>,
     pub(crate) reads: ScanReads,
     /// The scan's number in the cache.
@@ -54,15 +54,15 @@ impl LastExtent {
 
 impl LeafPages {
     pub(crate) fn new(
-        shared: Arc<Shared>,
+        query: Arc<Query>,
         table: Arc<Table>,
         history: Arc<History>,
         at: Lsn,
     ) -> LeafPages {
-        let number = shared.begin_scan();
+        let number = query.instances.begin_scan();
         LeafPages {
-            reads: ScanReads::new(&shared, history, at),
-            shared,
+            reads: ScanReads::new(&query, history, at),
+            query,
             table,
             number,
             maps: Mutex::default(),
@@ -77,20 +77,20 @@ impl LeafPages {
         last: &mut Option<LastExtent>,
     ) -> Result<Held, Error> {
         let id = place.page;
-        let geometry = self.shared.volume.geometry();
+        let geometry = self.query.volume.geometry();
         let Some(number) = geometry.extent_of(id).filter(|_| !place.is_cut) else {
             // Its rows are searched by key, which the plain form can.
             return self.resident_or_read(id).map(Held::Pooled);
         };
         if last.as_ref().is_none_or(|last| last.number != number) {
-            let extent = self.shared.scans.get(number, self.number);
+            let extent = self.query.instances.scans.get(number, self.number);
             *last = extent.map(|extent| LastExtent { number, extent });
         }
         let kept = last.as_ref().map(|last| &last.extent);
         if let Some(page) = kept.and_then(|kept| kept.page(id, &self.point())) {
             return held(page);
         }
-        if let Some(page) = self.shared.instances.writer().resident(id, self.reads.at) {
+        if let Some(page) = self.query.instances.writer().resident(id, self.reads.at) {
             return Ok(Held::Pooled(page));
         }
         let wanted = next
@@ -110,19 +110,20 @@ impl LeafPages {
 
     /// A page in plain form.
     fn resident_or_read(&self, id: PageId) -> Result<Arc<Page>, Error> {
-        if let Some(page) = self.shared.instances.writer().resident(id, self.reads.at) {
+        if let Some(page) = self.query.instances.writer().resident(id, self.reads.at) {
             return Ok(page);
         }
         let page = self
-            .shared
+            .query
+            .storage
             .fetcher
-            .page(&self.shared.volume, id, self.reads.at)?;
+            .page(&self.query.volume, id, self.reads.at)?;
         Ok(Arc::new(page))
     }
 
     fn point(&self) -> ScanPoint<'_> {
         ScanPoint {
-            volume: &self.shared.volume,
+            volume: &self.query.volume,
             history: &self.reads.history,
             at: self.reads.at,
             scan: self.number,
@@ -135,25 +136,26 @@ impl LeafPages {
         number: u64,
         kept: Option<&Arc<CachedExtent>>,
     ) -> Result<Option<Arc<CachedExtent>>, Error> {
-        let shared = &self.shared;
+        let query = &self.query;
         let Some(used) = self.used(number)? else {
             return Ok(None);
         };
-        let first = PageId(shared.volume.geometry().page_range(number).start);
+        let first = PageId(query.volume.geometry().page_range(number).start);
         let read = |missing: &[PageId]| self.read(number, missing);
-        let (scans, wanted) = (&shared.scans, (number, first, used));
+        let (scans, wanted) = (&query.instances.scans, (number, first, used));
         scans.renew(wanted, kept, &self.point(), read).map(Some)
     }
 
     /// Which pages of an extent are in use; `None` if it is not the table's.
     fn used(&self, extent: u64) -> Result<Option<u64>, Error> {
-        let (map, index) = self.shared.volume.geometry().map_place(extent);
+        let (map, index) = self.query.volume.geometry().map_place(extent);
         let known = self.maps.lock().get(&map).cloned();
         let page = match known {
             Some(page) => page,
             None => {
                 let page = self
-                    .shared
+                    .query
+                    .instances
                     .serve(|engine| engine.page_at(map, self.reads.at))?;
                 self.maps.lock().insert(map, page.clone());
                 page
@@ -164,13 +166,13 @@ impl LeafPages {
 
     /// Pages of an extent, one for each that is asked for. Extents go round the nodes, and a slow one is left.
     fn read(&self, extent: u64, pages: &[PageId]) -> Result<Vec<Arc<ScanPage>>, Error> {
-        let geometry = self.shared.volume.geometry();
+        let geometry = self.query.volume.geometry();
         let segment = geometry.segment_of(PageId(geometry.page_range(extent).start));
         let turn = Turn {
             holders: &self.reads.holders(PgId(segment as u32)),
             number: extent as usize,
         };
-        let goes_on = || match self.shared.is_closed() {
+        let goes_on = || match self.query.storage.is_closed() {
             true => Err(Error::Closed),
             false => Ok(()),
         };

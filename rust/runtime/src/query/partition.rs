@@ -5,33 +5,26 @@ use std::sync::Arc;
 use aurora_engine::Table;
 use aurora_page::{KeyBuf, LeafRef, Lsn, PageId, PageKind};
 
-use crate::cluster::Cluster;
 use crate::error::Error;
+use crate::query::Query;
 use crate::query::scan::used_pages;
 
 /// Pages that are looked at for each part.
 const PAGES_PER_PART: usize = 8;
 
-impl Cluster {
-    /// At most `parts - 1` ascending keys that cut a table into about equal parts, as it was at `at`, which an open transaction or
-    /// view keeps readable. They are those of some of its leaves, so a small table has fewer.
-    ///
-    /// # Errors
-    /// As [`Cluster::run`].
-    pub fn split_keys(
+impl Query {
+    pub(crate) fn split_keys(
         &self,
         table: &Arc<Table>,
         at: Lsn,
         parts: usize,
         interrupt: &dyn Fn() -> bool,
     ) -> Result<Vec<KeyBuf>, Error> {
-        self.check_open()?;
-        let shared = self.shared();
-        shared.volume.wait(at, interrupt)?;
-        let runs = self.run(interrupt, |engine| engine.extents_of(table, at))?;
+        self.volume.wait(at, interrupt)?;
+        let runs = self.extent_runs(table, at, interrupt)?;
         let extents = runs.iter().flat_map(|run| run.first..run.first + run.count);
         let mut pages: Vec<PageId> = Vec::new();
-        for (_, first, used) in used_pages(shared, table, at, extents)? {
+        for (_, first, used) in used_pages(self, table, at, extents)? {
             let used = (0..64).filter(|bit| used >> bit & 1 == 1);
             pages.extend(used.map(|bit| PageId(first.0 + bit)));
         }
@@ -43,7 +36,7 @@ impl Cluster {
                 return Err(Error::Interrupted);
             }
             let page = pages[index * pages.len() / wanted];
-            let page = shared.fetcher.page(&shared.volume, page, at)?;
+            let page = self.storage.fetcher.page(&self.volume, page, at)?;
             if page.kind() != PageKind::Leaf || page.object() != table.id {
                 continue;
             }

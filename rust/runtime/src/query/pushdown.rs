@@ -10,9 +10,9 @@ use aurora_engine::LeafWalk;
 use aurora_proto::Volume;
 use aurora_scan::Job;
 
-use crate::cluster::Cluster;
 use crate::error::Error;
 use crate::instance::Instance;
+use crate::query::Query;
 use crate::query::ordered::Walk;
 
 /// Fewer leaves are read at the head before threads have started.
@@ -159,19 +159,15 @@ impl fmt::Display for Estimate {
     }
 }
 
-impl Cluster {
-    /// Estimates a query along a walk at an instance. It reads inner pages only: those above a range, or the first of a whole table.
-    ///
-    /// # Errors
-    /// As [`Cluster::run`].
-    pub fn estimate(
+impl Query {
+    pub(crate) fn estimate(
         &self,
         instance: &Instance,
         (mut walk, step): (LeafWalk, Walk<'_>),
         returns: Returns,
         interrupt: &dyn Fn() -> bool,
     ) -> Result<Estimate, Error> {
-        let geometry = self.shared().volume.geometry();
+        let geometry = self.volume.geometry();
         let first = step(&mut walk)?.unwrap_or_default();
         let sample = first.iter().step_by(first.len().div_ceil(SAMPLES).max(1));
         let asked = sample.len().max(1);

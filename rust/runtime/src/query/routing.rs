@@ -9,9 +9,9 @@ use aurora_proto::Volume;
 use aurora_redo::{History, PgId};
 use aurora_store::ScanPage;
 
-use crate::cluster::Shared;
 use crate::error::Error;
 use crate::node::Node;
+use crate::query::Query;
 use crate::query::read_pool::{Batch, ScanHelpers};
 use crate::query::stats::NodeReport;
 use crate::storage::fetch::Fetcher;
@@ -56,12 +56,12 @@ pub(crate) struct ScanReads {
 }
 
 impl ScanReads {
-    pub(crate) fn new(shared: &Shared, history: Arc<History>, at: Lsn) -> ScanReads {
-        let nodes = shared.volume.nodes();
+    pub(crate) fn new(query: &Query, history: Arc<History>, at: Lsn) -> ScanReads {
+        let nodes = query.volume.nodes();
         ScanReads {
-            volume: shared.volume.clone(),
-            fetcher: shared.fetcher.clone(),
-            helpers: shared.scan_helpers.clone(),
+            volume: query.volume.clone(),
+            fetcher: query.storage.fetcher.clone(),
+            helpers: query.scan_helpers.clone(),
             paces: nodes.iter().map(|_| Pace::default()).collect(),
             pages_elsewhere: AtomicU64::new(0),
             nodes,

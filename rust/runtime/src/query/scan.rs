@@ -12,7 +12,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Instant;
 
-use aurora_engine::{OverflowReader, Table};
+use aurora_engine::{OverflowReader, Run, Table};
 use aurora_page::{ExtentRef, ExtentState, LeafRef, Lsn, OverflowRef, Page, PageId};
 use aurora_proto::Volume;
 use aurora_redo::PgId;
@@ -20,13 +20,13 @@ use aurora_scan::{Job, Partial, ReadLong, ScanError, prefetch_value};
 use aurora_store::ScanPage;
 use parking_lot::Mutex;
 
-use crate::cluster::{Cluster, Shared};
 use crate::error::Error;
-use crate::query::cache::{CachedExtent, ScanPoint};
+use crate::query::Query;
 use crate::query::routing::{ScanReads, Turn, micros};
-use crate::query::runs::CachedRun;
 use crate::query::spill::{Scanned, Spill, spill_share};
 use crate::query::stats::{NodeReport, PqRequest, ScanReport};
+use crate::scan_cache::runs::CachedRun;
+use crate::scan_cache::{CachedExtent, ScanPoint};
 use crate::util::cores::cores;
 use crate::util::cpu_yield::give_way;
 
@@ -54,7 +54,7 @@ struct Worker {
 }
 
 struct Scan<'s> {
-    shared: &'s Shared,
+    query: &'s Query,
     job: &'s Arc<Job>,
     table: &'s Table,
     reads: ScanReads,
@@ -87,153 +87,6 @@ impl From<ScanError> for Failed {
     }
 }
 
-impl Cluster {
-    /// Runs a plan on the storage nodes over everything that a table holds at `at`, which an open transaction or view keeps
-    /// readable; over some of its extents, where only those have rows that may pass. Waits until `at` is durable first.
-    /// `tell` hears, in the calling thread, how many parts of how many were begun.
-    ///
-    /// # Errors
-    /// Of the cluster outside, [`Error::Interrupted`] among them; of rows that the plan has no result for inside.
-    pub fn scan(
-        &self,
-        (table, extents): (&Arc<Table>, Option<&BTreeSet<u64>>),
-        job: &Arc<Job>,
-        at: Lsn,
-        (interrupt, tell): (&dyn Fn() -> bool, &(dyn Fn(u64, u64) + Sync)),
-    ) -> Result<Result<(Scanned, ScanReport), ScanError>, Error> {
-        self.check_open()?;
-        let request = PqRequest::begin(self.shared());
-        let result = self.scan_parts((table, extents), job, at, (interrupt, tell));
-        if let Ok((_, report)) = &result {
-            request.executed(report);
-        }
-        match result {
-            Ok(done) => Ok(Ok(done)),
-            Err(Failed::Scan(error)) => Ok(Err(error)),
-            Err(Failed::Cluster(error)) => Err(error),
-        }
-    }
-
-    /// Extents of a table at a read point: how large a scan would be.
-    ///
-    /// # Errors
-    /// As [`Cluster::run`].
-    pub fn extents(
-        &self,
-        table: &Arc<Table>,
-        at: Lsn,
-        interrupt: &dyn Fn() -> bool,
-    ) -> Result<u64, Error> {
-        let runs = self.run(interrupt, |engine| engine.extents_of(table, at))?;
-        Ok(runs.iter().map(|run| run.count).sum())
-    }
-
-    /// Fetches a value that lies in overflow pages.
-    ///
-    /// # Errors
-    /// As [`Cluster::run`].
-    pub fn read_long(
-        &self,
-        reference: OverflowRef,
-        at: Lsn,
-        interrupt: &dyn Fn() -> bool,
-    ) -> Result<Vec<u8>, Error> {
-        let mut reader = OverflowReader::new(reference, at);
-        self.run(interrupt, |engine| engine.read_overflow_on(&mut reader))
-    }
-
-    fn scan_parts(
-        &self,
-        (table, extents): (&Arc<Table>, Option<&BTreeSet<u64>>),
-        job: &Arc<Job>,
-        at: Lsn,
-        (interrupt, tell): (&dyn Fn() -> bool, &(dyn Fn(u64, u64) + Sync)),
-    ) -> Result<(Scanned, ScanReport), Failed> {
-        let shared = self.shared();
-        shared.volume.wait(at, interrupt)?;
-        let began = Instant::now();
-        let runs = self.run(interrupt, |engine| engine.extents_of(table, at))?;
-        let mut scan = Scan {
-            shared,
-            job,
-            table,
-            reads: ScanReads::new(shared, shared.volume.history(), at),
-            parts: Vec::new(),
-            next: AtomicUsize::new(0),
-            stop: AtomicBool::new(false),
-            failed: Mutex::new(None),
-            number: shared.begin_scan(),
-            share: 0,
-            spill: Mutex::new(None),
-            tell,
-        };
-        let all = runs.iter().flat_map(|run| run.first..run.first + run.count);
-        let extents = all.filter(|extent| extents.is_none_or(|wanted| wanted.contains(extent)));
-        let parts = used_pages(shared, table, at, extents)?.into_iter();
-        let mut holders = BTreeMap::new();
-        scan.parts = parts
-            .map(|(extent, first, used)| {
-                let pg = PgId(shared.volume.geometry().segment_of(first) as u32);
-                let holders = holders.entry(pg);
-                let nodes = holders.or_insert_with(|| scan.reads.holders(pg));
-                Part {
-                    extent,
-                    first,
-                    used,
-                    nodes: nodes.clone(),
-                }
-            })
-            .collect();
-        let threads = threads_for(scan.parts.len());
-        scan.share = spill_share(job, threads);
-        let workers = scan.run(threads, interrupt);
-        if let Some(failed) = scan.failed.lock().take() {
-            return Err(failed);
-        }
-        let mut report = ScanReport {
-            at,
-            parts: scan.parts.len() as u64,
-            threads: workers.len() as u64,
-            pages_elsewhere: scan.reads.pages_elsewhere(),
-            ..ScanReport::default()
-        };
-        let mut total = Partial::new(job.clone());
-        let mut spill = scan.spill.into_inner();
-        report.spilled = spill.is_some();
-        let all = &scan.reads.nodes;
-        let mut nodes = vec![(0, 0); all.len()];
-        for mut worker in workers {
-            report.counters.add(&worker.partial.counters);
-            report.bytes_returned += worker.given + worker.partial.bytes() as u64;
-            match &mut spill {
-                Some(spill) => spill.take(&mut worker.partial)?,
-                None => total.merge(worker.partial)?,
-            }
-            report.pages_cached += worker.cached;
-            report.bytes_scanned += worker.bytes;
-            for ((pages, took), (more, us)) in nodes.iter_mut().zip(worker.nodes) {
-                *pages += more;
-                *took += us;
-            }
-        }
-        let named = all.iter().zip(nodes);
-        report.nodes = named
-            .filter(|(_, (pages, _))| *pages > 0)
-            .map(|(node, (pages, took_us))| NodeReport {
-                node: node.info.path.clone(),
-                pages,
-                took_us,
-            })
-            .collect();
-        let scanned = match spill {
-            Some(spill) => spill.finish()?,
-            None => Scanned::Whole(Box::new(total)),
-        };
-        report.took_us = micros(began.elapsed());
-        Ok((scanned, report))
-    }
-}
-
 fn threads_for(parts: usize) -> usize {
     // A thread for less than two extents would take longer to start than it saves.
     cores().min(THREADS_MAX).min(parts / 2).max(1)
@@ -241,19 +94,19 @@ fn threads_for(parts: usize) -> usize {
 
 /// Which pages of each extent of a table are in use, by the extent maps at a read point: extent, its first page, a bit for each.
 pub(crate) fn used_pages(
-    shared: &Shared,
+    query: &Query,
     table: &Table,
     at: Lsn,
     extents: impl Iterator<Item = u64>,
 ) -> Result<Vec<(u64, PageId, u64)>, Error> {
-    let geometry = shared.volume.geometry();
+    let geometry = query.volume.geometry();
     let mut maps = BTreeMap::new();
     let mut found = Vec::new();
     for extent in extents {
         let (map, index) = geometry.map_place(extent);
         if let std::collections::btree_map::Entry::Vacant(place) = maps.entry(map) {
             // By way of the buffer pool: the next scan asks for it again.
-            place.insert(shared.serve(|engine| engine.page_at(map, at))?);
+            place.insert(query.instances.serve(|engine| engine.page_at(map, at))?);
         }
         if let Some(used) = used_of(&maps[&map], index, table)? {
             let first = PageId(geometry.page_range(extent).start);
@@ -313,7 +166,7 @@ impl Scan<'_> {
             tell(index as u64, self.parts.len() as u64);
             let done = if interrupt() {
                 Err(Failed::Cluster(Error::Interrupted))
-            } else if self.shared.is_closed() {
+            } else if self.query.storage.is_closed() {
                 Err(Failed::Cluster(Error::Closed))
             } else {
                 self.part(index, part, &mut worker, interrupt)
@@ -350,7 +203,7 @@ impl Scan<'_> {
             worker.partial.skip(zones);
         }
         if skipped.is_none() {
-            let cache = &self.shared.scans;
+            let cache = &self.query.instances.scans;
             cache.make_columns(part.extent, &extent, self.job);
             let is_own = |run: &&Arc<CachedRun>| run.table == self.table.id;
             for run in extent.runs().iter().filter(is_own) {
@@ -365,7 +218,7 @@ impl Scan<'_> {
         if worker.partial.is_over(self.share) {
             worker.given += worker.partial.bytes() as u64;
             let mut spill = self.spill.lock();
-            let spill = spill.get_or_insert_with(|| Spill::new(self.shared, self.job));
+            let spill = spill.get_or_insert_with(|| Spill::new(&self.query.storage, self.job));
             spill.take(&mut worker.partial)?;
         }
         worker.nodes[node].1 += micros(began.elapsed());
@@ -420,9 +273,9 @@ impl Scan<'_> {
         worker: &mut Worker,
         interrupt: &dyn Fn() -> bool,
     ) -> Result<Arc<CachedExtent>, Error> {
-        let cache = &self.shared.scans;
+        let cache = &self.query.instances.scans;
         let point = ScanPoint {
-            volume: &self.shared.volume,
+            volume: &self.query.volume,
             history: &self.reads.history,
             at: self.reads.at,
             scan: self.number,
@@ -455,7 +308,140 @@ impl Scan<'_> {
 
     fn long(&self, reference: OverflowRef) -> Result<Vec<u8>, Error> {
         let mut reader = OverflowReader::new(reference, self.reads.at);
-        self.shared
+        self.query
+            .instances
             .serve(|engine| engine.read_overflow_on(&mut reader))
+    }
+}
+
+impl Query {
+    pub(crate) fn scan(
+        self: &Arc<Self>,
+        (table, extents): (&Arc<Table>, Option<&BTreeSet<u64>>),
+        job: &Arc<Job>,
+        at: Lsn,
+        (interrupt, tell): (&dyn Fn() -> bool, &(dyn Fn(u64, u64) + Sync)),
+    ) -> Result<Result<(Scanned, ScanReport), ScanError>, Error> {
+        let request = PqRequest::begin(self);
+        let result = self.scan_parts((table, extents), job, at, (interrupt, tell));
+        if let Ok((_, report)) = &result {
+            request.executed(report);
+        }
+        match result {
+            Ok(done) => Ok(Ok(done)),
+            Err(Failed::Scan(error)) => Ok(Err(error)),
+            Err(Failed::Cluster(error)) => Err(error),
+        }
+    }
+
+    pub(crate) fn extents(
+        &self,
+        table: &Arc<Table>,
+        at: Lsn,
+        interrupt: &dyn Fn() -> bool,
+    ) -> Result<u64, Error> {
+        let runs = self.extent_runs(table, at, interrupt)?;
+        Ok(runs.iter().map(|run| run.count).sum())
+    }
+
+    fn scan_parts(
+        &self,
+        (table, extents): (&Arc<Table>, Option<&BTreeSet<u64>>),
+        job: &Arc<Job>,
+        at: Lsn,
+        (interrupt, tell): (&dyn Fn() -> bool, &(dyn Fn(u64, u64) + Sync)),
+    ) -> Result<(Scanned, ScanReport), Failed> {
+        self.volume.wait(at, interrupt)?;
+        let began = Instant::now();
+        let runs = self.extent_runs(table, at, interrupt)?;
+        let mut scan = Scan {
+            query: self,
+            job,
+            table,
+            reads: ScanReads::new(self, self.volume.history(), at),
+            parts: Vec::new(),
+            next: AtomicUsize::new(0),
+            stop: AtomicBool::new(false),
+            failed: Mutex::new(None),
+            number: self.instances.begin_scan(),
+            share: 0,
+            spill: Mutex::new(None),
+            tell,
+        };
+        let all = runs.iter().flat_map(|run| run.first..run.first + run.count);
+        let extents = all.filter(|extent| extents.is_none_or(|wanted| wanted.contains(extent)));
+        let parts = used_pages(self, table, at, extents)?.into_iter();
+        let mut holders = BTreeMap::new();
+        scan.parts = parts
+            .map(|(extent, first, used)| {
+                let pg = PgId(self.volume.geometry().segment_of(first) as u32);
+                let holders = holders.entry(pg);
+                let nodes = holders.or_insert_with(|| scan.reads.holders(pg));
+                Part {
+                    extent,
+                    first,
+                    used,
+                    nodes: nodes.clone(),
+                }
+            })
+            .collect();
+        let threads = threads_for(scan.parts.len());
+        scan.share = spill_share(job, threads);
+        let workers = scan.run(threads, interrupt);
+        if let Some(failed) = scan.failed.lock().take() {
+            return Err(failed);
+        }
+        let mut report = ScanReport {
+            at,
+            parts: scan.parts.len() as u64,
+            threads: workers.len() as u64,
+            pages_elsewhere: scan.reads.pages_elsewhere(),
+            ..ScanReport::default()
+        };
+        let mut total = Partial::new(job.clone());
+        let mut spill = scan.spill.into_inner();
+        report.spilled = spill.is_some();
+        let all = &scan.reads.nodes;
+        let mut nodes = vec![(0, 0); all.len()];
+        for mut worker in workers {
+            report.counters.add(&worker.partial.counters);
+            report.bytes_returned += worker.given + worker.partial.bytes() as u64;
+            match &mut spill {
+                Some(spill) => spill.take(&mut worker.partial)?,
+                None => total.merge(worker.partial)?,
+            }
+            report.pages_cached += worker.cached;
+            report.bytes_scanned += worker.bytes;
+            for ((pages, took), (more, us)) in nodes.iter_mut().zip(worker.nodes) {
+                *pages += more;
+                *took += us;
+            }
+        }
+        let named = all.iter().zip(nodes);
+        report.nodes = named
+            .filter(|(_, (pages, _))| *pages > 0)
+            .map(|(node, (pages, took_us))| NodeReport {
+                node: node.info.path.clone(),
+                pages,
+                took_us,
+            })
+            .collect();
+        let scanned = match spill {
+            Some(spill) => spill.finish()?,
+            None => Scanned::Whole(Box::new(total)),
+        };
+        report.took_us = micros(began.elapsed());
+        Ok((scanned, report))
+    }
+
+    pub(super) fn extent_runs(
+        &self,
+        table: &Arc<Table>,
+        at: Lsn,
+        interrupt: &dyn Fn() -> bool,
+    ) -> Result<Vec<Run>, Error> {
+        self.storage.check_open()?;
+        self.instances
+            .run(interrupt, |engine| engine.extents_of(table, at))
     }
 }

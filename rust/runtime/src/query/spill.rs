@@ -14,10 +14,11 @@ use aurora_page::KeyBuf;
 use aurora_scan::{Job, Partial, ScanError};
 use aurora_store::Disk;
 
-use crate::cluster::{Cluster, Shared};
 use crate::error::Error;
 use crate::io::external_sort::{Merge, SortedRow, Sorter};
 use crate::io::os_disk::OsDisk;
+use crate::query::Query;
+use crate::storage::Storage;
 
 /// Rows between two looks at how much memory is taken, and at signals.
 const ROWS_UNSEEN: u32 = 64;
@@ -58,33 +59,21 @@ pub fn spill_share(job: &Job, partials: usize) -> usize {
     job.memory_max() / 2 / partials.max(1)
 }
 
-fn sorter(shared: &Shared, memory_max: usize) -> Sorter {
+fn sorter(storage: &Storage, memory_max: usize) -> Sorter {
     let memory = memory_max / 4;
-    if shared.read_only.is_some() {
+    if storage.read_only.is_some() {
         // Nothing is written to a directory that is open for reading.
         let disk: Arc<dyn Disk> = Arc::new(OsDisk);
         return Sorter::new(disk, Path::new(&std::env::temp_dir()), memory);
     }
-    Sorter::new(shared.disk.clone(), &shared.dir, memory)
-}
-
-impl Cluster {
-    /// Where the partial results of a query are given to when they are full.
-    pub fn spill(&self, job: &Arc<Job>) -> Spill {
-        Spill::new(self.shared(), job)
-    }
-
-    /// Sorts the rows of a query that may take so many bytes of memory.
-    pub fn row_sort(&self, memory_max: usize) -> RowSort {
-        RowSort(sorter(self.shared(), memory_max))
-    }
+    Sorter::new(storage.disk.clone(), &storage.dir, memory)
 }
 
 impl Spill {
-    pub(crate) fn new(shared: &Shared, job: &Arc<Job>) -> Spill {
+    pub(crate) fn new(storage: &Storage, job: &Arc<Job>) -> Spill {
         Spill {
             job: job.clone(),
-            sorter: sorter(shared, job.memory_max()),
+            sorter: sorter(storage, job.memory_max()),
         }
     }
 
@@ -183,5 +172,11 @@ impl RowsInOrder {
     /// Of the files.
     pub fn next_row(&mut self) -> Result<Option<Vec<u8>>, Error> {
         Ok(self.0.next()?.map(|row| row.row))
+    }
+}
+
+impl Query {
+    pub(crate) fn row_sort(&self, memory_max: usize) -> RowSort {
+        RowSort(sorter(&self.storage, memory_max))
     }
 }

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use aurora_page::Lsn;
 use aurora_scan::Counters;
 
-use crate::cluster::{Cluster, Shared};
+use crate::query::Query;
 
 /// What one storage node did for a scan.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -78,22 +78,22 @@ pub struct PqStatus {
 
 /// A query at the storage nodes. It is in progress as long as this lives, and has failed unless it was [executed](Self::executed).
 pub(crate) struct PqRequest {
-    shared: Arc<Shared>,
+    query: Arc<Query>,
     is_executed: bool,
 }
 
 impl PqRequest {
-    pub(crate) fn begin(shared: &Arc<Shared>) -> PqRequest {
-        shared.pq.attempted.fetch_add(1, Ordering::Relaxed);
-        shared.pq.in_progress.fetch_add(1, Ordering::Relaxed);
+    pub(crate) fn begin(query: &Arc<Query>) -> PqRequest {
+        query.pq.attempted.fetch_add(1, Ordering::Relaxed);
+        query.pq.in_progress.fetch_add(1, Ordering::Relaxed);
         PqRequest {
-            shared: shared.clone(),
+            query: query.clone(),
             is_executed: false,
         }
     }
 
     pub(crate) fn executed(mut self, report: &ScanReport) {
-        let pq = &self.shared.pq;
+        let pq = &self.query.pq;
         pq.pages.fetch_add(report.counters.pages, Ordering::Relaxed);
         pq.bytes_returned
             .fetch_add(report.bytes_returned, Ordering::Relaxed);
@@ -103,7 +103,7 @@ impl PqRequest {
 
 impl Drop for PqRequest {
     fn drop(&mut self) {
-        let pq = &self.shared.pq;
+        let pq = &self.query.pq;
         let outcome = if self.is_executed {
             &pq.executed
         } else {
@@ -114,19 +114,17 @@ impl Drop for PqRequest {
     }
 }
 
-impl Cluster {
-    /// Counters of parallel query.
-    pub fn pq_status(&self) -> PqStatus {
-        let shared = self.shared();
+impl Query {
+    pub(crate) fn pq_status(&self) -> PqStatus {
         let count = |counter: &AtomicU64| counter.load(Ordering::Relaxed);
         PqStatus {
-            attempted: count(&shared.pq.attempted),
-            executed: count(&shared.pq.executed),
-            failed: count(&shared.pq.failed),
-            in_progress: count(&shared.pq.in_progress),
-            pages_pushed_down: count(&shared.pq.pages),
-            bytes_returned: count(&shared.pq.bytes_returned),
-            cache_bytes: shared.scans.bytes() as u64,
+            attempted: count(&self.pq.attempted),
+            executed: count(&self.pq.executed),
+            failed: count(&self.pq.failed),
+            in_progress: count(&self.pq.in_progress),
+            pages_pushed_down: count(&self.pq.pages),
+            bytes_returned: count(&self.pq.bytes_returned),
+            cache_bytes: self.instances.scans.bytes() as u64,
         }
     }
 }

@@ -11,9 +11,9 @@ use aurora_proto::{NodeId, NodeSet, Volume};
 use aurora_redo::{BlobId, PgId};
 use aurora_store::{Damage, NodeStore, SealedFile, StoreError};
 
-use crate::cluster::Shared;
 use crate::error::Error;
 use crate::node::{Look, Node};
+use crate::repair::Repair;
 use crate::storage::blob_transfer::{Uncopied, copy_blob};
 
 /// Bytes of what a peer gives at a time; in this layer's own tests, a page.
@@ -40,22 +40,25 @@ impl From<StoreError> for Unmended {
     }
 }
 
-impl Shared {
+impl Repair {
     /// Rebuilds damaged parts of layers from peers: all of them, or with a limit as much as can be brought by then, and something at
     /// each node. The next call goes on where this one ends.
     pub(crate) fn repair_damage(&self, limit: Option<Duration>) {
         let is_late = |begun: Instant| {
-            self.is_closed() || limit.is_some_and(|limit| begun.elapsed() >= limit)
+            self.storage.is_closed() || limit.is_some_and(|limit| begun.elapsed() >= limit)
         };
-        let (begun, mut pages) = (Instant::now(), self.fetcher.take_damaged().into_iter());
+        let (begun, mut pages) = (
+            Instant::now(),
+            self.storage.fetcher.take_damaged().into_iter(),
+        );
         for (id, page) in pages.by_ref() {
             self.refetch_page(id, page);
             if is_late(begun) {
                 break;
             }
         }
-        self.fetcher.put_back_damaged(pages);
-        for node in self.living() {
+        self.storage.fetcher.put_back_damaged(pages);
+        for node in self.storage.living() {
             let damages = node.store.damage();
             if let Some(damage) = damages.first() {
                 self.tell_damage(&node, &damage.path.display());
@@ -101,19 +104,19 @@ impl Shared {
         self.tell_damage(&node, &what);
         match self.fetch_from_peers(&node, &(page..=page), |_| true, &|| false) {
             Ok(_) => self.tell_mended(&node, &what),
-            Err(error) => self.maintenance.note(error.into_error()),
+            Err(error) => self.storage.background.note(error.into_error()),
         }
     }
 
     /// A disk that rots is worth knowing of, though its peers make up for it.
     fn tell_damage(&self, node: &Node, what: &dyn Display) {
-        let events = &self.instances.events;
+        let events = &self.storage.events;
         events.note_rarely("damage found", &node.info.path, format!("in {what}"));
     }
 
     fn tell_mended(&self, node: &Node, what: &dyn Display) {
-        self.maintenance.count_mended();
-        let events = &self.instances.events;
+        self.count_mended();
+        let events = &self.storage.events;
         events.note_rarely(
             "damage mended",
             &node.info.path,
@@ -147,10 +150,10 @@ impl Shared {
             Unmended::Peers(error) => {
                 // Room comes back; what peers lack does not.
                 look.is_unserved |= !matches!(error, Error::DiskFull { .. });
-                self.maintenance.note(error);
+                self.storage.background.note(error);
             }
             Unmended::Node(error) => {
-                self.maintenance.note(&error);
+                self.storage.background.note(&error);
                 look.refused = Some(error);
             }
         }
@@ -172,23 +175,15 @@ impl Shared {
         }
     }
 
-    /// Who can give a node what it lacks: the other nodes that can be read.
-    pub(crate) fn peers(&self, node: &Node) -> Vec<Arc<Node>> {
-        let reaches = !node.gate.is_cut();
-        let mut peers = self.living();
-        peers.retain(|peer| reaches && peer.answers() && peer.id() != node.id());
-        peers
-    }
-
     /// A blob as a node has it, or another one where that is damaged: then it is brought from there.
     pub(crate) fn sound_blob(&self, node: &Node, blob: BlobId) -> Result<SealedFile, Error> {
         let first = match checked_blob(&node.store, blob) {
             Ok(file) => return Ok(file),
             Err(error) => error,
         };
-        for peer in self.peers(node) {
+        for peer in self.storage.peers(node) {
             if let Ok(file) = checked_blob(&peer.store, blob) {
-                let (events, who) = (&self.instances.events, format!("node {}", node.id().0));
+                let (events, who) = (&self.storage.events, format!("node {}", node.id().0));
                 events.note("backup found damage", &who, Some(first.to_string()), None);
                 self.mend_blob(node, blob);
                 return Ok(file);
@@ -208,12 +203,12 @@ impl Shared {
 
     /// Brings a blob from a peer; whether the node has it now.
     fn refetch_blob(&self, node: &Node, blob: BlobId) -> bool {
-        for peer in self.peers(node) {
+        for peer in self.storage.peers(node) {
             match copy_blob(&peer.store, &node.store, blob, self.volume.epoch()) {
                 Ok(_) => return true,
                 // Another one may have it.
                 Err(Uncopied::Giver(_)) => {}
-                Err(Uncopied::Taker(error)) => self.maintenance.note(error),
+                Err(Uncopied::Taker(error)) => self.storage.background.note(error),
             }
         }
         false
@@ -221,7 +216,12 @@ impl Shared {
 
     /// Brings the blobs to nodes that lack them, and then has sent again what passed them by.
     pub(crate) fn bring_blobs(&self) {
-        for node in self.living().iter().filter(|node| node.acknowledges()) {
+        for node in self
+            .storage
+            .living()
+            .iter()
+            .filter(|node| node.acknowledges())
+        {
             let lacking = node.take_lacking();
             if lacking.is_empty() {
                 continue;
@@ -244,15 +244,20 @@ impl Shared {
         is_late: &dyn Fn() -> bool,
     ) -> Result<Option<PageId>, Unmended> {
         let known_as = |node: &Node| (node.id(), node.info.incarnation);
-        let manifest = self.manifest();
+        let manifest = self.storage.manifest();
         let had_as_much = |peer: &Node| manifest.had_as_much(known_as(peer), known_as(node));
         let mended = self.fetch_from_peers(node, pages, had_as_much, is_late);
-        let others = self.peers(node).iter().any(|peer| !had_as_much(peer));
+        let others = self
+            .storage
+            .peers(node)
+            .iter()
+            .any(|peer| !had_as_much(peer));
         let is_unserved = matches!(&mended, Err(Unmended::Peers(error)) if !matches!(error, Error::DiskFull { .. }));
         if !others || !is_unserved || node.unserved() < LOOKS {
             return mended;
         }
-        self.edit(|manifest| Ok(manifest.lost_by(known_as(node))))
+        self.storage
+            .edit(|manifest| Ok(manifest.lost_by(known_as(node))))
             .map_err(Unmended::Peers)?;
         self.fetch_from_peers(node, pages, |_| true, is_late)
     }
@@ -312,7 +317,7 @@ impl Shared {
         is_late: &dyn Fn() -> bool,
     ) -> Result<Option<PageId>, Unmended> {
         let mut failed = None;
-        let mut peers = self.peers(node);
+        let mut peers = self.storage.peers(node);
         peers.retain(|peer| !self.volume.is_tail(peer.id()));
         peers.retain(|peer| counts(peer) && self.knows_as_much(peer, node, pages));
         sort_by_size(&mut peers);
@@ -333,7 +338,7 @@ impl Shared {
         pages: &RangeInclusive<PageId>,
         is_late: &dyn Fn() -> bool,
     ) -> Result<Option<PageId>, Unmended> {
-        let histories = self.roots().histories;
+        let histories = self.storage.roots().histories;
         let (mut next, mut seen) = (Some(*pages.start()), BTreeSet::new());
         while let Some(page) = next {
             let rest = page..=*pages.end();
@@ -366,8 +371,20 @@ impl Shared {
         let vdl = self.volume.vdl();
         groups.all(|pg| {
             let pg = PgId(pg as u32);
-            peer.has_upto(pg, self.scl(node, pg).min(vdl))
+            peer.has_upto(pg, self.storage.scl(node, pg).min(vdl))
         })
+    }
+
+    /// Damage at a tail goes with its layer. One that stays has a tail made anew, which takes no more than the end of the log.
+    pub(crate) fn mend_tail(&self, node: &Node) {
+        let damage = node.store.damage().into_iter().next();
+        let refused = damage.map(|damage| StoreError::Corrupt {
+            path: damage.path,
+            offset: damage.offset,
+            expected: "records that nobody else need have".into(),
+            got: "damage".into(),
+        });
+        self.give_up_or_not(node, refused);
     }
 }
 
@@ -419,8 +436,8 @@ mod tests {
     #[test]
     fn what_was_brought_for_a_damaged_layer_outlives_the_rounds_until_it_is_mended() {
         let cluster = Cluster::open(OpenOptions::memory()).unwrap();
-        let shared = cluster.shared();
-        let _work = shared.working().unwrap();
+        let parts = cluster.parts();
+        let _work = parts.storage.working().unwrap();
         let tables = ["a", "b"].map(|name| {
             let make = |engine: &Engine<_>| engine.create_table(name, ids(), false, wall_us());
             let (table, commit) = cluster.run(&|| false, make).unwrap();
@@ -441,39 +458,50 @@ mod tests {
             let commit = |engine: &Engine<_>| engine.commit(&mut txn, wall_us(), None);
             let commit = cluster.run(&|| false, commit).unwrap();
             cluster.confirm(&commit, &|| false).unwrap();
-            let devices = shared.volume.devices();
+            let devices = parts.volume.devices();
             devices
                 .iter()
-                .for_each(|device| shared.flush(device).unwrap());
+                .for_each(|device| parts.storage.flush(device).unwrap());
         };
-        let nodes = shared.living();
+        let nodes = parts.storage.living();
         let node = &nodes[3];
         write(0);
         for node in &nodes {
-            while node.store.compact(u64::MAX, &shared.roots()).unwrap() > 0 {}
+            while node
+                .store
+                .compact(u64::MAX, &parts.storage.roots())
+                .unwrap()
+                > 0
+            {}
         }
         write(1);
         // Only this one has images of what was written last.
-        while node.store.compact(u64::MAX, &shared.roots()).unwrap() > 0 {}
-        let (vdl, history) = (shared.volume.vdl(), shared.volume.history());
-        shared
+        while node
+            .store
+            .compact(u64::MAX, &parts.storage.roots())
+            .unwrap()
+            > 0
+        {}
+        let (vdl, history) = (parts.volume.vdl(), parts.volume.history());
+        parts
+            .storage
             .edit(|manifest| Ok(manifest.with_floor(vdl).unwrap()))
             .unwrap();
         for node in &nodes {
-            node.store.collect(1, &shared.roots()).unwrap();
+            node.store.collect(1, &parts.storage.roots()).unwrap();
         }
         let newest = node.store.layers().into_iter();
         let newest = newest.filter(|layer| layer.kind == LayerKind::Image);
         let newest = newest.max_by_key(|layer| *layer.lsns.end()).unwrap();
         let path = layer_path(&node.dir, newest.layer);
-        let file = shared.disk.open(&path, OpenMode::ReadWrite).unwrap();
+        let file = parts.storage.disk.open(&path, OpenMode::ReadWrite).unwrap();
         file.write_all_at(&[0xff], 9).unwrap();
         while !node.store.scrub(u64::MAX).unwrap().finished {}
         let damaged = node.store.damage();
         assert_eq!(damaged.len(), 1);
         while !node.store.damage().is_empty() {
-            shared.repair_damage(Some(Duration::ZERO));
-            shared.rewrite(1 << 30);
+            parts.repair.repair_damage(Some(Duration::ZERO));
+            parts.maintenance.rewrite(1 << 30);
         }
         for page in (damaged[0].pages.start().0..=damaged[0].pages.end().0).map(PageId) {
             let read =
@@ -487,24 +515,25 @@ mod tests {
     #[test]
     fn a_round_mends_some_of_the_damage_and_the_next_ones_the_rest() {
         let cluster = Cluster::open(OpenOptions::memory()).unwrap();
-        let shared = cluster.shared();
+        let parts = cluster.parts();
         // Nobody but this test mends or merges.
-        let _work = shared.working().unwrap();
+        let _work = parts.storage.working().unwrap();
         for name in ["a", "b", "c"] {
             let made = cluster.run(&|| false, |engine| {
                 engine.create_table(name, ids(), false, wall_us())
             });
             let (_, commit) = made.unwrap();
             cluster.confirm(&commit.unwrap(), &|| false).unwrap();
-            let devices = shared.volume.devices();
+            let devices = parts.volume.devices();
             devices
                 .iter()
-                .for_each(|device| shared.flush(device).unwrap());
+                .for_each(|device| parts.storage.flush(device).unwrap());
         }
-        let node = shared.living().swap_remove(3);
+        let node = parts.storage.living().swap_remove(3);
         let dir = node.dir.join("layers");
-        for name in shared.disk.list(&dir).unwrap() {
-            let layer = shared
+        for name in parts.storage.disk.list(&dir).unwrap() {
+            let layer = parts
+                .storage
                 .disk
                 .open(&dir.join(name), OpenMode::ReadWrite)
                 .unwrap();
@@ -516,7 +545,7 @@ mod tests {
         let (damaged, mut rounds) = (node.store.damage().len(), 0);
         assert!(damaged > 1);
         while let left @ 1.. = node.store.damage().len() {
-            shared.repair_damage(Some(Duration::ZERO));
+            parts.repair.repair_damage(Some(Duration::ZERO));
             assert!(node.store.damage().len() + 1 >= left, "{left} were left");
             rounds += 1;
         }

@@ -10,20 +10,20 @@ use aurora_control::{Geometry, geometry};
 use aurora_proto::{Membership, NodeId, VolumeState};
 use aurora_redo::PgId;
 
-use crate::cluster::Shared;
 use crate::error::Error;
+use crate::repair::Repair;
 use crate::volume::{EmbeddedVolume, out_of};
 
-impl Shared {
+impl Repair {
     /// Has writes need three of four when a zone has been away for long, and four of six when it is whole again. The caller does the
     /// background's work, so no branch begins meanwhile.
     pub(crate) fn change_geometry(&self) -> Result<(), Error> {
         if self.volume.failure().is_some() {
             return Ok(());
         }
-        let away = self.away_for(self.options.narrow_after);
+        let away = self.away_for(self.storage.options.narrow_after);
         // Held to the end: the volume does not grow, and nobody else changes the manifest.
-        let mut meta = self.meta.lock();
+        let mut meta = self.storage.meta.lock();
         let manifest = &meta.manifest;
         let nothing = away.is_empty() && self.volume.out().is_empty();
         if manifest.state != VolumeState::Open || nothing {
@@ -69,7 +69,7 @@ impl Shared {
         };
         drop(meta);
         let detail = Some(detail.to_owned());
-        self.instances.events.note(what, &who, detail, None);
+        self.storage.events.note(what, &who, detail, None);
         Ok(())
     }
 

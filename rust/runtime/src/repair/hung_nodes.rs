@@ -11,22 +11,22 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use aurora_control::liveness::Absences;
-use aurora_proto::{NodeId, NodeSet};
+use aurora_proto::NodeSet;
 use parking_lot::Mutex;
 
-use crate::cluster::Shared;
-use crate::cluster::recover::device_of;
 use crate::io::watchdog::Watchdog;
 use crate::node::Node;
+use crate::repair::Repair;
+use crate::volume::log_device::device_of;
 
 /// For how long nodes have been silent, or cut off by an injected fault. A leaf among the locks.
 #[derive(Default)]
 pub(crate) struct Silences(Mutex<Absences>);
 
-impl Shared {
+impl Repair {
     /// Finds who has fallen silent and who is back, after listening for so long. Not by the background, which may be the one that waits.
     pub(crate) fn listen_to_nodes(&self, listened: Duration) {
-        if self.read_only.is_some() {
+        if self.storage.read_only.is_some() {
             return;
         }
         let mut overdue = Vec::new();
@@ -35,7 +35,7 @@ impl Shared {
                 if watchdog.try_resume() {
                     self.take_back(&node);
                 }
-            } else if watchdog.tick(listened) >= Some(self.options.silent_after) {
+            } else if watchdog.tick(listened) >= Some(self.storage.options.silent_after) {
                 overdue.push((node, watchdog));
             }
         }
@@ -59,7 +59,7 @@ impl Shared {
         let has_own_log = |node: &&Arc<Node>| {
             device_of(&devices, node.id()).is_some_and(|of| of.log().dir().starts_with(&node.dir))
         };
-        let disk = self.faults.disk();
+        let disk = &self.storage.disk_faults;
         let watched = |node: &Arc<Node>| (node.clone(), disk.watchdogs.watch(&node.dir));
         nodes.iter().filter(has_own_log).map(watched).collect()
     }
@@ -67,9 +67,9 @@ impl Shared {
     fn go_on_without(&self, node: &Node, watchdog: &Watchdog) {
         let why = format!(
             "its disk has not answered for {:?}",
-            self.options.silent_after
+            self.storage.options.silent_after
         );
-        let events = &self.instances.events;
+        let events = &self.storage.events;
         events.note("node silent", &node.info.path, Some(why), None);
         // The gate first: whoever is refused by the disk asks it whether the node is lost for that.
         node.gate.set_hung(true);
@@ -79,12 +79,12 @@ impl Shared {
 
     fn take_back(&self, node: &Node) {
         let took = self.silences.0.lock().of(node.id());
-        let events = &self.instances.events;
+        let events = &self.storage.events;
         events.note("node back", &node.info.path, None, took);
         node.gate.set_hung(false);
         self.volume.update_lost();
         self.faults.look_again();
-        self.maintenance.wake();
+        self.storage.background.wake();
     }
 
     fn note_silences(&self, listened: Duration) {
@@ -96,15 +96,10 @@ impl Shared {
 
     /// The cluster closes. A call that was given up must not reach a directory that has another owner, so it is waited for.
     pub(crate) fn stop_listening(&self) {
-        self.faults.disk().watchdogs.end();
+        self.storage.disk_faults.watchdogs.end();
         for node in self.volume.nodes().iter() {
             node.gate.set_hung(false);
         }
-    }
-
-    /// Whether the disk of a node hangs.
-    pub(crate) fn is_hung(&self, id: NodeId) -> bool {
-        self.volume.node(id).is_some_and(|node| node.gate.is_hung())
     }
 
     /// Nodes that have been lost, silent or cut off for so long.

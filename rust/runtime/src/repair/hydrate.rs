@@ -4,17 +4,17 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use aurora_page::{Lsn, PageId};
-use aurora_proto::{Accepted, Ack, Job, NodeSet, Refuse};
-use aurora_redo::{BlobId, History, Op, PgBatch, PgId, Record};
+use aurora_proto::{Accepted, Ack, Job, Manifest, NodeId, NodeSet, Refuse};
+use aurora_redo::{BlobId, History, PgBatch, PgId, Record};
 use aurora_store::{LogEntry, StoreError, Ticket};
 use parking_lot::MutexGuard;
 
 use crate::error::Error;
-use crate::node::Node;
+use crate::io::parallel::side_by_side;
+use crate::node::{Node, referenced};
 use crate::storage::blob_transfer::{Uncopied, copy_blob};
 use crate::sync::atomic::Ordering;
-use crate::util::parallel::side_by_side;
-use crate::volume::log_device::Device;
+use crate::volume::log_device::{Device, device_of};
 
 /// Bytes of records or pages moved at a time.
 const CHUNK_BYTES: u64 = 8 << 20;
@@ -406,16 +406,55 @@ pub(crate) fn by_pages(job: &Job, tails: NodeSet) -> bool {
     job.pages || job.after.is_none() && !tails.contains(job.to)
 }
 
-/// The blobs that records refer to, each once where its references follow one another.
-pub(crate) fn referenced(records: &[Record]) -> impl Iterator<Item = BlobId> + '_ {
-    let mut last = None;
-    records
-        .iter()
-        .filter_map(|record| Op::blob_in(&record.op))
-        .filter(move |blob| last.replace(*blob) != Some(*blob))
-}
-
 /// The error of a copy that is not what its job takes it for.
 pub(crate) fn unexpected(detail: String) -> Error {
     Error::Corrupt { detail }
+}
+
+/// Does one job.
+pub(crate) fn hydrate(
+    manifest: &Manifest,
+    nodes: &[Arc<Node>],
+    devices: &[Arc<Device>],
+    job: &Job,
+    vdl: Lsn,
+    fenced: bool,
+) -> Result<Ack, Error> {
+    hydration(manifest, nodes, devices, job, vdl, fenced)?.run(job)
+}
+
+/// What does a job, at once or step by step.
+pub(crate) fn hydration<'a>(
+    manifest: &Manifest,
+    nodes: &'a [Arc<Node>],
+    devices: &'a [Arc<Device>],
+    job: &Job,
+    vdl: Lsn,
+    fenced: bool,
+) -> Result<Hydration<'a>, Error> {
+    let find = |id: NodeId| {
+        let node = nodes.iter().find(|node| node.id() == id);
+        node.filter(|node| node.answers())
+    };
+    let (Some(from), Some(to), Some(device)) =
+        (find(job.from), find(job.to), device_of(devices, job.to))
+    else {
+        return Err(Error::Corrupt {
+            detail: format!("no way from {} to {}", job.from, job.to),
+        });
+    };
+    let epoch = manifest.epoch;
+    Ok(Hydration {
+        from,
+        to,
+        device,
+        epoch,
+        vdl,
+        last: None,
+        nodes,
+        tails: manifest.tails(),
+        segment_pages: manifest.segment_pages,
+        histories: manifest.histories().cloned().map(Arc::new).collect(),
+        fenced,
+    })
 }

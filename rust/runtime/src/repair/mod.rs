@@ -2,9 +2,131 @@
 
 pub(crate) mod corruption;
 pub(crate) mod degraded_quorum;
+pub(crate) mod empty_node;
+pub(crate) mod gossip;
 pub(crate) mod hung_nodes;
 pub(crate) mod hydrate;
+pub(crate) mod node_admin;
 pub(crate) mod node_rebuild;
 pub(crate) mod rebalance;
 pub(crate) mod scheduler;
 pub(crate) mod verify;
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use aurora_proto::{Job, NodeId};
+use aurora_redo::PgId;
+use parking_lot::Mutex;
+
+use crate::error::Error;
+use crate::faults::Faults;
+use crate::repair::hung_nodes::Silences;
+use crate::repair::node_rebuild::Rebuilds;
+use crate::repair::rebalance::Rearranging;
+use crate::repair::scheduler::RepairTask;
+use crate::storage::Storage;
+use crate::volume::EmbeddedVolume;
+
+/// The repair queue, and the state of rebuilds and rebalancing.
+pub(crate) struct Repair {
+    storage: Arc<Storage>,
+    volume: Arc<EmbeddedVolume>,
+    faults: Arc<Faults>,
+    /// Changed only under the maintenance lock.
+    jobs: Mutex<VecDeque<RepairTask>>,
+    pub(crate) rebuilds: Rebuilds,
+    silences: Silences,
+    rearranging: Rearranging,
+    pub(crate) repaired_records: AtomicU64,
+    pub(crate) mended_parts: AtomicU64,
+}
+
+impl Repair {
+    /// `jobs` are the repairs that recovery left for later.
+    pub(crate) fn new(storage: Arc<Storage>, faults: Arc<Faults>, jobs: Vec<Job>) -> Repair {
+        Repair {
+            volume: storage.volume.clone(),
+            storage,
+            faults,
+            jobs: Mutex::new(jobs.into_iter().map(RepairTask::new).collect()),
+            rebuilds: Rebuilds::default(),
+            silences: Silences::default(),
+            rearranging: Rearranging::default(),
+            repaired_records: AtomicU64::new(0),
+            mended_parts: AtomicU64::new(0),
+        }
+    }
+
+    /// The number of queued repairs.
+    pub(crate) fn pending(&self) -> usize {
+        self.jobs.lock().len()
+    }
+
+    /// Reorders the queue and ends every back-off, after the set of responsive nodes has changed.
+    pub(crate) fn reschedule(&self) {
+        self.queue(Vec::new());
+        self.jobs
+            .lock()
+            .iter_mut()
+            .for_each(RepairTask::wait_no_more);
+    }
+
+    /// The History has changed: what each copy lacks is found anew, by gossip.
+    pub(crate) fn forget_jobs(&self) {
+        self.jobs.lock().clear();
+    }
+
+    /// Whether a node is still being given what it lacks.
+    pub(crate) fn repairs(&self, node: NodeId) -> bool {
+        self.jobs.lock().iter().any(|repair| repair.job.to == node)
+    }
+
+    /// Whether it is being given what it lacks of one group.
+    pub(crate) fn repairs_group(&self, node: NodeId, pg: PgId) -> bool {
+        let of = |repair: &RepairTask| (repair.job.to, repair.job.pg) == (node, pg);
+        self.jobs.lock().iter().any(of)
+    }
+
+    /// What a node was to be given is for one that is gone.
+    pub(crate) fn forget_jobs_of(&self, node: NodeId) {
+        self.jobs.lock().retain(|repair| repair.job.to != node);
+    }
+
+    /// The same of one copy: the next one of its group at that node begins with nothing.
+    pub(crate) fn forget_job(&self, node: NodeId, pg: PgId) {
+        self.jobs
+            .lock()
+            .retain(|repair| (repair.job.to, repair.job.pg) != (node, pg));
+    }
+
+    /// Something that was damaged has come from a peer.
+    pub(crate) fn count_mended(&self) {
+        self.mended_parts.fetch_add(1, Ordering::Relaxed);
+    }
+
+    /// Does every repair that is pending, now and in the calling thread.
+    pub(crate) fn repair_all(&self) -> Result<(), Error> {
+        self.storage.check_filled("a repair")?;
+        let _work = self.storage.working()?;
+        self.storage.find_lost();
+        let mut filled = Ok(());
+        // Once for what the others lack, once for who is lost, once to see that it is done.
+        for _ in 0..3 {
+            self.bring_blobs();
+            self.gossip();
+            self.rebuild_lost(true);
+            self.rearrange()
+                .unwrap_or_else(|error| self.storage.background.note(error));
+            filled = self.repair_pending();
+            if self.storage.is_closed() {
+                return Err(Error::Closed);
+            }
+        }
+        // Also where a copy could not be filled.
+        self.repair_damage(None);
+        self.rebuild_lost(true);
+        filled
+    }
+}

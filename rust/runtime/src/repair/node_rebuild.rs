@@ -25,15 +25,14 @@ use aurora_redo::PgId;
 use aurora_store::{LogEntry, NodeIdentity};
 use parking_lot::Mutex;
 
-use crate::cluster::Shared;
-use crate::cluster::create::make_log;
-use crate::cluster::open::{Site, identity};
-use crate::cluster::recover::{device_of, look, make_anew, set_aside_already};
 use crate::error::Error;
 use crate::meta::layout;
 use crate::node::Node;
-use crate::repair::scheduler::Repair;
-use crate::volume::log_device::Device;
+use crate::repair::Repair;
+use crate::repair::empty_node::{look, make_anew, set_aside_already};
+use crate::repair::scheduler::RepairTask;
+use crate::storage::site::{Site, identity, make_log};
+use crate::volume::log_device::{Device, device_of};
 
 /// A node that could not be made anew waits this long, twice as long each time, up to [`BACK_OFF_MAX`]; and so does one that is lost
 /// again soon after: its disk may go on failing.
@@ -162,7 +161,7 @@ impl Rebuilds {
     }
 }
 
-impl Shared {
+impl Repair {
     /// Takes the next step with every node that is lost or being filled; `now` also with those that are to wait a while. The caller
     /// does the background's work, so no branch begins meanwhile.
     pub(crate) fn rebuild_lost(&self, now: bool) {
@@ -174,7 +173,7 @@ impl Shared {
         }
         if !lost.is_empty() {
             self.renew(lost, now)
-                .unwrap_or_else(|error| self.maintenance.note(error));
+                .unwrap_or_else(|error| self.storage.background.note(error));
         }
         for id in self.rebuilds.filling() {
             self.fill(id);
@@ -215,7 +214,7 @@ impl Shared {
                 &loss.why
             });
             let (who, why) = (self.volume.path_of(id), Some(why.to_owned()));
-            self.instances.events.note("node lost", &who, why, None);
+            self.storage.events.note("node lost", &who, why, None);
         }
     }
 
@@ -223,7 +222,7 @@ impl Shared {
     fn renew(&self, lost: NodeSet, now: bool) -> Result<(), Error> {
         let ready: NodeSet = {
             let (known, at) = (self.rebuilds.0.lock(), Instant::now());
-            let lost_for = self.options.rebuild_after;
+            let lost_for = self.storage.options.rebuild_after;
             let ready = |id: &NodeId| {
                 known
                     .get(id)
@@ -234,14 +233,14 @@ impl Shared {
         if ready.is_empty() {
             return Ok(());
         }
-        let site = self.site();
+        let site = self.storage.site();
         // Held to the end: the volume does not grow, and nobody else changes the manifest.
-        let mut meta = self.meta.lock();
+        let mut meta = self.storage.meta.lock();
         let manifest = meta.manifest.clone();
         if manifest.state != VolumeState::Open {
             return Ok(());
         }
-        let living = self.living();
+        let living = self.storage.living();
         let gone = manifest.nodes.iter().filter(|info| lost.contains(info.id));
         let seen: Vec<_> = gone
             .map(|info| (info.id, self.see(&site, &manifest, info, &living)))
@@ -280,18 +279,6 @@ impl Shared {
         failed.map_or(Ok(()), Err)
     }
 
-    /// Where nodes are made while the cluster is open.
-    pub(crate) fn site(&self) -> Site {
-        Site {
-            disk: self.disk.clone(),
-            disk_faults: self.faults.disk(),
-            dir: self.dir.clone(),
-            lock: None,
-            filling: None,
-            making: None,
-        }
-    }
-
     fn rebuild_failed(&self, id: NodeId, error: &Error) {
         let first = {
             let mut known = self.rebuilds.0.lock();
@@ -302,7 +289,7 @@ impl Shared {
         };
         if first {
             let (who, why) = (self.volume.path_of(id), Some(error.to_string()));
-            self.instances
+            self.storage
                 .events
                 .note("node repair failed", &who, why, None);
         }
@@ -400,12 +387,11 @@ impl Shared {
         let ids: Vec<NodeId> = made.iter().map(|node| node.id()).collect();
         made.into_iter().for_each(|node| self.volume.replace(node));
         // They have none of what those before them had been given.
-        ids.iter()
-            .for_each(|id| self.maintenance.forget_jobs_of(*id));
+        ids.iter().for_each(|id| self.forget_jobs_of(*id));
         // What was on its way when they came was offered to those that they replace; faults that are on are on for them too.
         self.faults.look_again();
-        self.apply_faults();
-        let peers = self.living();
+        self.faults.apply_faults();
+        let peers = self.storage.living();
         let has = |node: &Arc<Node>| node.store.used_bytes() + node.store.unflushed_bytes();
         let of_bytes = peers.iter().map(has).max().unwrap_or(0);
         let mut known = self.rebuilds.0.lock();
@@ -424,13 +410,13 @@ impl Shared {
 }
 
 /// What it takes until a node that was made anew has everything.
-impl Shared {
+impl Repair {
     fn fill(&self, id: NodeId) {
         let Some(node) = self.volume.node(id).filter(|node| node.acknowledges()) else {
             // Lost again, which the next look notes.
             return;
         };
-        if self.maintenance.repairs(id) {
+        if self.repairs(id) {
             return;
         }
         let jobs = self.jobs_for(&node);
@@ -451,17 +437,17 @@ impl Shared {
 
     /// Adds repairs to those that are to be done. Only the background changes their list, and the caller does its work.
     pub(crate) fn queue(&self, jobs: Vec<Job>) {
-        let mut repairs: Vec<Repair> = self.maintenance.jobs.lock().iter().cloned().collect();
-        repairs.extend(jobs.into_iter().map(Repair::new));
+        let mut repairs: Vec<RepairTask> = self.jobs.lock().iter().cloned().collect();
+        repairs.extend(jobs.into_iter().map(RepairTask::new));
         by_need(&mut repairs, |repair| self.healthy_copies(repair.job.pg));
-        *self.maintenance.jobs.lock() = repairs.into();
+        *self.jobs.lock() = repairs.into();
     }
 
     /// How many nodes have everything of a group that is durable.
     fn healthy_copies(&self, pg: PgId) -> usize {
         let upto = self.volume.pgcl(pg).min(self.volume.vdl());
         let has_all = |node: &&Arc<Node>| node.acknowledges() && node.has_upto(pg, upto);
-        self.living().iter().filter(has_all).count()
+        self.storage.living().iter().filter(has_all).count()
     }
 
     /// Everything of the groups of which the node has nothing, each from another of those that have it.
@@ -470,10 +456,10 @@ impl Shared {
         for pg in node.groups() {
             let vdl = self.volume.vdl();
             let upto = self.volume.pgcl(pg).min(vdl).min(self.passed_by(node, pg));
-            if upto.is_none() || !self.scl(node, pg).is_none() {
+            if upto.is_none() || !self.storage.scl(node, pg).is_none() {
                 continue;
             }
-            let mut sources = self.full();
+            let mut sources = self.storage.full();
             sources.retain(|from| from.id() != node.id() && from.has_upto(pg, upto));
             let Some(from) = sources.get(pg.0 as usize % sources.len().max(1)) else {
                 continue;
@@ -507,7 +493,7 @@ impl Shared {
         let took = rebuild.since.elapsed();
         drop(known);
         let (who, detail) = (self.volume.path_of(id), Some(detail));
-        self.instances
+        self.storage
             .events
             .note("node repaired", &who, detail, Some(took));
     }

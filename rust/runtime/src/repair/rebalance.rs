@@ -15,8 +15,8 @@ use aurora_proto::{Manifest, Membership, NodeId, NodeSet, VolumeState};
 use aurora_redo::PgId;
 use parking_lot::Mutex;
 
-use crate::cluster::Shared;
 use crate::error::Error;
+use crate::repair::Repair;
 
 /// After so many looks a change that has not met its quorums is given up. Another one may.
 const LOOKS_MAX: u32 = 100;
@@ -34,14 +34,14 @@ struct State {
     mover: Mover,
 }
 
-impl Shared {
+impl Repair {
     /// Takes the next steps. The caller does the background's work, so no branch begins meanwhile.
     pub(crate) fn rearrange(&self) -> Result<(), Error> {
         if self.volume.failure().is_some() {
             return Ok(());
         }
         // Held to the end: the volume does not grow, and nobody else changes the manifest.
-        let mut meta = self.meta.lock();
+        let mut meta = self.storage.meta.lock();
         let manifest = &meta.manifest;
         if manifest.state != VolumeState::Open || !manifest.is_spread() {
             return Ok(());
@@ -92,7 +92,7 @@ impl Shared {
             self.drop_copy(step.pg, step.leaves);
         }
         for (pg, from, to) in moved {
-            let events = &self.instances.events;
+            let events = &self.storage.events;
             events.note_rarely("copy moved", &from, format!("that of {pg}, to {to}"));
         }
         drained.into_iter().for_each(|id| self.tell_drained(id));
@@ -110,7 +110,7 @@ impl Shared {
             [true, false] => ("copies back", "each zone has two copies"),
             _ => return,
         };
-        self.instances
+        self.storage
             .events
             .note(what, "volume", Some(detail.into()), None);
     }
@@ -130,7 +130,7 @@ impl Shared {
     /// Nothing is left at a node that is to go.
     pub(crate) fn tell_drained(&self, id: NodeId) {
         let detail = "its copies are at other nodes of its zone: it can be removed";
-        let (events, who) = (&self.instances.events, self.volume.path_of(id));
+        let (events, who) = (&self.storage.events, self.volume.path_of(id));
         events.note("node drained", &who, Some(detail.into()), None);
     }
 
@@ -151,7 +151,7 @@ impl Shared {
     }
 
     fn drop_copy(&self, pg: PgId, node: NodeId) {
-        self.maintenance.forget_job(node, pg);
+        self.forget_job(node, pg);
         if let Some(node) = self.volume.node(node) {
             node.with_copies(|copies| copies.remove(pg));
             node.store.leave([pg]);
@@ -163,8 +163,8 @@ impl Shared {
         let nodes = Presence {
             mute: self.volume.mute(),
             lost: self.volume.gone(),
-            away: self.away_for(self.options.replace_after),
-            across_zones: self.options.repair_across_zones,
+            away: self.away_for(self.storage.options.replace_after),
+            across_zones: self.storage.options.repair_across_zones,
         };
         let has_all = |pg, id| self.has_all(pg, id);
         let steps = state.mover.next_steps(manifest, &nodes, has_all);
@@ -176,7 +176,7 @@ impl Shared {
             node.add_copy(step.pg, self.volume.epoch(), &self.volume.history());
             if node.store.states().is_empty() {
                 // What the node has promised is in no entry of its log.
-                self.write_states(&node)?;
+                self.storage.write_states(&node)?;
             }
         }
         Ok(steps)
@@ -189,7 +189,7 @@ impl Shared {
         for id in newcomers {
             let node = self.volume.node(id).filter(|node| node.acknowledges());
             let mut jobs = node.map_or_else(Vec::new, |node| self.jobs_for(&node));
-            jobs.retain(|job| !self.maintenance.repairs_group(id, job.pg));
+            jobs.retain(|job| !self.repairs_group(id, job.pg));
             if !jobs.is_empty() {
                 self.queue(jobs);
             }
@@ -200,29 +200,33 @@ impl Shared {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::cluster::Parts;
     use crate::node::Node;
     use crate::{Cluster, OpenOptions};
 
     const GROUP: PgId = PgId(0);
 
     /// As when a move to the node is given up and begun again.
-    fn begin_again(shared: &Shared, node: &Node) {
-        shared.drop_copy(GROUP, node.id());
-        assert!(shared.volume.forget([node.id()].into_iter().collect()));
-        node.add_copy(GROUP, shared.volume.epoch(), &shared.volume.history());
+    fn begin_again(parts: &Parts, node: &Node) {
+        parts.repair.drop_copy(GROUP, node.id());
+        assert!(parts.volume.forget([node.id()].into_iter().collect()));
+        node.add_copy(GROUP, parts.volume.epoch(), &parts.volume.history());
     }
 
     /// It counted for the empty copy, in quorums and for reads. Found by the simulator (`managed`, seed 101).
     #[test]
     fn the_late_acknowledgement_of_a_dropped_copy_counts_for_nothing() {
         let cluster = Cluster::open(OpenOptions::memory()).unwrap();
-        let shared = cluster.shared();
-        let (_work, node) = (shared.working().unwrap(), shared.living().swap_remove(5));
+        let parts = cluster.parts();
+        let (_work, node) = (
+            parts.storage.working().unwrap(),
+            parts.storage.living().swap_remove(5),
+        );
         let late = node.with_copies(|copies| copies.get(GROUP).unwrap().ack());
-        let counts = || shared.volume.readable(GROUP, late.scl).contains(node.id());
+        let counts = || parts.volume.readable(GROUP, late.scl).contains(node.id());
         assert!(counts());
-        begin_again(shared, &node);
-        shared.volume.acknowledge_one(&node, late);
+        begin_again(parts, &node);
+        parts.volume.acknowledge_one(&node, late);
         assert!(!counts());
     }
 
@@ -230,12 +234,15 @@ mod tests {
     #[test]
     fn the_repair_of_a_dropped_copy_ends() {
         let cluster = Cluster::open(OpenOptions::memory()).unwrap();
-        let shared = cluster.shared();
-        let (_work, node) = (shared.working().unwrap(), shared.living().swap_remove(5));
-        begin_again(shared, &node);
-        shared.queue(shared.jobs_for(&node));
-        assert!(shared.maintenance.repairs_group(node.id(), GROUP));
-        begin_again(shared, &node);
-        assert!(!shared.maintenance.repairs_group(node.id(), GROUP));
+        let parts = cluster.parts();
+        let (_work, node) = (
+            parts.storage.working().unwrap(),
+            parts.storage.living().swap_remove(5),
+        );
+        begin_again(parts, &node);
+        parts.repair.queue(parts.repair.jobs_for(&node));
+        assert!(parts.repair.repairs_group(node.id(), GROUP));
+        begin_again(parts, &node);
+        assert!(!parts.repair.repairs_group(node.id(), GROUP));
     }
 }

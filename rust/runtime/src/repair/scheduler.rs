@@ -7,27 +7,26 @@ use std::time::Instant;
 use aurora_control::repair::{AT_ONCE_MAX, BackOff, next_source};
 use aurora_proto::{Job, NodeId, NodeSet, Volume};
 
-use crate::cluster::Shared;
-use crate::cluster::recover;
 use crate::error::Error;
-use crate::maintenance::TICK;
+use crate::io::parallel::side_by_side;
 use crate::node::Node;
-use crate::repair::hydrate::{Progress, by_pages};
+use crate::repair::Repair;
+use crate::repair::hydrate::{Progress, by_pages, hydration};
 use crate::repair::node_rebuild::failure;
-use crate::util::parallel::side_by_side;
+use crate::storage::TICK;
 
 /// What a step leaves of a repair.
 enum Outcome {
     /// It is done, or not wanted any more.
     Over,
-    GoesOn(Repair),
+    GoesOn(RepairTask),
     /// It waits, behind the others.
-    Failed(Repair, Error),
+    Failed(RepairTask, Error),
 }
 
 /// A job and how far it is.
 #[derive(Clone)]
-pub(crate) struct Repair {
+pub(crate) struct RepairTask {
     pub(crate) job: Job,
     progress: Option<Progress>,
     back_off: BackOff,
@@ -35,9 +34,9 @@ pub(crate) struct Repair {
     made: Instant,
 }
 
-impl Repair {
-    pub(crate) fn new(job: Job) -> Repair {
-        Repair {
+impl RepairTask {
+    pub(crate) fn new(job: Job) -> RepairTask {
+        RepairTask {
             job,
             progress: None,
             back_off: BackOff::default(),
@@ -78,18 +77,14 @@ impl Repair {
     }
 }
 
-impl Shared {
+impl Repair {
     /// Goes on with repairs until about `budget` bytes have been moved or a tick is over; gives the bytes. One of a group that has
     /// little takes no time, and there may be thousands.
     pub(crate) fn repair_some(&self, budget: u64) -> u64 {
         let begun = Instant::now();
         let mut moved = 0;
-        while moved < budget && begun.elapsed() < TICK && !self.is_closed() {
-            let next = next_steps(
-                self.maintenance.jobs.lock().iter(),
-                begun,
-                self.volume.tails(),
-            );
+        while moved < budget && begun.elapsed() < TICK && !self.storage.is_closed() {
+            let next = next_steps(self.jobs.lock().iter(), begun, self.volume.tails());
             if next.is_empty() {
                 break;
             }
@@ -97,27 +92,25 @@ impl Shared {
             moved += bytes;
             failed
                 .into_iter()
-                .for_each(|error| self.maintenance.note(error));
+                .for_each(|error| self.storage.background.note(error));
         }
         moved
     }
 
     /// Does every repair that is pending, without waiting; an error when one has failed with as many sources as there are nodes.
     pub(crate) fn repair_pending(&self) -> Result<(), Error> {
-        self.maintenance
-            .jobs
+        self.jobs
             .lock()
             .iter_mut()
             .for_each(|repair| repair.back_off.forget_failures());
         let attempts = self.volume.nodes().len() as u32;
-        let first = || self.maintenance.jobs.lock().front().cloned();
+        let first = || self.jobs.lock().front().cloned();
         while let Some(repair) = first() {
-            if self.is_closed() {
+            if self.storage.is_closed() {
                 return Err(Error::Closed);
             }
             if let (_, Some(error)) = self.repair_steps(&[(0, repair)])
                 && self
-                    .maintenance
                     .jobs
                     .lock()
                     .iter()
@@ -125,18 +118,18 @@ impl Shared {
             {
                 return Err(error);
             }
-            self.prepare_and_flush();
+            self.storage.prepare_and_flush();
         }
         Ok(())
     }
 
     /// Takes a step of each of these repairs, which stand at these ascending places of the list; gives the bytes moved, and a failure.
     /// The caller does the background's work, so nobody else changes the list.
-    fn repair_steps(&self, repairs: &[(usize, Repair)]) -> (u64, Option<Error>) {
+    fn repair_steps(&self, repairs: &[(usize, RepairTask)]) -> (u64, Option<Error>) {
         let stepped = side_by_side("aurora-repair", repairs, |(_, repair)| {
             self.repair_step(repair.clone())
         });
-        let (mut jobs, mut moved, mut failed) = (self.maintenance.jobs.lock(), 0, None);
+        let (mut jobs, mut moved, mut failed) = (self.jobs.lock(), 0, None);
         for ((index, _), (outcome, bytes)) in repairs.iter().zip(stepped).rev() {
             moved += bytes;
             if jobs.remove(*index).is_none() {
@@ -155,7 +148,7 @@ impl Shared {
     }
 
     /// Moves one chunk of a job; gives its bytes.
-    fn repair_step(&self, repair: Repair) -> (Outcome, u64) {
+    fn repair_step(&self, repair: RepairTask) -> (Outcome, u64) {
         let Job { to, pg, .. } = repair.job;
         let Some(to) = self
             .volume
@@ -172,9 +165,9 @@ impl Shared {
     }
 
     /// A repair as it has to be after what has happened since its last step.
-    fn revise(&self, mut repair: Repair, to: &Node) -> Outcome {
+    fn revise(&self, mut repair: RepairTask, to: &Node) -> Outcome {
         let (job, volume) = (repair.job, &self.volume);
-        let waits = |mut repair: Repair, why| {
+        let waits = |mut repair: RepairTask, why| {
             repair.failed(&[], Instant::now());
             Outcome::Failed(repair, failure(&to.dir, why))
         };
@@ -183,7 +176,7 @@ impl Shared {
             return waits(repair, "an injected fault keeps it away");
         }
         let is_kept = volume.is_tail(job.from);
-        if !by_pages(&job, volume.tails()) && job.after < self.floor() && !is_kept {
+        if !by_pages(&job, volume.tails()) && job.after < self.storage.floor() && !is_kept {
             if volume.is_tail(job.to) {
                 // It takes no pages: gossip finds who still has the records.
                 return Outcome::Over;
@@ -198,7 +191,7 @@ impl Shared {
                 return Outcome::Over;
             }
             if repair.progress.is_none()
-                && let Err(error) = self.settle_full()
+                && let Err(error) = self.storage.settle_full()
             {
                 repair.failed(&[], Instant::now());
                 return Outcome::Failed(repair, error);
@@ -218,12 +211,12 @@ impl Shared {
         Outcome::GoesOn(repair)
     }
 
-    fn move_chunk(&self, mut repair: Repair, to: &Node) -> (Outcome, u64) {
+    fn move_chunk(&self, mut repair: RepairTask, to: &Node) -> (Outcome, u64) {
         let (job, volume) = (repair.job, &self.volume);
         let (nodes, devices) = (volume.nodes(), volume.devices());
         let hydration = {
-            let meta = self.meta.lock();
-            recover::hydration(&meta.manifest, &nodes, &devices, &job, volume.vdl(), false)
+            let meta = self.storage.meta.lock();
+            hydration(&meta.manifest, &nodes, &devices, &job, volume.vdl(), false)
         };
         let stepped = hydration.and_then(|mut hydration| {
             hydration.last = volume.last_upto(job.pg, job.upto);
@@ -262,16 +255,16 @@ impl Shared {
         let tails = self.volume.tails();
         let wants_pages = by_pages(job, tails) && !tails.contains(job.to);
         let has_all = |node: &Arc<Node>| node.id() != job.to && node.has_upto(job.pg, job.upto);
-        !tails.is_empty() && wants_pages && !self.full().iter().any(has_all)
+        !tails.is_empty() && wants_pages && !self.storage.full().iter().any(has_all)
     }
 
     /// The nodes that have all of what a job brings.
     fn sources(&self, job: &Job) -> Vec<NodeId> {
         let has = |id: &NodeId| *id != job.to;
-        let living = self.living().into_iter();
+        let living = self.storage.living().into_iter();
         // Full copies may have collected records below the floor, and tails have no pages.
         let by_records = !by_pages(job, self.volume.tails());
-        let collected = self.has_tails() && by_records && job.after < self.floor();
+        let collected = self.storage.has_tails() && by_records && job.after < self.storage.floor();
         let gives = |node: &Node| match self.volume.is_tail(node.id()) {
             true => by_records,
             false => !collected,
@@ -284,16 +277,16 @@ impl Shared {
 
 /// The repairs whose steps come next, with their places in the list: the first that are ready, as far as they can go side by side.
 fn next_steps<'r>(
-    repairs: impl Iterator<Item = &'r Repair>,
+    repairs: impl Iterator<Item = &'r RepairTask>,
     now: Instant,
     tails: NodeSet,
-) -> Vec<(usize, Repair)> {
-    let mut next: Vec<(usize, Repair)> = Vec::new();
+) -> Vec<(usize, RepairTask)> {
+    let mut next: Vec<(usize, RepairTask)> = Vec::new();
     let ready = repairs
         .enumerate()
         .filter(|(_, repair)| repair.is_ready(now));
     for (index, repair) in ready.take(AT_ONCE_MAX) {
-        let goes_beside = |(_, other): &(usize, Repair)| {
+        let goes_beside = |(_, other): &(usize, RepairTask)| {
             let is_same = (other.job.to, other.job.pg) == (repair.job.to, repair.job.pg);
             !is_same && other.moves_pages(tails) && repair.moves_pages(tails)
         };
@@ -315,7 +308,7 @@ mod tests {
     #[test]
     fn the_first_copies_get_their_pages_side_by_side_and_records_alone() {
         let repair = |pg, pages| {
-            Repair::new(Job {
+            RepairTask::new(Job {
                 pg: PgId(pg),
                 from: NodeId(5),
                 to: NodeId(0),
@@ -324,7 +317,7 @@ mod tests {
                 pages,
             })
         };
-        let places = |repairs: &[Repair]| -> Vec<usize> {
+        let places = |repairs: &[RepairTask]| -> Vec<usize> {
             let next = next_steps(repairs.iter(), Instant::now(), NodeSet::EMPTY);
             next.iter().map(|(place, _)| *place).collect()
         };
@@ -350,7 +343,7 @@ mod tests {
             upto: Lsn(9),
             pages: true,
         };
-        let (mut repair, now) = (Repair::new(job), Instant::now());
+        let (mut repair, now) = (RepairTask::new(job), Instant::now());
         assert!(repair.is_ready(now));
         let sources = [NodeId(2), NodeId(4), NodeId(5)];
         let mut asked = Vec::new();

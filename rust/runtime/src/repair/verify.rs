@@ -7,10 +7,10 @@ use aurora_redo::{BlobId, History, Op, PgId};
 use aurora_store::{Export, PageChain, StoreError};
 
 use crate::error::Error;
+use crate::io::parallel::side_by_side;
 use crate::node::Node;
 use crate::repair::hydrate::{Hydration, unexpected};
 use crate::util::cpu_yield::give_way;
-use crate::util::parallel::side_by_side;
 
 /// Pages of a chunk that are compared with a peer's: all of them, unless they are nearly empty.
 const COMPARED_MAX: usize = 4096;
@@ -120,7 +120,7 @@ mod tests {
     use bytes::Bytes;
 
     use super::*;
-    use crate::cluster::recover::hydration;
+    use crate::repair::hydrate::hydration;
     use crate::testing::make_table;
     use crate::{Cluster, OpenOptions};
 
@@ -130,18 +130,25 @@ mod tests {
         for number in 0..tables {
             make_table(&cluster, &format!("t{number}"));
         }
-        let (shared, pg) = (cluster.shared(), PgId(0));
-        let _work = shared.working().unwrap();
-        let (nodes, devices) = (shared.volume.nodes(), shared.volume.devices());
+        let (parts, pg) = (cluster.parts(), PgId(0));
+        let _work = parts.storage.working().unwrap();
+        let (nodes, devices) = (parts.volume.nodes(), parts.volume.devices());
         let job = Job {
             pg,
             from: nodes[0].id(),
             to: nodes[1].id(),
             after: Lsn::NONE,
-            upto: shared.volume.vdl(),
+            upto: parts.volume.vdl(),
             pages: true,
         };
-        let filling = hydration(&shared.manifest(), &nodes, &devices, &job, job.upto, false)?;
+        let filling = hydration(
+            &parts.storage.manifest(),
+            &nodes,
+            &devices,
+            &job,
+            job.upto,
+            false,
+        )?;
         let pages = PageId(0)..=PageId(filling.segment_pages - 1);
         let mut export = filling.from.store.export(pages, u64::MAX)?;
         filling.compare(pg, &export, job.upto).unwrap();

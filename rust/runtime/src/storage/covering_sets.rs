@@ -4,13 +4,13 @@ use std::sync::Arc;
 
 use aurora_redo::PgId;
 
-use crate::cluster::Shared;
 use crate::node::Node;
+use crate::storage::Storage;
 
 /// One node of six, some of more.
 pub(crate) type Cover = Vec<Arc<Node>>;
 
-impl Shared {
+impl Storage {
     /// Sets of these nodes that each have all groups together, of which `has` says who has them. Those that come first are in the first one, and none is in
     /// two of them.
     pub(crate) fn covers(

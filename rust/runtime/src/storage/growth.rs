@@ -9,21 +9,17 @@
 //!
 //! Whoever gets [`Error::VolumeFull`] has changed nothing. Reads need no room, and neither do dropping, truncating and deleting.
 
-use std::cell::RefCell;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use aurora_engine::{Engine, Stop, Swept};
 use aurora_proto::{Manifest, Volume, VolumeState};
 use aurora_redo::PgId;
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 
-use crate::cluster::Shared;
 use crate::error::Error;
 use crate::meta::manifest_store::Meta;
 use crate::meta::placement;
-use crate::util::clock::wall_us;
-use crate::volume::EmbeddedVolume;
+use crate::storage::Storage;
 
 /// For how long a segment that was added and is not used yet serves everybody who asks for one, and so does room that was made.
 const LATELY: Duration = Duration::from_millis(200);
@@ -33,8 +29,6 @@ const LATELY: Duration = Duration::from_millis(200);
 pub(crate) struct Growth {
     /// When it grew last.
     grown: Mutex<Option<Instant>>,
-    /// When extents of dropped tables were given back last, because there was no room. Held meanwhile, but for questions to the caller.
-    given_back: Mutex<Option<Instant>>,
     /// Segments that were added before anybody needed them.
     ahead: AtomicU64,
 }
@@ -46,7 +40,7 @@ impl Growth {
     }
 }
 
-fn is_lately(moment: Option<Instant>) -> bool {
+pub(crate) fn is_lately(moment: Option<Instant>) -> bool {
     moment.is_some_and(|moment| moment.elapsed() < LATELY)
 }
 
@@ -55,29 +49,7 @@ pub(crate) fn segments_max(volume_bytes_max: u64, segment_bytes: u64) -> u64 {
     (volume_bytes_max / segment_bytes).clamp(1, Manifest::PGS_MAX)
 }
 
-impl Shared {
-    /// Grows the volume by a segment, unless it has grown since a step saw `seen` segments.
-    ///
-    /// # Errors
-    /// [`Error::VolumeFull`] when it has its largest size and nothing can be given back.
-    pub(crate) fn grow(&self, seen: u64, interrupt: &dyn Fn() -> bool) -> Result<(), Error> {
-        let released = self.released().into_iter().map(|pg| u64::from(pg.0));
-        if self.instances.writer().offer_segments(released) {
-            return Ok(());
-        }
-        if self.volume.can_grow() {
-            return self.add_segment(seen);
-        }
-        if self.volume.segments() > seen || self.give_back(interrupt)? {
-            return Ok(());
-        }
-        let segment_bytes = self.segment_bytes();
-        Err(Error::VolumeFull {
-            bytes_max: segments_max(self.options.volume_bytes_max, segment_bytes) * segment_bytes,
-            segment_bytes,
-        })
-    }
-
+impl Storage {
     /// Bytes of a segment.
     pub(crate) fn segment_bytes(&self) -> u64 {
         let geometry = self.volume.geometry();
@@ -98,7 +70,7 @@ impl Shared {
         Ok(())
     }
 
-    fn add_segment(&self, seen: u64) -> Result<(), Error> {
+    pub(crate) fn add_segment(&self, seen: u64) -> Result<(), Error> {
         let mut meta = self.meta.lock();
         if self.is_closed() {
             return Err(Error::Closed);
@@ -130,31 +102,6 @@ impl Shared {
     fn has_just_grown(&self) -> bool {
         let newest = PgId((self.volume.segments() - 1) as u32);
         is_lately(*self.growth.grown.lock()) && self.volume.tail(newest).is_none()
-    }
-
-    /// Gives back what was dropped, or taken by a load that failed; whether there was something, now or a moment ago. The background does
-    /// it by and by, which is too late for whoever finds no room.
-    fn give_back(&self, interrupt: &dyn Fn() -> bool) -> Result<bool, Error> {
-        let given_back = RefCell::new(self.growth.given_back.lock());
-        if is_lately(**given_back.borrow()) {
-            return Ok(true);
-        }
-        // The handler of a signal may write something, and find no room itself.
-        let interrupt = || MutexGuard::unlocked(&mut given_back.borrow_mut(), interrupt);
-        // One that asks for what it is to make has nothing to give.
-        let step = |engine: &Engine<EmbeddedVolume>| match engine.make_room(wall_us()) {
-            Err(Stop::NeedSegment) => Ok(Swept::default()),
-            done => done,
-        };
-        let (mut has_freed, mut has_more) = (false, true);
-        while has_more {
-            let swept = self.run(&interrupt, step)?;
-            (has_freed, has_more) = (has_freed || swept.has_freed, swept.has_more);
-            if swept.has_freed {
-                **given_back.borrow_mut() = Some(Instant::now());
-            }
-        }
-        Ok(has_freed || is_lately(**given_back.borrow()))
     }
 }
 
@@ -191,15 +138,15 @@ mod tests {
             ..OpenOptions::memory()
         })
         .unwrap();
-        let (shared, asked) = (cluster.shared(), Cell::new(0));
+        let (parts, asked) = (cluster.parts(), Cell::new(0));
         let interrupt = || {
-            assert!(!shared.growth.given_back.is_locked());
+            assert!(!parts.instances.given_back.is_locked());
             asked.set(asked.get() + 1);
             false
         };
         // What was dropped is looked up in pages that have to be fetched, and the caller is asked after each.
         cluster.engine().evict_all();
-        let refused = shared.grow(shared.volume.segments(), &interrupt);
+        let refused = parts.instances.grow(parts.volume.segments(), &interrupt);
         assert!(
             matches!(refused, Err(Error::VolumeFull { .. })),
             "{refused:?}"
@@ -215,26 +162,26 @@ mod tests {
         let options = OpenOptions::at("/large");
         let open = || Cluster::open_on(options.clone(), disk.clone()).unwrap();
         let cluster = open();
-        let shared = cluster.shared();
+        let parts = cluster.parts();
         let groups = segments_max(VOLUME_BYTES_MAX, SEGMENT_BYTES_DEFAULT);
         {
-            let mut meta = shared.meta.lock();
+            let mut meta = parts.storage.meta.lock();
             let members = meta.manifest.next_members();
             let mut next = meta.manifest.add_segment(members.clone()).unwrap();
             next.pgs.resize(groups as usize, members.clone());
             meta.advance(next).unwrap();
-            (1..groups).for_each(|_| shared.volume.add_segment(members.clone()));
+            (1..groups).for_each(|_| parts.volume.add_segment(members.clone()));
         }
         for opened in 0..2 {
             let cluster = if opened == 0 { cluster.clone() } else { open() };
-            let shared = cluster.shared();
+            let parts = cluster.parts();
             let now = cluster.now_us();
             let name = format!("t{opened}");
             let made = cluster.run(&|| false, |e| e.create_table(&name, ids(), false, now));
             let commit = made.unwrap().1.unwrap();
             cluster.wait_durable(commit.lsn, &|| false).unwrap();
             assert_eq!(cluster.status().segments, 13_107);
-            let refused = shared.grow(shared.volume.segments(), &|| false);
+            let refused = parts.instances.grow(parts.volume.segments(), &|| false);
             assert!(
                 matches!(refused, Err(Error::VolumeFull { bytes_max, .. }) if bytes_max == 13_107 * SEGMENT_BYTES_DEFAULT),
                 "{refused:?}"

@@ -1,7 +1,199 @@
-//! The volume together with its manifest: page fetches and growth.
+//! The volume with its manifest, disk and event log: the state that every part above shares.
 
 pub(crate) mod blob_transfer;
 pub(crate) mod covering_sets;
+pub(crate) mod fault_disk;
 pub(crate) mod fetch;
+pub(crate) mod flush;
 pub(crate) mod growth;
+pub(crate) mod nodes;
+pub(crate) mod site;
 pub(crate) mod stale_copy;
+pub(crate) mod tails;
+
+use std::collections::BTreeSet;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::time::Duration;
+
+use aurora_backup::LazyRestore;
+use aurora_page::Lsn;
+use aurora_proto::{EditError, Manifest, Volume};
+use aurora_redo::{History, PgId};
+use aurora_store::{Disk, Roots};
+use parking_lot::{Mutex, MutexGuard};
+
+use crate::error::Error;
+use crate::meta::manifest_store::Meta;
+use crate::options::OpenOptions;
+use crate::storage::fault_disk::DiskFaults;
+use crate::storage::fetch::Fetcher;
+use crate::storage::growth::Growth;
+use crate::telemetry::events::Events;
+use crate::util::worker::{Rounds, Work};
+use crate::volume::EmbeddedVolume;
+
+/// The interval between two rounds of the maintenance thread.
+pub(crate) const TICK: Duration = Duration::from_millis(100);
+
+/// The storage of an open cluster.
+pub(crate) struct Storage {
+    pub(crate) disk: Arc<dyn Disk>,
+    /// The hook through which faults and watchdogs act on `disk`.
+    pub(crate) disk_faults: Arc<DiskFaults>,
+    pub(crate) dir: PathBuf,
+    pub(crate) in_memory: bool,
+    pub(crate) options: OpenOptions,
+    pub(crate) volume: Arc<EmbeddedVolume>,
+    pub(crate) fetcher: Arc<Fetcher>,
+    pub(crate) meta: Mutex<Meta>,
+    /// Why writes are rejected, if they are.
+    pub(crate) read_only: Option<String>,
+    /// The lazy restore that was incomplete when the cluster was opened.
+    pub(crate) filling: Option<Arc<LazyRestore>>,
+    /// Set once the cluster is closed.
+    pub(crate) stop: AtomicBool,
+    pub(crate) events: Events,
+    pub(crate) background: Background,
+    pub(crate) growth: Growth,
+}
+
+/// The interface between the maintenance thread and the parts below it.
+#[derive(Default)]
+pub(crate) struct Background {
+    pub(crate) rounds: Rounds,
+    /// The maintenance lock.
+    pub(crate) work: Work,
+    /// Asks for a flush even though the WAL is small.
+    pub(crate) flush_soon: AtomicBool,
+    flushed_bytes: AtomicU64,
+    last_error: Mutex<Option<String>>,
+}
+
+impl Background {
+    /// Starts the next maintenance round at once.
+    pub(crate) fn wake(&self) {
+        self.rounds.wake();
+    }
+
+    /// Records an error that has no caller to return to.
+    pub(crate) fn note(&self, error: impl ToString) {
+        *self.last_error.lock() = Some(error.to_string());
+    }
+
+    pub(crate) fn last_error(&self) -> Option<String> {
+        self.last_error.lock().clone()
+    }
+
+    pub(crate) fn flushed_bytes(&self) -> u64 {
+        self.flushed_bytes.load(Ordering::Relaxed)
+    }
+}
+
+impl Storage {
+    /// True once nothing may be changed any more.
+    pub(crate) fn is_closed(&self) -> bool {
+        self.stop.load(Ordering::Acquire)
+    }
+
+    /// The lowest LSN that every living node can still serve.
+    pub(crate) fn floor(&self) -> Lsn {
+        self.meta.lock().manifest.collection_floor
+    }
+
+    /// Whether a restore is under way of which something is still to come.
+    pub(crate) fn is_filling(&self) -> bool {
+        let filling = self.filling.as_ref();
+        filling.is_some_and(|filling| !filling.is_complete())
+    }
+
+    /// Refuses what reads or copies everything while a restore is under way.
+    pub(crate) fn check_filled(&self, what: &str) -> Result<(), Error> {
+        match &self.filling {
+            Some(filling) if !filling.is_complete() => Err(filling.incomplete(what).into()),
+            _ => Ok(()),
+        }
+    }
+
+    /// The manifest as it is now.
+    pub(crate) fn manifest(&self) -> Manifest {
+        self.meta.lock().manifest.clone()
+    }
+
+    /// Changes the manifest; gives it.
+    pub(crate) fn edit(
+        &self,
+        edit: impl FnOnce(&Manifest) -> Result<Manifest, EditError>,
+    ) -> Result<Manifest, Error> {
+        let mut meta = self.meta.lock();
+        if self.is_closed() {
+            return Err(Error::Closed);
+        }
+        self.volume.check_owner()?;
+        let next = edit(&meta.manifest).map_err(edit_error)?;
+        meta.advance(next.clone())?;
+        Ok(next)
+    }
+
+    /// Refuses work on a closed cluster.
+    pub(crate) fn check_open(&self) -> Result<(), Error> {
+        if self.is_closed() {
+            Err(Error::Closed)
+        } else {
+            Ok(())
+        }
+    }
+
+    /// The right to work in the background, or why there is nothing to be done.
+    pub(crate) fn working(&self) -> Result<MutexGuard<'_, ()>, Error> {
+        let work = self
+            .background
+            .work
+            .begin(|| self.is_closed())
+            .ok_or(Error::Closed)?;
+        match &self.read_only {
+            Some(reason) => Err(Error::ReadOnly {
+                reason: reason.clone(),
+            }),
+            None => self.volume.check_owner().map(|()| work),
+        }
+    }
+
+    /// What collection must keep.
+    pub(crate) fn roots(&self) -> Roots {
+        let histories: Vec<Arc<History>> = self
+            .meta
+            .lock()
+            .manifest
+            .histories()
+            .cloned()
+            .map(Arc::new)
+            .collect();
+        Roots {
+            histories,
+            vdl: self.volume.vdl(),
+            floor: self.floor(),
+        }
+    }
+
+    /// The groups that are released.
+    pub(crate) fn released(&self) -> BTreeSet<PgId> {
+        self.meta.lock().manifest.released()
+    }
+}
+
+pub(crate) fn edit_error(error: EditError) -> Error {
+    match error {
+        EditError::SnapshotExists { name } => Error::SnapshotExists { name },
+        EditError::NoSuchSnapshot { name } => Error::UnknownSnapshot { name },
+        EditError::Collected { at, floor } => Error::OutsideWindow {
+            what: "LSN",
+            expected: format!("{floor} or later"),
+            got: at.to_string(),
+        },
+        other => Error::Corrupt {
+            detail: other.to_string(),
+        },
+    }
+}

@@ -15,11 +15,11 @@ use std::sync::Arc;
 use aurora_proto::{Manifest, NodeInfo, NodeSet};
 use aurora_store::{LogConfig, LogDevice, LogEntry};
 
-use crate::cluster::Shared;
-use crate::cluster::open::{OpenLog, Site, salt};
 use crate::error::Error;
 use crate::io::readonly_disk::ReadOnlyDisk;
 use crate::meta::layout::{self, LOG_DIR};
+use crate::storage::Storage;
+use crate::storage::site::{OpenLog, Site, salt};
 use crate::volume::log_device::Device;
 
 const HOME_KEY: &str = "home";
@@ -89,7 +89,7 @@ pub(crate) fn note_opened(
     }
 }
 
-impl Shared {
+impl Storage {
     /// The mark of the shared log, if that has grown since the manifest's.
     fn grown_mark(&self, manifest: &Manifest) -> Option<String> {
         let (noted, _) = read(manifest)?;

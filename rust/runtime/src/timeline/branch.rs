@@ -20,19 +20,19 @@ use aurora_redo::{History, PgId};
 use aurora_store::{LogEntry, StoreError};
 use parking_lot::MutexGuard;
 
-use crate::cluster::Shared;
-use crate::cluster::open::BYTES_IN_FLIGHT_MAX;
-use crate::cluster::recover::first_acks;
 use crate::error::Error;
 use crate::meta::manifest_store::Meta;
 use crate::node::Node;
+use crate::storage::site::BYTES_IN_FLIGHT_MAX;
+use crate::timeline::Timeline;
+use crate::volume::members::first_acks;
 
 /// How long commits in flight may take to become durable before the branch is given up.
 const DRAIN_MAX: Duration = Duration::from_secs(10);
 
 /// A volume that goes over to another branch: nothing is numbered as long as this lives, and the manifest is nobody else's.
 pub(crate) struct Branching<'s> {
-    shared: &'s Shared,
+    timeline: &'s Timeline,
     meta: MutexGuard<'s, Meta>,
     /// No instance comes, goes or takes over meanwhile.
     _changing: MutexGuard<'s, ()>,
@@ -41,11 +41,11 @@ pub(crate) struct Branching<'s> {
 
 impl Drop for Branching<'_> {
     fn drop(&mut self) {
-        self.shared.volume.resume();
+        self.timeline.volume.resume();
     }
 }
 
-impl Shared {
+impl Timeline {
     /// Stops the numbering of commits and waits until those in flight are durable.
     ///
     /// # Errors
@@ -59,13 +59,13 @@ impl Shared {
         self.drain(&late, interrupt)?;
         let branching = self.stop_numbering()?;
         // What was numbered since is little. Nobody is asked about an interrupt while the manifest is held: see `interrupt`.
-        let ends = || self.is_closed() || late();
+        let ends = || self.storage.is_closed() || late();
         match self.volume.wait(self.volume.numbered(), &ends) {
             Ok(()) => Ok(branching),
             Err(Error::Interrupted) if late() => {
                 let what = format!("commits in flight did not become durable within {DRAIN_MAX:?}");
                 let source = std::io::Error::new(std::io::ErrorKind::TimedOut, what);
-                Err(Error::io(&self.dir, source))
+                Err(Error::io(&self.storage.dir, source))
             }
             Err(error) => Err(error),
         }
@@ -76,7 +76,7 @@ impl Shared {
         let interrupted = Cell::new(false);
         let ends = || {
             interrupted.set(interrupt());
-            interrupted.get() || self.is_closed() || late()
+            interrupted.get() || self.storage.is_closed() || late()
         };
         let _ = self.volume.wait(self.volume.numbered(), &ends);
         match interrupted.get() {
@@ -86,19 +86,19 @@ impl Shared {
     }
 }
 
-impl Shared {
+impl Timeline {
     /// Stops the numbering of commits, and waits for none of those in flight.
     ///
     /// # Errors
     /// Why the volume takes no commits, if it does not.
     pub(crate) fn stop_numbering(&self) -> Result<Branching<'_>, Error> {
         let changing = self.instances.changing.lock();
-        let work = self.working()?;
-        let meta = self.meta.lock();
+        let work = self.storage.working()?;
+        let meta = self.storage.meta.lock();
         self.volume.check_or_retry()?;
         self.volume.pause();
         Ok(Branching {
-            shared: self,
+            timeline: self,
             meta,
             _changing: changing,
             _work: work,
@@ -114,7 +114,7 @@ impl Branching<'_> {
 
     /// Nodes whose copies have everything of the present History, each with its incarnation.
     pub(crate) fn complete(&self) -> Vec<(NodeId, u64)> {
-        let volume = &self.shared.volume;
+        let volume = &self.timeline.volume;
         let has_all = |node: &&Arc<Node>| {
             // Not under the lock of the copies, which is taken under the writer's.
             let is_complete = |pg: &PgId| node.has_upto(*pg, volume.tail(*pg));
@@ -155,8 +155,8 @@ impl Branching<'_> {
         known: &[NodeId],
         in_flight: bool,
     ) -> Result<(), Error> {
-        let shared = self.shared;
-        let devices = shared.volume.devices();
+        let timeline = self.timeline;
+        let devices = timeline.volume.devices();
         let devices: Result<Vec<_>, Error> = devices
             .iter()
             .map(|device| Ok((device, device.io_unless_stalled()?)))
@@ -173,22 +173,22 @@ impl Branching<'_> {
                 history: next.history.clone(),
             };
             if let Err(error) = device.append_always(&[entry]) {
-                shared.maintenance.note(error);
+                timeline.storage.background.note(error);
                 silent = silent.union(device.nodes());
             }
         }
         self.silence(silent);
         let prepared = self.prepare((&next, &history), at, known, in_flight);
-        let common = shared.volume.history().common_prefix(&history);
+        let common = timeline.volume.history().common_prefix(&history);
         let kept = (at <= common).then_some(at);
         let groups = (0..next.pgs.len() as u32).map(PgId);
-        let end = |pg| shared.volume.last_upto(pg, kept?);
+        let end = |pg| timeline.volume.last_upto(pg, kept?);
         let ends: Vec<Option<Lsn>> = groups.map(end).collect();
         // Also those that were removed: a cache that stays behind takes in nothing that is fetched, and who reads there asks
         // without end.
-        let others = shared.instances.caches_beside_writer();
+        let others = timeline.instances.caches_beside_writer();
         let applying: Vec<_> = others.iter().map(|other| other.applying.lock()).collect();
-        shared
+        timeline
             .instances
             .writer()
             .rebranch(&history, common, kept, at, || {
@@ -197,17 +197,17 @@ impl Branching<'_> {
                     other.rebranch_follower(&history, at);
                     other.take(at);
                 }
-                shared.volume.switch(history.clone(), || {
+                timeline.volume.switch(history.clone(), || {
                     install(
                         &next,
                         &history,
                         at,
                         (prepared, ends),
-                        &shared.volume.nodes(),
+                        &timeline.volume.nodes(),
                     )
                 });
             });
-        shared.volume.stream.rebranch(at);
+        timeline.volume.stream.rebranch(at);
         drop(applying);
         drop(devices);
         self.settle(in_flight)
@@ -221,7 +221,7 @@ impl Branching<'_> {
         };
         let error = Error::from(error);
         if self.meta.is_in_doubt() {
-            let volume = &self.shared.volume;
+            let volume = &self.timeline.volume;
             volume.end_in_doubt(format!("the manifest: {error}"));
         }
         Err(error)
@@ -229,7 +229,7 @@ impl Branching<'_> {
 
     fn silence(&self, nodes: NodeSet) {
         for id in nodes {
-            if let Some(node) = self.shared.volume.node(id) {
+            if let Some(node) = self.timeline.volume.node(id) {
                 node.silence("its log failed");
             }
         }
@@ -243,7 +243,7 @@ impl Branching<'_> {
         known: &[NodeId],
         in_flight: bool,
     ) -> Vec<Vec<Known>> {
-        let volume = &self.shared.volume;
+        let volume = &self.timeline.volume;
         let backward = at <= volume.history().common_prefix(history);
         // A copy that the manifest does not know yet has nothing, whatever its node knew.
         let holds = |pg, id| next.membership(pg).is_some_and(|pg| pg.holds(id));
@@ -282,9 +282,9 @@ impl Branching<'_> {
     /// Writes down what the copies know now: the links of their records no longer say it, unless they are all it was taken from
     /// (`in_log`). Too few that could end the volume.
     fn settle(&self, in_log: bool) -> Result<(), Error> {
-        let shared = self.shared;
-        let last = shared.volume.history().first_new_lsn().prev();
-        let nodes = shared.volume.nodes();
+        let timeline = self.timeline;
+        let last = timeline.volume.history().first_new_lsn().prev();
+        let nodes = timeline.volume.nodes();
         std::thread::scope(|scope| {
             let living = nodes.iter().filter(|node| node.has_log());
             let writes: Vec<_> = living
@@ -302,20 +302,20 @@ impl Branching<'_> {
                     Ok(Ok(())) => {}
                     // A fault that was injected ends, and the log says it until then.
                     Ok(Err(error)) if in_log && may_pass(node, &error) => {
-                        shared.maintenance.note(error);
-                        shared.write_states_later(node);
+                        timeline.storage.background.note(error);
+                        timeline.faults.write_states_later(node);
                     }
                     Ok(Err(error)) => {
-                        shared.volume.lose(node, &error.to_string());
-                        shared.maintenance.note(error);
+                        timeline.volume.lose(node, &error.to_string());
+                        timeline.storage.background.note(error);
                     }
-                    Err(_) => shared.volume.lose(node, "writing its state panicked"),
+                    Err(_) => timeline.volume.lose(node, "writing its state panicked"),
                 }
             }
         });
-        shared.maintenance.forget_jobs();
-        shared.maintenance.wake();
-        shared.volume.check()
+        timeline.repair.forget_jobs();
+        timeline.storage.background.wake();
+        timeline.volume.check()
     }
 }
 
@@ -397,14 +397,14 @@ mod tests {
         let before = make_table(&cluster, "before");
         cluster.crash_writer().unwrap();
         cluster.failover(None, true, &|| false).unwrap();
-        let (first, shared) = (make_table(&cluster, "first"), cluster.shared());
-        for node in &shared.living()[..3] {
+        let (first, parts) = (make_table(&cluster, "first"), cluster.parts());
+        for node in &parts.storage.living()[..3] {
             node.with_copies(|copies| copies.iter_mut().for_each(|copy| copy.hear_vdl(first)));
         }
         cluster
             .backtrack(&Target::Lsn(before), false, &|| false)
             .unwrap();
-        assert_eq!(shared.volume.tail(PgId(0)), before);
+        assert_eq!(parts.volume.tail(PgId(0)), before);
         make_table(&cluster, "after");
     }
 }

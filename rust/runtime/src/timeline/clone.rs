@@ -14,64 +14,23 @@ use aurora_proto::{
     ClusterId, Copy, CopyState, Manifest, Membership, NewCluster, NodeId, NodeInfo, WriterStart,
 };
 use aurora_redo::{History, PgId};
-use aurora_store::{Disk, Fork, ForkTarget, NodeStore, StoreError, fork_linked};
+use aurora_store::{Fork, ForkTarget, NodeStore, StoreError, fork_linked};
 
-use crate::cluster::create::{
-    WINDOW_KEY, announce, begin, make_directories, make_logs, random_u64,
-};
-use crate::cluster::open::{
-    BYTES_IN_FLIGHT_MAX, Opened, Site, check_empty, clear_unfinished, identity, node_config,
-    prepare_site, site_on,
-};
-use crate::cluster::{Cluster, Shared};
 use crate::error::Error;
 use crate::meta::layout;
-use crate::meta::manifest_store::DirMetaStore;
+use crate::meta::manifest_store::{DirMetaStore, WINDOW_KEY};
 use crate::node::Node;
 use crate::options::OpenOptions;
+use crate::startup::clone_links::{self, Borrowed};
+use crate::startup::create::{announce, begin, make_directories, make_logs, random_u64};
+use crate::startup::open::{Opened, check_empty, clear_unfinished};
 use crate::storage::covering_sets::Cover;
-use crate::timeline::backtrack::{Place, Target, history_of};
-use crate::timeline::clone_links::{self, Borrowed};
+use crate::storage::site::{BYTES_IN_FLIGHT_MAX, Site, identity, node_config};
+use crate::timeline::Timeline;
+use crate::timeline::lookup::{Place, Target, history_of};
 
 /// So much that is in no layer yet is put into layers before a clone is made on disk.
 const FLUSHED_FIRST_BYTES: u64 = 1 << 20;
-
-impl Cluster {
-    /// A cluster of its own that begins as this one was at a moment, now if `at` is `None`; in a new directory, or in memory.
-    ///
-    /// # Errors
-    /// As [`Cluster::open`] for the place of the clone, as [`Cluster::backtrack`] for the moment. A directory on another disk is
-    /// refused: nothing could be shared.
-    pub fn clone_to(&self, options: OpenOptions, at: Option<&Target>) -> Result<Cluster, Error> {
-        self.clone_with(options, at, prepare_site)
-    }
-
-    /// The same on the disk that this cluster was given; see [`Cluster::open_on`].
-    ///
-    /// # Errors
-    /// As [`Cluster::clone_to`].
-    pub fn clone_on(
-        &self,
-        options: OpenOptions,
-        at: Option<&Target>,
-        disk: Arc<dyn Disk>,
-    ) -> Result<Cluster, Error> {
-        self.clone_with(options, at, |options| site_on(options, disk))
-    }
-
-    fn clone_with(
-        &self,
-        options: OpenOptions,
-        at: Option<&Target>,
-        site: impl FnOnce(&OpenOptions) -> Result<Site, Error>,
-    ) -> Result<Cluster, Error> {
-        self.check_open()?;
-        options.check()?;
-        self.shared().check_filled("a clone")?;
-        let opened = self.shared().fork(&options, at, site)?;
-        Cluster::start(options, opened)
-    }
-}
 
 /// What a clone begins with.
 pub(crate) struct Seed {
@@ -83,8 +42,8 @@ pub(crate) struct Seed {
     pub(crate) sources: Vec<Cover>,
 }
 
-impl Shared {
-    fn fork(
+impl Timeline {
+    pub(crate) fn fork(
         &self,
         options: &OpenOptions,
         at: Option<&Target>,
@@ -92,15 +51,20 @@ impl Shared {
     ) -> Result<Opened, Error> {
         self.check_outside(options)?;
         // No layer comes or goes, no branch and no growth happens meanwhile.
-        let _work = self.work.begin(|| self.is_closed()).ok_or(Error::Closed)?;
+        let _work = self
+            .storage
+            .background
+            .work
+            .begin(|| self.storage.is_closed())
+            .ok_or(Error::Closed)?;
         if options.path.is_some() {
             self.flush_much();
         }
-        let meta = self.meta.lock();
+        let meta = self.storage.meta.lock();
         let parent = &meta.manifest;
         let mut seed = self.seed(parent, at)?;
         if let Some(path) = &options.path
-            && self.in_memory
+            && self.storage.in_memory
         {
             return Err(Error::InvalidOption {
                 option: "path",
@@ -126,10 +90,10 @@ impl Shared {
     fn check_outside(&self, options: &OpenOptions) -> Result<(), Error> {
         let path = options.path.as_ref();
         let path = path.and_then(|path| std::path::absolute(path).ok());
-        match path.filter(|path| !self.in_memory && path.starts_with(&self.dir)) {
+        match path.filter(|path| !self.storage.in_memory && path.starts_with(&self.storage.dir)) {
             Some(path) => Err(Error::InvalidOption {
                 option: "path",
-                expected: format!("a directory outside of {}", self.dir.display()),
+                expected: format!("a directory outside of {}", self.storage.dir.display()),
                 got: path.display().to_string(),
             }),
             None => Ok(()),
@@ -139,13 +103,14 @@ impl Shared {
     /// Puts much that is in no layer into layers here: a clone on disk would write it for itself, and so would the next one.
     fn flush_much(&self) {
         let is_much = |node: &Arc<Node>| node.store.unflushed_bytes() >= FLUSHED_FIRST_BYTES;
-        if self.read_only.is_some() || !self.living().iter().any(is_much) {
+        if self.storage.read_only.is_some() || !self.storage.living().iter().any(is_much) {
             return;
         }
         for device in self.volume.devices().iter() {
             // What stays in memory comes along from there.
-            self.flush(device)
-                .unwrap_or_else(|error| self.maintenance.note(error));
+            self.storage
+                .flush(device)
+                .unwrap_or_else(|error| self.storage.background.note(error));
         }
     }
 
@@ -163,13 +128,15 @@ impl Shared {
             return borrowed.next().map(Some);
         }
         if self.volume.owner.get().is_none() {
-            return Borrowed::within(&self.disk, &self.dir).map(Some);
+            return Borrowed::within(&self.storage.disk, &self.storage.dir).map(Some);
         }
-        for (device, home) in clone_links::homes(&*self.disk, &self.dir, &sources.concat())? {
+        for (device, home) in
+            clone_links::homes(&*self.storage.disk, &self.storage.dir, &sources.concat())?
+        {
             let is_here = |source: &Cover| source.iter().all(|node| node.device == device);
             if sources.iter().any(is_here) {
                 sources.retain(is_here);
-                return Borrowed::beside(&self.disk, &home).map(Some);
+                return Borrowed::beside(&self.storage.disk, &home).map(Some);
             }
         }
         Err(Error::InvalidOption {
@@ -195,9 +162,9 @@ impl Shared {
         }
         let has = |node: &Arc<Node>, pg: PgId| match place {
             Place::Abandoned(_) => known.contains(&node.id()) && node.holds(pg),
-            _ => self.scl(node, pg) >= tails[pg.0 as usize],
+            _ => self.storage.scl(node, pg) >= tails[pg.0 as usize],
         };
-        let sources = self.covers(&self.full(), tails.len(), has);
+        let sources = self.storage.covers(&self.storage.full(), tails.len(), has);
         if sources.is_empty() {
             return Err(match place {
                 Place::Abandoned(past) => self.volume.unknown_way(&parent.abandoned[past]),

@@ -3,4 +3,50 @@
 pub(crate) mod backtrack;
 pub(crate) mod branch;
 pub(crate) mod clone;
-pub(crate) mod clone_links;
+pub(crate) mod lookup;
+pub(crate) mod space_budget;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+
+use crate::faults::Faults;
+use crate::instance::set::Instances;
+use crate::repair::Repair;
+use crate::startup::clone_links::Borrowed;
+use crate::storage::Storage;
+use crate::volume::EmbeddedVolume;
+
+/// Reads and changes the cluster's position in time.
+pub(crate) struct Timeline {
+    storage: Arc<Storage>,
+    volume: Arc<EmbeddedVolume>,
+    instances: Arc<Instances>,
+    faults: Arc<Faults>,
+    repair: Arc<Repair>,
+    /// The backtrack window that the caller chose, which overrides the manifest's.
+    window_set: Mutex<Option<Duration>>,
+    /// In an in-memory clone: the hard links to its parent's files, until it is closed.
+    pub(crate) borrowed: Mutex<Option<Borrowed>>,
+}
+
+impl Timeline {
+    pub(crate) fn new(
+        storage: Arc<Storage>,
+        instances: Arc<Instances>,
+        faults: Arc<Faults>,
+        repair: Arc<Repair>,
+        borrowed: Option<Borrowed>,
+    ) -> Timeline {
+        Timeline {
+            volume: storage.volume.clone(),
+            window_set: Mutex::new(storage.options.window),
+            storage,
+            instances,
+            faults,
+            repair,
+            borrowed: Mutex::new(borrowed),
+        }
+    }
+}

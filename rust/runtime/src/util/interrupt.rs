@@ -82,7 +82,7 @@ mod tests {
             work(&cluster);
             Err::<Lsn, ()>(())
         };
-        let volume = &cluster.shared().volume;
+        let volume = &cluster.parts().volume;
         let crashes = volume.crash_within(false, nothing_is_sent, |lsn| *lsn);
         assert!(crashes.is_err());
         let lsn = create(&cluster, "after");
@@ -94,10 +94,10 @@ mod tests {
     #[test]
     fn who_ends_a_backtrack_may_look_at_the_cluster() {
         with_commit_in_flight(|cluster| {
-            let shared = cluster.shared();
+            let parts = cluster.parts();
             let interrupt = || {
-                assert!(shared.meta.try_lock_for(LIMIT).is_some());
-                assert!(shared.instances.changing.try_lock_for(LIMIT).is_some());
+                assert!(parts.storage.meta.try_lock_for(LIMIT).is_some());
+                assert!(parts.instances.changing.try_lock_for(LIMIT).is_some());
                 true
             };
             let ended = cluster.backtrack(&Target::Lsn(cluster.vdl()), false, &interrupt);

@@ -4,7 +4,6 @@ pub(crate) mod clock;
 pub(crate) mod cores;
 pub(crate) mod cpu_yield;
 pub(crate) mod interrupt;
-pub(crate) mod parallel;
 pub(crate) mod pipeline;
 pub(crate) mod rng;
 pub(crate) mod waiters;

@@ -234,3 +234,8 @@ impl Device {
         }
     }
 }
+
+/// The log device of a node.
+pub(crate) fn device_of(devices: &[Arc<Device>], node: NodeId) -> Option<&Arc<Device>> {
+    devices.iter().find(|device| device.nodes().contains(node))
+}

@@ -4,7 +4,7 @@ use std::path::Path;
 use std::sync::{Arc, Weak};
 
 use aurora_page::Lsn;
-use aurora_proto::{Abandoned, Manifest, NodeId, NodeInfo, NodeSet, Writer};
+use aurora_proto::{Abandoned, Ack, Manifest, NodeId, NodeInfo, NodeSet, Writer};
 use aurora_redo::PgId;
 use aurora_store::{IDENTITY_FILE, LogError};
 
@@ -321,5 +321,25 @@ impl EmbeddedVolume {
         }
         self.update_lost();
         self.watch();
+    }
+}
+
+/// The first acknowledgements of a writer: what every copy has, so that reads find their copies.
+pub(crate) fn first_acks(writer: &mut Writer, nodes: &[Arc<Node>]) {
+    for node in nodes.iter().filter(|node| node.has_log()) {
+        for ack in node.with_copies(|copies| {
+            copies
+                .iter()
+                .map(aurora_proto::Copy::ack)
+                .collect::<Vec<_>>()
+        }) {
+            writer.on_ack(
+                ack.node,
+                &Ack {
+                    epoch: writer.epoch(),
+                    ..ack
+                },
+            );
+        }
     }
 }

@@ -20,6 +20,7 @@ pub(crate) mod change_clock;
 pub(crate) mod commit_delay;
 pub(crate) mod commit_outcomes;
 pub(crate) mod completions;
+pub(crate) mod delayed;
 mod failure;
 pub(crate) mod flush;
 mod leader;
@@ -38,9 +39,7 @@ use aurora_proto::{Membership, NodeInfo, NodeSet, Numbered, Points, Refused, Vol
 use aurora_redo::{History, Mtr, PgId};
 use smallvec::SmallVec;
 
-use crate::cluster::recover::first_acks;
 use crate::error::Error;
-use crate::faults::delayed::Late;
 use crate::io::dir_lock::DirectoryLock;
 use crate::io::unlink_watch::Removals;
 use crate::node::Node;
@@ -52,7 +51,9 @@ use crate::volume::change_clock::ChangeClock;
 use crate::volume::commit_delay::Gather;
 use crate::volume::commit_outcomes::Fates;
 use crate::volume::completions::CompletionQueue;
+use crate::volume::delayed::Late;
 use crate::volume::log_device::Device;
+use crate::volume::members::first_acks;
 use crate::volume::redo_stream::Stream;
 
 pub(crate) use failure::Failure;

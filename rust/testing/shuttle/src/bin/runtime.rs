@@ -47,28 +47,20 @@ mod instance {
     pub(crate) mod lock_wait;
     pub(crate) mod prefetch;
     pub(crate) use crate::stand_ins::instance::Instance;
+    pub(crate) use crate::stand_ins::set;
 }
-#[path = "../../../../runtime/src/query"]
-mod query {
-    pub(crate) mod cache;
-    pub(crate) mod runs;
-}
+#[path = "../../../../runtime/src/scan_cache/mod.rs"]
+mod scan_cache;
 mod storage {
     pub(crate) use crate::stand_ins::fetch;
-}
-mod repair {
-    pub(crate) use crate::stand_ins::hydrate;
 }
 mod error {
     pub(crate) use aurora_runtime::Error;
 }
 
-#[path = "../runtime/faults.rs"]
-mod faults;
 #[path = "../runtime/stand_ins.rs"]
 mod stand_ins;
 use backup::object_store;
-use stand_ins::cluster;
 
 // The scenarios.
 #[path = "../runtime/ahead.rs"]

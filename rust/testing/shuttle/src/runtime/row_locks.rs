@@ -10,11 +10,11 @@ use aurora_shuttle::sync::allow_timeouts;
 // A lock of the machine's: what is noted under it is noted at the moment of what it is about, and nobody comes between.
 use parking_lot::Mutex;
 
-use crate::cluster::{Cluster, Instances, Shared};
 use crate::error::Error;
 use crate::events::collect;
 use crate::instance::lock_wait::LockWaiters;
-use crate::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use crate::instance::set::{Instances, Storage};
+use crate::sync::atomic::{AtomicU64, Ordering};
 use crate::sync::thread;
 use crate::world::{Db, never, people, together, volume};
 
@@ -46,7 +46,7 @@ pub(crate) const SCENARIOS: &[Scenario] = &[
 
 /// A database of which only the locks matter, and who waits for them.
 struct World {
-    cluster: Cluster,
+    instances: Instances,
     table: Arc<Table>,
     /// Who had to wait, and who went on after waiting.
     queued: Mutex<Vec<TxnId>>,
@@ -62,14 +62,14 @@ impl World {
         let volume = volume(1);
         let locks = Arc::new(LockWaiters::new(volume.clone()));
         db.engine.set_lock_waker(locks.clone());
-        let shared = Shared {
-            locks,
-            instances: Instances(db),
+        let instances = Instances {
+            db,
+            storage: Storage::default(),
             volume,
-            closed: AtomicBool::new(false),
+            locks,
         };
         Arc::new(World {
-            cluster: Cluster(Arc::new(shared)),
+            instances,
             table,
             queued: Mutex::default(),
             served: Mutex::default(),
@@ -78,7 +78,7 @@ impl World {
     }
 
     fn db(&self) -> &Db {
-        &self.cluster.shared().instances.0
+        &self.instances.db
     }
 
     fn begin(&self) -> Txn {
@@ -114,7 +114,9 @@ impl World {
     }
 
     fn wait(&self, lock: &aurora_engine::LockWait, limit: Option<Duration>) -> Result<(), Error> {
-        self.cluster.wait_lock(lock, limit, &never)
+        // As the facade does, which also gives the scheduler a point to switch at.
+        assert!(!self.instances.storage.is_closed());
+        self.instances.wait_lock(lock, limit, &never)
     }
 
     /// Nobody else is here meanwhile.
@@ -208,15 +210,15 @@ fn await_lock() {
         Box::new(move || {
             let mut txn = world.begin();
             let locked = world.lock(&mut txn, 1, |lock| {
-                world.cluster.notify_lock(lock, 5);
-                let volume = &world.cluster.shared().volume;
+                world.instances.notify_lock(lock, 5);
+                let volume = &world.instances.volume;
                 assert_eq!(collect(volume, 5..=5), 0);
                 Ok(())
             });
             locked.expect("it comes");
             world.alone();
             drop(txn);
-            let volume = &world.cluster.shared().volume;
+            let volume = &world.instances.volume;
             assert!(volume.completions.drain().is_empty(), "it was told twice");
         })
     };

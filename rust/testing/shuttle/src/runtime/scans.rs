@@ -9,7 +9,7 @@ use aurora_shuttle::harness::Scenario;
 use aurora_shuttle::sync::one_in;
 use aurora_store::ScanPage;
 
-use crate::query::cache::{ScanCache, ScanPoint};
+use crate::scan_cache::{ScanCache, ScanPoint};
 use crate::sync::atomic::{AtomicU64, Ordering};
 use crate::sync::{Mutex, thread};
 use crate::util::pipeline::Parts;

@@ -34,78 +34,38 @@ pub(crate) mod dir_lock {
     }
 }
 
-pub(crate) mod hydrate {
-    use aurora_redo::{BlobId, Record};
-
-    /// No scenario loads in bulk.
-    pub(crate) fn referenced(_records: &[Record]) -> impl Iterator<Item = BlobId> + '_ {
-        std::iter::empty()
-    }
-}
-
-pub(crate) mod recover {
-    use std::sync::Arc;
-
-    use aurora_proto::Writer;
-
-    use crate::node::Node;
-
-    /// Copies are empty when a scenario begins.
-    pub(crate) fn first_acks(_writer: &mut Writer, _nodes: &[Arc<Node>]) {}
-}
-
-pub(crate) mod cluster {
-    pub(crate) use super::recover;
-
+pub(crate) mod set {
     use std::sync::Arc;
 
     use aurora_engine::Engine;
 
-    use crate::error::Error;
     use crate::instance::lock_wait::LockWaiters;
     use crate::sync::atomic::{AtomicBool, Ordering};
     use crate::volume::EmbeddedVolume;
-    use crate::world::Db;
-    use crate::world::StillVolume;
+    use crate::world::{Db, StillVolume};
 
-    /// Its writer is an engine over a volume that never waits: of it the scenarios use the table of locks.
-    pub(crate) struct Instances(pub(crate) Db);
-
-    impl Instances {
-        pub(crate) fn writer(&self) -> &Engine<StillVolume> {
-            &self.0.engine
-        }
+    #[derive(Default)]
+    pub(crate) struct Storage {
+        closed: AtomicBool,
     }
 
-    pub(crate) struct Shared {
-        pub(crate) locks: Arc<LockWaiters>,
-        pub(crate) instances: Instances,
-        pub(crate) volume: Arc<EmbeddedVolume>,
-        pub(crate) closed: AtomicBool,
-    }
-
-    impl Shared {
+    impl Storage {
         pub(crate) fn is_closed(&self) -> bool {
             self.closed.load(Ordering::Acquire)
         }
     }
 
-    pub struct Cluster(pub(crate) Arc<Shared>);
+    /// The writer is an engine over a volume that never waits: the scenarios use only its lock table.
+    pub(crate) struct Instances {
+        pub(crate) db: Db,
+        pub(crate) storage: Storage,
+        pub(crate) volume: Arc<EmbeddedVolume>,
+        pub(crate) locks: Arc<LockWaiters>,
+    }
 
-    impl Cluster {
-        pub(crate) fn shared(&self) -> &Arc<Shared> {
-            &self.0
-        }
-
-        pub(crate) fn is_closed(&self) -> bool {
-            self.0.is_closed()
-        }
-
-        pub(crate) fn check_open(&self) -> Result<(), Error> {
-            match self.is_closed() {
-                true => Err(Error::Closed),
-                false => Ok(()),
-            }
+    impl Instances {
+        pub(crate) fn writer(&self) -> &Engine<StillVolume> {
+            &self.db.engine
         }
     }
 }

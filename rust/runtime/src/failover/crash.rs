@@ -8,15 +8,14 @@
 //! Whatever was numbered above the VDL is gone, and was confirmed to nobody. A commit can also be made to become durable and then be
 //! confirmed to nobody: what its caller sees is the same, [`Error::WriterCrashed`].
 
-use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use aurora_engine::{Attempt, Commit, Engine};
 use aurora_proto::Volume;
 
-use crate::cluster::{Cluster, Shared};
 use crate::error::Error;
+use crate::failover::Supervisor;
 use crate::instance::Instance;
 use crate::timeline::branch::Branching;
 use crate::volume::EmbeddedVolume;
@@ -40,11 +39,11 @@ const DUE: u8 = 4;
 /// Somebody makes that commit.
 const CLAIMED: u8 = 8;
 
-impl Shared {
+impl Supervisor {
     /// Ends the writer as a crash would. When this returns, what was in its memory is gone; who writes next is found by its silence.
-    pub(crate) fn crash_writer(self: &Arc<Self>, how: &'static str) -> Result<(), Error> {
+    pub(crate) fn crash_writer(&self, how: &'static str) -> Result<(), Error> {
         let begun = Instant::now();
-        let stopped = self.stop_numbering();
+        let stopped = self.timeline.stop_numbering();
         // Whoever it is by now: a failover may have been waited for.
         let writer = self.instances.writer();
         let (held, crashed) = match stopped {
@@ -54,7 +53,7 @@ impl Shared {
             }
             Err(error) => (None, Err(error)),
         };
-        let events = &self.instances.events;
+        let events = &self.storage.events;
         let detail = match &crashed {
             Ok(()) => how.to_owned(),
             Err(error) => format!("{how}: {error}"),
@@ -87,8 +86,8 @@ impl Shared {
 
     /// Waits until a crash that a commit is bound to has come, or turned out not to come. It has it come itself if it is due: the thread that
     /// does so otherwise may be the one that waits here.
-    pub(crate) fn wait_crash(self: &Arc<Self>, interrupt: &dyn Fn() -> bool) -> Result<(), Error> {
-        let is_due = || self.faults.commit_crash.load(Ordering::Acquire) & DUE != 0;
+    pub(crate) fn wait_crash(&self, interrupt: &dyn Fn() -> bool) -> Result<(), Error> {
+        let is_due = || self.commit_crash.load(Ordering::Acquire) & DUE != 0;
         while self.volume.is_halted() {
             let over = || is_due() || !self.volume.is_halted();
             self.instances.wait_until(&over, interrupt)?;
@@ -98,107 +97,63 @@ impl Shared {
     }
 
     /// A crash that waits for a commit does not come. One whose commit was made does: nothing else would have it go on.
-    pub(crate) fn call_off_crash(&self) {
-        let state = &self.faults.commit_crash;
+    pub(crate) fn disarm_crash(&self) {
+        let state = &self.commit_crash;
         let waits = |state: u8| (state & DUE == 0).then_some(0);
         let _ = state.fetch_update(Ordering::AcqRel, Ordering::Acquire, waits);
     }
 
     /// Has the crash come that a commit was bound to.
-    pub(crate) fn crash_if_due(self: &Arc<Self>) {
-        let state = &self.faults.commit_crash;
+    pub(crate) fn crash_if_due(&self) {
+        let state = &self.commit_crash;
         let take = |state: u8| (state & DUE != 0).then_some(0);
         let Ok(due) = state.fetch_update(Ordering::AcqRel, Ordering::Acquire, take) else {
             return;
         };
         if due & KEPT != 0 {
             let (begun, upto) = (Instant::now(), self.volume.numbered());
-            let late = || self.is_closed() || begun.elapsed() > KEPT_MAX;
+            let late = || self.storage.is_closed() || begun.elapsed() > KEPT_MAX;
             // Where it cannot become durable, the crash leaves nothing of it.
             let _ = self.volume.wait(upto, &late);
         }
         // On record among the events, whatever comes of it.
         let _ = self.crash_writer("during a commit");
     }
-}
 
-impl Cluster {
-    /// Ends the writer as a crash would: transactions that are open must begin again, commits under way have an unknown outcome, and
-    /// another instance takes over after the detection time.
-    ///
-    /// # Errors
-    /// What keeps the crash from being recovered from, such as a full disk: commits go on then.
-    pub fn crash_writer(&self) -> Result<(), Error> {
-        self.check_open()?;
-        self.check_writable()?;
-        self.shared().crash_writer("asked for")
-    }
-
-    /// The same during the next commit of a transaction. Gives the number by which [`Cluster::call_off_crash`] knows it; none where
-    /// another such crash is on its way already.
-    ///
-    /// # Errors
-    /// [`Error::Closed`], [`Error::ReadOnly`].
-    pub fn crash_writer_at_commit(&self, crash: CommitCrash) -> Result<Option<u64>, Error> {
-        self.check_open()?;
-        self.check_writable()?;
+    pub(crate) fn crash_writer_at_commit(&self, crash: CommitCrash) -> Result<Option<u64>, Error> {
         let armed = match crash {
             CommitCrash::Lost => LOST,
             CommitCrash::Kept => KEPT,
         };
         // One that is on its way stays: the volume stands still until it has come.
         let arm = |state: u8| (state & (DUE | CLAIMED) == 0).then_some(armed);
-        let faults = &self.shared().faults;
-        let mut times_armed = faults.times_armed.lock();
-        let state = &faults.commit_crash;
+
+        let mut times_armed = self.times_armed.lock();
+        let state = &self.commit_crash;
         let is_armed = state.fetch_update(Ordering::AcqRel, Ordering::Acquire, arm);
         *times_armed += u64::from(is_armed.is_ok());
         Ok(is_armed.is_ok().then_some(*times_armed))
     }
 
-    /// Has the crash not come that waits for a commit, if it is the one of this number. One that a commit has met comes.
-    pub fn call_off_crash(&self, number: u64) {
+    pub(crate) fn call_off_crash(&self, number: u64) {
         // Nobody arms another one meanwhile.
-        let times_armed = self.shared().faults.times_armed.lock();
+        let times_armed = self.times_armed.lock();
         if *times_armed == number {
-            self.shared().call_off_crash();
+            self.disarm_crash();
         }
     }
 
-    /// Whether a crash waits for the next commit.
-    pub fn crash_is_armed(&self) -> bool {
-        self.shared().faults.commit_crash.load(Ordering::Acquire) != 0
+    pub(crate) fn crash_is_armed(&self) -> bool {
+        self.commit_crash.load(Ordering::Acquire) != 0
     }
 
-    /// Ends an instance that is no writer as a crash would; it is made anew after the detection time.
-    ///
-    /// # Errors
-    /// [`Error::UnknownInstance`]; [`Error::InvalidOption`] for the writer.
-    pub fn crash_replica(&self, name: &str) -> Result<(), Error> {
-        self.check_open()?;
-        let instance = self.instance(name)?;
-        if instance.id == self.writer().id {
-            return Err(Error::InvalidOption {
-                option: "name",
-                expected: "a replica".into(),
-                got: format!("{name}, which is the writer"),
-            });
-        }
-        // First: it is made anew by whoever finds it silent.
-        let events = &self.shared().instances.events;
-        events.note("replica crashed", name, None, None);
-        instance.crash();
-        Ok(())
-    }
-
-    /// Numbers a transaction's commit: where every such commit passes.
     #[inline]
-    pub fn committing(
+    pub(crate) fn committing(
         &self,
         engine: &Engine<EmbeddedVolume>,
         commit: impl FnOnce(&Engine<EmbeddedVolume>) -> Attempt<Commit>,
     ) -> Attempt<Commit> {
-        let armed = &self.shared().faults.commit_crash;
+        let armed = &self.commit_crash;
         match armed.load(Ordering::Acquire) {
             0 => commit(engine),
             armed => self.commit_and_crash(armed, engine, commit),
@@ -212,8 +167,7 @@ impl Cluster {
         engine: &Engine<EmbeddedVolume>,
         commit: impl FnOnce(&Engine<EmbeddedVolume>) -> Attempt<Commit>,
     ) -> Attempt<Commit> {
-        let shared = self.shared();
-        let state = &shared.faults.commit_crash;
+        let state = &self.commit_crash;
         let claimed = armed | CLAIMED;
         let mine = armed & (DUE | CLAIMED) == 0
             && state
@@ -222,10 +176,9 @@ impl Cluster {
         if !mine {
             return commit(engine);
         }
-        let made =
-            shared
-                .volume
-                .crash_within(armed == LOST, || commit(engine), |commit| commit.lsn);
+        let made = self
+            .volume
+            .crash_within(armed == LOST, || commit(engine), |commit| commit.lsn);
         // Nothing was numbered: it is bound to the next one, unless it was called off.
         let next = match &made {
             Ok((_, true)) => armed | DUE,
@@ -235,7 +188,7 @@ impl Cluster {
         if next & DUE != 0 {
             // Called off or not, the commit is numbered, and somebody must go on.
             state.store(next, Ordering::Release);
-            shared.control.wake();
+            self.control.wake();
         }
         made.map(|(made, _)| made)
     }

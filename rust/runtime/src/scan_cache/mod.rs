@@ -4,8 +4,10 @@
 //! this one; the volume's change clock tells, for all commits of this owner go through it. A read point before a page's newest
 //! record is not served from here.
 //!
-//! Scans read the leaves of an extent in [runs](crate::query::runs), whose columns are kept with the extent as long as there is room.
+//! Scans read the leaves of an extent in [runs](crate::scan_cache::runs), whose columns are kept with the extent as long as there is room.
 //! Pages that are in use come first: columns are made of them, and pages are read.
+
+pub(crate) mod runs;
 
 use std::sync::{Arc, OnceLock};
 
@@ -17,7 +19,7 @@ use aurora_store::ScanPage;
 use rustc_hash::FxHashMap;
 
 use crate::error::Error;
-use crate::query::runs::{CachedRun, leaf_bytes, runs_of};
+use crate::scan_cache::runs::{CachedRun, leaf_bytes, runs_of};
 use crate::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use crate::sync::{Mutex, planted};
 use crate::volume::EmbeddedVolume;

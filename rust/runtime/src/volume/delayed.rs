@@ -10,10 +10,12 @@ use aurora_proto::NodeId;
 use aurora_redo::PgBatch;
 use parking_lot::Mutex;
 
-use crate::cluster::Shared;
 use crate::error::Error;
+use crate::node::Node;
 use crate::util::rng::Dice;
 use crate::util::waiters::Parker;
+use crate::volume::EmbeddedVolume;
+use crate::volume::log_device::device_of;
 
 /// How often the thread looks at its stop flag.
 const IDLE: Duration = Duration::from_millis(50);
@@ -90,17 +92,49 @@ impl Late {
     }
 }
 
-impl Shared {
+impl EmbeddedVolume {
+    /// Whether a batch reaches a node now. What is late is on its way.
+    pub(crate) fn comes_through(&self, node: &Node, batch: &Arc<PgBatch>) -> bool {
+        if !node.gate.is_on() {
+            return true;
+        }
+        if node.gate.is_closed() || node.gate.is_stalled() {
+            return false;
+        }
+        let Some(rough) = node.gate.rough() else {
+            return true;
+        };
+        if self.late.dice().percent(rough.percent) {
+            return false;
+        }
+        if let Some(delay) = rough.delay {
+            let after = self.late.dice().between(delay);
+            self.late.put(node.id(), batch.clone(), after);
+            return false;
+        }
+        true
+    }
+
+    /// Has batches reach one node. A device without room holds them; a log that fails is on record.
+    pub(crate) fn deliver(&self, node: &Node, batches: &[Arc<PgBatch>]) {
+        if let Some(device) = device_of(&self.devices(), node.id()) {
+            let _ = self.write_to(device, batches, Some(node.id()));
+        }
+    }
+
     /// Has somebody deliver what comes late.
-    pub(crate) fn deliver_late(self: &Arc<Self>) -> Result<(), Error> {
-        let late = &self.volume.late;
+    pub(crate) fn deliver_late(
+        self: &Arc<Self>,
+        is_closed: impl Fn() -> bool + Send + 'static,
+    ) -> Result<(), Error> {
+        let late = &self.late;
         if late.has_thread.swap(true, Ordering::AcqRel) {
             return Ok(());
         }
-        let shared = self.clone();
+        let volume = self.clone();
         let started = Builder::new()
             .name("aurora-late".into())
-            .spawn(move || shared.run_late());
+            .spawn(move || volume.run_late(is_closed));
         match started {
             Ok(thread) => {
                 *late.thread.lock() = Some(thread);
@@ -113,18 +147,18 @@ impl Shared {
         }
     }
 
-    fn run_late(&self) {
-        let (parker, late) = (Parker::current(), &self.volume.late);
+    fn run_late(&self, is_closed: impl Fn() -> bool) {
+        let (parker, late) = (Parker::current(), &self.late);
         *late.parker.lock() = Some(parker.clone());
-        while !self.is_closed() {
+        while !is_closed() {
             match late.take() {
                 Ok(ready) => {
                     for (id, batch) in ready {
-                        if let Some(node) = self.volume.node(id) {
-                            self.volume.deliver(&node, &[batch]);
+                        if let Some(node) = self.node(id) {
+                            self.deliver(&node, &[batch]);
                         }
                     }
-                    self.volume.wake_waiters();
+                    self.wake_waiters();
                 }
                 Err(wait) => drop(parker.park(wait.min(IDLE))),
             }

@@ -5,20 +5,19 @@ use std::sync::Arc;
 
 use aurora_page::VolumeId;
 use aurora_proto::{
-    ClusterId, Copy, Manifest, MetaStore, NewCluster, NodeId, NodeInfo, NodeSet, WriterStart,
+    ClusterId, Copy, Manifest, MetaStore, NewCluster, NodeId, NodeInfo, WriterStart,
 };
-use aurora_store::{LogConfig, LogDevice, LogError, NodeStore};
+use aurora_store::NodeStore;
 use rustix::rand::{GetRandomFlags, getrandom};
 
-use crate::cluster::open::{BYTES_IN_FLIGHT_MAX, Opened, Site, identity, node_config, salt};
 use crate::error::Error;
-use crate::meta::create_cleanup;
-use crate::meta::layout;
-use crate::meta::manifest_store::DirMetaStore;
+use crate::meta::manifest_store::{DirMetaStore, WINDOW_KEY};
 use crate::meta::path_overlap::check_apart;
-use crate::meta::placement;
+use crate::meta::{create_cleanup, layout, placement};
 use crate::node::Node;
 use crate::options::{OpenOptions, SEGMENT_BYTES_DEFAULT};
+use crate::startup::open::Opened;
+use crate::storage::site::{BYTES_IN_FLIGHT_MAX, Site, identity, make_log, node_config};
 use crate::storage::stale_copy;
 use crate::util::clock::wall_us;
 use crate::volume::log_device::Device;
@@ -29,8 +28,6 @@ const LAL_WINDOW: u64 = 10_000_000;
 const REGION_DEFAULT: &str = "local";
 /// Page size of a cluster whose maker names none.
 const PAGE_BYTES_DEFAULT: usize = 32 << 10;
-/// The setting that keeps the read window, in microseconds.
-pub(crate) const WINDOW_KEY: &str = "window_us";
 
 /// Makes a cluster in an empty directory. Its manifest is written last: a directory without one was never a cluster.
 pub(crate) fn create(mut site: Site, options: &OpenOptions) -> Result<Opened, Error> {
@@ -82,17 +79,6 @@ pub(crate) fn make_logs(site: &Site, manifest: &Manifest) -> Result<Vec<Arc<Devi
             Ok(Arc::new(Device::new(log, place.nodes)))
         })
         .collect()
-}
-
-/// An empty log with blocks of these names.
-pub(crate) fn make_log(
-    site: &Site,
-    manifest: &Manifest,
-    path: &Path,
-    blocks: NodeSet,
-) -> Result<LogDevice, LogError> {
-    let (disk, config) = (site.disk.clone(), LogConfig::default());
-    LogDevice::create(disk, path, blocks, salt(manifest), config)
 }
 
 /// Writes the first manifest: from then on there is a cluster, and not what a crash left of its making.

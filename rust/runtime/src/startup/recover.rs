@@ -2,31 +2,30 @@
 //!
 //! No redo is replayed into pages: what this takes does not depend on the age or size of the volume [13].
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use aurora_backup::record_writer_end;
-use aurora_control::{Opening, Policy, Seen, opening};
-use aurora_page::Lsn;
+use aurora_control::{Opening, Policy, opening};
 use aurora_proto::{
-    Ack, Copy, Inventory, Job, Manifest, Membership, MetaStore, NodeId, NodeInfo, NodeSet, Plan,
-    Recovery, RecoveryError, Refuse, Replacement, Writer,
+    Copy, Inventory, Job, Manifest, Membership, MetaStore, NodeInfo, NodeSet, Plan, Recovery,
+    RecoveryError, Refuse, Replacement,
 };
 use aurora_redo::History;
-use aurora_store::{Disk, LogEntry, NodeIdentity, NodeStore, StoreError, Ticket};
+use aurora_store::{LogEntry, NodeIdentity, NodeStore, StoreError, Ticket};
 
-use crate::cluster::create::make_log;
-use crate::cluster::open::{BYTES_IN_FLIGHT_MAX, OpenLog, Opened, Site, identity, node_config};
 use crate::error::Error;
-use crate::meta::clean_shutdown;
-use crate::meta::layout;
 use crate::meta::manifest_store::DirMetaStore;
 use crate::meta::placement::groups_of;
+use crate::meta::{clean_shutdown, layout};
 use crate::node::Node;
-use crate::node::copy_replay::{anew, restore_copies};
-use crate::repair::hydrate::{Hydration, by_pages};
+use crate::node::copy_replay::restore_copies;
+use crate::repair::empty_node::{look, make_anew};
+use crate::repair::hydrate::{by_pages, hydrate};
+use crate::startup::open::Opened;
+use crate::storage::site::{BYTES_IN_FLIGHT_MAX, OpenLog, Site, identity, make_log, node_config};
 use crate::storage::stale_copy;
-use crate::volume::log_device::Device;
+use crate::volume::log_device::{Device, device_of};
 
 /// Six directories of one machine are rebuilt as soon as a read quorum is there: waiting would not bring them back.
 const REBUILD: Policy = Policy {
@@ -198,31 +197,6 @@ fn open_node(
     Ok(Some(Node::new(info.clone(), dir, device, store, copies)))
 }
 
-/// What is where a node should be. Device numbers change between mounts: living neighbours of the same recorded device tell what
-/// its number is now.
-pub(crate) fn look(site: &Site, info: &NodeInfo, found: &[Arc<Node>]) -> Seen {
-    if found.iter().any(|node| node.id() == info.id) {
-        return Seen::Living;
-    }
-    let dir = layout::node_dir(&site.dir, info);
-    let standing = dir.ancestors().find(|path| site.disk.exists(path));
-    let Some(device) = standing.and_then(|path| site.disk.device_of(path).ok()) else {
-        return Seen::Unknown;
-    };
-    let mut neighbours = found
-        .iter()
-        .filter(|node| node.info.device == info.device)
-        .peekable();
-    let renumbered = neighbours.peek().is_some();
-    match neighbours.any(|node| node.device == device) {
-        true => Seen::Lost {
-            device: info.device,
-        },
-        false if renumbered => Seen::Unknown,
-        false => Seen::Lost { device },
-    }
-}
-
 /// The nodes that answer.
 fn ids(nodes: &[Arc<Node>]) -> NodeSet {
     nodes
@@ -257,71 +231,6 @@ fn all_nodes(
     (nodes, made, failed)
 }
 
-/// An empty node in the place of a lost one, with this epoch installed.
-pub(crate) fn make_anew(
-    site: &Site,
-    manifest: &Manifest,
-    info: &NodeInfo,
-    installed: u64,
-) -> Result<Node, Error> {
-    let dir = layout::node_dir(&site.dir, info);
-    if site.disk.exists(&dir) {
-        set_aside(site, manifest, info, &dir)?;
-    }
-    let io = |source| Error::io(&dir, source);
-    layout::make_dir(&*site.disk, &dir).map_err(io)?;
-    let made = NodeStore::create(
-        site.disk.clone(),
-        &dir,
-        identity(manifest, info),
-        node_config(manifest),
-    );
-    let begun = made.and_then(|store| {
-        store
-            .flush(&anew(manifest, info.id, installed))
-            .map(|_| store)
-    });
-    let store = begun.inspect_err(|_| {
-        // Half a node would be set aside as if it had been one; when it cannot even be removed, it is.
-        let _ = site.disk.remove_dir_all(&dir);
-    })?;
-    let copies = restore_copies(manifest, info.id, &store, &[])?;
-    let device = site.disk.device_of(&dir).map_err(io)?;
-    Ok(Node::new(info.clone(), dir, device, store, copies))
-}
-
-/// What is in the way of a rebuilt node is kept beside it, for whoever wants to know what happened to it: it may hold the last
-/// copy of something, so nothing that was set aside earlier is overwritten. Only what an earlier attempt at rebuilding left goes.
-fn set_aside(site: &Site, manifest: &Manifest, info: &NodeInfo, dir: &Path) -> Result<(), Error> {
-    let io = |source| Error::io(dir, source);
-    let attempt = |found: NodeIdentity| {
-        (found.cluster, found.node) == (manifest.cluster, info.id)
-            && found.incarnation >= info.incarnation
-    };
-    if NodeIdentity::read(&*site.disk, dir).is_ok_and(attempt) {
-        return site.disk.remove_dir_all(dir).map_err(io);
-    }
-    let free = (1..)
-        .map(|n| kept_name(dir, n))
-        .find(|kept| !site.disk.exists(kept));
-    free.map_or(Ok(()), |kept| site.disk.rename(dir, &kept))
-        .map_err(io)
-}
-
-/// The name under which a node's directory is kept that was in the way.
-fn kept_name(dir: &Path, n: usize) -> PathBuf {
-    let mut name = dir.as_os_str().to_owned();
-    name.push(format!(".damaged-{n}"));
-    PathBuf::from(name)
-}
-
-/// How many directories of a node are kept aside.
-pub(crate) fn set_aside_already(disk: &dyn Disk, dir: &Path) -> usize {
-    (1..)
-        .take_while(|n| disk.exists(&kept_name(dir, *n)))
-        .count()
-}
-
 fn make_devices(
     site: &Site,
     manifest: &Manifest,
@@ -351,11 +260,6 @@ fn make_devices(
         devices.push(Arc::new(Device::new(log, place.nodes)));
     }
     Ok(devices)
-}
-
-/// The log device of a node.
-pub(crate) fn device_of(devices: &[Arc<Device>], node: NodeId) -> Option<&Arc<Device>> {
-    devices.iter().find(|device| device.nodes().contains(node))
 }
 
 /// Fences every copy, and gives the inventories that came in answer: one append for each device. `failed` gets what kept a node from
@@ -528,54 +432,6 @@ fn replicate(
     }
 }
 
-/// Does one job.
-pub(crate) fn hydrate(
-    manifest: &Manifest,
-    nodes: &[Arc<Node>],
-    devices: &[Arc<Device>],
-    job: &Job,
-    vdl: Lsn,
-    fenced: bool,
-) -> Result<Ack, Error> {
-    hydration(manifest, nodes, devices, job, vdl, fenced)?.run(job)
-}
-
-/// What does a job, at once or step by step.
-pub(crate) fn hydration<'a>(
-    manifest: &Manifest,
-    nodes: &'a [Arc<Node>],
-    devices: &'a [Arc<Device>],
-    job: &Job,
-    vdl: Lsn,
-    fenced: bool,
-) -> Result<Hydration<'a>, Error> {
-    let find = |id: NodeId| {
-        let node = nodes.iter().find(|node| node.id() == id);
-        node.filter(|node| node.answers())
-    };
-    let (Some(from), Some(to), Some(device)) =
-        (find(job.from), find(job.to), device_of(devices, job.to))
-    else {
-        return Err(Error::Corrupt {
-            detail: format!("no way from {} to {}", job.from, job.to),
-        });
-    };
-    let epoch = manifest.epoch;
-    Ok(Hydration {
-        from,
-        to,
-        device,
-        epoch,
-        vdl,
-        last: None,
-        nodes,
-        tails: manifest.tails(),
-        segment_pages: manifest.segment_pages,
-        histories: manifest.histories().cloned().map(Arc::new).collect(),
-        fenced,
-    })
-}
-
 /// Every copy takes the epoch with its History, and logs it, before it takes anything of the epoch.
 fn install(manifest: &Manifest, nodes: &[Arc<Node>], devices: &[Arc<Device>]) -> Result<(), Error> {
     let history = Arc::new(manifest.history.clone());
@@ -665,26 +521,6 @@ fn open_for_reading(
         read_only: Some(reason),
         borrowed: None,
     })
-}
-
-/// The first acknowledgements of a writer: what every copy has, so that reads find their copies.
-pub(crate) fn first_acks(writer: &mut Writer, nodes: &[Arc<Node>]) {
-    for node in nodes.iter().filter(|node| node.has_log()) {
-        for ack in node.with_copies(|copies| {
-            copies
-                .iter()
-                .map(aurora_proto::Copy::ack)
-                .collect::<Vec<_>>()
-        }) {
-            writer.on_ack(
-                ack.node,
-                &Ack {
-                    epoch: writer.epoch(),
-                    ..ack
-                },
-            );
-        }
-    }
 }
 
 fn refused(manifest: &Manifest, living: NodeSet, error: RecoveryError) -> Error {

@@ -16,111 +16,15 @@ use aurora_proto::{Manifest, NodeId, NodeInfo, NodeSet, VolumeState};
 use aurora_store::{LogEntry, NodeIdentity, NodeStore};
 use parking_lot::MutexGuard;
 
-use crate::cluster::create::make_log;
-use crate::cluster::open::{Site, identity, node_config};
-use crate::cluster::threads;
-use crate::cluster::{Cluster, Shared};
 use crate::error::Error;
-use crate::meta::layout::{self, LOG_DIR};
+use crate::meta::layout::{self, LOG_DIR, NodePlacement};
 use crate::meta::manifest_store::Meta;
 use crate::meta::path_overlap::{check_apart, is_in_other_home};
 use crate::node::Node;
-use crate::options::{NODES_MAX, NodePlacement};
+use crate::options::NODES_MAX;
+use crate::repair::Repair;
+use crate::storage::site::{Site, identity, make_log, node_config};
 use crate::volume::log_device::Device;
-
-impl Cluster {
-    /// Adds a storage node to one of the cluster's zones, in a directory that is empty or not there yet. Copies come to it in the
-    /// background, until each node of the zone has as many as the others. On a cluster with tails it is one if its zone has fewer of them than
-    /// full nodes.
-    ///
-    /// # Errors
-    /// [`Error::InvalidOption`] for a zone that the cluster does not have, and for a directory that is taken. What keeps the directory or the manifest from being written.
-    pub fn add_node(&self, place: &NodePlacement) -> Result<NodeId, Error> {
-        self.check_writable()?;
-        let shared = self.shared();
-        let _work = shared.working()?;
-        let mut meta = shared.open_meta("add_node")?;
-        let id = shared.add_node(&mut meta, place, &|device| self.run_device(device))?;
-        drop(meta);
-        shared.apply_faults();
-        shared.maintenance.wake();
-        Ok(id)
-    }
-
-    /// Has everything that a node has go to others of its zone, in the background. It takes part until then, and nothing new comes to it.
-    /// With `undo` it stays after all.
-    ///
-    /// # Errors
-    /// [`Error::InvalidOption`] for a node that is not there, and for one of a zone that has no two others, or with tails no other one of its kind.
-    pub fn drain_node(&self, node: &str, undo: bool) -> Result<(), Error> {
-        self.check_writable()?;
-        let shared = self.shared();
-        let id = shared.node_called(node)?;
-        let _work = shared.working()?;
-        let mut meta = shared.open_meta("drain_node")?;
-        let manifest = &meta.manifest;
-        let draining = manifest.draining();
-        if draining.contains(id) != undo {
-            return Ok(());
-        }
-        let draining = match undo {
-            true => draining.without(id),
-            false => draining.with(id),
-        };
-        check_left(manifest, id, draining)?;
-        let next = manifest
-            .with_nodes(manifest.nodes.clone())
-            .with_draining(draining);
-        meta.advance(next)?;
-        let holds = meta.manifest.pgs.iter().any(|pg| pg.holds(id));
-        let what = if undo { "node stays" } else { "node drains" };
-        let events = &shared.instances.events;
-        events.note(what, &shared.volume.path_of(id), None, None);
-        if !undo && !holds {
-            shared.tell_drained(id);
-        }
-        drop(meta);
-        shared.maintenance.wake();
-        Ok(())
-    }
-
-    /// Takes a node away that has no copies any more, and empties its directory.
-    ///
-    /// # Errors
-    /// [`Error::InvalidOption`] for a node that is not there, or still has copies: [`Cluster::drain_node`] comes first.
-    pub fn remove_node(&self, node: &str) -> Result<(), Error> {
-        self.check_writable()?;
-        let shared = self.shared();
-        let id = shared.node_called(node)?;
-        let _work = shared.working()?;
-        let mut meta = shared.open_meta("remove_node")?;
-        let copies = meta.manifest.pgs.iter().filter(|pg| pg.holds(id)).count();
-        if copies > 0 {
-            return Err(refused(
-                "node",
-                "one without copies: drain_node() has them go to others",
-                format!("{node}, which has copies of {copies} groups"),
-            ));
-        }
-        if shared.is_hung(id) {
-            // Its log cannot be closed in the middle of a write.
-            let got = format!("{node}, which is silent");
-            return Err(refused("node", "one whose disk answers, or is gone", got));
-        }
-        let draining = meta.manifest.draining();
-        check_left(&meta.manifest, id, draining.with(id))?;
-        shared.remove_node(&mut meta, id)
-    }
-
-    /// Starts the thread of a log, where it has none.
-    fn run_device(&self, device: &Arc<Device>) -> Result<(), Error> {
-        if device.begins_to_run() {
-            let thread = threads::start_device(self.shared(), device)?;
-            self.keep_thread(thread);
-        }
-        Ok(())
-    }
-}
 
 /// Each zone keeps as many nodes that are not to go as it has copies of a group: two, or one of each kind.
 fn check_left(manifest: &Manifest, id: NodeId, leaving: NodeSet) -> Result<(), Error> {
@@ -157,12 +61,12 @@ fn refused(option: &'static str, expected: &str, got: String) -> Error {
     }
 }
 
-impl Shared {
+impl Repair {
     /// The manifest, to be changed by a call of this name.
-    fn open_meta(&self, call: &'static str) -> Result<MutexGuard<'_, Meta>, Error> {
-        self.check_filled(call)?;
-        let meta = self.meta.lock();
-        if self.is_closed() || meta.manifest.state != VolumeState::Open {
+    pub(crate) fn open_meta(&self, call: &'static str) -> Result<MutexGuard<'_, Meta>, Error> {
+        self.storage.check_filled(call)?;
+        let meta = self.storage.meta.lock();
+        if self.storage.is_closed() || meta.manifest.state != VolumeState::Open {
             return Err(Error::Closed);
         }
         Ok(meta)
@@ -170,7 +74,7 @@ impl Shared {
 
     /// The one node that a name stands for.
     fn node_called(&self, name: &str) -> Result<NodeId, Error> {
-        let names = self.names();
+        let names = self.storage.names();
         let mut meant = names.iter();
         let found = meant.find(|(_, node)| node.name == name || node.path == name);
         found.map(|(id, _)| *id).ok_or_else(|| {
@@ -180,13 +84,13 @@ impl Shared {
         })
     }
 
-    fn add_node(
+    pub(crate) fn add_node(
         &self,
         meta: &mut Meta,
         place: &NodePlacement,
         run: &dyn Fn(&Arc<Device>) -> Result<(), Error>,
     ) -> Result<NodeId, Error> {
-        let site = self.site();
+        let site = self.storage.site();
         let info = self.new_info(&site, &meta.manifest, place)?;
         let dir = layout::node_dir(&site.dir, &info);
         let device = self.log_for(&dir, info.device)?;
@@ -227,7 +131,7 @@ impl Shared {
         *self.volume.tails.write() = tails;
         self.volume.add_member(Arc::new(node), &device);
         let detail = format!("to {}", info.az);
-        self.instances
+        self.storage
             .events
             .note("node added", &path, Some(detail), None);
         Ok(id)
@@ -236,10 +140,10 @@ impl Shared {
     /// The log that a node on a device shares; none if it is to have its own.
     fn log_for(&self, dir: &Path, device: u64) -> Result<Option<Arc<Device>>, Error> {
         let io = |source| Error::io(dir, source);
-        if self.disk.device_of(&self.dir).map_err(io)? != device {
+        if self.storage.disk.device_of(&self.storage.dir).map_err(io)? != device {
             return Ok(None);
         }
-        let shared = self.dir.join(LOG_DIR);
+        let shared = self.storage.dir.join(LOG_DIR);
         let devices = self.volume.devices();
         let mut devices = devices.iter();
         Ok(devices.find(|device| device.log().dir() == shared).cloned())
@@ -315,8 +219,8 @@ impl Shared {
         })
     }
 
-    fn remove_node(&self, meta: &mut Meta, id: NodeId) -> Result<(), Error> {
-        let site = self.site();
+    fn erase_node(&self, meta: &mut Meta, id: NodeId) -> Result<(), Error> {
+        let site = self.storage.site();
         let manifest = &meta.manifest;
         let Some(info) = manifest.node(id).cloned() else {
             return Ok(());
@@ -335,13 +239,65 @@ impl Shared {
         self.volume.remove_member(id);
         *self.volume.tails.write() = tails;
         self.rebuilds.forget(id);
-        self.maintenance.forget_jobs_of(id);
-        self.instances
+        self.forget_jobs_of(id);
+        self.storage
             .events
             .note("node removed", &info.path, None, None);
         // Where it cannot be emptied, its device is not there, or refuses: nobody needs what is left.
         let _ = clear(&site, &layout::node_dir(&site.dir, &info));
         Ok(())
+    }
+
+    pub(crate) fn drain_node(&self, node: &str, undo: bool) -> Result<(), Error> {
+        let id = self.node_called(node)?;
+        let _work = self.storage.working()?;
+        let mut meta = self.open_meta("drain_node")?;
+        let manifest = &meta.manifest;
+        let draining = manifest.draining();
+        if draining.contains(id) != undo {
+            return Ok(());
+        }
+        let draining = match undo {
+            true => draining.without(id),
+            false => draining.with(id),
+        };
+        check_left(manifest, id, draining)?;
+        let next = manifest
+            .with_nodes(manifest.nodes.clone())
+            .with_draining(draining);
+        meta.advance(next)?;
+        let holds = meta.manifest.pgs.iter().any(|pg| pg.holds(id));
+        let what = if undo { "node stays" } else { "node drains" };
+        let events = &self.storage.events;
+        events.note(what, &self.volume.path_of(id), None, None);
+        if !undo && !holds {
+            self.tell_drained(id);
+        }
+        drop(meta);
+        self.storage.background.wake();
+        Ok(())
+    }
+
+    pub(crate) fn remove_node(&self, node: &str) -> Result<(), Error> {
+        let id = self.node_called(node)?;
+        let _work = self.storage.working()?;
+        let mut meta = self.open_meta("remove_node")?;
+        let copies = meta.manifest.pgs.iter().filter(|pg| pg.holds(id)).count();
+        if copies > 0 {
+            return Err(refused(
+                "node",
+                "one without copies: drain_node() has them go to others",
+                format!("{node}, which has copies of {copies} groups"),
+            ));
+        }
+        if self.storage.is_hung(id) {
+            // Its log cannot be closed in the middle of a write.
+            let got = format!("{node}, which is silent");
+            return Err(refused("node", "one whose disk answers, or is gone", got));
+        }
+        let draining = meta.manifest.draining();
+        check_left(&meta.manifest, id, draining.with(id))?;
+        self.erase_node(&mut meta, id)
     }
 }
 

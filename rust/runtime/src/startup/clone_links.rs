@@ -13,10 +13,10 @@ use std::sync::Arc;
 
 use aurora_store::Disk;
 
-use crate::cluster::create::random_u64;
 use crate::error::Error;
 use crate::io::dir_lock::{self, DirectoryLock};
 use crate::node::Node;
+use crate::startup::create::random_u64;
 
 const SHELF: &str = ".aurora-clone-";
 

@@ -3,32 +3,28 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use aurora_backup::{Destination, LazyRestore, NodeDir, remove_restore_plan};
+use aurora_backup::{LazyRestore, remove_restore_plan};
 use aurora_proto::{
     Job, Manifest, ManifestError, MetaError, MetaStore, NodeInfo, NodeSet, WriterStart,
 };
-use aurora_store::{
-    Disk, LogConfig, LogDevice, LogEntry, LogError, MemDisk, NodeConfig, NodeIdentity,
-};
+use aurora_store::{Disk, LogConfig, LogDevice, LogError, MemDisk};
 
-use crate::cluster::create::create;
-use crate::cluster::recover;
 use crate::error::Error;
-use crate::faults::disk::{DiskFaults, FaultDisk};
 use crate::io::dir_lock::DirectoryLock;
 use crate::io::os_disk::OsDisk;
 use crate::io::readonly_disk::ReadOnlyDisk;
 use crate::meta::create_cleanup;
-use crate::meta::deferred_sync::MakingDisk;
 use crate::meta::layout::{self, LogPlace};
 use crate::meta::manifest_store::DirMetaStore;
 use crate::node::Node;
 use crate::options::OpenOptions;
+use crate::startup::create::create;
+use crate::startup::recover;
+use crate::storage::fault_disk::FaultDisk;
+use crate::storage::site::{OpenLog, Site, salt};
 use crate::storage::stale_copy;
 use crate::volume::log_device::Device;
 
-/// Bytes of records above the VDL: a slow disk holds commits back before memory runs out.
-pub(crate) const BYTES_IN_FLIGHT_MAX: u64 = 64 << 20;
 /// Where a cluster on memory disks lies.
 pub(crate) const MEMORY_DIR: &str = "/memory";
 
@@ -45,40 +41,7 @@ pub(crate) struct Opened {
     /// Why nothing may be written, if so.
     pub(crate) read_only: Option<String>,
     /// What it reads from another cluster's disk.
-    pub(crate) borrowed: Option<crate::timeline::clone_links::Borrowed>,
-}
-
-/// A hot log as it was found.
-pub(crate) struct OpenLog {
-    pub(crate) place: LogPlace,
-    /// `None` where it is gone, and what was only in it.
-    pub(crate) log: Option<LogDevice>,
-    pub(crate) entries: Vec<LogEntry>,
-}
-
-/// What opening works with.
-pub(crate) struct Site {
-    pub(crate) disk: Arc<dyn Disk>,
-    /// What goes wrong on it when it is told to.
-    pub(crate) disk_faults: Arc<DiskFaults>,
-    pub(crate) dir: PathBuf,
-    pub(crate) lock: Option<DirectoryLock>,
-    /// What of a restore is still to come; its files are those of `disk`.
-    pub(crate) filling: Option<Arc<LazyRestore>>,
-    /// What keeps the syncs back while a cluster is made here; `disk` is this one then.
-    pub(crate) making: Option<Arc<MakingDisk>>,
-}
-
-impl Site {
-    /// From here on everything is synced at once, before the first manifest: a mark must say by now what is being made.
-    pub(crate) fn sync_at_once(&mut self, options: &OpenOptions) {
-        if options.path.is_none() {
-            return;
-        }
-        let making = Arc::new(MakingDisk::over(self.disk.clone()));
-        self.disk = making.clone();
-        self.making = Some(making);
-    }
+    pub(crate) borrowed: Option<crate::startup::clone_links::Borrowed>,
 }
 
 /// Opens the cluster that the options name, making it if there is none and they allow it.
@@ -329,24 +292,6 @@ fn newest(
     }
 }
 
-impl Site {
-    /// The directories that a restore of this cluster writes to.
-    pub(crate) fn restore_destination(&self, manifest: &Manifest) -> Destination {
-        let tails = manifest.tails();
-        let node = |info| NodeDir {
-            identity: identity(manifest, info),
-            dir: layout::node_dir(&self.dir, info),
-            log_only: tails.contains(info.id),
-        };
-        Destination {
-            disk: self.disk.clone(),
-            dir: self.dir.clone(),
-            cluster: manifest.cluster,
-            nodes: manifest.nodes.iter().map(node).collect(),
-        }
-    }
-}
-
 /// Resumes an unfinished lazy restore.
 fn resume_restore(
     site: &mut Site,
@@ -447,23 +392,4 @@ fn check_against(manifest: &Manifest, options: &OpenOptions) -> Result<(), Error
         segment_bytes.to_string(),
         options.segment_bytes.map(|bytes| bytes.to_string()),
     )
-}
-
-/// Sizes and thresholds of every node of the volume.
-pub(crate) fn node_config(manifest: &Manifest) -> NodeConfig {
-    NodeConfig::new(manifest.page_bytes as usize, manifest.segment_pages)
-}
-
-/// Whose directory a node's directory is.
-pub(crate) fn identity(manifest: &Manifest, info: &NodeInfo) -> NodeIdentity {
-    NodeIdentity {
-        cluster: manifest.cluster,
-        node: info.id,
-        incarnation: info.incarnation,
-    }
-}
-
-/// The seed of the log's checksums: blocks of another cluster do not pass.
-pub(crate) fn salt(manifest: &Manifest) -> u64 {
-    manifest.cluster.0 as u64
 }

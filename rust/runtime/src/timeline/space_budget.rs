@@ -15,7 +15,7 @@ use std::time::Duration;
 use aurora_page::Lsn;
 use aurora_store::LayerKind;
 
-use crate::cluster::Shared;
+use crate::timeline::Timeline;
 
 /// One part in so many is for a window that nobody has chosen.
 pub(crate) const FOR_DEFAULT: u64 = 5;
@@ -117,15 +117,15 @@ impl Rooms {
     }
 }
 
-impl Shared {
+impl Timeline {
     /// Looks at the disks and at what history takes of them, above this collection floor.
     pub(crate) fn rooms(&self, floor: Lsn) -> Rooms {
         let mut rooms: BTreeMap<u64, Room> = BTreeMap::new();
-        for node in self.full() {
+        for node in self.storage.full() {
             let room = rooms.entry(node.device).or_insert_with(|| {
-                let free = match self.in_memory {
+                let free = match self.storage.in_memory {
                     true => free_memory(),
-                    false => self.disk.free_bytes(&node.dir).ok(),
+                    false => self.storage.disk.free_bytes(&node.dir).ok(),
                 };
                 Room {
                     // What cannot be asked is not known to be full.

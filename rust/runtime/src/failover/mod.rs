@@ -11,32 +11,50 @@
 //! All instances of a process share one volume, so nothing has to be recovered and no epoch to be taken: the commit lock of the old
 //! engine is the fence.
 
+pub(crate) mod crash;
+pub(crate) mod monitor;
+
 use std::sync::Arc;
+use std::sync::atomic::AtomicU8;
 use std::sync::mpsc::sync_channel;
 use std::thread::Builder;
 use std::time::{Duration, Instant};
 
-use aurora_control::{Candidate, Detector, choose, class_rank};
+use aurora_control::{Candidate, choose, class_rank};
 use aurora_engine::{HandOver, Role};
 use aurora_page::Lsn;
 use aurora_proto::Volume;
+use parking_lot::{Mutex, MutexGuard};
 
-use parking_lot::MutexGuard;
-
-use crate::cluster::{Cluster, Shared};
 use crate::error::Error;
 use crate::instance::Instance;
-use crate::instance::set::Choose;
-use crate::telemetry::events::Event;
+use crate::instance::set::{Choose, Instances};
+use crate::repair::Repair;
+use crate::storage::Storage;
+use crate::timeline::Timeline;
 use crate::util::interrupt::ask_beside;
+use crate::util::worker::Rounds;
+use crate::volume::EmbeddedVolume;
 
 /// How long the hook may think.
 const CHOOSE_MAX: Duration = Duration::from_millis(100);
 /// How long a planned failover waits for its target to catch up before it touches the writer.
 const CATCH_UP_MAX: Duration = Duration::from_secs(10);
-/// How often heartbeats are looked at, as a part of the detection time, and at most.
-const LOOKS: u32 = 10;
-const LOOK_EVERY_MAX: Duration = Duration::from_millis(100);
+
+/// Watches the instances, and replaces the writer when it fails or on request.
+pub(crate) struct Supervisor {
+    storage: Arc<Storage>,
+    volume: Arc<EmbeddedVolume>,
+    instances: Arc<Instances>,
+    repair: Arc<Repair>,
+    timeline: Arc<Timeline>,
+    /// The control thread.
+    pub(crate) control: Rounds,
+    /// The crash that is armed for the next commit, and its progress.
+    commit_crash: AtomicU8,
+    /// How many such crashes were armed: the number of the latest.
+    times_armed: Mutex<u64>,
+}
 
 /// A failover that has happened.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -61,7 +79,25 @@ struct Cause<'a> {
     silent: Option<u64>,
 }
 
-impl Shared {
+impl Supervisor {
+    pub(crate) fn new(
+        storage: Arc<Storage>,
+        instances: Arc<Instances>,
+        repair: Arc<Repair>,
+        timeline: Arc<Timeline>,
+    ) -> Supervisor {
+        Supervisor {
+            volume: storage.volume.clone(),
+            storage,
+            instances,
+            repair,
+            timeline,
+            control: Rounds::default(),
+            commit_crash: AtomicU8::new(0),
+            times_armed: Mutex::default(),
+        }
+    }
+
     fn candidates(&self) -> Vec<Candidate> {
         let living = self.instances.replicas();
         let living = living.iter().filter(|instance| instance.beats());
@@ -79,7 +115,7 @@ impl Shared {
         let candidates = self.candidates();
         let hook = self.instances.choose.lock().clone();
         let ignored = |who: &str, why: String| {
-            let events = &self.instances.events;
+            let events = &self.storage.events;
             events.note("policy ignored", who, Some(format!("choose() {why}")), None);
         };
         match hook.map_or(Some(None), |hook| ask(hook, candidates.clone())) {
@@ -93,7 +129,7 @@ impl Shared {
 
     /// Has another instance write. One failover at a time.
     fn failover(
-        self: &Arc<Self>,
+        &self,
         to: Option<&str>,
         cause: Cause<'_>,
         interrupt: &dyn Fn() -> bool,
@@ -114,17 +150,17 @@ impl Shared {
                 // The writer is to crash at a commit that was made: nothing becomes durable before it has, and it cannot meanwhile.
                 Err(Error::Interrupted) if self.volume.is_halted() => {
                     drop(changing);
-                    self.wait_crash(&|| interrupt() || self.is_closed())?;
+                    self.wait_crash(&|| interrupt() || self.storage.is_closed())?;
                 }
                 Err(error) => {
                     let detail = format!("{}: {error}", cause.text);
-                    let events = &self.instances.events;
+                    let events = &self.storage.events;
                     events.note("failover failed", old.name(), Some(detail), None);
                     return Err(error);
                 }
                 Ok(done) => {
                     if done.to != done.from {
-                        self.keep_roster_soon();
+                        self.instances.keep_roster_soon();
                     }
                     return Ok(done);
                 }
@@ -149,12 +185,12 @@ impl Shared {
     }
 
     fn change_writer(
-        self: &Arc<Self>,
+        &self,
         to: Option<&str>,
         cause: Cause<'_>,
         interrupt: &dyn Fn() -> bool,
     ) -> Result<Failover, Error> {
-        if self.is_closed() {
+        if self.storage.is_closed() {
             return Err(Error::Closed);
         }
         self.volume.check()?;
@@ -177,13 +213,13 @@ impl Shared {
     /// old writer goes on, and commits in flight stay what they are.
     fn settle_numbered(&self, interrupt: &dyn Fn() -> bool) -> Result<Lsn, Error> {
         let numbered = self.volume.numbered();
-        let ends = || interrupt() || self.is_closed() || self.volume.is_halted();
+        let ends = || interrupt() || self.storage.is_closed() || self.volume.is_halted();
         self.volume.wait(numbered, &ends).map(|()| numbered)
     }
 
     /// Planned: nothing is lost, and nobody gets an error.
     fn hand_over(
-        self: &Arc<Self>,
+        &self,
         old: &Arc<Instance>,
         target: Arc<Instance>,
         cause: Cause<'_>,
@@ -192,7 +228,7 @@ impl Shared {
         // While the old one still writes, so that little is left to be done when nobody does. Of a writer that dies meanwhile
         // nothing can be planned any more, and a target that dies is none.
         let died = || !old.beats() || !target.beats();
-        let ends = || interrupt() || self.is_closed() || died();
+        let ends = || interrupt() || self.storage.is_closed() || died();
         match target.wait_shown(self.volume.vdl(), Some(CATCH_UP_MAX), &ends) {
             Err(Error::Interrupted) if died() => check_target(old, &target)?,
             caught_up => caught_up?,
@@ -217,7 +253,7 @@ impl Shared {
         self.instances.put(old.clone(), Some(target.id));
         let done = self.crown(old, target, (cause, begun));
         old.become_replica(&done.to, tip);
-        if !old.has_thread() && self.start_following(old).is_err() {
+        if !old.has_thread() && self.instances.start_following(old).is_err() {
             // It is made anew when there are threads again.
             old.crash();
         }
@@ -226,7 +262,7 @@ impl Shared {
 
     /// The old writer does not follow afterwards. Without a target the writer is made anew.
     fn take_over(
-        self: &Arc<Self>,
+        &self,
         old: &Arc<Instance>,
         target: Option<Arc<Instance>>,
         cause: Cause<'_>,
@@ -242,7 +278,7 @@ impl Shared {
 
     /// The rest of that. Of what a writer hands over that was forced or had broken down, only its time is trusted, as times must rise.
     fn succeed(
-        self: &Arc<Self>,
+        &self,
         old: &Arc<Instance>,
         handed: HandOver,
         target: Option<Arc<Instance>>,
@@ -253,9 +289,9 @@ impl Shared {
         let target = settled.and_then(|numbered| match target {
             Some(target) => self.catch_up(&target, numbered).map(|()| target),
             None => {
-                let fresh = self.follower(old.spec().clone())?;
+                let fresh = self.instances.follower(old.spec().clone())?;
                 self.catch_up(&fresh, numbered)?;
-                self.start_following(&fresh)?;
+                self.instances.start_following(&fresh)?;
                 Ok(fresh)
             }
         });
@@ -273,9 +309,9 @@ impl Shared {
         let done = self.crown(old, target, why);
         self.instances.remove(old);
         if done.to != done.from {
-            match self.follower(old.spec().clone()) {
+            match self.instances.follower(old.spec().clone()) {
                 Ok(again) => {
-                    if self.start_following(&again).is_err() {
+                    if self.instances.start_following(&again).is_err() {
                         // It is made anew when there are threads again.
                         again.crash();
                     }
@@ -283,12 +319,12 @@ impl Shared {
                 }
                 // The failover has happened all the same.
                 Err(error) => {
-                    let (events, detail) = (&self.instances.events, Some(error.to_string()));
+                    let (events, detail) = (&self.storage.events, Some(error.to_string()));
                     events.note("restart failed", old.name(), detail, None);
                 }
             }
         }
-        self.warm.inherit(old);
+        self.instances.warm.inherit(old);
         Ok(done)
     }
 
@@ -301,10 +337,10 @@ impl Shared {
     /// Has a target apply everything up to `upto`, which is durable, in the calling thread.
     fn catch_up(&self, target: &Instance, upto: Lsn) -> Result<(), Error> {
         while target.readable() < upto {
-            if self.is_closed() {
+            if self.storage.is_closed() {
                 return Err(Error::Closed);
             }
-            if !self.follow(target, usize::MAX) && target.readable() < upto {
+            if !self.instances.follow(target, usize::MAX) && target.readable() < upto {
                 return Err(Error::ReplicaLag {
                     instance: target.name().to_owned(),
                     expected: upto,
@@ -337,7 +373,7 @@ impl Shared {
             "{}: {} writes in the place of {}",
             cause.text, done.to, done.from
         );
-        self.roster.set_writer(target.spec());
+        self.instances.roster.set_writer(target.spec());
         self.instances.set_writer(target, |events| {
             events.note("failover", &done.to, Some(detail), Some(done.gap));
         });
@@ -345,88 +381,20 @@ impl Shared {
         done
     }
 
-    /// Looks after the instances, and listens to the nodes, until the cluster is closed.
-    pub(crate) fn control(self: &Arc<Self>) {
-        let detection = self.options.detection;
-        let look_every = (detection / LOOKS).clamp(Duration::from_millis(1), LOOK_EVERY_MAX);
-        let us = |duration: Duration| i64::try_from(duration.as_micros()).unwrap_or(i64::MAX);
-        let mut detector = Detector::new(us(detection));
-        let (begun, mut last_us) = (Instant::now(), 0);
-        self.control.make(|| {
-            if self.is_closed() {
-                return None;
-            }
-            let now_us = us(begun.elapsed());
-            // A process that was stopped, or got no processor: its instances were not silent, nobody listened.
-            let pause_us = now_us - last_us - 2 * us(look_every);
-            if pause_us > 0 {
-                detector.excuse(pause_us);
-            }
-            let listened_us = now_us - last_us - pause_us.max(0);
-            self.listen_to_nodes(Duration::from_micros(listened_us.unsigned_abs()));
-            self.volume.meter.sample(self.volume.meter.age());
-            last_us = now_us;
-            self.crash_if_due();
-            self.look_after(&mut detector, now_us);
-            Some(look_every)
-        });
-    }
-
-    fn look_after(self: &Arc<Self>, detector: &mut Detector, now_us: i64) {
-        if self.read_only.is_some() {
-            return;
-        }
-        for instance in self.instances.all() {
-            match instance.beats() {
-                true => detector.heard(instance.name(), now_us),
-                false => detector.watch(instance.name(), now_us),
-            }
-        }
-        let writer = self.instances.writer();
-        if let Some(silence_us) = detector.silent(writer.name(), now_us) {
-            let cause = Cause {
-                text: &format!("{} was silent for {} ms", writer.name(), silence_us / 1000),
-                forced: true,
-                silence: Duration::from_micros(silence_us.unsigned_abs()),
-                silent: Some(writer.id),
-            };
-            // Success or not, the next try comes after another detection time.
-            detector.forget(writer.name());
-            let _ = self.failover(None, cause, &|| self.is_closed());
-        }
-        for replica in self.instances.replicas() {
-            if detector.silent(replica.name(), now_us).is_some() {
-                detector.forget(replica.name());
-                if let Err(error) = self.restart_replica(&replica) {
-                    let detail = Some(error.to_string());
-                    let events = &self.instances.events;
-                    events.note("restart failed", replica.name(), detail, None);
-                }
-            }
-        }
-    }
-
-    /// A replica that has crashed is made anew.
-    fn restart_replica(self: &Arc<Self>, replica: &Arc<Instance>) -> Result<(), Error> {
-        let _changing = self.instances.changing.lock();
-        if self.is_closed() || replica.is_removed() {
-            return Ok(());
-        }
-        let begun = Instant::now();
-        self.volume.stream.leave(replica.id);
-        let again = self.follower(replica.spec().clone())?;
-        self.start_following(&again)?;
-        self.instances.put(again, Some(replica.id));
-        self.instances.remove(replica);
-        self.warm.inherit(replica);
-        let events = &self.instances.events;
-        events.note(
-            "replica restarted",
-            replica.name(),
-            None,
-            Some(begun.elapsed()),
-        );
-        Ok(())
+    pub(crate) fn request_failover(
+        &self,
+        to: Option<&str>,
+        forced: bool,
+        interrupt: &dyn Fn() -> bool,
+    ) -> Result<Failover, Error> {
+        let cause = Cause {
+            text: if forced { "forced" } else { "planned" },
+            forced,
+            silence: Duration::ZERO,
+            silent: None,
+        };
+        // Nobody else changes the instances meanwhile, and a cluster that closes waits for it.
+        ask_beside(interrupt, |ends| self.failover(to, cause, ends))
     }
 }
 
@@ -457,45 +425,11 @@ fn ask(hook: Choose, candidates: Vec<Candidate>) -> Option<Option<String>> {
     answered.recv_timeout(CHOOSE_MAX).ok()
 }
 
-impl Cluster {
-    /// Has another instance write: `to`, or whom policy chooses. Planned, it waits for what is under way and loses nothing; forced,
-    /// it asks nobody. Without a replica the writer is made anew.
-    ///
-    /// # Errors
-    /// [`Error::UnknownInstance`], [`Error::InvalidOption`] for the writer itself, [`Error::ReplicaLag`] when the target does not
-    /// catch up, the volume's failure, [`Error::Interrupted`]. The old writer goes on then.
-    pub fn failover(
-        &self,
-        to: Option<&str>,
-        forced: bool,
-        interrupt: &dyn Fn() -> bool,
-    ) -> Result<Failover, Error> {
-        self.check_open()?;
-        let cause = Cause {
-            text: if forced { "forced" } else { "planned" },
-            forced,
-            silence: Duration::ZERO,
-            silent: None,
-        };
-        // Nobody else changes the instances meanwhile, and a cluster that closes waits for it.
-        ask_beside(interrupt, |ends| self.shared().failover(to, cause, ends))
-    }
-
-    /// Who is asked which replica becomes the writer; `None` for the built-in rule.
-    pub fn set_choose(&self, choose: Option<Choose>) {
-        *self.shared().instances.choose.lock() = choose;
-    }
-
-    /// What happened, the oldest first.
-    pub fn events(&self) -> Vec<Event> {
-        self.shared().instances.events.list()
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::OpenOptions;
+    use crate::cluster::Cluster;
 
     /// A writer died during a planned failover, and was found silent before that was over. The second failover waited for the first,
     /// and then replaced the new writer, which was well.
@@ -509,7 +443,11 @@ mod tests {
             silent: Some(cluster.writer().id),
         };
         let writer_after_failover = || {
-            cluster.shared().failover(None, cause, &|| false).unwrap();
+            cluster
+                .parts()
+                .supervisor
+                .failover(None, cause, &|| false)
+                .unwrap();
             cluster.writer().id
         };
         let successor = writer_after_failover();

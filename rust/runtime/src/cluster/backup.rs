@@ -1,0 +1,248 @@
+//! Backups and restores.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use aurora_backup::{
+    BackupList, BackupOptions, BackupStatus, RestoreAt, RestorePlan, RestoreProgress,
+    RestoreStatus, TableProof,
+};
+use aurora_page::Lsn;
+use aurora_proto::Volume;
+use aurora_store::Disk;
+
+use crate::backup::copy_snapshot;
+use crate::backup::restore::{Mode, create};
+use crate::cluster::Cluster;
+use crate::error::Error;
+use crate::options::OpenOptions;
+
+impl Cluster {
+    /// The status of the backup, or `None` if the cluster has no backup.
+    pub fn backup_status(&self) -> Option<BackupStatus> {
+        let parts = self.parts();
+        let options = parts.storage.options.backup.as_ref()?;
+        let (vdl, history) = (parts.volume.vdl(), parts.volume.history());
+        Some(parts.backups.state.status(options, vdl, &history))
+    }
+
+    /// Waits until every commit up to `lsn` can be restored. Without `lsn`, waits for all current
+    /// commits, snapshots and table proofs.
+    ///
+    /// # Errors
+    /// [`Error::Backup`] with the last upload error, after `limit` or if the backup is refused.
+    pub fn backup_wait(
+        &self,
+        lsn: Option<Lsn>,
+        limit: Duration,
+        interrupt: &dyn Fn() -> bool,
+    ) -> Result<Lsn, Error> {
+        let (parts, options) = (self.parts(), self.backup_options()?);
+        parts
+            .backups
+            .await_backup(options, limit, interrupt, |wait| wait.commits(lsn))
+    }
+
+    /// Takes a base backup now, and waits until it has been uploaded.
+    ///
+    /// # Errors
+    /// As [`Cluster::backup_wait`].
+    pub fn backup_base(&self, limit: Duration, interrupt: &dyn Fn() -> bool) -> Result<Lsn, Error> {
+        let (parts, options) = (self.parts(), self.backup_options()?);
+        parts
+            .backups
+            .await_backup(options, limit, interrupt, |wait| wait.base())
+    }
+
+    /// Stores the row counts and digests of a snapshot in the backup, to verify restores against.
+    ///
+    /// # Errors
+    /// [`Error::UnknownSnapshot`]; [`Error::InvalidOption`] without a backup.
+    pub fn record_tables(&self, snapshot: &str, tables: Vec<TableProof>) -> Result<(), Error> {
+        self.backup_options()?;
+        let lsn = self.snapshot_lsn(snapshot)?;
+        self.parts()
+            .backups
+            .state
+            .record_tables(snapshot, lsn, tables);
+        Ok(())
+    }
+
+    /// Records the outcome of a restore drill as an event.
+    ///
+    /// # Errors
+    /// [`Error::Closed`]; [`Error::InvalidOption`] without a backup.
+    pub fn note_drill(&self, held: bool, detail: String, took: Duration) -> Result<(), Error> {
+        let options = self.backup_options()?;
+        let what = match held {
+            true => "restore drill",
+            false => "restore drill failed",
+        };
+        let events = &self.parts().storage.events;
+        events.note(what, &options.url, Some(detail), Some(took));
+        Ok(())
+    }
+
+    /// Waits until a snapshot is in the backup, then copies it to another location.
+    ///
+    /// # Errors
+    /// As [`copy_snapshot`]; [`Error::Backup`] if it is not in the backup after `limit`.
+    pub fn copy_snapshot(
+        &self,
+        name: &str,
+        to: &BackupOptions,
+        limit: Duration,
+        watch: &dyn Fn(RestoreProgress) -> bool,
+    ) -> Result<RestorePlan, Error> {
+        let (parts, from) = (self.parts(), self.backup_options()?);
+        self.snapshot_lsn(name)?;
+        let interrupt = || watch(RestoreProgress::default());
+        parts
+            .backups
+            .await_backup(from, limit, &interrupt, |wait| wait.snapshot(name))?;
+        copy_snapshot(from, name, to, watch)
+    }
+
+    /// Fails if the cluster is closed or has no backup.
+    fn backup_options(&self) -> Result<&BackupOptions, Error> {
+        self.check_open()?;
+        let options = self.parts().storage.options.backup.as_ref();
+        options.ok_or_else(|| Error::InvalidOption {
+            option: "backup",
+            expected: "a cluster that was opened with backup=...".into(),
+            got: "one without".into(),
+        })
+    }
+
+    fn snapshot_lsn(&self, name: &str) -> Result<Lsn, Error> {
+        let lsn = self
+            .parts()
+            .storage
+            .manifest()
+            .snapshot(name)
+            .map(|found| found.lsn);
+        lsn.ok_or_else(|| Error::UnknownSnapshot { name: name.into() })
+    }
+
+    /// Restores a point in a backup as a new cluster, in a new directory or in memory.
+    ///
+    /// # Errors
+    /// [`Error::Backup`] naming the object that is missing or damaged; [`Error::OutsideWindow`], [`Error::UnknownSnapshot`]; as
+    /// [`Cluster::open`] for the place.
+    pub fn restore(
+        options: OpenOptions,
+        from: &BackupOptions,
+        to: &RestoreAt,
+    ) -> Result<(Cluster, RestorePlan), Error> {
+        Cluster::restore_watched(options, from, to, &|_| false)
+    }
+
+    /// As [`Cluster::restore`]. `watch` receives the progress about every 50 ms. If it returns true,
+    /// the restore is cancelled and its files are removed.
+    ///
+    /// # Errors
+    /// As [`Cluster::restore`]; [`Error::Interrupted`] when it was ended.
+    pub fn restore_watched(
+        options: OpenOptions,
+        from: &BackupOptions,
+        to: &RestoreAt,
+        watch: &dyn Fn(RestoreProgress) -> bool,
+    ) -> Result<(Cluster, RestorePlan), Error> {
+        restore(options, from, to, watch, Mode::Full, None)
+    }
+
+    /// A lazy restore: the cluster opens at once, reads fetch what they need, and the rest downloads in the background
+    /// ([`Cluster::restore_status`], [`Cluster::restore_wait`]). A cluster in memory is restored in full.
+    ///
+    /// # Errors
+    /// As [`Cluster::restore_watched`]; reads, the status and waits report objects found missing or corrupt later.
+    pub fn restore_at_once(
+        options: OpenOptions,
+        from: &BackupOptions,
+        to: &RestoreAt,
+        watch: &dyn Fn(RestoreProgress) -> bool,
+    ) -> Result<(Cluster, RestorePlan), Error> {
+        let mode = match options.path {
+            Some(_) => Mode::Lazy,
+            None => Mode::Full,
+        };
+        restore(options, from, to, watch, mode, None)
+    }
+
+    /// The same on a disk that is handed in, for tests: as [`Cluster::open_on`].
+    ///
+    /// # Errors
+    /// As [`Cluster::restore_at_once`].
+    pub fn restore_at_once_on(
+        options: OpenOptions,
+        disk: Arc<dyn Disk>,
+        from: &BackupOptions,
+        to: &RestoreAt,
+    ) -> Result<(Cluster, RestorePlan), Error> {
+        restore(options, from, to, &|_| false, Mode::Lazy, Some(disk))
+    }
+
+    /// The progress of a lazy restore, or `None` for any other cluster.
+    pub fn restore_status(&self) -> Option<RestoreStatus> {
+        let filling = self.parts().storage.filling.as_ref()?;
+        Some(filling.status())
+    }
+
+    /// Waits until a lazy restore is complete.
+    ///
+    /// # Errors
+    /// [`Error::Incomplete`] with the cause, if a further attempt fails or `limit` passes; the download
+    /// continues. [`Error::Interrupted`], [`Error::Closed`].
+    pub fn restore_wait(
+        &self,
+        limit: Option<Duration>,
+        interrupt: &dyn Fn() -> bool,
+    ) -> Result<(), Error> {
+        self.check_open()?;
+        let filling = self.parts().storage.filling.as_ref();
+        filling.map_or(Ok(()), |filling| Ok(filling.wait(limit, interrupt)?))
+    }
+
+    /// Lists the objects that a restore would read.
+    ///
+    /// # Errors
+    /// As [`Cluster::restore_watched`].
+    pub fn explain_restore(
+        from: &BackupOptions,
+        to: &RestoreAt,
+        interrupt: &dyn Fn() -> bool,
+    ) -> Result<RestorePlan, Error> {
+        Ok(aurora_backup::explain_restore(from, to, interrupt)?)
+    }
+
+    /// Lists the window and the snapshots that a backup can restore.
+    ///
+    /// # Errors
+    /// [`Error::Backup`] if there is no backup or it cannot be read; [`Error::Interrupted`].
+    pub fn backups(
+        from: &BackupOptions,
+        interrupt: &dyn Fn() -> bool,
+    ) -> Result<BackupList, Error> {
+        Ok(aurora_backup::list_backup(from, interrupt)?)
+    }
+}
+
+fn restore(
+    options: OpenOptions,
+    from: &BackupOptions,
+    to: &RestoreAt,
+    watch: &dyn Fn(RestoreProgress) -> bool,
+    mode: Mode,
+    disk: Option<Arc<dyn Disk>>,
+) -> Result<(Cluster, RestorePlan), Error> {
+    options.check()?;
+    let (opened, plan) = aurora_backup::restore(from, to, watch, |restore| {
+        Ok(create(&options, disk.clone(), restore, mode)?)
+    })?;
+    let cluster = Cluster::start(options, opened)?;
+    if let Some(filling) = &cluster.parts().storage.filling {
+        // Record what the open has read, so that the next open works without the object store.
+        filling.save()?;
+    }
+    Ok((cluster, plan))
+}

@@ -1,0 +1,370 @@
+//! Builds the parts of an opened cluster, and shuts them down in order.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use aurora_engine::{Engine, EngineConfig};
+use aurora_page::Geometry;
+use aurora_proto::{Job, Volume, Writer};
+use aurora_redo::History;
+use parking_lot::Mutex;
+
+use crate::backup::Backups;
+use crate::cluster::{Cluster, Handle, Parts, threads};
+use crate::error::Error;
+use crate::failover::Supervisor;
+use crate::faults::Faults;
+use crate::instance::Instance;
+use crate::instance::registry::Roster;
+use crate::instance::set::{Instances, ReplicaSpec, cache_bytes};
+use crate::maintenance::Maintenance;
+use crate::meta::clean_shutdown;
+use crate::meta::manifest_store::Meta;
+use crate::meta::placement::ALL_HOLD;
+use crate::options::OpenOptions;
+use crate::query::Query;
+use crate::repair::Repair;
+use crate::startup::clone_links::{self, Borrowed};
+use crate::startup::open;
+use crate::storage::fetch::Fetcher;
+use crate::storage::growth::{Growth, segments_max};
+use crate::storage::{Background, Storage};
+use crate::telemetry::events::Events;
+use crate::timeline::Timeline;
+use crate::util::clock::wall_us;
+use crate::volume::members::first_acks;
+use crate::volume::{EmbeddedVolume, Failure};
+
+impl Cluster {
+    pub(crate) fn start(options: OpenOptions, opened: open::Opened) -> Result<Cluster, Error> {
+        let manifest = opened.manifest;
+        let mut writer = Writer::new(opened.writer);
+        first_acks(&mut writer, &opened.nodes);
+        let answers = |id| {
+            opened
+                .nodes
+                .iter()
+                .any(|node| node.id() == id && node.acknowledges())
+        };
+        writer.set_lost(
+            manifest
+                .nodes
+                .iter()
+                .map(|info| info.id)
+                .filter(|id| !answers(*id))
+                .collect(),
+        );
+        let geometry = Geometry::new(manifest.page_bytes as usize, manifest.segment_pages);
+        let history = Arc::new(manifest.history.clone());
+        let volume = EmbeddedVolume::new(
+            writer,
+            geometry,
+            history.clone(),
+            opened.nodes,
+            opened.devices,
+            &manifest.nodes,
+        )?;
+        *volume.tails.write() = manifest.tails();
+        volume.leave_groups(&manifest);
+        volume.update_lost();
+        if let Some(reason) = &opened.read_only {
+            volume.fail(Failure::ReadOnly {
+                reason: reason.clone(),
+            });
+        }
+        let segment_bytes = manifest.segment_pages * u64::from(manifest.page_bytes);
+        volume.set_segments_max(segments_max(options.volume_bytes_max, segment_bytes));
+        let volume = Arc::new(volume);
+        let mut last_time_us = manifest.created_us;
+        for history in manifest.histories() {
+            last_time_us = last_time_us.max(last_commit_us(&volume, history)?);
+        }
+        let (roster, unread) = Roster::read(&manifest);
+        let first = roster.writer();
+        let config = EngineConfig {
+            cache_bytes: cache_bytes(&first.class, options.cache_bytes),
+            conflict_bytes: options.conflict_bytes,
+            last_time_us,
+            ..EngineConfig::default()
+        };
+        let engine = Engine::new(volume.clone(), config)?;
+
+        let writer = Instance::new(0, first, engine, volume.numbered());
+        let replicas = options.replicas;
+        let site = opened.site;
+        if opened.read_only.is_none() && site.lock.is_some() {
+            for (_, home) in clone_links::homes(&*site.disk, &site.dir, &volume.nodes())? {
+                clone_links::clear(&*site.disk, &home);
+            }
+        }
+        let storage = Arc::new(Storage {
+            disk: site.disk,
+            disk_faults: site.disk_faults,
+            dir: site.dir,
+            in_memory: options.path.is_none(),
+            options,
+            volume,
+            fetcher: Arc::new(Fetcher::new()),
+            meta: Mutex::new(Meta {
+                store: opened.meta,
+                manifest,
+            }),
+            read_only: opened.read_only,
+            filling: site.filling,
+            stop: AtomicBool::new(false),
+            events: Events::default(),
+            background: Background::default(),
+            growth: Growth::default(),
+        });
+        let instances = Arc::new(Instances::new(storage.clone(), writer, roster));
+        let parts = Parts::new(storage, instances, opened.jobs, opened.borrowed);
+        parts.instances.prefetcher.serve(&parts.instances.writer());
+        if !parts.storage.in_memory {
+            let writes = parts.storage.read_only.is_none();
+            parts
+                .storage
+                .events
+                .keep_in(parts.storage.disk.clone(), &parts.storage.dir, writes);
+        }
+        if unread.is_some() {
+            let writer = parts.instances.writer();
+            let events = &parts.storage.events;
+            events.note("instances not read", writer.name(), unread, None);
+        }
+        // Before any thread calls a disk that is not watched yet.
+        parts.repair.listen_to_nodes(Duration::ZERO);
+        let threads = Mutex::new(threads::start(&parts)?);
+        let lock = site.lock.map(Arc::new);
+        if let Some(lock) = &lock {
+            parts.volume.set_owner(lock);
+        }
+        let lock = Mutex::new(lock);
+        let cluster = Cluster {
+            handle: Arc::new(Handle {
+                parts,
+                threads,
+                closing: AtomicBool::new(false),
+                lock,
+                pid: std::process::id(),
+            }),
+        };
+        if cluster.read_only().is_none() {
+            // A reader reads what is durable: it must find the system tables.
+            if let Some(made) = cluster.run(&|| false, |engine| engine.bootstrap(wall_us()))? {
+                cluster.wait_durable(made.lsn, &|| false)?;
+            }
+            let parts = cluster.parts();
+            parts.instances.start_kept_replicas();
+            for _ in parts.instances.replicas().len()..replicas {
+                parts.instances.add_replica(ReplicaSpec::default(), false)?;
+            }
+        }
+        Ok(cluster)
+    }
+}
+
+impl Handle {
+    pub(super) fn close(&self, interrupt: &dyn Fn() -> bool) -> Result<(), Error> {
+        let parts = &self.parts;
+        let Parts {
+            volume,
+            storage,
+            instances,
+            ..
+        } = parts;
+        if self.pid != std::process::id() {
+            // A fork: the threads and the lock are the parent's.
+            storage.stop.store(true, Ordering::Release);
+            return Ok(());
+        }
+        if self.closing.swap(true, Ordering::AcqRel) {
+            return Ok(());
+        }
+        volume.flush_pending();
+        let finished = parts.backups.finish_backup(interrupt);
+        if storage.stop.swap(true, Ordering::AcqRel) {
+            return Ok(());
+        }
+        parts.backups.state.stop();
+        if let Some(filling) = &storage.filling {
+            filling.stop();
+        }
+        parts.end_all_faults();
+        volume.flush_pending();
+        let healthy = volume.failure().is_none();
+        volume.fail(Failure::Closed);
+        instances.locks.close();
+        volume.wake_threads();
+        storage.background.wake();
+        parts.supervisor.control.wake();
+        instances.wake_all();
+        // A change of instances that is under way ends; after it none begins.
+        drop(instances.changing.lock());
+        instances.join_threads();
+        volume.late.join();
+        instances.prefetcher.close();
+        parts.query.close();
+        for thread in self.threads.lock().drain(..) {
+            // A thread that panicked has been reported on standard error; closing goes on.
+            let _ = thread.join();
+        }
+        parts.repair.stop_listening();
+        // Whoever is in the middle of a write, a repair or a change of the manifest ends it; whoever comes later finds the cluster closed.
+        // Only then may another owner come.
+        storage.background.work.end();
+        drop(storage.meta.lock());
+        // Whoever has the place of a directory that was moved away must not find anything of this cluster there.
+        let owns = self.lock.lock().as_ref().is_none_or(|lock| lock.is_held());
+        if owns {
+            for node in volume.nodes().iter() {
+                node.store.give_up_work();
+            }
+            volume.name_blobs_of_clones();
+            if let Some(filling) = &storage.filling {
+                // What is not written down is fetched once more.
+                let _ = filling.save();
+            }
+        }
+        for device in volume.devices().iter() {
+            device.write_last(volume);
+            device.close();
+        }
+        if owns {
+            storage.events.write();
+        }
+        // A volume that has failed has told its callers so; closing it is no second failure, and the next open recovers.
+        let closed = if healthy && owns {
+            if !storage.in_memory && storage.read_only.is_none() {
+                instances.remember_warm();
+            }
+            parts.mark_closed()
+        } else {
+            Ok(())
+        };
+        *self.lock.lock() = None;
+        // What its own clones read has names of theirs by now.
+        drop(parts.timeline.borrowed.lock().take());
+        match finished {
+            true => closed,
+            false => closed.and(Err(Error::Interrupted)),
+        }
+    }
+}
+
+impl Drop for Handle {
+    fn drop(&mut self) {
+        // Nobody is left to hear of an error, and the next open recovers.
+        let _ = self.close(&|| false);
+    }
+}
+
+impl Parts {
+    fn new(
+        storage: Arc<Storage>,
+        instances: Arc<Instances>,
+        jobs: Vec<Job>,
+        borrowed: Option<Borrowed>,
+    ) -> Parts {
+        let query = Arc::new(Query::new(storage.clone(), instances.clone()));
+        let faults = Arc::new(Faults::new(storage.clone(), instances.clone()));
+        let repair = Arc::new(Repair::new(storage.clone(), faults.clone(), jobs));
+        let timeline = Arc::new(Timeline::new(
+            storage.clone(),
+            instances.clone(),
+            faults.clone(),
+            repair.clone(),
+            borrowed,
+        ));
+        let supervisor = Arc::new(Supervisor::new(
+            storage.clone(),
+            instances.clone(),
+            repair.clone(),
+            timeline.clone(),
+        ));
+        let backups = Arc::new(Backups::new(
+            storage.clone(),
+            repair.clone(),
+            timeline.clone(),
+        ));
+        let maintenance = Arc::new(Maintenance::new(
+            storage.clone(),
+            instances.clone(),
+            faults.clone(),
+            repair.clone(),
+            timeline.clone(),
+            backups.clone(),
+        ));
+        Parts {
+            volume: storage.volume.clone(),
+            storage,
+            instances,
+            query,
+            faults,
+            repair,
+            timeline,
+            supervisor,
+            backups,
+            maintenance,
+        }
+    }
+
+    /// The owner leaves in good order; the next one recovers all the same, so a failure here loses nothing.
+    fn mark_closed(&self) -> Result<(), Error> {
+        if self.storage.read_only.is_some() || self.storage.in_memory {
+            return Ok(());
+        }
+        let mut meta = self.storage.meta.lock();
+        let kept = match self.instances.roster.is_in(&meta.manifest) {
+            true => Ok(()),
+            false => {
+                let next = self.instances.roster.put_into(&meta.manifest);
+                meta.advance(next)
+            }
+        };
+        let Ok(mut next) = meta.manifest.closed() else {
+            return Ok(());
+        };
+        clean_shutdown::note(&mut next, self.volume.vdl());
+        self.storage.note_log_end(&mut next);
+        match kept.and_then(|()| meta.advance(next)) {
+            Ok(()) => {}
+            // With so many directories gone every write has been refused already, and why is known.
+            Err(_) if self.lacks_places() => {}
+            Err(error) => return Err(error.into()),
+        }
+        Ok(())
+    }
+
+    /// Whether so many directories are gone that most of the manifest's places may be.
+    fn lacks_places(&self) -> bool {
+        let lost = self.volume.lost();
+        lost.len() > ALL_HOLD / 2 && self.volume.is_blocked_without(lost)
+    }
+
+    /// Ends every injected fault, including a crash that is armed for the next commit.
+    pub(super) fn end_all_faults(&self) {
+        self.supervisor.disarm_crash();
+        self.faults.end_faults();
+    }
+}
+
+/// The newest commit time that any copy knows; a copy that is damaged knows less than the others.
+fn last_commit_us(volume: &EmbeddedVolume, history: &History) -> Result<i64, Error> {
+    let mut failed = None;
+    let mut answered = false;
+    let mut last_us = i64::MIN;
+    for node in volume.nodes().iter() {
+        match node.store.latest(history) {
+            Ok(latest) => {
+                answered = true;
+                last_us = latest.map_or(last_us, |latest| last_us.max(latest.time_us));
+            }
+            Err(error) => failed = Some(error),
+        }
+    }
+    match failed {
+        Some(error) if !answered => Err(error.into()),
+        _ => Ok(last_us),
+    }
+}

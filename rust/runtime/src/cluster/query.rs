@@ -1,0 +1,123 @@
+//! Parallel query and ordered scans.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use aurora_engine::{LeafWalk, OverflowReader, Table};
+use aurora_page::{KeyBuf, Lsn, OverflowRef};
+use aurora_scan::{Job, ScanError};
+
+use crate::cluster::Cluster;
+use crate::error::Error;
+use crate::instance::Instance;
+use crate::query::ordered::{OrderedScan, Walk};
+use crate::query::pushdown::{Estimate, Returns};
+use crate::query::spill::{RowSort, Scanned, Spill};
+use crate::query::stats::{PqStatus, ScanReport};
+
+impl Cluster {
+    /// Runs a plan on the storage nodes over everything that a table holds at `at`, which an open transaction or view keeps
+    /// readable; over some of its extents, where only those have rows that may pass. Waits until `at` is durable first.
+    /// `tell` hears, in the calling thread, how many parts of how many were begun.
+    ///
+    /// # Errors
+    /// Of the cluster outside, [`Error::Interrupted`] among them; of rows that the plan has no result for inside.
+    pub fn scan(
+        &self,
+        source: (&Arc<Table>, Option<&BTreeSet<u64>>),
+        job: &Arc<Job>,
+        at: Lsn,
+        caller: (&dyn Fn() -> bool, &(dyn Fn(u64, u64) + Sync)),
+    ) -> Result<Result<(Scanned, ScanReport), ScanError>, Error> {
+        self.check_open()?;
+        self.parts().query.scan(source, job, at, caller)
+    }
+
+    /// Extents of a table at a read point: how large a scan would be.
+    ///
+    /// # Errors
+    /// As [`Cluster::run`].
+    pub fn extents(
+        &self,
+        table: &Arc<Table>,
+        at: Lsn,
+        interrupt: &dyn Fn() -> bool,
+    ) -> Result<u64, Error> {
+        self.parts().query.extents(table, at, interrupt)
+    }
+
+    /// Fetches a value that lies in overflow pages.
+    ///
+    /// # Errors
+    /// As [`Cluster::run`].
+    pub fn read_long(
+        &self,
+        reference: OverflowRef,
+        at: Lsn,
+        interrupt: &dyn Fn() -> bool,
+    ) -> Result<Vec<u8>, Error> {
+        let mut reader = OverflowReader::new(reference, at);
+        self.run(interrupt, |engine| engine.read_overflow_on(&mut reader))
+    }
+
+    /// Counters of parallel query.
+    pub fn pq_status(&self) -> PqStatus {
+        self.parts().query.pq_status()
+    }
+
+    /// Estimates a query along a walk at an instance. It reads inner pages only: those above a range, or the first of a whole table.
+    ///
+    /// # Errors
+    /// As [`Cluster::run`].
+    pub fn estimate(
+        &self,
+        instance: &Instance,
+        walk: (LeafWalk, Walk<'_>),
+        returns: Returns,
+        interrupt: &dyn Fn() -> bool,
+    ) -> Result<Estimate, Error> {
+        self.parts()
+            .query
+            .estimate(instance, walk, returns, interrupt)
+    }
+
+    /// At most `parts - 1` ascending keys that cut a table into about equal parts, as it was at `at`, which an open transaction or
+    /// view keeps readable. They are those of some of its leaves, so a small table has fewer.
+    ///
+    /// # Errors
+    /// As [`Cluster::run`].
+    pub fn split_keys(
+        &self,
+        table: &Arc<Table>,
+        at: Lsn,
+        parts: usize,
+        interrupt: &dyn Fn() -> bool,
+    ) -> Result<Vec<KeyBuf>, Error> {
+        self.check_open()?;
+        self.parts().query.split_keys(table, at, parts, interrupt)
+    }
+
+    /// Begins to read the rows along a walk, with filter and projection if there is a job.
+    ///
+    /// # Errors
+    /// As [`Cluster::run`].
+    pub fn ordered_scan(
+        &self,
+        walk: LeafWalk,
+        job: Option<Arc<Job>>,
+        interrupt: &dyn Fn() -> bool,
+    ) -> Result<OrderedScan, Error> {
+        self.check_open()?;
+        self.parts().query.ordered_scan(walk, job, interrupt)
+    }
+
+    /// Where the partial results of a query are given to when they are full.
+    pub fn spill(&self, job: &Arc<Job>) -> Spill {
+        Spill::new(&self.parts().storage, job)
+    }
+
+    /// Sorts the rows of a query that may take so many bytes of memory.
+    pub fn row_sort(&self, memory_max: usize) -> RowSort {
+        self.parts().query.row_sort(memory_max)
+    }
+}

@@ -1,0 +1,122 @@
+//! Backtrack, snapshots and clones.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use aurora_page::Lsn;
+use aurora_store::Disk;
+
+use crate::cluster::Cluster;
+use crate::error::Error;
+use crate::options::OpenOptions;
+use crate::startup::open::{prepare_site, site_on};
+use crate::storage::site::Site;
+use crate::timeline::backtrack::{Backtracked, SnapshotInfo, Window};
+use crate::timeline::lookup::Target;
+
+impl Cluster {
+    /// Takes the whole cluster back, or forward again, to a moment: in place, and in a time that does not depend on how much that
+    /// undoes. Transactions that are open get an error and begin again; nothing is lost, the way back is kept for the window.
+    ///
+    /// # Errors
+    /// [`Error::OutsideWindow`] with the limits, unless `use_earliest`, which takes the earliest moment there is for one before
+    /// it; [`Error::UnknownSnapshot`]; whatever keeps commits from becoming durable. Nothing has happened then.
+    pub fn backtrack(
+        &self,
+        to: &Target,
+        use_earliest: bool,
+        interrupt: &dyn Fn() -> bool,
+    ) -> Result<Backtracked, Error> {
+        self.check_open()?;
+        self.check_writable()?;
+        self.parts().storage.check_filled("a backtrack")?;
+        self.parts().timeline.backtrack(to, use_earliest, interrupt)
+    }
+
+    /// The LSN of a moment, and the time of its commit.
+    ///
+    /// # Errors
+    /// As [`Cluster::backtrack`].
+    pub fn find(&self, target: &Target) -> Result<(Lsn, i64), Error> {
+        self.check_open()?;
+        self.parts().timeline.find(target)
+    }
+
+    /// How far back the cluster can go.
+    pub fn backtrack_window(&self) -> Result<Window, Error> {
+        self.parts().timeline.backtrack_window()
+    }
+
+    /// Sets how far back the cluster shall reach, from now on.
+    ///
+    /// # Errors
+    /// [`Error::InvalidOption`] above 72 hours; what keeps the manifest from being written.
+    pub fn set_backtrack_window(&self, window: Duration) -> Result<(), Error> {
+        self.check_writable()?;
+        self.parts().timeline.set_backtrack_window(window)
+    }
+
+    /// Keeps the present moment under a name, until it is deleted.
+    ///
+    /// # Errors
+    /// [`Error::SnapshotExists`]; what keeps the manifest from being written.
+    pub fn snapshot(&self, name: &str) -> Result<SnapshotInfo, Error> {
+        self.check_open()?;
+        self.check_writable()?;
+        self.parts().timeline.snapshot(name)
+    }
+
+    /// The snapshots, oldest first.
+    pub fn snapshots(&self) -> Result<Vec<SnapshotInfo>, Error> {
+        self.check_open()?;
+        self.parts().timeline.snapshots()
+    }
+
+    /// Keeps a moment no longer.
+    ///
+    /// # Errors
+    /// [`Error::UnknownSnapshot`]; what keeps the manifest from being written.
+    pub fn delete_snapshot(&self, name: &str) -> Result<(), Error> {
+        self.check_open()?;
+        self.check_writable()?;
+        self.parts()
+            .storage
+            .edit(|m| m.without_snapshot(name))
+            .map(drop)
+    }
+
+    /// A cluster of its own that begins as this one was at a moment, now if `at` is `None`; in a new directory, or in memory.
+    ///
+    /// # Errors
+    /// As [`Cluster::open`] for the place of the clone, as [`Cluster::backtrack`] for the moment. A directory on another disk is
+    /// refused: nothing could be shared.
+    pub fn clone_to(&self, options: OpenOptions, at: Option<&Target>) -> Result<Cluster, Error> {
+        self.clone_with(options, at, prepare_site)
+    }
+
+    /// The same on the disk that this cluster was given; see [`Cluster::open_on`].
+    ///
+    /// # Errors
+    /// As [`Cluster::clone_to`].
+    pub fn clone_on(
+        &self,
+        options: OpenOptions,
+        at: Option<&Target>,
+        disk: Arc<dyn Disk>,
+    ) -> Result<Cluster, Error> {
+        self.clone_with(options, at, |options| site_on(options, disk))
+    }
+
+    fn clone_with(
+        &self,
+        options: OpenOptions,
+        at: Option<&Target>,
+        site: impl FnOnce(&OpenOptions) -> Result<Site, Error>,
+    ) -> Result<Cluster, Error> {
+        self.check_open()?;
+        options.check()?;
+        self.parts().storage.check_filled("a clone")?;
+        let opened = self.parts().timeline.fork(&options, at, site)?;
+        Cluster::start(options, opened)
+    }
+}

@@ -1,0 +1,101 @@
+//! The control thread: detects unresponsive instances and nodes.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use aurora_control::Detector;
+
+use crate::error::Error;
+use crate::failover::{Cause, Supervisor};
+use crate::instance::Instance;
+
+/// How often heartbeats are looked at, as a part of the detection time, and at most.
+const LOOKS: u32 = 10;
+const LOOK_EVERY_MAX: Duration = Duration::from_millis(100);
+
+impl Supervisor {
+    /// Looks after the instances, and listens to the nodes, until the cluster is closed.
+    pub(crate) fn control(&self) {
+        let detection = self.storage.options.detection;
+        let look_every = (detection / LOOKS).clamp(Duration::from_millis(1), LOOK_EVERY_MAX);
+        let us = |duration: Duration| i64::try_from(duration.as_micros()).unwrap_or(i64::MAX);
+        let mut detector = Detector::new(us(detection));
+        let (begun, mut last_us) = (Instant::now(), 0);
+        self.control.make(|| {
+            if self.storage.is_closed() {
+                return None;
+            }
+            let now_us = us(begun.elapsed());
+            // A process that was stopped, or got no processor: its instances were not silent, nobody listened.
+            let pause_us = now_us - last_us - 2 * us(look_every);
+            if pause_us > 0 {
+                detector.excuse(pause_us);
+            }
+            let listened_us = now_us - last_us - pause_us.max(0);
+            self.repair
+                .listen_to_nodes(Duration::from_micros(listened_us.unsigned_abs()));
+            self.volume.meter.sample(self.volume.meter.age());
+            last_us = now_us;
+            self.crash_if_due();
+            self.look_after(&mut detector, now_us);
+            Some(look_every)
+        });
+    }
+
+    fn look_after(&self, detector: &mut Detector, now_us: i64) {
+        if self.storage.read_only.is_some() {
+            return;
+        }
+        for instance in self.instances.all() {
+            match instance.beats() {
+                true => detector.heard(instance.name(), now_us),
+                false => detector.watch(instance.name(), now_us),
+            }
+        }
+        let writer = self.instances.writer();
+        if let Some(silence_us) = detector.silent(writer.name(), now_us) {
+            let cause = Cause {
+                text: &format!("{} was silent for {} ms", writer.name(), silence_us / 1000),
+                forced: true,
+                silence: Duration::from_micros(silence_us.unsigned_abs()),
+                silent: Some(writer.id),
+            };
+            // Success or not, the next try comes after another detection time.
+            detector.forget(writer.name());
+            let _ = self.failover(None, cause, &|| self.storage.is_closed());
+        }
+        for replica in self.instances.replicas() {
+            if detector.silent(replica.name(), now_us).is_some() {
+                detector.forget(replica.name());
+                if let Err(error) = self.restart_replica(&replica) {
+                    let detail = Some(error.to_string());
+                    let events = &self.storage.events;
+                    events.note("restart failed", replica.name(), detail, None);
+                }
+            }
+        }
+    }
+
+    /// A replica that has crashed is made anew.
+    fn restart_replica(&self, replica: &Arc<Instance>) -> Result<(), Error> {
+        let _changing = self.instances.changing.lock();
+        if self.storage.is_closed() || replica.is_removed() {
+            return Ok(());
+        }
+        let begun = Instant::now();
+        self.volume.stream.leave(replica.id);
+        let again = self.instances.follower(replica.spec().clone())?;
+        self.instances.start_following(&again)?;
+        self.instances.put(again, Some(replica.id));
+        self.instances.remove(replica);
+        self.instances.warm.inherit(replica);
+        let events = &self.storage.events;
+        events.note(
+            "replica restarted",
+            replica.name(),
+            None,
+            Some(begun.elapsed()),
+        );
+        Ok(())
+    }
+}

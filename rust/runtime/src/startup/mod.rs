@@ -1,0 +1,6 @@
+//! From a directory to a volume that has every acknowledged commit: open, create, recover [11][13].
+
+pub(crate) mod clone_links;
+pub(crate) mod create;
+pub(crate) mod open;
+pub(crate) mod recover;

@@ -1,0 +1,98 @@
+//! Decides when the WAL is flushed into layers, and flushes it.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use aurora_proto::NodeSet;
+
+use crate::error::Error;
+use crate::node::Node;
+use crate::storage::Storage;
+use crate::volume::log_device::Device;
+
+/// Or when its records weigh so much in memory, where a small one takes several times what it takes in the log.
+pub(crate) const FLUSH_AT_MEMORY_BYTES: u64 = 4 << 20;
+
+/// A device's log is put into layers when it has grown to this, so that opening never has more than 64 MiB to read.
+const FLUSH_AT_BYTES: u64 = 40 << 20;
+
+impl Storage {
+    /// Puts everything into layers, now and in the calling thread.
+    pub(crate) fn flush_all(&self) -> Result<(), Error> {
+        let _work = self.working()?;
+        self.volume
+            .devices()
+            .iter()
+            .try_for_each(|device| self.flush(device))
+    }
+
+    /// Keeps spare log files ready and the log within its bound.
+    pub(crate) fn prepare_and_flush(&self) {
+        let soon = self.background.flush_soon.swap(false, Ordering::Relaxed);
+        for device in self.volume.devices().iter() {
+            // A disk that stands still must not hold up what is done for the others.
+            if device.nodes().iter().any(|id| self.is_hung(id)) {
+                continue;
+            }
+            if let Err(error) = device.io_unless_stalled().map(drop) {
+                self.background.note(error);
+                continue;
+            }
+            loop {
+                match device.log().prepare() {
+                    // A writer may use spares up as fast as they are made, and only a flush gives files back.
+                    Ok(true) if !self.is_closed() && !self.is_flush_due(device) => {}
+                    Ok(_) => break,
+                    Err(error) => {
+                        self.background.note(error);
+                        break;
+                    }
+                }
+            }
+            if (soon || self.is_flush_due(device))
+                && let Err(error) = self.flush(device)
+            {
+                self.background.note(error);
+            }
+        }
+    }
+
+    fn is_flush_due(&self, device: &Device) -> bool {
+        let is_full = |node: &Arc<Node>| {
+            device.nodes().contains(node.id())
+                && node.store.unflushed_bytes() >= FLUSH_AT_MEMORY_BYTES
+        };
+        device.log().used_bytes() >= FLUSH_AT_BYTES || self.living().iter().any(is_full)
+    }
+
+    /// Puts what the nodes of a device hold in memory into layers, then gives up that part of the log.
+    pub(crate) fn flush(&self, device: &Device) -> Result<(), Error> {
+        let flushed = &self.background.flushed_bytes;
+        let tell = |written| match written {
+            Ok(bytes) => drop(flushed.fetch_add(bytes, Ordering::Relaxed)),
+            Err(error) => self.background.note(error),
+        };
+        self.volume
+            .flush(device, &tell, || self.forget_left(device))?;
+        // The flush has happened, and the older mark stays true.
+        if let Err(error) = self.renew_mark() {
+            self.background.note(error);
+        }
+        Ok(())
+    }
+
+    /// With the log goes what a lost node had nowhere else. Its directory may be there again at the next opening, and a way forward in
+    /// the History would count on it: that it does not have all of what was left any more is written down first.
+    fn forget_left(&self, device: &Device) -> Result<(), Error> {
+        let living: NodeSet = self.living().iter().map(|node| node.id()).collect();
+        let lost = device.nodes().difference(living);
+        let abandoned = self.manifest().abandoned;
+        let known = abandoned.iter().flat_map(|past| &past.complete);
+        let known: BTreeSet<_> = known.filter(|(node, _)| lost.contains(*node)).collect();
+        for node in known {
+            self.edit(|manifest| Ok(manifest.lost_by(*node)))?;
+        }
+        Ok(())
+    }
+}

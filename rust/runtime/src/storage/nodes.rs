@@ -1,0 +1,105 @@
+//! Lookups of storage nodes: which are alive, what they hold and what they are called.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use aurora_page::Lsn;
+use aurora_proto::NodeId;
+use aurora_redo::PgId;
+
+use crate::error::Error;
+use crate::node::Node;
+use crate::storage::Storage;
+use crate::volume::GONE;
+use crate::volume::log_device::device_of;
+
+/// How a storage node is called.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct NodeName {
+    /// `az1-a`: its zone and a letter.
+    pub name: String,
+    /// Its zone.
+    pub az: String,
+    /// Its directory, as in the status.
+    pub path: String,
+}
+
+impl Storage {
+    /// The nodes that can be read.
+    pub(crate) fn living(&self) -> Vec<Arc<Node>> {
+        self.volume.living()
+    }
+
+    /// Directories of the nodes that are lost.
+    pub(crate) fn lost_dirs(&self) -> Vec<PathBuf> {
+        let nodes = self.volume.nodes();
+        let lost = nodes.iter().filter(|node| node.is_lost());
+        lost.map(|node| node.dir.clone()).collect()
+    }
+
+    /// Notices directories that are gone while nothing is committed.
+    pub(crate) fn find_lost(&self) {
+        for node in self.living() {
+            if !node.is_alive() {
+                self.volume.lose(&node, GONE);
+            }
+        }
+    }
+
+    /// Up to where a node has everything of a group; nothing where it has no copy of it.
+    pub(crate) fn scl(&self, node: &Node, pg: PgId) -> Lsn {
+        node.scl(pg).unwrap_or(Lsn::NONE)
+    }
+
+    /// Who can give a node what it lacks: the other nodes that can be read.
+    pub(crate) fn peers(&self, node: &Node) -> Vec<Arc<Node>> {
+        let reaches = !node.gate.is_cut();
+        let mut peers = self.living();
+        peers.retain(|peer| reaches && peer.answers() && peer.id() != node.id());
+        peers
+    }
+
+    /// Whether the disk of a node hangs.
+    pub(crate) fn is_hung(&self, id: NodeId) -> bool {
+        self.volume.node(id).is_some_and(|node| node.gate.is_hung())
+    }
+
+    /// Writes down what a node's copies have.
+    pub(crate) fn write_states(&self, node: &Node) -> Result<(), Error> {
+        let (states, unsettled) = match device_of(&self.volume.devices(), node.id()) {
+            // Everything before this moment has reached the page store.
+            Some(device) => {
+                let _io = device.io_unless_stalled()?;
+                node.states()
+            }
+            None => node.states(),
+        };
+        node.store.flush_settled(&states, unsettled)?;
+        Ok(())
+    }
+
+    pub(crate) fn names(&self) -> Vec<(NodeId, NodeName)> {
+        let manifest = self.manifest();
+        let name = |index: usize| {
+            let info = &manifest.nodes[index];
+            let before = &manifest.nodes[..index];
+            let rank = before.iter().filter(|other| other.az == info.az).count();
+            let name = NodeName {
+                name: format!("{}-{}", info.az, letters(rank)),
+                az: info.az.clone(),
+                path: info.path.clone(),
+            };
+            (info.id, name)
+        };
+        (0..manifest.nodes.len()).map(name).collect()
+    }
+}
+
+/// a to z, then aa, ab and so on.
+fn letters(rank: usize) -> String {
+    let last = char::from(b'a' + (rank % 26) as u8);
+    match rank / 26 {
+        0 => last.to_string(),
+        before => letters(before - 1) + &last.to_string(),
+    }
+}

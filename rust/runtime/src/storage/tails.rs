@@ -1,0 +1,74 @@
+//! Full copies and log-only copies (tails).
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use aurora_page::Lsn;
+use aurora_proto::Volume;
+use aurora_redo::PgId;
+
+use crate::error::Error;
+use crate::node::Node;
+use crate::storage::Storage;
+use crate::volume::log_device::device_of;
+
+impl Storage {
+    /// The nodes that can be read and keep pages.
+    pub(crate) fn full(&self) -> Vec<Arc<Node>> {
+        let mut full = self.living();
+        full.retain(|node| !self.volume.is_tail(node.id()));
+        full
+    }
+
+    /// The nodes that keep the end of the log and no pages.
+    pub(crate) fn tails(&self) -> Vec<Arc<Node>> {
+        let mut tails = self.living();
+        tails.retain(|node| self.volume.is_tail(node.id()));
+        tails
+    }
+
+    /// Whether there are any.
+    pub(crate) fn has_tails(&self) -> bool {
+        !self.volume.tails().is_empty()
+    }
+
+    /// Above it a node has every record of a group that it has heard of. `floor` is the volume's, up to which full copies collect.
+    pub(crate) fn records_from(&self, node: &Node, pg: PgId, floor: Lsn) -> Lsn {
+        match self.volume.is_tail(node.id()) {
+            true => self.volume.history().floor(node.store.released(pg)),
+            false => floor,
+        }
+    }
+
+    /// A bulk load has come to its end: tails keep its blobs until the records that refer to them are in layers.
+    pub(crate) fn loaded(&self) {
+        if self.has_tails() {
+            self.background.flush_soon.store(true, Ordering::Relaxed);
+            self.background.wake();
+        }
+    }
+
+    /// What has to be done before a tail gives anything up: see `proto::tails`.
+    pub(crate) fn settle_full(&self) -> Result<(), Error> {
+        let mut full = self.full();
+        full.retain(|node| node.acknowledges());
+        full.iter().try_for_each(|node| self.settle_state(node))
+    }
+
+    /// Writes down what a node's copies have by now: no layer is needed any more to find it out.
+    pub(crate) fn settle_state(&self, node: &Node) -> Result<(), Error> {
+        let vdl = self.volume.vdl();
+        let devices = self.volume.devices();
+        let Some(device) = device_of(&devices, node.id()) else {
+            return Ok(());
+        };
+        let (states, unsettled) = {
+            // Everything before this moment has reached the page store.
+            let _io = device.io_unless_stalled()?;
+            node.with_copies(|copies| copies.iter_mut().for_each(|copy| copy.hear_vdl(vdl)));
+            node.states()
+        };
+        let quiet = unsettled.map_or(vdl, |lsn| lsn.prev().min(vdl));
+        Ok(node.store.write_states(&states, quiet)?)
+    }
+}
