@@ -1,6 +1,6 @@
-"""A service on an event loop: a thousand requests in flight, each one durable before it is answered.
+"""An asyncio service with a thousand requests in flight. Each request is durable before it gets its response.
 
-No thread waits for a commit: one wake-up of the loop covers every commit that one write to the log made durable.
+No thread waits for a commit: one wake-up of the event loop completes all the commits that one WAL write made durable.
 """
 
 from __future__ import annotations
@@ -17,27 +17,27 @@ COUNTERS = 10_000
 
 
 class Counter(au.Row, key="name"):
-    """How often a page was seen."""
+    """The number of views of a web page."""
 
     name: str
     hits: int = 0
 
 
 class Service:
-    """What a web framework would call, one coroutine for each request."""
+    """The request handlers that a web framework would call."""
 
     def __init__(self, db: au.Cluster) -> None:
         self.db = db
         self.counters = db.create_table("counters", Counter, exist_ok=True)
 
     async def prepare(self) -> None:
-        """Make the counters."""
+        """Create the counters."""
         async with self.db.aio.transaction() as tx:
             for number in range(COUNTERS):
                 await tx.upsert(self.counters, Counter(f"/page/{number}"))
 
     async def hit(self, name: str) -> None:
-        """Count one request. It is durable when this returns; a conflict with another request is retried."""
+        """Count one request durably. A conflict with another request is retried."""
 
         async def count(tx: au.AsyncTransaction) -> None:
             await tx.update(self.counters, name, hits=col("hits") + 1)
@@ -45,13 +45,13 @@ class Service:
         await self.db.aio.run(count)
 
     async def hits(self, name: str) -> int:
-        """Answer how often a page was seen."""
+        """Return the number of views of a page."""
         row = await self.db.aio.get(self.counters, name)
         return row.hits if row else 0
 
 
 async def serve(service: Service, requests: int) -> float:
-    """Let many clients send their requests at the same time; the seconds that it took."""
+    """Send requests from many concurrent clients, and return the elapsed seconds."""
     await service.prepare()
 
     async def client(number: int) -> None:
@@ -64,7 +64,7 @@ async def serve(service: Service, requests: int) -> float:
 
 
 def main(path: str | None = None, requests: int = 20_000) -> None:
-    """Serve, and check that every request was counted."""
+    """Serve the requests, and check that each one was counted."""
     with au.open(path, memory=path is None) as db:
         service = Service(db)
         took = asyncio.run(serve(service, requests))

@@ -1,8 +1,10 @@
-"""Backup, delete everything, restore elsewhere, with proof.
+"""Back up a cluster, delete it, restore it elsewhere, and check the result against the source's digests.
 
-    python examples/backup.py [DIRECTORY or s3://bucket/prefix]
+```
+python examples/backup.py [DIRECTORY or s3://bucket/prefix]
+```
 
-The backup goes into a directory unless an address is given.
+Without an argument, the backup goes to a temporary directory.
 """
 
 from __future__ import annotations
@@ -16,7 +18,7 @@ import aurora_engine as au
 
 
 class Account(au.Row, key="id"):
-    """An account of the bank."""
+    """A bank account."""
 
     id: int
     owner: str
@@ -24,7 +26,7 @@ class Account(au.Row, key="id"):
 
 
 def main(work: Path, place: str) -> None:
-    """Makes a bank and its backup, deletes the bank, and restores it twice."""
+    """Create a cluster with a backup, delete the cluster, and restore it to two points in time."""
     with au.open(work / "bank", backup=place) as db:
         accounts = db.create_table("accounts", Account)
         with db.transaction() as tx:
@@ -39,17 +41,17 @@ def main(work: Path, place: str) -> None:
         print("backup:", db.status().backup)
 
     shutil.rmtree(work / "bank")
-    print("the cluster is gone:", not (work / "bank").exists())
+    print("the cluster is deleted:", not (work / "bank").exists())
 
     print(au.explain_restore(place, at="before the mistake"))
     with au.restore(place, work / "elsewhere", at="before the mistake") as restored:
-        print("open, and a row is there:", restored.get(restored.table("accounts", Account), 7))
-        print("the rest comes meanwhile:", restored.status().restore)
-        proof = restored.proof  # waits for it
-        print(f"restored LSN {proof.plan.lsn} from {len(proof.plan.objects)} objects, each with its checksum")
+        print("readable immediately:", restored.get(restored.table("accounts", Account), 7))
+        print("background download:", restored.status().restore)
+        proof = restored.proof  # Waits until the restore is complete.
+        print(f"restored LSN {proof.plan.lsn} from {len(proof.plan.objects)} objects with verified checksums")
         for table in proof.tables or ():
             rows = 0 if table.restored is None else table.restored.rows
-            print(f"  {table.name}: {rows:,} rows, as the source had counted: {table.holds}")
+            print(f"  {table.name}: {rows:,} rows, matches the source: {table.holds}")
         print("rows:", len(list(restored.scan(restored.table("accounts", Account)))))
     with au.restore(place, memory=True, at=mistake) as later:
         print("rows after the mistake:", len(list(later.scan(later.table("accounts", Account)))))

@@ -1,9 +1,11 @@
-"""A service takes orders while a dashboard asks about the very same rows, without an export in between.
+"""A dashboard queries the same rows that a service is writing, with no export step.
 
-    python examples/dashboard.py [FOLDER]
+```
+python examples/dashboard.py [FOLDER]
+```
 
-One thread writes orders, each commit durable on four of six copies. Meanwhile the dashboard's query runs again and
-again on the storage nodes, each time at one LSN: its sums always agree with each other, whatever is written meanwhile.
+One thread inserts orders, and each commit is durable on four of six copies. The dashboard repeats its query on the
+storage nodes meanwhile. Each refresh reads one snapshot, so its totals always agree with each other.
 """
 
 from __future__ import annotations
@@ -33,7 +35,7 @@ class Order(au.Row, key="id"):
 
 
 def write(db: au.Cluster, orders: au.Table[Order], done: threading.Event) -> None:
-    """Take orders, ten in a transaction."""
+    """Insert orders, ten per transaction."""
     random_order = random.Random(7)
     for first in range(0, ORDERS, 10):
         with db.transaction() as tx:
@@ -45,21 +47,21 @@ def write(db: au.Cluster, orders: au.Table[Order], done: threading.Event) -> Non
 
 
 def dashboard(db: au.Cluster, orders: au.Table[Order]) -> int:
-    """Show revenue by city, all of one moment; return how many orders there were."""
+    """Print the revenue by city from one snapshot, and return the number of orders."""
     with db.view() as view:
         by_city = view.scan(orders, parallel_query="force").group_by("city").agg(
             orders=au.count(), revenue=col("total").sum(), largest=col("total").max()
         ).sort("revenue", descending=True).to_dicts()  # fmt: skip
         everything = view.scan(orders).agg(orders=au.count(), revenue=col("total").sum()).to_dicts()[0]
     if sum(row["orders"] for row in by_city) != everything["orders"]:
-        raise SystemExit("the groups do not add up to the whole")
+        raise SystemExit("the groups do not add up to the total")
     for row in by_city:
         print(f"  {row['city']:<8} {row['orders']:>6,} orders {row['revenue']:>14,} largest {row['largest']:>7,}")
     return int(everything["orders"])
 
 
 def main() -> None:
-    """Run writer and dashboard side by side."""
+    """Run the writer and the dashboard concurrently."""
     folder = sys.argv[1] if len(sys.argv) > 1 else None
     with au.open(folder, memory=folder is None) as db:
         orders = db.create_table("orders", Order)

@@ -1,10 +1,13 @@
-"""The whole way: load, commit, lose a zone, kill the process, reopen - and nothing is lost.
+"""An end-to-end demo: load data, commit, lose a zone, kill the process, reopen, and verify that nothing is lost.
 
-1. generate TPC-H `orders` and `lineitem`                       4. delete the directories of one zone while they run
-2. load both into a cluster of six copies, with progress        5. kill the process with SIGKILL
-3. run transfers from threads, each acknowledged when durable   6. reopen and verify every row and every transfer
+1. Generate the TPC-H tables orders and lineitem.
+2. Load both into a cluster with six copies.
+3. Run transfers from several threads. Each is acknowledged once it is durable.
+4. Delete the directories of one zone while the transfers run.
+5. Kill the process with SIGKILL.
+6. Reopen the cluster, and verify every row and every transfer.
 
-`make demo` runs it; `DEMO_ARGS="--scale 1 --seconds 10"` makes it larger.
+Run it with "make demo". Add DEMO_ARGS="--scale 1 --seconds 10" for a larger run.
 """
 
 from __future__ import annotations
@@ -37,14 +40,14 @@ PRICES = {"orders": "o_totalprice", "lineitem": "l_extendedprice"}
 
 
 class Account(au.Row, key="id"):
-    """An account with whole coins."""
+    """An account with a balance in whole coins."""
 
     id: int
     balance: int
 
 
 class Transfer(au.Row, key="id"):
-    """What a transfer did, written in the same transaction."""
+    """The record of a transfer, written in the same transaction as the balances."""
 
     id: int
     source: int
@@ -52,11 +55,11 @@ class Transfer(au.Row, key="id"):
     coins: int
 
 
-# ------------------------------------------------------------------------------- the process that is killed
+# ------------------------------------------------------------------------------- --------- the child process
 
 
 def own(cluster: Path, data: Path) -> None:
-    """Load the tables, then transfer coins until the end; say on standard output what is acknowledged."""
+    """Load the tables, then run transfers until killed. Report each acknowledged transfer on stdout."""
     with au.open(cluster) as db:
         for name, key in KEYS.items():
             source = pq.ParquetFile(data / f"{name}.parquet")
@@ -78,7 +81,7 @@ def own(cluster: Path, data: Path) -> None:
 
 
 def transfer(db: au.Cluster, accounts: au.Table[Account], transfers: au.Table[Transfer], thread: int) -> None:
-    """Transfer coins for ever."""
+    """Transfer coins in an endless loop."""
     rng = random.Random(thread)
     number = thread
     while True:
@@ -96,15 +99,15 @@ def transfer(db: au.Cluster, accounts: au.Table[Account], transfers: au.Table[Tr
 
 
 def say(line: str) -> None:
-    """One line to the process that watches; a single write, so that lines of threads do not mix."""
+    """Send one line to the parent process. A single write keeps the lines of different threads apart."""
     os.write(1, f"{line}\n".encode())
 
 
-# ---------------------------------------------------------------------------------- the process that watches
+# ---------------------------------------------------------------------------------- ----- the parent process
 
 
 class Owner:
-    """The process that owns the cluster, and what it has said."""
+    """The child process that owns the cluster, and the transfers that it has acknowledged."""
 
     def __init__(self, cluster: Path, data: Path) -> None:
         command = [sys.executable, __file__, "--own", str(cluster), str(data)]
@@ -129,27 +132,27 @@ class Owner:
         self.ready.set()
 
     def watch(self, seconds: float) -> float:
-        """How many transfers a second are acknowledged during a while."""
+        """Measure the acknowledged transfers per second."""
         before, started = len(self.acknowledged), time.perf_counter()
         while not self.ended.wait(seconds):
             if count := len(self.acknowledged) - before:
                 return count / (time.perf_counter() - started)
-        raise SystemExit("the owner ended before its time")
+        raise SystemExit("the child process exited unexpectedly")
 
     def kill(self) -> None:
-        """End it without any warning, as a power cut would."""
+        """Kill the process, with no chance to clean up."""
         self.process.send_signal(signal.SIGKILL)
         self.process.wait()
         self.ended.wait()
 
 
 def step(number: int, what: str) -> None:
-    """Say what comes next."""
+    """Print the heading of a step."""
     print(f"\n{number}. {what}", flush=True)
 
 
 def generate(data: Path, scale: float) -> None:
-    """TPC-H orders and lineitem as Parquet files, once."""
+    """Generate TPC-H orders and lineitem as Parquet files, unless they exist."""
     data.mkdir(parents=True, exist_ok=True)
     tool = Path(sys.executable).with_name("tpchgen-cli")
     tables = ",".join(KEYS)
@@ -158,7 +161,7 @@ def generate(data: Path, scale: float) -> None:
 
 
 def verify(db: au.Cluster, data: Path, acknowledged: list[int]) -> None:
-    """Compare everything with what was loaded and acknowledged."""
+    """Compare the database with the loaded files and the acknowledged transfers."""
     for name, price in PRICES.items():
         ours, theirs = pl.DataFrame(db.scan(db.table(name))), pl.read_parquet(data / f"{name}.parquet")
         check(f"{name}: {ours.height:,} rows", ours.height, theirs.height)
@@ -178,7 +181,7 @@ def verify(db: au.Cluster, data: Path, acknowledged: list[int]) -> None:
 
 
 def check(what: str, got: object, expected: object) -> None:
-    """Stop at the first difference."""
+    """Print a passed check, or exit on a mismatch."""
     if got != expected:
         raise SystemExit(f"   LOST  {what}: expected {expected}, got {got}")
     print(f"   ok  {what}")
@@ -202,11 +205,11 @@ def demo(folder: Path, scale: float, seconds: float) -> None:
     healthy = owner.watch(seconds)
     print(f"   {healthy:,.0f} transfers/s, each durable on four of six copies before it is acknowledged")
 
-    step(4, f"delete {cluster / LOST_ZONE} and go on")
-    # Out of the way first: nodes may be making files in it.
+    step(4, f"delete {cluster / LOST_ZONE} while the transfers continue")
+    # Rename it first, because the nodes may still be creating files in it.
     shutil.rmtree((cluster / LOST_ZONE).rename(cluster / "gone"))
-    wounded = owner.watch(seconds)
-    print(f"   {wounded:,.0f} transfers/s on the four copies that are left ({wounded / healthy:.0%})")
+    degraded = owner.watch(seconds)
+    print(f"   {degraded:,.0f} transfers/s on the four remaining copies ({degraded / healthy:.0%})")
 
     step(5, f"kill process {owner.process.pid} with SIGKILL")
     owner.kill()
@@ -217,19 +220,21 @@ def demo(folder: Path, scale: float, seconds: float) -> None:
     with au.open(cluster) as db:
         print(
             f"   open after {(time.perf_counter() - started) * 1000:,.0f} ms; "
-            "what was not back yet of the lost zone is being rebuilt"
+            "any copies still missing from the lost zone are being rebuilt"
         )
         verify(db, data, owner.acknowledged)
         print(f"\n{db.status()}")
-    print(f"\nNothing was lost. The whole way took {time.perf_counter() - began:.1f} s.")
+    print(f"\nNothing was lost. The demo took {time.perf_counter() - began:.1f} s.")
 
 
 def main() -> None:
-    """Read the command line."""
+    """Parse the command line and run."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--scale", type=float, default=0.1, help="TPC-H scale factor (default: 0.1)")
-    parser.add_argument("--seconds", type=float, default=4.0, help="how long transfers run before and after the loss")
-    parser.add_argument("--folder", type=Path, default=Path("demo-data"), help="where data goes (default: demo-data)")
+    parser.add_argument("--seconds", type=float, default=4.0, help="seconds of transfers before and after the loss")
+    parser.add_argument(
+        "--folder", type=Path, default=Path("demo-data"), help="the data directory (default: demo-data)"
+    )
     parser.add_argument("--own", nargs=2, type=Path, help=argparse.SUPPRESS)
     arguments = parser.parse_args()
     if arguments.own:

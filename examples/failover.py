@@ -1,6 +1,6 @@
-"""A service under load whose writer dies, then a whole zone: commits per 10 ms, and the gap.
+"""A service under load loses its writer, then a whole zone. The example plots commits per 10 ms and the longest gap.
 
-With matplotlib the picture is saved as ``failover.png``; without it, it is printed.
+The plot is saved as ``failover.png`` if matplotlib is installed, and printed as text otherwise.
 """
 
 from __future__ import annotations
@@ -23,25 +23,25 @@ BIN_S = 0.01
 
 
 class Account(au.Row, key="id"):
-    """An account with whole coins."""
+    """An account with a balance in whole coins."""
 
     id: int
     balance: int
 
 
-def serve(db: au.Cluster, accounts: au.Table[Account], thread: int, stop: threading.Event, told: list[float]) -> None:
-    """Add a coin to an account of this thread's, exactly once each time, until told to stop."""
+def serve(db: au.Cluster, accounts: au.Table[Account], thread: int, stop: threading.Event, acks: list[float]) -> None:
+    """Add coins to this thread's account until ``stop`` is set. Tokens make each addition happen exactly once."""
 
     def add(tx: au.Transaction) -> None:
         tx.update(accounts, thread, balance=col("balance") + 1)
 
     while not stop.is_set():
-        db.run(add, token=f"{thread}-{len(told)}")
-        told.append(time.monotonic())
+        db.run(add, token=f"{thread}-{len(acks)}")
+        acks.append(time.monotonic())
 
 
 def picture(times: list[float], marks: dict[str, float], path: Path) -> None:
-    """Draw how many commits succeeded in each 10 ms."""
+    """Plot the number of commits in each 10 ms."""
     bins = [0] * (int(max(times) / BIN_S) + 1)
     for at in times:
         bins[int(at / BIN_S)] += 1
@@ -52,7 +52,7 @@ def picture(times: list[float], marks: dict[str, float], path: Path) -> None:
             bar = "#" * round(40 * sum(bins[first : first + 10]) / (10 * width))
             print(f"{first * BIN_S:5.1f} s  {bar:<40} {label}")
         return
-    from matplotlib.figure import Figure  # noqa: PLC0415 - the picture is optional, and so is its library
+    from matplotlib.figure import Figure  # noqa: PLC0415 - matplotlib is optional
 
     figure = Figure(figsize=(10, 3.5), layout="constrained")
     axes = figure.subplots()
@@ -66,9 +66,9 @@ def picture(times: list[float], marks: dict[str, float], path: Path) -> None:
 
 
 def lose_zone(db: au.Cluster, zone: Path) -> list[str]:
-    """Remove a zone's disks, and return its nodes once the cluster has missed them. It makes them anew by itself."""
+    """Delete a zone's disks, and return its nodes once they are reported lost. They are rebuilt automatically."""
     nodes = {f"{zone.name}/{node.name}" for node in zone.iterdir()}
-    # Out of the way first: nodes may be making files in it.
+    # Rename it first, because the nodes may still be creating files in it.
     shutil.rmtree(zone.rename(zone.with_suffix(".gone")))
     while not nodes <= (lost := {event.who for event in db.events() if event.what == "node lost"}):
         time.sleep(BIN_S)
@@ -76,7 +76,7 @@ def lose_zone(db: au.Cluster, zone: Path) -> list[str]:
 
 
 def main(seconds: float = 3.0) -> None:
-    """Run the service, end its writer, ask for a planned failover, remove a zone's disks; then count."""
+    """Run the service through a writer crash, a planned failover and the loss of a zone. Then check the balances."""
     with (
         tempfile.TemporaryDirectory() as folder,
         au.open(folder, replicas=2, detection=dt.timedelta(milliseconds=200)) as db,
@@ -85,11 +85,11 @@ def main(seconds: float = 3.0) -> None:
         with db.transaction() as tx:
             for thread in range(THREADS):
                 tx.insert(accounts, Account(thread, 0))
-        told: list[list[float]] = [[] for _ in range(THREADS)]
+        acks: list[list[float]] = [[] for _ in range(THREADS)]
         begin = time.monotonic()
         stop = threading.Event()
         threads = [
-            threading.Thread(target=serve, args=(db, accounts, thread, stop, told[thread]), daemon=True)
+            threading.Thread(target=serve, args=(db, accounts, thread, stop, acks[thread]), daemon=True)
             for thread in range(THREADS)
         ]
         for thread in threads:
@@ -104,14 +104,14 @@ def main(seconds: float = 3.0) -> None:
         marks["planned failover"] = time.monotonic() - begin
         db.failover()
         time.sleep(seconds / 4)
-        marks["a zone's disks are gone"] = time.monotonic() - begin
+        marks["a zone's disks are lost"] = time.monotonic() - begin
         lost = lose_zone(db, Path(folder) / "az3")
         time.sleep(seconds / 4)
         stop.set()
         for thread in threads:
             thread.join()
 
-        times = sorted(at - begin for each in told for at in each)
+        times = sorted(at - begin for each in acks for at in each)
         gap = max(b - a for a, b in itertools.pairwise(times))
         picture(times, marks, Path("failover.png"))
         for event in db.events():
@@ -121,8 +121,8 @@ def main(seconds: float = 3.0) -> None:
         for thread in range(THREADS):
             row = db.get(accounts, thread)
             assert row is not None
-            assert row.balance == len(told[thread]), "every commit once"
-        print("every acknowledged commit is there, exactly once")
+            assert row.balance == len(acks[thread]), "each commit is applied once"
+        print("every acknowledged commit was applied exactly once")
 
 
 if __name__ == "__main__":

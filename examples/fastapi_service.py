@@ -1,7 +1,7 @@
-"""A bank behind FastAPI: accounts, transfers that happen once, and a list of jobs that they leave behind.
+"""A bank API on FastAPI, with accounts, idempotent transfers, and a follow-up job for each transfer.
 
-Run it: `python examples/fastapi_service.py [DIRECTORY]` sends it requests through httpx, without a port. To serve it,
-hand `service(db)` to a server such as uvicorn. Needs `pip install fastapi httpx`.
+``python examples/fastapi_service.py [DIRECTORY]`` sends it requests through httpx, without opening a port. To serve it,
+pass ``service(db)`` to a server such as uvicorn. Needs ``pip install fastapi httpx``.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ class Account(
     indexes=[au.index("by_owner", "owner", unique=True)],
     constraints=[au.check("solvent", col("balance") >= 0)],
 ):
-    """What somebody has. The check keeps it from being less than nothing, whoever writes."""
+    """A bank account. The check constraint prevents a negative balance, whichever code writes to it."""
 
     owner: str
     id: int = au.auto()
@@ -43,7 +43,7 @@ class Job(
     indexes=[au.index("by_account", "account")],
     constraints=[au.foreign_key("account", parent="accounts", on_delete="cascade")],
 ):
-    """Something to do after a transfer: it is there if and only if the transfer is."""
+    """A follow-up task. It commits in the same transaction as its transfer."""
 
     account: int
     task: str
@@ -51,14 +51,14 @@ class Job(
 
 
 class NewAccount(BaseModel):
-    """The body of a request for an account."""
+    """The request body for creating an account."""
 
     owner: str = Field(min_length=1)
     balance: Decimal = Decimal(0)
 
 
 class Transfer(BaseModel):
-    """The body of a request for a transfer."""
+    """The request body for a transfer."""
 
     source: int
     target: int
@@ -66,15 +66,15 @@ class Transfer(BaseModel):
 
 
 def service(db: au.Cluster) -> FastAPI:
-    """The application on an open cluster."""
+    """Build the application on an open cluster."""
     accounts = db.create_table("accounts", Account, exist_ok=True)
     jobs = db.create_table("jobs", Job, exist_ok=True)
     app = FastAPI(title="A bank")
 
-    # What the database refuses is an answer, wherever it arises.
+    # Turn database errors into HTTP responses, for all routes.
     @app.exception_handler(ex.ConstraintViolation)
     @app.exception_handler(ex.DuplicateKey)
-    async def refused(_request: Request, error: Exception) -> JSONResponse:
+    async def conflict(_request: Request, error: Exception) -> JSONResponse:
         return JSONResponse({"detail": str(error)}, status.HTTP_409_CONFLICT)
 
     @app.exception_handler(ex.RowNotFound)
@@ -82,7 +82,7 @@ def service(db: au.Cluster) -> FastAPI:
         return JSONResponse({"detail": str(error)}, status.HTTP_404_NOT_FOUND)
 
     @app.exception_handler(ex.InvalidValue)
-    async def unfit(_request: Request, error: Exception) -> JSONResponse:
+    async def invalid(_request: Request, error: Exception) -> JSONResponse:
         return JSONResponse({"detail": str(error)}, 422)
 
     @app.post("/accounts", status_code=status.HTTP_201_CREATED)
@@ -99,14 +99,14 @@ def service(db: au.Cluster) -> FastAPI:
             raise HTTPException(status.HTTP_404_NOT_FOUND, f"no account {number}")
         return au.asdict(row)
 
-    # The key is the commit's token: a request that is sent again, because its answer was lost, moves nothing.
+    # The idempotency key is the commit's token, so a request that is resent after a lost response has no effect.
     @app.post("/transfers")
     async def transfer(order: Transfer, idempotency_key: Annotated[str, Header(max_length=64)]) -> dict[str, bool]:
         async def move(tx: au.AsyncTransaction) -> bool:
-            # Rows are locked in the order of their keys, so that no transfers wait for each other in a circle.
+            # Lock the rows in key order, so that transfers cannot deadlock.
             for number, change in sorted([(order.source, -order.amount), (order.target, order.amount)]):
                 await tx.update(accounts, number, balance=col("balance") + change)
-            await tx.insert(jobs, Job(account=order.target, task=f"tell of {order.amount}"))
+            await tx.insert(jobs, Job(account=order.target, task=f"announce {order.amount}"))
             return True
 
         return {"now": await db.aio.run(move, token=idempotency_key) is True}
@@ -120,7 +120,7 @@ def service(db: au.Cluster) -> FastAPI:
 
 
 async def try_it(app: FastAPI) -> None:
-    """Be its clients."""
+    """Send requests to the application as its clients would."""
     async with httpx.AsyncClient(transport=httpx.ASGITransport(app), base_url="http://bank") as client:
 
         async def ask(method: str, path: str, expected: int = 200, **what: Any) -> Any:
@@ -132,13 +132,13 @@ async def try_it(app: FastAPI) -> None:
         ids = [
             (await ask("POST", "/accounts", 201, json={"owner": owner, "balance": "1000.00"}))["id"] for owner in owners
         ]
-        print("taken:", (await ask("POST", "/accounts", 409, json={"owner": "Ann"}))["detail"])
+        print("duplicate owner:", (await ask("POST", "/accounts", 409, json={"owner": "Ann"}))["detail"])
 
         async def pay(number: int) -> list[bool]:
             source, target = ids[number % 3], ids[(number + 1) % 3]
             order = {"source": source, "target": target, "amount": "1.25"}
             key = {"Idempotency-Key": f"pay-{number}"}
-            # Sent twice at the same time, as by a client that has lost patience.
+            # Send it twice concurrently, like a client that retries too early.
             both = (ask("POST", "/transfers", json=order, headers=key) for _ in range(2))
             return [answer["now"] for answer in await asyncio.gather(*both)]
 
@@ -147,17 +147,17 @@ async def try_it(app: FastAPI) -> None:
 
         big = {"source": ids[0], "target": ids[1], "amount": "5000"}
         refused = await ask("POST", "/transfers", 409, json=big, headers={"Idempotency-Key": "big"})
-        print("refused:", refused["detail"])
+        print("rejected:", refused["detail"])
         await ask("POST", "/transfers", 404, json={**big, "source": 0}, headers={"Idempotency-Key": "nobody"})
         await ask("POST", "/transfers", 422, json=big)
 
         balances = [Decimal((await ask("GET", f"/accounts/{number}"))["balance"]) for number in ids]
         left = [await ask("GET", f"/accounts/{number}/jobs") for number in ids]
-        print(f"money: {sum(balances)}; jobs: {sum(map(len, left))}, the first of Bob: {left[1][0]['task']}")
+        print(f"money: {sum(balances)}; jobs: {sum(map(len, left))}, Bob's first: {left[1][0]['task']}")
 
 
 def main() -> None:
-    """Serve the clients, in memory or in a directory."""
+    """Run the example in memory or in a directory."""
     directory = sys.argv[1] if len(sys.argv) > 1 else None
     with au.open(directory) if directory else au.open(memory=True) as db:
         asyncio.run(try_it(service(db)))

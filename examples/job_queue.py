@@ -1,6 +1,6 @@
-"""A queue of jobs in a table: workers take what nobody else has, and each job is done once.
+"""A job queue in a table. Workers skip locked jobs, and each job is done exactly once.
 
-Run it: `python examples/job_queue.py [DIRECTORY]`. Without a directory everything is in memory.
+Run ``python examples/job_queue.py [DIRECTORY]``. Without a directory, the cluster is in memory.
 """
 
 from __future__ import annotations
@@ -15,14 +15,14 @@ WORKERS = 8
 
 
 class Job(au.Row, key="id"):
-    """Something to do."""
+    """A pending job."""
 
     id: int
     task: str
 
 
 class Result(au.Row, key="id"):
-    """What came of a job, and who did it."""
+    """The result of a job, and the worker that ran it."""
 
     id: int
     answer: str
@@ -30,7 +30,7 @@ class Result(au.Row, key="id"):
 
 
 def main() -> None:
-    """Fill the queue, let the workers empty it, and count."""
+    """Fill the queue, let the workers empty it, and count the results."""
     directory = sys.argv[1] if len(sys.argv) > 1 else None
     with au.open(directory) if directory else au.open(memory=True) as db:
         jobs = db.create_table("jobs", Job, exist_ok=True)
@@ -40,8 +40,8 @@ def main() -> None:
                 tx.upsert(jobs, Job(number, f"greet {number}"))
 
         def take_one(tx: au.Transaction, worker: int) -> bool:
-            # The first job that no other worker has locked. It is locked for this one until the commit, so that it is
-            # done once; if the worker dies or fails, the lock goes with it and the job is taken by another.
+            # Take the first job that no other worker has locked, and hold its lock until the commit.
+            # If this worker fails, the lock is released and another worker takes the job.
             job = next(tx.range(jobs, limit=1, for_update=True, skip_locked=True), None)
             if job is None:
                 return False

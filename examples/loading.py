@@ -1,6 +1,6 @@
-"""Loading from what people have: Arrow and Polars in memory, Parquet and CSV files, rows from anywhere.
+"""Bulk loads from Arrow and Polars data, from Parquet and CSV files, and from plain rows.
 
-Run it with a directory to keep the data in, or without to keep it in memory. It needs polars and pyarrow.
+Pass a directory to keep the data on disk. Without one, the cluster is in memory. Needs polars and pyarrow.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ from aurora_engine import col
 
 
 class Trade(au.Row, key=("symbol", "number")):
-    """Trades are kept in the order of symbol and number, whatever order they come in."""
+    """A trade. Rows are stored in key order, whatever order they are loaded in."""
 
     symbol: str
     number: int
@@ -31,7 +31,7 @@ class Trade(au.Row, key=("symbol", "number")):
 
 
 def trades(first: int, count: int) -> pl.DataFrame:
-    """Some trades as a data frame, not sorted."""
+    """Return an unsorted data frame of trades."""
     numbers = pl.int_range(first, first + count, eager=True)
     return pl.DataFrame(
         {
@@ -46,20 +46,20 @@ def trades(first: int, count: int) -> pl.DataFrame:
 
 
 def from_elsewhere(first: int, count: int) -> Iterator[dict[str, Any]]:
-    """Rows as another program has them: one dict after the other."""
+    """Yield rows as dicts, as another program might produce them."""
     for number in range(first, first + count):
         yield {"symbol": "SAP", "number": number, "day": dt.date(2024, 2, 1), "price": Decimal(number % 100)}
 
 
 def main(path: str | None = None) -> None:
-    """Load the same table from one source after the other."""
+    """Load one table from each kind of source in turn."""
     with au.open(path, memory=path is None) as db, tempfile.TemporaryDirectory() as folder:
         table = db.create_table("trades", Trade)
 
-        # A data frame, by polars or anything else that speaks Arrow. It is sorted on the way in.
+        # A data frame from Polars or any other Arrow library. The load sorts it.
         print("from polars:", db.load(table, trades(0, 50_000)))
 
-        # Files, by path, folder or pattern. Columns are matched by name; a CSV is read as the table's types.
+        # Files, by path, folder or pattern. Columns are matched by name; CSV fields are parsed as the column types.
         trades(50_000, 10_000).write_parquet(Path(folder) / "part-1.parquet")
         trades(60_000, 10_000).write_parquet(Path(folder) / "part-2.parquet")
         trades(70_000, 5_000).write_csv(Path(folder) / "late.csv")
@@ -69,21 +69,21 @@ def main(path: str | None = None) -> None:
         # Any iterable of rows: typed rows, dicts, tuples.
         print("from dicts:", db.load(table, from_elsewhere(100_000, 1_000)))
 
-        # All or nothing: one row that is there already, and nothing of the load stays, unless you say what to do.
+        # A load is atomic: one duplicate key fails all of it, unless you pass on_conflict.
         again = pl.concat([trades(74_000, 1_000), trades(200_000, 1_000)])
         try:
             db.load(table, again)
         except au.exceptions.DuplicateKey as error:
-            print("refused:", error)
-        print("the new ones only:", db.load(table, again, on_conflict="skip"))
+            print("rejected:", error)
+        print("new rows only:", db.load(table, again, on_conflict="skip"))
 
-        # And back: as Arrow, without a copy through Python objects, or row by row.
+        # Read the data back as Arrow, without creating Python objects, or row by row.
         frame = pl.DataFrame(db.scan(table))
         print(frame.group_by("symbol").agg(pl.len(), pl.col("price").max()).sort("symbol"))
         print("as pyarrow:", pa.table(db.scan(table, "IBM", "INTC")).num_rows, "rows")
         with db.view() as view:
-            dear = view.range(table, prefix="SAP", where=col("price") > Decimal(9_990), columns=["number", "price"])
-            print("dear:", [(row.number, row.price) for row in dear][:3])
+            costly = view.range(table, prefix="SAP", where=col("price") > Decimal(9_990), columns=["number", "price"])
+            print("costly:", [(row.number, row.price) for row in costly][:3])
 
 
 if __name__ == "__main__":

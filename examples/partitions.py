@@ -1,11 +1,12 @@
-"""Processes beside each other read parts of one table, all of one moment, while a service goes on writing.
+"""Several processes read partitions of one table at one snapshot, while a service keeps writing.
 
-    python examples/partitions.py [FOLDER]
+```
+python examples/partitions.py [FOLDER]
+```
 
-`scan.partitions(n)` gives parts that can be pickled. Here `multiprocessing` hands them to four processes. Dask does so
-in `partitions_dask.py`, and Ray takes them in the same way:
-
-    ray.get([count_words.remote(part) for part in parts])
+``scan.partitions(n)`` returns partitions that can be pickled. This example passes them to four ``multiprocessing``
+workers. ``partitions_dask.py`` does the same with Dask. With Ray, use
+``ray.get([count_words.remote(part) for part in parts])``.
 """
 
 from __future__ import annotations
@@ -32,7 +33,7 @@ class Message(au.Row, key="id"):
 
 
 def count_words(part: Partition) -> collections.Counter[str]:
-    """Count the words of a part: the work that is worth a process of its own."""
+    """Count the words in one partition. This stands for CPU-heavy work that needs its own process."""
     counts: collections.Counter[str] = collections.Counter()
     for batch in part.batches():
         for text in batch["text"].to_pylist():
@@ -41,7 +42,7 @@ def count_words(part: Partition) -> collections.Counter[str]:
 
 
 def write_on(db: au.Cluster, messages: au.Table[Message], stop: threading.Event) -> None:
-    """Go on writing: none of this is in the parts."""
+    """Keep inserting messages. The partitions do not include them."""
     number = MESSAGES
     while not stop.is_set():
         with db.transaction() as tx:
@@ -60,13 +61,13 @@ def main(path: str | None) -> None:
         writer.start()
         scan = db.scan(messages).filter(col("room") == "hall", col("id") < MESSAGES).select("text")
         with scan.partitions(PROCESSES) as parts, multiprocessing.get_context("spawn").Pool(PROCESSES) as pool:
-            print(f"{len(parts)} parts")
+            print(f"{len(parts)} partitions")
             counts = sum(pool.map(count_words, parts), collections.Counter[str]())
         stop.set()
         writer.join()
         for word, count in sorted(counts.items()):
             print(f"  {word:<6} {count:>6,}")
-        print(f"all words of {MESSAGES // 2:,} messages: {counts.total() == MESSAGES}")
+        print(f"counted all words of {MESSAGES // 2:,} messages: {counts.total() == MESSAGES}")
 
 
 if __name__ == "__main__":

@@ -1,9 +1,11 @@
-"""Dask reads parts of one table in processes of its own, all of one moment.
+"""Dask worker processes read partitions of one table at one snapshot.
 
-    python examples/partitions_dask.py [FOLDER]
+```
+python examples/partitions_dask.py [FOLDER]
+```
 
-Needs `dask` and `pandas`. `scan.partitions(n)` gives parts that can be pickled, and Dask makes a task of each. Its
-workers are processes on this machine: of `scheduler="processes"` here, of a `LocalCluster` in the same way.
+Needs ``dask`` and ``pandas``. ``scan.partitions(n)`` returns partitions that can be pickled, and each becomes a Dask
+task. The workers must be on this machine. This example uses ``scheduler="processes"``; a ``LocalCluster`` also works.
 """
 
 from __future__ import annotations
@@ -21,7 +23,7 @@ PARTS = 4
 
 
 class Trip(au.Row, key="id"):
-    """One trip of a taxi."""
+    """A taxi trip."""
 
     id: int
     zone: str
@@ -29,7 +31,7 @@ class Trip(au.Row, key="id"):
 
 
 def longest(part: Partition) -> pd.DataFrame:
-    """The longest trip of each zone in one part: any function of a data frame could be here."""
+    """Return the longest trip of each zone in one partition. Any data frame function would work here."""
     return part.to_pandas().groupby("zone", as_index=False)["metres"].max()
 
 
@@ -48,7 +50,7 @@ def main(path: str | None) -> None:
         here = db.scan(trips).group_by("zone").agg(metres=col("metres").max()).to_pandas().set_index("zone")["metres"]
         for zone, metres in best.items():
             print(f"  {zone:<8} {metres / 1000:6.1f} km")
-        print(f"{len(found)} parts, as the database has it: {best.to_dict() == here.to_dict()}")
+        print(f"{len(found)} partitions, same result as the database: {best.to_dict() == here.to_dict()}")
 
 
 if __name__ == "__main__":

@@ -1,6 +1,6 @@
-"""A database of six copies in a directory: a table, transactions, reads at a point in time.
+"""The basics: open a cluster, create a table, run transactions, and read at a point in time.
 
-Run it with a directory to keep the data in, or without to keep it in memory.
+Pass a directory to keep the data on disk. Without one, the cluster is in memory.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from aurora_engine import col
 
 
 class Account(au.Row, key="id"):
-    """A row class describes a table: its columns, their types, its key."""
+    """A row class describes a table: its columns, their types and its primary key."""
 
     id: int
     owner: str
@@ -22,11 +22,11 @@ class Account(au.Row, key="id"):
 
 
 def main(path: str | None = None) -> None:
-    """Walk through what a program needs on its first day."""
+    """Walk through the most common operations."""
     with au.open(path, memory=path is None) as db:
         accounts = db.create_table("accounts", Account, exist_ok=True)
 
-        # A transaction commits when its block ends: then four of six copies have it on disk.
+        # A transaction commits when its block ends. At that point, four of six copies have it on disk.
         with db.transaction() as tx:
             tx.upsert(accounts, Account(1, "Ann", Decimal(100)))
             tx.upsert(accounts, Account(2, "Bob", Decimal(50)))
@@ -34,7 +34,7 @@ def main(path: str | None = None) -> None:
         assert before is not None
         print("committed:", before)
 
-        # It sees its own changes and one snapshot of everybody else's.
+        # A transaction sees its own changes, and a snapshot of all other data.
         with db.transaction() as tx:
             tx.update(accounts, 1, balance=col("balance") - 30)
             tx.update(accounts, 2, balance=col("balance") + 30)
@@ -48,7 +48,7 @@ def main(path: str | None = None) -> None:
         except RuntimeError as error:
             print("rolled back:", error)
 
-        # `run` tries again when two transactions meet; a token makes it happen once, whatever fails.
+        # `run` retries after a conflict. With a token, the work commits exactly once, even after a failure.
         def pay(tx: au.Transaction) -> None:
             tx.update(accounts, 1, balance=col("balance") - 5)
 
@@ -56,7 +56,7 @@ def main(path: str | None = None) -> None:
         db.run(pay, token="pay-42")
         print("paid once:", db.get(accounts, 1))
 
-        # Rows come in key order. A view shows everything as it was.
+        # A scan returns rows in key order. A view can read an earlier state.
         for row in db.scan(accounts):
             print("row:", row)
         with db.view(at=before) as view:

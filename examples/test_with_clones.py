@@ -1,7 +1,6 @@
-"""A database for every test, as full as the last one was when it began: ``pytest examples/test_with_clones.py``.
+"""Give every test its own copy of a filled database: ``pytest examples/test_with_clones.py``.
 
-The template is filled once a session. Each test gets a clone of it, in a millisecond or two, and may do to it what
-it likes.
+The template is filled once per session. Each test gets a clone in a millisecond or two, and can change it freely.
 """
 
 from __future__ import annotations
@@ -15,7 +14,7 @@ from aurora_engine import col
 
 
 class Product(au.Row, key="sku"):
-    """What the shop has."""
+    """A product and its stock."""
 
     sku: int
     name: str
@@ -23,7 +22,7 @@ class Product(au.Row, key="sku"):
 
 
 class SoldOutError(Exception):
-    """There is nothing left to sell."""
+    """The product is out of stock."""
 
 
 def sell(db: au.Cluster, sku: int) -> None:
@@ -41,7 +40,7 @@ def sell(db: au.Cluster, sku: int) -> None:
 
 @pytest.fixture(scope="session")
 def aurora_fill() -> Callable[[au.Cluster], object]:
-    """Fill the template: 10,000 products, three pieces of each. Mostly this stands in ``conftest.py``."""
+    """Fill the template with 10,000 products, three of each. This fixture usually goes in ``conftest.py``."""
 
     def fill(db: au.Cluster) -> None:
         products = db.create_table("products", Product)
@@ -52,7 +51,7 @@ def aurora_fill() -> Callable[[au.Cluster], object]:
 
 @pytest.mark.parametrize("sku", range(100))
 def test_three_are_sold_and_no_more(aurora_db: au.Cluster, sku: int) -> None:
-    """Each of these hundred tests finds three pieces of everything."""
+    """Each of these hundred tests starts with three of every product."""
     for _ in range(3):
         sell(aurora_db, sku)
     with pytest.raises(SoldOutError):
@@ -62,6 +61,6 @@ def test_three_are_sold_and_no_more(aurora_db: au.Cluster, sku: int) -> None:
 
 
 def test_a_test_may_break_everything(aurora_db: au.Cluster) -> None:
-    """Nobody else meets it."""
+    """Other tests do not see this test's changes."""
     aurora_db.drop_table("products")
     assert aurora_db.tables() == []

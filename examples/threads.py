@@ -1,6 +1,6 @@
-"""Threads share one cluster: transfers between accounts, retried when two meet, and no cent is lost.
+"""Threads share one cluster and transfer coins between accounts. Conflicts are retried, and no coin is lost.
 
-The commits of all threads that wait at the same time become durable with one write to the log.
+Group commit makes the commits of all waiting threads durable with one WAL write.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ START = 1_000
 
 
 class Account(au.Row, key="id"):
-    """An account with whole coins."""
+    """An account with a balance in whole coins."""
 
     id: int
     balance: int

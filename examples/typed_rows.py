@@ -1,6 +1,6 @@
-"""Rows as you like them: typed rows that editors and mypy understand, dicts, tuples, pydantic models.
+"""The forms of a row: typed rows that editors and mypy understand, dicts, tuples and pydantic models.
 
-Run it with a directory to keep the data in, or without to keep it in memory.
+Pass a directory to keep the data on disk. Without one, the cluster is in memory.
 """
 
 from __future__ import annotations
@@ -16,14 +16,14 @@ from aurora_engine import col
 
 
 class Stamped(au.Row):
-    """A base without a key: its columns come first in the classes made from it."""
+    """A base class without a key. Its columns come first in its subclasses."""
 
     id: uuid.UUID
     created: au.Instant
 
 
 class Order(Stamped, key="id"):
-    """A table of orders. To an editor this is a frozen dataclass; in memory it is one slot per column."""
+    """An order. Editors treat the class as a frozen dataclass, and each column takes one slot in memory."""
 
     customer: str
     total: Annotated[Decimal, au.precision(12, 2)] = Decimal(0)
@@ -32,7 +32,7 @@ class Order(Stamped, key="id"):
 
 
 def order(number: int, customer: str, total: str) -> Order:
-    """An order with a number that can be told again."""
+    """Return an order whose ID and time are derived from ``number``."""
     created = dt.datetime(2024, 3, 1, 12, number, tzinfo=dt.UTC)
     return Order(uuid.UUID(int=number), created, customer, Decimal(total), [{"sku": number}])
 
@@ -42,7 +42,7 @@ def main(path: str | None = None) -> None:
     with au.open(path, memory=path is None) as db:
         orders = db.create_table("orders", Order)  # Table[Order]
 
-        # Many rows by one call: all of them, or none. Typed rows, dicts and tuples may be mixed.
+        # One call inserts many rows atomically. Typed rows, dicts and tuples may be mixed.
         now = dt.datetime(2024, 3, 2, tzinfo=dt.UTC)
         with db.transaction() as tx:
             tx.insert_many(
@@ -55,7 +55,7 @@ def main(path: str | None = None) -> None:
             )
             tx.upsert_many(orders, [order(3, "Cid", "7.00"), order(4, "Dan", "120.00")])
 
-        # What is read is typed: `Order | None`.
+        # Reads are typed: `Order | None`.
         first = db.get(orders, uuid.UUID(int=1))
         assert first is not None
         print("typed:", first.customer, first.total, first.lines)
@@ -64,23 +64,23 @@ def main(path: str | None = None) -> None:
             case Order(customer="Ann", total=total):
                 print("matched:", total)
 
-        # The same table, read as dicts or tuples; whole, or some columns of it.
+        # The same table, read as dicts or tuples, with all columns or only some.
         print("dict:", db.get(db.table("orders", rows="dict"), uuid.UUID(int=2), columns=["customer", "total"]))
         print("tuple:", db.get(db.table("orders", rows="tuple"), uuid.UUID(int=2), columns=["customer", "total"]))
         with db.view() as view:
             for part in view.range(orders, where=col("total") > 5, columns=["customer", "total"]):
                 print("part:", part.customer, part.total)
 
-        # A value that does not fit is refused before anything is written, and the error says where.
+        # An invalid value is rejected before anything is written, and the error names its row and column.
         try:
             db.insert_many(orders, [order(5, "Fay", "1.00"), order(6, "Gus", "1.005")])
         except au.exceptions.ValueOutOfRange as error:
-            print("refused:", error)
+            print("rejected:", error)
         pydantic_rows(db)
 
 
 def pydantic_rows(db: au.Cluster) -> None:
-    """A pydantic model describes a table as well as a row class does."""
+    """Use a pydantic model in place of a row class."""
     try:
         from pydantic import BaseModel  # noqa: PLC0415 - the example runs without it
     except ImportError:

@@ -1,6 +1,6 @@
-"""Undo a wrong DELETE three ways: take the whole cluster back, compare with a clone, put single rows back.
+"""Undo an accidental delete in three ways: backtrack the cluster, copy rows from a clone, or restore selected rows.
 
-Run it: python examples/undo.py
+Run ``python examples/undo.py``.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ class Account(au.Row, key="id"):
 
 
 def wrong_delete(db: au.Cluster, accounts: au.Table[Account], of: str) -> au.Commit:
-    """Fills the table, deletes too much of it, and gives the last good commit."""
+    """Fill the table, delete half of it by mistake, and return the last good commit."""
     with db.transaction() as tx:
         for n in range(10):
             tx.upsert(accounts, Account(n, f"owner {n} of {of}"))
@@ -29,11 +29,11 @@ def wrong_delete(db: au.Cluster, accounts: au.Table[Account], of: str) -> au.Com
 
 
 def main() -> None:
-    """Undoes the same mistake three times."""
+    """Undo the same mistake three times."""
     with au.open(memory=True) as db:
         accounts = db.create_table("accounts", Account)
 
-        # 1. The whole cluster, in place. What is left can be gone forward to again.
+        # 1. Backtrack the whole cluster in place. A second backtrack can go forward again.
         good = wrong_delete(db, accounts, "one")
         print("a backtrack would do:", db.preview_backtrack(good))
         done = db.backtrack(to=good)
@@ -41,7 +41,7 @@ def main() -> None:
         db.backtrack(to=done.from_lsn)
         print(f"forward again: {db.scan(accounts).count()} rows")
 
-        # 2. A clone as of then, to look at and to compare with, while this one goes on.
+        # 2. Clone the earlier state and compare with it, while the cluster keeps running.
         good = wrong_delete(db, accounts, "two")
         with db.clone(memory=True, at=good) as then:
             old = then.table("accounts", Account)
@@ -49,9 +49,9 @@ def main() -> None:
             with db.transaction() as tx:
                 for row in missing:
                     tx.insert(accounts, row)
-        print(f"clone and compare: {len(missing)} rows put back")
+        print(f"clone and compare: {len(missing)} rows restored")
 
-        # 3. Only some rows, as an ordinary transaction.
+        # 3. Restore only some rows, in an ordinary transaction.
         good = wrong_delete(db, accounts, "three")
         with db.transaction() as tx:
             counts = tx.restore_rows(accounts, from_=good, where=lambda row: row.id in (5, 6))

@@ -1,18 +1,18 @@
-"""aurora-engine: Aurora's architecture as a library.
+"""An embedded transactional database that implements Amazon Aurora's storage design.
 
-.. code-block:: python
+```python
+import aurora_engine as au
 
-    import aurora_engine as au
+class Account(au.Row, key="id"):
+    id: int
+    owner: str
 
-    class Account(au.Row, key="id"):
-        id: int
-        owner: str
-
-    with au.open("data/bank") as db:
-        accounts = db.create_table("accounts", Account, exist_ok=True)
-        with db.transaction() as tx:
-            tx.insert(accounts, Account(1, "Ann"))
-        print(db.get(accounts, 1), tx.committed)
+with au.open("data/bank") as db:
+    accounts = db.create_table("accounts", Account, exist_ok=True)
+    with db.transaction() as tx:
+        tx.insert(accounts, Account(1, "Ann"))
+    print(db.get(accounts, 1), tx.committed)
+```
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
-"""``python -m aurora_engine``: the commands.
+"""The command line: ``python -m aurora_engine``.
 
-``verify URL`` verifies a backup or a cluster; the exit status says whether all is well. ``status DIR`` shows how a
-cluster is, also while another process has it open; with ``--watch``, again and again.
+``verify URL`` verifies a backup or a closed cluster, and reports the result in its exit status. ``status DIR`` shows a
+cluster's status, even while another process has it open. ``--watch`` refreshes it continuously.
 """
 
 from __future__ import annotations
@@ -18,13 +18,14 @@ from typing import Any
 from aurora_engine.backup.verify import verify
 from aurora_engine.cluster.open import open as open_cluster
 from aurora_engine.exceptions import AuroraError, MissingExtra
+from aurora_engine.status import standard_event
 from aurora_engine.status.server import fetch_status, view_of
 
 _DAMAGED, _NOT_DONE = 1, 2
 
 
 def main(arguments: Sequence[str] | None = None) -> int:
-    """Runs a command; 0 where all is well, 1 where something is damaged, 2 where it could not be done."""
+    """Runs a command. Returns 0 on success, 1 if it found corruption, and 2 if it could not run."""
     options = _parser().parse_args(arguments)
     try:
         return int(options.run(options))
@@ -53,8 +54,8 @@ def _status(options: argparse.Namespace) -> int:
             kept = db._kept_replicas()  # noqa: SLF001 - made for this
         view["kept_replicas"] = [dict(zip(("name", "tier", "instance_class"), one, strict=True)) for one in kept]
         named = ", ".join(f"{name} (tier {tier}, {size})" for name, tier, size in kept)
-        waiting = f" Replicas that run again when it is opened: {named}." if kept else ""
-        view["text"] = f"Nobody has it open.{waiting} As a reader finds it:\n{view['text']}"
+        waiting = f" Replicas that start when it is opened: {named}." if kept else ""
+        view["text"] = f"The cluster is not open.{waiting} Status from a read-only open:\n{view['text']}"
     if options.json:
         print(json.dumps(view, indent=2))  # noqa: T201 - a command talks
         return 0
@@ -70,10 +71,10 @@ def _watch(options: argparse.Namespace) -> int:
 
         from aurora_engine.watch import watch  # noqa: PLC0415
     except ImportError as error:
-        expected = "rich for --watch: pip install 'aurora-engine[watch]'"
-        raise MissingExtra(f"status: expected {expected}", expected=expected) from error
+        expected = "rich: pip install 'aurora-engine[watch]'"
+        raise MissingExtra(f"--watch needs the library {expected}", expected=expected) from error
     if not Path(options.directory).is_dir():
-        raise NotADirectoryError(f"expected the directory of a cluster, got {os.fspath(options.directory)}")
+        raise NotADirectoryError(f"{os.fspath(options.directory)} is not a directory; pass a cluster's directory")
     try:
         watch(options.directory, every_s=options.interval, looks=options.looks, console=Console())
     except KeyboardInterrupt:
@@ -84,25 +85,27 @@ def _watch(options: argparse.Namespace) -> int:
 def _line(event: dict[str, Any]) -> str:
     took = "" if event["took_s"] is None else f" in {event['took_s'] * 1000:.1f} ms"
     detail = "" if event["detail"] is None else f": {event['detail']}"
-    return f"  {event['time']}  {event['what']} {event['who']}{took}{detail}"
+    return f"  {event['time']}  {standard_event(event['what'])} {event['who']}{took}{detail}"
 
 
 def _parser() -> argparse.ArgumentParser:
     parser = argparse.ArgumentParser(prog="python -m aurora_engine")
     commands = parser.add_subparsers(required=True, metavar="command")
-    command = commands.add_parser("verify", help="check every object and rebuild every table, from the bytes alone")
+    command = commands.add_parser("verify", help="check every stored object and rebuild every table")
     command.add_argument("url", help="a backup (path or s3://bucket/prefix), or the directory of a cluster or a node")
-    command.add_argument("--at", help="an LSN, a time with its zone (2026-01-31T12:00:00+00:00), or a snapshot's name")
+    command.add_argument(
+        "--at", help="an LSN, a time with a UTC offset (2026-01-31T12:00:00+00:00), or a snapshot name"
+    )
     command.add_argument("--table", dest="tables", action="append", help="rebuild this table only; may be repeated")
-    command.add_argument("--key-file", help="a file with the 32 bytes with which the backup is encrypted")
-    command.add_argument("--quiet", action="store_true", help="show no progress")
+    command.add_argument("--key-file", help="a file that contains the backup's 32-byte encryption key")
+    command.add_argument("--quiet", action="store_true", help="do not show a progress bar")
     command.set_defaults(run=_verify)
-    command = commands.add_parser("status", help="show how a cluster is, also while another process has it open")
+    command = commands.add_parser("status", help="show a cluster's status, even while another process has it open")
     command.add_argument("directory", help="the cluster's directory")
-    command.add_argument("--watch", action="store_true", help="draw it again and again, until Ctrl-C")
-    command.add_argument("--interval", type=float, default=1.0, help="seconds between two looks of --watch")
-    command.add_argument("--looks", type=int, help="end --watch after so many looks")
-    command.add_argument("--events", type=int, default=10, help="how many of the latest events are listed")
+    command.add_argument("--watch", action="store_true", help="refresh the status until Ctrl-C")
+    command.add_argument("--interval", type=float, default=1.0, help="seconds between refreshes with --watch")
+    command.add_argument("--count", "--looks", dest="looks", type=int, metavar="N", help="stop --watch after N updates")
+    command.add_argument("--events", type=int, default=10, help="the number of recent events to list")
     command.add_argument("--json", action="store_true", help="print everything as JSON")
     command.set_defaults(run=_status)
     return parser

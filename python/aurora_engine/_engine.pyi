@@ -1,5 +1,5 @@
 # ruff: noqa: PYI021 - the docstrings of the compiled part are here
-"""The compiled part of aurora_engine. Import its names from ``aurora_engine``."""
+"""The compiled extension module. Import its names from ``aurora_engine``."""
 
 import datetime as dt
 import os
@@ -84,23 +84,23 @@ __version__: str
 
 @final
 class Schema:
-    """Columns and key of a table."""
+    """The columns and the primary key of a table."""
 
     def __new__(cls, columns: Sequence[tuple[str, str, bool]], key: Sequence[tuple[str, bool]]) -> Self:
-        """Columns as (name, stored type, nullable), key columns as (name, descending).
+        """Takes columns as ``(name, stored type, nullable)`` and key columns as ``(name, descending)``.
 
         Raises:
-            SchemaError: no table can have these.
+            SchemaError: The columns or the key are invalid.
         """
     @staticmethod
     def from_arrow(schema: Any, key: Sequence[tuple[str, bool]]) -> Schema:
-        """The schema for an Arrow one: anything with ``__arrow_c_schema__``."""
+        """Creates a schema from any object that has ``__arrow_c_schema__``."""
     @property
     def columns(self) -> tuple[tuple[str, str, bool], ...]:
-        """Each column's name, stored type, and whether it takes ``None``."""
+        """The columns, as ``(name, stored type, nullable)``."""
     @property
     def key(self) -> tuple[tuple[str, bool], ...]:
-        """Each key column's name, and whether its largest value comes first."""
+        """The primary key columns, as ``(name, descending)``."""
     def __arrow_c_schema__(self) -> Any:
         """The schema as an Arrow PyCapsule."""
     def __eq__(self, other: object, /) -> bool: ...
@@ -109,7 +109,7 @@ class Schema:
 
 @final
 class Table(Generic[_R_co]):
-    """A table of rows of one class. It belongs to the cluster that made or opened it."""
+    """A handle to a table, with a row class. It works only with the cluster that created or opened it."""
 
     @property
     def name(self) -> str:
@@ -119,52 +119,52 @@ class Table(Generic[_R_co]):
         """The class of its rows."""
     @property
     def schema(self) -> Schema:
-        """Its columns and key."""
+        """Its columns and primary key."""
     @property
     def defaults(self) -> dict[str, Any]:
-        """The defaults that are kept with it, by column. Those of the handle's class come before them."""
+        """The defaults stored with the table, by column. Defaults of the handle's row class take precedence."""
     @property
     def _declared(self) -> type[Any]: ...
     def _batches(self, kinds: list[str], rows: list[Any]) -> Batches: ...
     @property
     def indexes(self) -> tuple[Index[_R_co], ...]:
-        """Its indexes as they are now, also those that are being built."""
+        """Its current indexes, including those that are still being built."""
     @property
     def constraints(self) -> tuple[Constraint, ...]:
-        """Its checks and foreign keys as they are now, as ``au.check`` and ``au.foreign_key`` declare them."""
+        """Its current checks and foreign keys, in the form that ``au.check`` and ``au.foreign_key`` return."""
     def index(self, name: str) -> Index[_R_co]:
-        """Its index of a name, to read by: ``tx.range(table.index("by_owner"), "ann")``.
+        """Returns an index by name, to read through: ``tx.range(table.index("by_owner"), "ann")``.
 
         Raises:
-            UnknownIndex: there is none.
+            UnknownIndex: The index does not exist.
         """
     @classmethod
     def __class_getitem__(cls, key: Any) -> Any: ...
 
 @final
 class Index(Generic[_R_co]):
-    """An index of a table. ``range`` gives its rows in the order of the index, ``get`` one row by a unique index.
+    """A secondary index. ``range`` returns rows in index order, and ``get`` looks up one row in a unique index.
 
-    Bounds and prefixes are values of its first columns, a tuple of them for several. ``None`` comes before all other
-    values, or after them in a column whose largest value comes first. ``get`` finds no row by ``None``, which any
-    number of them may have.
+    A bound or prefix is a value of the first column, or a tuple of values of the leading columns. ``None`` sorts first
+    in an ascending column and last in a descending one. ``get`` never matches ``None``, because any number of rows can
+    have it.
     """
 
     @property
     def name(self) -> str:
-        """Its name."""
+        """The index's name."""
     @property
     def table(self) -> Table[_R_co]:
-        """Its table."""
+        """The indexed table."""
     @property
     def columns(self) -> tuple[tuple[str, bool], ...]:
-        """Each column's name, or expression as it is written, and whether its largest value comes first."""
+        """The index columns, as ``(name or expression text, descending)``."""
     @property
     def unique(self) -> bool:
-        """Whether two rows may not have the same values, unless one of these is ``None``."""
+        """Whether the index rejects two rows with the same values. Rows that contain ``None`` never conflict."""
     @property
     def ready(self) -> bool:
-        """Whether it had every row, and was not still being built, when it was asked for."""
+        """Whether the index was fully built when this handle was obtained."""
     @classmethod
     def __class_getitem__(cls, key: Any) -> Any: ...
 
@@ -179,14 +179,14 @@ def create_index(
 ) -> Index[_R]: ...
 def drop_index(cluster: Cluster, table: Table[Any], name: str) -> None: ...
 
-# What an expression is combined with: another one, or a value of a column.
-# What a join is on: names of columns, or expressions.
+# Join keys: column names or expressions.
 _JoinKeys: TypeAlias = Expr | str | Sequence[Expr | str]
+# An operand of an expression: another expression, or a constant.
 _Operand: TypeAlias = Expr | float | Decimal | str | bytes | dt.date | dt.time | dt.timedelta | uuid.UUID | None
 
 @final
 class Batches:
-    """Record batches: hand them to anything that takes an Arrow stream."""
+    """Record batches that can be passed to anything that accepts an Arrow stream."""
 
     def __arrow_c_schema__(self) -> Any:
         """The schema as an Arrow PyCapsule."""
@@ -195,7 +195,7 @@ class Batches:
 
 @disjoint_base
 class Expr:
-    """An expression over the columns of a row. Made by ``col``."""
+    """An expression over the columns of a row. Start one with ``col`` or ``lit``."""
 
     __hash__: ClassVar[None]  # type: ignore[assignment]
     def __add__(self, other: _Operand, /) -> Expr: ...
@@ -227,130 +227,131 @@ class Expr:
     def __ge__(self, other: _Operand, /) -> Expr: ...
     def __bool__(self) -> bool: ...
     def is_null(self) -> Expr:
-        """Whether there is no value."""
+        """Whether the value is null."""
     def is_not_null(self) -> Expr:
-        """Whether there is a value."""
+        """Whether the value is not null."""
     def is_in(self, values: Iterable[_Operand]) -> Expr:
-        """Whether the value is one of these."""
+        """Whether the value equals one of ``values``."""
     def is_between(self, lower: _Operand, upper: _Operand) -> Expr:
-        """Whether the value lies between two others, both included."""
+        """Whether the value is between ``lower`` and ``upper``, inclusive."""
     def fill_null(self, value: _Operand) -> Expr:
-        """The value, or another one where there is none."""
+        """Replaces null with ``value``."""
     def round(self, scale: int = 0) -> Expr:
-        """Rounds to this many digits after the point, halves to the even neighbour."""
+        """Rounds to ``scale`` digits after the point. Ties round to even."""
     def abs(self) -> Expr:
-        """The number without its sign."""
+        """The absolute value."""
     def floor(self) -> Expr:
-        """The largest whole number that is not above it."""
+        """Rounds down to a whole number."""
     def ceil(self) -> Expr:
-        """The smallest whole number that is not below it."""
+        """Rounds up to a whole number."""
     def sqrt(self) -> Expr:
-        """The square root, a float; NaN of a negative number."""
+        """The square root, as a float. NaN for a negative number."""
     def exp(self) -> Expr:
-        """The power of e, a float."""
+        """Raises e to the power of the value, as a float."""
     def log(self, base: float = ...) -> Expr:
-        """The logarithm, a float: the natural one unless a base is given."""
+        """The logarithm, as a float. The default base is e."""
     def pow(self, exponent: _Operand) -> Expr:
-        """The number to the power of another, as ``**``: exact for two integers, else a float."""
+        """Raises the value to a power, like ``**``. The result is exact for two integers, and otherwise a float."""
     def is_nan(self) -> Expr:
-        """Whether a float is not a number."""
+        """Whether a float is NaN."""
     def cast(self, to: Any) -> Expr:
-        """The value as another type: ``int``, ``Annotated[Decimal, precision(18, 2)]``, or a stored type's name."""
+        """Converts the value to a type: ``int``, ``Annotated[Decimal, precision(18, 2)]``, or a stored type's name."""
     def filter(self, condition: Expr | bool) -> Expr:
-        """The value where a condition is true, and ``None`` elsewhere, which aggregates leave out.
+        """The value where ``condition`` is true, and null elsewhere. Aggregates ignore nulls.
 
-        ``col("total").filter(col("paid")).sum()`` is the sum of what was paid.
+        For example, ``col("total").filter(col("paid")).sum()`` sums the paid totals.
         """
     def sum(self) -> Agg:
-        """The sum of the values of a group; 0 if it has none."""
+        """The sum of a group's values, or 0 if it has none."""
     def min(self) -> Agg:
         """The smallest value of a group."""
     def max(self) -> Agg:
-        """The largest value of a group; NaN only if it has no other."""
+        """The largest value of a group. It is NaN only if the group has no other value."""
     def mean(self) -> Agg:
-        """The mean of a group, a float."""
+        """The mean of a group, as a float."""
     def count(self) -> Agg:
-        """How many values of a group are not null."""
+        """The number of non-null values in a group."""
     def approx_n_unique(self) -> Agg:
-        """Roughly how many different values a group has, null among them: within 2 % two times of three."""
+        """The approximate number of distinct values in a group, including null. The standard error is 2%."""
     def median(self) -> Agg:
-        """The middle value of a group, a float; of an even number of values the mean of the middle two."""
+        """The median of a group, as a float. For an even count, the mean of the two middle values."""
     def quantile(
         self, quantile: float, interpolation: Literal["nearest", "lower", "higher", "midpoint", "linear"] = "nearest"
     ) -> Agg:
-        """The value below which a share (0 to 1) of a group's values lie, a float. Keeps all values meanwhile.
+        """The exact quantile (0 to 1) of a group, as a float. Keeps all values of the group while it runs.
 
         Raises:
-            InvalidOption: a share that is not from 0 to 1, an interpolation of another name.
+            InvalidOption: The quantile is not between 0 and 1, or the interpolation is unknown.
         """
     def approx_quantile(self, quantile: float) -> Agg:
-        """The same within 1 % of the value, in memory that does not grow with the number of values.
+        """The quantile (0 to 1) of a group, within 1% of its value, in constant memory.
 
         Infinity and NaN count as the largest float.
 
         Raises:
-            InvalidOption: a share that is not from 0 to 1.
+            InvalidOption: The quantile is not between 0 and 1.
         """
     def n_unique(self) -> Agg:
-        """How many different values a group has, null among them."""
+        """The number of distinct values in a group, including null."""
     def var(self) -> Agg:
-        """The sample variance of a group, a float."""
+        """The sample variance of a group, as a float."""
     def std(self) -> Agg:
-        """The sample standard deviation of a group, a float."""
+        """The sample standard deviation of a group, as a float."""
     @property
     def str(self) -> TextFunctions:
-        """Functions of texts."""
+        """String functions."""
     @property
     def dt(self) -> TimeFunctions:
-        """Functions of dates, times and timestamps."""
+        """Date, time and timestamp functions."""
 
 @final
 class TextFunctions:
-    """Functions of texts: ``col("name").str.starts_with("A")``."""
+    """String functions: ``col("name").str.starts_with("A")``."""
 
     def to_lowercase(self) -> Expr:
-        """The text in lower case."""
+        """Converts the string to lower case."""
     def to_uppercase(self) -> Expr:
-        """The text in upper case."""
+        """Converts the string to upper case."""
     def len_chars(self) -> Expr:
-        """How many characters it has."""
+        """The length in characters."""
     def len_bytes(self) -> Expr:
-        """How many bytes it has as UTF-8."""
+        """The length in UTF-8 bytes."""
     def slice(self, offset: Expr | int, length: Expr | int | None = None) -> Expr:
-        """``length`` characters from one on, or all that follow; a negative ``offset`` counts from the end."""
+        """The ``length`` characters from ``offset``, or all the rest. A negative ``offset`` counts from the end."""
     def strip_chars(self, characters: str | None = None) -> Expr:
-        """The text without white space at its ends, or without any of some characters."""
+        """Removes whitespace, or any of the given characters, from both ends."""
     def strip_chars_start(self, characters: str | None = None) -> Expr:
-        """The same at the beginning."""
+        """Removes whitespace, or any of the given characters, from the start."""
     def strip_chars_end(self, characters: str | None = None) -> Expr:
-        """The same at the end."""
+        """Removes whitespace, or any of the given characters, from the end."""
     def strip_prefix(self, prefix: Expr | str) -> Expr:
-        """The text without another at its beginning, if that is there."""
+        """Removes ``prefix`` if the string starts with it."""
     def strip_suffix(self, suffix: Expr | str) -> Expr:
-        """The text without another at its end, if that is there."""
+        """Removes ``suffix`` if the string ends with it."""
     def replace(self, pattern: str, value: str, *, literal: bool = False) -> Expr:
-        """The text with the first find of a regular expression replaced; with ``literal``, of another text.
+        """Replaces the first match of a regular expression, or of a plain string if ``literal`` is true.
 
-        ``$1`` or ``${1}`` in the value is what the first group has found, ``$0`` all of the find, ``$$`` a dollar.
+        In ``value``, ``$1`` or ``${1}`` is the first capture group, ``$0`` is the whole match, and ``$$`` is a dollar
+        sign.
         """
     def replace_all(self, pattern: str, value: str, *, literal: bool = False) -> Expr:
-        """The same with every find replaced."""
+        """Like ``replace``, but replaces every match."""
     def extract(self, pattern: str, group_index: int = 1) -> Expr:
-        """What a group of a regular expression finds first, or ``None``; group 0 is all of the find."""
+        """A capture group of a regular expression's first match, or null. Group 0 is the whole match."""
     def starts_with(self, prefix: Expr | str) -> Expr:
-        """Whether it begins with another text."""
+        """Whether the string starts with ``prefix``."""
     def ends_with(self, suffix: Expr | str) -> Expr:
-        """Whether it ends with another text."""
+        """Whether the string ends with ``suffix``."""
     def contains(self, pattern: Expr | str, *, literal: bool = False) -> Expr:
-        """Whether a regular expression, a constant, is found in it; with ``literal``, whether another text is."""
+        """Whether the string contains a match of a constant regular expression, or with ``literal`` a substring."""
     def like(self, pattern: Expr | str) -> Expr:
-        """Whether it is like a pattern: ``%`` is any run of characters, ``_`` any one, a backslash makes them plain."""
+        """SQL's ``LIKE``: ``%`` matches any sequence, ``_`` matches one character, and a backslash escapes them."""
     def ilike(self, pattern: Expr | str) -> Expr:
-        """The same whatever the case."""
+        """Case-insensitive ``like``."""
 
 @final
 class TimeFunctions:
-    """Functions of dates, times and timestamps: ``col("day").dt.year()``."""
+    """Date, time and timestamp functions: ``col("day").dt.year()``."""
 
     def year(self) -> Expr:
         """The year."""
@@ -379,21 +380,21 @@ class TimeFunctions:
     def ordinal_day(self) -> Expr:
         """The day of the year, 1 to 366."""
     def week(self) -> Expr:
-        """The week of ISO 8601, 1 to 53."""
+        """The ISO 8601 week, 1 to 53."""
     def iso_year(self) -> Expr:
-        """The year that this week belongs to."""
+        """The year to which the ISO 8601 week belongs."""
     def truncate(self, every: str) -> Expr:
-        """The beginning of the span that it lies in: ``group_by(month=col("day").dt.truncate("1mo"))``.
+        """Rounds down to the start of an interval: ``group_by(month=col("day").dt.truncate("1mo"))``.
 
-        A span is a number and ``y``, ``q``, ``mo``, ``w`` (from Monday on), ``d``, ``h``, ``m``, ``s``, ``ms`` or
-        ``us``; of dates, one of whole days. Spans of several are counted from 1970 on.
+        ``every`` is a number followed by ``y``, ``q``, ``mo``, ``w`` (starting on Monday), ``d``, ``h``, ``m``, ``s``,
+        ``ms`` or ``us``. For dates it must be whole days. Intervals of several units are aligned to 1970.
         """
 
 def col(name: str) -> Expr:
-    """The value of the column of this name: ``balance=col("balance") + 5``."""
+    """Refers to a column by name: ``balance=col("balance") + 5``."""
 
 def lit(value: _Operand) -> Expr:
-    """A constant as an expression."""
+    """Wraps a constant as an expression."""
 
 def coalesce(*values: _Operand) -> Expr:
     """The first of these values that is not null."""
@@ -440,36 +441,36 @@ class Commit:
 
     @property
     def lsn(self) -> int:
-        """Its place in the volume's history. For a transaction that changed nothing: the newest change it read."""
+        """The commit's log sequence number. If the transaction changed nothing, that of the newest change it read."""
     @property
     def time(self) -> dt.datetime:
-        """When it was made, in UTC; later than every commit before it."""
+        """The commit time in UTC. It is later than that of every earlier commit."""
     @property
     def copies(self) -> int:
-        """How many copies have it at the least."""
+        """The minimum number of copies that store the commit."""
     @property
     def token(self) -> str | None:
-        """The caller's token."""
+        """The token that the caller gave the transaction, if any."""
     def __eq__(self, other: object, /) -> bool: ...
     def __ne__(self, other: object, /) -> bool: ...
     def __hash__(self) -> int: ...
 
 @final
 class RowIterator(Generic[_R_co]):
-    """The rows of a range, in key order. It reads a leaf at a time, and needs its transaction or view to be open."""
+    """Iterates over a range in key order, one leaf page at a time. Its transaction or view must stay open."""
 
     def __iter__(self) -> Self: ...
     def __next__(self) -> _R_co: ...
     def __enter__(self) -> Self: ...
     def __exit__(self, *_exc: object) -> None: ...
     def close(self) -> None:
-        """Ends the iteration and frees what it holds."""
+        """Ends the iteration and frees its resources."""
     @classmethod
     def __class_getitem__(cls, key: Any) -> Any: ...
 
 @final
 class AsyncRowIterator(Generic[_R_co]):
-    """The rows of a range, in key order, for ``async for``."""
+    """Iterates over a range in key order, with ``async for``."""
 
     def __aiter__(self) -> Self: ...
     def __anext__(self) -> Awaitable[_R_co]: ...
@@ -482,46 +483,47 @@ class AsyncRowIterator(Generic[_R_co]):
 
 @final
 class Agg(Expr):
-    """What is computed from the rows of a group: ``col("total").sum()``.
+    """An aggregate over the rows of a group: ``col("total").sum()``.
 
-    It may be part of an expression, for ``agg`` alone: ``100 * col("net").sum() / col("total").sum()``.
+    Inside ``agg``, it can be part of a larger expression: ``100 * col("net").sum() / col("total").sum()``.
     """
 
 def count() -> Agg:
-    """How many rows a group has."""
+    """The number of rows in a group."""
 
 @final
 class GroupBy:
-    """Rows in groups, before it is said what is wanted of each."""
+    """Grouped rows. Call ``agg`` to compute values for each group."""
 
     def agg(self, **aggregates: _Operand) -> Scan[Any]:
-        """A row for each group: its keys, and what is computed from its rows.
+        """Produces one row per group, with the group's keys and the named results.
 
-        An aggregate, or an expression over aggregates, keys and constants: ``agg(ratio=col("a").sum() / au.count())``.
+        Each result is an aggregate, or an expression over aggregates, keys and constants:
+        ``agg(ratio=col("a").sum() / au.count())``.
 
         Raises:
-            InvalidOption: a column that is neither in an aggregate nor a key.
-            UnknownColumn, TypeMismatch: an expression makes no sense for the rows.
+            InvalidOption: A column is neither a group key nor inside an aggregate.
+            UnknownColumn, TypeMismatch: An expression uses a missing column or the wrong types.
         """
 
 @final
 class Scan(Generic[_R_co]):
-    """The rows of a table, or of a range of its keys or of an index, and what is asked of them.
+    """A lazy query over a table, a key range or an index.
 
-    They are as they were when the scan was made; within a transaction, as that sees them when they are read.
+    It reads the data as of the time when the scan was created. In a transaction, it reads what the transaction sees
+    when the scan runs.
 
-    Each step gives a new scan, and nothing is read before it is wanted: iterate over it for rows, which are dicts once
-    columns were selected or rows were grouped, joined or sorted, or hand it to
-    anything that takes an Arrow stream: ``polars.DataFrame(scan)``, ``pyarrow.table(scan)``, ``duckdb.from_arrow``. It
-    can be read more than once.
+    Each step returns a new scan, and nothing is read until you ask for results. Iterate over the scan for rows, which
+    are dicts after ``select``, grouping, ``join`` or ``sort``. Or pass it to anything that accepts an Arrow stream:
+    ``polars.DataFrame(scan)``, ``pyarrow.table(scan)``, ``duckdb.from_arrow``. A scan can be read more than once.
     """
 
     def __iter__(self) -> RowIterator[_R_co]: ...
     def filter(self, *conditions: Expr) -> Scan[_R_co]:
-        """Rows for which all conditions are true; after ``agg``, groups, by the columns of the result.
+        """Keeps the rows for which all conditions are true. After ``agg``, filters groups by the result's columns.
 
         Raises:
-            UnknownColumn, TypeMismatch: a condition makes no sense for the rows.
+            UnknownColumn, TypeMismatch: A condition uses a missing column or the wrong types.
         """
     def join(
         self,
@@ -532,52 +534,53 @@ class Scan(Generic[_R_co]):
         left_on: _JoinKeys | None = None,
         right_on: _JoinKeys | None = None,
     ) -> Scan[_R_co]:
-        """Rows that have a match in something else (``how="semi"``), or none (``how="anti"``).
+        """Keeps the rows that have a match in ``other`` (``how="semi"``), or that have none (``how="anti"``).
 
-        The different keys of the other side are read first and pushed down to where the rows are: as a set, or, beyond
-        a 64th of ``memory_bytes``, as a Bloom filter that the head checks exactly. A null matches nothing, so an
-        anti-join keeps its row. Numbers match whatever their width and scale; an integer beside a float is one.
+        The distinct keys of ``other`` are read first and pushed down to the scan as a set. If they exceed 1/64 of
+        ``memory_bytes``, a Bloom filter is pushed down instead, and the instance rechecks its matches exactly. Null
+        matches nothing, so an anti-join keeps rows with a null key. Numbers match across widths and scales, and an
+        integer is compared with a float as a float.
 
         Args:
-            other: A scan, read at the moment of this one when the query runs; or Arrow data, a table or one column,
-                read now.
-            on: The columns that are equal, if both sides name them alike; names or expressions.
-            how: ``"semi"`` or ``"anti"``, as in Polars. Its default, ``"inner"``, is refused: what adds columns is for
-                the engine that reads the scan.
-            left_on: The columns of this side.
-            right_on: Those of the other; not needed for Arrow data that is one column.
+            other: A scan, which is read at this scan's snapshot when the query runs. Or an Arrow table or column, which
+                is read immediately.
+            on: The column names or expressions to match, if they are the same on both sides.
+            how: ``"semi"`` or ``"anti"``, as in Polars. The Polars default ``"inner"`` is rejected: do joins that add
+                columns in the library that reads the scan.
+            left_on: The join keys of this scan.
+            right_on: The join keys of ``other``. Not needed if it is a single Arrow column.
 
         Raises:
-            UnknownColumn, TypeMismatch: a key is not there, or its values are never equal to the other side's.
-            InvalidOption: another ``how``; a scan of another moment or another cluster.
-            QueryTooLarge: the keys take more than ``memory_bytes``.
+            UnknownColumn, TypeMismatch: A key does not exist, or its type cannot be compared with the other side's.
+            InvalidOption: ``how`` is not supported, or ``other`` reads a different snapshot or cluster.
+            QueryTooLarge: The keys need more than ``memory_bytes``.
         """
     def select(self, *columns: Expr | str, **named: _Operand) -> Scan[Any]:
-        """These columns, and expressions by name: ``select("id", total=col("price") * col("n"))``.
+        """Selects columns and named expressions: ``select("id", total=col("price") * col("n"))``.
 
-        A text is the name of a column, wherever it stands; ``lit("text")`` is a constant.
-        After ``agg`` they are those of its result, as they are for ``with_columns``.
+        A string argument is always a column name; use ``lit("text")`` for a constant. After ``agg``, both ``select``
+        and ``with_columns`` refer to the columns of the aggregation's result.
         """
     def with_columns(self, **named: _Operand) -> Scan[Any]:
-        """The columns that there are, and expressions by name; one of a name that there is takes its place."""
+        """Adds named expressions as columns. An expression replaces an existing column with the same name."""
     def group_by(self, *columns: Expr | str, **named: _Operand) -> GroupBy:
-        """Rows in groups of equal values: ``group_by("owner", year=col("day").dt.year()).agg(...)``."""
+        """Groups rows with equal values: ``group_by("owner", year=col("day").dt.year()).agg(...)``."""
     def agg(self, **aggregates: _Operand) -> Scan[Any]:
-        """One row of aggregates of all rows, and of what is computed from them."""
+        """Aggregates all rows into one. Each result is an aggregate or an expression over aggregates."""
     def sort(self, *columns: str | Descending, descending: bool | Sequence[bool] = False) -> Scan[_R_co]:
-        """The result in the order of these columns; with ``limit``, only the first rows are kept on the way.
+        """Sorts the result by these columns. With ``limit``, only the top rows are kept while sorting.
 
-        ``sort("city", desc("total"))`` has one of them descend, as does ``descending=[False, True]``. ``None`` is less
-        than any value: it comes first, and last where the order descends.
+        For mixed directions, use ``sort("city", desc("total"))`` or ``descending=[False, True]``. ``None`` is smaller
+        than any value, so it sorts first in ascending order and last in descending order.
         """
     def limit(self, rows: int) -> Scan[_R_co]:
-        """At most so many rows."""
+        """Limits the result to at most ``rows`` rows."""
     def __arrow_c_schema__(self) -> Any:
         """The schema as an Arrow PyCapsule."""
     def __arrow_c_stream__(self, requested_schema: Any = None) -> Any:
         """The rows as an Arrow PyCapsule stream of record batches."""
     def count(self) -> int:
-        """How many rows there are."""
+        """Returns the number of rows in the result."""
     def to_arrow(self) -> Any:
         """The result as a ``pyarrow.Table``."""
     def to_polars(self) -> Any:
@@ -585,31 +588,31 @@ class Scan(Generic[_R_co]):
     def to_pandas(self) -> Any:
         """The result as a ``pandas.DataFrame``."""
     def to_numpy(self) -> dict[str, Any]:
-        """The columns of the result by name, as arrays of NumPy (pyarrow is needed).
+        """Returns the result's columns as NumPy arrays, by name. Needs pyarrow.
 
-        Numbers, dates and timestamps are not copied once more where Arrow has them in one piece. A column with nulls
-        is a ``numpy.ma.MaskedArray``. Text, bytes, decimals and times of day are arrays of Python's objects.
+        Number, date and timestamp columns that are contiguous in Arrow are not copied again. A column with nulls
+        becomes a ``numpy.ma.MaskedArray``. Strings, bytes, decimals and times of day become object arrays.
         """
     def to_dicts(self) -> list[dict[str, Any]]:
         """The result as dictionaries."""
     def batches(self) -> Iterator[Any]:
-        """The result as ``pyarrow.RecordBatch``, one after the other: it may be larger than memory."""
+        """Streams the result as ``pyarrow.RecordBatch`` objects, so it can be larger than memory."""
     def partitions(self, n: int) -> Partitions:
-        """The rows in at most ``n`` parts of about one size, each a range of the key, that other processes can read.
+        """Splits the scan into at most ``n`` key ranges of similar size, which other processes can read.
 
-        A part can be pickled: hand it to ``multiprocessing``, Dask or Ray on this machine. All parts are of one LSN,
-        which stays readable until the result is closed: ``with scan.partitions(8) as parts``. The parts are read
-        through this process, as a cluster has one owner.
+        A partition can be pickled and passed to ``multiprocessing``, Dask or Ray on this machine. All partitions read
+        the same LSN, which stays readable until the result is closed: ``with scan.partitions(8) as parts``. The data
+        flows through this process, because a cluster has one owner.
 
         Raises:
-            InvalidOption: the scan has groups, ``sort`` or ``limit``, which are of all rows; or it is one of an index,
-                or sees a transaction's own changes.
+            InvalidOption: The scan uses grouping, ``sort`` or ``limit``, which need all rows. Or it reads an index, or
+                a transaction's uncommitted changes.
         """
     def explain(self, *, analyze: bool = False) -> str:
-        """What the query does and where, as a text; with ``analyze`` it is run, and the text says what that took.
+        """Describes the query plan and where it runs. ``analyze=True`` also runs it and reports the cost.
 
-        It is that of the ``to_...`` methods, ``batches`` and the Arrow stream; row objects are always made at the head.
-        In a transaction it counts as a read, and fixes the snapshot.
+        The plan applies to the ``to_...`` methods, ``batches`` and the Arrow stream. Row objects are always built on
+        the instance, not on the storage nodes. In a transaction, ``explain`` counts as a read and fixes the snapshot.
         """
     @classmethod
     def __class_getitem__(cls, key: Any) -> Any: ...
@@ -618,9 +621,9 @@ class Scan(Generic[_R_co]):
 class Transaction:
     """A transaction: ``with db.transaction() as tx``.
 
-    Leaving the ``with`` statement commits it and returns when the commit is durable; an exception rolls it back. What
-    it changes is seen by others when it has committed; what it sees of others depends on its isolation level. A row is
-    locked when it is changed, until the commit has its place. Use it from one thread at a time.
+    Leaving the ``with`` block commits, and waits until the commit is durable. An exception rolls the transaction back.
+    Other transactions see its changes after it commits, and its isolation level determines what it sees of theirs. A
+    write locks its row until the commit has been assigned an LSN. Use a transaction from one thread at a time.
     """
 
     def __enter__(self) -> Self: ...
@@ -631,12 +634,12 @@ class Transaction:
         traceback: TracebackType | None,
         /,
     ) -> Literal[False]:
-        """Commits, or rolls back if there is an exception.
+        """Commits, or rolls back if the block raised an exception.
 
         Raises:
-            SerializationFailure, WriteConflict, SnapshotTooOld: nothing was changed; run it again, or use
+            SerializationFailure, WriteConflict, SnapshotTooOld: Nothing was changed. Run the transaction again, or use
                 ``Cluster.run``.
-            CommitUnknown: durability could not be confirmed.
+            CommitUnknown: The commit could not be confirmed as durable.
         """
     @overload
     def get(
@@ -660,72 +663,74 @@ class Transaction:
         nowait: bool = False,
         skip_locked: bool = False,
     ) -> Any:
-        """The row of a key (a tuple for a key of several columns), or ``None``.
+        """Returns the row with this key, or ``None``.
 
         Args:
-            table: The table, or a unique index of it.
-            key: The row's key.
-            columns: Only these columns: the result is a part of a row.
-            for_update: Lock the key first, whether there is a row or not: nobody else changes it before the commit.
-                By an index, the row that is found is locked, and nothing where there is none.
-            nowait: With ``for_update``: raise ``LockNotAvailable`` if another transaction has the lock.
-            skip_locked: With ``for_update``: ``None`` if another transaction has the lock.
+            table: The table, or one of its unique indexes.
+            key: The key. Use a tuple for a key of several columns.
+            columns: Return a partial row with only these columns.
+            for_update: Lock the key until the commit, even if no row has it. Through an index, only a row that is found
+                is locked.
+            nowait: With ``for_update``, raise ``LockNotAvailable`` if another transaction holds the lock.
+            skip_locked: With ``for_update``, return ``None`` if another transaction holds the lock.
 
         Raises:
-            LockTimeout, Deadlock: the lock did not come, or never would.
-            WriteConflict: with ``for_update``: the row was changed since the transaction's snapshot.
+            LockTimeout, Deadlock: The lock was not granted in time, or waiting would deadlock.
+            WriteConflict: With ``for_update``, the row has changed since the transaction's snapshot.
         """
 
     @overload
     def get_many(self, table: Table[_R], keys: Iterable[Any], *, columns: None = None) -> list[_R | None]: ...
     @overload
     def get_many(self, table: Table[Any], keys: Iterable[Any], *, columns: Sequence[str]) -> list[Any]:
-        """The rows of many keys in their order, ``None`` where there is none."""
+        """Returns one row per key, in the order of ``keys``, with ``None`` for each missing row."""
 
     def insert(self, table: Table[_R], row: _R | RowInput) -> _R:
-        """Adds a row, and returns it: numbered, if the table has an auto-increment column that it left out.
+        """Inserts a row and returns it, with its auto-increment value filled in if it had none.
 
-        As every change, it locks the key first.
+        Like every write, it locks the key first.
 
         Raises:
-            DuplicateKey: there is a row with its key, or with its values in a unique index.
-            CheckViolation, ForeignKeyViolation: a constraint of the table refuses it.
-            LockTimeout, Deadlock: the key's lock did not come, or never would.
-            WriteConflict, SnapshotTooOld: the key was changed since the transaction's snapshot, or that is not known.
-            TypeMismatch, ValueOutOfRange, NullViolation, KeyTooLong, RowTooLarge, TransactionTooLarge.
+            DuplicateKey: The primary key or a unique index value already exists.
+            CheckViolation, ForeignKeyViolation: The row violates a constraint.
+            LockTimeout, Deadlock: The lock was not granted in time, or waiting would deadlock.
+            WriteConflict, SnapshotTooOld: The key has changed since the snapshot, or that can no longer be checked.
+            TypeMismatch, ValueOutOfRange, NullViolation: A value is not valid for its column.
+            KeyTooLong, RowTooLarge, TransactionTooLarge: A size limit is exceeded.
         """
     def upsert(self, table: Table[_R], row: _R | RowInput) -> None:
-        """Adds a row, or replaces the one with its key."""
+        """Inserts a row, or replaces the row with the same primary key."""
     def insert_many(self, table: Table[_R], rows: Iterable[_R | RowInput] | ArrowRows) -> int:
-        """Adds rows, all of them or none, and returns how many: much cheaper than one call for each.
+        """Inserts all rows or none, and returns their number. This is much faster than one call per row.
 
-        All keys are locked first, in their order. Rows may refer to each other.
+        All keys are locked first, in key order. The rows may refer to each other.
 
         Args:
             table: The table.
-            rows: An iterable of rows, each a typed row, a dict, a tuple or a pydantic model; or an Arrow stream.
+            rows: An Arrow stream, or an iterable of typed rows, dicts, tuples or pydantic models.
 
         Raises:
-            DuplicateKey: there is a row with one of the keys, or two of the rows have one key; or a row has the values
-                of another in a unique index.
-            CheckViolation, ForeignKeyViolation: a constraint of the table refuses a row.
-            LockTimeout, Deadlock: the lock of a key did not come, or never would.
-            WriteConflict, SnapshotTooOld: a key was changed since the transaction's snapshot, or that is not known.
-            TypeMismatch, ValueOutOfRange, NullViolation, KeyTooLong, RowTooLarge: ``row`` is the number of the row.
-            TransactionTooLarge: ``Cluster.load`` is for so many rows.
+            DuplicateKey: A primary key or a unique index value already exists, or occurs twice in ``rows``.
+            CheckViolation, ForeignKeyViolation: A row violates a constraint.
+            LockTimeout, Deadlock: A lock was not granted in time, or waiting would deadlock.
+            WriteConflict, SnapshotTooOld: A key has changed since the snapshot, or that can no longer be checked.
+            TypeMismatch, ValueOutOfRange, NullViolation, KeyTooLong, RowTooLarge: A value is invalid or too large.
+                ``row`` is the position of its row.
+            TransactionTooLarge: The rows do not fit in one transaction. Use ``Cluster.load``.
         """
     def upsert_many(self, table: Table[_R], rows: Iterable[_R | RowInput] | ArrowRows) -> int:
-        """Adds rows, or replaces those with their keys, and returns how many; of one key the last counts."""
+        """Inserts or replaces rows by primary key, and returns their number. For a repeated key, the last row wins."""
     def update(self, table: Table[Any], key: Any, /, **changes: Any) -> None:
-        """Sets columns of a row to values, or to expressions over its columns, which are evaluated under its lock.
+        """Sets columns of a row to values or expressions. Expressions are evaluated under the row lock.
 
         Raises:
-            RowNotFound: there is no row with that key.
-            KeyUpdate: a key column was named.
-            UnknownColumn, TypeMismatch, ValueOutOfRange, NullViolation.
+            RowNotFound: No row has this key.
+            KeyUpdate: A change names a primary key column.
+            UnknownColumn: A column does not exist.
+            TypeMismatch, ValueOutOfRange, NullViolation: A value is not valid for its column.
         """
     def delete(self, table: Table[Any], key: Any) -> bool:
-        """Removes the row of a key; whether there was one."""
+        """Deletes the row with this key, and returns whether it existed."""
     @overload
     def range(
         self,
@@ -758,17 +763,18 @@ class Transaction:
         nowait: bool = False,
         skip_locked: bool = False,
     ) -> RowIterator[Any]:
-        """The rows with ``lo <= key < hi`` in the order of the key, or all whose key begins with ``prefix``.
+        """Iterates in key order over the rows with ``lo <= key < hi``, or whose key starts with ``prefix``.
 
-        For a key of several columns a bound is a tuple of its first values. It sees the changes that the transaction
-        has made so far. Of the rows, those are given that meet ``where`` (``col("balance") > 100``), at most ``limit``,
-        with the named ``columns`` only. With ``for_update`` these rows are locked before they are
-        given; ``nowait`` and ``skip_locked`` say what happens with those that others have locked, as in ``get``. A row
-        that is none of them any more when its lock has come is not given, and stays locked, as in PostgreSQL.
+        For a key of several columns, a bound is a tuple of its leading values. The range includes the transaction's own
+        changes so far. ``where`` filters the rows (``col("balance") > 100``), ``limit`` caps their number, and
+        ``columns`` selects columns.
+
+        With ``for_update``, each row is locked before it is returned. ``nowait`` and ``skip_locked`` work as in
+        ``get``. As in PostgreSQL, a row that no longer matches when its lock is granted is skipped, and stays locked.
         """
 
     def set_parallel_query(self, mode: Literal["off", "auto", "force"] | None) -> None:
-        """Says where its queries run unless they say otherwise; with ``None``, as the cluster is set."""
+        """Sets the default parallel query mode for its scans. ``None`` uses the cluster's setting."""
     def scan(
         self,
         table: Table[_R] | Index[_R],
@@ -781,31 +787,31 @@ class Transaction:
         memory_bytes: int | None = None,
         show_progress: bool | None = None,
     ) -> Scan[_R]:
-        """The rows as the transaction sees them, its own changes among them, to iterate over or as an Arrow stream.
+        """Starts a query that sees the transaction's own changes. See ``Cluster.scan`` for the options.
 
-        What is read by an index is read while the transaction is open.
+        A scan of an index must be read while the transaction is open.
         """
     def savepoint(self, name: str | None = None) -> Savepoint:
-        """Makes a place to which the transaction can be rolled back: ``with tx.savepoint()``.
+        """Creates a savepoint to which the transaction can roll back: ``with tx.savepoint()``.
 
-        An exception in the block takes back what the block has changed, and goes on. With a name, ``rollback_to`` and
-        ``release`` find it; one of the same name hides an earlier one.
+        An exception in the block undoes the block's changes, and then propagates. ``rollback_to`` and ``release`` find
+        a savepoint by its name. A new savepoint hides an earlier one with the same name.
         """
     def rollback_to(self, name: str) -> None:
-        """Takes back what was changed since the newest savepoint of this name. It stays, and so do locks.
+        """Undoes the changes made since the newest savepoint with this name. The savepoint and all locks remain.
 
         Raises:
-            UnknownSavepoint: there is none.
+            UnknownSavepoint: No savepoint has this name.
         """
     def release(self, name: str) -> None:
-        """Forgets the newest savepoint of this name and those made after it; the changes stay.
+        """Removes the newest savepoint with this name, and all later savepoints. The changes remain.
 
         Raises:
-            UnknownSavepoint: there is none.
+            UnknownSavepoint: No savepoint has this name.
         """
     @property
     def id(self) -> int | None:
-        """Its number in messages about locks; ``None`` before it was entered."""
+        """The number that identifies the transaction in lock errors, or ``None`` before its block is entered."""
     @property
     def isolation(self) -> str:
         """Its isolation level."""
@@ -815,29 +821,30 @@ class Transaction:
         from_: Commit | int | str | dt.datetime | Snapshot,
         where: Expr | Callable[[_R], object] | None = None,
     ) -> dict[str, int]:
-        """Makes the rows of a table what they were at a moment, as ordinary changes of this transaction.
+        """Returns a table's rows to their state at a point in time, as ordinary writes of this transaction.
 
-        Rows that have gone since come back, rows that have changed are changed back, rows that have come since go.
-        Where a condition bounds the first column of the key (``(col("id") >= 10) & (col("n") > 0)``) nothing else of
-        the table is read; for a function every row is.
+        Deleted rows are reinserted, updated rows are reverted, and newer rows are deleted. If the condition bounds the
+        first key column (``(col("id") >= 10) & (col("n") > 0)``), only that range is read. Otherwise, and always with a
+        function, the whole table is read.
 
         Args:
             table: The table.
-            from_: A commit, an LSN, an aware time, a snapshot or its name, also of a history that a backtrack has left.
-            where: Only rows for which this is true, as they are now or as they were then: a condition, or a function of
-                a row.
+            from_: A commit, an LSN, a timezone-aware datetime, a snapshot or a snapshot name. It may be on a timeline
+                that a backtrack abandoned.
+            where: A condition, or a function of a row. Only rows that satisfy it now or satisfied it then are restored.
 
         Returns:
-            How many rows were put back (``insert``), changed back (``update``) and removed (``delete``).
+            The numbers of rows that were reinserted (``insert``), reverted (``update``) and deleted (``delete``).
 
         Raises:
-            OutsideWindow, UnknownSnapshot: there is no such moment. UnknownTable: the table was not there then.
-            SchemaMismatch: the table was truncated or made anew since, and had other columns before.
-            DuplicateKey, ForeignKeyViolation: another row has a unique value of one that comes back, or a row that it
-                refers to is missing. Nothing was changed then.
+            OutsideWindow, UnknownSnapshot: The point in time is not available.
+            UnknownTable: The table did not exist then.
+            SchemaMismatch: The table has been truncated or recreated since, and had different columns then.
+            DuplicateKey, ForeignKeyViolation: A restored row conflicts with another row's unique value, or its parent
+                is missing. Nothing was changed.
         """
     def rollback(self) -> None:
-        """Gives up every change and ends the transaction."""
+        """Discards all changes and ends the transaction."""
     def commit(self) -> Commit | None:
         """Commits now instead of at the end of the ``with`` statement."""
     @property
@@ -848,13 +855,13 @@ class Transaction:
 
 @final
 class Cancellable(Generic[_T]):
-    """A function for another thread, which ends where Ctrl-C would end it once it is cancelled."""
+    """Wraps a function that runs in another thread. Cancelling it stops the call where Ctrl-C would."""
 
     def __new__(cls, call: Callable[[], _T]) -> Self: ...
     def run(self) -> _T:
         """Calls the function in this thread."""
     def cancel(self) -> None:
-        """Has the call raise ``CancelledError`` soon."""
+        """Makes the call raise ``CancelledError`` soon."""
     @classmethod
     def __class_getitem__(cls, key: Any) -> Any: ...
 
@@ -879,7 +886,7 @@ class Retry:
 
 @final
 class AsyncTransaction:
-    """A transaction on an event loop: ``async with db.aio.transaction() as tx``. As ``Transaction``, but awaitable."""
+    """The awaitable form of ``Transaction``: ``async with db.aio.transaction() as tx``."""
 
     def __aenter__(self) -> Awaitable[Self]: ...
     def __aexit__(
@@ -911,7 +918,7 @@ class AsyncTransaction:
         nowait: bool = False,
         skip_locked: bool = False,
     ) -> Awaitable[Any]:
-        """The row of a key (a tuple for a key of several columns), or ``None``; locked first with ``for_update``."""
+        """Returns the row with this key, or ``None``. See ``Transaction.get``."""
 
     @overload
     def get_many(
@@ -919,20 +926,20 @@ class AsyncTransaction:
     ) -> Awaitable[list[_R | None]]: ...
     @overload
     def get_many(self, table: Table[Any], keys: Iterable[Any], *, columns: Sequence[str]) -> Awaitable[list[Any]]:
-        """The rows of many keys in their order, ``None`` where there is none."""
+        """Returns one row per key, in the order of ``keys``, with ``None`` for each missing row."""
 
     def insert(self, table: Table[_R], row: _R | RowInput) -> Awaitable[_R]:
-        """Adds a row."""
+        """Inserts a row and returns it. See ``Transaction.insert``."""
     def upsert(self, table: Table[_R], row: _R | RowInput) -> Awaitable[None]:
-        """Adds a row, or replaces the one with its key."""
+        """Inserts a row, or replaces the row with the same primary key."""
     def insert_many(self, table: Table[_R], rows: Iterable[_R | RowInput] | ArrowRows) -> Awaitable[int]:
-        """Adds rows, all of them or none; how many."""
+        """Inserts all rows or none, and returns their number."""
     def upsert_many(self, table: Table[_R], rows: Iterable[_R | RowInput] | ArrowRows) -> Awaitable[int]:
-        """Adds rows, or replaces those with their keys; how many."""
+        """Inserts or replaces rows by primary key, and returns their number. For a repeated key, the last row wins."""
     def update(self, table: Table[Any], key: Any, /, **changes: Any) -> Awaitable[None]:
         """Sets columns of a row to values, or to expressions over its columns."""
     def delete(self, table: Table[Any], key: Any) -> Awaitable[bool]:
-        """Removes the row of a key; whether there was one."""
+        """Deletes the row with this key, and returns whether it existed."""
     @overload
     def range(
         self,
@@ -965,14 +972,14 @@ class AsyncTransaction:
         nowait: bool = False,
         skip_locked: bool = False,
     ) -> AsyncRowIterator[Any]:
-        """The rows of a range, for ``async for``."""
+        """Iterates over a key range with ``async for``. See ``Transaction.range``."""
 
     def set_parallel_query(self, mode: Literal["off", "auto", "force"] | None) -> None:
-        """Says where its queries run unless they say otherwise; with ``None``, as the cluster is set."""
+        """Sets the default parallel query mode for its scans. ``None`` uses the cluster's setting."""
     def scan(self, table: Table[_R] | Index[_R], lo: Any = None, hi: Any = None, **options: Any) -> AsyncScan[_R]:
-        """As ``Transaction.scan``, with its options: ``await tx.scan(t).filter(...).to_polars()``.
+        """Starts a query, like ``Transaction.scan``: ``await tx.scan(t).filter(...).to_polars()``.
 
-        It takes its turn among the transaction's operations when it is awaited.
+        When it is awaited, the query runs in order with the transaction's other operations.
         """
     def restore_rows(
         self,
@@ -980,26 +987,26 @@ class AsyncTransaction:
         from_: Commit | int | str | dt.datetime | Snapshot,
         where: Expr | Callable[[_R], object] | None = None,
     ) -> Awaitable[dict[str, int]]:
-        """As ``Transaction.restore_rows``. It begins when it is awaited; cancelled, it has changed nothing.
+        """Like ``Transaction.restore_rows``. It starts when awaited, and changes nothing if it is cancelled.
 
-        It writes within a savepoint, so no other task may use the transaction meanwhile (``AsyncMisuse``).
+        It writes inside a savepoint, so another task that uses the transaction meanwhile gets ``AsyncMisuse``.
         """
     def _blocking(self) -> Transaction: ...
     def _in_thread(self, read: Callable[[], _T]) -> Awaitable[_T]: ...
     def savepoint(self, name: str | None = None) -> AsyncSavepoint:
-        """Makes a place to which the transaction can be rolled back: ``async with tx.savepoint()``."""
+        """Creates a savepoint to which the transaction can roll back: ``async with tx.savepoint()``."""
     def rollback_to(self, name: str) -> Awaitable[None]:
-        """Takes back what was changed since the newest savepoint of this name."""
+        """Undoes the changes made since the newest savepoint with this name."""
     def release(self, name: str) -> Awaitable[None]:
-        """Forgets the newest savepoint of this name and those made after it; the changes stay."""
+        """Removes the newest savepoint with this name, and all later savepoints. The changes remain."""
     @property
     def id(self) -> int | None:
-        """Its number in messages about locks; ``None`` before it was entered."""
+        """The number that identifies the transaction in lock errors, or ``None`` before its block is entered."""
     @property
     def isolation(self) -> str:
         """Its isolation level."""
     def rollback(self) -> Awaitable[None]:
-        """Gives up every change and ends the transaction."""
+        """Discards all changes and ends the transaction."""
     def commit(self) -> Awaitable[None]:
         """Commits now instead of at the end of the ``async with`` statement."""
     @property
@@ -1008,7 +1015,7 @@ class AsyncTransaction:
 
 @final
 class Savepoint:
-    """A savepoint: ``with tx.savepoint()``. An exception takes back what the block has changed."""
+    """A savepoint: ``with tx.savepoint()``. An exception in the block undoes the block's changes."""
 
     def __enter__(self) -> Self: ...
     def __exit__(
@@ -1019,16 +1026,16 @@ class Savepoint:
         /,
     ) -> Literal[False]: ...
     def rollback(self) -> None:
-        """Takes back what was changed since. The savepoint stays, and so do locks."""
+        """Undoes the changes made since the savepoint. The savepoint and all locks remain."""
     def release(self) -> None:
-        """Forgets the savepoint; the changes stay."""
+        """Removes the savepoint. The changes remain."""
     @property
     def name(self) -> str | None:
         """Its name, if it has one."""
 
 @final
 class AsyncSavepoint:
-    """A savepoint on an event loop: ``async with tx.savepoint()``."""
+    """The awaitable form of ``Savepoint``: ``async with tx.savepoint()``."""
 
     def __aenter__(self) -> Awaitable[Self]: ...
     def __aexit__(
@@ -1039,16 +1046,16 @@ class AsyncSavepoint:
         /,
     ) -> Awaitable[None]: ...
     def rollback(self) -> Awaitable[None]:
-        """Takes back what was changed since. The savepoint stays, and so do locks."""
+        """Undoes the changes made since the savepoint. The savepoint and all locks remain."""
     def release(self) -> Awaitable[None]:
-        """Forgets the savepoint; the changes stay."""
+        """Removes the savepoint. The changes remain."""
     @property
     def name(self) -> str | None:
         """Its name, if it has one."""
 
 @final
 class Ready(Generic[_T_co]):
-    """An awaitable that is complete: awaiting it does not go through the event loop."""
+    """An awaitable whose result is already available. Awaiting it does not yield to the event loop."""
 
     def __await__(self) -> Generator[Any, None, _T_co]: ...
     def __iter__(self) -> Self: ...
@@ -1058,32 +1065,35 @@ class Ready(Generic[_T_co]):
 
 @final
 class View:
-    """Everything as it was at one LSN. Close it, or use it in a ``with`` statement: it keeps old versions alive."""
+    """A consistent, read-only snapshot at one LSN.
+
+    An open view prevents garbage collection of old versions, so close it or use it in a ``with`` block.
+    """
 
     def __enter__(self) -> Self: ...
     def __exit__(self, *_exc: object) -> None: ...
     def close(self) -> None:
-        """Ends the view."""
+        """Closes the view."""
     @property
     def lsn(self) -> int:
-        """What the view sees: everything up to this LSN."""
+        """The LSN of the snapshot. The view sees all commits up to it."""
     def table(self, name: str) -> Table[Any]:
-        """A table as it was then: its columns of that time, under its name of that time.
+        """Opens a table by the name, and with the columns, that it had at the view's LSN.
 
         Raises:
-            UnknownTable: there was none of this name.
+            UnknownTable: No table had this name then.
         """
     @overload
     def get(self, table: Table[_R] | Index[_R], key: Any, *, columns: None = None) -> _R | None: ...
     @overload
     def get(self, table: Table[Any] | Index[Any], key: Any, *, columns: Sequence[str]) -> Any:
-        """The row of a key (a tuple for a key of several columns), or ``None``; with ``columns``, these only."""
+        """Returns the row with this key (a tuple for several columns), or ``None``. ``columns`` selects columns."""
 
     @overload
     def get_many(self, table: Table[_R], keys: Iterable[Any], *, columns: None = None) -> list[_R | None]: ...
     @overload
     def get_many(self, table: Table[Any], keys: Iterable[Any], *, columns: Sequence[str]) -> list[Any]:
-        """The rows of many keys in their order, ``None`` where there is none."""
+        """Returns one row per key, in the order of ``keys``, with ``None`` for each missing row."""
 
     @overload
     def range(
@@ -1111,10 +1121,10 @@ class View:
         columns: Sequence[str],
         where: Expr | None = None,
     ) -> RowIterator[Any]:
-        """The rows with ``lo <= key < hi`` in the order of the key, or all whose key begins with ``prefix``."""
+        """Iterates in key order over the rows with ``lo <= key < hi``, or whose key starts with ``prefix``."""
 
     def set_parallel_query(self, mode: Literal["off", "auto", "force"] | None) -> None:
-        """Says where its queries run unless they say otherwise; with ``None``, as the cluster is set."""
+        """Sets the default parallel query mode for its scans. ``None`` uses the cluster's setting."""
     def scan(
         self,
         table: Table[_R] | Index[_R],
@@ -1127,67 +1137,67 @@ class View:
         memory_bytes: int | None = None,
         show_progress: bool | None = None,
     ) -> Scan[_R]:
-        """The rows of a range, as rows or as an Arrow stream, or what a query makes of them."""
+        """Starts a query on the view's snapshot. See ``Cluster.scan`` for the options."""
 
 @final
 class Faults:
-    """The faults of one cluster; ``aurora_engine.faults`` gives them their shape."""
+    """The low-level fault injection interface. Use ``aurora_engine.faults`` instead."""
 
     def __new__(cls, cluster: Cluster) -> Self: ...
     def nodes(self) -> list[tuple[str, str, str]]:
-        """Name, Availability Zone and directory of every storage node."""
+        """Returns the name, Availability Zone and directory of every storage node."""
     def start(
         self, kind: str, node: str | None, *, percent: int = 100, least_ms: float = 0.0, most_ms: float = 0.0
     ) -> tuple[int, str]:
-        """Has something break; gives its number and what it is in words."""
+        """Starts a fault, and returns its number and description."""
     def check(
         self, kind: str, node: str | None, *, percent: int = 100, least_ms: float = 0.0, most_ms: float = 0.0
     ) -> None:
-        """Refuses what `start` would refuse."""
+        """Validates the arguments of ``start`` without starting a fault."""
     def end(self, number: int) -> bool:
-        """Has it work again; False when it does already."""
+        """Ends a fault. Returns ``False`` if it had already ended."""
     def end_all(self) -> None:
         """Ends every fault."""
     def active(self) -> list[tuple[int, str]]:
-        """What is on: number and words."""
+        """Returns the number and description of each active fault."""
     @property
     def crash_is_armed(self) -> bool:
-        """Whether a crash waits for the next commit."""
+        """Whether a crash is waiting for the next commit."""
     def crash_writer(self, during_commit: str | None = None) -> int | None:
-        """Ends the writer as a crash would: now, or at the next commit (``"lost"``, ``"kept"``): that has a number."""
+        """Crashes the writer now, or at the next commit (``"lost"``, ``"kept"``). Returns a delayed crash's number."""
     def call_off_crash(self, number: int) -> None:
-        """Has the crash of that number not come, if no commit has met it yet."""
+        """Cancels a delayed crash that has not happened yet."""
     def crash_replica(self, name: str) -> None:
-        """Ends a replica as a crash would."""
+        """Crashes a replica."""
     def corrupt_page(self, node: str) -> tuple[str, int, int]:
-        """Spoils a sector on a node's disk; gives the file, the offset and the number of bytes."""
+        """Corrupts a sector on a node's disk, and returns the file, the offset and the number of bytes."""
     def seed(self, seed: int) -> None:
-        """Has all dice fall from a seed on."""
+        """Seeds all random choices."""
 
 @final
 class Instance:
-    """An instance of a cluster, as an endpoint sees it."""
+    """The writer or a replica, as returned by ``Endpoint.pick``."""
 
     @property
     def name(self) -> str:
-        """Its name."""
+        """The instance's name."""
     @property
     def role(self) -> str:
         """``writer``, ``replica``, ``fenced`` or ``crashed``."""
     @property
     def tier(self) -> int:
-        """Its promotion tier: 0 is first."""
+        """Its promotion priority. Tier 0 is promoted first."""
     @property
     def instance_class(self) -> str:
-        """Its class."""
+        """Its instance class."""
     @property
     def lsn(self) -> int:
-        """What its readers see: everything up to this LSN."""
+        """The LSN up to which its readers see commits."""
     @property
     def connections(self) -> int:
-        """Views and transactions that are open here."""
+        """The number of views and transactions that are open on it."""
     def view(self, *, at: Any = None, after: Commit | int | None = None, timeout_s: float | None = None) -> View:
-        """A consistent view here."""
+        """Opens a consistent view on this instance."""
     def transaction(
         self,
         *,
@@ -1196,25 +1206,25 @@ class Instance:
         token: str | None = None,
         lock_timeout: LockTimeout = ...,
     ) -> Transaction:
-        """A transaction here; one that writes is refused by all but the writer."""
+        """Opens a transaction on this instance. Only the writer accepts read-write transactions."""
     @overload
     def get(self, table: Table[_R] | Index[_R], key: Any, *, columns: None = None) -> _R | None: ...
     @overload
     def get(self, table: Table[Any] | Index[Any], key: Any, *, columns: Sequence[str]) -> Any:
-        """The row of a key as this instance shows it now, or ``None``; with ``columns``, these only."""
+        """Returns the row with this key as this instance sees it now, or ``None``. ``columns`` selects columns."""
 
     @overload
     def get_many(self, table: Table[_R], keys: Iterable[Any], *, columns: None = None) -> list[_R | None]: ...
     @overload
     def get_many(self, table: Table[Any], keys: Iterable[Any], *, columns: Sequence[str]) -> list[Any]:
-        """The rows of many keys as this instance shows them now."""
+        """Returns the rows with these keys as this instance sees them now."""
 
     def _crash(self) -> None: ...
     def _pause(self, paused: bool) -> None: ...
 
 @disjoint_base
 class Aio:
-    """The asynchronous side of a cluster. ``aurora_engine.Aio`` adds the policies."""
+    """The compiled base class of ``aurora_engine.Aio``."""
 
     def __new__(cls, cluster: Cluster) -> Self: ...
     @property
@@ -1228,12 +1238,12 @@ class Aio:
         token: str | None = None,
         lock_timeout: LockTimeout = ...,
     ) -> AsyncTransaction:
-        """A transaction: ``async with db.aio.transaction() as tx``."""
+        """Opens a transaction, like ``Cluster.transaction``: ``async with db.aio.transaction() as tx``."""
     @overload
     def get(self, table: Table[_R] | Index[_R], key: Any, *, columns: None = None) -> Awaitable[_R | None]: ...
     @overload
     def get(self, table: Table[Any] | Index[Any], key: Any, *, columns: Sequence[str]) -> Awaitable[Any]:
-        """The row of a key as it is durable now, or ``None``; with ``columns``, these only."""
+        """Returns the latest durable version of the row with this key, or ``None``. ``columns`` selects columns."""
 
     @overload
     def get_many(
@@ -1241,11 +1251,11 @@ class Aio:
     ) -> Awaitable[list[_R | None]]: ...
     @overload
     def get_many(self, table: Table[Any], keys: Iterable[Any], *, columns: Sequence[str]) -> Awaitable[list[Any]]:
-        """The rows of many keys as they are durable now."""
+        """Returns the latest durable versions of the rows with these keys."""
 
 @disjoint_base
 class Cluster:
-    """An open cluster. ``aurora_engine.Cluster`` adds the policies."""
+    """The compiled base class of ``aurora_engine.Cluster``."""
 
     def __new__(
         cls,
@@ -1280,24 +1290,24 @@ class Cluster:
         repair_across_zones: bool = False,
     ) -> Self: ...
     def close(self) -> None:
-        """Ends the cluster and gives its directory free. Commits that were acknowledged are durable already."""
+        """Closes the cluster and releases its directory lock. Acknowledged commits are already durable."""
     @property
     def closed(self) -> bool:
-        """Whether the cluster was closed."""
+        """Whether the cluster is closed."""
     @property
     def path(self) -> str | None:
-        """The cluster's directory; ``None`` in memory."""
+        """The cluster's directory, or ``None`` for a cluster in memory."""
     @property
     def vdl(self) -> int:
-        """The volume durable LSN: what read-only work sees."""
+        """The volume durable LSN. Read-only work sees all commits up to it."""
     def drop_table(self, name: str) -> None:
-        """Removes a table and gives its space free.
+        """Drops a table and frees its space.
 
         Raises:
-            UnknownTable: there is none of this name.
+            UnknownTable: The table does not exist.
         """
     def tables(self) -> list[str]:
-        """The names of the tables."""
+        """Returns the names of the tables."""
     def transaction(
         self,
         *,
@@ -1306,37 +1316,37 @@ class Cluster:
         token: str | None = None,
         lock_timeout: LockTimeout = ...,
     ) -> Transaction:
-        """A transaction: ``with db.transaction() as tx``.
+        """Opens a transaction: ``with db.transaction() as tx``.
 
         Args:
-            isolation: What it is kept apart from: ``"read committed"``, ``"snapshot"`` (or ``"repeatable read"``) or
+            isolation: The isolation level: ``"read committed"``, ``"snapshot"`` (also called ``"repeatable read"``) or
                 ``"serializable"``.
-            read_only: Read what is durable, and refuse writes.
-            token: A name for the commit, kept for 24 hours: ``committed(token)`` tells whether it happened.
-            lock_timeout: For how long an operation waits for a row's lock before it raises ``LockTimeout``: seconds
-                (10 by default) or a ``timedelta``; 0 does not wait, ``None`` waits for ever.
+            read_only: Read only durable data, and reject writes.
+            token: An idempotency key, which is kept for 24 hours. ``committed(token)`` reports whether it committed.
+            lock_timeout: How long an operation waits for a row lock before it raises ``LockTimeout``, in seconds or as
+                a ``timedelta``. Defaults to 10 s. 0 does not wait, and ``None`` waits without a limit.
         """
     @overload
     def get(self, table: Table[_R] | Index[_R], key: Any, *, columns: None = None) -> _R | None: ...
     @overload
     def get(self, table: Table[Any] | Index[Any], key: Any, *, columns: Sequence[str]) -> Any:
-        """The row of a key as it is durable now, or ``None``; with ``columns``, these only."""
+        """Returns the latest durable version of the row with this key, or ``None``. ``columns`` selects columns."""
 
     @overload
     def get_many(self, table: Table[_R], keys: Iterable[Any], *, columns: None = None) -> list[_R | None]: ...
     @overload
     def get_many(self, table: Table[Any], keys: Iterable[Any], *, columns: Sequence[str]) -> list[Any]:
-        """The rows of many keys as they are durable now, all at one moment."""
+        """Returns the latest durable versions of the rows with these keys, all from one snapshot."""
 
     def view(self, *, at: Commit | int | dt.datetime | None = None, after: Commit | int | None = None) -> View:
-        """A consistent view.
+        """Opens a consistent, read-only view. By default it shows the latest durable state.
 
         Args:
-            at: An LSN, a commit, or an aware time: everything as it was then.
-            after: A commit, or its LSN: at the newest durable LSN that includes it.
+            at: Read as of this LSN, commit or timezone-aware datetime.
+            after: Read at the newest durable LSN that includes this commit or LSN.
 
         Raises:
-            OutsideWindow: no longer kept, or not yet here.
+            OutsideWindow: The point in time is older than the retention window, or is in the future.
         """
     def scan(
         self,
@@ -1351,26 +1361,25 @@ class Cluster:
         memory_bytes: int | None = None,
         show_progress: bool | None = None,
     ) -> Scan[_R]:
-        """The rows of a table or of a range of its keys, as rows or as an Arrow stream, or what a query makes of them.
+        """Starts a lazy query over a table or a key range. Read the result as rows or as an Arrow stream.
 
         Args:
-            table: The table, or an index of it: the rows come in the order of the index, and bounds are its values.
-            lo: Where the range begins, included.
-            hi: Where it ends, left out.
-            prefix: The first values of the keys, instead of ``lo`` and ``hi``.
-            reverse: From the end to the beginning.
-            at: An LSN, a commit, or an aware time: everything as it was then.
-            parallel_query: Whether the storage nodes run the query; by default as the cluster is set.
-            memory_bytes: What groups, sorted rows and keys of joins may take, roughly, 1 GiB by default. Groups
-                and rows beyond it go through files; a Bloom filter stands for a set of keys that takes more than a
-                64th of it.
-            show_progress: Draw a progress bar; by default after a second, where standard error is a terminal.
+            table: The table, or one of its indexes. With an index, rows are in index order and bounds are index values.
+            lo: The inclusive lower bound.
+            hi: The exclusive upper bound.
+            prefix: The leading values of the keys, instead of ``lo`` and ``hi``.
+            reverse: Read in reverse order.
+            at: Read as of this LSN, commit or timezone-aware datetime.
+            parallel_query: Whether the query runs on the storage nodes. Defaults to the cluster's setting.
+            memory_bytes: The approximate memory budget for groups, sorted rows and join keys, 1 GiB by default. Groups
+                and rows beyond it spill to disk. Join keys beyond 1/64 of it are pushed down as a Bloom filter.
+            show_progress: Whether to show a progress bar. By default it appears after a second if stderr is a terminal.
 
         Raises:
-            OutsideWindow: ``at`` is no longer kept, or not yet here.
+            OutsideWindow: ``at`` is older than the retention window, or is in the future.
         """
     def committed(self, token: str) -> Commit | None:
-        """The commit that was made with a token, if one was in the last 24 hours."""
+        """Returns the commit that used this token in the last 24 hours, or ``None``."""
     def _create_table(
         self, name: str, schema: Schema, classes: tuple[type[Any], type[Any]], exist_ok: bool, extras: dict[str, Any]
     ) -> Table[Any]: ...
@@ -1408,33 +1417,34 @@ class Cluster:
     def _snapshot(self, name: str) -> dict[str, Any]: ...
     def _snapshots(self) -> list[dict[str, Any]]: ...
     def delete_snapshot(self, name: str) -> None:
-        """Keeps the moment of a snapshot no longer.
+        """Deletes a snapshot, so that its data can be garbage collected.
 
         Raises:
-            UnknownSnapshot: there is none of this name.
+            UnknownSnapshot: No snapshot has this name.
         """
     def _add_node(self, az: str, path: str | os.PathLike[str]) -> int: ...
     def drain_node(self, node: str, *, undo: bool = False) -> None:
-        """Has everything that a storage node has go to others of its zone, in the background.
+        """Moves all copies from a storage node to other nodes of its zone, in the background.
 
-        It takes part until then, and nothing new comes to it. ``status().nodes`` says how many ``groups`` are left
-        there; at 0, ``db.events()`` has ``node drained``, and ``remove_node`` takes it away. Commits and reads go on.
+        The node keeps serving its remaining copies, and receives no new ones. Commits and reads continue.
+        ``status().nodes`` shows how many ``groups`` it has left. At 0, ``db.events()`` reports ``node drained``, and
+        you can call ``remove_node``.
 
         Args:
-            node: Its directory as in ``status().nodes``, or its name among the faults, such as ``az1-a``. Such
-                a name goes to the next node when one is removed: what may be tried again should name the directory.
-            undo: It stays after all, and gets its share again.
+            node: The node's directory as in ``status().nodes``, or its name as in ``faults.nodes``, such as ``az1-a``.
+                A name passes to the next node after a removal, so use the directory in code that may be retried.
+            undo: Cancel the drain. The node receives its share of copies again.
 
         Raises:
-            InvalidOption: there is no such node, or its zone has no two others that stay; on a cluster with tails, no
-                other one of its kind.
+            InvalidOption: The node does not exist, or its zone would not keep two other nodes. With ``tails=True``, the
+                zone must keep another node of the same kind.
         """
 
     def remove_node(self, node: str) -> None:
-        """Takes a storage node away that has no copies any more, and empties its directory.
+        """Removes a drained storage node, and empties its directory.
 
         Raises:
-            InvalidOption: there is no such node, or it still has copies: ``drain_node`` comes first.
+            InvalidOption: The node does not exist, or still has copies. Call ``drain_node`` first.
         """
     def _window(self) -> dict[str, Any]: ...
     def _set_window(self, seconds: float) -> None: ...
@@ -1447,7 +1457,7 @@ class Cluster:
         self, name: str | None, tier: int | None, instance_class: str | None, region: str | None
     ) -> Instance: ...
     def remove_replica(self, name: str) -> None:
-        """Removes a replica, for good; what is open there can still be read."""
+        """Removes a replica permanently. Views and transactions that are open on it can still be read."""
     def _instances(self) -> list[Instance]: ...
     def _instance(self, name: str) -> Instance: ...
     def _reader(self, names: list[str] | None = None) -> Instance: ...

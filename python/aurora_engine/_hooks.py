@@ -2,12 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from typing import Any
-
 from aurora_engine import _engine
 from aurora_engine._query.load_sources import plain_stream
 from aurora_engine._query.numpy import to_numpy
+from aurora_engine._query.partitions import Partitions
 from aurora_engine._schema.constraints import Check, ForeignKey
 from aurora_engine._schema.defaults import makers
 from aurora_engine._schema.rows import part_class, row_class
@@ -16,13 +14,6 @@ from aurora_engine._util.progress import late_bar
 from aurora_engine.aio.reads import restore_in, scan_in
 from aurora_engine.history.diff import restoration
 from aurora_engine.history.records import Snapshot
-
-
-def _partitions(parts: Sequence[_engine.Scan[Any]]) -> object:
-    from aurora_engine._query.partitions import Partitions  # noqa: PLC0415 - multiprocessing is slow to import
-
-    return Partitions(parts)
-
 
 _engine.register_hooks(
     {
@@ -39,6 +30,6 @@ _engine.register_hooks(
         "async_scan": scan_in,
         "async_restore_rows": restore_in,
         "to_numpy": to_numpy,
-        "partitions": _partitions,
+        "partitions": Partitions,
     }
 )

@@ -1,15 +1,13 @@
-"""Endpoints: names behind which instances come and go, as in Aurora.
+"""Endpoints: stable names that route work to instances, as in Aurora.
 
-=================  ==========================================================================================
-Endpoint           Who answers
-=================  ==========================================================================================
-the cluster itself the writer, whoever that is: ``db.transaction()``, ``db.run()``, ``db.get()``
-``db.reader``      the replica with the fewest connections that keeps up, or the least behind; else the writer
-``db.instance(n)`` that instance, whatever its role
-custom             those of a list, or all but those of a list: ``db.endpoints.create(...)``, at most 5
-=================  ==========================================================================================
+| Endpoint | Served by |
+|---|---|
+| the cluster itself | The current writer: ``db.transaction()``, ``db.run()``, ``db.get()``. |
+| ``db.reader`` | The least busy replica that keeps up, else the least lagging replica, else the writer. |
+| ``db.instance(name)`` | That instance, whatever its role. |
+| ``db.endpoints[name]`` | The listed instances, or all but the listed ones. At most 5 custom endpoints. |
 
-Custom endpoints belong to the cluster, as its instances do: they are there after the next opening.
+Custom endpoints are stored with the cluster and survive a restart, as its instances do.
 """
 
 # ruff: noqa: SLF001 - endpoints use the binding's private methods
@@ -35,7 +33,7 @@ R = TypeVar("R", bound=Row)
 
 Kind = Literal["READER", "WRITER", "ANY"]
 ENDPOINTS_MAX = 5
-"""Most custom endpoints of a cluster."""
+"""The maximum number of custom endpoints per cluster."""
 _KINDS = ("READER", "WRITER", "ANY")
 _PICK_AGAIN_S = 0.02
 """So long one instance is waited for before the others are asked: one that keeps up shows a commit sooner."""
@@ -43,18 +41,18 @@ _PICK_AGAIN_S = 0.02
 
 @dataclass(frozen=True, slots=True)
 class Failover:
-    """A failover that has happened."""
+    """The result of a failover."""
 
     source: str
-    """Who wrote before."""
+    """The previous writer."""
     target: str
-    """Who writes now."""
+    """The new writer."""
     gap_s: float
-    """For how long nobody could write."""
+    """The seconds during which writes were unavailable."""
 
 
 def failover_of(raw: tuple[str, str, float]) -> Failover:
-    """A failover as the engine reports it."""
+    """Converts the binding's tuple to a ``Failover``."""
     return Failover(*raw)
 
 
@@ -66,7 +64,10 @@ def _lsn_of(moment: object) -> int | None:
 
 
 class Endpoint:
-    """Read-only work at one of some instances. One that you keep is a session: what it shows never goes back."""
+    """Routes read-only work to one of a set of instances.
+
+    An endpoint object is a session with monotonic reads: it never shows older data than it has shown before.
+    """
 
     __slots__ = ("_cluster", "_names", "_parallel_query", "_seeing", "_seen", "name")
 
@@ -79,17 +80,17 @@ class Endpoint:
         self.name = name
 
     def set_parallel_query(self, mode: Literal["off", "auto", "force"] | None) -> None:
-        """Says where the queries of this session run unless they say otherwise; with ``None``, as the cluster is set.
+        """Sets this session's default parallel query mode. ``None`` uses the cluster's setting.
 
         Raises:
-            InvalidOption: it is none of these.
+            InvalidOption: The mode is invalid.
         """
         if mode not in ("off", "auto", "force", None):
             raise invalid_option("parallel_query", '"off", "auto" or "force"', repr(mode))
         self._parallel_query = mode
 
     def pick(self) -> _engine.Instance:
-        """The instance that answers next: the one with the fewest connections among those that keep up."""
+        """Returns the instance for the next request: of those that keep up, the one with the fewest connections."""
         return self._cluster._reader(self._names())
 
     def view(
@@ -99,19 +100,18 @@ class Endpoint:
         at: _engine.Commit | int | dt.datetime | None = None,
         timeout: float | dt.timedelta | None = None,
     ) -> _engine.View:
-        """A consistent view at one of the instances.
+        """Opens a consistent view on one of the endpoint's instances.
 
         Args:
-            after: Read your writes: the view is at an instance that shows this commit, and waits until one does.
-            at: Everything as it was at this LSN, commit or time instead. Where no instance shows that yet, one is
-                waited for without a limit.
-            timeout: How long to wait for ``after``, in seconds or as a ``timedelta``; for ever if it is not given.
+            after: Wait until an instance has applied this commit, and read there. Use it to read your own writes.
+            at: Read as of this LSN, commit or time instead. If no instance has reached it, wait without a time limit.
+            timeout: The maximum wait for ``after``, in seconds or as a ``timedelta``. Unlimited by default.
 
         Raises:
-            ReplicaLag: no instance of the endpoint shows ``after`` in time.
-            OutsideWindow: ``after`` or ``at`` is before the window, or beyond the newest commit.
-            InstanceGone: the instances of a custom endpoint have crashed or are in a failover; ask again.
-            UnknownInstance: it has none, or none of its kind: a failover changes their roles.
+            ReplicaLag: No instance of the endpoint reached ``after`` in time.
+            OutsideWindow: ``after`` or ``at`` is before the retention window or after the newest commit.
+            InstanceGone: The instances of a custom endpoint have crashed or are failing over. Try again.
+            UnknownInstance: The endpoint has no instance in the required role. A failover can change roles.
         """
         timeout_s = seconds_of("timeout", timeout)
         lsn = 0 if after is None else _lsn_of(after)
@@ -168,7 +168,7 @@ class Endpoint:
         after: _engine.Commit | int | None = None,
         timeout: float | dt.timedelta | None = None,
     ) -> R | None:
-        """The row of a key, or ``None``. ``after``, ``timeout`` and what is raised are as of :meth:`view`."""
+        """Returns the row with this key, or ``None``. See ``view`` for ``after``, ``timeout`` and the errors."""
         with self.view(after=after, timeout=timeout) as view:
             return view.get(table, key)
 
@@ -180,7 +180,7 @@ class Endpoint:
         after: _engine.Commit | int | None = None,
         timeout: float | dt.timedelta | None = None,
     ) -> list[R | None]:
-        """The rows of many keys, all of one moment; the rest is as of :meth:`get`."""
+        """Returns the rows with these keys, all from one snapshot. Otherwise like ``get``."""
         with self.view(after=after, timeout=timeout) as view:
             return view.get_many(table, keys)
 
@@ -188,13 +188,15 @@ class Endpoint:
     def transaction(
         self, *, read_only: bool = True, token: str | None = None, timeout: float | dt.timedelta | None = None
     ) -> Iterator[_engine.Transaction]:
-        """A transaction at one of the instances, for a ``with`` statement. A replica takes only ``read_only`` ones.
+        """Opens a transaction on one of the instances, for a ``with`` block. Replicas accept only read-only ones.
 
-        Entering it waits until an instance shows what this session has seen or written, for ``timeout`` at the most.
+        Entering the block waits up to ``timeout`` until an instance has everything that this session has read or
+        written.
 
         Raises:
-            ReplicaLag: none shows that in time.
-            ReadOnlyInstance: at a replica, when it writes or is entered with ``read_only=False``; it names the writer.
+            ReplicaLag: No instance caught up in time.
+            ReadOnlyInstance: The transaction is on a replica, and writes or has ``read_only=False``. The error names
+                the writer.
         """
         timeout_s = seconds_of("timeout", timeout)
         instance = self.pick()
@@ -230,22 +232,22 @@ class Reader(Endpoint):
 
 @dataclass(frozen=True, slots=True)
 class Rule:
-    """Which instances a custom endpoint has."""
+    """The membership rule of a custom endpoint."""
 
     kind: Kind
     """``READER`` for replicas only, ``WRITER`` for the writer only, ``ANY`` for both."""
     static: tuple[str, ...] | None
-    """These, and no others."""
+    """If set, the only instances that belong to the endpoint."""
     exclude: tuple[str, ...]
-    """Or all but these, those added later among them."""
+    """Otherwise, the instances that do not belong to it. Instances that are added later do belong."""
 
     def names(self, instances: Iterable[_engine.Instance]) -> list[str]:
-        """The names of those that belong to it now."""
+        """Returns the names of the instances that currently match the rule."""
         roles = {"READER": ("replica",), "WRITER": ("writer",), "ANY": ("writer", "replica")}[self.kind]
         return [instance.name for instance in instances if self.lists(instance.name) and instance.role in roles]
 
     def lists(self, name: str) -> bool:
-        """Whether the instance of this name belongs to it while it has the role."""
+        """Returns whether the rule includes this instance, regardless of its current role."""
         return name in self.static if self.static else name not in self.exclude
 
 
@@ -269,41 +271,42 @@ class Endpoints(Mapping[str, Endpoint]):
         kind: Kind = "READER",
         exist_ok: bool = False,
     ) -> Endpoint:
-        """Makes an endpoint of these instances, or of all but some. It is there until it is dropped.
+        """Creates a custom endpoint, which exists until it is dropped.
 
         Args:
-            name: Its name.
-            static: Its instances. One that is added to the cluster later does not belong to it.
-            exclude: Everybody but these; who is added later belongs to it.
-            kind: ``READER``, ``WRITER`` or ``ANY``: which of them answer, by their role at the moment.
-            exist_ok: One that has the name already, from an earlier opening, gets these instances.
+            name: The endpoint's name.
+            static: Its instances. Instances that are added to the cluster later are not included.
+            exclude: Include all instances except these. Instances that are added later are included.
+            kind: ``READER``, ``WRITER`` or ``ANY``: the role that an instance must currently have to serve requests.
+            exist_ok: If the endpoint exists, replace its rule with this one.
 
         Raises:
-            InvalidOption: it would be the sixth, there is one of this name, both lists were given, the kind is none.
-            UnknownInstance: an instance of the list is not there.
+            InvalidOption: There are already 5 endpoints, the name is taken, both lists are given, or ``kind`` is
+                invalid.
+            UnknownInstance: A listed instance does not exist.
         """
         if kind not in _KINDS:
             raise invalid_option("kind", " or ".join(_KINDS), repr(kind))
         for option, names in (("static", static), ("exclude", exclude)):
             if isinstance(names, str):
-                raise invalid_option(option, "a list of instances", f"the one name {names!r}")
+                raise invalid_option(option, "a list of instances", f"the string {names!r}")
         members = None if static is None else tuple(static)
         excluded = tuple(exclude)
         with self._changing:
             if not isinstance(name, str) or not name or (name in self._rules and not exist_ok):
-                raise invalid_option("name", "a name that no endpoint has", repr(name))
+                raise invalid_option("name", "an unused endpoint name", repr(name))
             if name not in self._rules and len(self._rules) >= ENDPOINTS_MAX:
                 raise invalid_option("endpoints", f"at most {ENDPOINTS_MAX}", str(ENDPOINTS_MAX + 1))
             if (members is not None and excluded) or members == ():
                 got = "both" if members else "an empty list"
-                raise invalid_option("static", "a list of instances, or exclude= with one", got)
+                raise invalid_option("static", "a list of instances in either static= or exclude=", got)
             for member in (members or ()) + excluded:
                 self._cluster._instance(member)
             self._keep({**self._rules, name: Rule(kind, members, excluded)})
         return self[name]
 
     def drop(self, name: str) -> None:
-        """Removes an endpoint; its instances stay."""
+        """Removes a custom endpoint. Its instances are not affected."""
         with self._changing:
             self._rule(name)
             self._keep({other: rule for other, rule in self._rules.items() if other != name})
@@ -313,13 +316,13 @@ class Endpoints(Mapping[str, Endpoint]):
         self._rules = rules
 
     def rule(self, name: str) -> Rule:
-        """Which instances it has."""
+        """Returns the membership rule of a custom endpoint."""
         return self._rule(name)
 
     def _rule(self, name: str) -> Rule:
         if name not in self._rules:
-            there = f"one of {', '.join(self._rules)}" if self._rules else "one that was created"
-            raise UnknownEndpoint(f"endpoint {name!r}: expected {there}, got none of this name", endpoint=name)
+            hint = f"the endpoints are {', '.join(self._rules)}" if self._rules else "create it first"
+            raise UnknownEndpoint(f"endpoint {name!r} does not exist; {hint}", endpoint=name)
         return self._rules[name]
 
     def _members(self, name: str) -> list[str]:
@@ -331,11 +334,11 @@ class Endpoints(Mapping[str, Endpoint]):
         among = f" among {', '.join(rule.static)}" if rule.static else ""
         but = f" other than {', '.join(rule.exclude)}" if rule.exclude else ""
         got = ", ".join(f"{instance.name} ({instance.role})" for instance in instances)
-        told = f"endpoint {name!r}: expected {role}{among}{but}, got {got}"
+        message = f"endpoint {name!r} has no usable instance: it needs {role}{among}{but}, and the cluster has {got}"
         for instance in instances:
             if rule.lists(instance.name) and instance.role in ("crashed", "fenced"):
-                raise InstanceGone(f"{told}; {instance.name} will be back", instance=instance.name)
-        raise UnknownInstance(told, instance=name, there=[instance.name for instance in instances])
+                raise InstanceGone(f"{message}; retry when {instance.name} has restarted", instance=instance.name)
+        raise UnknownInstance(message, instance=name, there=[instance.name for instance in instances])
 
     def __getitem__(self, name: str) -> Endpoint:
         self._rule(name)

@@ -1,15 +1,13 @@
-"""Every error of aurora-engine, in one tree grouped by what the caller does next.
+"""All errors of aurora-engine, grouped by what the caller should do next.
 
-========================  ==========================================================================
-Group                     What to do
-========================  ==========================================================================
-:class:`Retryable`        Run the whole transaction again. ``Cluster.run`` does it for you.
-:class:`OutcomeUnknown`   The commit may or may not have happened: ask by its token, then decide.
-:class:`UsageError`       Change the program or its input: a retry gives the same answer.
-:class:`EnvironmentFault` Look at the machine: disks, directories, other processes, configuration.
-========================  ==========================================================================
+| Group | What to do |
+|---|---|
+| ``Retryable`` | Run the whole transaction again. ``Cluster.run`` does so for all but ``LockTimeout``. |
+| ``OutcomeUnknown`` | The commit may or may not have happened. Look up its token, then decide. |
+| ``UsageError`` | Fix the program or its input. A retry fails the same way. |
+| ``EnvironmentFault`` | Check the machine: disks, directories, other processes and configuration. |
 
-Each error carries what its message says as attributes, so that no caller parses text.
+Every error carries the facts of its message as attributes, so callers never need to parse text.
 """
 
 # ruff: noqa: N818 - an error is named after what happened
@@ -21,7 +19,7 @@ from typing import Any
 
 
 class AuroraError(Exception):
-    """The root of the tree. ``details`` holds every attribute by name."""
+    """The base class of all errors. ``details`` maps attribute names to their values."""
 
     details: dict[str, Any]
 
@@ -33,7 +31,7 @@ class AuroraError(Exception):
 
     @property
     def message(self) -> str:
-        """The text of the error."""
+        """The error message."""
         return str(self.args[0])
 
     def __reduce__(self) -> tuple[Any, ...]:
@@ -56,11 +54,11 @@ def _rebuild(cls: type[AuroraError], message: str, details: dict[str, Any]) -> A
 
 
 class Retryable(AuroraError):
-    """Nothing was changed. The same transaction, run again from its start, may succeed."""
+    """The operation changed nothing. The transaction may succeed if you run it again from the start."""
 
 
 class WriteConflict(Retryable):
-    """Another transaction committed a change of the row after this one's snapshot."""
+    """Another transaction committed a change to the row after this transaction took its snapshot."""
 
     table: str
     key: str
@@ -69,13 +67,16 @@ class WriteConflict(Retryable):
 
 
 class HistoryChanged(Retryable):
-    """A backtrack has left what the transaction or view read: begin it again on the present history."""
+    """A backtrack invalidated the snapshot of this transaction or view. Start again on the current timeline."""
 
     lsn: int | None
 
 
 class SerializationFailure(Retryable):
-    """Another transaction committed a change of what this serializable one has read. ``what`` is the key or range."""
+    """Another transaction committed a change to data that this serializable transaction had read.
+
+    ``what`` is the key or the range that was read.
+    """
 
     table: str
     what: str
@@ -84,17 +85,17 @@ class SerializationFailure(Retryable):
 
 
 class Deadlock(Retryable):
-    """Transactions wait for each other in a circle, and this one closed it.
+    """Transactions are waiting for each other's locks, and this transaction completed the cycle.
 
-    ``cycle`` has an edge for each: who waits, for which table and key, and who holds that. The transaction goes on if
-    the error is caught, with the locks that it had.
+    ``cycle`` has one ``(waiter, table, key, holder)`` entry per transaction. If you catch the error, the transaction
+    stays open and keeps its locks.
     """
 
     cycle: list[tuple[int, str, str, int]]
 
 
 class LockNotAvailable(Retryable):
-    """Another transaction has locked the row, and ``nowait`` was said."""
+    """The row is locked by another transaction, and the call had ``nowait=True``."""
 
     table: str
     key: str
@@ -102,7 +103,10 @@ class LockNotAvailable(Retryable):
 
 
 class LockTimeout(Retryable):
-    """The row's lock did not come within ``lock_timeout``. ``holder`` is the transaction that has it."""
+    """The row lock was not granted within ``lock_timeout``. ``holder`` is the transaction that holds it.
+
+    ``Cluster.run`` does not retry this error, because the caller's time limit has already passed.
+    """
 
     table: str
     key: str
@@ -111,20 +115,20 @@ class LockTimeout(Retryable):
 
 
 class SnapshotTooOld(Retryable):
-    """What the read point needs is no longer kept; a new transaction or view reads at a newer one."""
+    """Data that this snapshot needs was garbage collected. Start a new transaction or view."""
 
     snapshot: int
     floor: int
 
 
 class LoadConflict(Retryable):
-    """Rows came into the table while it was being loaded."""
+    """Concurrent changes to the table conflict with the bulk load."""
 
     table: str
 
 
 class SchemaChanged(Retryable):
-    """A table was altered or emptied while a transaction was using it. Run again, it uses the table as it is now."""
+    """A table was altered or truncated while the transaction was using it. A retry sees the new table."""
 
     table: str
     since: int
@@ -132,13 +136,13 @@ class SchemaChanged(Retryable):
 
 
 class WriterMoved(Retryable):
-    """The instance does not write any more: another one has taken its place, or is about to."""
+    """This instance is no longer the writer: another instance has taken over, or is about to."""
 
     writer: str | None
 
 
 class ReplicaLag(Retryable):
-    """A replica did not show a commit within the timeout of ``view(after=...)``."""
+    """A replica did not reach a commit within the timeout of ``view(after=...)``."""
 
     instance: str
     expected: int
@@ -146,26 +150,26 @@ class ReplicaLag(Retryable):
 
 
 class InstanceGone(Retryable):
-    """The instance was removed, or has crashed; another one can be asked, or the same endpoint again."""
+    """The instance was removed or has crashed. Use another instance, or try the same endpoint again."""
 
     instance: str
 
 
 class BackPressure(Retryable):
-    """The volume takes no more changes until the copies have caught up."""
+    """The volume accepts no more changes until the storage nodes catch up."""
 
 
 # ----------------------------------------------------------------------------------------- unknown
 
 
 class OutcomeUnknown(AuroraError):
-    """The operation may have taken effect. Reading it back, or its token, tells."""
+    """The operation may or may not have taken effect. Read the data back, or look up the commit's token."""
 
 
 class CommitUnknown(OutcomeUnknown):
-    """The commit was numbered, but its durability was not confirmed.
+    """The commit's outcome is unknown: it was assigned an LSN, but was not confirmed as durable.
 
-    ``Cluster.run(fn, token=...)`` resolves it by the token once the cluster can be asked.
+    ``Cluster.run(fn, token=...)`` resolves the outcome by the token as soon as the cluster can answer.
     """
 
     lsn: int
@@ -176,11 +180,11 @@ class CommitUnknown(OutcomeUnknown):
 
 
 class UsageError(AuroraError):
-    """The call or its data is wrong: change it."""
+    """The call or its data is invalid. Fix it before you try again."""
 
 
 class InvalidOption(UsageError, ValueError):
-    """An argument has a value that is not accepted."""
+    """An argument has an invalid value."""
 
     option: str
     expected: str
@@ -188,7 +192,7 @@ class InvalidOption(UsageError, ValueError):
 
 
 class SchemaError(UsageError):
-    """A row class or an Arrow schema does not describe a table."""
+    """A row class, an Arrow schema or a schema change does not describe a valid table."""
 
     column: str | None
     expected: str | None
@@ -196,60 +200,60 @@ class SchemaError(UsageError):
 
 
 class SchemaMismatch(SchemaError):
-    """The table exists with another schema than the one asked for."""
+    """The table exists, but its schema differs from the requested one."""
 
     table: str
 
 
 class UnknownColumn(SchemaError, LookupError):
-    """The table has no column of that name."""
+    """The table has no column with this name."""
 
     table: str | None
 
 
 class UnknownTable(UsageError, LookupError):
-    """No table of that name at the read point."""
+    """The table does not exist in the snapshot that is being read."""
 
     table: str
 
 
 class TableDropped(UnknownTable):
-    """The table was dropped: its handle is of no use any more. ``dropped`` is the LSN at which that happened."""
+    """The table was dropped, so its handle is invalid. ``dropped`` is the LSN of the drop."""
 
     dropped: int
 
 
 class TableExists(UsageError):
-    """A table of that name is there already; ``exist_ok=True`` opens it."""
+    """A table with this name already exists. Pass ``exist_ok=True`` to open it."""
 
     table: str
 
 
 class UnknownIndex(UsageError, LookupError):
-    """The table has no index of that name that has every row at the read point."""
+    """The index does not exist, or is still being built, in the snapshot that is being read."""
 
     table: str
     index: str
 
 
 class UnknownConstraint(UsageError, LookupError):
-    """The table has no check or foreign key of that name."""
+    """The table has no check or foreign key with this name."""
 
     table: str
     constraint: str
 
 
 class IndexExists(UsageError):
-    """The table has an index of that name already; ``exist_ok=True`` takes it."""
+    """The table already has an index with this name. Pass ``exist_ok=True`` to use it."""
 
     table: str
     index: str
 
 
 class QueryTooLarge(UsageError):
-    """A group of a query, or the keys of a join, need more memory than they may take.
+    """A single group of a query, or the keys of a join, exceed the query's memory budget.
 
-    More groups and sorted rows than fit go through files. Raise ``memory_bytes`` of the scan, or add a filter.
+    Many groups and large sorts spill to disk instead. Raise the scan's ``memory_bytes``, or add a filter.
     """
 
     limit: int
@@ -257,15 +261,16 @@ class QueryTooLarge(UsageError):
 
 
 class ParallelQueryRefused(UsageError):
-    """The instance is of a class that runs no parallel query."""
+    """The instance class does not support parallel query."""
 
     instance_class: str
 
 
 class InvalidValue(UsageError):
-    """A value cannot be stored in its column. ``row`` is its number where many rows were given, counted from 0.
+    """A value cannot be stored in its column.
 
-    ``key`` is the row's key where it is known, ``row_key`` the same where a column is to take ``None`` no more.
+    If several rows were given, ``row`` is the zero-based position of the bad one. ``key`` is the row's key, if it is
+    known. ``set_not_null`` also reports that key as ``row_key``.
     """
 
     table: str | None
@@ -278,39 +283,40 @@ class InvalidValue(UsageError):
 
 
 class TypeMismatch(InvalidValue, TypeError):
-    """A value has another type than its column."""
+    """A value's type does not match the column's type."""
 
 
 class ValueOutOfRange(InvalidValue, ValueError):
-    """A value has the type of its column, but not its range or precision; or an expression has no value for a row.
+    """A value exceeds the column's range or precision, or an expression cannot be evaluated for a row.
 
-    For an expression of an index, ``index`` names that.
+    If the expression belongs to an index, ``index`` is the name of that index.
     """
 
     index: str | None
 
 
 class NullViolation(InvalidValue, ValueError):
-    """``None`` for a column that is not nullable."""
+    """``None`` was given for a column that is not nullable."""
 
 
 class KeyTooLong(InvalidValue, ValueError):
-    """The encoded key is longer than a key may be."""
+    """The encoded key exceeds the size limit."""
 
     limit: int
 
 
 class RowTooLarge(InvalidValue, ValueError):
-    """A row, or one value of it, is larger than may be stored."""
+    """A row, or one of its values, exceeds the size limit."""
 
     limit: int
 
 
 class DuplicateKey(UsageError):
-    """A row with that key is there already, or one with the same values of a unique index.
+    """A row with the same primary key, or with the same values in a unique index, already exists.
 
-    ``index`` names the index; it is ``None`` for the primary key. ``seen`` is the LSN at which the row was found; of
-    many rows, ``row`` is the number of the one that has the key, and ``row_key`` its own if ``key`` is one of an index.
+    ``index`` is the index's name, or ``None`` for the primary key. ``seen`` is the LSN at which the existing row was
+    found. If several rows were given, ``row`` is the position of the duplicate. ``row_key`` is the duplicate's primary
+    key when ``key`` is an index key.
     """
 
     table: str
@@ -322,10 +328,10 @@ class DuplicateKey(UsageError):
 
 
 class ConstraintViolation(UsageError):
-    """A row does not meet a constraint of its table. The transaction goes on without the change.
+    """A row violates a constraint of its table. The change is not applied, and the transaction stays open.
 
-    ``row_key`` is the row's key where a constraint is added to rows that are there, or many are written together;
-    ``row`` is its number among those.
+    ``row_key`` is the row's key when a new constraint is validated against existing rows, or when several rows are
+    written together. ``row`` is its position among the rows that were written.
     """
 
     table: str
@@ -338,67 +344,72 @@ class ConstraintViolation(UsageError):
 
 
 class CheckViolation(ConstraintViolation, ValueError):
-    """A row makes a check false. ``expected`` is the condition, ``got`` the values that it reads."""
+    """A row violates a check. ``expected`` is the condition, and ``got`` has the values that the condition reads."""
 
 
 class ForeignKeyViolation(ConstraintViolation):
-    """A row refers to a parent that is not there, or a parent is to be deleted while rows refer to it.
+    """A row refers to a missing parent, or a parent cannot be deleted because rows refer to it.
 
-    ``table`` has the foreign key, ``parent`` the rows that it refers to; ``key`` is the parent's key.
+    ``table`` is the referencing table, ``parent`` is the referenced table, and ``key`` is the parent's key.
     """
 
     parent: str
 
 
 class TableReferenced(UsageError):
-    """The table cannot be dropped, emptied or renamed: a foreign key links it to the table ``by``."""
+    """The table cannot be dropped, truncated or renamed, because a foreign key links it to the table ``by``."""
 
     table: str
     by: str
 
 
 class RowNotFound(UsageError, LookupError):
-    """No row with that key."""
+    """No row has this key."""
 
     table: str
     key: Any
 
 
 class ReadOnlyTransaction(UsageError):
-    """A write inside a read-only transaction or view."""
+    """A write was attempted in a read-only transaction or a view."""
 
 
 class ReadOnlyInstance(ReadOnlyTransaction):
-    """A write, or a read-write transaction, at a replica. ``writer`` is the instance that takes it."""
+    """A write or a read-write transaction was attempted on a replica. Use the instance named by ``writer``."""
 
     writer: str
 
 
 class UnknownInstance(UsageError, LookupError):
-    """There is no instance of that name. ``there`` names those that there are."""
+    """No instance has this name. ``available`` and its alias ``there`` list the instances that exist."""
 
     instance: str
     there: list[str]
 
+    @property
+    def available(self) -> list[str]:
+        """The names of the cluster's instances."""
+        return self.there
+
 
 class UnknownEndpoint(UsageError, KeyError):
-    """There is no custom endpoint of that name."""
+    """No custom endpoint has this name."""
 
     endpoint: str
 
-    # That of KeyError would put the message in quotes.
+    # KeyError.__str__ would put the message in quotes.
     __str__ = LookupError.__str__
 
 
 class KeyUpdate(UsageError):
-    """An update names a key column: delete the row and insert another."""
+    """An update tried to change a primary key column. Delete the row and insert a new one instead."""
 
     table: str
     column: str
 
 
 class TransactionTooLarge(UsageError):
-    """A transaction holds more than one may; ``Cluster.load`` is for bulk data."""
+    """The transaction exceeds a size limit. Use smaller transactions, or ``Cluster.load`` for bulk data."""
 
     what: str
     limit: int
@@ -406,9 +417,9 @@ class TransactionTooLarge(UsageError):
 
 
 class TokenUsed(UsageError):
-    """A commit with this token has happened: what the transaction was to do is done.
+    """A transaction with this token has already committed, so its work is done.
 
-    ``Cluster.run`` takes it as success.
+    ``Cluster.run`` treats this as success.
     """
 
     token: str
@@ -416,26 +427,25 @@ class TokenUsed(UsageError):
 
 
 class TransactionClosed(UsageError):
-    """The transaction or view has ended, or has not been entered."""
+    """The transaction or view has ended, or its ``with`` block has not been entered."""
 
 
 class UnknownSavepoint(UsageError, LookupError):
-    """The transaction has no such savepoint: it was released, or rolled back over."""
+    """The savepoint does not exist. It may have been released, or discarded by a rollback to an earlier one."""
 
     name: str
 
 
 class TableNotEmpty(UsageError):
-    """A sealed bulk load goes into an empty table."""
+    """A bulk load that writes sealed pages directly needs an empty table."""
 
     table: str
 
 
 class LoadOrder(UsageError, ValueError):
-    """The rows of a bulk load with ``sort=False`` are not in ascending key order.
+    """The rows of a bulk load are not in ascending key order. Pass ``sort=True`` to sort them.
 
-    So it is where the first rows of a stream or an iterator were in order, and later ones are not: ``sort=True``
-    sorts them.
+    This happens with ``sort=False``, or when a stream or an iterator starts in key order and later breaks it.
     """
 
     table: str
@@ -445,15 +455,16 @@ class LoadOrder(UsageError, ValueError):
 
 
 class MissingExtra(UsageError, ImportError):
-    """A library is needed that is not installed: the message names the extra that brings it."""
+    """An optional library is not installed. The message names the extra that provides it."""
 
     expected: str
 
 
 class StreamFailed(UsageError):
-    """The Arrow stream or file that was to be loaded broke off, or holds what is no value. Nothing was loaded.
+    """The Arrow stream or file could not be read to its end, or contains an invalid value. Nothing was loaded.
 
-    Of a file, ``path`` names it; ``row``, counted from 0 over all files of the load, and ``column`` the bad field.
+    For a file, ``path`` is its name, and ``row`` and ``column`` locate the bad field. ``row`` counts from 0 across all
+    files of the load.
     """
 
     path: str | None
@@ -464,23 +475,23 @@ class StreamFailed(UsageError):
 
 
 class AsyncMisuse(UsageError, RuntimeError):
-    """A transaction was used in a way that would stop an event loop, or on another loop than its own."""
+    """A transaction was used in a way that would block an event loop, or from a different event loop."""
 
 
 class UnknownSnapshot(UsageError, LookupError):
-    """No snapshot of that name."""
+    """No snapshot has this name."""
 
     name: str
 
 
 class SnapshotExists(UsageError):
-    """A snapshot of that name is there already."""
+    """A snapshot with this name already exists."""
 
     name: str
 
 
 class OutsideWindow(UsageError, LookupError):
-    """The asked LSN or time is before the window of kept versions, or is not yet here."""
+    """The requested LSN or time is older than the retention window, or is in the future."""
 
     what: str
     expected: str
@@ -491,18 +502,18 @@ class OutsideWindow(UsageError, LookupError):
 
 
 class EnvironmentFault(AuroraError):
-    """The program is right, what it runs on is not: a person or an operator acts."""
+    """The problem is in the environment, not in the program. An operator needs to act."""
 
 
 class AlreadyOpen(EnvironmentFault):
-    """Another owner holds the directory. ``takeover=True`` ends it first."""
+    """The cluster's directory is already open. Pass ``takeover=True`` to terminate its owner first."""
 
     path: str
     pid: int | None
 
 
 class NotACluster(EnvironmentFault):
-    """The directory is not a cluster, or a node directory belongs to another one."""
+    """The directory does not contain a cluster, or a node directory belongs to a different cluster."""
 
     path: str
     expected: str | None
@@ -510,7 +521,7 @@ class NotACluster(EnvironmentFault):
 
 
 class NewerFormat(EnvironmentFault):
-    """Written by a newer version of aurora-engine."""
+    """The data was written by a newer version of aurora-engine. Upgrade to read it."""
 
     path: str | None
     expected: int
@@ -518,20 +529,23 @@ class NewerFormat(EnvironmentFault):
 
 
 class RegionMismatch(EnvironmentFault):
-    """A cluster lives in one region."""
+    """The requested region is not the cluster's region. A cluster cannot span regions."""
 
     expected: str
     got: str
 
 
 class ReadOnlyCluster(EnvironmentFault):
-    """The cluster was opened read-only, or has become so; ``reason`` says why."""
+    """The cluster was opened read-only, or has become read-only. ``reason`` says why."""
 
     reason: str
 
 
 class QuorumLost(EnvironmentFault):
-    """Too few copies are left to write, or none that has what is asked for. Reads are answered where they can be."""
+    """Too few copies are available to write, or no available copy has the requested data.
+
+    Reads continue to work as long as a copy has their data.
+    """
 
     have: int
     of: int
@@ -541,50 +555,50 @@ class QuorumLost(EnvironmentFault):
 
 
 class DiskFull(EnvironmentFault):
-    """No space is left on a device of the cluster."""
+    """A device of the cluster has no space left."""
 
     path: str | None
 
 
 class VolumeFull(EnvironmentFault):
-    """The volume has its largest size, and all of it is in use: drop, truncate or delete something, and go on."""
+    """The volume has reached its maximum size and is fully used. Drop, truncate or delete data to continue."""
 
     bytes_max: int
     segment_bytes: int
 
 
 class DiskFailed(EnvironmentFault):
-    """The operating system refused a file operation."""
+    """A file operation failed in the operating system."""
 
     path: str | None
 
 
 class BackupFailed(EnvironmentFault):
-    """A backup cannot be written, read or used: the message names the object, what was expected and what is there."""
+    """A backup cannot be written, read or used. The message names the object and the problem."""
 
     url: str
 
 
 class RestoreIncomplete(BackupFailed):
-    """The cluster is being restored, and what was asked for has not come yet, or needs everything.
+    """The operation needs data that has not been restored yet, or needs the restore to be complete.
 
-    Nothing is lost and nothing has happened: it may be tried again. ``Cluster.wait_restored()`` waits for the rest, and
-    ``status().restore`` tells how far it is and what is wrong.
+    Nothing was lost or changed, so you can try again. ``Cluster.wait_restored()`` waits for the restore to finish, and
+    ``status().restore`` shows its progress and its last error.
     """
 
 
 class LogFailed(EnvironmentFault):
-    """The log could not be written and is not tried again: open the cluster again to go on."""
+    """A write to the write-ahead log (WAL) failed and will not be retried. Reopen the cluster to continue."""
 
 
 class Corrupt(EnvironmentFault):
-    """Stored bytes are not what was written, on every copy that could be asked."""
+    """Stored data is corrupt on every copy that could be read."""
 
 
 class Damaged(Corrupt):
-    """An object of a backup or of a cluster's directory is missing, or is not what was written.
+    """An object in a backup or in a cluster's directory is missing or corrupt.
 
-    ``offset`` is in bytes of the object as it is stored; it is ``None`` where no one place is to blame.
+    ``offset`` is the byte position in the stored object, or ``None`` if the problem has no single position.
     """
 
     object: str | None
@@ -594,7 +608,7 @@ class Damaged(Corrupt):
 
 
 class Fenced(EnvironmentFault):
-    """Another owner has taken a newer volume epoch: this one may write no more."""
+    """Another owner has taken over the volume with a newer epoch, so this owner can no longer write."""
 
     by: int
 
@@ -604,9 +618,9 @@ class ClusterClosed(EnvironmentFault):
 
 
 class ForkedProcess(EnvironmentFault):
-    """The cluster was opened in the parent of this process.
+    """The cluster was opened before a fork, and cannot be used in the child process.
 
-    Its threads, locks and files did not come along. Open it in the child, or start workers with
+    Its threads, locks and files are not inherited. Open the cluster in the child, or start workers with
     ``multiprocessing.set_start_method("spawn")``.
     """
 
@@ -615,4 +629,4 @@ class ForkedProcess(EnvironmentFault):
 
 
 class InternalError(EnvironmentFault):
-    """A defect in aurora-engine: please report it with the message."""
+    """A bug in aurora-engine. Please report it, and include the message."""

@@ -1,15 +1,15 @@
-"""Faults on an embedded cluster, for tests: nodes, disks and the writer break when told to, and work again.
+"""Fault injection for tests: break nodes, disks, replicas and the writer on demand, then let them recover.
 
-.. code-block:: python
+```python
+with db.faults.az_down("az1"):          # an Availability Zone is down
+    service.transfer(...)               # the service keeps working
+db.faults.crash_writer(during_commit="lost")
+service.transfer(...)                   # the service must retry the lost commit
+```
 
-    with db.faults.az_down("az1"):          # an Availability Zone is gone
-        service.transfer(...)               # and the service does not notice
-    db.faults.crash_writer(during_commit="lost")
-    service.transfer(...)                   # retries what the crash took
-
-The words are those of Aurora's fault injection queries where it has them: ``ALTER SYSTEM CRASH``, ``ALTER SYSTEM
-SIMULATE ... PERCENT DISK FAILURE``, ``... DISK CONGESTION BETWEEN ... AND ... MILLISECONDS``, ``... READ REPLICA
-FAILURE``, each ``FOR INTERVAL ...``.
+The names follow Aurora's fault injection queries where they exist: ``ALTER SYSTEM CRASH``, and
+``ALTER SYSTEM SIMULATE`` with ``DISK FAILURE``, ``DISK CONGESTION`` or ``READ REPLICA FAILURE``, each
+``FOR INTERVAL ...``.
 """
 
 from __future__ import annotations
@@ -27,37 +27,37 @@ from aurora_engine import _engine
 from aurora_engine.exceptions import AuroraError, ClusterClosed, ForkedProcess, InvalidOption
 
 SECONDS_MAX = threading.TIMEOUT_MAX
-"""The longest interval."""
+"""The upper limit of a fault's interval."""
 SCHEDULE_SECONDS_MAX = SECONDS_MAX - 3600.0
-"""The longest time of a schedule: what ends a fault is added to it."""
+"""The longest gap or duration in a schedule. It leaves a margin for the timer that ends a fault."""
 
 
 @dataclass(frozen=True, slots=True)
 class Corruption:
-    """What was spoilt on a disk."""
+    """The location of injected corruption."""
 
     path: str
-    """The file."""
+    """The corrupted file."""
     offset: int
-    """Where in it."""
+    """The offset in the file."""
     bytes: int
-    """How many bytes."""
+    """The number of corrupted bytes."""
 
 
 @dataclass(frozen=True, slots=True)
 class Spec:
-    """A fault, described: for ``Faults.start`` and ``Faults.schedule``."""
+    """The description of a fault, for ``Faults.start`` and ``Faults.schedule``."""
 
     kind: ClassVar[str]
     draws: ClassVar[bool] = False
-    """Whether a schedule draws a node where none is named."""
+    """Whether a schedule picks a random node if none is given."""
     node: str | None = None
-    """A storage node such as ``az1-a`` (or its directory), or an Availability Zone; ``None`` is all."""
+    """A storage node such as ``az1-a``, its directory, or an Availability Zone. ``None`` means all nodes."""
 
 
 @dataclass(frozen=True, slots=True)
 class NodeDown(Spec):
-    """A node is as if its process were gone: it takes nothing and answers nobody, and forgets nothing."""
+    """A node behaves as if its process had stopped: it accepts and answers nothing, but loses no data."""
 
     kind: ClassVar[str] = "node_down"
     draws: ClassVar[bool] = True
@@ -65,7 +65,7 @@ class NodeDown(Spec):
 
 @dataclass(frozen=True, slots=True)
 class Partition(Spec):
-    """A node is cut off: nothing reaches it, nothing comes from it; it catches up by gossip."""
+    """A node is cut off in both directions. It catches up by gossip afterwards."""
 
     kind: ClassVar[str] = "partition"
     draws: ClassVar[bool] = True
@@ -73,7 +73,7 @@ class Partition(Spec):
 
 @dataclass(frozen=True, slots=True)
 class Pause(Spec):
-    """A node stands still, and nobody takes it for gone."""
+    """A node stalls, without being treated as failed."""
 
     kind: ClassVar[str] = "pause"
     draws: ClassVar[bool] = True
@@ -81,7 +81,7 @@ class Pause(Spec):
 
 @dataclass(frozen=True, slots=True)
 class DiskCongestion(Spec):
-    """A slow disk: each I/O takes between ``min_ms`` and ``max_ms`` longer."""
+    """A slow disk: each I/O is delayed by ``min_ms`` to ``max_ms`` milliseconds."""
 
     kind: ClassVar[str] = "disk_congestion"
     min_ms: float = 0.0
@@ -90,7 +90,7 @@ class DiskCongestion(Spec):
 
 @dataclass(frozen=True, slots=True)
 class DiskFailure(Spec):
-    """A failing disk: so many percent of its I/Os fail."""
+    """A failing disk: ``percent`` percent of its I/Os fail."""
 
     kind: ClassVar[str] = "disk_failure"
     percent: int = 10
@@ -98,21 +98,21 @@ class DiskFailure(Spec):
 
 @dataclass(frozen=True, slots=True)
 class DiskFull(Spec):
-    """A disk without room."""
+    """A disk with no free space."""
 
     kind: ClassVar[str] = "disk_full"
 
 
 @dataclass(frozen=True, slots=True)
 class ReplicaFailure(Spec):
-    """Nothing of the writer reaches a replica; ``node`` is the replica's name, ``None`` all of them."""
+    """A replica receives nothing from the writer. ``node`` is the replica's name, or ``None`` for all replicas."""
 
     kind: ClassVar[str] = "replica_failure"
 
 
 @dataclass(frozen=True, slots=True)
 class CrashWriter(Spec):
-    """The writer dies: over in a moment, it needs no end."""
+    """The writer crashes. This fault is instantaneous."""
 
     kind: ClassVar[str] = "crash_writer"
     during_commit: Literal["lost", "kept"] | None = None
@@ -120,14 +120,14 @@ class CrashWriter(Spec):
 
 @dataclass(frozen=True, slots=True)
 class CorruptPage(Spec):
-    """A page rots on one node's disk: it needs no end, reads and scrub have it rebuilt."""
+    """A page is corrupted on one node's disk, instantly. A read or a scrub triggers the repair."""
 
     kind: ClassVar[str] = "corrupt_page"
     draws: ClassVar[bool] = True
 
 
 class Fault:
-    """A fault that is on, until its ``with`` block, its interval, ``end()`` or the cluster ends it."""
+    """An active fault. It ends with its ``with`` block, its interval, ``end()``, or when the cluster closes."""
 
     def __init__(self, faults: Faults, number: int, text: str, interval: dt.timedelta | None) -> None:
         self._faults = faults
@@ -144,14 +144,14 @@ class Fault:
 
     @property
     def ended(self) -> bool:
-        """Whether it is over: by itself, by ``end()``, with all others or with the cluster."""
+        """Whether the fault has ended, for any reason."""
         # In a fork: the parent knows, and here is what was known then.
         with contextlib.suppress(ForkedProcess):
             self._ended = self._ended or self._number not in self._faults._numbers()  # noqa: SLF001 - one module
         return self._ended
 
     def end(self) -> None:
-        """Has the thing work again. Ending what has ended is nothing."""
+        """Ends the fault. Does nothing if it has already ended."""
         self._forget_interval()
         # In a fork: the parent's cluster, and the parent's fault.
         with contextlib.suppress(ForkedProcess):
@@ -173,9 +173,10 @@ class Fault:
 
 
 class Faults:
-    """What can be broken: ``Cluster.faults``. ``print`` it for what is.
+    """The fault injection interface: ``Cluster.faults``. Print it to see the active faults.
 
-    What lasts begins at the call, returns a ``Fault`` for a ``with`` block, and may be given an ``interval``.
+    A lasting fault starts immediately and returns a ``Fault`` for a ``with`` block. An ``interval`` limits its
+    duration.
     """
 
     def __init__(self, cluster: _engine.Cluster) -> None:
@@ -184,7 +185,7 @@ class Faults:
 
     @property
     def nodes(self) -> tuple[str, ...]:
-        """The names of the storage nodes: zone and letter."""
+        """The names of the storage nodes, each a zone and a letter such as ``az1-a``."""
         return tuple(name for name, _, _ in self._raw.nodes())
 
     @property
@@ -194,96 +195,100 @@ class Faults:
 
     @property
     def active(self) -> tuple[str, ...]:
-        """What is on, in words, the oldest first."""
+        """Descriptions of the active faults, oldest first."""
         armed = ("a writer crash during the next commit",) if self._raw.crash_is_armed else ()
         return (*(text for _, text in self._raw.active()), *armed)
 
     def node_down(self, node: str, *, interval: dt.timedelta | None = None) -> Fault:
-        """Has a storage node be as if its process were gone: it takes nothing and answers nobody meanwhile.
+        """Makes a storage node behave as if its process had stopped: it accepts and answers nothing.
 
-        Nothing is killed: the node is cut off, as by ``partition``, and what it had in memory it still has at the end.
-        What it missed it gets from its peers.
+        Nothing is killed. The node is cut off as by ``partition``, and keeps its memory. Afterwards it catches up from
+        its peers.
 
         Args:
-            node: One of ``nodes``, its directory, or an Availability Zone.
-            interval: For how long; otherwise until ``end()``.
+            node: A name from ``nodes``, a node's directory, or an Availability Zone.
+            interval: The fault's duration. By default it lasts until ``end()``.
 
         Raises:
-            InvalidOption: there is no such node; the message names those that there are.
+            InvalidOption: The node does not exist. The message lists the nodes.
         """
         return self.start(NodeDown(node), interval=interval)
 
     def az_down(self, az: str, *, interval: dt.timedelta | None = None) -> Fault:
-        """``node_down`` of every storage node of an Availability Zone."""
+        """Applies ``node_down`` to every storage node of an Availability Zone."""
         zones = self.zones
         if az not in zones:
             raise _refused("az", f"one of {', '.join(zones)}", az)
         return self.start(NodeDown(az), interval=interval)
 
     def partition(self, node: str, *, interval: dt.timedelta | None = None) -> Fault:
-        """Cuts a node or an Availability Zone off: it gets nothing, and catches up by gossip at the end."""
+        """Cuts off a node or an Availability Zone. It receives nothing, and catches up by gossip afterwards."""
         return self.start(Partition(node), interval=interval)
 
     def pause(self, node: str | None = None, *, interval: dt.timedelta) -> Fault:
-        """Has a node, a zone or all of them stand still for a while. Nobody takes them for gone: commits wait."""
+        """Stalls a node, a zone or all nodes for ``interval``. They are not treated as failed, so commits wait."""
         return self.start(Pause(node), interval=interval)
 
     def disk_congestion(
         self, min_ms: float, max_ms: float, *, node: str | None = None, interval: dt.timedelta | None = None
     ) -> Fault:
-        """``SIMULATE ... DISK CONGESTION BETWEEN min AND max MILLISECONDS``: a node's disk is slow, or all are."""
+        """Slows down one node's disk, or all disks. Like Aurora's ``SIMULATE ... DISK CONGESTION``."""
         return self.start(DiskCongestion(node, min_ms, max_ms), interval=interval)
 
     def disk_failure(self, percent: int, *, node: str | None = None, interval: dt.timedelta | None = None) -> Fault:
-        """``SIMULATE percent PERCENT DISK FAILURE``: so many I/Os of a node's disk fail, or of all disks."""
+        """Fails ``percent`` percent of the I/Os on one node's disk, or on all. Like ``SIMULATE ... DISK FAILURE``."""
         return self.start(DiskFailure(node, percent), interval=interval)
 
     def disk_full(self, node: str | None = None, *, interval: dt.timedelta | None = None) -> Fault:
-        """A node's disk has no room; without a node none has: commits raise ``DiskFull``, or wait until there is."""
+        """Makes one node's disk full, or all disks. If all are full, commits raise ``DiskFull`` or wait for space."""
         return self.start(DiskFull(node), interval=interval)
 
     def replica_failure(self, to: str | None = None, *, interval: dt.timedelta | None = None) -> Fault:
-        """``SIMULATE 100 PERCENT READ REPLICA FAILURE TO ...``: a replica, or all of them, hears nothing of the writer.
+        """Cuts off one replica, or all, from the writer. Like ``SIMULATE 100 PERCENT READ REPLICA FAILURE``.
 
         Raises:
-            UnknownInstance: there is no such instance. InvalidOption: it is the writer, or there is no replica.
+            UnknownInstance: The instance does not exist.
+            InvalidOption: The instance is the writer, or the cluster has no replica.
         """
         return self.start(ReplicaFailure(to), interval=interval)
 
     def crash_writer(self, *, during_commit: Literal["lost", "kept"] | None = None) -> None:
-        """``ALTER SYSTEM CRASH``: what the writer had in memory is gone, and the next one takes over.
+        """Crashes the writer, which loses everything in its memory. Like Aurora's ``ALTER SYSTEM CRASH``.
 
-        Transactions that are open raise a ``Retryable``, commits that were under way ``CommitUnknown``. A replica takes
-        over after the ``detection`` time, without a replica the writer is made anew; what begins meanwhile waits.
+        Open transactions raise a ``Retryable`` error, and commits in flight raise ``CommitUnknown``. A replica takes
+        over after the ``detection`` time. If there is no replica, the writer is restarted. New work waits until then.
 
         Args:
-            during_commit: Not now, but during the next commit of a transaction, whose caller gets ``CommitUnknown``:
-                ``"lost"``, it never reached storage; ``"kept"``, it is durable. Only a token tells which.
+            during_commit: Delay the crash until the next commit, whose caller gets ``CommitUnknown``. With ``"lost"``
+                that commit never reaches storage, and with ``"kept"`` it is durable. Only a token tells them apart.
         """
         self._raw.crash_writer(during_commit)
 
     def crash_replica(self, name: str) -> None:
-        """Ends a replica as a crash would; it is made anew after the ``detection`` time.
+        """Crashes a replica. It is restarted after the ``detection`` time.
 
         Raises:
-            UnknownInstance: there is no such instance. InvalidOption: it is the writer.
+            UnknownInstance: The instance does not exist.
+            InvalidOption: The instance is the writer.
         """
         self._raw.crash_replica(name)
 
     def corrupt_page(self, node: str) -> Corruption:
-        """Spoils a sector of a page on a node's disk. Reads take another copy; the node's is rebuilt from one."""
+        """Corrupts one sector of a page on a node's disk. Reads use another copy, and the page is repaired."""
         return Corruption(*self._raw.corrupt_page(node))
 
     def start(self, spec: Spec, *, interval: dt.timedelta | None = None) -> Fault:
-        """Begins a fault that lasts, from its description."""
+        """Starts a lasting fault from its description."""
         if isinstance(spec, (CrashWriter, CorruptPage)) or not isinstance(spec, Spec):
-            raise _refused("spec", "a fault that lasts", spec)
+            raise _refused("spec", "a lasting fault", spec)
         if interval is not None and not (
             isinstance(interval, dt.timedelta) and dt.timedelta(0) < interval < dt.timedelta(seconds=SECONDS_MAX)
         ):
             raise _refused("interval", "a datetime.timedelta above 0", interval)
         if interval is None and isinstance(spec, Pause):
-            raise _refused("interval", "a datetime.timedelta above 0, for who waits for a paused node waits", None)
+            raise _refused(
+                "interval", "a datetime.timedelta above 0 (a pause blocks its callers, so it must end)", None
+            )
         percent, least, most = _values(spec)
         number, text = self._raw.start(spec.kind, spec.node, percent=percent, least_ms=least, most_ms=most)
         return Fault(self, number, text, interval)
@@ -321,35 +326,35 @@ class Faults:
         lasting: tuple[float, float] = (0.05, 0.5),
         count: int | None = None,
     ) -> Schedule:
-        """A sequence of faults drawn from a seed: the same seed gives the same faults in the same order.
+        """Creates a random sequence of faults. The same seed gives the same faults in the same order.
+
+        The schedule does nothing until you call ``Schedule.start()`` or enter it in a ``with`` block.
 
         Args:
-            steps: What is drawn from. A ``NodeDown``, ``Partition``, ``Pause`` or ``CorruptPage`` without a node gets
-                one that is drawn too.
-            seed: Of all that is drawn.
-            gap: Seconds between the end of one fault and the next, at least and at most.
-            lasting: Seconds that a fault lasts, at least and at most.
-            count: How many faults; otherwise until it is stopped.
-
-        Nothing happens before ``Schedule.start()``, or a ``with`` block over it.
+            steps: The faults to choose from. A ``NodeDown``, ``Partition``, ``Pause`` or ``CorruptPage`` without a node
+                gets a random node.
+            seed: The seed for all random choices.
+            gap: The minimum and maximum seconds from the end of one fault to the start of the next.
+            lasting: The minimum and maximum duration of a fault, in seconds.
+            count: The number of faults. By default the schedule runs until it is stopped.
 
         Raises:
-            InvalidOption: a step that ``start`` would refuse, a time or a count that is none.
-            UnknownInstance: a ``ReplicaFailure`` of an instance that is not there.
+            InvalidOption: A step, a time or the count is invalid.
+            UnknownInstance: A ``ReplicaFailure`` names an instance that does not exist.
         """
         return Schedule(self, steps, seed=seed, gap=gap, lasting=lasting, count=count)
 
     def seed(self, seed: int) -> None:
-        """Has the dice of failing and slow disks, and of what is corrupted, fall from a seed on."""
+        """Seeds the random choices of disk failures, disk delays and page corruption."""
         self._raw.seed(seed)
 
     def end_all(self) -> None:
-        """Ends every fault, also a crash that waits for a commit."""
+        """Ends every fault, and cancels a crash that is waiting for a commit."""
         self._raw.end_all()
         self._forget_intervals()
 
     def __repr__(self) -> str:
-        return f"<Faults: {', '.join(self.active) or 'none is on'}>"
+        return f"<Faults: {', '.join(self.active) or 'none active'}>"
 
 
 @dataclass(frozen=True, slots=True)
@@ -357,15 +362,15 @@ class Step:
     """One fault of a schedule."""
 
     gap_s: float
-    """Seconds before it."""
+    """The seconds to wait before the fault."""
     fault: Spec
-    """What breaks."""
+    """The fault to inject."""
     lasting_s: float
-    """Seconds that it lasts; 0 for what is over in a moment."""
+    """The fault's duration in seconds, or 0 if it is instantaneous."""
 
 
 class Schedule:
-    """Faults that come and go by themselves, drawn from a seed. Made by ``Faults.schedule``."""
+    """A seeded sequence of faults that start and end automatically. Create it with ``Faults.schedule``."""
 
     def __init__(
         self,
@@ -385,9 +390,9 @@ class Schedule:
             faults._check(step)  # noqa: SLF001 - one module
         self._gap, self._lasting = _span("gap", gap), _span("lasting", lasting)
         if count is not None and (not isinstance(count, int) or isinstance(count, bool) or count < 0):
-            raise _refused("count", "a whole number that is not negative, or None", count)
+            raise _refused("count", "a non-negative integer or None", count)
         if not isinstance(seed, int):
-            raise _refused("seed", "a whole number", seed)
+            raise _refused("seed", "an integer", seed)
         self._seed, self._count = seed, count
         self._nodes = faults.nodes
         self._stop = threading.Event()
@@ -395,35 +400,36 @@ class Schedule:
         self._error: BaseException | None = None
         self._armed: int | None = None
         self.done: list[Step] = []
-        """What has happened so far."""
+        """The steps that have run so far."""
         self.failures: list[tuple[Step, AuroraError]] = []
-        """Faults that the cluster refused as it was then: a crash that finds no room on the disk, for example."""
+        """The steps that failed in the cluster's state at the time, such as a crash while the disk was full."""
 
     def plan(self, count: int) -> list[Step]:
-        """The first faults, without having them happen."""
+        """Returns the first ``count`` steps without running them."""
         drawn = self._draw()
         return [next(drawn) for _ in range(count)]
 
     def start(self) -> Self:
-        """Begins, in a thread of its own."""
+        """Starts the schedule in a background thread."""
         if self._thread is not None:
-            raise _refused("schedule", "one that was not started before", "one that was")
+            message = "the schedule has already been started; create a new one"
+            raise InvalidOption(message, option="schedule", expected="a new schedule", got="a started schedule")
         self._thread = threading.Thread(target=self._run, name="aurora-faults", daemon=True)
         self._thread.start()
         return self
 
     def stop(self) -> None:
-        """Ends the fault that is on, and the schedule; a crash of it that waits for a commit does not come any more.
+        """Stops the schedule, ends its active fault, and cancels its crash if one is waiting for a commit.
 
-        Raises whatever ended the schedule that was neither ``stop()`` nor the cluster's end.
+        If the schedule had failed with an error other than the cluster closing, that error is raised.
         """
         self._end()
         self._raise()
 
     def join(self, timeout: float | None = None) -> bool:
-        """Waits until all faults have come and gone; False when that takes longer than ``timeout`` seconds.
+        """Waits until all faults have ended. Returns ``False`` if that takes more than ``timeout`` seconds.
 
-        Raises whatever ended the schedule before that.
+        If the schedule failed with an error, that error is raised.
         """
         if self._thread is None:
             return True
@@ -443,7 +449,7 @@ class Schedule:
         if error is None:
             self._raise()
         elif self._error is not None and self._error is not error:
-            error.add_note(f"the schedule of faults failed as well: {self._error!r}")
+            error.add_note(f"the fault schedule also failed: {self._error!r}")
 
     def _end(self) -> None:
         self._stop.set()
@@ -514,13 +520,13 @@ def _values(spec: Spec) -> tuple[int, float, float]:
     percent, least, most = 100, 0.0, 0.0
     if isinstance(spec, CrashWriter):
         if spec.node is not None:
-            raise _refused("node", "None, for the writer is no storage node", spec.node)
+            raise _refused("node", "None (the writer is not a storage node)", spec.node)
         if spec.during_commit not in (None, "lost", "kept"):
             raise _refused("during_commit", '"lost", "kept" or None', spec.during_commit)
     if isinstance(spec, DiskFailure):
         percent = spec.percent
         if not isinstance(percent, int) or isinstance(percent, bool) or not 0 <= percent <= 100:
-            raise _refused("percent", "a whole number from 0 to 100", percent)
+            raise _refused("percent", "an integer from 0 to 100", percent)
     if isinstance(spec, DiskCongestion):
         least, most = spec.min_ms, spec.max_ms
         for option, got in (("min_ms", least), ("max_ms", most)):
@@ -531,7 +537,7 @@ def _values(spec: Spec) -> tuple[int, float, float]:
 
 def _span(option: str, span: tuple[float, float]) -> tuple[float, float]:
     """Seconds at least and at most, both of which can be waited for."""
-    expected = "seconds at least and at most, (0.05, 0.3) for example"
+    expected = "(minimum, maximum) seconds such as (0.05, 0.3)"
     if not isinstance(span, (tuple, list)) or len(span) != 2 or not all(_is_number(end) for end in span):
         raise _refused(option, expected, span)
     if not 0 <= span[0] <= span[1] <= SCHEDULE_SECONDS_MAX:

@@ -1,23 +1,23 @@
-"""The pytest plugin: a database for every test, filled once a session.
+"""The pytest plugin. It gives every test its own database, cloned from a template.
 
-.. code-block:: python
+```python
+# conftest.py
+@pytest.fixture(scope="session")
+def aurora_fill():
+    def fill(db):
+        accounts = db.create_table("accounts", Account)
+        with db.transaction() as tx:
+            tx.insert(accounts, Account(1, "Ann"))
 
-    # conftest.py
-    @pytest.fixture(scope="session")
-    def aurora_fill():
-        def fill(db):
-            accounts = db.create_table("accounts", Account)
-            with db.transaction() as tx:
-                tx.insert(accounts, Account(1, "Ann"))
-
-        return fill
+    return fill
 
 
-    # test_accounts.py
-    def test_it(aurora_db):
-        accounts = aurora_db.table("accounts", Account)
+# test_accounts.py
+def test_it(aurora_db):
+    accounts = aurora_db.table("accounts", Account)
+```
 
-The template is made once a session, or once a worker of pytest-xdist; each test gets a clone of it, in memory.
+The template is filled once per session, or once per pytest-xdist worker. Each test gets a clone in memory.
 """
 
 from __future__ import annotations
@@ -31,13 +31,13 @@ import aurora_engine as au
 
 @pytest.fixture(scope="session")
 def aurora_fill() -> Callable[[au.Cluster], object]:
-    """What fills the template; replace it in ``conftest.py``. By default the template stays empty."""
+    """Returns the function that fills the template. Override it in ``conftest.py``; the default adds nothing."""
     return lambda _db: None
 
 
 @pytest.fixture(scope="session")
 def aurora_template(aurora_fill: Callable[[au.Cluster], object]) -> Iterator[au.Cluster]:
-    """The cluster that every test's is a clone of. Not to be changed by tests."""
+    """The template cluster that each test's database is cloned from. Tests must not change it."""
     with au.open(memory=True, cache_bytes=16 << 20) as db:
         aurora_fill(db)
         yield db
@@ -45,6 +45,6 @@ def aurora_template(aurora_fill: Callable[[au.Cluster], object]) -> Iterator[au.
 
 @pytest.fixture
 def aurora_db(aurora_template: au.Cluster) -> Iterator[au.Cluster]:
-    """A cluster in memory for one test, which begins as the template."""
+    """An in-memory clone of the template, for one test."""
     with aurora_template.clone(memory=True, cache_bytes=16 << 20) as db:
         yield db

@@ -15,7 +15,7 @@ from rich.progress_bar import ProgressBar
 from rich.table import Column, Table
 from rich.text import Text
 
-from aurora_engine.status import size
+from aurora_engine.status import size, standard_event, standard_state
 from aurora_engine.status.server import fetch_status
 
 EVENTS_SHOWN = 12
@@ -25,7 +25,7 @@ _ROLES = {"writer": "bold", "crashed": "red", "fenced": "red"}
 
 
 def watch(directory: str | os.PathLike[str], *, every_s: float, looks: int | None, console: Console) -> None:
-    """Draws what the owner of a directory tells, again and again, for as many looks or until Ctrl-C."""
+    """Redraws the cluster's status every ``every_s`` seconds, ``looks`` times or until Ctrl-C."""
     frames = itertools.islice(_frames(directory, every_s), None if looks is None else max(looks, 0))
     if not console.is_terminal:
         # Nothing is drawn over in a file or a pipe, where a live view would show its last frame only, at its end.
@@ -47,12 +47,12 @@ def _frames(directory: str | os.PathLike[str], every_s: float) -> Iterator[Rende
 
 
 def draw(view: dict[str, Any], before: dict[str, Any] | None, since_s: float) -> RenderableType:
-    """A status and the events; with the one before it, how fast things move."""
+    """Renders a status and its events. Rates are computed from the previous status, ``before``."""
     return Group(_head(view), _nodes(view), _instances(view), _background(view, before, since_s), _events(view))
 
 
 def _nobody(directory: str | os.PathLike[str]) -> Text:
-    return Text(f"{os.fspath(directory)}: nobody has it open", style="yellow")
+    return Text(f"{os.fspath(directory)}: the cluster is not open", style="yellow")
 
 
 def _head(view: dict[str, Any]) -> Text:
@@ -61,7 +61,7 @@ def _head(view: dict[str, Any]) -> Text:
     place = f"cluster {view['cluster'][:8]} in {view['path']} (process {view['pid']}): "
     volume = (
         f"\nvdl {points['vdl']:,}  allocated {points['allocated']:,}  epoch {view['epoch']}"
-        f"  {view['segments']:,} segments of {size(view['segment_bytes'])}  {size(view['log_bytes'])} in the log"
+        f"  {view['segments']:,} segments of {size(view['segment_bytes'])}  {size(view['log_bytes'])} in the WAL"
     )
     return Text.assemble((place, "bold"), state, volume, f"\n{_copies(view)}")
 
@@ -83,13 +83,13 @@ def _whole(title: str) -> Column:
 
 
 def _nodes(view: dict[str, Any]) -> Table:
-    table = _table(_whole("node"), "zone", "keeps", "state", "bytes", "layers", "behind", "filled")
+    table = _table(_whole("node"), "zone", "stores", "state", "bytes", "layers", "behind", "rebuilt")
     for node in view["nodes"]:
         table.add_row(
             node["path"],
             node["az"],
-            "a tail" if node["tail"] else "pages",
-            Text(node["state"], style=_COLOURS[node["state"]]),
+            "log only" if node["tail"] else "pages",
+            Text(standard_state(node["state"]), style=_COLOURS[node["state"]]),
             size(node["bytes"]),
             str(node["layers"]),
             f"{max(view['points']['vdl'] - node['complete_to'], 0):,}",
@@ -105,7 +105,7 @@ def _filled(part: float) -> Table:
 
 
 def _instances(view: dict[str, Any]) -> Table:
-    figures = ("tier", "lag ms", "LSNs", "p99 ms", "open", "cache", "hits")
+    figures = ("tier", "lag ms", "LSNs", "p99 ms", "conns", "cache", "hits")
     table = _table(_whole("instance"), _whole("role"), *figures)
     for one in view["instances"]:
         cache = one["cache"]
@@ -130,16 +130,18 @@ def _background(view: dict[str, Any], before: dict[str, Any] | None, since_s: fl
     rates = [f"{text} {size((now[name] - was[name]) / since_s)}/s" for name, text in names.items()]
     text = (
         f"background: {', '.join(rates)} of {size(now['budget_bytes_per_s'])}/s;"
-        f" {now['repairs_pending']:,} repairs to be done at {size(now['repair_bytes_per_s'])}/s,"
-        f" {now['repaired_records']:,} records caught up, {now.get('mended_parts', 0):,} damaged parts mended"
+        f" {now['repairs_pending']:,} repairs pending at {size(now['repair_bytes_per_s'])}/s,"
+        f" {now['repaired_records']:,} records caught up, {now.get('mended_parts', 0):,} corrupt parts repaired"
     )
     return Text.assemble(text, ("" if now["last_error"] is None else f"\nlast error: {now['last_error']}", "red"))
 
 
 def _events(view: dict[str, Any]) -> Table:
-    table = _table(_whole("time"), _whole("event"), _whole("who"), "took", "detail")
+    table = _table(_whole("time"), _whole("event"), _whole("subject"), "took", "detail")
     for event in reversed(view["events"][-EVENTS_SHOWN:]):
         moment = dt.datetime.fromisoformat(str(event["time"])).astimezone()
         took = "" if event["took_s"] is None else f"{event['took_s'] * 1000:.1f} ms"
-        table.add_row(f"{moment:%d %b %H:%M:%S}", event["what"], event["who"], took, event["detail"] or "")
+        table.add_row(
+            f"{moment:%d %b %H:%M:%S}", standard_event(event["what"]), event["who"], took, event["detail"] or ""
+        )
     return table

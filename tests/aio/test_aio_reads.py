@@ -81,7 +81,7 @@ async def test_an_async_condition_is_refused(db: au.Cluster, accounts: au.Table[
         return False
 
     async with db.aio.transaction() as tx:
-        with pytest.raises(ex.InvalidOption, match="not async"):
+        with pytest.raises(ex.InvalidOption, match="non-async"):
             await tx.restore_rows(accounts, db.vdl, where=none)
 
 

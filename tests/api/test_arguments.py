@@ -66,8 +66,8 @@ async def test_an_index_or_a_name_is_no_table(db: au.Cluster, call: str) -> None
         (lambda db: db.insert_many(db.table("users"), "users.csv"), ex.TypeMismatch, "load reads files"),
         (lambda db: db.insert_many(db.table("users"), {"id": 3}), ex.TypeMismatch, "an iterable of rows"),
         (lambda db: db.add_check("users", "known", "id > 0"), ex.SchemaError, "an expression, such as"),
-        (lambda db: db.failover(db.instance("instance-1")), ex.InvalidOption, "the name of an instance"),
-        (lambda db: db.add_replica(5), ex.InvalidOption, "the name of an instance"),
+        (lambda db: db.failover(db.instance("instance-1")), ex.InvalidOption, "an instance name"),
+        (lambda db: db.add_replica(5), ex.InvalidOption, "an instance name"),
     ],
 )
 def test_what_is_expected_is_said(db: au.Cluster, call: Any, error: type[Exception], says: str) -> None:

@@ -92,7 +92,7 @@ def test_a_row_class_without_key_makes_no_table() -> None:
 
     with (
         au.open(memory=True) as db,
-        pytest.raises(ex.SchemaError, match=r"expected a key, as in class Base\(au.Row, key=...\)"),
+        pytest.raises(ex.SchemaError, match=r"has no primary key; write class Base\(au.Row, key=...\)"),
     ):
         db.create_table("base", Base)
 
@@ -121,7 +121,7 @@ def test_a_data_frame_makes_a_table(frame: Any) -> None:
         table = db.create_table("frames", frame, key=["id"])
         assert db.load(table, frame) == 1
         assert au.astuple(db.get(table, 1)) == (1, 2)
-        with pytest.raises(ex.SchemaError, match=r"expected as key .*, got int 3"):
+        with pytest.raises(ex.SchemaError, match=r"invalid key: expected .*, got int 3"):
             db.create_table("others", frame, key=3)  # type: ignore[call-overload]
         with pytest.raises(ex.SchemaError, match="expected a Row class, a pydantic model or an Arrow schema, got dict"):
             db.create_table("others", {"id": [1]}, key="id")  # type: ignore[call-overload]
@@ -167,7 +167,7 @@ def test_nodes_are_fixed_when_the_cluster_is_made(cluster_dir: Path) -> None:
         fill(db)
     elsewhere = [(az, f"other-{path}") for az, path in nodes]
     with pytest.raises(
-        ex.InvalidOption, match=r"nodes: expected .*disk0.*, which the cluster has .*, got .*other-disk0"
+        ex.InvalidOption, match=r"nodes: expected None or the cluster's current nodes .*disk0.*, got .*other-disk0"
     ):
         au.open(cluster_dir, nodes=elsewhere)
     with au.open(cluster_dir) as db:

@@ -87,9 +87,9 @@ def test_rows_are_values() -> None:
     match point:
         case Point(x, y):
             assert (x, y) == (1, 7)
-    with pytest.raises(AttributeError, match=r"rows are values: Point\.y cannot be set"):
+    with pytest.raises(AttributeError, match=r"rows are immutable: cannot set Point\.y"):
         point.y = 3
-    with pytest.raises(AttributeError, match="cannot be deleted"):
+    with pytest.raises(AttributeError, match="cannot delete"):
         del point.y
     assert point != "something else"
 
@@ -194,7 +194,7 @@ def test_keys_that_cannot_be() -> None:
 
 @pytest.mark.parametrize(("key", "got"), [(3, "int 3"), (("x", 3), "int 3"), (b"x", "bytes b'x'")])
 def test_a_key_is_named_by_its_columns(key: Any, got: str) -> None:
-    with pytest.raises(ex.SchemaError, match=f"row class Keyed: expected as key .*, got {got}"):
+    with pytest.raises(ex.SchemaError, match=f"row class Keyed: invalid key: expected .*, got {got}"):
         type(au.Row)("Keyed", (au.Row,), {"__annotations__": {"x": int}}, key=key)
 
 

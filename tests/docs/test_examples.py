@@ -52,28 +52,28 @@ def test_quickstart_in_memory_and_on_disk(tmp_path: Path) -> None:
 
 def test_backup(tmp_path: Path) -> None:
     out = run("backup.py", cwd=tmp_path)
-    assert "the cluster is gone: True" in out
-    assert "accounts: 1,000 rows, as the source had counted: True" in out
+    assert "the cluster is deleted: True" in out
+    assert "accounts: 1,000 rows, matches the source: True" in out
     assert "rows: 1000" in out
     assert "rows after the mistake: 500" in out
 
 
 def test_partitions(tmp_path: Path) -> None:
     out = run("partitions.py", cwd=tmp_path)
-    assert "4 parts" in out
+    assert "4 partitions" in out
     assert "all words of 20,000 messages: True" in out
     assert "late" not in out
 
 
 def test_partitions_with_dask(tmp_path: Path) -> None:
     out = run("partitions_dask.py", cwd=tmp_path)
-    assert "4 parts, as the database has it: True" in out
+    assert "4 partitions, same result as the database: True" in out
 
 
 def test_failover(tmp_path: Path) -> None:
     """The example ended by the clock: on a busy machine before the cluster had missed the zone's second node."""
     out = run("failover.py", "1.2", cwd=tmp_path)
-    assert "every acknowledged commit is there, exactly once" in out
+    assert "every acknowledged commit was applied exactly once" in out
     assert "was silent for" in out
     assert "lost az3/node5, az3/node6" in out
     assert (tmp_path / "failover.png").read_bytes().startswith(b"\x89PNG")
@@ -98,9 +98,9 @@ def test_asyncio_service(tmp_path: Path, path: tuple[str, ...]) -> None:
 @pytest.mark.parametrize("path", [(), ("bank",)])
 def test_fastapi_service(tmp_path: Path, path: tuple[str, ...]) -> None:
     out = run("fastapi_service.py", *path, cwd=tmp_path)
-    assert 'taken: table "accounts", index "by_owner"' in out
+    assert 'duplicate owner: table "accounts", index "by_owner"' in out
     assert "transfers: 200 of 400 requests, each once" in out
-    assert 'refused: table "accounts", check "solvent"' in out
+    assert 'rejected: table "accounts", check "solvent"' in out
     assert "money: 3000.00; jobs: 200" in out
 
 
@@ -116,7 +116,7 @@ def test_undo(tmp_path: Path) -> None:
     assert "<Changes of accounts: 5 inserts, 0 updates, 0 deletes>" in out
     assert "10 rows" in out
     assert "forward again: 5 rows" in out
-    assert "clone and compare: 5 rows put back" in out
+    assert "clone and compare: 5 rows restored" in out
     assert "selective: {'insert': 2, 'update': 0, 'delete': 0}, 7 rows" in out
 
 
@@ -128,10 +128,10 @@ def test_loading(tmp_path: Path, path: tuple[str, ...]) -> None:
         "from Parquet: 20000",
         "from CSV: 5000",
         "from dicts: 1000",
-        "new ones only: 1000",
+        "new rows only: 1000",
     ):
         assert line in out
-    assert 'refused: table "trades": row' in out
+    assert 'rejected: table "trades": row' in out
 
 
 @pytest.mark.parametrize("path", [(), ("orders",)])
@@ -139,7 +139,7 @@ def test_typed_rows(tmp_path: Path, path: tuple[str, ...]) -> None:
     out = run("typed_rows.py", *path, cwd=tmp_path)
     assert "typed: Ann 19.90 [{'sku': 1}]" in out
     assert "dict: {'customer': 'Bob', 'total': Decimal('0.00')}" in out
-    assert 'refused: row 1: table "orders", key (00000000-0000-0000-0000-000000000006): column "total"' in out
+    assert 'rejected: row 1: table "orders", key (00000000-0000-0000-0000-000000000006): column "total"' in out
 
 
 @pytest.mark.parametrize(("name", "passed"), [("test_retry_logic.py", 18), ("test_with_clones.py", 101)])

@@ -93,7 +93,7 @@ def test_limits(db: au.Cluster) -> None:
         db.backtrack(to="never made")
     with pytest.raises(ex.InvalidOption, match="aware"):
         db.backtrack(to=dt.datetime(2024, 1, 1))
-    with pytest.raises(ex.InvalidOption, match="a moment"):
+    with pytest.raises(ex.InvalidOption, match="a point in time"):
         db.backtrack()
     with pytest.raises(ex.InvalidOption, match="72 hours"):
         db.set_backtrack_window(dt.timedelta(hours=73))

@@ -84,12 +84,12 @@ def test_rows_of_other_columns_are_refused(db: au.Cluster) -> None:
     db.drop_table("things")
     things = db.create_table("things", Name)
     with pytest.raises(
-        ex.SchemaMismatch, match=r"\(id int64, name text; key id\), got some with \(id int64, value int64; key id\)"
+        ex.SchemaMismatch, match=r"\(id int64, name text; key id\), got \(id int64, value int64; key id\)"
     ):
         db.run(lambda tx: tx.restore_rows(things, from_=before))
     changes = db.changes(things, since=before)
     assert [change.before.value for change in changes] == [1]
-    with pytest.raises(ex.SchemaMismatch, match=r"\(id, name\), got some with \(id, value\)"):
+    with pytest.raises(ex.SchemaMismatch, match=r"\(id, name\), got \(id, value\)"):
         pa.table(changes)
     later = db.create_table("later", Reading)
     with pytest.raises(ex.UnknownTable, match="at LSN"):

@@ -158,10 +158,10 @@ async def test_a_file_from_a_loop(db: au.Cluster, table: au.Table[Sale], tmp_pat
     [
         (
             "nowhere.parquet",
-            "expected a file, a folder of files, or a pattern that matches some, got .*nowhere.parquet",
+            "no files found at .*nowhere.parquet",
         ),
-        ("*.parquet", "expected a file, a folder of files, or a pattern that matches some"),
-        ("notes.txt", r"expected a name that ends in \.parquet, \.pq, \.csv"),
+        ("*.parquet", "no files found at"),
+        ("notes.txt", r"expected a file name that ends in \.parquet, \.pq, \.csv"),
         ("empty", "expected a file, a folder of files"),
     ],
 )

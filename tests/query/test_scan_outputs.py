@@ -137,7 +137,7 @@ def test_other_processes_read_parts_of_one_moment(db: au.Cluster, method: str) -
         assert pl.DataFrame(again).height == again.to_polars().height == len(again.to_pandas()) == found[0][0]
         with db.transaction() as tx:
             tx.insert(items, changed)
-    with pytest.raises(ex.ClusterClosed, match="part 0: expected the process that made it"):
+    with pytest.raises(ex.ClusterClosed, match="partition 0 is unavailable"):
         parts[0].to_arrow()
     parts.close()
 
@@ -149,7 +149,7 @@ def test_a_part_needs_its_key(db: au.Cluster) -> None:
         with pytest.raises(ex.ClusterClosed):
             forged.to_arrow()
         beyond = type(parts[0])(state["_address"], state["_key"], 99)
-        with pytest.raises(ex.AuroraError, match="expected one of 2 parts, got 99"):
+        with pytest.raises(ex.AuroraError, match="partition 99 does not exist; the scan has 2"):
             beyond.to_arrow()
         assert parts[0].to_arrow().num_rows + parts[1].to_arrow().num_rows == ROWS
         assert (

@@ -200,7 +200,7 @@ def test_a_wait_at_a_replica_that_stands_still_ends_when_another_has_the_commit(
 @pytest.mark.parametrize("timeout", [-1, math.nan, "1", True, dt.timedelta(seconds=-1)])
 def test_a_timeout_is_a_time(db: au.Cluster, timeout: float) -> None:
     db.reader.view(timeout=math.inf).close()
-    with pytest.raises(ex.InvalidOption, match="timeout: expected seconds or a timedelta, not negative"):
+    with pytest.raises(ex.InvalidOption, match="timeout: expected non-negative seconds or a timedelta"):
         db.reader.view(timeout=timeout)
 
 

@@ -51,7 +51,7 @@ def test_defaults_are_made_for_each_row() -> None:
     assert one.opened.tzinfo is not None
     assert (one.id, one.owner) == (None, None)
     assert Account(5).id == 5
-    with pytest.raises(ex.SchemaError, match=r"at most one column with au.auto\(\), got a, b"):
+    with pytest.raises(ex.SchemaError, match=r"only one column can use au.auto\(\), but a, b do"):
 
         class Twice(au.Row, key="a"):
             a: int = au.auto()
@@ -146,7 +146,7 @@ def test_constraints_that_cannot_be_are_refused(db: au.Cluster) -> None:
         db.create_table("owners", Owner, constraints=[au.check("odd", col("id") + 1)])
     with pytest.raises(ex.UnknownColumn, match="colour"):
         db.create_table("owners", Owner, indexes=[au.index("by_colour", "colour")])
-    with pytest.raises(ex.SchemaError, match=r"what au.index\(\) makes"):
+    with pytest.raises(ex.SchemaError, match=r"a result of au.index\(\)"):
         db.create_table("owners", Owner, indexes=["name"])  # type: ignore[list-item]
     with pytest.raises(ex.InvalidOption, match="on_delete"):
         db.create_table("owners", Owner, constraints=[au.foreign_key("id", parent="owners", on_delete="explode")])  # type: ignore[arg-type]

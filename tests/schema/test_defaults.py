@@ -172,7 +172,7 @@ async def test_a_long_one_is_set_from_an_event_loop(db: au.Cluster) -> None:
 
 def test_one_that_rows_would_share_or_that_is_no_function_is_refused() -> None:
     """What was put into the dict of one row was stored with every later one."""
-    with pytest.raises(ex.SchemaError, match="which all rows share"):
+    with pytest.raises(ex.SchemaError, match="all rows would share the default"):
 
         class Shared(au.Row, key="id"):
             id: int

@@ -78,7 +78,7 @@ def test_the_view_shows_what_is_repaired(cluster_dir: Path) -> None:
         after = drawn(cluster_dir)
         assert "node repaired" in after
         assert "az2/node3" in after
-    assert "nobody has it open" in drawn(cluster_dir)
+    assert "the cluster is not open" in drawn(cluster_dir)
 
 
 def test_a_closed_cluster_is_read(cluster_dir: Path) -> None:
@@ -88,7 +88,7 @@ def test_a_closed_cluster_is_read(cluster_dir: Path) -> None:
     assert done.returncode == 0, done.stderr
     assert "read-only" in done.stdout
     assert "replica added second" in done.stdout
-    assert "run again when it is opened: second (tier 1, large)" in done.stdout
+    assert "start when it is opened: second (tier 1, large)" in done.stdout
     with au.open(cluster_dir) as db:
         assert [event.what for event in db.events()] == ["replica added"]
 
@@ -133,7 +133,7 @@ def test_long_names_forgotten_clusters_and_places_that_are_none(
         monkeypatch.chdir(tmp_path)
         silent.bind(SOCKET)
         silent.listen()
-        with pytest.raises(AuroraError, match="expected an answer of its owner within"):
+        with pytest.raises(AuroraError, match="did not respond within"):
             look(tmp_path)
 
 
@@ -164,7 +164,7 @@ def test_watching_rests_between_its_looks_and_shows_each(
     monkeypatch.setattr("aurora_engine.watch.fetch_status", lambda _: next(looks))
 
     def rest(seconds: float) -> None:
-        rests.append((seconds, text.getvalue().count("nobody has it open")))
+        rests.append((seconds, text.getvalue().count("the cluster is not open")))
         if len(rests) == 3:
             raise KeyboardInterrupt
 
@@ -180,4 +180,4 @@ def test_the_view_fits_a_small_terminal_and_marks_tails(cluster_dir: Path) -> No
         frame = drawn(cluster_dir, width=80)
     assert len(frame.splitlines()) <= 24, frame
     assert "…" not in frame, frame
-    assert frame.count("a tail") == 3
+    assert frame.count("log only") == 3

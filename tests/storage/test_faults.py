@@ -77,7 +77,7 @@ def test_a_node_that_is_down_is_not_missed_and_catches_up(db: au.Cluster, counte
         assert [node.state for node in status.nodes] == ["unreachable", *["healthy"] * 5]
         assert status.nodes[0].complete_to <= before
     assert fault.ended
-    assert repr(db.faults) == "<Faults: none is on>"
+    assert repr(db.faults) == "<Faults: none active>"
     assert eventually(lambda: caught_up(db))
     events = [(event.what, event.who) for event in db.events()]
     assert events == [("fault started", "az1-a"), ("fault ended", "az1-a")]
@@ -200,6 +200,8 @@ def test_a_page_that_rots_is_read_elsewhere_and_mended(db: au.Cluster, counters:
     for what in ("damage found", "damage mended"):
         assert eventually(lambda what=what: sorted(event.who for event in db.events() if event.what == what) == nodes)
     assert db.status().background.mended_parts >= len(nodes)
+    assert db.status().background.repaired_parts >= len(nodes)
+    assert {"corruption found", "corruption repaired"} <= {event.kind for event in db.events()}
 
 
 # ------------------------------------------------------------------------------------------- the writer
@@ -448,7 +450,7 @@ def test_what_ends_a_schedule_is_raised_where_it_is_waited_for(db: au.Cluster, m
 
     with pytest.raises(KeyError, match="of the block") as raised:
         failing()
-    assert raised.value.__notes__ == ["the schedule of faults failed as well: RuntimeError('a mistake')"]
+    assert raised.value.__notes__ == ["the fault schedule also failed: RuntimeError('a mistake')"]
 
 
 @pytest.mark.parametrize("outcome", ["lost", "kept"])

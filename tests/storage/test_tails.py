@@ -59,7 +59,7 @@ def test_it_belongs_to_the_volume(tmp_path: Path) -> None:
     with au.open(tmp_path / "c", tails=True) as db:
         write(db, range(300))
         assert [node.path for node in db.status().nodes if node.tail] == TAILS
-        assert "a tail" in repr(db.status())
+        assert "log-only" in repr(db.status())
         with db.clone(memory=True) as clone:
             assert [node.path for node in clone.status().nodes if node.tail] == TAILS
             check(clone, 300)

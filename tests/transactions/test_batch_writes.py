@@ -339,5 +339,5 @@ def test_pydantic_models_are_rows_and_describe_tables(db: au.Cluster, accounts: 
         db.insert_many(users, [Other(id=5, owner="x")])
     with pytest.raises(ex.SchemaMismatch, match='column "note"'):
         db.table("users", Other)
-    with pytest.raises(ex.SchemaError, match="expected key= with the key columns of Other"):
+    with pytest.raises(ex.SchemaError, match="Other has no primary key; pass key="):
         db.create_table("others", Other)

@@ -396,13 +396,13 @@ while True:
 
 
 def test_an_open_cluster_is_left_alone(tmp_path: Path) -> None:
-    with au.open(tmp_path / "c"), pytest.raises(ex.AlreadyOpen, match="that nobody has open"):
+    with au.open(tmp_path / "c"), pytest.raises(ex.AlreadyOpen, match="close the cluster before verifying it"):
         au.verify(tmp_path / "c")
     assert au.verify(tmp_path / "c").tables == {}
 
 
 def test_clear_errors(grown: dict[str, Any], tmp_path: Path) -> None:
-    with pytest.raises(ex.NotACluster, match="expected the directory of a cluster"):
+    with pytest.raises(ex.NotACluster, match="is not the directory of a cluster"):
         au.verify(tmp_path)
     with pytest.raises(ex.UnknownSnapshot, match="'early'"):
         au.verify(grown["home"], at="late")

@@ -64,7 +64,7 @@ def test_rows_are_rebuilt_from_the_bytes(made: tuple[Path, Path, dict[str, objec
         assert {row["id"]: tuple(row.values()) for row in report.rows("accounts")} == made[2]
         assert [checked.kind for checked in report.objects] == ["format", "manifest", "log range"]
         assert report.table("accounts").num_rows == 39
-        assert "everything is as it was written" in str(report)
+        assert "no problems found" in str(report)
     cluster = au.verify(made[0])
     assert cluster.tables["accounts"].digest == report.tables["accounts"].digest
 
@@ -99,7 +99,7 @@ def test_what_the_source_counted_at_a_snapshot_is_what_is_found(tmp_path: Path) 
         now = digests(db)
     report = au.verify(tmp_path / "b")
     assert report.ok, report
-    assert "1 table at snapshot counted: rows and digests are as the source recorded" in report.notes
+    assert "1 table at snapshot counted: row counts and digests match the source" in report.notes
     assert [(table.name, table.rows, table.digest) for table in now] == [
         (table.name, table.rows, table.digest) for table in report.tables.values()
     ]
@@ -202,7 +202,7 @@ def test_an_open_cluster_is_backed_up_so_that_it_can_be_verified(tmp_path: Path)
     with au.restore(tmp_path / "b", tmp_path / "r", bytes_per_s=1) as restored:
         pass
     if (tmp_path / "r" / "restoring").exists():
-        with pytest.raises(ex.RestoreIncomplete, match="open it and wait"):
+        with pytest.raises(ex.RestoreIncomplete, match="is incomplete; open the cluster"):
             au.verify(tmp_path / "r")
     with au.open(tmp_path / "r") as restored:
         restored.wait_restored()
@@ -268,12 +268,12 @@ def test_encrypted_backups(made: tuple[Path, Path, dict[str, object]], tmp_path:
     assert len(report.rows("accounts")) == 39
     with pytest.raises(ex.InvalidOption, match="option key: expected the 32 bytes"):
         au.verify(home)
-    with pytest.raises(ex.InvalidOption, match="got another one"):
+    with pytest.raises(ex.InvalidOption, match="got a different key"):
         au.verify(home, bytes(32))
     # An object under another's name does not open.
     path = next((home / "log").iterdir())
     data = path.read_bytes()
-    with pytest.raises(ex.Damaged, match="what this key and this name encrypt"):
+    with pytest.raises(ex.Damaged, match="data encrypted with this key and object name"):
         unpack(data, "log/another", KEY)
     path.write_bytes(data[:60] + bytes([data[60] ^ 1]) + data[61:])
     assert au.verify(home, KEY).problems[0].object == f"log/{path.name}"
@@ -283,7 +283,7 @@ def test_objects_that_nothing_names_mean_nothing(backup: Path) -> None:
     (backup / "log" / "remains").write_bytes(b"anything")
     report = au.verify(backup)
     assert report.ok
-    assert "1 that no manifest names" in report.notes[0]
+    assert "ignored objects that no manifest lists: 1" in report.notes[0]
 
 
 def test_a_format_of_the_future_is_refused(backup: Path) -> None:

@@ -145,7 +145,7 @@ def test_the_hot_log(tmp_path: Path) -> None:
     log = read_log(tmp_path, [0, 1], 42, tmp_path)
     assert [len(log.batches_of(node)) for node in (0, 1)] == [2, 2]
     assert log.problems == []
-    with pytest.raises(Damaged, match="files of the hot log"):
+    with pytest.raises(Damaged, match="WAL files"):
         read_log(tmp_path / "elsewhere", [0, 1], 42, tmp_path)
     assert read_log(tmp_path, [0, 1], 43, tmp_path).entries == [], "blocks of another log do not pass"
 

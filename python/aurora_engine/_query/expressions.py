@@ -1,13 +1,13 @@
-"""Expressions over the columns of one row: one language for updates, filters, constraints and aggregates.
+"""Expressions over the columns of a row, for updates, filters, constraints and aggregates.
 
-.. code-block:: python
+```python
+tx.update(accounts, 1, balance=col("balance") + 5)
+db.scan(orders).filter((col("status") == "open") & (col("total") > Decimal("99.50")))
+```
 
-    tx.update(accounts, 1, balance=col("balance") + 5)
-    db.scan(orders).filter((col("status") == "open") & (col("total") > Decimal("99.50")))
-
-Integers and decimals are computed exactly and never rounded unless ``.round(scale)`` says so; floats are floats, and
-decimals do not mix with them. Logic is three-valued, as in SQL: a comparison with ``None`` is neither true nor false.
-An update's expressions are evaluated under the row's lock, on the row as nobody else can change it before the commit.
+Integer and decimal arithmetic is exact, and rounds only with ``.round(scale)``. Decimals and floats cannot be mixed.
+Logic is three-valued, as in SQL: a comparison with ``None`` is neither true nor false. An update evaluates its
+expressions under the row lock, so no other transaction can change the row before the commit.
 """
 
 from __future__ import annotations
@@ -23,27 +23,27 @@ __all__ = ["Expr", "coalesce", "col", "lit", "when"]
 
 
 class Then:
-    """A chain of conditions and values: ``.when(...)`` adds one, ``.otherwise(...)`` ends it."""
+    """An incomplete conditional expression. ``.when(...)`` adds a branch, and ``.otherwise(...)`` completes it."""
 
     def __init__(self, branches: list[tuple[Expr, _Operand]]) -> None:
         """Use ``when(condition).then(value)``."""
         self._branches = branches
 
     def __repr__(self) -> str:
-        """What it lacks: this is what an error shows that is given one."""
+        """Names the missing call, because error messages show this text."""
         return "<when(...).then(...) that lacks .otherwise(value)>"
 
     def when(self, condition: Expr) -> When:
-        """Another condition, for rows in which those before are not true."""
+        """Adds a branch for rows in which no earlier condition is true."""
         return When(condition, self._branches)
 
     def otherwise(self, value: _Operand) -> Expr:
-        """The value where no condition is true."""
+        """Sets the value for rows in which no condition is true, and returns the expression."""
         return _case(self._branches, value)
 
 
 class When:
-    """A condition that waits for its value."""
+    """A condition that still needs its value from ``.then(...)``."""
 
     def __init__(self, condition: Expr, before: list[tuple[Expr, _Operand]]) -> None:
         """Use ``when(condition)``."""
@@ -51,10 +51,10 @@ class When:
         self._before = before
 
     def then(self, value: _Operand) -> Then:
-        """The value where the condition is true."""
+        """Sets the value for rows in which the condition is true."""
         return Then([*self._before, (self._condition, value)])
 
 
 def when(condition: Expr) -> When:
-    """A value that depends: ``when(col("n") > 0).then("some").otherwise("none")``."""
+    """Starts a conditional expression, like SQL's ``CASE``: ``when(col("n") > 0).then("some").otherwise("none")``."""
     return When(condition, [])

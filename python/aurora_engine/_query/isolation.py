@@ -1,4 +1,4 @@
-"""What transactions are kept apart from, for type checkers. ``docs/transactions.md`` says what each level promises."""
+"""Isolation levels and lock timeouts, for type checkers."""
 
 from __future__ import annotations
 
@@ -6,10 +6,10 @@ import datetime as dt
 from typing import Literal, TypeAlias
 
 Isolation: TypeAlias = Literal["read committed", "snapshot", "repeatable read", "serializable"]
-"""The isolation levels; ``"repeatable read"`` is another name of ``"snapshot"``, the default."""
+"""The isolation levels. ``"snapshot"`` is the default, and ``"repeatable read"`` is an alias of it."""
 
 LockTimeout: TypeAlias = float | dt.timedelta | None
-"""For how long an operation waits for a row's lock: seconds, or ``None`` for ever."""
+"""How long an operation waits for a row lock: seconds, a ``timedelta``, or ``None`` for no limit."""
 
 LOCK_TIMEOUT_S = 10.0
-"""How long that is unless a transaction says otherwise."""
+"""The default lock timeout."""

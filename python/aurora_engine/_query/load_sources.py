@@ -1,6 +1,6 @@
-"""What ``load`` takes, and how it is read: Arrow streams, data frames, rows, files of Parquet and CSV.
+"""Reads the sources of ``load``: Arrow streams, data frames, iterables of rows, and Parquet and CSV files.
 
-Files are read by pyarrow, or by polars where only that is installed; neither is needed for anything else.
+Files are read with pyarrow, or with Polars if pyarrow is not installed.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ if TYPE_CHECKING:
 StrPath = str | os.PathLike[str]
 """A path, or a pattern with ``*``, ``?`` or ``[...]``."""
 LoadSource = ArrowRows | Iterable[AnyRow | RowInput] | StrPath | Sequence[StrPath]
-"""What ``load`` takes."""
+"""The sources that ``load`` accepts."""
 
 _PARQUET = (".parquet", ".pq")
 _CSV = (".csv", ".tsv", ".csv.gz", ".tsv.gz")
@@ -40,16 +40,16 @@ _EXTRA = 'pip install "aurora-engine[files]"'
 
 @dataclass
 class Source(Totals):
-    """Rows to load, part by part, and how many there will be, as far as that is known."""
+    """The rows to load, in parts."""
 
     parts: Iterable[Any]
-    """Each is an Arrow stream, or an iterable of rows."""
+    """Arrow streams or iterables of rows."""
     again: Any = None
-    """What is known to give the same rows once more, if anything."""
+    """A source that yields the same rows again, or ``None`` if they can be read only once."""
 
 
 def source_of(data: Any, schema: Schema) -> Source:
-    """How to read what was given to ``load``, into a table of this schema."""
+    """Prepares the argument of ``load`` for reading into a table with this schema."""
     if isinstance(data, (str, os.PathLike)):
         return _files([data], schema)
     if isinstance(data, (list, tuple)) and data and all(isinstance(item, (str, os.PathLike)) for item in data):
@@ -67,7 +67,7 @@ def _library_of(data: Any) -> str:
 
 
 def plain_stream(data: Any, columns: Sequence[str]) -> Any:
-    """A data frame as Arrow takes it; of pandas', the levels of its index count that are named as columns."""
+    """Converts a data frame for Arrow. Index levels of a pandas frame are kept if they match a column's name."""
     if _library_of(data) == "polars" and hasattr(data, "height"):
         polars = _library("polars")
         # A column without a type is exported with a buffer, which Arrow refuses.
@@ -102,13 +102,13 @@ def _odd_value(arrow: Any, frame: Any) -> StreamFailed | None:
     if not (odd := [found for found in odd if found[0] >= 0]):
         return None
     row, column, values = min(odd, key=lambda found: found[0])
-    expected, got = "a value that Arrow can hold, of the type of those above it", repr(values.iloc[row])
+    expected, got = "an Arrow-compatible value of the same type as earlier rows", repr(values.iloc[row])
     message = f'the data frame: row {row}, column "{column}": expected {expected}, got {got}; nothing was loaded'
     return StreamFailed(message, row=row, column=column, expected=expected, got=got)
 
 
 def row_count(data: Any) -> int | None:
-    """How many rows an object holds, if it says so."""
+    """Returns the number of rows in an object, or ``None`` if it is unknown."""
     for name in ("num_rows", "height"):
         count = getattr(data, name, None)
         if isinstance(count, int):
@@ -200,8 +200,8 @@ def _matching(path: Path) -> list[Path]:
         found = [Path(name) for name in sorted(glob.glob(str(path), recursive=True))]  # noqa: PTH207 - absolute patterns
     if found:
         return found
-    expected = "a file, a folder of files, or a pattern that matches some"
-    raise InvalidOption(f"load: expected {expected}, got {path}", option="source", expected=expected, got=str(path))
+    expected = "a file, a folder of files, or a pattern that matches files"
+    raise InvalidOption(f"load: no files found at {path}", option="source", expected=expected, got=str(path))
 
 
 def _kind(path: Path) -> str:
@@ -210,7 +210,7 @@ def _kind(path: Path) -> str:
         return "parquet"
     if name.endswith(_CSV):
         return "csv"
-    expected = f"a name that ends in {', '.join((*_PARQUET, *_CSV))}"
+    expected = f"a file name that ends in {', '.join((*_PARQUET, *_CSV))}"
     raise InvalidOption(f"load: expected {expected}, got {path}", option="source", expected=expected, got=str(path))
 
 
@@ -218,16 +218,16 @@ def _library(name: str) -> Any:
     try:
         return importlib.import_module(name)
     except ImportError as error:
-        expected = f"{name} to be installed: {_EXTRA}"
-        raise MissingExtra(f"load: expected {expected}", expected=expected) from error
+        expected = f"{name}: {_EXTRA}"
+        raise MissingExtra(f"load: missing library {expected}", expected=expected) from error
 
 
 def _reader() -> Any:
     for name, reader in zip(_LIBRARIES, (_Pyarrow, _Polars), strict=True):
         if importlib.util.find_spec(name) is not None:
             return reader
-    expected = f"pyarrow or polars to read files with: {_EXTRA}"
-    raise MissingExtra(f"load: expected {expected}, got neither", expected=expected)
+    expected = f"pyarrow or polars: {_EXTRA}"
+    raise MissingExtra(f"load: reading files needs {expected}", expected=expected)
 
 
 class _Pyarrow:

@@ -1,4 +1,4 @@
-"""Columns of a result as arrays of NumPy."""
+"""Converts query results to NumPy arrays."""
 
 from __future__ import annotations
 
@@ -6,10 +6,10 @@ from typing import Any
 
 
 def to_numpy(table: Any) -> dict[str, Any]:
-    """Each column of a ``pyarrow.Table`` by its name.
+    """Returns the columns of a ``pyarrow.Table`` as NumPy arrays, by name.
 
-    Numbers, dates and timestamps of a column without nulls are not copied if they lie in one piece. A column with nulls
-    is a masked array. Text, bytes, decimals and times of day are arrays of Python's objects.
+    Contiguous number, date and timestamp columns without nulls are not copied. A column with nulls becomes a masked
+    array. Strings, bytes, decimals and times of day become object arrays.
     """
     return {name: _column(column) for name, column in zip(table.column_names, table.columns, strict=True)}
 

@@ -1,12 +1,8 @@
-"""Parts of a scan that other processes on the machine can read, all of one LSN.
+"""Partitions of a scan that other processes on the same machine can read, all at one LSN.
 
-A cluster's directory has one owner, so a part is read through it: the owner listens on a Unix socket that only its user
-can open, and streams the record batches of a part to whoever asks with the right key.
-
-::
-
-    owner       Partitions: the scans of the parts, their snapshot pinned; one thread for each part that is being read
-    reader      Partition, as it was pickled: address, key, number ──> record batches as an Arrow IPC stream
+A cluster's directory has one owner, so partitions are read through that process. ``Partitions`` pins the snapshot and
+listens on a Unix socket that only the owner's user can open. A pickled ``Partition`` carries the address, a secret key
+and its number. The owner streams its record batches in Arrow IPC format, with one thread per active reader.
 """
 
 from __future__ import annotations
@@ -31,7 +27,7 @@ _KEY_BYTES = 32
 
 
 class Partition:
-    """One part: pickle it, and read it anywhere on the machine, as often as you like.
+    """One partition of a scan. Pickle it, and read it any number of times from any process on this machine.
 
     It is an Arrow stream: ``polars.DataFrame(part)``, ``pyarrow.table(part)``, ``duckdb.from_arrow(part.to_arrow())``.
     """
@@ -44,10 +40,10 @@ class Partition:
         return f"<Partition {self.number}>"
 
     def batches(self) -> Any:
-        """The rows as a ``pyarrow.RecordBatchReader``, which reads them as they are wanted.
+        """Returns a ``pyarrow.RecordBatchReader`` that fetches the rows on demand.
 
         Raises:
-            ClusterClosed: the ``Partitions`` were closed, or their process is gone.
+            ClusterClosed: The ``Partitions`` object was closed, or its process has exited.
         """
         import pyarrow as pa  # noqa: PLC0415 - imported where it is needed
 
@@ -58,7 +54,7 @@ class Partition:
     def _received(self) -> Iterator[Any]:
         import pyarrow as pa  # noqa: PLC0415
 
-        gone = f"part {self.number}: expected the process that made it, with its partitions open, got nobody"
+        gone = f"partition {self.number} is unavailable: its Partitions object was closed, or its process has exited"
         try:
             with Client(self._address, authkey=self._key) as connection:
                 connection.send_bytes(self.number.to_bytes(8, "little"))
@@ -69,7 +65,7 @@ class Partition:
                     if kind == _END:
                         return
                     if kind == _FAILED:
-                        raise AuroraError(f"part {self.number}: {data.decode()}")
+                        raise AuroraError(f"partition {self.number}: {data.decode()}")
                     if schema is None:
                         schema = pa.ipc.read_schema(pa.py_buffer(data))
                         yield schema
@@ -98,9 +94,9 @@ class Partition:
 
 
 class Partitions(Sequence[Partition]):
-    """The parts of a scan, together all of its rows, each row in one. Close them when all are read: they pin their LSN.
+    """The partitions of a scan. Every row is in exactly one of them.
 
-    There may be fewer than were asked for, of a small table.
+    They pin their LSN, so close them after reading. A small table may have fewer partitions than you requested.
     """
 
     def __init__(self, scans: list[Any]) -> None:
@@ -131,7 +127,7 @@ class Partitions(Sequence[Partition]):
         return f"<Partitions: {len(self)}>"
 
     def close(self) -> None:
-        """Lets go of the snapshot; parts cannot be read any more, but those that are being read come to their end."""
+        """Releases the snapshot. Reads in progress finish, and new reads fail."""
         if self._closed.is_set() or os.getpid() != self._pid:
             return
         self._closed.set()
@@ -162,7 +158,7 @@ def _answer(connection: Connection, scans: list[Any]) -> None:
         number = int.from_bytes(connection.recv_bytes(), "little")
         try:
             if number >= len(scans):
-                raise AuroraError(f"expected one of {len(scans)} parts, got {number}")
+                raise AuroraError(f"partition {number} does not exist; the scan has {len(scans)}")
             reader = pa.RecordBatchReader.from_stream(scans[number])
             connection.send_bytes(_BATCH + reader.schema.serialize().to_pybytes())
             for batch in reader:

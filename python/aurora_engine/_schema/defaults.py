@@ -1,4 +1,4 @@
-"""The defaults of a row class or a model. Values are kept with the table; functions stay with the class."""
+"""The defaults of a row class or a model. Constants are stored with the table, and functions stay in the class."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from aurora_engine._schema.rows import is_model
 
 
 def values(cls: Any) -> dict[str, Any]:
-    """The defaults other than ``None`` that are the same for every row and are stored as they are, by column."""
+    """Returns the constant defaults other than ``None`` that can be stored as they are, by column."""
     if is_model(cls):
         validates = cls.model_config.get("validate_default", False)
         return {
@@ -24,7 +24,7 @@ def values(cls: Any) -> dict[str, Any]:
 
 
 def makers(cls: Any) -> dict[str, Callable[[], Any]]:
-    """What makes the default of each column that has one other than ``None``."""
+    """Returns a function that produces the default, for each column whose default is not ``None``."""
     if is_model(cls):
         # One that is made of the other fields is for the model alone to make.
         fields = [(name, of) for name, of in _with_default(cls).items() if not of.default_factory_takes_validated_data]

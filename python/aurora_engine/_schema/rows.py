@@ -1,15 +1,15 @@
-"""Typed rows: a class describes a table, its instances are the table's rows.
+"""Typed rows: a class describes a table, and its instances are the table's rows.
 
-.. code-block:: python
+```python
+class Account(au.Row, key="id"):
+    id: int
+    owner: str
+    balance: Annotated[Decimal, au.precision(18, 2)] = Decimal(0)
+```
 
-    class Account(au.Row, key="id"):
-        id: int
-        owner: str
-        balance: Annotated[Decimal, au.precision(18, 2)] = Decimal(0)
-
-Rows are values: they compare and hash by their columns and cannot be changed. To change what is stored, update it
-in a transaction. A row has no public names but its columns, so that any column name is free; :func:`asdict`,
-:func:`astuple` and :func:`replace` are functions.
+Rows are immutable, and they compare and hash by their column values. To change stored data, update it in a transaction.
+A row's only public attributes are its columns, so no column name is reserved. For that reason ``asdict``, ``astuple``
+and ``replace`` are functions.
 """
 
 from __future__ import annotations
@@ -36,7 +36,7 @@ def _own_columns(namespace: dict[str, Any]) -> list[str]:
         # What a class body calls so is Python's, or gets another name from it.
         if name.startswith("__") and name.isidentifier() and not namespace.get("__generated__"):
             raise SchemaError(
-                f'column "{name}": expected a name that does not begin with __, which Python changes in a class',
+                f'column "{name}": Python mangles names that begin with __ in a class; choose another name',
                 column=name, expected="a name that does not begin with __", got=name,
             )  # fmt: skip
     return columns
@@ -81,42 +81,44 @@ def _schema_of(cls: type, names: Iterable[str], key: Key) -> Schema:
     try:
         hints = typing.get_type_hints(cls, include_extras=True)
     except NameError as error:
-        raise SchemaError(f"row class {cls.__name__}: {error}; annotate columns with names of the module") from error
+        raise SchemaError(
+            f"row class {cls.__name__}: {error}; column annotations must use module-level names"
+        ) from error
     columns = [(name, *stored_type(hints[name], name)) for name in names]
     return Schema(columns, key_parts(key, f"row class {cls.__name__}"))
 
 
 class Model(Protocol):
-    """A model of pydantic 2.10 or newer: its class can describe a table, its objects can be rows."""
+    """A pydantic model (2.10 or newer). Its class can describe a table, and its instances can be rows."""
 
     __pydantic_fields__: ClassVar[dict[str, Any]]
 
 
 class ArrowRows(Protocol):
-    """Anything that gives Arrow record batches: a table, a data frame, a reader, a query's result."""
+    """Any object that exports Arrow record batches, such as a table, a data frame, a reader or a query result."""
 
     def __arrow_c_stream__(self, requested_schema: object = None) -> object:
         """The record batches as an Arrow PyCapsule."""
 
 
 class ArrowArray(Protocol):
-    """Anything that gives one Arrow array: a column, or a record batch."""
+    """Any object that exports one Arrow array, such as a column or a record batch."""
 
     def __arrow_c_array__(self, requested_schema: object = None) -> object:
         """The array as two Arrow PyCapsules."""
 
 
 RowInput = Mapping[str, Any] | tuple[Any, ...] | list[Any] | Model
-"""What is taken for a row beside the row class itself: by column name, or in the order of the columns."""
+"""The forms accepted in place of a typed row: values by column name, or in column order."""
 
 
 def is_model(cls: Any) -> bool:
-    """Whether a class is a pydantic model."""
+    """Returns whether a class is a pydantic model."""
     return isinstance(cls, type) and hasattr(cls, "__pydantic_fields__")
 
 
 def model_schema(cls: type[Model], key: Key) -> Schema:
-    """The schema of a table whose rows a pydantic model describes."""
+    """Returns the table schema for a pydantic model."""
     return _schema_of(cls, cls.__pydantic_fields__, key)
 
 
@@ -172,7 +174,7 @@ def _make_init_by_name(cls: RowType) -> Any:
         given = dict(zip(columns, values, strict=False))
         for column, value in named.items():
             if column not in setters or column in given:
-                raise TypeError(f"{name}() got {'two values' if column in given else 'a value'} for {column!r}")
+                raise TypeError(f"{name}() got {'a repeated' if column in given else 'an unknown'} column {column!r}")
             given[column] = value
         for column, put in setters.items():
             if column not in given and column not in defaults:
@@ -189,7 +191,7 @@ def _auto_column(cls: RowType) -> str | None:
     if len(autos) > 1:
         got = ", ".join(autos)
         raise SchemaError(
-            f"row class {cls.__name__}: expected at most one column with au.auto(), got {got}",
+            f"row class {cls.__name__}: only one column can use au.auto(), but {got} do",
             column=autos[1], expected="one", got=got,
         )  # fmt: skip
     return autos[0] if autos else None
@@ -208,7 +210,7 @@ def _slot(cls: type, name: str) -> Any:
 
 @dataclass_transform(eq_default=True, frozen_default=True, kw_only_default=False)
 class RowType(type):
-    """The metaclass of rows: turns annotations into columns, one slot each."""
+    """The metaclass of rows. It turns each annotation into a column with its own slot."""
 
     __schema__: Schema | None
     __columns__: tuple[str, ...]
@@ -224,7 +226,7 @@ class RowType(type):
         constraints: Sequence[Constraint] = (),
         **extra: Any,
     ) -> RowType:
-        """Makes a row class. ``key`` names its key column or columns; without one it is a base for others."""
+        """Creates a row class. ``key`` names the primary key. A class without a key can only be a base class."""
         if extra:
             expected = "the arguments key, indexes and constraints"
             raise SchemaError(f"row class {name}: expected {expected}, got {', '.join(sorted(extra))}")
@@ -232,8 +234,8 @@ class RowType(type):
         defaults = {column: namespace.pop(column) for column in own if column in namespace}
         for column, default in defaults.items():
             if isinstance(default, (dict, list, set, bytearray)):
-                expected, got = "a default that cannot be changed, or au.default(function)", repr(default)
-                message = f'row class {name}, column "{column}": expected {expected}, got {got}, which all rows share'
+                expected, got = "an immutable default, or au.default(function)", repr(default)
+                message = f'row class {name}, column "{column}": all rows would share the default {got}; use {expected}'
                 raise SchemaError(message, column=column, expected=expected, got=got)
         slots = _slot_names(own)
         namespace["__slots__"] = tuple(slots.values())
@@ -269,7 +271,7 @@ class RowType(type):
 
 
 class Row(metaclass=RowType):
-    """The base of typed rows: subclass it with annotated columns and ``key=``."""
+    """The base class of typed rows. Subclass it with annotated columns and ``key=``. Rows are immutable."""
 
     __schema__: ClassVar[Schema | None]
     __columns__: ClassVar[tuple[str, ...]]
@@ -277,20 +279,21 @@ class Row(metaclass=RowType):
     def __init_subclass__(
         cls, *, key: Key | None = None, indexes: Sequence[IndexOn] = (), constraints: Sequence[Constraint] = ()
     ) -> None:
-        """``key`` names the key column, or a tuple of them; :func:`desc` turns one around.
+        """``key`` is a column name or a tuple of them. Wrap a name in ``desc`` for descending order.
 
-        ``indexes`` are made by ``au.index``, ``constraints`` by ``au.check`` and ``au.foreign_key``.
+        ``indexes`` takes results of ``au.index``, and ``constraints`` takes results of ``au.check`` and
+        ``au.foreign_key``.
         """
         super().__init_subclass__()
 
     def __setattr__(self, name: str, value: Any) -> NoReturn:
         raise AttributeError(
-            f"rows are values: {type(self).__name__}.{name} cannot be set; change what is stored with tx.update(), "
-            "or make another row with au.replace()"
+            f"rows are immutable: cannot set {type(self).__name__}.{name}; change the stored row with tx.update(), "
+            "or make a modified copy with au.replace()"
         )
 
     def __delattr__(self, name: str) -> NoReturn:
-        raise AttributeError(f"rows are values: {type(self).__name__}.{name} cannot be deleted")
+        raise AttributeError(f"rows are immutable: cannot delete {type(self).__name__}.{name}")
 
     def __repr__(self) -> str:
         columns = ", ".join(f"{name}={value!r}" for name, value in asdict(self).items())
@@ -300,7 +303,7 @@ class Row(metaclass=RowType):
     __iter__ = None
 
     def __getitem__(self, column: str) -> Any:
-        """The value of a column by its name: for names that are no Python identifiers."""
+        """Returns a column's value by name. Use this for names that are not Python identifiers."""
         if column not in type(self).__columns__:
             raise KeyError(column)
         return _value(self, column)
@@ -323,12 +326,12 @@ class Row(metaclass=RowType):
         return self
 
     def __replace__(self, **changes: Any) -> Self:
-        """The same row with some columns changed; ``copy.replace`` of Python 3.13 calls it."""
+        """Returns a copy with some columns changed. ``copy.replace`` calls this from Python 3.13."""
         return replace(self, **changes)
 
 
 AnyRow = Row | dict[str, Any] | tuple[Any, ...] | Model
-"""What reading gives, as the table was opened: typed rows, dicts, tuples or pydantic models."""
+"""The types that reads can return, depending on how the table was opened."""
 
 R = TypeVar("R", bound=Row)
 
@@ -338,25 +341,25 @@ def _value(row: Row, column: str) -> Any:
 
 
 def astuple(row: Row) -> tuple[Any, ...]:
-    """The row's values in the order of its columns."""
+    """Returns the row's values in column order."""
     if type(row).__slot_names__:
         return tuple([_value(row, name) for name in type(row).__columns__])
     return tuple([getattr(row, name) for name in type(row).__columns__])
 
 
 def asdict(row: Row) -> dict[str, Any]:
-    """The row's values by column name."""
+    """Returns the row's values by column name."""
     return {name: _value(row, name) for name in type(row).__columns__}
 
 
 def replace(row: R, **changes: Any) -> R:
-    """A row like this one but for the named columns."""
+    """Returns a copy of the row with the given columns changed."""
     return type(row)(**{**asdict(row), **changes})
 
 
 @functools.lru_cache(maxsize=1024)
 def part_class(cls: RowType, columns: tuple[str, ...]) -> type[Row]:
-    """The class of rows that have some columns of another class: what a read with ``columns=`` gives."""
+    """Returns the row class for a subset of columns, which reads with ``columns=`` use."""
     namespace = {
         "__annotations__": {column: cls.__kinds__[column] for column in columns},
         "__module__": cls.__module__,
@@ -367,7 +370,7 @@ def part_class(cls: RowType, columns: tuple[str, ...]) -> type[Row]:
 
 @functools.lru_cache(maxsize=1024)
 def row_class(name: str, schema: Schema) -> type[Row]:
-    """The row class of a table that was made from an Arrow schema, or is opened without its class."""
+    """Generates the row class for a table that was created from an Arrow schema, or opened without a class."""
     title = "".join(part.capitalize() for part in name.split("_")) or "Record"
     annotations = {column: annotation_of(kind, nullable=nullable) for column, kind, nullable in schema.columns}
     key = tuple(desc(column) if descending else column for column, descending in schema.key)

@@ -1,4 +1,4 @@
-"""What is known of a table's rows."""
+"""Table and column statistics."""
 
 from __future__ import annotations
 
@@ -11,40 +11,40 @@ from aurora_engine import _engine
 
 @dataclass(frozen=True, slots=True)
 class ColumnStatistics:
-    """What the last ``analyze`` has found in a column."""
+    """The statistics of one column, as of the last ``analyze``."""
 
     nulls: int
-    """Rows in which it is ``None``."""
+    """The number of rows in which the column is ``None``."""
     distinct: int
-    """How many different values there are, within about 2%. Values in overflow pages all count as different."""
+    """The number of distinct values, within about 2%. Values in overflow pages all count as distinct."""
     least: Any
-    """The smallest value; texts and bytes of more than 64 bytes, and json, are left out."""
+    """The smallest value, ignoring JSON, and strings and bytes longer than 64 bytes."""
     greatest: Any
-    """The largest value; texts and bytes of more than 64 bytes, and json, are left out."""
+    """The largest value, ignoring JSON, and strings and bytes longer than 64 bytes."""
 
 
 @dataclass(frozen=True, slots=True)
 class TableStatistics:
-    """Figures of a table: its size as it is now, its columns as the last ``analyze`` has found them."""
+    """A table's current size, and its column statistics as of the last ``analyze``."""
 
     rows: int
-    """Rows, exactly; those of commits that are on their way to the disk among them."""
+    """The exact number of rows, including those of commits that are not yet durable."""
     bytes: int
-    """Bytes of the extents that the table has."""
+    """The size of the extents allocated to the table."""
     index_bytes: int
-    """Bytes of the extents that its indexes have."""
+    """The size of the extents allocated to all of its indexes."""
     bytes_by_index: dict[str, int]
-    """The same of each index, by its name."""
+    """The allocated size of each index, by name."""
     analyzed_lsn: int | None
-    """The LSN that the last ``analyze`` has read."""
+    """The LSN of the snapshot that the last ``analyze`` read."""
     analyzed: dt.datetime | None
-    """When that was."""
+    """The time of the last ``analyze``."""
     columns: dict[str, ColumnStatistics]
-    """By name, in the table's order; empty before the first ``analyze``."""
+    """The statistics by column name, in column order. Empty before the first ``analyze``."""
 
 
 def statistics_of(cluster: _engine.Cluster, name: str) -> TableStatistics:
-    """The figures of a table."""
+    """Returns the statistics of a table."""
     rows, size, indexes, analyzed = _engine.statistics(cluster, name)
     lsn, time, columns = analyzed if analyzed is not None else (None, None, [])
     by_index, by_column = dict(indexes), {name: ColumnStatistics(*figures) for name, *figures in columns}

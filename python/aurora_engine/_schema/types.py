@@ -1,18 +1,16 @@
-"""Column types as Python annotations: which annotation means which stored type, and back.
+"""Maps Python annotations to stored column types, and back.
 
-==============================================  ===========================
-Annotation                                      Stored type
-==============================================  ===========================
-``bool``, ``str``, ``bytes``, ``float``         bool, text, bytes, float64
-``int``                                         int64
-``Int8``, ``Int16``, ``Int32``, ``Float32``     the narrower type
-``Annotated[Decimal, precision(18, 2)]``        decimal(18, 2)
-``date``, ``time``, ``uuid.UUID``               date, time, uuid
-``datetime``                                    timestamp (no zone)
-``Annotated[datetime, zoned]`` or ``Instant``   timestamp with zone (UTC)
-``Json``                                        json
-``X | None``                                    X, nullable
-==============================================  ===========================
+| Annotation | Stored type |
+|---|---|
+| ``bool``, ``str``, ``bytes``, ``float`` | bool, text, bytes, float64 |
+| ``int`` | int64 |
+| ``Int8``, ``Int16``, ``Int32``, ``Float32`` | the narrower type |
+| ``Annotated[Decimal, precision(18, 2)]`` | decimal(18, 2) |
+| ``date``, ``time``, ``uuid.UUID`` | date, time, uuid |
+| ``datetime`` | timestamp (no time zone) |
+| ``Annotated[datetime, zoned]`` or ``Instant`` | timestamp with zone (UTC) |
+| ``Json`` | json |
+| ``Optional[X]`` | X, nullable |
 """
 
 from __future__ import annotations
@@ -31,43 +29,43 @@ from aurora_engine.exceptions import SchemaError
 
 @dataclass(frozen=True, slots=True)
 class Stored:
-    """The marker of an annotation that names its stored type."""
+    """An ``Annotated`` marker that selects the stored type."""
 
     type: str
 
 
 @dataclass(frozen=True, slots=True)
 class Precision:
-    """The digits of a decimal column: all of them, and those after the point."""
+    """The total digits of a decimal column, and the digits after the point."""
 
     digits: int
     scale: int
 
 
 def precision(digits: int, scale: int = 0) -> Precision:
-    """Marks a ``Decimal`` column: all of its digits (at most 38), and those after the point."""
+    """Sets the total ``digits`` (at most 38) of a ``Decimal`` column, and the ``scale``: the digits after the point."""
     return Precision(digits, scale)
 
 
 zoned = Stored("timestamp with zone")
-"""Marks a ``datetime`` column of instants: ``Annotated[datetime, zoned]``. Values are aware, and come back in UTC."""
+"""Marks a timezone-aware ``datetime`` column: ``Annotated[datetime, zoned]``. Values are read back in UTC."""
 
 Int8 = Annotated[int, Stored("int8")]
-"""A signed integer of 8 bits."""
+"""A signed 8-bit integer."""
 Int16 = Annotated[int, Stored("int16")]
-"""A signed integer of 16 bits."""
+"""A signed 16-bit integer."""
 Int32 = Annotated[int, Stored("int32")]
-"""A signed integer of 32 bits."""
+"""A signed 32-bit integer."""
 Int64 = Annotated[int, Stored("int64")]
-"""A signed integer of 64 bits: what ``int`` is by itself."""
+"""A signed 64-bit integer, the same as ``int``."""
 Float32 = Annotated[float, Stored("float32")]
-"""A float of 32 bits."""
+"""A 32-bit float."""
 Float64 = Annotated[float, Stored("float64")]
-"""A float of 64 bits: what ``float`` is by itself."""
+"""A 64-bit float, the same as ``float``."""
 Instant = Annotated[dt.datetime, zoned]
-"""A moment in time: an aware ``datetime``."""
+"""A timezone-aware ``datetime``."""
 Json = Annotated[Any, Stored("json")]
-"""Whatever ``json.dumps`` takes."""
+"""Any value that ``json.dumps`` accepts."""
 
 _PLAIN: dict[Any, str] = {
     bool: "bool",
@@ -101,10 +99,10 @@ _DECIMAL = re.compile(r"decimal\((\d+), (\d+)\)")
 
 
 def stored_type(annotation: Any, column: str) -> tuple[str, bool]:
-    """The stored type of an annotation, and whether it takes ``None``.
+    """Returns the stored type of an annotation, and whether it is nullable.
 
     Raises:
-        SchemaError: nothing is stored as such an annotation; the message names the column.
+        SchemaError: The annotation is not supported. The message names the column.
     """
     inner, markers, nullable = _unwrap(annotation)
     if nullable and inner is None:
@@ -125,7 +123,7 @@ def stored_type(annotation: Any, column: str) -> tuple[str, bool]:
 
 
 def annotation_of(stored: str, *, nullable: bool) -> Any:
-    """The annotation of a stored type: the inverse of :func:`stored_type`."""
+    """Returns the annotation for a stored type. This is the inverse of ``stored_type``."""
     match = _DECIMAL.fullmatch(stored)
     kind = Annotated[Decimal, precision(int(match[1]), int(match[2]))] if match else _ANNOTATIONS[stored]
     return typing.Optional[kind] if nullable else kind  # noqa: UP045 - built at run time
@@ -151,7 +149,7 @@ def _decimal(named: list[Any], column: str) -> str:
     if not named or not isinstance(named[0], Precision):
         expected = "Annotated[Decimal, au.precision(digits, scale)]"
         raise SchemaError(
-            f'column "{column}": expected {expected}, got Decimal without precision',
+            f'column "{column}": Decimal needs a precision; use {expected}',
             column=column, expected=expected, got="Decimal",
         )  # fmt: skip
     return f"decimal({named[0].digits}, {named[0].scale})"

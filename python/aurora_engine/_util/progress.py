@@ -1,4 +1,4 @@
-"""The progress bar of long calls: shown on a terminal, silent elsewhere."""
+"""Progress bars for long calls. By default they are shown only on a terminal."""
 
 from __future__ import annotations
 
@@ -10,10 +10,10 @@ from dataclasses import dataclass
 from typing import Any
 
 Report = Callable[[str, int, int], None]
-"""Told the phase (``"read"`` or ``"write"``), rows and bytes that are done."""
+"""A callback that receives the phase (``"read"`` or ``"write"``) and the rows and bytes completed."""
 
 LATE_AFTER = 1.0
-"""Seconds that a query or a restore may take without a bar."""
+"""The seconds before a query or a restore shows its bar."""
 
 
 @dataclass(kw_only=True)
@@ -29,10 +29,10 @@ class Totals:
 
 @contextmanager
 def progress(title: str, source: Totals, *, shown: bool | None) -> Iterator[Report]:
-    """Yields the function that is told how much is done.
+    """Yields a callback that updates a progress bar.
 
-    The bar counts rows where it is known how many there are, else the bytes of the files that are read; from either
-    follows when it will be done. ``shown`` is ``None`` for "where standard error is a terminal".
+    The bar counts rows if their total is known, and otherwise bytes of the input files. ``shown=None`` shows it only if
+    stderr is a terminal.
     """
     if shown is False or (shown is None and not sys.stderr.isatty()):
         yield lambda _phase, _rows, _bytes: None
@@ -46,14 +46,14 @@ def progress(title: str, source: Totals, *, shown: bool | None) -> Iterator[Repo
 
 @contextmanager
 def row_progress(title: str, *, shown: bool | None) -> Iterator[Callable[[int], None]]:
-    """Yields the function that is told how many rows are done in all, of nobody knows how many."""
+    """Yields a callback that receives the number of rows completed, when the total is unknown."""
     with progress(title, Totals(), shown=shown) as report:
         yield lambda rows: report("read", rows, 0)
 
 
 @contextmanager
 def byte_progress(title: str, *, shown: bool | None) -> Iterator[Callable[[int, int], None]]:
-    """Yields the function that is told how many bytes of how many are done. The bar appears after a second."""
+    """Yields a callback that receives the completed and total bytes. The bar appears after a second."""
     if shown is False or (shown is None and not sys.stderr.isatty()):
         yield lambda _done, _total: None
         return
@@ -101,9 +101,9 @@ class _Bar:
 
 
 def late_bar(title: str, shown: bool | None, *, clock: Callable[[], float] = time.monotonic) -> LateBar | None:
-    """A bar for a call that may be over soon, or ``None`` if none is to be drawn.
+    """Returns a bar for a call that may finish quickly, or ``None`` if no bar should be shown.
 
-    ``shown`` is ``None`` for "where standard error is a terminal, after a second".
+    ``shown=None`` shows it after a second, and only if stderr is a terminal.
     """
     if shown is False or (shown is None and not sys.stderr.isatty()):
         return None
@@ -111,7 +111,7 @@ def late_bar(title: str, shown: bool | None, *, clock: Callable[[], float] = tim
 
 
 class LateBar:
-    """Told how much of how much is done; draws nothing before its time."""
+    """A progress bar that appears only after a delay."""
 
     def __init__(self, title: str, after: float, clock: Callable[[], float], unit: str | None = None) -> None:
         self._title, self._clock, self._unit = title, clock, unit
@@ -119,7 +119,7 @@ class LateBar:
         self._bar: Any = None
 
     def __call__(self, done: int, total: int) -> None:
-        """Draws how much is done; ``total`` is 0 if nobody knows how much there is."""
+        """Updates the bar. ``total`` is 0 if it is unknown."""
         if self._bar is None:
             # Of bytes it is not known at first how many there are.
             if self._clock() < self._due or (self._unit is not None and not total):

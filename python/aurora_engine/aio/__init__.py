@@ -1,7 +1,7 @@
-"""The cluster for ``asyncio``: operations are awaitable, thousands of commits may be in flight.
+"""The ``asyncio`` interface. Operations are awaitable, and thousands of commits can be in flight.
 
-An operation whose data is in memory completes without going through the event loop. A commit waits for its
-durability without a thread: one wake-up of the loop covers every commit that one write to the log made durable.
+An operation whose data is in memory completes without yielding to the event loop. Commits wait for durability without a
+thread: one wake-up of the loop completes all the commits that one WAL write made durable.
 """
 
 from __future__ import annotations
@@ -51,7 +51,7 @@ def _begun(work: Awaitable[T]) -> Awaitable[T]:
 
 
 class Aio(_engine.Aio, Generic[C]):
-    """The asynchronous side of a cluster: ``db.aio``."""
+    """The ``asyncio`` interface of a cluster: ``db.aio``."""
 
     @overload
     async def run(
@@ -81,7 +81,7 @@ class Aio(_engine.Aio, Generic[C]):
         lock_timeout: LockTimeout = LOCK_TIMEOUT_S,
         retries: int = RETRIES,
     ) -> T | None:
-        """Runs ``await fn(tx)`` in a transaction and commits it, as ``Cluster.run`` does."""
+        """Awaits ``fn(tx)`` in a transaction and commits it, with the retries and tokens of ``Cluster.run``."""
         check_retries(retries)
         for attempt in range(retries + 1):
             if token is not None and await asyncio.to_thread(self.cluster.committed, token) is not None:
@@ -123,7 +123,7 @@ class Aio(_engine.Aio, Generic[C]):
         after: _engine.Commit | int | None = None,
         endpoint: Endpoint | None = None,
     ) -> AsyncIterator[AsyncView]:
-        """A consistent view, as ``Cluster.view`` gives; with ``endpoint=db.reader``, at a replica."""
+        """Opens a consistent view, like ``Cluster.view``. Pass ``endpoint=db.reader`` to read from a replica."""
         view = await asyncio.to_thread((self.cluster if endpoint is None else endpoint).view, at=at, after=after)
         try:
             yield AsyncView(view)
@@ -134,15 +134,15 @@ class Aio(_engine.Aio, Generic[C]):
     def scan(
         self, table: _engine.Table[A] | _engine.Index[A], lo: Any = None, hi: Any = None, **options: Any
     ) -> AsyncScan[A]:
-        """A query as ``Cluster.scan`` begins it, with its options: ``await db.aio.scan(t).filter(...).to_polars()``."""
+        """Starts a query with the options of ``Cluster.scan``: ``await db.aio.scan(t).filter(...).to_polars()``."""
         return AsyncScan(self.cluster.scan(table, lo, hi, **options))
 
     async def insert_many(self, table: _engine.Table[A], rows: Iterable[A | RowInput] | ArrowRows) -> int:
-        """Adds rows in a transaction of its own, all of them or none; how many."""
+        """Inserts rows atomically in a new transaction, and returns their number."""
         return await self._write_many(lambda tx, rows: tx.insert_many(table, rows), rows)
 
     async def upsert_many(self, table: _engine.Table[A], rows: Iterable[A | RowInput] | ArrowRows) -> int:
-        """Adds rows, or replaces those with their keys, in a transaction of its own; how many."""
+        """Inserts or replaces rows by primary key in a new transaction, and returns their number."""
         return await self._write_many(lambda tx, rows: tx.upsert_many(table, rows), rows)
 
     async def _write_many(self, write: Callable[[_engine.AsyncTransaction, Any], Awaitable[int]], rows: Any) -> int:
@@ -163,9 +163,9 @@ class Aio(_engine.Aio, Generic[C]):
         memory_bytes: int = 64 << 20,
         show_progress: bool | None = None,
     ) -> int:
-        """Loads rows in bulk, as ``Cluster.load`` does, in a thread of its own.
+        """Runs ``Cluster.load`` in a worker thread.
 
-        Cancelled, it ends soon after and leaves nothing, unless all of its rows were there already.
+        If the task is cancelled, the load stops soon and changes nothing, unless it had already stored all its rows.
         """
         ended = threading.Event()
         try:
@@ -183,11 +183,11 @@ class Aio(_engine.Aio, Generic[C]):
             ended.set()
 
     async def committed(self, token: str) -> _engine.Commit | None:
-        """The commit that was made with a token, as ``Cluster.committed`` says."""
+        """The awaitable form of ``Cluster.committed``."""
         return await asyncio.to_thread(self.cluster.committed, token)
 
     async def tables(self) -> list[str]:
-        """The names of the tables."""
+        """The awaitable form of ``Cluster.tables``."""
         return await asyncio.to_thread(self.cluster.tables)
 
     @overload
@@ -201,80 +201,80 @@ class Aio(_engine.Aio, Generic[C]):
     async def table(
         self, name: str, row: type[Any] | None = None, *, rows: Literal["dict", "tuple"] | None = None
     ) -> _engine.Table[Any]:
-        """Opens a table, as ``Cluster.table`` does."""
+        """The awaitable form of ``Cluster.table``."""
         opened: Callable[..., _engine.Table[Any]] = self.cluster.table
         return await asyncio.to_thread(opened, name, row, rows=rows)
 
     async def create_table(self, name: str, row: type[R], **options: Any) -> _engine.Table[R]:
-        """Makes a table, as ``Cluster.create_table`` does, with its options."""
+        """The awaitable form of ``Cluster.create_table``."""
         return await asyncio.to_thread(self.cluster.create_table, name, row, **options)
 
     async def drop_table(self, name: _engine.Table[Any] | str) -> None:
-        """Removes a table, as ``Cluster.drop_table`` does."""
+        """The awaitable form of ``Cluster.drop_table``."""
         await asyncio.to_thread(self.cluster.drop_table, name)
 
     async def add_check(
         self, table: _engine.Table[Any] | str, name: str, condition: _engine.Expr, *, show_progress: bool | None = None
     ) -> _engine.Table[Any]:
-        """As ``Cluster.add_check``."""
+        """The awaitable form of ``Cluster.add_check``."""
         return await self._definition("add_check", table, name, condition, show_progress=show_progress)
 
     async def add_foreign_key(
         self, table: _engine.Table[Any] | str, *columns: str, parent: _engine.Table[Any] | str, **options: Any
     ) -> _engine.Table[Any]:
-        """As ``Cluster.add_foreign_key``."""
+        """The awaitable form of ``Cluster.add_foreign_key``."""
         return await self._definition("add_foreign_key", table, *columns, parent=parent, **options)
 
     async def set_not_null(
         self, table: _engine.Table[Any] | str, column: str, *, show_progress: bool | None = None
     ) -> _engine.Table[Any]:
-        """As ``Cluster.set_not_null``."""
+        """The awaitable form of ``Cluster.set_not_null``."""
         return await self._definition("set_not_null", table, column, show_progress=show_progress)
 
     async def drop_not_null(self, table: _engine.Table[Any] | str, column: str) -> _engine.Table[Any]:
-        """As ``Cluster.drop_not_null``."""
+        """The awaitable form of ``Cluster.drop_not_null``."""
         return await self._definition("drop_not_null", table, column)
 
     async def drop_constraint(self, table: _engine.Table[Any] | str, name: str) -> _engine.Table[Any]:
-        """As ``Cluster.drop_constraint``."""
+        """The awaitable form of ``Cluster.drop_constraint``."""
         return await self._definition("drop_constraint", table, name)
 
     async def add_column(
         self, table: _engine.Table[Any] | str, column: str, kind: Any, *, default: Any = None
     ) -> _engine.Table[Any]:
-        """As ``Cluster.add_column``."""
+        """The awaitable form of ``Cluster.add_column``."""
         return await self._definition("add_column", table, column, kind, default=default)
 
     async def set_default(self, table: _engine.Table[Any] | str, column: str, default: Any) -> _engine.Table[Any]:
-        """As ``Cluster.set_default``."""
+        """The awaitable form of ``Cluster.set_default``."""
         return await self._definition("set_default", table, column, default)
 
     async def drop_column(self, table: _engine.Table[Any] | str, column: str) -> _engine.Table[Any]:
-        """As ``Cluster.drop_column``."""
+        """The awaitable form of ``Cluster.drop_column``."""
         return await self._definition("drop_column", table, column)
 
     async def rename_column(self, table: _engine.Table[Any] | str, column: str, new_name: str) -> _engine.Table[Any]:
-        """As ``Cluster.rename_column``."""
+        """The awaitable form of ``Cluster.rename_column``."""
         return await self._definition("rename_column", table, column, new_name)
 
     async def alter_column(self, table: _engine.Table[Any] | str, column: str, kind: Any) -> _engine.Table[Any]:
-        """As ``Cluster.alter_column``."""
+        """The awaitable form of ``Cluster.alter_column``."""
         return await self._definition("alter_column", table, column, kind)
 
     async def rename_table(self, table: _engine.Table[Any] | str, new_name: str) -> _engine.Table[Any]:
-        """As ``Cluster.rename_table``."""
+        """The awaitable form of ``Cluster.rename_table``."""
         return await self._definition("rename_table", table, new_name)
 
     async def truncate(self, table: _engine.Table[Any] | str) -> None:
-        """As ``Cluster.truncate``."""
+        """The awaitable form of ``Cluster.truncate``."""
         await asyncio.to_thread(self.cluster.truncate, table)
 
     async def analyze(self, table: _engine.Table[Any] | str) -> TableStatistics:
-        """As ``Cluster.analyze``: the table is read in a thread of its own."""
+        """Runs ``Cluster.analyze`` in a worker thread."""
         return await in_thread(lambda: self.cluster.analyze(table))
 
     async def statistics(self, table: _engine.Table[Any] | str) -> TableStatistics:
-        """As ``Cluster.statistics``."""
+        """The awaitable form of ``Cluster.statistics``."""
         return await in_thread(lambda: self.cluster.statistics(table))
 
     async def _definition(self, change: str, *args: Any, **options: Any) -> _engine.Table[Any]:
@@ -283,65 +283,65 @@ class Aio(_engine.Aio, Generic[C]):
         return changed
 
     async def failover(self, to: str | None = None, *, force: bool = False) -> Failover:
-        """Has another instance write, as ``Cluster.failover`` does."""
+        """The awaitable form of ``Cluster.failover``."""
         return await asyncio.to_thread(self.cluster.failover, to, force=force)
 
     async def add_replica(self, name: str | None = None, **options: Any) -> str:
-        """As ``Cluster.add_replica``, with its options."""
+        """The awaitable form of ``Cluster.add_replica``."""
         return await asyncio.to_thread(self.cluster.add_replica, name, **options)
 
     async def remove_replica(self, name: str) -> None:
-        """As ``Cluster.remove_replica``."""
+        """The awaitable form of ``Cluster.remove_replica``."""
         await asyncio.to_thread(self.cluster.remove_replica, name)
 
     async def add_node(self, az: str, path: str | os.PathLike[str]) -> NodeStatus:
-        """As ``Cluster.add_node``."""
+        """The awaitable form of ``Cluster.add_node``."""
         return await asyncio.to_thread(self.cluster.add_node, az, path)
 
     async def drain_node(self, node: str, *, undo: bool = False) -> None:
-        """As ``Cluster.drain_node``."""
+        """The awaitable form of ``Cluster.drain_node``."""
         await asyncio.to_thread(self.cluster.drain_node, node, undo=undo)
 
     async def remove_node(self, node: str) -> None:
-        """As ``Cluster.remove_node``."""
+        """The awaitable form of ``Cluster.remove_node``."""
         await asyncio.to_thread(self.cluster.remove_node, node)
 
     async def backup_now(self, **options: Any) -> int:
-        """As ``Cluster.backup_now``, with its options."""
+        """The awaitable form of ``Cluster.backup_now``."""
         return await in_thread(lambda: self.cluster.backup_now(**options))
 
     async def copy_snapshot(self, name: str, to: str | os.PathLike[str], **options: Any) -> RestorePlan:
-        """As ``Cluster.copy_snapshot``, with its options."""
+        """The awaitable form of ``Cluster.copy_snapshot``."""
         return await in_thread(lambda: self.cluster.copy_snapshot(name, to, **options))
 
     async def wait_restored(self, **options: Any) -> None:
-        """As ``Cluster.wait_restored``, with its options."""
+        """The awaitable form of ``Cluster.wait_restored``."""
         await in_thread(lambda: self.cluster.wait_restored(**options))
 
     async def close(self) -> None:
-        """Closes the cluster, as ``Cluster.close`` does."""
+        """The awaitable form of ``Cluster.close``."""
         await asyncio.to_thread(self.cluster.close)
 
     async def backtrack(self, to: Moment | None = None, *, use_earliest: bool = False) -> Backtrack:
-        """Takes the cluster to another moment, as ``Cluster.backtrack`` does."""
+        """The awaitable form of ``Cluster.backtrack``."""
         return await asyncio.to_thread(self.cluster.backtrack, to, use_earliest=use_earliest)
 
     async def snapshot(self, name: str) -> Snapshot:
-        """Keeps the present moment, as ``Cluster.snapshot`` does."""
+        """The awaitable form of ``Cluster.snapshot``."""
         return await asyncio.to_thread(self.cluster.snapshot, name)
 
     async def clone(
         self, path: str | os.PathLike[str] | None = None, *, memory: bool = False, at: Moment | None = None
     ) -> C:
-        """A cluster that begins as this one is or was, as ``Cluster.clone`` gives."""
+        """The awaitable form of ``Cluster.clone``."""
         return await asyncio.to_thread(self.cluster.clone, path, memory=memory, at=at)
 
     async def changes(self, table: _engine.Table[Any] | str, since: Moment, until: Moment | None = None) -> Changes:
-        """What became of the rows of a table, as ``Cluster.changes`` does."""
+        """The awaitable form of ``Cluster.changes``."""
         return await asyncio.to_thread(self.cluster.changes, table, since, until)
 
     async def preview_backtrack(self, to: Moment) -> dict[str, Changes]:
-        """What a backtrack would do, as ``Cluster.preview_backtrack`` does."""
+        """The awaitable form of ``Cluster.preview_backtrack``."""
         return await asyncio.to_thread(self.cluster.preview_backtrack, to)
 
     async def create_index(
@@ -353,7 +353,7 @@ class Aio(_engine.Aio, Generic[C]):
         exist_ok: bool = False,
         show_progress: bool | None = None,
     ) -> _engine.Index[A]:
-        """Builds an index while others read and write, as ``Cluster.create_index`` does, in a thread of its own."""
+        """Runs ``Cluster.create_index`` in a worker thread."""
         return await asyncio.to_thread(
             self.cluster.create_index,
             table,
@@ -365,11 +365,11 @@ class Aio(_engine.Aio, Generic[C]):
         )
 
     async def drop_index(self, table: _engine.Table[Any], name: str) -> None:
-        """Drops an index, as ``Cluster.drop_index`` does."""
+        """The awaitable form of ``Cluster.drop_index``."""
         await asyncio.to_thread(self.cluster.drop_index, table, name)
 
     async def status(self) -> Status:
-        """What ``Cluster.status`` reports."""
+        """The awaitable form of ``Cluster.status``."""
         return await asyncio.to_thread(self.cluster.status)
 
     def __repr__(self) -> str:

@@ -1,6 +1,6 @@
-"""Views and queries for ``asyncio``: whatever may wait for storage does so in a thread, and the loop goes on.
+"""Views and queries for ``asyncio``. Calls that may wait for storage run in a thread, so the event loop never blocks.
 
-A task that is cancelled waits no longer, and the call that its thread is in ends where Ctrl-C would end it.
+A cancelled task stops waiting immediately. Its call in the thread stops at the next point where Ctrl-C would stop it.
 """
 
 from __future__ import annotations
@@ -20,11 +20,11 @@ R = TypeVar("R", bound=AnyRow)
 T = TypeVar("T")
 
 ROWS_AT_ONCE = 256
-"""Rows that share the cost of a change of threads."""
+"""The number of rows fetched per switch to a worker thread."""
 
 
 async def in_thread(call: Callable[[], T], tx: AsyncTransaction | None = None) -> T:
-    """Runs a call in the loop's thread pool; one that reads in a transaction, in its turn among the operations."""
+    """Runs a call in the loop's thread pool. With ``tx``, it runs in order with that transaction's operations."""
     cancellable = Cancellable(call)
     try:
         return await (asyncio.to_thread(cancellable.run) if tx is None else tx._in_thread(cancellable.run))  # noqa: SLF001 - made for this
@@ -33,12 +33,12 @@ async def in_thread(call: Callable[[], T], tx: AsyncTransaction | None = None) -
 
 
 def scan_in(tx: AsyncTransaction, *args: Any, **options: Any) -> AsyncScan[Any]:
-    """What ``AsyncTransaction.scan`` does."""
+    """Implements ``AsyncTransaction.scan``."""
     return AsyncScan(tx._blocking().scan(*args, **options), tx)  # noqa: SLF001 - made for this
 
 
 async def restore_in(tx: AsyncTransaction, *args: Any) -> dict[str, int]:
-    """What ``AsyncTransaction.restore_rows`` does: a thread reads, and the task writes, as that waits for locks."""
+    """Implements ``AsyncTransaction.restore_rows``. A thread reads; the task writes, because writes wait for locks."""
     restoration = await in_thread(lambda: tx._blocking()._restoration(*args), tx)  # noqa: SLF001 - made for this
     return await restoration.apply_async(tx)
 
@@ -53,74 +53,74 @@ async def _iterate(
 
 
 class AsyncScan(Generic[R]):
-    """A ``Scan`` whose steps are the same, and whose result is awaited or read by ``async for``."""
+    """A query with the same steps as ``Scan``. Await its result, or read it with ``async for``."""
 
     def __init__(self, scan: Scan[R], tx: AsyncTransaction | None = None) -> None:
         self._scan, self._tx = scan, tx
 
     def filter(self, *conditions: Expr) -> AsyncScan[R]:
-        """As ``Scan.filter``."""
+        """Like ``Scan.filter``."""
         return AsyncScan(self._scan.filter(*conditions), self._tx)
 
     def join(self, other: Any, *args: Any, **options: Any) -> AsyncScan[R]:
-        """As ``Scan.join``."""
+        """Like ``Scan.join``."""
         other = other._scan if isinstance(other, AsyncScan) else other  # noqa: SLF001 - one of its own kind
         return AsyncScan(self._scan.join(other, *args, **options), self._tx)
 
     def select(self, *columns: Expr | str, **named: Any) -> AsyncScan[Any]:
-        """As ``Scan.select``."""
+        """Like ``Scan.select``."""
         return AsyncScan(self._scan.select(*columns, **named), self._tx)
 
     def with_columns(self, **named: Any) -> AsyncScan[Any]:
-        """As ``Scan.with_columns``."""
+        """Like ``Scan.with_columns``."""
         return AsyncScan(self._scan.with_columns(**named), self._tx)
 
     def group_by(self, *columns: Expr | str, **named: Any) -> AsyncGroupBy:
-        """As ``Scan.group_by``."""
+        """Like ``Scan.group_by``."""
         return AsyncGroupBy(self._scan.group_by(*columns, **named), self._tx)
 
     def agg(self, **aggregates: Any) -> AsyncScan[Any]:
-        """As ``Scan.agg``."""
+        """Like ``Scan.agg``."""
         return AsyncScan(self._scan.agg(**aggregates), self._tx)
 
     def sort(self, *columns: Any, descending: bool | Sequence[bool] = False) -> AsyncScan[R]:
-        """As ``Scan.sort``."""
+        """Like ``Scan.sort``."""
         return AsyncScan(self._scan.sort(*columns, descending=descending), self._tx)
 
     def limit(self, rows: int) -> AsyncScan[R]:
-        """As ``Scan.limit``."""
+        """Like ``Scan.limit``."""
         return AsyncScan(self._scan.limit(rows), self._tx)
 
     async def count(self) -> int:
-        """As ``Scan.count``."""
+        """Like ``Scan.count``."""
         return await in_thread(self._scan.count, self._tx)
 
     async def to_arrow(self) -> Any:
-        """As ``Scan.to_arrow``."""
+        """Like ``Scan.to_arrow``."""
         return await in_thread(self._scan.to_arrow, self._tx)
 
     async def to_polars(self) -> Any:
-        """As ``Scan.to_polars``."""
+        """Like ``Scan.to_polars``."""
         return await in_thread(self._scan.to_polars, self._tx)
 
     async def to_pandas(self) -> Any:
-        """As ``Scan.to_pandas``."""
+        """Like ``Scan.to_pandas``."""
         return await in_thread(self._scan.to_pandas, self._tx)
 
     async def to_numpy(self) -> dict[str, Any]:
-        """As ``Scan.to_numpy``."""
+        """Like ``Scan.to_numpy``."""
         return await in_thread(self._scan.to_numpy, self._tx)
 
     async def to_dicts(self) -> list[dict[str, Any]]:
-        """As ``Scan.to_dicts``."""
+        """Like ``Scan.to_dicts``."""
         return await in_thread(self._scan.to_dicts, self._tx)
 
     async def explain(self, *, analyze: bool = False) -> str:
-        """As ``Scan.explain``."""
+        """Like ``Scan.explain``."""
         return await in_thread(lambda: self._scan.explain(analyze=analyze), self._tx)
 
     def batches(self) -> AsyncIterator[Any]:
-        """As ``Scan.batches``."""
+        """Like ``Scan.batches``."""
         return _iterate(self._scan.batches, 1, self._tx)
 
     def __aiter__(self) -> AsyncIterator[R]:
@@ -131,33 +131,33 @@ class AsyncScan(Generic[R]):
 
 
 class AsyncGroupBy:
-    """Rows in groups; ``agg`` says what is wanted of each."""
+    """Grouped rows. Call ``agg`` to compute values for each group."""
 
     def __init__(self, groups: GroupBy, tx: AsyncTransaction | None) -> None:
         self._groups, self._tx = groups, tx
 
     def agg(self, **aggregates: Any) -> AsyncScan[Any]:
-        """As ``GroupBy.agg``."""
+        """Like ``GroupBy.agg``."""
         return AsyncScan(self._groups.agg(**aggregates), self._tx)
 
 
 class AsyncView:
-    """Everything as it was at one LSN: ``async with db.aio.view(at=...) as view``."""
+    """A consistent snapshot at one LSN: ``async with db.aio.view(at=...) as view``."""
 
     def __init__(self, view: View) -> None:
         self._view = view
 
     @property
     def lsn(self) -> int:
-        """What the view sees: everything up to this LSN."""
+        """The LSN of the snapshot. The view sees all commits up to it."""
         return self._view.lsn
 
     def set_parallel_query(self, mode: Literal["off", "auto", "force"] | None) -> None:
-        """As ``View.set_parallel_query``."""
+        """Like ``View.set_parallel_query``."""
         self._view.set_parallel_query(mode)
 
     async def table(self, name: str) -> Table[Any]:
-        """As ``View.table``."""
+        """Like ``View.table``."""
         return await asyncio.to_thread(self._view.table, name)
 
     @overload
@@ -165,7 +165,7 @@ class AsyncView:
     @overload
     async def get(self, table: Table[Any] | Index[Any], key: Any, *, columns: Sequence[str]) -> Any: ...
     async def get(self, table: Any, key: Any, *, columns: Any = None) -> Any:
-        """As ``View.get``."""
+        """Like ``View.get``."""
         return await asyncio.to_thread(self._view.get, table, key, columns=columns)
 
     @overload
@@ -173,15 +173,15 @@ class AsyncView:
     @overload
     async def get_many(self, table: Table[Any], keys: Iterable[Any], *, columns: Sequence[str]) -> list[Any]: ...
     async def get_many(self, table: Any, keys: Iterable[Any], *, columns: Any = None) -> list[Any]:
-        """As ``View.get_many``."""
+        """Like ``View.get_many``."""
         return await asyncio.to_thread(self._view.get_many, table, keys, columns=columns)
 
     def range(self, table: Table[R] | Index[R], lo: Any = None, hi: Any = None, **options: Any) -> AsyncIterator[R]:
-        """As ``View.range``, with its options, for ``async for``."""
+        """Like ``View.range``, for use with ``async for``."""
         return _iterate(lambda: self._view.range(table, lo, hi, **options), ROWS_AT_ONCE)
 
     def scan(self, table: Table[R] | Index[R], lo: Any = None, hi: Any = None, **options: Any) -> AsyncScan[R]:
-        """As ``View.scan``, with its options."""
+        """Like ``View.scan``."""
         return AsyncScan(self._view.scan(table, lo, hi, **options))
 
     def __repr__(self) -> str:

@@ -1,6 +1,7 @@
-"""Backups in an object store: where they go, how they do, what they give back.
+"""Backups in an object store: their status, contents and restore plans.
 
-The format of a backup is in ``docs/design/backup.md``.
+``digest`` computes table digests, and ``verify`` runs the independent verifier. ``aurora_engine.restore`` and
+``aurora_engine.drill`` create clusters, so they are in the ``cluster`` package.
 """
 
 from __future__ import annotations
@@ -17,77 +18,77 @@ from aurora_engine.exceptions import InvalidOption
 from aurora_engine.history import Moment, plain
 
 Key = bytes | Callable[[], bytes]
-"""32 bytes with which a backup is encrypted, or what gives them."""
+"""A 32-byte encryption key, or a function that returns it."""
 
 RETENTION_DAYS = 7
-"""Days that a backup reaches back unless it is told otherwise."""
+"""The default retention period."""
 RETENTION_DAYS_MAX = 35
-"""The most days that a backup reaches back, as in Aurora."""
+"""The longest retention period, as in Aurora."""
 BYTES_PER_S = 64 << 20
-"""What the upload of a base may use per second."""
+"""The default upload rate limit for base backups."""
 KEY_BYTES = 32
 _TIMEOUT_S = 60.0
 
 
 @dataclass(frozen=True, slots=True)
 class TableDigest:
-    """The rows of a table at one commit."""
+    """The row count and digest of a table at one commit."""
 
     name: str
-    """Its name."""
+    """The table's name."""
     rows: int
-    """How many there are."""
+    """The number of rows."""
     digest: str
-    """The sum of the digests of its rows, as ``docs/design/backup.md`` says."""
+    """The sum of the rows' hashes, in hexadecimal. It does not depend on the order of the rows."""
 
 
 @dataclass(frozen=True, slots=True)
 class TableProof:
-    """A table as the source had counted it, and as it was restored."""
+    """Compares a restored table with the digest that the source recorded."""
 
     name: str
-    """Its name."""
+    """The table's name."""
     recorded: TableDigest | None
-    """What the source had; ``None`` where it had no such table."""
+    """The source's digest, or ``None`` if the source had no such table."""
     restored: TableDigest | None
-    """What there is now; ``None`` where it is not there."""
+    """The restored table's digest, or ``None`` if the table is missing."""
 
     @property
     def holds(self) -> bool:
-        """Whether they are the same."""
+        """Whether the two digests are equal."""
         return self.recorded == self.restored
 
 
 @dataclass(frozen=True, slots=True)
 class DrillReport:
-    """A restore that was tried out."""
+    """The result of a restore drill."""
 
     url: str
-    """The backup."""
+    """The backup's location."""
     began: dt.datetime
-    """When."""
+    """When the drill started."""
     seconds: float
-    """How long all of it took: restoring, and reading every row."""
+    """The total time to restore and to read every row."""
     restore_seconds: float | None
-    """How long it took to restore; ``None`` where that failed."""
+    """The time to restore, or ``None`` if the restore failed."""
     lsn: int | None
-    """The commit that was restored."""
+    """The LSN of the restored commit."""
     time: dt.datetime | None
-    """Its time."""
+    """The time of that commit."""
     objects: int
-    """Objects that were read, each with its checksums."""
+    """The number of objects that were read and verified against their checksums."""
     bytes: int
-    """Bytes of them."""
+    """The total size of those objects."""
     tables: tuple[TableDigest, ...]
-    """Every table: all of its rows were read."""
+    """The digest of every table, computed from all of its rows."""
     compared: tuple[TableProof, ...]
-    """Those of which the source has said what they were at that commit."""
+    """The comparisons for the tables whose digest at that commit is known from the source."""
     error: str | None
-    """What went wrong, if anything did."""
+    """The error, if the drill failed."""
 
     @property
     def ok(self) -> bool:
-        """Whether everything could be restored and read, and is what the source had."""
+        """Whether everything was restored and read, and all compared tables match the source."""
         return self.error is None and all(table.holds for table in self.compared)
 
     def __str__(self) -> str:
@@ -96,49 +97,49 @@ class DrillReport:
         wrong = [table.name for table in self.compared if not table.holds]
         said = f"tables {', '.join(wrong)} differ" if wrong else f"{len(self.compared)} compared with the source"
         return (
-            f"restore drill of {self.url}: LSN {self.lsn} of {self.time:%Y-%m-%d %H:%M:%S} in {self.seconds:.1f} s:"
+            f"restore drill of {self.url}: LSN {self.lsn} at {self.time:%Y-%m-%d %H:%M:%S} in {self.seconds:.1f} s:"
             f" {self.objects} objects, {self.bytes:,} bytes, {len(self.tables)} tables, {said}"
         )
 
 
 @dataclass(frozen=True, slots=True)
 class BackupStatus:
-    """How the backup of a cluster is doing."""
+    """The state of a cluster's continuous backup."""
 
     url: str
-    """Where it lies."""
+    """The backup's location."""
     state: Literal["starting", "running", "failing", "refused"]
-    """``failing`` is tried again; ``refused`` is not: what lies there is not this cluster's, or the key is wrong."""
+    """``failing`` is retried. ``refused`` is permanent: the backup belongs to another cluster, or the key is wrong."""
     last_error: str | None
-    """What went wrong last, as long as it does."""
+    """The latest error, or ``None`` once the problem has cleared."""
     restorable_lsn: int | None
-    """The latest commit that can be restored."""
+    """The LSN of the latest restorable commit."""
     latest_restorable_time: dt.datetime | None
     """The time of that commit."""
     earliest_restorable_time: dt.datetime | None
-    """The time of the first commit that can be restored."""
+    """The time of the earliest restorable commit."""
     lag_s: float
-    """For how long the newest commits have been waiting to be restorable, at most; 0 when all are."""
+    """The longest time that a commit has been waiting to become restorable, or 0 if all are restorable."""
     uploaded_bytes: int
-    """Bytes written into the object store since the cluster was opened."""
+    """The bytes written to the object store since the cluster was opened."""
     stored_bytes: int
-    """Bytes of everything that the backup consists of."""
+    """The total size of the backup."""
     manifest: int
     """The number of the newest manifest."""
     retention_days: int
-    """Days for which every commit can be restored."""
+    """The number of days for which every commit can be restored."""
     base_in_progress: bool
-    """Whether a base is on its way."""
+    """Whether a base backup is being uploaded."""
     snapshots: list[str]
-    """Snapshots that can be restored; others are still being copied."""
+    """The names of the restorable snapshots. Snapshots that are still being copied are not listed."""
     drill: DrillReport | None = None
-    """The last scheduled restore drill; ``None`` before the first one."""
+    """The report of the latest scheduled restore drill, or ``None`` before the first."""
 
     def __str__(self) -> str:
         if self.state in ("failing", "refused"):
             return f"{self.url}: {self.state}: {self.last_error}"
         if self.latest_restorable_time is None:
-            return f"{self.url}: {self.state}, the first base is on its way"
+            return f"{self.url}: {self.state}, uploading the first base backup"
         return (
             f"{self.url}: restorable up to {self.latest_restorable_time:%Y-%m-%d %H:%M:%S}, {self.lag_s:.1f} s behind"
         )
@@ -146,18 +147,18 @@ class BackupStatus:
 
 @dataclass(frozen=True, slots=True)
 class RestoreStatus:
-    """How far a restore is whose cluster opened before everything had come."""
+    """The progress of a restore that continues after the cluster has opened."""
 
     url: str
-    """Where it comes from."""
+    """The source backup's location."""
     bytes: int
-    """Bytes of layers and blobs that are here."""
+    """The bytes of layer and blob files restored so far."""
     bytes_in_all: int
-    """Bytes of all of them."""
+    """The total bytes to restore."""
     complete: bool
-    """Whether all are: the backup is not needed any more."""
+    """Whether the restore is complete, so that the backup is no longer needed."""
     last_error: str | None
-    """What went wrong last, if it still does."""
+    """The latest error, or ``None`` once the problem has cleared."""
 
     def __str__(self) -> str:
         if self.complete:
@@ -172,41 +173,41 @@ class BackupSnapshot:
     """A snapshot in a backup."""
 
     name: str
-    """Its name."""
+    """The snapshot's name."""
     lsn: int
-    """The commit that it ends with."""
+    """The LSN of its last commit."""
     time: dt.datetime
     """The time of that commit."""
     created: dt.datetime
-    """When it was made."""
+    """When the snapshot was taken."""
     state: Literal["available", "copying"]
-    """Whether everything that it needs is there."""
+    """``available`` once the backup has all of the snapshot's data, and ``copying`` until then."""
 
 
 @dataclass(frozen=True, slots=True)
 class Backups:
-    """What a backup can give back."""
+    """The restorable contents of a backup."""
 
     cluster: str
-    """The cluster that it is of."""
+    """The ID of the source cluster."""
     earliest_lsn: int | None
-    """The first commit that can be restored."""
+    """The LSN of the earliest restorable commit."""
     earliest: dt.datetime | None
-    """Its time."""
+    """The time of the earliest restorable commit."""
     latest_lsn: int | None
-    """The latest commit that can be restored."""
+    """The LSN of the latest restorable commit."""
     latest: dt.datetime | None
-    """Its time."""
+    """The time of the latest restorable commit."""
     snapshots: tuple[BackupSnapshot, ...]
     """Snapshots, oldest first."""
     stored_bytes: int
-    """Bytes of everything that it consists of."""
+    """The total size of the backup."""
     manifest: int
-    """The number of its newest manifest."""
+    """The number of the newest manifest."""
     retention_days: int
-    """Days that it reaches back."""
+    """The number of days for which every commit can be restored."""
     encrypted: bool
-    """Whether a key is needed."""
+    """Whether the backup is encrypted, so that reading it needs a key."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -214,45 +215,45 @@ class BackupObject:
     """An object that a restore reads."""
 
     name: str
-    """Its name."""
+    """The object's name."""
     bytes: int
-    """Its bytes in the store."""
+    """Its size in the object store."""
     raw_bytes: int
-    """Bytes of its content."""
+    """The size of its unpacked content."""
     sha256: str
-    """Its checksum, as the manifest has it."""
+    """Its checksum, as recorded in the manifest."""
 
 
 @dataclass(frozen=True, slots=True)
 class RestorePlan:
-    """What a restore to a moment reads."""
+    """The objects that a restore to one point in time reads."""
 
     url: str
-    """From where."""
+    """The backup's location."""
     lsn: int
-    """The commit that the moment means."""
+    """The LSN of the commit to restore."""
     time: dt.datetime
-    """Its time."""
+    """The time of that commit."""
     base_lsn: int
-    """Up to where the base has everything."""
+    """The LSN up to which the base backup is complete."""
     base_node: int
-    """The node that the base was taken from."""
+    """The storage node from which the base backup was taken."""
     log: tuple[tuple[int, int], ...]
-    """Stretches of log on top of it, each above its first LSN and up to its second."""
+    """The log ranges to apply on top of the base, as ``(exclusive start LSN, inclusive end LSN)``."""
     objects: tuple[BackupObject, ...]
-    """Everything that is read."""
+    """All objects that the restore reads."""
     tables: tuple[TableDigest, ...] | None
-    """What the source has counted at this commit: of snapshots that were made with ``proof=True``."""
+    """The source's table digests at this commit. Only snapshots taken with ``proof=True`` have them."""
 
     @property
     def bytes(self) -> int:
-        """Bytes that are read."""
+        """The total bytes that the restore reads."""
         return sum(found.bytes for found in self.objects)
 
     def __str__(self) -> str:
         return (
-            f"restore {self.url} to LSN {self.lsn} of {self.time:%Y-%m-%d %H:%M:%S}: {len(self.objects)} objects,"
-            f" {self.bytes:,} bytes; base of node {self.base_node} up to {self.base_lsn}, {len(self.log)} log ranges"
+            f"restore {self.url} to LSN {self.lsn} at {self.time:%Y-%m-%d %H:%M:%S}: {len(self.objects)} objects,"
+            f" {self.bytes:,} bytes; base from node {self.base_node} to LSN {self.base_lsn}, {len(self.log)} log ranges"
         )
 
 
@@ -273,23 +274,24 @@ class Backup:
         self._cluster = cluster
 
     def status(self) -> BackupStatus:
-        """How it is doing."""
+        """Returns the backup's current state."""
         return status_of(self._cluster._backup_status(), self._cluster.last_drill)  # noqa: SLF001 - made for this
 
     def wait(self, commit: _engine.Commit | int | None = None, *, timeout: float = _TIMEOUT_S) -> int:
-        """Waits until a commit can be restored; without one, all that there is now, snapshots included. Gives its LSN.
+        """Waits until a commit is restorable, and returns its LSN. By default waits for all commits and snapshots.
 
         Raises:
-            BackupFailed: it takes longer than ``timeout`` seconds, or can never be; with what went wrong last.
+            BackupFailed: The backup failed permanently, or took more than ``timeout`` seconds. The message includes the
+                last error.
         """
         lsn = commit.lsn if isinstance(commit, _engine.Commit) else commit
         return self._cluster._backup_wait(lsn, timeout)  # noqa: SLF001 - made for this
 
     def base(self, *, timeout: float = _TIMEOUT_S) -> int:
-        """Takes a base now, so that later restores read less log, and waits until it is there. Gives its LSN.
+        """Takes a base backup, so that later restores read less log. Waits for the upload and returns the base's LSN.
 
         Raises:
-            BackupFailed: as ``wait``.
+            BackupFailed: The backup failed permanently, or took more than ``timeout`` seconds.
         """
         return self._cluster._backup_base(timeout)  # noqa: SLF001 - made for this
 
@@ -298,10 +300,10 @@ class Backup:
 
 
 def status_of(raw: dict[str, Any] | None, drill: DrillReport | None = None) -> BackupStatus:
-    """The status that the engine reports."""
+    """Converts the binding's dictionary to a ``BackupStatus``."""
     if raw is None:
         raise InvalidOption(
-            "backup: expected a cluster that was opened with backup=..., got one without",
+            "the cluster has no backup; open it with backup=...",
             option="backup", expected="a cluster that was opened with backup=...", got="one without",
         )  # fmt: skip
     return BackupStatus(**raw, drill=drill)
@@ -310,7 +312,7 @@ def status_of(raw: dict[str, Any] | None, drill: DrillReport | None = None) -> B
 def place_of(
     url: str | os.PathLike[str] | None, retention_days: int, key: Key | None, bytes_per_s: int
 ) -> tuple[str, int, bytes | None, int] | None:
-    """Where backups go, as the engine takes it."""
+    """Validates the backup options and converts them for the binding."""
     if not isinstance(retention_days, int) or not 1 <= retention_days <= RETENTION_DAYS_MAX:
         expected = f"1 to {RETENTION_DAYS_MAX} days"
         raise InvalidOption(
@@ -323,14 +325,14 @@ def place_of(
 
 
 def rest_of(url: str | os.PathLike[str] | None, key: Key | None) -> tuple[str, bytes | None] | None:
-    """Where the rest of a restore comes from, as the engine takes it; an empty address is that where it began."""
+    """Converts the source of an unfinished restore for the binding. An empty URL means the original location."""
     if url is None and key is None:
         return None
     return "" if url is None else os.fsdecode(url), key_of(key)
 
 
 def key_of(key: Key | None) -> bytes | None:
-    """The bytes of a key."""
+    """Returns the validated bytes of a key."""
     found = key() if callable(key) else key
     if found is not None and (not isinstance(found, bytes) or len(found) != KEY_BYTES):
         got = f"{len(found)} bytes" if isinstance(found, bytes) else type(found).__name__
@@ -342,10 +344,10 @@ def key_of(key: Key | None) -> bytes | None:
 
 
 def backups(url: str | os.PathLike[str], *, key: Key | None = None) -> Backups:
-    """What a backup can give back: the window in which every commit can be restored, and snapshots.
+    """Describes a backup: the period in which every commit is restorable, and its snapshots.
 
     Raises:
-        BackupFailed: there is none, it cannot be read, or the key is wrong.
+        BackupFailed: The backup does not exist or cannot be read, or the key is wrong.
     """
     raw = _engine.backups(os.fsdecode(url), key_of(key))
     return Backups(**{**raw, "snapshots": tuple(BackupSnapshot(**found) for found in raw["snapshots"])})
@@ -360,21 +362,25 @@ def copy_snapshot(
     to_key: Key | None = None,
     progress: bool | None = None,
 ) -> RestorePlan:
-    """Copies a snapshot from a backup to another place: a backup of its own that holds that moment, for ever.
+    """Copies a snapshot from a backup into a new, independent backup that never expires.
 
-    ``restore(to)``, ``backups(to)`` and ``verify(to)`` read it, and nothing of the first backup is needed. A copy that
-    was interrupted is no backup, and can be repeated. What was copied is returned.
+    ``restore(to)``, ``backups(to)`` and ``verify(to)`` work without the original backup. An interrupted copy is not a
+    valid backup, and you can repeat it.
 
     Args:
-        url: The backup.
-        name: The snapshot.
-        to: Where it is copied to: a directory or ``s3://bucket/prefix`` without a backup, and not that of a cluster.
-        key: The key of the backup.
-        to_key: The key with which the copy is encrypted; without one it is not.
-        progress: Whether to show a bar; by default after a second where standard error is a terminal.
+        url: The source backup's location.
+        name: The snapshot's name.
+        to: A directory or ``s3://bucket/prefix`` that contains no backup and is not a cluster's directory.
+        key: The source backup's encryption key.
+        to_key: The encryption key for the copy. Without a key the copy is not encrypted.
+        progress: Whether to show a progress bar. By default it appears after a second if stderr is a terminal.
+
+    Returns:
+        The commit and the objects that were copied.
 
     Raises:
-        UnknownSnapshot: there is none of this name. BackupFailed: the backup cannot be read, or there is one at ``to``.
+        UnknownSnapshot: No snapshot has this name.
+        BackupFailed: The source cannot be read, or ``to`` already contains a backup.
     """
     source, target = os.fsdecode(url), os.fsdecode(to)
     with byte_progress("copy", shown=progress) as report:
@@ -382,17 +388,18 @@ def copy_snapshot(
 
 
 def explain_restore(url: str | os.PathLike[str], at: Moment | None = None, *, key: Key | None = None) -> RestorePlan:
-    """What a restore to a moment would read, and from where. Nothing is restored.
+    """Returns the objects that a restore to ``at`` would read, without restoring anything.
 
     Raises:
-        OutsideWindow, UnknownSnapshot: there is no such moment. BackupFailed: the backup cannot be read.
+        OutsideWindow, UnknownSnapshot: The point in time is not in the backup.
+        BackupFailed: The backup cannot be read.
     """
     place = os.fsdecode(url)
     return plan_of(place, _engine.explain_restore(place, key_of(key), None if at is None else plain(at)))
 
 
 def plan_of(url: str, raw: dict[str, Any]) -> RestorePlan:
-    """What the engine says that a restore reads."""
+    """Converts the binding's dictionary to a ``RestorePlan``."""
     objects = tuple(BackupObject(*found) for found in raw["objects"])
     tables = None if raw["tables"] is None else tuple(TableDigest(*found) for found in raw["tables"])
     return RestorePlan(**{**raw, "url": url, "log": tuple(raw["log"]), "objects": objects, "tables": tables})

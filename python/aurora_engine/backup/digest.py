@@ -1,7 +1,7 @@
-"""Rows and digest of a table: what two clusters, or a cluster and a reader of its backup, compare.
+"""Table digests, for comparing two clusters, or a cluster and its backup.
 
-The digest does not depend on the order of rows or on where they lie: the sum modulo 2^128 of the first 16 bytes of
-SHA-256 of each row. How a row is written is in ``docs/design/backup.md``.
+A digest is the sum, modulo 2^128, of the first 16 bytes of each row's SHA-256. It does not depend on the order or the
+location of the rows. ``_WRITERS`` defines how values are encoded for hashing.
 """
 
 from __future__ import annotations
@@ -74,7 +74,7 @@ _WRITERS: dict[str, Callable[[Any], bytes]] = {
 
 
 def digest_of(table: _engine.Table[Any], view: _engine.View) -> TableDigest:
-    """Rows and digest of a table as a view sees it."""
+    """Returns the row count and digest of a table in a view."""
     writers = [_writer(kind) for _, kind, _ in table.schema.columns]
     total = rows = 0
     for row in view.range(table):
@@ -86,7 +86,7 @@ def digest_of(table: _engine.Table[Any], view: _engine.View) -> TableDigest:
 
 
 def digests(cluster: _engine.Cluster, at: int | None = None) -> tuple[TableDigest, ...]:
-    """Rows and digest of every table, now or at an LSN, by name."""
+    """Returns the row count and digest of every table, sorted by name, as of now or of the LSN ``at``."""
     with cluster.view() if at is None else cluster.view(at=at) as view:
         tables = (cluster._open_table(name, partial(row_class, name), None) for name in sorted(cluster.tables()))  # noqa: SLF001
         return tuple(digest_of(table, view) for table in tables)

@@ -1,4 +1,4 @@
-"""Verifying a backup, or a cluster that nobody has open, with a reader that shares no code with the writer."""
+"""Verifies a backup or a closed cluster with a reader that shares no code with the engine."""
 
 from __future__ import annotations
 
@@ -27,40 +27,42 @@ def verify(
     tables: Iterable[str] | None = None,
     progress: bool | Told | None = None,
 ) -> Report:
-    """Checks every object and rebuilds every table, from the bytes alone.
+    """Checks every stored object and rebuilds every table, using only the stored bytes.
 
-    .. code-block:: python
+    ```python
+    report = au.verify("s3://bucket/bank")
+    print(report)                       # a summary of objects, tables and problems
+    report.raise_for_problems()
+    report.table("accounts")            # the rows, as a pyarrow.Table
+    ```
 
-        report = au.verify("s3://bucket/bank")
-        print(report)                       # every kind of object, every table, every problem
-        report.raise_for_problems()
-        report.table("accounts")            # its rows, as a pyarrow.Table
-
-    It is written in plain Python for this one purpose, and reads the formats as they are documented: see
-    ``aurora_engine.verifier``. Nothing is changed. What is damaged is named by object and offset in
-    ``report.problems``, and does not end the verification.
+    The verifier (``aurora_engine.verifier``) is an independent Python implementation of the documented formats. It
+    changes nothing. Corruption does not stop it: ``report.problems`` lists each problem by object and offset.
 
     Args:
         url: A backup (a path, ``file://`` or ``s3://bucket/prefix``), or the directory of a cluster or of one storage
-            node. Nobody may have the cluster open.
-        key: The 32 bytes with which a backup is encrypted, or what gives them.
-        at: The moment at which tables are rebuilt: a commit, an LSN, an aware time, a snapshot or its name; the latest
-            by default.
-        tables: The tables to rebuild; all by default. None are with ``[]``.
-        progress: Whether to show a bar; by default where standard error is a terminal. Or a function that is told how
-            much is done, of how much, and of what.
+            node. The cluster must not be open.
+        key: The backup's 32-byte encryption key, or a function that returns it.
+        at: The point in time at which to rebuild the tables: a commit, an LSN, a timezone-aware datetime, a snapshot or
+            a snapshot name. Defaults to the latest commit.
+        tables: The names of the tables to rebuild. Defaults to all; ``[]`` rebuilds none.
+        progress: Whether to show a progress bar, which by default is shown if stderr is a terminal. Or a callback
+            ``progress(done, total, description)``.
 
     Raises:
-        NotACluster: there is nothing to verify. AlreadyOpen: somebody has the cluster open.
-        OutsideWindow, UnknownSnapshot: there is no such moment. UnknownTable: there is no such table.
-        InvalidOption: the key is missing or another one. NewerFormat: it was written by a newer version.
-        MissingExtra: a library is missing, of ``pip install 'aurora-engine[verify]'``.
+        NotACluster: The location contains no backup, cluster or node.
+        AlreadyOpen: The cluster is open.
+        OutsideWindow, UnknownSnapshot: The point in time is not available.
+        UnknownTable: A requested table does not exist.
+        InvalidOption: The key is missing or wrong.
+        NewerFormat: A newer version of aurora-engine wrote the data.
+        MissingExtra: A library of the ``verify`` extra is not installed.
     """
     try:
         from aurora_engine.verifier.run import Verification  # noqa: PLC0415 - of the extra "verify"
     except ModuleNotFoundError as error:
         expected = f"{error.name}: pip install 'aurora-engine[verify]'"
-        raise MissingExtra(f"expected {expected}, got none", expected=expected) from error
+        raise MissingExtra(f"missing library {expected}", expected=expected) from error
     with _told(progress) as told:
         return Verification(os.fspath(url), key, at, tables, told).run()
 

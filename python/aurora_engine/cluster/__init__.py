@@ -1,7 +1,8 @@
-"""An open cluster: its instances, nodes and status, and the parts that it is put together from.
+"""The ``Cluster`` class, and the functions that open, restore and drop clusters.
 
-The mechanism - transactions, pages, quorums - is compiled; the policies on top of it are in ``writing`` (retries,
-tokens, loads), ``tables``, ``definitions``, ``indexing`` and ``moments``. ``opening`` makes one.
+Transactions, pages and quorums are implemented in Rust. ``Cluster`` adds independent mixins on top: ``tables``,
+``ddl``, ``indexes``, ``writes``, ``time_travel`` and ``backups``. The modules ``open``, ``restore``, ``drill`` and
+``drop`` use ``Cluster``, so this module must not import them.
 """
 
 from __future__ import annotations
@@ -27,13 +28,13 @@ from aurora_engine.status.metrics import Metric, MetricsServer, metrics_of
 from aurora_engine.status.server import StatusServer
 
 TIER_MAX = 15
-"""The last promotion tier."""
+"""The promotion tier with the lowest priority."""
 _MAKING = threading.Lock()
-"""Held for a moment by whoever asks for the endpoints: all threads share what is made then."""
+"""Guards attributes that are created on first use and shared by all threads."""
 
 
 class Cluster(Tables, Definitions, Indexing, Writing, TimeTravel, BackupControl):
-    """An open cluster. Use it as a context manager, from as many threads and event loops as you like."""
+    """An open cluster. It is a context manager, and any number of threads and event loops can share it."""
 
     _aio: Aio[Self] | None = None
     _endpoints: Endpoints | None = None
@@ -42,7 +43,7 @@ class Cluster(Tables, Definitions, Indexing, Writing, TimeTravel, BackupControl)
     _metrics_servers: tuple[MetricsServer, ...] = ()
 
     def close(self) -> None:
-        """Ends the cluster and gives its directory free. Commits that were acknowledged are durable already."""
+        """Closes the cluster and releases its directory lock. Acknowledged commits are already durable."""
         if self._drills is not None:
             self._drills.stop()
         if self._status_server is not None:
@@ -53,27 +54,27 @@ class Cluster(Tables, Definitions, Indexing, Writing, TimeTravel, BackupControl)
         super().close()
         if self._faults is not None:
             self._faults._forget_intervals()  # noqa: SLF001 - its timers end with it
-        # They know the cluster: memory and files would stay until the garbage collector finds the circle.
+        # These refer back to the cluster. The cycle would hold memory and files until garbage collection.
         self._aio = self._endpoints = self._faults = self._status_server = None
 
     @property
     def parallel_query(self) -> str:
-        """Whether the storage nodes run queries that do not say otherwise: ``"off"``, ``"auto"`` or ``"force"``."""
+        """The default mode for running queries on the storage nodes: ``"off"``, ``"auto"`` or ``"force"``."""
         return self._parallel_query()[0]
 
     @property
     def instance_class(self) -> str | None:
-        """The class of the instance, such as ``db.r6g.large``, if it was given one."""
+        """The instance class, such as ``db.r6g.large``, or ``None`` if none was set."""
         return self._parallel_query()[1]
 
     def set_parallel_query(self, mode: Literal["off", "auto", "force"], instance_class: str | None = None) -> None:
-        """Sets where queries run that do not say otherwise, and the class of the instance (by default as it was)."""
+        """Sets the default parallel query mode and, if one is given, the instance class."""
         if instance_class is not None:
             instance(instance_class)
         self._set_parallel_query(mode, instance_class or self.instance_class)
 
     def parallel_query_counters(self) -> dict[str, int]:
-        """How often queries ran on the storage nodes, and how often not and why, by Aurora's names."""
+        """Returns Aurora's ``Aurora_pq_*`` counters: how often queries were pushed down, and why others were not."""
         return {f"Aurora_pq_{name}": count for name, count in self._pq_counters().items()}
 
     def __enter__(self) -> Self:
@@ -83,35 +84,36 @@ class Cluster(Tables, Definitions, Indexing, Writing, TimeTravel, BackupControl)
         self.close()
 
     def status(self) -> Status:
-        """Nodes, LSNs, real fault domains, bytes and cache. ``print`` it."""
+        """Returns the state of the nodes, LSNs, fault domains, storage and cache. Print it for a summary."""
         return status_of(self._status(), self.last_drill)
 
     @property
     def aio(self) -> Aio[Self]:
-        """The side for ``asyncio``: awaitable transactions, ``run``, ``get``, ``get_many``, ``load``, ``status``."""
+        """The ``asyncio`` interface, with awaitable transactions, ``run``, ``get``, ``load``, ``status`` and more."""
         if self._aio is None:
             self._aio = Aio(self)
         return self._aio
 
     @property
     def reader(self) -> Reader:
-        """The endpoint for read-only work: the replica with the fewest connections that keeps up, or the writer.
+        """The endpoint for read-only work. It picks the least busy replica that keeps up, or else the writer.
 
-        A reader that you keep is a session: what it shows never goes back.
+        Each access returns a new session. Keep the object to get monotonic reads: it never shows older data than
+        before.
         """
         return Reader(self)
 
     def instance(self, name: str) -> Endpoint:
-        """The endpoint of one instance, whatever its role.
+        """Returns the endpoint of one instance, whatever its role.
 
         Raises:
-            UnknownInstance: there is none of this name.
+            UnknownInstance: No instance has this name.
         """
         return Endpoint(self, name, lambda: [self._instance(name).name])
 
     @property
     def endpoints(self) -> Endpoints:
-        """The custom endpoints. They belong to the cluster, and are there after the next opening."""
+        """The custom endpoints. They are stored with the cluster and survive a restart."""
         with _MAKING:
             if self._endpoints is None:
                 self._endpoints = Endpoints(self)
@@ -126,23 +128,23 @@ class Cluster(Tables, Definitions, Indexing, Writing, TimeTravel, BackupControl)
         region: str | None = None,
         exist_ok: bool = False,
     ) -> str:
-        """Adds a replica and returns its name: a reader with a cache of its own over the same storage.
+        """Adds a replica and returns its name. A replica has its own cache and reads the shared storage.
 
-        It belongs to the cluster: it is there after the next opening, until ``remove_replica``. What a program wants
-        each time that it opens the cluster, and no longer, it asks ``open`` for with ``replicas=``.
+        The replica is stored with the cluster and survives restarts until you call ``remove_replica``. For replicas
+        that last only while the cluster is open, pass ``replicas=`` to ``open``.
 
         Args:
-            name: A name that no instance has; ``instance-N`` if none is given.
-            tier: Its promotion tier: at a failover 0 comes first, 15 last.
-            instance_class: ``small``, ``medium``, ``large`` (a cache as large as ``cache_bytes``), ``xlarge`` (twice
-                that), up to ``24xlarge``; or one of Amazon's, such as ``db.t3.small``, whose family also says whether
-                it runs parallel query. Of equal tiers the larger class is promoted.
-            region: Where it is to be; a replica lives in its cluster's region.
-            exist_ok: An instance that has the name already, from an earlier opening, is as good, as it is.
+            name: An unused instance name. Defaults to ``instance-N``.
+            tier: The promotion priority in a failover, from 0 (first) to 15 (last).
+            instance_class: A size from ``small``, ``medium``, ``large`` (a cache of ``cache_bytes``) and ``xlarge``
+                (twice that) up to ``24xlarge``. Or an Amazon class such as ``db.t3.small``, whose family also
+                determines whether it supports parallel query. Within a tier, the larger class is promoted first.
+            region: The replica's region, which must be the cluster's region.
+            exist_ok: If an instance with this name exists, return its name and leave it unchanged.
 
         Raises:
-            InvalidOption: it would be the sixteenth, the name is taken, the tier or class is none.
-            RegionMismatch: it would be in another region.
+            InvalidOption: The cluster already has 15 replicas, the name is taken, or the tier or class is invalid.
+            RegionMismatch: ``region`` is not the cluster's region.
         """
         check_name("name", name)
         if not isinstance(tier, int) or isinstance(tier, bool) or not 0 <= tier <= TIER_MAX:
@@ -156,17 +158,17 @@ class Cluster(Tables, Definitions, Indexing, Writing, TimeTravel, BackupControl)
     def add_node(self, az: str, path: str | os.PathLike[str]) -> NodeStatus:
         """Adds a storage node while the cluster is open.
 
-        Copies come to it in the background, until the nodes of its zone have as many as each other; commits and reads
-        go on. ``status()`` says how many groups each node has, and how many copies are still to move. On a cluster
-        with tails it is one if its zone has fewer of them than full nodes.
+        Copies move to the new node in the background until its zone is balanced. Commits and reads continue.
+        ``status()`` shows each node's number of protection groups, and how many moves are pending. With ``tails=True``,
+        the node is log-only if its zone has fewer log-only nodes than full nodes.
 
         Args:
-            az: One of the three zones that the cluster has.
-            path: A directory that is empty or not there yet, best on a disk of its own; relative ones are below the
-                cluster's.
+            az: One of the cluster's three Availability Zones.
+            path: An empty or new directory, preferably on its own disk. A relative path is resolved against the
+                cluster's directory.
 
         Raises:
-            InvalidOption: the cluster has no such zone, the directory is taken, or there are 60 nodes already.
+            InvalidOption: The zone does not exist, the directory is in use, or the cluster already has 60 nodes.
         """
         number = self._add_node(az, path)
         return next(node for node in self.status().nodes if node.id == number)
@@ -177,30 +179,30 @@ class Cluster(Tables, Definitions, Indexing, Writing, TimeTravel, BackupControl)
         return tuple(instance.name for instance in self._instances())
 
     def failover(self, to: str | None = None, *, force: bool = False) -> Failover:
-        """Has another instance write.
+        """Makes another instance the writer.
 
-        Planned, commits that are under way become durable first, nothing is lost, and transactions that are open go
-        on at the new writer without an error. Forced, the old writer is not asked: it is fenced, and a transaction
-        that cannot know whether a row has changed meanwhile gets a ``Retryable``. Without a replica the writer is made
-        anew.
+        A planned failover first makes the commits in flight durable. Nothing is lost, and open transactions continue on
+        the new writer without an error. A forced failover fences the old writer without its cooperation. A transaction
+        that cannot tell whether its rows have changed then gets a ``Retryable`` error. If there is no replica, the
+        writer is restarted.
 
         Args:
-            to: The replica that is to write; otherwise policy chooses (``set_choose``): by default the lowest tier,
-                then the larger class.
-            force: Do not ask the old writer.
+            to: The replica to promote. By default the policy of ``set_choose`` picks one. The built-in rule prefers the
+                lowest tier, then the larger class.
+            force: Do not wait for the old writer to cooperate.
 
         Raises:
-            UnknownInstance: there is no ``to``.
-            ReplicaLag: the target has not caught up within 10 s; the old writer goes on.
+            UnknownInstance: No instance is named ``to``.
+            ReplicaLag: The target did not catch up within 10 s. The old writer continues.
         """
         check_name("to", to)
         return failover_of(self._failover(to, force))
 
     def set_choose(self, choose: Callable[[list[dict[str, Any]]], str | None] | None) -> None:
-        """Sets the policy that chooses which replica becomes the writer.
+        """Sets the policy that picks the replica to promote in a failover.
 
-        ``choose(candidates)`` gets a dictionary for each (``name``, ``tier``, ``instance_class``, ``lsn``) and returns
-        a name. No answer within 100 ms, an exception or ``None``, and the built-in rule decides.
+        ``choose(candidates)`` receives one dictionary per replica (``name``, ``tier``, ``instance_class``, ``lsn``) and
+        returns a name. The built-in rule applies if it returns ``None``, raises, or takes more than 100 ms.
         """
         if choose is not None and not callable(choose):
             raise invalid_option("choose", "a function", choose)
@@ -208,21 +210,21 @@ class Cluster(Tables, Definitions, Indexing, Writing, TimeTravel, BackupControl)
 
     @property
     def faults(self) -> Faults:
-        """What can be broken on purpose, for tests: nodes, disks, the writer."""
+        """Fault injection for tests: breaks nodes, disks, replicas or the writer on purpose."""
         if self._faults is None:
             self._faults = Faults(self)
         return self._faults
 
     def metrics(self) -> list[Metric]:
-        """Every metric as it is now, under Aurora's names where Aurora has one."""
+        """Returns the current value of every metric, under Aurora's name if Aurora has one."""
         return metrics_of(self)
 
     def serve_metrics(self, port: int = 9187, *, address: str = "127.0.0.1") -> MetricsServer:
-        """Serves the metrics to Prometheus, until the server or the cluster closes. Needs ``aurora-engine[metrics]``.
+        """Serves the metrics to Prometheus until the server or the cluster closes. Needs the ``metrics`` extra.
 
         Args:
-            port: Where to listen; 0 for any free port.
-            address: At which address; by default for this machine only.
+            port: The port to listen on, or 0 for any free port.
+            address: The address to listen on. The default accepts local connections only.
 
         Raises:
             InvalidOption: ``prometheus-client`` is not installed.
@@ -233,7 +235,7 @@ class Cluster(Tables, Definitions, Indexing, Writing, TimeTravel, BackupControl)
         return server
 
     def events(self) -> list[Event]:
-        """What happened to instances and copies, the oldest first: the latest 1,000, also of those before a restart."""
+        """Returns the latest 1,000 events of instances and storage, oldest first. Events survive a restart."""
         return [Event(**event) for event in self._events()]
 
     def __repr__(self) -> str:

@@ -26,34 +26,36 @@ class BackupControl(_engine.Cluster):
 
     @property
     def last_drill(self) -> DrillReport | None:
-        """The last restore drill of ``backup_drill=``; ``None`` before the first one."""
+        """The report of the latest scheduled restore drill (``backup_drill=``), or ``None`` before the first."""
         return None if self._drills is None else self._drills.last
 
     @property
     def backup(self) -> Backup:
-        """The backup of a cluster that was opened with ``backup=``: how it is doing, and waiting for it."""
+        """The continuous backup of a cluster that was opened with ``backup=``."""
         return Backup(self)
 
     def backup_now(self, *, timeout: float = 60.0) -> int:
-        """Waits until every commit that is durable now can be restored; gives the LSN of the last one.
+        """Waits until every durable commit can be restored from the backup, and returns the LSN of the last one.
 
-        Snapshots that there are now are then in the backup too, with what was counted of them (``proof=True``).
+        When it returns, the backup also contains all existing snapshots, with their digests if they have
+        ``proof=True``.
 
         Raises:
-            BackupFailed: it takes longer than ``timeout`` seconds, or can never be; with what went wrong last.
+            BackupFailed: The backup failed permanently, or took more than ``timeout`` seconds. The message includes the
+                last error.
         """
         return self.backup.wait(timeout=timeout)
 
     def wait_restored(self, timeout: float | None = None, *, progress: bool | None = None) -> None:
-        """Waits until everything of a restore has come, and the backup it comes from is not needed any more.
+        """Waits until the restore is complete and the source backup is no longer needed.
 
         Args:
-            timeout: Seconds to wait at most.
-            progress: Whether to show a bar; by default after a second where standard error is a terminal.
+            timeout: The maximum wait in seconds.
+            progress: Whether to show a progress bar. By default it appears after a second if stderr is a terminal.
 
         Raises:
-            RestoreIncomplete: something is wrong, such as a missing object, which is named, or it takes longer than
-                ``timeout`` seconds. The rest is still tried for.
+            RestoreIncomplete: The wait timed out, or the restore hit an error such as a missing object, which the
+                message names. The restore keeps trying in the background.
         """
         with byte_progress("restore", shown=progress) as report:
             self._restore_wait(timeout, report)
@@ -67,18 +69,20 @@ class BackupControl(_engine.Cluster):
         timeout: float = 60.0,
         progress: bool | None = None,
     ) -> RestorePlan:
-        """Copies a snapshot to another place: a backup of its own that holds that moment; see ``copy_snapshot``.
+        """Copies a snapshot into a new, independent backup. See ``aurora_engine.copy_snapshot``.
 
         Args:
-            name: The snapshot.
-            to: Where it is copied to: a directory or ``s3://bucket/prefix`` without a backup.
-            key: The key with which the copy is encrypted; without one it is not.
-            timeout: How long to wait for the snapshot to be in the backup of the cluster.
-            progress: Whether to show a bar; by default after a second where standard error is a terminal.
+            name: The snapshot's name.
+            to: A directory or ``s3://bucket/prefix`` that does not contain a backup yet.
+            key: The encryption key for the copy. Without a key the copy is not encrypted.
+            timeout: Seconds to wait for the snapshot to reach the cluster's own backup.
+            progress: Whether to show a progress bar. By default it appears after a second if stderr is a terminal.
 
         Raises:
-            UnknownSnapshot: there is none of this name. InvalidOption: the cluster has no backup.
-            BackupFailed: the snapshot is not in the backup in time, that cannot be read, or there is one at ``to``.
+            UnknownSnapshot: No snapshot has this name.
+            InvalidOption: The cluster has no backup.
+            BackupFailed: The snapshot did not reach the backup in time, the backup cannot be read, or ``to`` already
+                contains a backup.
         """
         target = os.fsdecode(to)
         with byte_progress("copy", shown=progress) as report:

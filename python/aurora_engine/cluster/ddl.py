@@ -1,8 +1,8 @@
-"""Changing tables that are in use: columns come, go, get other names and wider types; constraints come and go.
+"""Online schema changes: columns, constraints, renames and truncation.
 
-A change of columns takes the same time whatever the table's size, because no row is touched: rows are read through what
-has changed since they were written, and rewritten with the next change of their page. A constraint that comes is held
-against every row first, while others read and write.
+A column change takes constant time, because it touches no row. Old rows are converted when they are read, and rewritten
+with the next change to their page. A new constraint is validated against all existing rows while other transactions
+continue to read and write.
 """
 
 from __future__ import annotations
@@ -22,31 +22,31 @@ A = TypeVar("A", bound=AnyRow)
 
 
 class Definitions(_engine.Cluster):
-    """The part of a cluster that changes the definitions of tables.
+    """The methods of ``Cluster`` that change table schemas.
 
-    Each change returns the table as it is now. Its rows are of the class that the given handle has, as long as it
-    describes the table; otherwise, or by name, of one made from the schema.
+    Each change returns a new handle. The handle keeps the row class of the handle you passed, if that class still
+    matches the table. Otherwise, or if you passed a name, it gets a class generated from the schema.
     """
 
     def add_column(
         self, table: _engine.Table[Any] | str, column: str, kind: Any, *, default: Any = None
     ) -> _engine.Table[Any]:
-        """Adds a column, the last.
+        """Adds a column after the existing columns.
 
         Args:
-            table: The table, or its name.
+            table: The table or its name.
             column: The new column's name.
-            kind: Its type, as a row class would annotate it: ``str | None``, ``au.Int16``.
-            default: Its value in the rows that are there, and in later ones that leave it out; needed where ``kind``
-                does not take ``None``.
+            kind: The column's type, written as in a row class: ``str | None``, ``au.Int16``.
+            default: The value for existing rows, and for new rows that omit the column. Required unless the column is
+                nullable.
 
         Returns:
-            The table as it is now. Where your row class does not describe it any more, open it with another one:
-            ``db.table(name, YourClass)``.
+            A handle with the new schema. To use an updated row class, call ``db.table(name, YourClass)``.
 
         Raises:
-            SchemaError: there is such a column, a default is missing, or the rows would be too wide for a page.
-            UnknownTable, TypeMismatch, ValueOutOfRange.
+            SchemaError: The column exists, a default is missing, or rows would become too wide for a page.
+            TypeMismatch, ValueOutOfRange: The default is not valid for the column.
+            UnknownTable: The table does not exist.
         """
         stored, nullable = stored_type(kind, column)
         name = table_name(self, table)
@@ -54,57 +54,57 @@ class Definitions(_engine.Cluster):
         return reopen(self, table)
 
     def set_default(self, table: _engine.Table[Any] | str, column: str, default: Any) -> _engine.Table[Any]:
-        """Sets what a column is in rows that leave it out from now on; ``None`` takes its default away. No row changes.
+        """Sets the default of a column for future rows, or removes it with ``None``. Existing rows do not change.
 
-        It is kept with the table. A handle whose class has a default other than ``None`` for the column goes on with
-        that. Open transactions that have changed the table get ``SchemaChanged``, as with every change of a column.
+        The default is stored with the table. A handle whose row class has its own default other than ``None`` keeps
+        using that one. As with every column change, open transactions that wrote to the table get ``SchemaChanged``.
 
         Raises:
-            TypeMismatch, ValueOutOfRange: the column does not take the value.
-            SchemaError: the column numbers itself.
-            UnknownTable, UnknownColumn.
+            TypeMismatch, ValueOutOfRange: The value is not valid for the column.
+            SchemaError: The column is an auto-increment column.
+            UnknownTable, UnknownColumn: The table or column does not exist.
         """
         _engine.set_default(self, table_name(self, table), column, default)
         return reopen(self, table)
 
     def drop_column(self, table: _engine.Table[Any] | str, column: str) -> _engine.Table[Any]:
-        """Removes a column; one of the key cannot go. Views at an older LSN still see it.
+        """Drops a column. Views at an older LSN still see it.
 
         Raises:
-            SchemaError: it is in the key, or the only one.
-            UnknownTable, UnknownColumn.
+            SchemaError: The column is part of the primary key, or is the only column.
+            UnknownTable, UnknownColumn: The table or column does not exist.
         """
         name = table_name(self, table)
         _engine.drop_column(self, name, column)
         return reopen(self, table)
 
     def rename_column(self, table: _engine.Table[Any] | str, column: str, new_name: str) -> _engine.Table[Any]:
-        """Gives a column another name.
+        """Renames a column.
 
         Raises:
-            SchemaError: there is a column of that name.
-            UnknownTable, UnknownColumn.
+            SchemaError: A column with the new name already exists.
+            UnknownTable, UnknownColumn: The table or column does not exist.
         """
         name = table_name(self, table)
         _engine.rename_column(self, name, column, new_name)
         return reopen(self, table)
 
     def alter_column(self, table: _engine.Table[Any] | str, column: str, kind: Any) -> _engine.Table[Any]:
-        """Gives a column a wider type, which holds every value that the present one holds.
+        """Widens a column to a type that can hold every value of its current type.
 
-        An integer may get more bits, a ``Float32`` may become a ``float``, a decimal may get more digits before and
-        after the point. Whether it takes ``None`` stays as it is.
+        An integer can gain bits, a ``Float32`` can become a ``float``, and a decimal can gain digits before and after
+        the point. Nullability does not change.
 
         Raises:
-            SchemaError: the type is not wider, or the column is in the key.
-            UnknownTable, UnknownColumn.
+            SchemaError: The new type is not wider, or the column is part of the primary key.
+            UnknownTable, UnknownColumn: The table or column does not exist.
         """
         name = table_name(self, table)
         stored, nullable = stored_type(kind, column)
         there = next((part for part in self._table_schema(name).columns if part[0] == column), None)
         if nullable and there is not None and not there[2]:
             raise SchemaError(
-                f'table "{name}", column "{column}": expected a type without None, as the column is, got {kind}',
+                f'table "{name}", column "{column}": cannot make it nullable with {kind}; use drop_not_null',
                 column=column, expected="a type without None", got=str(kind),
             )  # fmt: skip
         _engine.widen_column(self, name, column, stored)
@@ -126,22 +126,22 @@ class Definitions(_engine.Cluster):
         *,
         show_progress: bool | None = None,
     ) -> _engine.Table[Any]:
-        """Adds a condition that no row may make false: ``db.add_check(accounts, "solvent", col("balance") >= 0)``.
+        """Adds a check constraint: ``db.add_check(accounts, "solvent", col("balance") >= 0)``.
 
-        The rows that are there are looked at while others read and write, and then those that were changed meanwhile.
-        The check counts once all of them have passed; Ctrl-C, an error or a crash before leaves nothing of it.
-        Transactions that have written to the table before get ``SchemaChanged``, which is ``Retryable``.
+        The existing rows are validated while other transactions read and write, followed by the rows that changed
+        meanwhile. The check takes effect once all rows pass. Ctrl-C, an error or a crash before then leaves the table
+        unchanged. Transactions that had already written to the table get the retryable error ``SchemaChanged``.
 
         Args:
-            table: The table, or its name.
-            name: The check's name, unique among the constraints of the table.
-            condition: The condition.
-            show_progress: Draw a progress bar; by default where standard error is a terminal.
+            table: The table or its name.
+            name: The check's name, unique among the table's constraints.
+            condition: An expression that must not be false for any row.
+            show_progress: Whether to show a progress bar. By default it is shown if stderr is a terminal.
 
         Raises:
-            CheckViolation: a row that is there makes it false; ``row_key`` is the key of the first.
-            SchemaError: the name is taken, or this is no condition on the table's columns.
-            UnknownTable.
+            CheckViolation: An existing row violates the check. ``row_key`` is the key of the first such row.
+            SchemaError: The name is taken, or ``condition`` is not a condition on the table's columns.
+            UnknownTable: The table does not exist.
         """
         handle, rule = reopen(self, table), check(name, condition)
         with row_progress(f"check {name}", shown=show_progress) as report:
@@ -179,22 +179,23 @@ class Definitions(_engine.Cluster):
     ) -> _engine.Table[Any]:
         """Adds a foreign key: ``db.add_foreign_key(accounts, "owner", parent=owners)``.
 
-        Its index is built first, unless the table has one of its name by these columns. Then the rows are looked at as
-        ``add_check`` does it. An error leaves the table as it was.
+        Its index is built first, unless the table already has an index with this name and these columns. The existing
+        rows are then validated as in ``add_check``. An error leaves the table unchanged.
 
         Args:
-            table: The table, or its name.
-            columns: The columns, in the order of the parent's key.
-            parent: The table that they refer to, or its name; it may be the table itself.
-            on_delete: What becomes of rows whose parent is deleted, as in ``au.foreign_key``.
-            name: Its name, and that of its index; by default the columns joined by ``_``, and ``_fk``.
-            show_progress: Draw a progress bar; by default where standard error is a terminal.
+            table: The table or its name.
+            columns: The referencing columns, in the order of the parent's primary key.
+            parent: The referenced table or its name. A table can refer to itself.
+            on_delete: The action when a parent row is deleted. See ``au.foreign_key``.
+            name: The name of the constraint and of its index. Defaults to the columns joined by ``_``, plus ``_fk``.
+            show_progress: Whether to show a progress bar. By default it is shown if stderr is a terminal.
 
         Raises:
-            ForeignKeyViolation: a row has no parent; ``row_key`` is the key of the first, ``key`` that of the parent.
-            SchemaError: the name is taken, or the columns are not of the types of the parent's key.
-            IndexExists: there is another index of its name.
-            UnknownTable, UnknownColumn.
+            ForeignKeyViolation: A row has no parent. ``row_key`` is the key of the first such row, and ``key`` is the
+                key of the missing parent.
+            SchemaError: The name is taken, or the column types do not match the parent's primary key.
+            IndexExists: A different index has this name.
+            UnknownTable, UnknownColumn: A table or column does not exist.
         """
         handle = reopen(self, table)
         rule = foreign_key(*columns, parent=table_name(self, parent), on_delete=on_delete, name=name)
@@ -215,16 +216,15 @@ class Definitions(_engine.Cluster):
     def set_not_null(
         self, table: _engine.Table[Any] | str, column: str, *, show_progress: bool | None = None
     ) -> _engine.Table[Any]:
-        """Has a column take ``None`` no more, once the rows have been looked at as ``add_check`` does it.
+        """Makes a column non-nullable, after validating the existing rows as in ``add_check``.
 
         Returns:
-            The table as it is now. Where your row class does not describe it any more, open it with another one:
-            ``db.table(name, YourClass)``.
+            A handle with the new schema. To use an updated row class, call ``db.table(name, YourClass)``.
 
         Raises:
-            NullViolation: a row has ``None`` there; ``row_key`` is the key of the first.
-            SchemaError: the column is in the key, which takes no ``None`` as it is.
-            UnknownTable, UnknownColumn.
+            NullViolation: A row has ``None`` in the column. ``row_key`` is the key of the first such row.
+            SchemaError: The column is part of the primary key, so it is already non-nullable.
+            UnknownTable, UnknownColumn: The table or column does not exist.
         """
         handle = reopen(self, table)
         with row_progress(f"not null {column}", shown=show_progress) as report:
@@ -232,11 +232,12 @@ class Definitions(_engine.Cluster):
         return reopen(self, handle)
 
     def drop_not_null(self, table: _engine.Table[Any] | str, column: str) -> _engine.Table[Any]:
-        """Has a column take ``None`` from now on, at once.
+        """Makes a column nullable, immediately.
 
         Raises:
-            SchemaError: it is in the key, numbers itself, or is one of an index that was made when it took no ``None``.
-            UnknownTable, UnknownColumn.
+            SchemaError: The column is part of the primary key, is an auto-increment column, or belongs to an index that
+                was created while the column was non-nullable.
+            UnknownTable, UnknownColumn: The table or column does not exist.
         """
         name = table_name(self, table)
         _engine.drop_not_null(self, name, column)
@@ -247,11 +248,10 @@ class Definitions(_engine.Cluster):
     @overload
     def drop_constraint(self, table: str, name: str) -> _engine.Table[Any]: ...
     def drop_constraint(self, table: _engine.Table[Any] | str, name: str) -> _engine.Table[Any]:
-        """Drops a check, or a foreign key with its index, at once.
+        """Drops a check, or a foreign key and its index, immediately.
 
         Raises:
-            UnknownConstraint: the table has none of this name.
-            UnknownTable.
+            UnknownTable, UnknownConstraint: The table or constraint does not exist.
         """
         handle = reopen(self, table)
         _engine.drop_constraint(self, handle, name)
@@ -262,50 +262,50 @@ class Definitions(_engine.Cluster):
     @overload
     def rename_table(self, table: str, new_name: str) -> _engine.Table[Any]: ...
     def rename_table(self, table: _engine.Table[Any] | str, new_name: str) -> _engine.Table[Any]:
-        """Gives a table another name. Handles of it go on to work.
+        """Renames a table. Existing handles keep working.
 
         Raises:
-            UnknownTable: there is none of the old name.
-            TableExists: there is one of the new name.
+            UnknownTable: The table does not exist.
+            TableExists: A table with the new name already exists.
         """
         _engine.rename_table(self, table_name(self, table), new_name)
         return reopen(self, table, new_name)
 
     def drop_table(self, name: _engine.Table[Any] | str) -> None:
-        """Removes a table, given by its name or its handle, and gives its space free.
+        """Drops a table, given by name or by handle, and frees its space.
 
         Raises:
-            UnknownTable: there is none of this name.
-            TableReferenced: a foreign key of another table refers to it.
+            UnknownTable: The table does not exist.
+            TableReferenced: A foreign key of another table refers to it.
         """
         super().drop_table(table_name(self, name))
 
     def truncate(self, table: _engine.Table[Any] | str) -> None:
-        """Removes every row and gives the space free, at once whatever the table's size. All or nothing.
+        """Removes all rows atomically and frees their space. The time does not depend on the table's size.
 
-        Views at an older LSN still see the rows. Open transactions that have changed the table get ``SchemaChanged``.
+        Views at an older LSN still see the rows. Open transactions that wrote to the table get ``SchemaChanged``.
 
         Raises:
-            UnknownTable: there is none of this name.
+            UnknownTable: The table does not exist.
         """
         _engine.truncate(self, table_name(self, table))
 
     def analyze(self, table: _engine.Table[Any] | str) -> TableStatistics:
-        """Reads the whole table once, at a snapshot, and keeps what it finds beside the table's definition.
+        """Computes column statistics by reading one snapshot of the whole table, and stores them with the table.
 
         Raises:
-            UnknownTable: there is none of this name.
+            UnknownTable: The table does not exist.
         """
         name = table_name(self, table)
         _engine.analyze(self, name)
         return statistics_of(self, name)
 
     def statistics(self, table: _engine.Table[Any] | str) -> TableStatistics:
-        """What is known of a table: rows, bytes, and its columns as of the last ``analyze``.
+        """Returns the table's current row count and size, and the column statistics of the last ``analyze``.
 
-        The first call after an opening, a backtrack or the crash of a writer counts the rows; later ones read none.
+        The first call after an open, a backtrack or a writer crash counts the rows. Later calls read no rows.
 
         Raises:
-            UnknownTable: there is none of this name.
+            UnknownTable: The table does not exist.
         """
         return statistics_of(self, table_name(self, table))

@@ -1,4 +1,4 @@
-"""Restore drills: a backup that was never restored is a hope. Once, or by schedule beside an open cluster."""
+"""Restore drills, which test a backup by restoring it, either once or on a schedule."""
 
 from __future__ import annotations
 
@@ -32,18 +32,18 @@ def drill(
     memory: bool = False,
     directory: StrPath | None = None,
 ) -> DrillReport:
-    """Restores a backup to see whether it can be: into a temporary place, every object checked and every row read.
+    """Tests a backup: restores it to a temporary location, verifies every object and reads every row.
 
-    The rows are compared with what the source had at that commit, where that is known: from ``source``, or from a
-    snapshot that was made with ``proof=True``. What goes wrong with the backup is in the report, and raises nothing.
+    The rows are compared with the source at the same commit if possible, using ``source`` or a snapshot that was taken
+    with ``proof=True``. Problems with the backup appear in the report and are not raised.
 
     Args:
-        url: The backup.
-        at: A commit, an LSN, an aware time, a snapshot or its name; the latest commit by default.
-        key: The key of an encrypted backup, or a function that gives it.
-        source: The open cluster that is backed up, if it is to be compared with.
-        memory: Restore in memory, and not in a temporary directory.
-        directory: Where that temporary directory is made; by default where the system has them.
+        url: The backup's location.
+        at: A commit, an LSN, a timezone-aware datetime, a snapshot or a snapshot name. Defaults to the latest commit.
+        key: The backup's encryption key, or a function that returns it.
+        source: The open source cluster to compare against.
+        memory: Restore into memory instead of a temporary directory.
+        directory: The parent of the temporary directory. Defaults to the system's temporary directory.
     """
     run = _Run(os.fsdecode(url), key_of(key), source, lambda _done, _total: None)
     return run.through(at, memory=memory, directory=directory)
@@ -126,7 +126,7 @@ class _Stopped(Exception):  # noqa: N818 - nobody sees it
 
 
 class Drills:
-    """Drills of an open cluster, one after each interval, by a thread of their own."""
+    """Runs restore drills for an open cluster at a fixed interval, in a background thread."""
 
     def __init__(self, cluster: Cluster, url: str, key: bytes | None, every: dt.timedelta) -> None:
         self.last: DrillReport | None = None
@@ -137,7 +137,7 @@ class Drills:
         self._thread.start()
 
     def stop(self) -> None:
-        """Ends a drill that is under way, and all that would come."""
+        """Cancels the running drill and all future drills."""
         self._stop.set()
         if self._thread is not threading.current_thread():
             self._thread.join()

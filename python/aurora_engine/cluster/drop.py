@@ -1,4 +1,4 @@
-"""Dropping a cluster: its name is asked for, and a final snapshot stays unless that is refused."""
+"""Deletes a cluster, and by default keeps a final snapshot."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from aurora_engine.exceptions import InvalidOption
 OF_NODE = re.compile(
     r"(identity|state|creating)(\.new)?|layers(\.list)?|blobs|log|manifest(-\d+|\.tmp)",
 )
-"""What a node has in its directory."""
+"""Matches the files and directories that a storage node creates."""
 
 
 def drop_cluster(
@@ -25,32 +25,33 @@ def drop_cluster(
     final_snapshot: str | os.PathLike[str] | None = None,
     skip_final_snapshot: bool = False,
 ) -> Path | None:
-    """Removes a cluster from its directory, and keeps what it was as a cluster of its own beside it.
+    """Deletes a cluster. By default a final snapshot is kept next to it as an independent cluster.
 
     Args:
-        path: The cluster's directory. Nobody may have it open.
-        name: The name of that directory, once more: what is dropped is gone.
-        final_snapshot: Where the final snapshot goes: a new directory on the same file system, ``<path>.final-<time>``
-            by default. It is a cluster like any other: open it to have everything back.
-        skip_final_snapshot: Keep none.
+        path: The cluster's directory. The cluster must not be open.
+        name: The last component of ``path``, repeated as a confirmation.
+        final_snapshot: A new directory on the same file system for the final snapshot. Defaults to
+            ``<path>.final-<time>``. The snapshot is an ordinary cluster: open it to get the data back.
+        skip_final_snapshot: Do not keep a final snapshot.
 
     Returns:
-        The directory of the final snapshot; ``None`` if none was wanted.
+        The directory of the final snapshot, or ``None`` if it was skipped.
 
     Raises:
-        InvalidOption: the name is not that of the directory. NotACluster, AlreadyOpen, QuorumLost: nothing was removed.
+        InvalidOption: ``name`` does not match the directory.
+        NotACluster, AlreadyOpen, QuorumLost: The cluster cannot be opened. Nothing was deleted.
     """
     home = Path(path).resolve()
     if name != home.name:
         raise InvalidOption(
-            f"option name: expected {home.name!r}, the name of the directory that is to be dropped, got {name!r}",
+            f"option name: expected {home.name!r}, the name of the directory to drop, got {name!r}",
             option="name",
             expected=home.name,
             got=name,
         )
     if skip_final_snapshot and final_snapshot is not None:
         raise InvalidOption(
-            "option final_snapshot: expected none with skip_final_snapshot=True",
+            "option final_snapshot cannot be combined with skip_final_snapshot=True",
             option="final_snapshot",
             expected="none with skip_final_snapshot=True",
             got=os.fspath(final_snapshot),

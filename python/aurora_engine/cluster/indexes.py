@@ -1,4 +1,4 @@
-"""Indexes of tables that are in use: built and dropped while others read and write."""
+"""Builds and drops indexes while other transactions read and write."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ A = TypeVar("A", bound=Row)
 
 
 class Indexing(_engine.Cluster):
-    """The part of a cluster that builds and drops indexes."""
+    """The methods of ``Cluster`` that build and drop indexes."""
 
     def create_index(
         self,
@@ -24,38 +24,37 @@ class Indexing(_engine.Cluster):
         exist_ok: bool = False,
         show_progress: bool | None = None,
     ) -> _engine.Index[A]:
-        """Builds an index while others read and write.
+        """Builds an index while other transactions read and write.
 
-        Every commit keeps the index from the beginning on; rows that are older are added a few at a time. It can be
-        read when it has all of them. Ctrl-C, an error or a crash leaves nothing of it.
+        Commits maintain the index from the start of the build, and existing rows are added in small batches. The index
+        becomes readable when it has every row. Ctrl-C, an error or a crash leaves no partial index.
 
         Args:
             table: The table.
             name: The index's name, unique within the table.
-            columns: Its columns, the most significant first: names, or expressions over the columns of a row, such as
-                ``col("owner").str.to_lowercase()``. ``au.desc()`` turns one around.
-            unique: Refuse two rows with the same values, unless one of these is ``None``. While it is built, commits
-                that would add a duplicate are refused already.
-            exist_ok: Take the index that is there, if it has these columns.
-            show_progress: Draw a progress bar; by default where standard error is a terminal.
+            columns: Column names or expressions such as ``col("owner").str.to_lowercase()``, most significant first.
+                Wrap one in ``au.desc()`` for descending order.
+            unique: Reject two rows with the same values, unless one of the values is ``None``. Commits that would add a
+                duplicate already fail during the build.
+            exist_ok: Return the existing index if it has the same columns.
+            show_progress: Whether to show a progress bar. By default it is shown if stderr is a terminal.
 
         Raises:
-            DuplicateKey: two rows have the same values in a unique index; ``key`` says which.
-            IndexExists: there is one of this name.
-            KeyTooLong: the values of a row make no key.
-            ValueOutOfRange: an expression has no value for a row, because of an overflow or a division by zero; ``key``
-                says for which.
-            UnknownColumn, SchemaError.
+            DuplicateKey: Two rows have the same values in a unique index. ``key`` has the values.
+            IndexExists: The table already has an index with this name.
+            KeyTooLong: The values of a row are too long for an index key.
+            ValueOutOfRange: An expression overflows or divides by zero for a row. ``key`` identifies the row.
+            UnknownColumn, SchemaError: A column does not exist, or the index definition is invalid.
         """
         parts = index_parts(columns, f"index {name}")
         with row_progress(f"index {name}", shown=show_progress) as report:
             return _engine.create_index(self, table, name, parts, unique, exist_ok, report)
 
     def drop_index(self, table: _engine.Table[Any], name: str) -> None:
-        """Drops an index and gives its space free. Views at an older LSN still read by it.
+        """Drops an index and frees its space. Views at an older LSN can still use it.
 
         Raises:
-            UnknownIndex: there is none of this name.
-            SchemaError: a foreign key needs it.
+            UnknownIndex: The index does not exist.
+            SchemaError: A foreign key needs the index.
         """
         _engine.drop_index(self, table, name)

@@ -1,6 +1,6 @@
-"""Instance classes: how much an instance keeps in memory, and whether it runs parallel query.
+"""Instance classes, which determine the cache size and whether parallel query is available.
 
-The names and memory are those of Amazon's classes; three quarters of the memory are the buffer pool, as there.
+Names and memory sizes are those of Amazon's classes. As in Aurora, the buffer pool is three quarters of the memory.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ _NO_PARALLEL_QUERY = ("t2", "t3")
 
 @dataclass(frozen=True, slots=True)
 class InstanceClass:
-    """A class of instances."""
+    """The properties of an instance class."""
 
     name: str
     cache_bytes: int
@@ -32,10 +32,10 @@ class InstanceClass:
 
 
 def instance(name: str) -> InstanceClass:
-    """The class of this name.
+    """Looks up an instance class by name.
 
     Raises:
-        InvalidOption: there is no such class.
+        InvalidOption: The class does not exist.
     """
     match = re.fullmatch(r"db\.(\w+)\.(\w+)", name)
     family, size = (match[1], match[2]) if match else ("", "")

@@ -1,4 +1,4 @@
-"""Opening a cluster: its options, checked before anything is touched."""
+"""Opens a cluster, after validating its options."""
 
 from __future__ import annotations
 
@@ -19,9 +19,9 @@ from aurora_engine.exceptions import InvalidOption
 from aurora_engine.status.server import StatusServer
 
 DETECTION = dt.timedelta(seconds=1)
-"""A writer that has crashed is waited for so long."""
+"""The default delay before a crashed writer is replaced."""
 DETECTION_MIN = dt.timedelta(milliseconds=10)
-"""A shorter silence happens to the living."""
+"""The shortest such delay. A healthy writer can be unresponsive for less than this."""
 
 
 def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
@@ -57,59 +57,64 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
     restore_url: str | os.PathLike[str] | None = None,
     restore_bytes_per_s: int | None = None,
 ) -> Cluster:
-    """Opens the cluster in a directory, and makes it there if there is none.
+    """Opens the cluster in a directory, and creates it if it does not exist.
 
     Args:
-        path: The cluster's directory. Six node directories lie below it unless ``nodes`` says otherwise.
-        memory: Keep everything in memory instead: the same code, gone at ``close()``.
-        create: Make the cluster if the directory is missing or empty; otherwise raise ``NotACluster``.
-        read_only: Take no ownership of the volume and refuse writes.
-        takeover: End the process that has the directory open, wait for it to be gone, and open it.
-        region: The region the cluster is made in, or is expected to be in.
-        cache_bytes: Budget of the buffer pool, 256 MiB by default.
-        scan_cache_bytes: Budget for what the storage nodes keep of scanned tables, beside ``cache_bytes``. By default
-            they have what the writer's buffer pool does not use of that, and give it back as the pool grows.
-        page_bytes: Page size of a new volume: 16, 32 (the default) or 64 KiB.
-        segment_bytes: Segment size of a new volume, 10 GiB by default.
-        tails: Make a new volume with three full copies and three tails, one of each in a zone: a tail keeps the end of
-            the log and no pages. What was committed is as safe, with about half the bytes; three nodes serve reads and
-            scans instead of six. ``False`` by default, fixed when the cluster is made, and need not be given again.
-        window: How far back older versions are kept for ``view(at=...)``.
-        nodes: Availability Zone and directory of each node, two per zone: put them on six disks. With more, up to 60,
-            each has a part. A relative directory is one below ``path``. They need not be given again; ``add_node``,
-            ``drain_node`` and ``remove_node`` change them.
-        repair_across_zones: Where a node is away for long and its zone has no other, a spare node of another zone takes
-            its copies until it has. Writes then bear the loss of two nodes again, but not that of the zone with three
-            copies, and with one node more a commit may be lost. ``status().fault_domains`` says so.
-        background_bytes_per_s: What compaction and scrub may read and write per second.
-        repair_bytes_per_s: What may be moved per second to copies that are filled: lost ones, those that are behind,
-            those that go to another node. The lower, the less commits feel it, and the longer a copy is missing.
-        parallel_query: Whether the storage nodes run queries: never, when it pays, or always.
-        instance_class: What the instance is, such as ``db.r6g.large``: it gives ``cache_bytes`` unless that is given,
-            and ``db.t2`` and ``db.t3`` run no parallel query.
-        replicas: How many replicas there are at least, up to 15. Those that the cluster lacks are added for as long as
-            it is open; one that stays is made by ``Cluster.add_replica``.
-        detection: So long after the writer has crashed, a replica takes its place.
-        conflict_bytes: Budget for remembering which keys were changed since the oldest transaction began; over it, old
-            transactions that write get ``SnapshotTooOld``.
-        volume_bytes_max: The volume is not to become larger than this, nor than 128 TiB: writes that need more raise
-            ``VolumeFull``. It holds for as long as the cluster is open.
-        backup: Where the cluster is backed up continuously: a directory, or ``s3://bucket/prefix``. The object store is
-            never waited for: what goes wrong there is in ``status().backup`` and in the events.
-        backup_retention_days: For how many days every commit can be restored, 1 to 35.
-        backup_key: 32 bytes with which the backup is encrypted, or a function that gives them.
-        backup_bytes_per_s: What the upload of a base may use.
-        backup_drill: How often the backup is restored into a temporary directory, every row read and compared with the
-            cluster's; see ``drill``. The last report is in ``status().backup.drill``, and each is an event.
-        restore_key: Where a restore into this directory is not complete yet (``status().restore``): the key of the
-            encrypted backup that it comes from, or a function that gives it.
-        restore_url: Where that backup lies by now, if not where it lay.
-        restore_bytes_per_s: What the rest of it may use in the background; as much as there is by default.
+        path: The cluster's directory. It contains the six node directories, unless ``nodes`` places them elsewhere.
+        memory: Keep the cluster in memory instead. It runs the same code, and its data is lost at ``close()``.
+        create: Create the cluster if the directory is missing or empty. If false, raise ``NotACluster`` instead.
+        read_only: Do not take ownership of the volume, and reject writes.
+        takeover: Terminate the process that has the directory open, wait for it to exit, then open the cluster.
+        region: The region of a new cluster, or the expected region of an existing one.
+        cache_bytes: The size of the buffer pool. Defaults to 256 MiB.
+        scan_cache_bytes: The size of the storage nodes' scan cache, in addition to ``cache_bytes``. By default the scan
+            cache borrows the unused part of the writer's buffer pool, and returns it as the pool grows.
+        page_bytes: The page size of a new volume: 16, 32 (the default) or 64 KiB.
+        segment_bytes: The segment size of a new volume. Defaults to 10 GiB.
+        tails: Give a new volume one full copy and one log-only copy (Aurora's tail segment) per zone. A log-only copy
+            stores recent log records and no pages. Commits are equally durable in about half the space, but three nodes
+            serve reads and scans instead of six. Defaults to ``False``. The choice is fixed at creation and can be
+            omitted later.
+        window: How long old versions are kept for ``view(at=...)``.
+        nodes: The Availability Zone and directory of each storage node. Give two per zone, ideally on six disks. With
+            more nodes, up to 60, each stores part of the volume. Relative directories are resolved against ``path``.
+            The list can be omitted later; ``add_node``, ``drain_node`` and ``remove_node`` change it.
+        repair_across_zones: If a node stays unreachable and its zone has no spare, let a spare node in another zone
+            hold its copies until the zone has one. Writes then survive the loss of two nodes again, but not the loss of
+            the zone with three copies; losing that zone and one more node can lose a commit. ``status().fault_domains``
+            reports this state.
+        background_bytes_per_s: The I/O rate limit for compaction and scrubbing.
+        repair_bytes_per_s: The rate limit for filling copies that are lost, behind, or moving to another node. A lower
+            limit disturbs commits less, but leaves a copy missing for longer.
+        parallel_query: Whether queries run on the storage nodes: never, when it is cheaper, or always.
+        instance_class: An instance class such as ``db.r6g.large``. It sets the default of ``cache_bytes``. The
+            ``db.t2`` and ``db.t3`` families do not support parallel query.
+        replicas: The minimum number of replicas, up to 15. Missing replicas are added until the cluster closes. Use
+            ``Cluster.add_replica`` for a permanent one.
+        detection: How long after a writer crash a replica takes over.
+        conflict_bytes: The memory budget for tracking keys that changed since the oldest open transaction began. When
+            it is exceeded, old transactions that write get ``SnapshotTooOld``.
+        volume_bytes_max: The maximum volume size, at most 128 TiB. Writes that need more raise ``VolumeFull``. The
+            limit applies until the cluster closes.
+        backup: The destination of a continuous backup: a directory or ``s3://bucket/prefix``. Commits never wait for
+            the backup. Its errors appear in ``status().backup`` and in the events.
+        backup_retention_days: The number of days for which every commit can be restored, from 1 to 35.
+        backup_key: The backup's 32-byte encryption key, or a function that returns it.
+        backup_bytes_per_s: The upload rate limit for base backups.
+        backup_drill: The interval between restore drills. A drill restores the backup into a temporary directory and
+            compares every row with the cluster; see ``drill``. Each drill is logged as an event, and the latest report
+            is in ``status().backup.drill``.
+        restore_key: For an unfinished restore into this directory (see ``status().restore``): the encryption key of the
+            source backup, or a function that returns it.
+        restore_url: For an unfinished restore: the new location of the source backup, if it has moved.
+        restore_bytes_per_s: For an unfinished restore: the background download rate limit. Unlimited by default.
 
     Raises:
-        RestoreIncomplete: a restore into this directory is not complete, and what opening reads cannot be had.
-        InvalidOption, NotACluster, NewerFormat, AlreadyOpen, RegionMismatch, QuorumLost, ReadOnlyCluster, DiskFull,
-        Corrupt: each says what was expected and what is there.
+        InvalidOption: An option has an invalid value.
+        NotACluster, NewerFormat, RegionMismatch: The directory has no cluster, a newer format or another region.
+        AlreadyOpen: The directory is already open.
+        RestoreIncomplete: A restore is unfinished, and data that is needed to open the cluster cannot be fetched.
+        QuorumLost, ReadOnlyCluster, DiskFull, Corrupt: The storage is not usable. The message has the details.
     """
     if memory == (path is not None):
         raise InvalidOption(
@@ -118,7 +123,7 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
         )  # fmt: skip
     directory = None if path is None else os.fsdecode(path)
     if directory == "":
-        raise invalid_option("path", "a directory", "an empty one")
+        raise invalid_option("path", "a directory", "an empty string")
     cluster_class = None if instance_class is None else instance(instance_class)
     if parallel_query not in ("off", "auto", "force"):
         raise invalid_option("parallel_query", '"off", "auto" or "force"', parallel_query)
@@ -172,7 +177,7 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
         there = [(node.az, node.path) for node in cluster.status().nodes]
         if _resolved(directory, there) != _resolved(directory, placed):
             cluster.close()
-            raise invalid_option("nodes", f"{there}, which the cluster has by now, or None", placed)
+            raise invalid_option("nodes", f"None or the cluster's current nodes {there}", placed)
     if backup_drill is not None and place is not None:
         cluster._drills = Drills(cluster, place[0], place[2], backup_drill)  # noqa: SLF001
     if directory is not None and not read_only:
@@ -188,7 +193,8 @@ def _check_drill(every: object, backup: object) -> None:
     if not isinstance(every, dt.timedelta) or every <= dt.timedelta():
         raise invalid_option("backup_drill", "a datetime.timedelta above 0", repr(every))
     if backup is None:
-        raise invalid_option("backup_drill", "backup= beside it", "none")
+        message = "option backup_drill requires a backup; also pass backup="
+        raise InvalidOption(message, option="backup_drill", expected="backup=", got="none")
 
 
 def _placements(nodes: Any) -> list[tuple[str, str]]:
@@ -197,7 +203,7 @@ def _placements(nodes: Any) -> list[tuple[str, str]]:
     for node in nodes:
         pair = node if isinstance(node, (tuple, list)) else ()
         if len(pair) != 2 or not isinstance(pair[0], str) or not isinstance(pair[1], (str, os.PathLike)):
-            raise invalid_option("nodes", 'pairs of zone and directory, as ("az1", "/disk1")', repr(node))
+            raise invalid_option("nodes", '(zone, directory) pairs such as ("az1", "/disk1")', repr(node))
         placed.append((pair[0], os.fspath(pair[1])))
     return placed
 

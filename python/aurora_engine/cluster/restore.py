@@ -1,4 +1,4 @@
-"""A new cluster from a backup, and what proves that it is what was backed up."""
+"""Restores a backup as a new cluster, and checks the result against the source's digests."""
 
 from __future__ import annotations
 
@@ -30,39 +30,38 @@ from aurora_engine.history import Moment, plain
 
 @dataclass(frozen=True, slots=True)
 class RestoreProof:
-    """What a restored cluster is made from."""
+    """The evidence that a restored cluster matches its source."""
 
     plan: RestorePlan
-    """The commit, the range of log that it covers, and every object with its checksum: all were checked."""
+    """The restored commit, its log ranges, and every object with its verified checksum."""
     tables: tuple[TableProof, ...] | None
-    """The tables, compared; ``None`` where the source had not counted them at this commit."""
+    """The comparison of each table, or ``None`` if the source recorded no digests at this commit."""
 
     @property
     def holds(self) -> bool | None:
-        """Whether every table is what the source had counted; ``None`` where it had not counted."""
+        """Whether every table matches the source's digest, or ``None`` if the source recorded no digests."""
         return None if self.tables is None else all(table.holds for table in self.tables)
 
 
 class RestoredCluster(Cluster):
-    """A cluster that began as a backup says that another one was."""
+    """A cluster that was restored from a backup."""
 
     plan: RestorePlan
-    """The commit, and what it was restored from."""
+    """The restored commit and the objects that it was restored from."""
     _proof: RestoreProof | None = None
 
     def wait(self, timeout: float | None = None, *, progress: bool | None = None) -> None:
-        """Waits until everything has come; see ``Cluster.wait_restored``."""
+        """Waits until the restore is complete. See ``Cluster.wait_restored``."""
         self.wait_restored(timeout, progress=progress)
 
     @property
     def proof(self) -> RestoreProof:
-        """What it is made from, and whether its tables are what the source had counted there.
+        """The restore plan, and a comparison of the tables at the restored commit with the source's digests.
 
-        The tables are those of the moment that was restored. The first call waits until everything has come, and reads
-        every row where the source had counted them.
+        The first access waits until the restore is complete. It then reads every row, if the source recorded digests.
 
         Raises:
-            RestoreIncomplete: not everything can be had.
+            RestoreIncomplete: Some data cannot be fetched from the backup.
         """
         if self._proof is None:
             self.wait()
@@ -85,36 +84,36 @@ def restore(
     bytes_per_s: int | None = None,
     progress: bool | None = None,
 ) -> RestoredCluster:
-    """A new cluster as a backed-up one was at a moment. The source need not live.
+    """Creates a new cluster from a backup, as of a point in time. The source cluster is not needed.
 
-    It opens at once, however large it is: what a read meets is fetched for it, and the rest comes in the background,
-    also after the process died and the directory was opened again. Until then the backup is needed, and a read of what
-    has not come and cannot be had raises ``RestoreIncomplete``; writes are durable in the new cluster as always.
-    Clones, backtracks, repairs and the new cluster's own backup begin when everything is there: ``wait()`` waits for
-    that, ``status().restore`` tells how far it is. A cluster in memory is restored as a whole.
+    The cluster opens immediately, whatever its size. Reads fetch the data that they need, and the rest is downloaded in
+    the background, which resumes after a crash and a reopen. The backup must stay available until the download
+    finishes: a read of data that cannot be fetched raises ``RestoreIncomplete``. Writes are durable as usual. Clones,
+    backtracks, repairs and the new cluster's own backup need a complete restore. ``wait()`` waits for it, and
+    ``status().restore`` shows the progress. A cluster in memory is restored completely before it opens.
 
-    Ctrl-C ends it at any time before it opens. A restore that was ended, or that failed, leaves nothing at ``path``: it
-    can be repeated.
+    Ctrl-C cancels the restore at any time before the cluster opens. A cancelled or failed restore leaves nothing at
+    ``path``, so you can repeat it.
 
     Args:
-        url: Where the backup lies: a directory, or ``s3://bucket/prefix``.
+        url: The backup's location: a directory or ``s3://bucket/prefix``.
         path: A new directory for the cluster.
-        memory: In memory instead.
-        at: A commit, an LSN, an aware time, a snapshot or its name; the latest commit by default.
-        token: Instead of ``at``: the commit that was made with this token, one of the last 24 hours. To find it the
-            latest state is restored first, beside ``path`` or in memory.
-        key: The key of an encrypted backup, or a function that gives it.
-        cache_bytes: Budget of the buffer pool.
-        backup: Where the new cluster is backed up; never where it came from.
-        backup_key: The key of that.
-        wait: Open when everything has come and every object was checked, and leave nothing if one of them is missing or
-            damaged.
-        bytes_per_s: What the background may use; as much as there is by default. What reads wait for comes at once.
-        progress: Whether to show a bar; by default after a second where standard error is a terminal.
+        memory: Restore into memory instead.
+        at: A commit, an LSN, a timezone-aware datetime, a snapshot or a snapshot name. Defaults to the latest commit.
+        token: Instead of ``at``, the token of a commit from the last 24 hours. To find that commit, the latest state is
+            first restored temporarily, next to ``path`` or in memory.
+        key: The backup's encryption key, or a function that returns it.
+        cache_bytes: The size of the buffer pool.
+        backup: The backup destination of the new cluster. It must differ from ``url``.
+        backup_key: The encryption key of that new backup.
+        wait: Download and verify every object before opening. If one is missing or corrupt, leave nothing behind.
+        bytes_per_s: The background download rate limit. Unlimited by default. Fetches for reads are never limited.
+        progress: Whether to show a progress bar. By default it appears after a second if stderr is a terminal.
 
     Raises:
-        BackupFailed: there is no backup, or an object of it is missing or damaged: it is named.
-        OutsideWindow, UnknownSnapshot: there is no such moment. NotACluster: the directory holds something.
+        BackupFailed: There is no backup, or an object is missing or corrupt. The message names the object.
+        OutsideWindow, UnknownSnapshot: The point in time is not in the backup.
+        NotACluster: The directory is not empty.
     """
     if memory == (path is not None):
         got = "both" if memory else "neither"
@@ -124,7 +123,10 @@ def restore(
         )  # fmt: skip
     if at is not None and token is not None:
         raise InvalidOption(
-            "restore: expected at or token, got both", option="token", expected="at or token", got="both"
+            "restore: at and token cannot be combined; pass only one",
+            option="token",
+            expected="at or token",
+            got="both",
         )
     place, secret = os.fsdecode(url), key_of(key)
     directory = None if path is None else os.fsdecode(path)
@@ -156,7 +158,7 @@ def restore_watched(
     at_once: bool = False,
     bytes_per_s: int | None = None,
 ) -> RestoredCluster:
-    """A restore that tells how far it is: what ``report`` raises ends it."""
+    """Restores a cluster and calls ``report`` with the progress. An exception from ``report`` cancels the restore."""
     cluster = RestoredCluster(
         path,
         cache_bytes=cache_bytes,
@@ -188,10 +190,9 @@ def _time_of(
         with TemporaryDirectory(prefix="aurora-token-", dir=beside) as scratch:
             found = _committed(token, source, scratch, report)
     if found is None:
-        expected = "that of a commit of the last 24 hours which the backup has"
-        raise OutsideWindow(
-            f"token: expected {expected}, got {token!r}", what="token", expected=expected, got=repr(token)
-        )
+        expected = "the token of a backed-up commit from the last 24 hours"
+        message = f"the backup has no commit with token {token!r} from the last 24 hours"
+        raise OutsideWindow(message, what="token", expected=expected, got=repr(token))
     return found.time
 
 

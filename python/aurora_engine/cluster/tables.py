@@ -1,4 +1,4 @@
-"""Making and opening tables: from a row class, a model or an Arrow schema to a handle."""
+"""Creates and opens tables from row classes, pydantic models and Arrow schemas."""
 
 from __future__ import annotations
 
@@ -18,14 +18,14 @@ M = TypeVar("M", bound=Model)
 
 
 class ArrowSchema(Protocol):
-    """Anything that gives an Arrow schema: pyarrow's, polars's, that of a table here."""
+    """Any object that exports an Arrow schema, such as a pyarrow or Polars schema, or ``Table.schema``."""
 
     def __arrow_c_schema__(self) -> object:
         """The schema as an Arrow PyCapsule."""
 
 
 class HasArrowSchema(Protocol):
-    """Anything whose ``schema`` is an Arrow schema: a data frame of polars, a table or reader of pyarrow."""
+    """Any object whose ``schema`` is an Arrow schema, such as a Polars data frame or a pyarrow table or reader."""
 
     @property
     def schema(self) -> ArrowSchema:
@@ -33,14 +33,14 @@ class HasArrowSchema(Protocol):
 
 
 AnySchema = type[Row] | type[Model] | ArrowSchema | HasArrowSchema
-"""What describes a table."""
+"""Any object that can describe a table."""
 
 RowKind = Literal["dict", "tuple"]
-"""What reading gives instead of objects of a class."""
+"""The type that reads return instead of instances of a row class."""
 
 
 class Tables(_engine.Cluster):
-    """The part of a cluster that makes and opens tables."""
+    """The methods of ``Cluster`` that create and open tables."""
 
     @overload
     def create_table(
@@ -109,26 +109,25 @@ class Tables(_engine.Cluster):
         indexes: Sequence[IndexOn] = (),
         constraints: Sequence[Constraint] = (),
     ) -> _engine.Table[Any]:
-        """Makes a table for the rows of a class, or for an Arrow schema.
+        """Creates a table from a row class, a pydantic model or an Arrow schema.
 
         Args:
-            name: The table's name, unique in the cluster.
-            row: A ``Row`` class; a pydantic model; or anything with ``__arrow_c_schema__``, or with a ``schema`` that
-                has it, as data frames do. For the latter ``key`` names the key columns. Defaults of a class that are
-                values are kept with a new table.
-            key: The key columns for a model or an Arrow schema.
-            rows: What reading gives: rows of the class (for an Arrow schema, of one made from it), or ``"dict"`` or
-                ``"tuple"``. Writing takes any of them.
-            exist_ok: Open the table if it is there already with this schema, these indexes and constraints.
-            indexes: Indexes, made by ``au.index``, beside those that a ``Row`` class declares.
-            constraints: Constraints, made by ``au.check`` and ``au.foreign_key``, beside those of a ``Row`` class.
+            name: The table's name, unique within the cluster.
+            row: A ``Row`` class, a pydantic model, an object with ``__arrow_c_schema__``, or an object such as a data
+                frame whose ``schema`` has that method. Constant defaults of a class are stored with a new table.
+            key: The primary key columns. Required for a model or an Arrow schema.
+            rows: ``"dict"`` or ``"tuple"`` to read rows as that type. By default reads return instances of the row
+                class, which is generated for an Arrow schema. Writes accept all of these.
+            exist_ok: Open the table if it already exists with the same schema, indexes and constraints.
+            indexes: Indexes from ``au.index``, in addition to those that a ``Row`` class declares.
+            constraints: Constraints from ``au.check`` and ``au.foreign_key``, in addition to those of a ``Row`` class.
 
         Raises:
-            TableExists: there is such a table (and not ``exist_ok``).
-            SchemaMismatch: there is one with another schema.
-            SchemaError: no table can have this schema, an index or a constraint.
-            InvalidValue: a column does not take its default.
-            UnknownTable: a foreign key's parent is not there.
+            TableExists: The table exists and ``exist_ok`` is false.
+            SchemaMismatch: The table exists with a different schema.
+            SchemaError: The schema, an index or a constraint is invalid.
+            InvalidValue: A default is not valid for its column.
+            UnknownTable: The parent table of a foreign key does not exist.
         """
         schema, cls = _schema_and_class(name, row, key)
         made = _row_kind(rows) or cls or row_class(name, schema)
@@ -169,16 +168,16 @@ class Tables(_engine.Cluster):
     @overload
     def table(self, name: str, row: type[M]) -> _engine.Table[M]: ...
     def table(self, name: str, row: type[Any] | None = None, *, rows: RowKind | None = None) -> _engine.Table[Any]:
-        """Opens a table. Without a class, its rows get one made from the schema.
+        """Opens an existing table.
 
         Args:
             name: The table's name.
-            row: The ``Row`` class or pydantic model of its rows.
-            rows: ``"dict"`` or ``"tuple"``: what reading gives instead of objects of a class.
+            row: The ``Row`` class or pydantic model of its rows. By default a class is generated from the schema.
+            rows: ``"dict"`` or ``"tuple"`` to read rows as that type instead.
 
         Raises:
-            UnknownTable: there is none of this name.
-            SchemaMismatch: the class describes another schema.
+            UnknownTable: The table does not exist.
+            SchemaMismatch: The class does not match the table's schema.
         """
         return _open(self, name, row, rows)
 
@@ -223,7 +222,7 @@ def _open(
 
 def _mismatch(name: str, wanted: _engine.Schema, there: _engine.Schema) -> SchemaMismatch:
     return SchemaMismatch(
-        f'table "{name}" has another schema: {_difference(wanted, there)}',
+        f'table "{name}" has a different schema: {_difference(wanted, there)}',
         table=name, expected=str(wanted), got=str(there),
     )  # fmt: skip
 
@@ -247,11 +246,11 @@ def _difference(wanted: _engine.Schema, there: _engine.Schema) -> str:
 def _schema_and_class(name: str, row: Any, key: Key | None) -> tuple[_engine.Schema, type[Any] | None]:
     if isinstance(row, RowType):
         if key is not None:
-            raise SchemaError(f'table "{name}": the key of {row.__name__} is given by its class, not by key=')
+            raise SchemaError(f'table "{name}": the class {row.__name__} already defines the key; remove key=')
         return _class_schema(row), row
     if is_model(row):
         if key is None:
-            raise SchemaError(f'table "{name}": expected key= with the key columns of {row.__name__}, got none')
+            raise SchemaError(f'table "{name}": {row.__name__} has no primary key; pass key=')
         return model_schema(row, key), row
     arrow = row if hasattr(row, "__arrow_c_schema__") else getattr(row, "schema", None)
     if not hasattr(arrow, "__arrow_c_schema__"):
@@ -259,7 +258,7 @@ def _schema_and_class(name: str, row: Any, key: Key | None) -> tuple[_engine.Sch
         expected = "a Row class, a pydantic model or an Arrow schema"
         raise SchemaError(f'table "{name}": expected {expected}, got {got}', expected=expected, got=got)
     if key is None:
-        raise SchemaError(f'table "{name}": expected key= with the key columns of the Arrow schema, got none')
+        raise SchemaError(f'table "{name}": an Arrow schema has no primary key; pass key=')
     return _engine.Schema.from_arrow(arrow, key_parts(key, f'table "{name}"')), None
 
 
@@ -280,5 +279,5 @@ def _class_schema(row: Any) -> _engine.Schema:
         raise SchemaError(f"expected {expected}, got {row!r}", expected=expected, got=repr(row))
     schema = row.__schema__
     if schema is None:
-        raise SchemaError(f"row class {row.__name__}: expected a key, as in class {row.__name__}(au.Row, key=...)")
+        raise SchemaError(f"row class {row.__name__} has no primary key; write class {row.__name__}(au.Row, key=...)")
     return schema

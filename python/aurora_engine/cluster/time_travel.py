@@ -1,4 +1,4 @@
-"""Other moments of a cluster: backtrack, snapshots, clones, backups, and what has changed between two."""
+"""Time travel: backtrack, snapshots, clones, and row changes between two points in time."""
 
 from __future__ import annotations
 
@@ -26,54 +26,56 @@ from aurora_engine.history import (
 
 
 class TimeTravel(_engine.Cluster):
-    """The part of a cluster that keeps its past, and goes there."""
+    """The methods of ``Cluster`` that keep past states and return to them."""
 
     def backtrack(self, to: Moment | None = None, *, use_earliest: bool = False) -> Backtrack:
-        """Takes the whole cluster back to a moment, in place, in a time that does not depend on how much that undoes.
+        """Rewinds the whole cluster in place to a point in time. The time taken does not depend on how much is undone.
 
-        What is left is kept for the window: going to one of its moments is going forward again. A time means the
-        history that was active then. Commits in flight become durable first; transactions that are open raise
-        ``HistoryChanged``, which ``run`` takes as a reason to begin again.
+        The abandoned timeline is kept for the backtrack window, so you can go forward again by backtracking to a point
+        on it. A datetime refers to the timeline that was active at that time. Commits in flight become durable first.
+        Open transactions raise ``HistoryChanged``, which ``run`` retries.
 
         Args:
-            to: A commit, an LSN, an aware time, a snapshot or its name: the newest commit at or before it.
-            use_earliest: Take the earliest moment there is where ``to`` lies before it, or is not given.
+            to: A commit, an LSN, a timezone-aware datetime, a snapshot or a snapshot name. The target is the newest
+                commit at or before it.
+            use_earliest: Go to the earliest available point if ``to`` is older than that, or is omitted.
 
         Raises:
-            OutsideWindow: a time in the future, or before the window; the message names the limits.
-            UnknownSnapshot: there is none of this name.
-            QuorumLost: the way is forward, and of some group each full copy that had it is away or was made anew since.
+            OutsideWindow: The target is in the future or before the window. The message gives the limits.
+            UnknownSnapshot: No snapshot has this name.
+            QuorumLost: The target is on an abandoned timeline, and in some protection group every full copy that had it
+                is unreachable or has been rebuilt since.
         """
         if to is None:
             if not use_earliest:
-                raise invalid_option("to", "a moment, or use_earliest=True", "neither")
+                raise invalid_option("to", "a point in time, or use_earliest=True", "neither")
             to = 0
         return backtrack_of(self._status()["cluster"], self._backtrack(plain(to), use_earliest))
 
     @property
     def backtrack_window(self) -> BacktrackWindow:
-        """How far back the cluster can go now, and how far it should."""
+        """The target and the actual reach of ``backtrack``."""
         return window_of(self._window())
 
     def set_backtrack_window(self, window: dt.timedelta) -> None:
-        """Sets how far back the cluster shall reach from now on: 0 to 72 hours. Kept with the cluster."""
+        """Sets the target backtrack window, from 0 to 72 hours. The setting is stored with the cluster."""
         if not isinstance(window, dt.timedelta):
             raise invalid_option("window", "a datetime.timedelta", window)
         self._set_window(window.total_seconds())
 
     def snapshot(self, name: str, *, proof: bool = False) -> Snapshot:
-        """Keeps the present moment under a name, until it is deleted: at once, and without copying anything.
+        """Keeps the current state under a name until it is deleted. This is immediate and copies no data.
 
-        With a backup it is then also there, and can be restored by its name, for as long as it is not deleted.
+        If the cluster has a backup, the snapshot is also kept there and can be restored by name until it is deleted.
 
         Args:
-            name: Its name.
-            proof: Count the rows of every table and take their digest, into the backup: a restore compares them. That
-                reads every row. It is there when ``backup_now`` or ``close`` has returned.
+            name: The snapshot's name.
+            proof: Read every table, and store its row count and digest in the backup for a restore to compare against.
+                They are in the backup once ``backup_now`` or ``close`` returns.
 
         Raises:
-            SnapshotExists: there is one of this name.
-            InvalidOption: there is no backup that could keep the proof.
+            SnapshotExists: A snapshot with this name already exists.
+            InvalidOption: ``proof`` is true, but the cluster has no backup.
         """
         if proof:
             status_of(self._backup_status())  # Raises if there is no backup.
@@ -91,21 +93,23 @@ class TimeTravel(_engine.Cluster):
         at: Moment | None = None,
         cache_bytes: int = 64 * MIB,
     ) -> Self:
-        """A cluster of its own that begins as this one is, or was at a moment; copy-on-write.
+        """Creates an independent copy-on-write clone of the cluster, as it is now or as it was at ``at``.
 
-        Nothing is copied: a clone on disk has second names (hard links) of the same files, one in memory reads the same
-        files. Either may be changed, cloned again, or deleted first.
+        No data is copied. A clone on disk hard-links the source's files, and a clone in memory reads them. You can
+        change, clone or delete the source and the clone in any order.
 
         Args:
             path: A new directory on the same file system.
-            memory: In memory instead; also of a cluster on disk.
-            at: A commit, an LSN, an aware time, a snapshot or its name, also of a history that a backtrack has left.
-            cache_bytes: Budget of the clone's buffer pool.
+            memory: Create the clone in memory instead. The source may be on disk.
+            at: A commit, an LSN, a timezone-aware datetime, a snapshot or a snapshot name. It may be on a timeline that
+                a backtrack abandoned.
+            cache_bytes: The size of the clone's buffer pool.
 
         Raises:
-            OutsideWindow, UnknownSnapshot: there is no such moment.
-            NotACluster: the directory holds something. DiskFailed: it is on another file system.
-            QuorumLost: of some group no copy answers that has all of that moment.
+            OutsideWindow, UnknownSnapshot: The point in time is not available.
+            NotACluster: The directory is not empty.
+            DiskFailed: The directory is on a different file system.
+            QuorumLost: In some protection group, no reachable copy has all the data for that point in time.
         """
         if memory == (path is not None):
             raise invalid_option("path", "a path or memory=True", "both" if memory else "neither")
@@ -122,20 +126,19 @@ class TimeTravel(_engine.Cluster):
         since: Moment,
         until: Moment | None = None,
     ) -> Changes:
-        """What became of the rows of a table between two moments; ``until`` is now by default.
+        """Returns the row changes of a table between two points in time. ``until`` defaults to now.
 
         Raises:
-            OutsideWindow, UnknownSnapshot: there is no such moment. UnknownTable: the table is there at neither.
+            OutsideWindow, UnknownSnapshot: A point in time is not available.
+            UnknownTable: The table exists at neither point.
         """
         return changes_between(self, table_name(self, table), since, until)
 
     def preview_backtrack(self, to: Moment) -> dict[str, Changes]:
-        """What a backtrack would do, by table: rows that would come back, change and go.
-
-        Tables of which no row would change are left out.
+        """Returns the rows that a backtrack would insert, update and delete, by table. Omits unchanged tables.
 
         Raises:
-            OutsideWindow, UnknownSnapshot: as ``backtrack``.
+            OutsideWindow, UnknownSnapshot: The point in time is not available.
         """
         with contextlib.closing(self.clone(memory=True, at=to)) as then:
             names = sorted({*self.tables(), *then.tables()})
@@ -144,5 +147,5 @@ class TimeTravel(_engine.Cluster):
         return {name: changes for name, changes in found.items() if len(changes)}
 
     def snapshots(self) -> list[Snapshot]:
-        """The snapshots, oldest first."""
+        """Returns the snapshots, oldest first."""
         return [Snapshot(**raw) for raw in self._snapshots()]

@@ -1,4 +1,4 @@
-"""Writing by one call: a function that is run until it commits, many rows, a bulk load."""
+"""Writes that manage their own transaction: retried functions, batches of rows and bulk loads."""
 
 from __future__ import annotations
 
@@ -23,28 +23,27 @@ T = TypeVar("T")
 
 
 class Writing(_engine.Cluster):
-    """The part of a cluster that begins, retries and ends transactions and loads for its caller."""
+    """The methods of ``Cluster`` that begin, retry and commit transactions and loads for the caller."""
 
     def insert_many(self, table: _engine.Table[A], rows: Iterable[A | RowInput] | ArrowRows) -> int:
-        """Adds rows in a transaction of its own, all of them or none, and returns how many.
+        """Inserts rows atomically in a new transaction, and returns their number.
 
         Args:
             table: The table.
-            rows: An iterable of rows, each a typed row, a dict, a tuple or a pydantic model; or an Arrow stream.
+            rows: An Arrow stream, or an iterable of typed rows, dicts, tuples or pydantic models.
 
         Raises:
-            DuplicateKey: a row with one of the keys is there, or two of the rows have one key; or a row has the values
-                of another in a unique index.
-            CheckViolation, ForeignKeyViolation: a constraint of the table refuses a row.
-            InvalidValue: a value does not fit; ``row`` is the number of its row.
-            TransactionTooLarge: use ``load``.
+            DuplicateKey: A primary key or a unique index value already exists, or occurs twice in ``rows``.
+            CheckViolation, ForeignKeyViolation: A row violates a constraint.
+            InvalidValue: A value is not valid for its column. ``row`` is the position of its row.
+            TransactionTooLarge: The rows do not fit in one transaction. Use ``load``.
         """
         return self._write_many(lambda tx, rows: tx.insert_many(table, rows), rows)
 
     def upsert_many(self, table: _engine.Table[A], rows: Iterable[A | RowInput] | ArrowRows) -> int:
-        """Adds rows, or replaces those with their keys, in a transaction of its own; how many.
+        """Inserts or replaces rows by primary key in a new transaction, and returns their number.
 
-        Of several rows with one key the last counts.
+        If several rows have the same key, the last one wins.
         """
         return self._write_many(lambda tx, rows: tx.upsert_many(table, rows), rows)
 
@@ -85,24 +84,24 @@ class Writing(_engine.Cluster):
         lock_timeout: LockTimeout = LOCK_TIMEOUT_S,
         retries: int = RETRIES,
     ) -> T | None:
-        """Runs ``fn(tx)`` in a transaction and commits it; again from the start when it meets another one.
+        """Calls ``fn(tx)`` in a transaction and commits it. Retries from the start after a ``Retryable`` error.
 
-        With a ``token`` the work is done exactly once, whoever runs it however often: a commit whose fate is unknown
-        is looked up by it, and a token that was used before returns ``None`` without running ``fn`` to its end again.
-        Tokens are kept for 24 hours.
+        With a ``token``, the work commits exactly once, however many callers run it. If a commit's outcome is unknown,
+        the token is looked up to resolve it. If the token has already committed, ``run`` returns ``None`` and commits
+        nothing. Tokens are kept for 24 hours.
 
         Args:
-            fn: What to do. It may run several times, so what it does beside the transaction should bear that.
-            token: A name for the work, of at most 64 bytes.
-            isolation: The isolation level of each try.
-            lock_timeout: For how long an operation waits for a row's lock, as in ``transaction``.
-            retries: How often it is tried again before the error is raised.
+            fn: The work to do. It may be called several times, so its side effects must be safe to repeat.
+            token: An idempotency key of at most 64 bytes.
+            isolation: The isolation level of each attempt.
+            lock_timeout: How long an operation waits for a row lock, as in ``transaction``.
+            retries: The maximum number of retries before the error is raised.
 
         Raises:
-            Retryable: the last try met another transaction too.
-            LockTimeout: a row's lock did not come in time; that is not tried again.
-            AsyncMisuse: ``fn`` is a coroutine or generator function, which has done nothing yet.
-            CommitUnknown: the fate of a commit without a token is unknown, or the token cannot be looked up.
+            Retryable: The last attempt also failed.
+            LockTimeout: A row lock was not granted in time. This error is not retried.
+            AsyncMisuse: ``fn`` is a coroutine function or a generator function, so calling it did no work.
+            CommitUnknown: The commit's outcome is unknown, and there is no token or the token cannot be looked up.
         """
         check_retries(retries)
         for attempt in range(retries + 1):
@@ -149,40 +148,43 @@ class Writing(_engine.Cluster):
         show_progress: bool | None = None,
         is_cancelled: Callable[[], bool] | None = None,
     ) -> int:
-        """Loads rows in bulk, all of them or none, and returns how many were put into the table.
+        """Bulk loads rows atomically, and returns the number of rows written to the table.
 
-        Into an empty table they go past the log, as sealed pages, and are invisible until the last one is there. A
-        table that has rows is merged with those of the load and built anew, or takes them by one transaction if they
-        are few; commits to it go on meanwhile. Indexes are built in the same pass, checks and foreign keys are checked.
-        Rows that leave out an auto-increment column are numbered; other columns that are left out get their defaults.
+        A load into an empty table bypasses the WAL: it writes finished pages, which stay invisible until all are
+        stored. A table that has rows is merged with the new rows and rebuilt, or takes a small load as one transaction.
+        Other commits to the table continue meanwhile. The same pass builds the indexes and validates checks and foreign
+        keys. Omitted columns get their defaults or auto-increment values.
 
-        Of several rows that break a key or a constraint, the error names the first in ``source``. A value that does not
-        fit its column ends the load as soon as it is read, before the rows ahead of it are all checked. Where rows
-        refer to later ones, or take over the unique values of replaced ones, a later bad row may be named.
+        If several rows violate a key or a constraint, the error names the first one in ``source``, with two exceptions.
+        An invalid value fails the load as soon as it is read, before all earlier rows are validated. And a later bad
+        row may be named if rows refer to later rows, or take over the unique values of replaced rows.
 
         Args:
             table: The table.
-            source: Anything with ``__arrow_c_stream__`` (a pyarrow, polars or pandas table, a DuckDB result, a reader);
-                an iterable of rows, each a typed row, dict, tuple or pydantic model; a path, a folder or a pattern of
-                Parquet or CSV files, or a list of them (read by pyarrow or polars: ``aurora-engine[files]``). Columns
-                are matched by name.
-            on_conflict: What becomes of a row whose key is taken, in the table or by an earlier row of the load: an
-                error that ends the load, the new row in its place, or the new one is left out.
-            sort: Whether to put the rows into the order of the key first; what does not fit into ``memory_bytes`` is
-                sorted in files in the cluster's directory. By default the first rows tell whether it is needed;
-                where their order ends later, files, frames and lists are read again, and sorted.
-            memory_bytes: Memory for sorting rows and entries of indexes.
-            show_progress: Draw a progress bar; by default where standard error is a terminal.
-            is_cancelled: Asked now and then; once it says so, the load ends with ``CancelledError`` and leaves nothing.
+            source: An object with ``__arrow_c_stream__`` (a pyarrow, Polars or pandas table, a DuckDB result, a
+                reader). Or an iterable of typed rows, dicts, tuples or pydantic models. Or a path, directory or glob
+                pattern of Parquet or CSV files, or a list of these; files need pyarrow (the ``files`` extra) or Polars.
+                Columns are matched by name.
+            on_conflict: The action when a key exists in the table or earlier in the load: fail the load, replace the
+                old row, or skip the new row.
+            sort: Whether to sort the rows by key first. Rows beyond ``memory_bytes`` are sorted in temporary files in
+                the cluster's directory. By default the first rows decide; if later rows break the order, files, data
+                frames and lists are read again and sorted.
+            memory_bytes: The memory budget for sorting rows and index entries.
+            show_progress: Whether to show a progress bar. By default it is shown if stderr is a terminal.
+            is_cancelled: Polled during the load. If it returns true, the load raises ``CancelledError`` and changes
+                nothing.
 
         Raises:
-            DuplicateKey: a key is taken; ``row`` is the number of the row, counted from 0. Or a row has the values of
-                another in a unique index, and ``index`` is its name.
-            CheckViolation, ForeignKeyViolation: a constraint of the table refuses a row.
-            InvalidValue: a value does not fit; ``row`` and ``column`` say which.
-            LoadOrder: rows are not in order, with ``sort=False`` or after the first rows of a stream or an iterator.
-            LoadConflict: others kept changing the same rows, or an index or a constraint came meanwhile.
-            StreamFailed, MissingExtra, UnknownColumn.
+            DuplicateKey: A key already exists; ``row`` is the row's zero-based position. For a duplicate in a unique
+                index, ``index`` is the index's name.
+            CheckViolation, ForeignKeyViolation: A row violates a constraint.
+            InvalidValue: A value is not valid for its column. ``row`` and ``column`` locate it.
+            LoadOrder: Rows are out of order with ``sort=False``, or after the first rows of a stream or an iterator.
+            LoadConflict: Other transactions kept changing the same rows, or added an index or a constraint.
+            StreamFailed: The source cannot be read.
+            MissingExtra: A library that is needed to read the source is not installed.
+            UnknownColumn: The source has a column that the table does not have.
         """
         check_size("memory_bytes", memory_bytes)
         if not isinstance(sort, bool | None):

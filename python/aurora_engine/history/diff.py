@@ -31,21 +31,21 @@ Kind = Literal["insert", "update", "delete"]
 
 @dataclass(frozen=True, slots=True)
 class Change:
-    """What became of one row between two moments."""
+    """The change to one row between two points in time."""
 
     kind: Kind
     """``insert``, ``update`` or ``delete``."""
     before: Any
-    """The row at the first moment; ``None`` for an insert."""
+    """The row at the first point, or ``None`` for an insert."""
     after: Any
-    """The row at the second moment; ``None`` for a delete."""
+    """The row at the second point, or ``None`` for a delete."""
 
 
 class Changes:
-    """What became of the rows of a table between two moments. Held in memory.
+    """The row changes of a table between two points in time, held in memory.
 
-    Iterate over it for ``Change`` objects, or hand it to anything that takes an Arrow stream: the rows of the table
-    with a first column ``_change`` that says ``insert``, ``delete``, ``update_preimage`` or ``update_postimage``.
+    Iterate over it to get ``Change`` objects, or pass it to anything that accepts an Arrow stream. The stream has the
+    table's columns after a ``_change`` column: ``insert``, ``delete``, ``update_preimage`` or ``update_postimage``.
     """
 
     def __init__(self, table: _engine.Table[Any], changes: Iterable[Change]) -> None:
@@ -59,7 +59,7 @@ class Changes:
         return len(self._changes)
 
     def count(self, kind: Kind) -> int:
-        """How many rows were inserted, updated or deleted."""
+        """Returns the number of changes of one kind."""
         return sum(change.kind == kind for change in self._changes)
 
     def __arrow_c_schema__(self) -> Any:
@@ -145,9 +145,9 @@ class _State:
 def differences(
     before: _State | None, after: _State | None, lo: Any = None, hi: Any = None, where: Expr | None = None
 ) -> Iterator[Change]:
-    """The changes from one state of a table to another.
+    """Yields the changes from one state of a table to another.
 
-    Of rows with ``lo <= key < hi``, and of those that meet ``where`` in one of the two states.
+    It considers only rows with ``lo <= key < hi`` that satisfy ``where`` in at least one of the states.
     """
     if before is not None and after is not None and before.key_types != after.key_types:
         # No row of the one has a key of the other.
@@ -190,7 +190,7 @@ class _Cloneable(Protocol):
 
 
 def changes_between(cluster: _Cloneable, name: str, since: Any, until: Any) -> Changes:
-    """What became of the rows of a table between two moments, each in whatever history it lies."""
+    """Returns the row changes of a table between two points in time, which may be on different timelines."""
     with ExitStack() as stack:
         views = _views(cluster, (since, until), stack)
         tables = [_table_in(view, name) for view in views]
@@ -201,7 +201,7 @@ def changes_between(cluster: _Cloneable, name: str, since: Any, until: Any) -> C
             tables[early] = newer
         shown = tables[1] or tables[0]
         if shown is None:
-            raise UnknownTable(f'table "{name}": expected one at one of the moments, got none', table=name)
+            raise UnknownTable(f'table "{name}" does not exist at either point in time', table=name)
         before, after = (
             None if table is None else _State(view, table) for view, table in zip(views, tables, strict=True)
         )
@@ -231,15 +231,15 @@ def restoration(
     *,
     there: _engine.Table[Any] | None = None,
 ) -> Restoration:
-    """What ``restore_rows`` has to change for rows to be what they were in a view.
+    """Computes the writes with which ``restore_rows`` returns rows to their state in the view ``then``.
 
-    ``where`` is a condition, a function of a row, or ``None``; ``bounds`` are the keys between which the rows lie that
-    meet it. ``there`` is the table's handle for the view, if that is one of a clone.
+    ``where`` is a condition, a function of a row, or ``None``. ``bounds`` is the key range that contains all matching
+    rows. ``there`` is the table's handle for the view, if the view belongs to a clone.
     """
     condition = where if isinstance(where, Expr) else None
     asked = None if isinstance(where, Expr) else where
     if asked is not None and (not callable(asked) or iscoroutinefunction(asked)):
-        expected, got = "a condition, or a function of a row that is not async", f"{type(asked).__name__} {asked!r}"
+        expected, got = "a condition, or a non-async function of a row", f"{type(asked).__name__} {asked!r}"
         raise InvalidOption(f"option where: expected {expected}, got {got}", option="where", expected=expected, got=got)
 
     def meant(change: Change) -> bool:
@@ -263,7 +263,7 @@ def _as_it_was(then: _engine.View, there: _engine.Table[Any], table: _engine.Tab
         return _State(then, there)
     named = _table_in(then, table.name)
     if named is None:
-        raise UnknownTable(f'table "{table.name}": expected one at LSN {then.lsn}, got none', table=table.name)
+        raise UnknownTable(f'table "{table.name}" does not exist at LSN {then.lsn}', table=table.name)
     first = next(then.range(named, limit=1), None)
     expected, got = _described(table.schema), _described(named.schema if first is None else type(first).__schema__)
     if expected != got:
@@ -299,7 +299,7 @@ def _described(schema: _engine.Schema) -> str:
 
 
 def _other_columns(table: str, expected: str, got: str) -> SchemaMismatch:
-    message = f'table "{table}": expected rows of both moments with the columns ({expected}), got some with ({got})'
+    message = f'table "{table}" has different columns at the two points in time: expected ({expected}), got ({got})'
     return SchemaMismatch(message, table=table, expected=expected, got=got)
 
 

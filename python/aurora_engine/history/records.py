@@ -11,56 +11,56 @@ from aurora_engine import _engine
 
 @dataclass(frozen=True, slots=True)
 class Snapshot:
-    """A moment that is kept under a name until it is deleted."""
+    """A named point in time that is kept until it is deleted."""
 
     name: str
-    """Its name."""
+    """The snapshot's name."""
     lsn: int
-    """The commit that it ends with."""
+    """The LSN of its last commit."""
     time: dt.datetime
     """The time of that commit."""
     created: dt.datetime
-    """When the snapshot was made."""
+    """When the snapshot was taken."""
 
 
 @dataclass(frozen=True, slots=True)
 class Backtrack:
-    """What a backtrack did, in the words of Aurora."""
+    """The result of a backtrack, with Aurora's field names."""
 
     backtrack_identifier: str
-    """Names this backtrack of this cluster."""
+    """Identifies the cluster and this backtrack."""
     backtrack_to: dt.datetime
-    """The time of the commit that is the newest now."""
+    """The time of the newest commit after the backtrack."""
     backtracked_from: dt.datetime
-    """The time of the commit that was the newest before: ``backtrack(to=...)`` it to go forward again."""
+    """The time of the newest commit before the backtrack. Pass it to ``backtrack`` to go forward again."""
     backtrack_request_creation_time: dt.datetime
-    """When it was asked for."""
+    """When the backtrack was requested."""
     status: Literal["applying", "completed", "failed", "pending"]
-    """How far it is: when ``Cluster.backtrack`` returns, ``completed``."""
+    """The backtrack's state. It is always ``completed`` when ``Cluster.backtrack`` returns."""
     lsn: int
-    """The commit that is the newest now."""
+    """The LSN of the newest commit after the backtrack."""
     from_lsn: int
-    """The commit that was the newest before."""
+    """The LSN of the newest commit before the backtrack."""
     seconds: float
-    """How long it took, the commits that were in flight included."""
+    """The duration, including the wait for commits in flight."""
 
 
 @dataclass(frozen=True, slots=True)
 class BacktrackWindow:
-    """How far back a cluster can go."""
+    """How far back a cluster can backtrack."""
 
     target: dt.timedelta
-    """How far it should reach."""
+    """The configured window."""
     allowed: dt.timedelta
-    """How far it will reach with the room that there is on the disk: less than the target under disk pressure only."""
+    """The window that the disk space permits. It is below the target only when space is short."""
     earliest: dt.datetime
-    """The earliest moment that there is now."""
+    """The earliest available point in time."""
     abandoned: int
-    """How many histories were left by backtracks and can be gone back to."""
+    """The number of timelines that backtracks have abandoned and that are still available."""
 
     @property
     def actual(self) -> dt.timedelta:
-        """How far it reaches now."""
+        """The time from the earliest available point until now."""
         return dt.datetime.now(dt.UTC) - self.earliest
 
 
@@ -69,12 +69,12 @@ Moment = _engine.Commit | int | dt.datetime | Snapshot | str
 
 
 def plain(moment: Moment) -> _engine.Commit | int | dt.datetime | str:
-    """A moment as the compiled part takes it."""
+    """Converts a point in time to the form that the binding accepts."""
     return moment.name if isinstance(moment, Snapshot) else moment
 
 
 def backtrack_of(cluster: str, raw: dict[str, Any]) -> Backtrack:
-    """The result of a backtrack that has ended."""
+    """Converts the binding's dictionary to a ``Backtrack``."""
     return Backtrack(
         backtrack_identifier=f"{cluster[:8]}-{raw['epoch']}",
         backtrack_to=raw["to"],
@@ -88,7 +88,7 @@ def backtrack_of(cluster: str, raw: dict[str, Any]) -> Backtrack:
 
 
 def window_of(raw: dict[str, Any]) -> BacktrackWindow:
-    """The window that the engine reports."""
+    """Converts the binding's dictionary to a ``BacktrackWindow``."""
     return BacktrackWindow(
         target=dt.timedelta(seconds=raw["target_s"]),
         allowed=dt.timedelta(seconds=raw["allowed_s"]),

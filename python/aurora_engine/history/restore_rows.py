@@ -1,4 +1,4 @@
-"""The writes of ``restore_rows``, in an order that the table's rules allow: by a thread, or by a task."""
+"""Applies the writes of ``restore_rows`` in an order that the table's constraints allow."""
 
 from __future__ import annotations
 
@@ -16,18 +16,18 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True, slots=True)
 class Restoration:
-    """What makes rows of a table what they were."""
+    """The writes that return a table's rows to an earlier state."""
 
     table: Table[Any]
     back: list[Any]
-    """Rows as they were."""
+    """The earlier versions of the rows to write."""
     changed: list[Any]
-    """Keys of those among them that are there, but different."""
+    """The keys of those rows that still exist with different values."""
     gone: list[Any]
-    """Keys of rows that were not there."""
+    """The keys of rows to delete, because they did not exist then."""
 
     def apply(self, tx: Transaction) -> dict[str, int]:
-        """Writes all of it or nothing; how many rows come, change and go."""
+        """Applies the writes atomically, and returns the numbers of inserts, updates and deletes."""
         refusals: list[UsageError] = []
         for writes in self._orders(refusals):
             try:
@@ -40,7 +40,7 @@ class Restoration:
         raise refusals[0]
 
     async def apply_async(self, tx: AsyncTransaction) -> dict[str, int]:
-        """The same on an event loop."""
+        """The awaitable form of ``apply``."""
         refusals: list[UsageError] = []
         for writes in self._orders(refusals):
             try:

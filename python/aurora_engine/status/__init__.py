@@ -1,4 +1,7 @@
-"""What ``Cluster.status()`` returns: plain data with a readable ``repr``."""
+"""Monitoring: the records of ``Cluster.status()`` and ``Cluster.events()``.
+
+``metrics`` derives metrics from them, and ``server`` serves them to other processes.
+"""
 
 from __future__ import annotations
 
@@ -10,202 +13,243 @@ from aurora_engine.backup import BackupStatus, DrillReport, RestoreStatus
 from aurora_engine.history import BacktrackWindow
 
 _UNITS = ("B", "KiB", "MiB", "GiB", "TiB")
+_STANDARD_STATES = {"silent": "unresponsive"}
+_STANDARD_EVENTS = {
+    "backup found damage": "backup found corruption",
+    "backup mended": "backup repaired",
+    "damage found": "corruption found",
+    "damage mended": "corruption repaired",
+    "instances not kept": "instance list not saved",
+    "instances not read": "instance list unreadable",
+    "node back": "node responsive",
+    "node drains": "node drain started",
+    "node silent": "node unresponsive",
+    "node stays": "node drain cancelled",
+}
 
 
 @dataclass(frozen=True, slots=True)
 class NodeStatus:
-    """One storage node."""
+    """The state of one storage node."""
 
     id: int
-    """Its number, from 0."""
+    """The node's number, counted from 0."""
     az: str
     """Its Availability Zone."""
     path: str
     """Its directory."""
     device: int
-    """The device it lies on: nodes of one device fail together."""
+    """The device that stores it. Nodes on the same device fail together."""
     state: str
-    """``healthy``, ``repairing``, ``lost``, ``silent`` while its disk hangs, ``unreachable`` by an injected fault."""
+    """``healthy``, ``repairing``, ``lost``, ``silent`` (its disk hangs) or ``unreachable`` (by an injected fault)."""
     tail: bool
-    """Whether it keeps the end of the log and no pages; see ``tails`` of ``open``."""
+    """Whether the node is log-only: it stores recent log records and no pages. See ``tails`` in ``open``."""
     bytes: int
-    """Bytes of its layers and blobs."""
+    """The size of its layer and blob files."""
     layers: int
-    """How many layers it reads from."""
+    """The number of layer files that it reads from."""
     groups: int
-    """How many groups of pages it has a copy of, or is to have: all, where there are six nodes."""
+    """The number of protection groups assigned to it. With six nodes, every node has all groups."""
     draining: bool
-    """Whether its copies are on their way to others of its zone; see ``drain_node``."""
+    """Whether its copies are moving to other nodes of its zone. See ``drain_node``."""
     complete_to: int
-    """The LSN up to which it has every record."""
+    """The LSN up to which it has every log record."""
     progress: float | None
-    """How much of what its peers have it has, from 0 to 1, while it is made anew and filled; otherwise ``None``."""
+    """The fraction of its peers' data that it has, from 0 to 1, while it is being rebuilt. Otherwise ``None``."""
+
+    @property
+    def health(self) -> str:
+        """``state`` in standard terms: the same value, except that ``silent`` is ``unresponsive``."""
+        return standard_state(self.state)
+
+    @property
+    def log_only(self) -> bool:
+        """The standard name of ``tail``."""
+        return self.tail
 
 
 @dataclass(frozen=True, slots=True)
 class Points:
-    """LSNs of the volume: ``read floor <= vdl <= vcl <= allocated <= lal``."""
+    """The volume's LSNs, ordered as ``floor <= vdl <= vcl <= allocated <= lal``."""
 
     vdl: int
-    """Durable: what read-only work sees."""
+    """The volume durable LSN. Read-only work sees all commits up to it."""
     vcl: int
-    """Complete: every record up to it has its write quorum."""
+    """The volume complete LSN. Every record up to it has reached a write quorum."""
     allocated: int
-    """The newest LSN that was given out."""
+    """The newest LSN that has been assigned."""
     lal: int
-    """The limit up to which LSNs may be given out."""
+    """The LSN allocation limit. No higher LSN may be assigned."""
     floor: int
-    """The oldest LSN that can still be read."""
+    """The garbage collection horizon: the oldest LSN that can still be read."""
+
+    @property
+    def gc_horizon(self) -> int:
+        """The standard name of ``floor``."""
+        return self.floor
 
 
 @dataclass(frozen=True, slots=True)
 class CacheStatus:
-    """The buffer pool."""
+    """The counters of a buffer pool."""
 
     hits: int
-    """Look-ups that found their page."""
+    """Page lookups that the cache served."""
     misses: int
-    """Look-ups that asked storage."""
+    """Page lookups that went to storage."""
     prefetched: int
-    """Pages that were fetched before a reader came to them, by all instances together."""
+    """Pages that were prefetched, summed over all instances."""
     bytes: int
-    """Bytes of pages held."""
+    """The size of the cached pages."""
     bytes_max: int
-    """The budget."""
+    """The configured size of the pool."""
     hit_ratio: float
-    """Share of look-ups that found their page."""
+    """The fraction of page lookups that the cache served."""
 
 
 @dataclass(frozen=True, slots=True)
 class InstanceStatus:
-    """The writer, or a replica."""
+    """The state of the writer or of a replica."""
 
     name: str
-    """Its name."""
+    """The instance's name."""
     role: str
     """``writer``, ``replica``, ``fenced`` or ``crashed``."""
     tier: int
-    """Its promotion tier: 0 is first."""
+    """Its promotion priority. Tier 0 is promoted first."""
     instance_class: str
-    """Its class; the larger, the larger its cache."""
+    """Its instance class. A larger class has a larger cache."""
     readable: int
-    """What its readers see: everything up to this LSN."""
+    """The LSN up to which its readers see commits."""
     lag_ms: float
-    """The age of the oldest durable commit that it does not show."""
+    """The age of the oldest durable commit that is not yet visible on it."""
     lag_lsns: int
-    """How many LSNs it is behind."""
+    """Its lag in LSNs."""
     shown_ms_p50: float
-    """From a commit's number to the moment at which this replica showed it, the middle of the latest 4096."""
+    """The median delay from LSN assignment until a commit is visible on this replica, over the latest 4,096."""
     shown_ms_p99: float
-    """The same for all but the slowest hundredth."""
+    """The 99th percentile of the same delay."""
     rejoins: int
-    """How often it was too far behind, dropped its cache and went on from the newest change."""
+    """How many times it fell too far behind, dropped its cache and resumed from the newest change."""
     connections: int
-    """Views and transactions open through its endpoints."""
+    """The number of views and transactions that are open through its endpoints."""
     cache: CacheStatus
     """Its buffer pool."""
 
 
 @dataclass(frozen=True, slots=True)
 class Event:
-    """One thing that happened to the cluster's instances or copies."""
+    """An entry in the cluster's event log."""
 
     time: dt.datetime
-    """When."""
+    """When the event happened."""
     what: str
-    """What: ``failover``, ``replica added``, ``node lost``, ``node repaired``, ``node repair failed``, ..."""
+    """The event type, such as ``failover``, ``replica added`` or ``node lost``. See also ``kind``."""
     who: str
-    """The instance or node."""
+    """The affected instance, node or object."""
     detail: str | None
-    """More, in words."""
+    """A description for people to read."""
     took_s: float | None
-    """How long it took; of a failover, for how long nobody could write; of a repair, since the node was lost."""
+    """The duration. For a failover, the time without a writer. For a repair, the time since the node was lost."""
+
+    @property
+    def kind(self) -> str:
+        """``what`` in standard terms, such as ``corruption repaired`` for ``damage mended``. Most types are equal."""
+        return standard_event(self.what)
 
 
 @dataclass(frozen=True, slots=True)
 class BackgroundStatus:
-    """Work in the background since the cluster was opened."""
+    """The counters of background maintenance since the cluster was opened."""
 
     flushed_bytes: int
     """Bytes written to delta layers."""
     compacted_bytes: int
     """Bytes written by compaction."""
     scrubbed_bytes: int
-    """Bytes read by scrub."""
+    """Bytes read by scrubbing."""
     repaired_records: int
-    """Records given to copies that lacked them."""
+    """Log records sent to copies that were missing them."""
     mended_parts: int
-    """Parts of layers, pages and blobs that were damaged, and have come from a peer."""
+    """Corrupt parts of layers, pages and blobs that were repaired from a peer."""
     budget_bytes_per_s: int
-    """What compaction and scrub may move a second, over all nodes: ``background_bytes_per_s``."""
+    """The I/O rate limit for compaction and scrubbing across all nodes: ``background_bytes_per_s``."""
     repair_bytes_per_s: int
-    """What repairs and moves of copies may."""
+    """The rate limit for repairing and moving copies."""
     repairs_pending: int
-    """Copies of groups that are to be filled yet, those of the groups with the fewest healthy copies first."""
+    """Copies that still need repair. Protection groups with the fewest healthy copies are repaired first."""
     moves_pending: int
-    """Copies that are on their way from one node to another, or are to be: nodes were added, drained or lost."""
+    """Copies that are moving or waiting to move, because nodes were added, drained or lost."""
     segments_ahead: int
-    """Segments that were added before anybody needed them."""
+    """Segments that were allocated before they were needed."""
     last_error: str | None
-    """The last thing that went wrong in the background."""
+    """The latest error of background maintenance."""
+
+    @property
+    def repaired_parts(self) -> int:
+        """The standard name of ``mended_parts``."""
+        return self.mended_parts
 
 
 @dataclass(frozen=True, slots=True, repr=False)
 class Status:
-    """A cluster at one moment. ``print`` it."""
+    """The state of a cluster at one point in time. Print it for a summary."""
 
     cluster: str
-    """The cluster's id."""
+    """The cluster's ID."""
     path: str | None
-    """Its directory; ``None`` in memory."""
+    """Its directory, or ``None`` for a cluster in memory."""
     region: str
-    """The one region it lives in."""
+    """Its region."""
     state: str
-    """``open``, or why not."""
+    """``open``, or the reason why the cluster is not open for normal use."""
     epoch: int
-    """The volume epoch of this owner."""
+    """The volume epoch of the current owner."""
     points: Points
     """The LSNs of the volume."""
     segments: int
-    """Segments of the volume, released ones too."""
+    """The number of segments in the volume, including released ones."""
     segments_released: int
-    """Those that nobody needs any more: they keep no data pages, and are filled again before the volume grows."""
+    """The number of unused segments. They store no data pages, and are reused before the volume grows."""
     volume_bytes: int
-    """The size of the volume: bytes of the segments that are not released."""
+    """The size of the volume: the total size of the segments that are not released."""
     segment_bytes: int
-    """Bytes of a segment."""
+    """The segment size."""
     page_bytes: int
-    """Bytes of a page."""
+    """The page size."""
     nodes: tuple[NodeStatus, ...]
     """The storage nodes, six or more."""
     copies: dict[int, int]
-    """How many groups have so many copies that are healthy, that is with everything that is durable: ``{6: 12}``."""
+    """Maps a number of healthy copies to the number of protection groups that have that many: ``{6: 12}``.
+
+    A copy is healthy if it has every durable record.
+    """
     devices: int
-    """How many devices the copies really lie on."""
+    """The number of distinct devices that store the copies."""
     fault_domains: str
-    """What that means, in a sentence."""
+    """A sentence that describes which failures this placement survives."""
     used_bytes: int
-    """Bytes of one copy of the volume: layers, blobs, and records that are not yet in layers."""
+    """The stored size of one copy of the volume: layers, blobs, and records that are not yet in layers."""
     volume_bytes_max: int
-    """The size that the volume may grow to, in whole segments."""
+    """The maximum size of the volume, in whole segments."""
     change_records: int
-    """Log records that a backtrack can take back."""
+    """The number of log records that a backtrack can undo."""
     log_bytes: int
-    """Bytes of the hot logs that are not yet in layers."""
+    """The bytes in the write-ahead logs (WAL) that are not yet in layers."""
     cache: CacheStatus
     """The buffer pool."""
     instances: tuple[InstanceStatus, ...]
-    """Writer and replicas, the writer first."""
+    """The writer, followed by the replicas."""
     background: BackgroundStatus
-    """Background work."""
+    """The counters of background maintenance."""
     backup: BackupStatus | None
-    """How the backup is doing; ``None`` is unprotected against the loss of every copy."""
+    """The state of the backup. ``None`` means that there is no backup, so losing every copy loses the data."""
     restore: RestoreStatus | None
-    """How far the restore is that the cluster began with; ``None`` where it was complete when that was opened."""
+    """The progress of the restore that created the cluster. ``None`` if no restore was pending at open."""
 
     @property
     def missing(self) -> tuple[NodeStatus, ...]:
-        """The nodes that hold nothing and acknowledge nothing."""
+        """The lost nodes, which store no data and acknowledge no writes."""
         return tuple(node for node in self.nodes if node.state == "lost")
 
     def __repr__(self) -> str:
@@ -216,10 +260,10 @@ class Status:
             f"  LSNs      vdl {points.vdl:,}  vcl {points.vcl:,}  allocated {points.allocated:,}  lal {points.lal:,}"
             f"  readable from {points.floor:,}  epoch {self.epoch}",
             f"  volume    {self.segments:,} segments of {size(self.segment_bytes)}{released},"
-            f" pages of {size(self.page_bytes)}, {size(self.log_bytes)} in the log",
+            f" pages of {size(self.page_bytes)}, {size(self.log_bytes)} in the WAL",
             f"  cache     {size(cache.bytes)} of {size(cache.bytes_max)}, hit ratio {cache.hit_ratio:.1%}",
             f"  copies    {self.fault_domains}",
-            f"  backup    {self.backup or 'none: unprotected against the loss of every copy'}",
+            f"  backup    {self.backup or 'none (losing every copy would lose the data)'}",
         ]
         if self.restore is not None:
             lines.append(f"  restore   {self.restore}")
@@ -227,18 +271,18 @@ class Status:
             behind = "" if instance.role == "writer" else f", {instance.lag_ms:.1f} ms behind"
             lines.append(
                 f"  {instance.role:<8}  {instance.name} (tier {instance.tier}, {instance.instance_class})"
-                f" shows {instance.readable:,}{behind}, {instance.connections} open"
+                f" at LSN {instance.readable:,}{behind}, {instance.connections} connections"
             )
         width = max((len(f"{node.az} {node.path}") for node in self.nodes), default=0)
         for node in self.nodes:
             place = f"{node.az} {node.path}".ljust(width)
-            filled = "" if node.progress is None else f", {node.progress:.0%} filled"
-            tail = ", a tail" if node.tail else ""
+            filled = "" if node.progress is None else f", {node.progress:.0%} rebuilt"
+            tail = ", log-only" if node.tail else ""
             groups = "" if node.groups == self.segments else f", {node.groups:,} groups"
             draining = ", draining" if node.draining else ""
             lines.append(
-                f"  node {node.id}    {place}  {node.state:<11}  {size(node.bytes):>10}"
-                f" in {node.layers} layers, complete to {node.complete_to:,}{groups}{filled}{tail}{draining}"
+                f"  node {node.id}    {place}  {node.health:<12}  {size(node.bytes):>10}"
+                f" in {node.layers} layers, complete to LSN {node.complete_to:,}{groups}{filled}{tail}{draining}"
             )
         return "\n".join(lines)
 
@@ -257,7 +301,7 @@ class Monitored(Protocol):
 
 
 def status_of(raw: dict[str, Any], drill: DrillReport | None = None) -> Status:
-    """The status that the engine reports as plain dictionaries."""
+    """Converts the binding's dictionaries to a ``Status``."""
     return Status(
         **{
             **raw,
@@ -275,8 +319,18 @@ def status_of(raw: dict[str, Any], drill: DrillReport | None = None) -> Status:
     )
 
 
+def standard_state(state: str) -> str:
+    """Returns the standard name of a node state."""
+    return _STANDARD_STATES.get(state, state)
+
+
+def standard_event(what: str) -> str:
+    """Returns the standard name of an event type."""
+    return _STANDARD_EVENTS.get(what, what)
+
+
 def size(count: float) -> str:
-    """A number of bytes for people."""
+    """Formats a number of bytes with a binary unit."""
     for unit in _UNITS[:-1]:
         if count < 1024:
             return f"{count:.0f} {unit}" if unit == "B" else f"{count:.4g} {unit}"

@@ -1,7 +1,8 @@
-"""Metrics under the names that Aurora's users know, in one registry, and a Prometheus endpoint that is off by default.
+"""Metrics under Aurora's names, and an optional Prometheus endpoint.
 
-A metric is read when it is asked for, and reading changes none. Rates are of Aurora's periods, the last minute or the
-last five, or of the time since the opening where that is shorter. Names with ``aurora_engine_`` are this library's own.
+Metrics are computed on request, and reading them resets nothing. Rates cover Aurora's periods of one or five minutes,
+or the time since the cluster was opened if that is shorter. Names that start with ``aurora_engine_`` have no
+counterpart in Aurora.
 """
 
 from __future__ import annotations
@@ -9,7 +10,7 @@ from __future__ import annotations
 import os
 from collections import Counter
 from collections.abc import Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from threading import Thread
 from typing import TYPE_CHECKING, Any, Self
 
@@ -24,26 +25,31 @@ INSTANCE = "DBInstanceIdentifier"
 _MINUTE_S = 60
 _NODE_STATES = ("healthy", "repairing", "lost", "silent", "unreachable")
 _PQ_GAUGES = ("Aurora_pq_request_in_progress", "Aurora_pq_scan_cache_bytes")
+_ALIASES = {
+    "aurora_engine_repaired_parts": "aurora_engine_mended_parts",
+    "aurora_engine_nodes_unresponsive": "aurora_engine_nodes_silent",
+}
+"""Metrics that are also published under a second name, which existing dashboards use."""
 
 
 @dataclass(frozen=True, slots=True)
 class Metric:
-    """One metric with its present values."""
+    """A metric and its current values."""
 
     name: str
-    """Its name."""
+    """The metric's name."""
     help: str
-    """What it says, and in which unit."""
+    """Its meaning and unit."""
     label: str | None
-    """What tells its values apart; ``None`` where there is one."""
+    """The name of the label that distinguishes its values, or ``None`` if it has a single value."""
     values: dict[str, float]
-    """The values by label; under the empty one where there is none."""
+    """The values by label. A metric without a label uses the key ``""``."""
     total: bool = False
-    """Whether it only ever rises."""
+    """Whether it is a counter that only increases, rather than a gauge."""
 
 
 def metrics_of(cluster: Monitored) -> list[Metric]:
-    """Every metric of a cluster at this moment."""
+    """Returns the current value of every metric of a cluster."""
     status, events = cluster.status(), Counter(event.what for event in cluster.events())
     replicas = [instance for instance in status.instances if instance.role == "replica"]
     lags = {instance.name: instance.lag_ms for instance in replicas}
@@ -54,11 +60,11 @@ def metrics_of(cluster: Monitored) -> list[Metric]:
         return Metric(name, text, None, {"": value}, total)
 
     found = [
-        Metric("AuroraReplicaLag", "Age of the oldest durable commit that it does not show, ms", INSTANCE, lags),
+        Metric("AuroraReplicaLag", "Age of the oldest durable commit that is not yet visible, ms", INSTANCE, lags),
         one("AuroraReplicaLagMaximum", "The largest lag of all replicas, ms", max(lags.values(), default=0.0)),
         one("AuroraReplicaLagMinimum", "The smallest lag of all replicas, ms", min(lags.values(), default=0.0)),
         Metric(
-            "BufferCacheHitRatio", "Share of page look-ups that found their page in memory, percent", INSTANCE,
+            "BufferCacheHitRatio", "Share of page lookups served from the cache, percent", INSTANCE,
             {instance.name: 100 * instance.cache.hit_ratio for instance in status.instances},
         ),
         Metric(
@@ -66,43 +72,41 @@ def metrics_of(cluster: Monitored) -> list[Metric]:
             {instance.name: float(instance.connections) for instance in status.instances},
         ),
         one("VolumeBytesUsed", "Bytes stored for one copy of the volume", float(status.used_bytes)),
-        one("AuroraVolumeBytesLeftTotal", "Bytes that the volume may grow", float(left)),
-        one("BacktrackChangeRecordsStored", "Log records that a backtrack can take back", float(status.change_records)),
+        one("AuroraVolumeBytesLeftTotal", "Bytes by which the volume can still grow", float(left)),
+        one("BacktrackChangeRecordsStored", "Log records that a backtrack can undo", float(status.change_records)),
         Metric(
-            "aurora_engine_replica_rejoins", "How often a replica was too far behind and dropped its cache", INSTANCE,
+            "aurora_engine_replica_rejoins", "Times the replica fell too far behind and dropped its cache", INSTANCE,
             {instance.name: float(instance.rejoins) for instance in replicas}, total=True,
         ),
         Metric(
-            "aurora_engine_replica_shown_ms_p99", "Commit's number to shown, but for the slowest 1%, ms", INSTANCE,
+            "aurora_engine_replica_shown_ms_p99", "p99 delay from LSN assignment to visibility, ms", INSTANCE,
             {instance.name: instance.shown_ms_p99 for instance in replicas},
         ),
         one("aurora_engine_failovers", "Failovers among the latest 1,000 events", float(events["failover"])),
-        one("aurora_engine_nodes_lost", "Storage nodes that hold nothing", float(len(status.missing))),
+        one("aurora_engine_nodes_lost", "Storage nodes that have lost their data", float(len(status.missing))),
         one("aurora_engine_volume_bytes", "Bytes of the segments that are not released", float(status.volume_bytes)),
-        one("aurora_engine_segments_released", "Segments that nobody needs any more", float(status.segments_released)),
+        one("aurora_engine_segments_released", "Unused segments available for reuse", float(status.segments_released)),
         one("aurora_engine_vdl", "The volume durable LSN", float(status.points.vdl)),
-        one("aurora_engine_log_bytes", "Bytes of the hot logs that are not yet in layers", float(status.log_bytes)),
+        one("aurora_engine_log_bytes", "WAL bytes that are not yet in layers", float(status.log_bytes)),
         one(
-            "aurora_engine_repaired_records", "Records given to copies that lacked them",
+            "aurora_engine_repaired_records", "Log records sent to copies that were missing them",
             float(status.background.repaired_records), total=True,
         ),
         one(
-            "aurora_engine_mended_parts", "Parts of layers, pages and blobs that were damaged, and came from a peer",
-            float(status.background.mended_parts), total=True,
+            "aurora_engine_repaired_parts", "Corrupt parts of layers, pages and blobs repaired from a peer",
+            float(status.background.repaired_parts), total=True,
         ),
         Metric("aurora_engine_nodes", "Storage nodes in each state", "state", states),
-        one("aurora_engine_repairs_pending", "Copies to be filled yet", float(status.background.repairs_pending)),
-        one("aurora_engine_moves_pending", "Copies to go to another node yet", float(status.background.moves_pending)),
-        one(
-            "aurora_engine_nodes_silent", "Storage nodes whose disks do not answer",
-            states["silent"],
-        ),
+        one("aurora_engine_repairs_pending", "Copies waiting for repair", float(status.background.repairs_pending)),
+        one("aurora_engine_moves_pending", "Copies waiting to move", float(status.background.moves_pending)),
+        one("aurora_engine_nodes_unresponsive", "Storage nodes whose disks do not respond", states["silent"]),
         *(one(*figure) for figure in (*_rates(cluster), *_backtrack_window(cluster))),
         *(
             one(name, "Parallel query: see parallel_query_counters()", float(count), total=name not in _PQ_GAUGES)
             for name, count in cluster.parallel_query_counters().items()
         ),
     ]  # fmt: skip
+    found += [replace(metric, name=_ALIASES[metric.name]) for metric in found if metric.name in _ALIASES]
     return [metric for metric in found if metric.values]
 
 
@@ -110,11 +114,11 @@ def _rates(cluster: Monitored) -> Iterator[tuple[str, str, float]]:
     """Name, help and value of what is counted over a period."""
     minute, five = cluster._activity(_MINUTE_S), cluster._activity(5 * _MINUTE_S)  # noqa: SLF001 - for this module
     latency_ms = minute["commit_us"] / max(minute["commits"], 1) / 1000
-    yield "CommitLatency", "Mean time until a commit was durable in the last minute, ms", latency_ms
-    yield "CommitThroughput", "Commits a second in the last minute", minute["commits"] / minute["seconds"]
+    yield "CommitLatency", "Mean time to make a commit durable in the last minute, ms", latency_ms
+    yield "CommitThroughput", "Commits per second in the last minute", minute["commits"] / minute["seconds"]
     yield "VolumeReadIOPs", "Pages fetched from storage in the last 5 minutes", five["reads"]
     yield "VolumeWriteIOPs", "Batches of log records sent to storage in the last 5 minutes", five["writes"]
-    yield "BacktrackChangeRecordsCreationRate", "Log records made in the last 5 minutes", five["records"]
+    yield "BacktrackChangeRecordsCreationRate", "Log records created in the last 5 minutes", five["records"]
 
 
 def _backtrack_window(cluster: Monitored) -> Iterator[tuple[str, str, float]]:
@@ -123,8 +127,8 @@ def _backtrack_window(cluster: Monitored) -> Iterator[tuple[str, str, float]]:
         window = cluster.backtrack_window
     except AuroraError:
         return
-    yield "BacktrackWindowActual", "How far back the cluster can go, minutes", window.actual.total_seconds() / _MINUTE_S
-    yield "BacktrackWindowAlert", "1 while there is no room for the whole window", float(window.allowed < window.target)
+    yield "BacktrackWindowActual", "Current reach of a backtrack, minutes", window.actual.total_seconds() / _MINUTE_S
+    yield "BacktrackWindowAlert", "1 while low disk space shortens the window", float(window.allowed < window.target)
 
 
 class _Collector:
@@ -149,7 +153,7 @@ class _Collector:
 
 
 def registry_of(cluster: Monitored) -> Any:
-    """A registry of ``prometheus_client`` with the cluster's metrics, to be served beside a program's own.
+    """Returns a ``prometheus_client`` registry with the cluster's metrics, to serve along with your own.
 
     Raises:
         InvalidOption: ``prometheus_client`` is not installed.
@@ -158,7 +162,7 @@ def registry_of(cluster: Monitored) -> Any:
         from prometheus_client import CollectorRegistry  # noqa: PLC0415 - optional
     except ModuleNotFoundError as missing:
         raise InvalidOption(
-            "metrics: expected prometheus-client to be installed (pip install aurora-engine[metrics]), got none",
+            "missing library prometheus-client: pip install 'aurora-engine[metrics]'",
             option="metrics", expected="prometheus-client", got=None,
         ) from missing  # fmt: skip
     registry = CollectorRegistry()
@@ -167,7 +171,7 @@ def registry_of(cluster: Monitored) -> Any:
 
 
 class MetricsServer:
-    """A Prometheus endpoint: ``GET /metrics`` in the text format. Close it, or use it in a ``with`` statement."""
+    """Serves ``GET /metrics`` in the Prometheus text format. Close it, or use it in a ``with`` block."""
 
     def __init__(self, cluster: Monitored, port: int, address: str) -> None:
         registry = registry_of(cluster)
@@ -180,12 +184,12 @@ class MetricsServer:
 
     @property
     def url(self) -> str:
-        """Where it answers."""
+        """The URL of the metrics."""
         host, port = self._server.server_address[:2]
         return f"http://{host!s}:{port}/metrics"
 
     def close(self) -> None:
-        """Ends the endpoint. In a fork, which lacks its thread, it is the parent's and is left alone."""
+        """Stops the server. In a forked child this does nothing, because the server belongs to the parent."""
         if os.getpid() != self._pid:
             return
         self._server.shutdown()

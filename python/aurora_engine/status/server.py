@@ -1,14 +1,11 @@
-"""A cluster as another process sees it while somebody has it open: ``python -m aurora_engine status DIR``.
+"""Serves the status of an open cluster to other processes, for ``python -m aurora_engine status DIR``.
 
-A cluster's directory has one owner, and looking must take nothing from it: no lock, no open file. So the owner answers.
+A cluster's directory has one owner, and a status request must not take a lock or a file from it. So a thread of the
+owner listens on ``<cluster>/status.sock``, which only the owner's user can open. A client connects, sends nothing, and
+reads one JSON document with the status and the latest events.
 
-::
-
-    owner      StatusServer: a thread that listens on <cluster>/status.sock, which only its user can open
-    client     fetch_status(DIR) connects, sends nothing, and reads one JSON document: the status and the latest events
-
-A socket that is left of a process that was killed refuses, and the next owner replaces it. Nothing is written and
-nothing is counted as long as nobody looks. A program that never lets other Python threads run does not answer.
+A socket left by a killed process refuses connections, and the next owner replaces it. The server does no work while no
+client is connected. It cannot answer while the owner never releases the GIL.
 """
 
 from __future__ import annotations
@@ -30,13 +27,13 @@ from aurora_engine.status import Monitored
 SOCKET = "status.sock"
 """The name of the socket in the cluster's directory."""
 EVENTS = 100
-"""How many of the latest events are told."""
+"""The number of recent events in a response."""
 _PATIENCE_S = 5.0
 _PIECE_BYTES = 1 << 16
 
 
 def view_of(cluster: Monitored) -> dict[str, Any]:
-    """What an onlooker is told, as plain data."""
+    """Returns the response to a status request, as plain data."""
     status = cluster.status()
     return {
         **dataclasses.asdict(status),
@@ -47,10 +44,10 @@ def view_of(cluster: Monitored) -> dict[str, Any]:
 
 
 def fetch_status(directory: str | os.PathLike[str]) -> dict[str, Any] | None:
-    """What the owner of a directory tells; ``None`` where nobody has it open for writing.
+    """Returns the status from the directory's owner, or ``None`` if no process has it open for writing.
 
     Raises:
-        AuroraError: somebody has it open and does not answer within five seconds.
+        AuroraError: The owner did not respond within five seconds.
     """
     answer = bytearray()
     try:
@@ -62,13 +59,13 @@ def fetch_status(directory: str | os.PathLike[str]) -> dict[str, Any] | None:
     except (FileNotFoundError, NotADirectoryError, ConnectionError):
         return None
     except TimeoutError as error:
-        raise AuroraError(f"{directory}: expected an answer of its owner within {_PATIENCE_S} s, got none") from error
+        raise AuroraError(f"{directory}: the owning process did not respond within {_PATIENCE_S} s") from error
     # An owner that closes has nothing to tell any more.
     return dict(json.loads(answer)) if answer else None
 
 
 class StatusServer:
-    """The owner's side: answers until it is closed, or its cluster is gone."""
+    """Answers status requests until it is closed or its cluster is garbage collected."""
 
     def __init__(self, cluster: Monitored, directory: Path) -> None:
         listener = socket.socket(socket.AF_UNIX)
@@ -89,7 +86,7 @@ class StatusServer:
         thread.start()
 
     def close(self) -> None:
-        """Answers nobody any more."""
+        """Stops the server."""
         self._end()
 
 

@@ -1,26 +1,22 @@
-"""The independent reader: every object of a backup or a cluster's directory checked, every table rebuilt from bytes.
+"""An independent reader that checks every object of a backup or a cluster, and rebuilds every table from bytes.
 
-It shares no code with what wrote them, and is meant to be read as the specification of the formats. From the bytes up:
+It shares no code with the engine, and is written to be read as the specification of the formats. From the bottom up:
 
-===================================  ===============================================================================
-``crc``, ``cursor``                  the checksum; numbers of varying length
-``types``, ``rowcodec``, ``keys``    values, rows and keys as bytes
-``page``, ``leaf``, ``inner``,       pages, and what they hold
-``overflow``, ``extents``
-``sealed``, ``blocks``               pages packed for disk
-``records``, ``apply``               log records, and what they do to pages
-``history``                          which of them count
-``layer``, ``bloom``, ``blob``       files of records and of pages
-``volume``                           any page at a moment
-``tree``, ``catalogue``, ``schema``  tables, their columns, their rows
-``rows``, ``digest``, ``arrow``
-``hotlog``, ``manifest``, ``node``,  a cluster's directory
-``nodefiles``, ``directory``
-``packed``, ``backup_manifest``,     a backup
-``backup``, ``objects``
-``commits``                          moments
-``run``, ``report``                  the verification, and what it found
-===================================  ===============================================================================
+| Modules | Subject |
+|---|---|
+| ``crc``, ``cursor`` | the checksum and variable-length integers |
+| ``types``, ``rowcodec``, ``keys`` | the encodings of values, rows and keys |
+| ``page``, ``leaf``, ``inner``, ``overflow``, ``extents`` | pages and their contents |
+| ``sealed``, ``blocks`` | the on-disk encoding of pages |
+| ``records``, ``apply`` | log records and their effect on pages |
+| ``history`` | timelines: which records are valid |
+| ``layer``, ``bloom``, ``blob`` | files of records and of pages |
+| ``volume`` | any page at a point in time |
+| ``tree``, ``catalogue``, ``schema``, ``rows``, ``digest``, ``arrow`` | tables, columns and rows |
+| ``hotlog``, ``manifest``, ``node``, ``nodefiles``, ``directory`` | a cluster's directory, including the WAL |
+| ``packed``, ``backup_manifest``, ``backup``, ``objects`` | a backup |
+| ``commits`` | points in time |
+| ``run``, ``report`` | the verification and its results |
 """
 
 from aurora_engine.verifier.checked import Checked

@@ -49,7 +49,7 @@ _B = TypeVar("_B", Leaf, Inner, ExtentMap)
 
 def apply(page: Page, record: Record, blob_page: BlobPage) -> Page:
     """The page after a record."""
-    check(page.id == record.page, f"a record of page {page.id}", f"one of page {record.page}")
+    check(page.id == record.page, f"a record of page {page.id}", f"a record of page {record.page}")
     if record.starts_life:
         check(record.prev_page == 0, f"no record before LSN {record.lsn}", f"LSN {record.prev_page}")
     else:
@@ -111,7 +111,7 @@ def _refer(fresh: Page, cursor: Cursor, blob_page: BlobPage) -> Page:
     """The page of a blob was sealed before it had an LSN, for this page and this owner."""
     index, blob = cursor.varint(32), int.from_bytes(cursor.take(16), "little")
     content = blob_page(blob, index, fresh.id)
-    check(content.object == fresh.object, f"a page of object {fresh.object}", f"of {content.object}")
+    check(content.object == fresh.object, f"a page of object {fresh.object}", f"object {content.object}")
     check(content.page_bytes == fresh.page_bytes, f"a page of {fresh.page_bytes} bytes", content.page_bytes)
     check(content.lsn == 0, "a page without an LSN", f"LSN {content.lsn}")
     return content

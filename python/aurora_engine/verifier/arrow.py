@@ -99,7 +99,7 @@ def _pyarrow() -> Any:
         import pyarrow as pa  # noqa: PLC0415 - an optional library
     except ImportError as error:
         expected = "pyarrow: pip install 'aurora-engine[files]'"
-        raise MissingExtra(f"expected {expected}, got none", expected=expected) from error
+        raise MissingExtra(f"missing library {expected}", expected=expected) from error
     return pa
 
 

@@ -80,11 +80,13 @@ class Backup:
 
     def _read_format(self, key: Key) -> bytes | None:
         if FORMAT not in self._names and any(name.startswith(_MANIFESTS) for name in self._names):
-            raise damaged("an object", "none", None, FORMAT)
+            raise damaged("object", "none", None, FORMAT)
         if FORMAT not in self._names:
             expected = f"a backup: an object {FORMAT!r}"
             raise NotACluster(
-                f"{self._store.url}: expected {expected}, got none", path=self._store.url, expected=expected
+                f"{self._store.url} is not a backup: it has no object {FORMAT!r}",
+                path=self._store.url,
+                expected=expected,
             )
         data, problems, found = self._store.get(FORMAT), [], None
         try:
@@ -96,7 +98,7 @@ class Backup:
                     raise NewerFormat(f"{self._store.url}: expected format 1, got {form}", expected=1, got=form)
                 check(encryption in (None, "aes-256-gcm"), "null or aes-256-gcm", encryption)
                 self._cluster = int(str(found.get("cluster")), 16) if _is_hex(found.get("cluster"), 32) else None
-                check(self._cluster is not None, "a cluster of 32 hex digits", found.get("cluster"))
+                check(self._cluster is not None, "a cluster ID of 32 hex digits", found.get("cluster"))
                 sizes = (found.get("page_bytes"), found.get("segment_pages"))
                 check(all(isinstance(size, int) and size > 0 for size in sizes), "sizes of pages and segments", sizes)
         except Damaged as error:
@@ -111,9 +113,9 @@ class Backup:
         found = key() if callable(key) else key
         if found is None or len(found) != KEY_BYTES:
             got = "none" if found is None else f"{len(found)} bytes"
-            raise _wrong_key(f"the {KEY_BYTES} bytes with which the backup is encrypted", got)
+            raise _wrong_key(f"the backup's {KEY_BYTES}-byte encryption key", got)
         if hkdf(found, b"", _KEY_INFO, 16).hex() != self._format.get("key_check"):
-            raise _wrong_key("the key with which the backup is encrypted", "another one")
+            raise _wrong_key("the backup's encryption key", "a different key")
         return bytes(found)
 
     def _get(self, name: str, size: Size | None) -> bytes:
@@ -134,7 +136,7 @@ class Backup:
         """The newest manifest, put together with the whole one that it is a change of. All are checked."""
         numbers = sorted(_numbers(self._names))
         if not numbers:
-            expected = "a manifest of the backup"
+            expected = "backup manifest"
             raise damaged(expected, "none", None, _MANIFESTS.rstrip("/"))
         read: dict[int, dict[str, Any]] = {}
         for number in range(numbers[0], numbers[-1] + 1):
@@ -163,7 +165,11 @@ class Backup:
             raise NewerFormat(f"{self._store.url}: expected manifest format 1, got {form}", expected=1, got=form)
         check(form == 1, "manifest format 1", form)
         check(found.get("number") == number, f"manifest {number}", found.get("number"))
-        check(found.get("cluster") == self._format.get("cluster"), f"cluster {self._format.get('cluster')}", "another")
+        check(
+            found.get("cluster") == self._format.get("cluster"),
+            f"cluster {self._format.get('cluster')}",
+            found.get("cluster"),
+        )
 
     # ------------------------------------------------------------------------------------------- layers, blobs, log
 
@@ -175,11 +181,11 @@ class Backup:
             self._checks.add(name, _kind(name), self._names.get(name, 0), problems)
         self._told(len(names), len(names), "objects")
         for name in sorted({name for base in self.manifest.bases for name in base.objects} - set(names)):
-            self._checks.problems.append(Problem(name, None, "its length and SHA-256 in the manifest", "none"))
+            self._checks.problems.append(Problem(name, None, "length and SHA-256 in the manifest", "none"))
         known = {*names, FORMAT, *(name for name in self._names if name.startswith(_MANIFESTS))}
         remains = sorted(self._names.keys() - known)
         if remains:
-            self.notes.append(f"{len(remains)} that no manifest names, as {remains[0]}: they mean nothing")
+            self.notes.append(f"ignored objects that no manifest lists: {len(remains)}, such as {remains[0]}")
 
     def open_object(self, name: str) -> list[Problem]:
         """Opens a layer, a blob or a log range, and checks every byte of it."""
@@ -195,7 +201,7 @@ class Backup:
             self._open_content(name, self._keep(raw))
         except Damaged as error:
             # Its CRCs and its SHA-256 were right: what was wrong, was wrong when it was packed.
-            place = "" if error.offset is None else f" at byte {error.offset:,} of what it holds"
+            place = "" if error.offset is None else f" at byte {error.offset:,} of its content"
             return [Problem(name, None, f"{error.expected}{place}", error.got)]
         return []
 
@@ -225,15 +231,17 @@ class Backup:
             layer = self._layers.get(entry.object)
             if layer is None:
                 if entry.object not in self.manifest.objects:
-                    self._checks.problems.append(Problem(entry.object, None, "a log range", "none"))
+                    self._checks.problems.append(Problem(entry.object, None, "log range", "none"))
                 continue
             with self._checks.noting(), within(entry.object):
                 footer = layer.footer
-                check(footer.kind == DELTA, "a delta layer", "one of images")
+                check(footer.kind == DELTA, "a delta layer", "an image layer")
                 check(footer.entries == entry.records, f"{entry.records} records", footer.entries)
                 inside = not footer.entries or (entry.first < footer.first_lsn and footer.last_lsn <= entry.last)
                 check(inside, f"LSNs in ({entry.first}, {entry.last}]", f"{footer.first_lsn} to {footer.last_lsn}")
-                check(not set(layer.meta.blobs) - set(entry.blobs), "the blobs that the manifest says", "others")
+                check(
+                    not set(layer.meta.blobs) - set(entry.blobs), "the blobs that the manifest lists", "unlisted blobs"
+                )
                 missing = [blob for blob in entry.blobs if blob not in self._blobs]
                 check(not missing, f"blob {missing[0]:032x}" if missing else "", "none")
 
@@ -267,16 +275,18 @@ class Backup:
             last = max((last for first, last in known if first < following <= last), default=None)
             if last is None:
                 expected = f"the log above {following - 1}"
-                raise OutsideWindow(f"{what}: expected {expected}, got none", what=what, expected=expected, got="none")
+                raise OutsideWindow(
+                    f"{what} is not restorable: the backup lacks {expected}", what=what, expected=expected, got="none"
+                )
             following = history.next_after(last)
 
     def volume(self, found: Moment) -> Volume:
         """The volume at a moment: a base that serves it, and the log ranges from there on."""
         usable = [base for base in self.manifest.bases if self._serves(base, found)]
         if not usable:
-            expected = "a base, and log ranges from there on without a gap"
+            expected = "a base followed by log ranges without a gap"
             raise OutsideWindow(
-                f"LSN {found.lsn}: expected {expected}, got none",
+                f"LSN {found.lsn} is not restorable: the backup lacks {expected}",
                 what=f"LSN {found.lsn}",
                 expected=expected,
                 got="none",
@@ -285,7 +295,7 @@ class Backup:
         names = [*base.objects, *(entry.object for entry in self._ranges(base, found))]
         missing = [name for name in names if name not in self._layers]
         if missing:
-            raise damaged("a layer that can be read", "damage", None, missing[0])
+            raise damaged("a readable layer", "corrupt data", None, missing[0])
         geometry = Geometry(self.manifest.page_bytes, self.manifest.segment_pages)
         return Volume(geometry, found.history, [self._layers[name] for name in names], self._blobs)
 

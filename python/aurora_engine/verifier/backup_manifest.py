@@ -73,7 +73,7 @@ class BackupManifest:
 
 def read_manifest(found: dict[int, dict[str, Any]], number: int) -> BackupManifest:
     """The manifest of a number, put together from those that were found."""
-    check(number in found, f"manifest {number}, whole", "damage or nothing")
+    check(number in found, f"an intact manifest {number}", "a corrupt or missing object")
     try:
         return _read(found, number)
     except Damaged:
@@ -85,9 +85,9 @@ def read_manifest(found: dict[int, dict[str, Any]], number: int) -> BackupManife
 def _read(found: dict[int, dict[str, Any]], number: int) -> BackupManifest:
     newest = found[number]
     on = newest["on"]
-    check(on is None or on in found, f"manifest {on}, of which {number} is a change", "damage or nothing")
+    check(on is None or on in found, f"manifest {on}, the base of manifest {number}", "a corrupt or missing object")
     whole = newest if on is None else found[on]
-    check(whole["on"] is None, f"a whole manifest {on}", f"a change to {whole['on']}")
+    check(whole["on"] is None, f"a full manifest {on}", f"a delta on manifest {whole['on']}")
     bases = {raw["id"]: raw for raw in whole["bases"]}
     log = {raw["object"]: raw for raw in whole["log"]}
     objects = dict(whole["objects"])

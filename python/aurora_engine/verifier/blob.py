@@ -35,9 +35,9 @@ class Blob:
             head = content.read(0, _HEAD.size)
             magic, crc, form, zero, pages, number, _, offset, length, self._digest, zeros = _HEAD.unpack(head)
             check(magic == b"AUbl", "magic AUbl", magic, 0)
-            expect_crc(crc, head[8:], "a blob's head", 4)
+            expect_crc(crc, head[8:], "a blob header", 4)
             check(form == 1, "blob format 1", form, 8)
-            check(zero == 0 and not any(zeros), "zeros", "others", 10)
+            check(zero == 0 and not any(zeros), "zeros", "nonzero bytes", 10)
             check(number == blob_id.to_bytes(16, "little"), f"blob {blob_id:032x}", number[::-1].hex(), 16)
         with within(name, offset, packed="the table"):
             table = read_block(content.read(offset, length))
@@ -63,7 +63,7 @@ class Blob:
         at, digest = _HEAD.size, 0
         for index, (offset, length) in enumerate(self._places):
             with within(self.name, offset, packed="the sealed page"):
-                check(offset == at, f"a block at {at}", f"one at {offset}")
+                check(offset == at, f"a block at {at}", f"offset {offset}")
                 sealed = self._sealed(index)
                 # Its page's number is at byte 8; that it is the right one, the record that refers to it says.
                 read_sealed(sealed, int.from_bytes(sealed[8:16], "little"))

@@ -91,7 +91,7 @@ def _number(cell: Cell) -> int:
 
 def _bytes(cell: Cell) -> bytes:
     if not isinstance(cell, bytes):
-        raise damaged("a text", cell, None, "table aurora.tables")
+        raise damaged("a string", cell, None, "table aurora.tables")
     return cell
 
 

@@ -15,7 +15,7 @@ Told = Callable[[int, int, str], object]
 
 @dataclass(frozen=True, slots=True)
 class Checked:
-    """One object: its name, what it is, its bytes as stored, and what is wrong with it."""
+    """The result for one object: its name, kind, stored size and problems."""
 
     name: str
     kind: str

@@ -103,7 +103,7 @@ def moment(at: Any, eras: Sequence[Era], snapshots: Sequence[Snapshot], newest: 
             if snapshot.name == at:
                 return _at(snapshot.history, newest(snapshot.history, snapshot.lsn, _FOREVER_US), f"snapshot {at!r}")
         known = [snapshot.name for snapshot in snapshots]
-        raise UnknownSnapshot(f"expected the name of a snapshot among {known}, got {at!r}", name=at)
+        raise UnknownSnapshot(f"snapshot {at!r} does not exist; available snapshots: {known}", name=at)
     lsn = at if isinstance(at, int) else getattr(at, "lsn", None)
     if not isinstance(lsn, int) or isinstance(at, bool) or not 0 < lsn < U64_MAX:
         expected = "an LSN, an aware datetime, a commit, a snapshot or its name"
@@ -125,9 +125,9 @@ def _at_time(at: dt.datetime, eras: Sequence[Era], newest: Newest, upto: int) ->
 
 def _at(history: History, commit: Commit | None, what: str) -> Moment:
     if commit is None:
-        raise _outside(what, "a moment at or after the first commit that is there")
+        raise _outside(what, "a time at or after the earliest available commit")
     return Moment(commit.lsn, commit.time_us, history.clip(commit.lsn))
 
 
 def _outside(what: str, expected: str) -> OutsideWindow:
-    return OutsideWindow(f"{what}: expected {expected}", what=what, expected=expected, got=what)
+    return OutsideWindow(f"{what} is not available; use {expected}", what=what, expected=expected, got=what)

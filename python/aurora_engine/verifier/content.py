@@ -60,4 +60,4 @@ class File:
 
 def _check_within(offset: int, length: int, size: int) -> None:
     if offset + length > size:
-        raise damaged(f"{length} bytes at {offset}", f"an object of {size}", None)
+        raise damaged(f"{length} bytes at {offset}", f"an object of {size} bytes", None)

@@ -64,8 +64,13 @@ class Contents:
         floor = max([self.floor, *(layer.footer.floor for layer in self.layers)])
         following = found.history.next_after(found.lsn) if found.lsn < floor else None
         if following is not None and following <= floor:
-            expected = f"LSN {floor} or above: older versions may be gone"
-            raise OutsideWindow(f"{at}: expected {expected}", what=str(at), expected=expected, got=str(found.lsn))
+            expected = f"LSN {floor} or above"
+            raise OutsideWindow(
+                f"{at} is below the garbage collection horizon; use {expected}",
+                what=str(at),
+                expected=expected,
+                got=str(found.lsn),
+            )
         return found
 
     def latest_lsn(self) -> int:

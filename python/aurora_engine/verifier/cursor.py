@@ -77,7 +77,12 @@ class Cursor:
             at += 1
             value |= (byte & 0x7F) << shift
             if byte < 0x80:
-                check(byte > 0 or shift == 0, f"the shortest form of a number in {self.what}", "a longer one", self.at)
+                check(
+                    byte > 0 or shift == 0,
+                    f"the shortest form of a number in {self.what}",
+                    "a longer encoding",
+                    self.at,
+                )
                 check(value >> bits == 0, f"a number of {bits} bits in {self.what}", value, self.at)
                 self.at = at
                 return value
@@ -103,7 +108,7 @@ class Cursor:
     def end(self) -> None:
         """Raises if bytes are left."""
         left = len(self.data) - self.at
-        check(left == 0, f"the end of {self.what}", f"{left} bytes more", self.at)
+        check(left == 0, f"the end of {self.what}", f"{left} extra bytes", self.at)
 
 
 def text_of(data: bytes, what: str, offset: int = 0) -> str:

@@ -15,7 +15,7 @@ from aurora_engine.exceptions import Damaged
 
 @dataclass(frozen=True, slots=True)
 class Problem:
-    """One thing that is wrong. ``offset`` is in bytes of the object as it is stored, where one place is to blame."""
+    """One problem in an object. ``offset`` is the byte position in the stored object, if there is a single one."""
 
     object: str
     offset: int | None
@@ -24,15 +24,17 @@ class Problem:
 
     def __str__(self) -> str:
         place = "" if self.offset is None else f", byte {self.offset:,}"
+        if self.got == "none":
+            return f"{self.object}{place}: missing {self.expected}"
         return f"{self.object}{place}: expected {self.expected}, got {self.got}"
 
     @classmethod
     def of(cls, error: Damaged) -> Problem:
-        """The problem that an error tells of."""
+        """Converts a ``Damaged`` error to a problem."""
         return cls(error.object or "?", error.offset, error.expected, error.got)
 
     def error(self) -> Damaged:
-        """The problem as an error."""
+        """Converts the problem to a ``Damaged`` error."""
         return damaged(self.expected, self.got, self.offset, self.object)
 
 

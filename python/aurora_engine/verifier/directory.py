@@ -76,12 +76,12 @@ class Directory:
         """
         full = [node for node in self.nodes if not node.is_tail]
         if not full:
-            return None, ["a tail keeps the end of the log and no pages: no table can be rebuilt from it"]
+            return None, ["the node is log-only and stores no pages, so no table can be rebuilt from it"]
         if self.manifest.is_spread:
             return self._together(full)
         ends = {node.name: node.contents.latest_lsn() for node in full}
         newest = max(ends.values())
-        behind = [f"node {name} ends at LSN {lsn:,}: it is behind" for name, lsn in ends.items() if lsn < newest]
+        behind = [f"node {name} is behind: it ends at LSN {lsn:,}" for name, lsn in ends.items() if lsn < newest]
         # One that is being filled has the newest commits too.
         best = max(full, key=lambda node: (node.sound, ends[node.name], node.filled))
         return best.contents, behind
@@ -92,7 +92,7 @@ class Directory:
         for some in (sound, full):
             if everything <= set().union(*(node.groups for node in some)):
                 return Contents.together([node.contents for node in some]), []
-        return None, ["the node has copies of some protection groups only: no table can be rebuilt from it"]
+        return None, ["the node stores only some protection groups, so no table can be rebuilt from it"]
 
     def _check_places(self) -> None:
         """The manifest's files in the cluster's directory: those of the nodes are checked with the nodes."""
@@ -108,7 +108,7 @@ class Directory:
                 if place == self.home:
                     self._checks.add(path.name, "manifest", len(data), problems)
         if holders <= _PLACES // 2:
-            expected, got = f"manifest version {self.manifest.version} in four of {_PLACES} places", f"in {holders}"
+            expected, got = f"manifest version {self.manifest.version} in four of {_PLACES} replicas", f"{holders}"
             self._checks.problems.append(Problem("manifest", None, expected, got))
 
     def _read_logs(self, wanted: set[int]) -> dict[int, HotLog]:
@@ -164,7 +164,7 @@ def _home_of(path: Path, manifest: Manifest) -> Path:
 
 def _not_one(path: Path) -> NotACluster:
     expected = "the directory of a cluster, of a storage node, or of a backup"
-    return NotACluster(f"{path}: expected {expected}, got none", path=str(path), expected=expected, got="none")
+    return NotACluster(f"{path} is not {expected}", path=str(path), expected=expected, got="none")
 
 
 def _check_complete(home: Path) -> None:
@@ -173,7 +173,7 @@ def _check_complete(home: Path) -> None:
     if plan.is_file():
         url = str(json.loads(plan.read_bytes().partition(b"\n")[2])["url"])
         raise RestoreIncomplete(
-            f"{home}: expected all of its files, got those of a restore from {url}, incomplete: open it and wait",
+            f"{home}: the restore from {url} is incomplete; open the cluster and call wait_restored()",
             url=url,
         )
 
@@ -191,6 +191,6 @@ def _nobody_has_it_open(home: Path) -> Iterator[None]:
         except OSError as error:
             text = lock.read_text(errors="replace").strip()
             pid = int(text) if text.isdigit() else None
-            message = f"{home}: expected a cluster that nobody has open, got one that process {text or '?'} has"
+            message = f"{home} is open in process {text or '?'}; close the cluster before verifying it"
             raise AlreadyOpen(message, path=str(home), pid=pid) from error
         yield

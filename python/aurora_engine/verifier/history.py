@@ -50,7 +50,7 @@ class History:
     @classmethod
     def decode(cls, data: bytes) -> History:
         """Reads the packed form."""
-        cursor, above, intervals = Cursor(data, "a History"), 0, []
+        cursor, above, intervals = Cursor(data, "a timeline"), 0, []
         for _ in range(cursor.varint()):
             origin, first, length = cursor.varint(), above + cursor.varint(), cursor.varint()
             above = first + length - 1 if length else U64_MAX

@@ -135,7 +135,7 @@ class _Scan:
                     trim = max(trim, *(header[1] for header in ours))
                     found.append(_Stripe(file, offset, ours[0][0], stripe))
         if not found and not any(directory.glob("log-*")):
-            raise damaged("files of the hot log", "none", None, self._name(directory))
+            raise damaged("WAL files", "none", None, self._name(directory))
         found.sort(key=lambda stripe: stripe.number)
         first = next((at for at, stripe in enumerate(found) if stripe.number >= trim[1]), len(found))
         return found, trim[0], first
@@ -186,8 +186,8 @@ class _Scan:
                 if content != usual or self._header(stripe.data, slot) is None:
                     at = next((at for at, byte in enumerate(content) if byte != usual[at]), -_HEADER.size)
                     offset = stripe.offset + slot * BLOCK_BYTES + _HEADER.size + at
-                    expected = f"what other nodes have of stripe {stripe.number}"
-                    got = f"another block of node {self._nodes[slot]}"
+                    expected = f"the same data for stripe {stripe.number} as on the other nodes"
+                    got = f"a different block on node {self._nodes[slot]}"
                     self._log.problems.append(Problem(self._name(stripe.file), offset, expected, got))
 
     def _name(self, path: Path) -> str:
@@ -200,7 +200,7 @@ def name_below(home: Path, path: Path) -> str:
 
 
 def _entries(body: bytes) -> Iterator[Entry]:
-    cursor = Cursor(body, "a group of the log")
+    cursor = Cursor(body, "a WAL group")
     while cursor:
         at, kind, nodes, content = cursor.at, cursor.u8(), cursor.varint(), cursor.sized()
         if kind not in (_BATCH, _FENCE, _INSTALL, _ANEW):

@@ -205,7 +205,7 @@ class Layer:
         places += [(self.footer.meta_offset, self.footer.meta_length)]
         at = FRONT_BYTES
         for offset, length in sorted(places):
-            self._expect(offset == at, f"a block at {at}", f"one at {offset}", at)
+            self._expect(offset == at, f"a block at {at}", f"offset {offset}", at)
             at = offset + length
         end = self._content.size - self._back_bytes
         self._expect(at == end, f"blocks up to {end}", f"up to {at}", at)
@@ -217,7 +217,7 @@ class Layer:
         self._expect(len(expected) <= FRONT_BYTES, f"a footer of at most {FRONT_BYTES - 8} bytes", len(back), 0)
         expected += bytes(FRONT_BYTES - len(expected))
         at = next((at for at in range(FRONT_BYTES) if front[at] != expected[at]), None)
-        self._expect(at is None, "the footer at the back once more", "another one", at)
+        self._expect(at is None, "a copy of the trailing footer", "a different footer", at)
 
     def _check_records(self) -> list[tuple[int, int]]:
         last, entries, blobs, pages = (-1, 0, 0), 0, set[int](), set[int]()
@@ -233,7 +233,9 @@ class Layer:
                     blobs.add(int.from_bytes(record.op[-16:], "little"))
             entries += len(records)
             pages.update(record.page for record in records)
-        self._expect(commits == sorted(commits), "commits that ascend", "others", self.footer.meta_offset)
+        self._expect(
+            commits == sorted(commits), "commits in ascending order", "unsorted commits", self.footer.meta_offset
+        )
         listed = set(self.meta.blobs)
         self._expect(
             blobs == listed, f"the {len(blobs)} blobs that records refer to", len(listed), self.footer.meta_offset
@@ -273,7 +275,9 @@ class Layer:
         footer, blocks = self.footer, self.meta.blocks
         self._expect(entries == footer.entries, f"{footer.entries} entries", entries, footer.meta_offset)
         hidden = [page for page in pages if not bloom.may_contain(self.meta.filter, page)]
-        self._expect(not hidden, "a filter that has every page", f"one without page {hidden[:1]}", footer.meta_offset)
+        self._expect(
+            not hidden, "a filter that has every page", f"a filter without page {hidden[:1]}", footer.meta_offset
+        )
         if blocks:
             span = (
                 min(block.first_page for block in blocks), max(block.last_page for block in blocks),

@@ -139,7 +139,7 @@ class Leaf:
             column, values = self.layout.columns[change.column], self.columns[change.column]
             check(change.code == column.type.code, f"a value of type {column.type}", f"type code {change.code}")
             check_cells((change.cell,), column.type, nullable=column.nullable)
-            check(change.column not in key or values[rank] == change.cell, "a key that stays", f"{change.cell!r}")
+            check(change.column not in key or values[rank] == change.cell, "an unchanged key", f"{change.cell!r}")
             values[rank] = change.cell
 
     def delete(self, rank: int) -> None:
@@ -163,7 +163,7 @@ class Leaf:
         cursor = Cursor(data, "a leaf's upgrade")
         layout = Layout.read(cursor)
         initials = read_row(cursor.rest(), layout.types)
-        check(_key_of(layout) == _key_of(self.layout), "the key as it was", "another one")
+        check(_key_of(layout) == _key_of(self.layout), "an unchanged key", "a different key")
         check(len(self) <= layout.capacity, f"at most {layout.capacity} rows", len(self))
         have = {column.id: place for place, column in enumerate(self.layout.columns)}
         fresh: list[list[Cell]] = []
@@ -174,7 +174,7 @@ class Leaf:
                 fresh.append([initial] * len(self))
                 continue
             was = self.layout.columns[place].type
-            check(was == column.type or widens(was, column.type), f"what {was} widens to", column.type)
+            check(was == column.type or widens(was, column.type), f"{was} or a wider type", column.type)
             fresh.append([widen(cell, was, column.type) for cell in self.columns[place]])
         self.layout, self.columns = layout, fresh
 

@@ -158,5 +158,5 @@ def _groups(body: Postcard) -> tuple[int, frozenset[int]]:
 
 
 def _nodes_of_place(kind: int) -> int:
-    check(kind < len(_NODES_OF_PLACE), "a place that is held, moving or out", kind)
+    check(kind < len(_NODES_OF_PLACE), "a quorum slot that is held, moving or excluded", kind)
     return _NODES_OF_PLACE[kind]

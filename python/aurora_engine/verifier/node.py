@@ -43,7 +43,7 @@ class NodeDirectory:
         self._state = State(0, None)
         before = len(checks.all_problems)
         if not home.is_dir():
-            checks.problems.append(Problem(name or ".", None, "the directory of a node", "none"))
+            checks.problems.append(Problem(name or ".", None, "node directory", "none"))
         else:
             self._check_identity()
             self._file("state", "state", self._read_state)
@@ -85,7 +85,7 @@ class NodeDirectory:
         data = b""
         try:
             with within(name):
-                check(path.is_file(), f"a file of kind {kind}", "none")
+                check(path.is_file(), f"file ({kind})", "none")
                 data = path.read_bytes()
                 read(data)
         except Damaged as error:
@@ -121,7 +121,7 @@ class NodeDirectory:
         for number in read_layer_list(data):
             name = f"{_LAYER}{number:016}"
             if number not in replaced and not (self._home / "layers" / name).is_file():
-                raise damaged("a layer", "none", None, self._path_name("layers", name))
+                raise damaged("layer", "none", None, self._path_name("layers", name))
 
     def _layer(self, path: Path) -> Layer | None:
         name, content = self._path_name("layers", path.name), File(path)

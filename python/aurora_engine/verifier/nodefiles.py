@@ -64,7 +64,7 @@ def read_state(data: bytes) -> State:
         group, _, _, _, history, scl, _ = (number() for _ in range(7))
         if scl:
             begun.add(group)
-        check(history < len(histories), f"a History below {len(histories)}", history)
+        check(history < len(histories), f"a timeline index below {len(histories)}", history)
     if cursor:
         number()
     if cursor:

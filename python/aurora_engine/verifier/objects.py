@@ -49,7 +49,7 @@ class LocalStore:
         try:
             return (self._home / name).read_bytes()
         except FileNotFoundError as error:
-            raise damaged("an object", "none", None, name) from error
+            raise damaged("object", "none", None, name) from error
         except OSError as error:
             raise DiskFailed(f"{self._home / name}: {error}", path=str(self._home / name)) from error
 
@@ -67,7 +67,7 @@ class S3Store:
         self._prefix = f"{prefix.strip('/')}/" if prefix.strip("/") else ""
         settings = dict(pair.partition("=")[::2] for pair in query.split("&") if pair)
         if not bucket or settings.keys() - {"endpoint", "region"}:
-            raise _not_a_url(url, "s3://bucket/prefix, with endpoint and region after a question mark")
+            raise _not_a_url(url, "s3://bucket/prefix, optionally with the query parameters endpoint and region")
         self._client = _client(settings)
 
     def names(self) -> dict[str, int]:
@@ -82,7 +82,7 @@ class S3Store:
             body = self._client.get_object(Bucket=self._bucket, Key=self._prefix + name)["Body"]
             return bytes(body.read())
         except self._client.exceptions.NoSuchKey as error:
-            raise damaged("an object", "none", None, name) from error
+            raise damaged("object", "none", None, name) from error
         except Exception as error:
             raise self._failed(error) from error
 
@@ -101,8 +101,8 @@ def _client(settings: dict[str, str]) -> Any:
         import boto3  # noqa: PLC0415 - an optional library
         from botocore.exceptions import BotoCoreError  # noqa: PLC0415
     except ImportError as error:
-        expected = "boto3 to read s3:// with: pip install 'aurora-engine[verify]'"
-        raise MissingExtra(f"expected {expected}, got none", expected=expected) from error
+        expected = "boto3: pip install 'aurora-engine[verify]'"
+        raise MissingExtra(f"reading s3:// needs the library {expected}", expected=expected) from error
     try:
         return boto3.client("s3", endpoint_url=settings.get("endpoint"), region_name=settings.get("region"))
     except (BotoCoreError, ValueError) as error:

@@ -38,13 +38,13 @@ def unpack(data: bytes, name: str, key: bytes | None) -> tuple[bytes, str]:
     check(len(data) >= least, f"an object of {least} bytes or more", len(data), 0)
     magic, form, flags, salt, chunk_bytes, crc = _HEAD.unpack_from(data)
     check(magic == b"AUbk", "magic AUbk", magic, 0)
-    expect_crc(crc, data[: _HEAD.size - 4], "an object's head", 44)
+    expect_crc(crc, data[: _HEAD.size - 4], "an object header", 44)
     check(form == 1, "object format 1", form, 4)
     check(flags <= _ENCRYPTED, "flags 0 or 1", flags, 6)
     tail_at = len(data) - _TAIL.size
     raw, chunks, table_crc, digest, tail_crc, end = _TAIL.unpack_from(data, tail_at)
     check(end == b"kbUA", "magic kbUA", end, tail_at + 52)
-    expect_crc(tail_crc, data[tail_at : tail_at + 48], "an object's tail", tail_at + 48)
+    expect_crc(tail_crc, data[tail_at : tail_at + 48], "an object trailer", tail_at + 48)
     table_at = tail_at - _ENTRY.size * chunks
     check(table_at >= _HEAD.size, f"a table of {chunks} chunks", f"an object of {len(data)} bytes", tail_at + 8)
     expect_crc(table_crc, data[table_at:tail_at], "an object's table", table_at)
@@ -92,13 +92,15 @@ def _decrypt(box: Any, index: int, stored: bytes, offset: int) -> bytes:
     try:
         return bytes(box.decrypt(index.to_bytes(8, "little") + bytes(4), stored, None))
     except InvalidTag as error:
-        raise damaged("what this key and this name encrypt", "a tag that does not fit", offset) from error
+        raise damaged(
+            "data encrypted with this key and object name", "an invalid authentication tag", offset
+        ) from error
 
 
 def _box(key: bytes | None, salt: bytes, name: str) -> Any:
     """What opens an object: a key of its own, from the backup's."""
     if key is None:
-        raise damaged("an object that is not encrypted", "one that is", 6)
+        raise damaged("an unencrypted object", "an encrypted object", 6)
     try:
         from cryptography.hazmat.primitives.ciphers.aead import AESGCM  # noqa: PLC0415 - an optional library
     except ImportError as error:
@@ -121,4 +123,4 @@ def hkdf(key: bytes, salt: bytes, info: bytes, length: int) -> bytes:
 
 def _missing(library: str) -> MissingExtra:
     expected = f"{library}: pip install 'aurora-engine[verify]'"
-    return MissingExtra(f"expected {expected}, got none", expected=expected)
+    return MissingExtra(f"missing library {expected}", expected=expected)

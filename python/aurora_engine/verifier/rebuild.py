@@ -50,7 +50,7 @@ class Rebuild:
         for name in wanted:
             if name not in self._catalogue and not self._checks.all_problems:
                 there = ", ".join(sorted(self._catalogue)) or "none"
-                raise UnknownTable(f"expected a table among {there}, got {name!r}", table=name)
+                raise UnknownTable(f'table "{name}" does not exist; available tables: {there}', table=name)
 
     def _one(self, table: Table, recorded: tuple[int, str] | None) -> TableReport:
         indexes = [index for index in table.indexes if index.ready]
@@ -75,7 +75,7 @@ class Rebuild:
             for batch in batches(self._volume, index):
                 got.add(batch)
             if (got.rows, got.hex) != (expected.rows, expected.hex):
-                wanted = f"the {expected.rows} entries that the rows make, digest {expected.hex}"
+                wanted = f"the {expected.rows} entries derived from the rows, digest {expected.hex}"
                 self._problem(f"index {table.name}.{index.name}", wanted, f"{got.rows} entries, digest {got.hex}")
 
     def _problem(self, name: str, expected: str, got: str) -> None:

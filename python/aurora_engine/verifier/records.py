@@ -77,7 +77,7 @@ def read_layer_records(block: bytes) -> Iterator[Record]:
         if flags & _TIME:
             time += cursor.zigzag()
         op = cursor.sized()
-        check(len(op) > 0, "an op", "none", at)
+        check(len(op) > 0, "operation", "none", at)
         yield Record(lsn, origin, page, prev_page, prev_group, time if flags & _TIME else None, op)
 
 
@@ -112,7 +112,7 @@ def read_batch(data: bytes) -> Batch:
     for _ in range(count):
         at, flags = cursor.at, cursor.u8()
         leans = _BATCH_CHAINED | _BATCH_DENSE | _BATCH_SAME_PAGE
-        check(flags < 128 and (bool(records) or not flags & leans), "flags that agree", flags, at)
+        check(flags < 128 and (bool(records) or not flags & leans), "consistent flags", flags, at)
         before = lsn
         lsn += 1 if flags & _BATCH_DENSE else cursor.varint()
         check(lsn > before, f"an LSN above {before}", lsn, at)
@@ -126,9 +126,9 @@ def read_batch(data: bytes) -> Batch:
             prev_group = lsn - cursor.varint()
         if flags & _TIME:
             time += cursor.zigzag()
-        check(0 <= prev_page < lsn and 0 <= prev_group < lsn, "links that point down", (prev_page, prev_group), at)
+        check(0 <= prev_page < lsn and 0 <= prev_group < lsn, "links to earlier LSNs", (prev_page, prev_group), at)
         op = cursor.sized()
-        check(len(op) > 0, "an op", "none", at)
+        check(len(op) > 0, "operation", "none", at)
         records.append(Record(lsn, origin, page, prev_page, prev_group, time if flags & _TIME else None, op))
     cursor.end()
     return Batch(group, epoch, vdl, records)

@@ -1,4 +1,4 @@
-"""What a verification found: every object with its check, every table with its rows and digest, every problem."""
+"""The results of a verification: the checked objects, the rebuilt tables and all problems."""
 
 from __future__ import annotations
 
@@ -19,52 +19,52 @@ from aurora_engine.verifier.volume import Volume
 
 @dataclass(frozen=True, slots=True)
 class TableReport:
-    """One table as it was rebuilt."""
+    """The result for one rebuilt table."""
 
     name: str
     rows: int
-    """How many rows it has."""
+    """The number of rows."""
     digest: str
-    """The digest of its rows, whatever their order: 32 hex digits."""
+    """The order-independent digest of the rows, as 32 hexadecimal digits."""
     columns: tuple[str, ...]
-    """Its columns: name, type, whether null is allowed."""
+    """The name, type and nullability of each column."""
     indexes: tuple[str, ...]
-    """Indexes whose entries were compared with the rows."""
+    """The indexes whose entries were compared with the rows."""
     recorded: tuple[int, str] | None
-    """Rows and digest that the source wrote down at this LSN, where it did."""
+    """The row count and digest that the source recorded at this LSN, if any."""
 
 
 @dataclass(frozen=True)
 class Report:
-    """What :func:`aurora_engine.verify` found.
+    """The result of ``aurora_engine.verify``.
 
-    ``report.ok`` says whether all is well; ``print(report)`` shows everything at a glance; ``report.table(name)`` gives
-    the rows of a table, rebuilt from the bytes alone.
+    ``report.ok`` is true if no problem was found. ``print(report)`` shows a summary. ``report.table(name)`` returns a
+    table's rows, rebuilt from the stored bytes.
     """
 
     url: str
-    """What was verified."""
+    """The verified location."""
     kind: str
     """``backup``, ``cluster`` or ``node``."""
     moment: Moment | None
-    """The commit at which tables were rebuilt; ``None`` where damage left none."""
+    """The commit at which the tables were rebuilt, or ``None`` if corruption left no usable commit."""
     objects: list[Checked]
-    """Every object, with its check."""
+    """The result for every object."""
     tables: dict[str, TableReport]
     """The tables that were rebuilt, by name."""
     problems: list[Problem]
-    """Everything that is wrong."""
+    """All problems that were found."""
     notes: list[str]
-    """What is worth knowing and is not wrong."""
+    """Observations that are not problems."""
     seconds: float
-    """How long it took."""
+    """The duration of the verification."""
     _volume: Volume | None = field(repr=False)
     _catalogue: dict[str, Table] = field(repr=False)
     _close: Callable[[], object] = field(repr=False)
 
     @property
     def ok(self) -> bool:
-        """Whether nothing is wrong."""
+        """Whether no problem was found."""
         return not self.problems
 
     @property
@@ -79,34 +79,36 @@ class Report:
 
     @property
     def bytes(self) -> int:
-        """Bytes that were read, as they are stored."""
+        """The stored size of all objects that were read."""
         return sum(checked.bytes for checked in self.objects)
 
     def raise_for_problems(self) -> None:
-        """Raises the first problem as :class:`aurora_engine.exceptions.Damaged`, if there is one."""
+        """Raises the first problem as ``Damaged``, if there is one."""
         for problem in self.problems:
             raise problem.error()
 
     def table(self, name: str) -> Any:
-        """A table's rows as a ``pyarrow.Table``, in key order.
+        """Returns a table's rows as a ``pyarrow.Table``, in key order.
 
         Raises:
-            UnknownTable: there is none of this name. Damaged: what it is made of is not whole.
+            UnknownTable: The table does not exist.
+            Damaged: The table's data is missing or corrupt.
         """
         volume, table = self._find(name)
         return arrow.table_of(table.schema, batches(volume, table))
 
     def rows(self, name: str) -> list[dict[str, Any]]:
-        """A table's rows as dictionaries, in key order; needs no Arrow.
+        """Returns a table's rows as dictionaries, in key order. Does not need pyarrow.
 
         Raises:
-            UnknownTable: there is none of this name. Damaged: what it is made of is not whole.
+            UnknownTable: The table does not exist.
+            Damaged: The table's data is missing or corrupt.
         """
         volume, table = self._find(name)
         return arrow.rows_of(table.schema, batches(volume, table))
 
     def close(self) -> None:
-        """Removes what was unpacked to be read. Tables cannot be asked for afterwards."""
+        """Removes the temporary unpacked files. Tables cannot be read afterwards."""
         self._close()
 
     def __enter__(self) -> Self:
@@ -119,14 +121,14 @@ class Report:
         table = self._catalogue.get(name)
         if table is None or self._volume is None:
             names = ", ".join(sorted(self._catalogue)) or "none"
-            raise UnknownTable(f"expected a table among {names}, got {name!r}", table=name)
+            raise UnknownTable(f'table "{name}" does not exist; available tables: {names}', table=name)
         return self._volume, table
 
     def __str__(self) -> str:
         lines = [f"{self.kind} {self.url}: {self._verdict()}", *self._objects()]
         if self.moment is not None:
             time = f", {self.time:%Y-%m-%d %H:%M:%S.%f} UTC" if self.time else ""
-            lines += [f"  at LSN {self.moment.lsn:,}{time}", f"  history {self.moment.history}"]
+            lines += [f"  at LSN {self.moment.lsn:,}{time}", f"  timeline {self.moment.history}"]
         lines += self._tables()
         lines += [f"  note: {note}" for note in self.notes]
         lines += [f"  problem: {problem}" for problem in self.problems]
@@ -136,7 +138,7 @@ class Report:
 
     def _verdict(self) -> str:
         count = len(self.problems)
-        return "everything is as it was written" if not count else f"{count} problem{'s' if count > 1 else ''}"
+        return "no problems found" if not count else f"{count} problem{'s' if count > 1 else ''}"
 
     def _objects(self) -> list[str]:
         kinds: dict[str, list[Checked]] = {}
@@ -146,7 +148,7 @@ class Report:
         for kind, some in sorted(kinds.items()):
             damaged = sum(not checked.ok for checked in some)
             size = sum(checked.bytes for checked in some)
-            state = "all whole" if not damaged else f"{damaged} damaged"
+            state = "all intact" if not damaged else f"{damaged} corrupt"
             lines.append(f"  {kind:<16} {len(some):>7,}   {size:>15,} bytes   {state}")
         return lines
 
@@ -154,8 +156,8 @@ class Report:
         width = max((len(name) for name in self.tables), default=0)
         lines = []
         for name, table in self.tables.items():
-            proof = "" if table.recorded is None else ", as the source recorded"
+            proof = "" if table.recorded is None else ", matches the source"
             if table.recorded not in (None, (table.rows, table.digest)):
-                proof = ", not what the source recorded"
+                proof = ", differs from the source"
             lines.append(f"  table {name:<{width}} {table.rows:>12,} rows   digest {table.digest}{proof}")
         return lines

@@ -66,7 +66,7 @@ def read_changes(data: bytes) -> Iterator[Change]:
         last, tag = column, cursor.u8()
         kind = DataType(tag & _CODE, 1 if tag & _CODE == 8 else 0)  # a decimal has a precision; it does not matter here
         check(kind.exists(), "a type code", tag, cursor.at - 1)
-        check(not tag & _OVERFLOW or (kind.width is None and not tag & _NULL), "flags that agree", tag, cursor.at - 1)
+        check(not tag & _OVERFLOW or (kind.width is None and not tag & _NULL), "consistent flags", tag, cursor.at - 1)
         yield Change(column, kind.code, _change_cell(cursor, kind, tag))
 
 

@@ -115,7 +115,7 @@ class Verification:
             try:
                 then = source.moment(at)
             except OutsideWindow as error:
-                self._notes.append(f"what the source recorded at {at} is not kept any more: {error}")
+                self._notes.append(f"the source's digests at {at} can no longer be checked: {error}")
                 continue
             if (then.lsn, then.history) == (moment.lsn, moment.history):
                 recorded = tables_then
@@ -135,7 +135,7 @@ class Verification:
             Rebuild(volume, _catalogue(volume), self._checks, of).all(None, recorded, self._told)
         if len(self._checks.all_problems) == before:
             count = f"{len(recorded)} table{'s' if len(recorded) != 1 else ''}"
-            self._notes.append(f"{count}{of}: rows and digests are as the source recorded")
+            self._notes.append(f"{count}{of}: row counts and digests match the source")
 
 
 def _catalogue(volume: Volume) -> dict[str, Table]:

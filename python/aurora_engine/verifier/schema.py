@@ -72,8 +72,8 @@ class Schema:
                 (schema.initials[of],) = read_row(cursor.take(cursor.u32()), [kinds[of]])
         cursor.end()
         names, ids = {column.name for column in schema.columns}, {column.id for column in schema.columns}
-        check(len(names) == len(ids) == columns > 0, "columns of different names and ids", f"{columns} columns", 7)
-        check(parts > 0, "a key", "none", 7)
+        check(len(names) == len(ids) == columns > 0, "columns with distinct names and IDs", f"{columns} columns", 7)
+        check(parts > 0, "primary key", "none", 7)
         return schema
 
     def column(self, name: str) -> int:
@@ -122,7 +122,7 @@ def sources(schema: Schema, stored: list[tuple[int, DataType, bool]]) -> list[So
             continue
         _, have, nullable = stored[place]
         if have != column.type and not widens(have, column.type):
-            raise damaged(f"column {column}, or what widens to it", have)
-        check(column.nullable or not nullable, f"column {column}", "one that may be null")
+            raise damaged(f"column {column}, or a narrower type", have)
+        check(column.nullable or not nullable, f"column {column}", "a nullable column")
         found.append(Source(place, have, column.type))
     return found

@@ -178,7 +178,10 @@ class _Packed:
     def _pieces(self, ends: npt.NDArray[np.uint64]) -> list[bytes]:
         places = ends.tolist()
         check(
-            places == sorted(places) and places[-1] <= self.bytes_length, "offsets that ascend", "others", self.data_at
+            places == sorted(places) and places[-1] <= self.bytes_length,
+            "ascending offsets in range",
+            "other offsets",
+            self.data_at,
         )
         run = self.body[self.bytes_at : self.bytes_at + self.bytes_length]
         return [run[start:end] for start, end in pairwise(places)]

@@ -30,9 +30,9 @@ class _Walk:
         """The leaves below a page, whose keys are at or above ``low`` and below ``high``."""
         page = self._volume.page(page_id)
         with within(f"page {page_id}"):
-            check(page_id not in self._seen, "each page of a tree once", "it is there twice")
+            check(page_id not in self._seen, "each page of a tree once", "a repeated page")
             self._seen.add(page_id)
-            check(page.object == self._owner, f"a page of object {self._owner}", f"of object {page.object}")
+            check(page.object == self._owner, f"a page of object {self._owner}", f"object {page.object}")
             body = page.body
             if isinstance(body, Leaf):
                 check(level in (None, 0), f"an inner page of level {level}", "a leaf")
@@ -41,7 +41,7 @@ class _Walk:
                 check(level in (None, body.level), f"level {level}", f"level {body.level}")
                 _check_keys(body.keys, low, high)
             else:
-                raise damaged("a leaf or an inner page", f"one of kind {page.kind}")
+                raise damaged("a leaf or an inner page", f"a page of kind {page.kind}")
         if isinstance(body, Leaf):
             yield body
             return
@@ -63,9 +63,9 @@ def long_value(volume: Volume, reference: Overflow, owner: int) -> bytes:
     def piece_at(page_id: int) -> Piece:
         page = volume.page(page_id)
         with within(f"page {page_id}"):
-            check(page.object == owner, f"a page of object {owner}", f"of object {page.object}")
+            check(page.object == owner, f"a page of object {owner}", f"object {page.object}")
             if not isinstance(page.body, Piece):
-                raise damaged("an overflow page", f"one of kind {page.kind}")
+                raise damaged("an overflow page", f"a page of kind {page.kind}")
         return page.body
 
     with within(f"page {reference.page}"):

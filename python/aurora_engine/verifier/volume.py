@@ -97,7 +97,7 @@ class Volume:
             if record.lsn > above and self.history.contains(record.origin, record.lsn):
                 known = found.setdefault(record.lsn, record)
                 with within(f"page {page_id}"):
-                    check(known == record, f"one record of LSN {record.lsn}", "two that differ")
+                    check(known == record, f"one record of LSN {record.lsn}", "two different records")
         return [found[lsn] for lsn in sorted(found)]
 
     def _blob_page(self, blob: int, index: int, page_id: int) -> Page:
