@@ -36,7 +36,7 @@ LIMIT_S = 600.0
 WAITED_S = 1.0
 """A lost node may come back for so long: nothing is done, and commits count for neither side."""
 SLOT_S = 0.2
-FILLED = re.compile(r"filled with \d+ bytes in (?P<seconds>[\d.]+) s")
+FILLED = re.compile(r"rebuilt with \d+ bytes in (?P<seconds>[\d.]+) s")
 
 
 def _bytes(folder: Path) -> int:

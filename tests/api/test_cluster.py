@@ -186,7 +186,7 @@ def test_what_a_failed_creation_has_marked_may_be_another_cluster_by_now(tmp_pat
         au.open(tmp_path / "never", nodes=[*nodes[:5], ("az2", tmp_path / "file" / "disk")])
     with au.open(tmp_path / "other", nodes=nodes) as db:
         fill(db)
-    with pytest.raises(ex.NotACluster, match="which another cluster has by now"):
+    with pytest.raises(ex.NotACluster, match="which now belongs to another cluster"):
         au.open(tmp_path / "never", nodes=nodes)
     with au.open(tmp_path / "other") as db:
         assert db.scan(db.table("items", Item)).count() == 10
@@ -197,7 +197,7 @@ def test_directories_that_are_no_cluster(tmp_path: Path) -> None:
     (tmp_path / "full").mkdir()
     (tmp_path / "full" / "letter.txt").write_text("dear")
     for name in ("file", "full"):
-        with pytest.raises(ex.NotACluster, match="expected a directory with a manifest") as caught:
+        with pytest.raises(ex.NotACluster, match="expected a cluster directory created by") as caught:
             au.open(tmp_path / name)
         assert Path(caught.value.path).name == name
     with pytest.raises(ex.NotACluster):
@@ -215,7 +215,7 @@ def test_a_region_is_kept(cluster_dir: Path) -> None:
         au.open(cluster_dir, region="south")
     assert "south" in caught.value.got
     assert "north" in caught.value.expected
-    with pytest.raises(ex.RegionMismatch, match="expected a name, got an empty one"):
+    with pytest.raises(ex.RegionMismatch, match="expected a name, got an empty string"):
         au.open(memory=True, region="")
 
 
@@ -474,7 +474,7 @@ def test_a_copy_of_the_home_directory_is_refused_once_the_cluster_went_on(tmp_pa
     with au.open(tmp_path / "db") as db:
         db.insert_many(db.table("entries", Entry), [Entry(n) for n in range(1, 1_000)])
     for _ in range(2):
-        with pytest.raises(ex.Corrupt, match="open the one that was used last"):
+        with pytest.raises(ex.Corrupt, match="open the directory that was used last"):
             au.open(tmp_path / "copy")
     with au.open(tmp_path / "db") as db:
         assert db.scan(db.table("entries")).count() == 1_000

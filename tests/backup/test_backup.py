@@ -116,7 +116,7 @@ def test_places_that_are_none_say_what_is_wrong(s3: str, tmp_path: Path, monkeyp
     for url, words in (
         (str(tmp_path / "nothing"), "no such bucket or directory"),
         (f"s3://missing/x?endpoint={s3}", "no such bucket or directory"),
-        (f"s3://backups/nothing?endpoint={s3}", "found no object named format"),
+        (f"s3://backups/nothing?endpoint={s3}", "no backup found"),
     ):
         with pytest.raises(ex.BackupFailed, match=words):
             au.restore(url, memory=True)
@@ -149,7 +149,7 @@ def test_options_are_checked(tmp_path: Path) -> None:
         au.open(memory=True, backup="gs://bucket/x")
     with au.open(memory=True) as db:
         assert db.status().backup is None
-        with pytest.raises(ex.InvalidOption, match="one without"):
+        with pytest.raises(ex.InvalidOption, match="a cluster without a backup"):
             db.backup_now()
 
 
@@ -172,7 +172,7 @@ def test_what_cannot_be_restored_says_why(tmp_path: Path) -> None:
     with pytest.raises(ex.InvalidOption):
         au.restore(place)
     with au.open(memory=True, backup=place) as other:
-        with pytest.raises(ex.BackupFailed, match="got that of cluster"):
+        with pytest.raises(ex.BackupFailed, match="another cluster's backup"):
             other.backup_now()
         status = other.status().backup
         assert status is not None
@@ -327,7 +327,7 @@ def test_what_is_not_the_backups_is_left_alone(tmp_path: Path) -> None:
         assert (place / name).read_text() == "mine"
     cluster = tmp_path / "other"
     for wrong in (cluster, cluster / "backups", tmp_path):
-        with pytest.raises(ex.InvalidOption, match="apart from the cluster"):
+        with pytest.raises(ex.InvalidOption, match="does not overlap the cluster"):
             au.open(cluster, backup=wrong)
     assert not cluster.exists()
 
@@ -359,7 +359,7 @@ def test_a_backup_that_is_not_mounted_is_said_to_fail_and_goes_on_later(tmp_path
         place.rename(mounted)
         place.mkdir()
         put(db, readings, {2: 2})
-        with pytest.raises(ex.BackupFailed, match="it was there"):
+        with pytest.raises(ex.BackupFailed, match="the backup has disappeared"):
             db.backup_now()
         shutil.rmtree(place)
         mounted.rename(place)

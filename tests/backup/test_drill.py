@@ -70,7 +70,7 @@ def test_a_snapshot_is_copied_elsewhere(tmp_path: Path) -> None:
         assert plan.url == str(place)
         with pytest.raises(ex.UnknownSnapshot):
             db.copy_snapshot("none", tmp_path / "other")
-        with pytest.raises(ex.BackupFailed, match="without a backup"):
+        with pytest.raises(ex.BackupFailed, match="already holds a backup"):
             db.copy_snapshot("kept", tmp_path / "copy", key=KEY)
         db.backup_now()
     with au.open(memory=True) as db, pytest.raises(ex.InvalidOption):

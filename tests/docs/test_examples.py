@@ -74,7 +74,7 @@ def test_failover(tmp_path: Path) -> None:
     """The example ended by the clock: on a busy machine before the cluster had missed the zone's second node."""
     out = run("failover.py", "1.2", cwd=tmp_path)
     assert "every acknowledged commit was applied exactly once" in out
-    assert "was silent for" in out
+    assert "was unresponsive for" in out
     assert "lost az3/node5, az3/node6" in out
     assert (tmp_path / "failover.png").read_bytes().startswith(b"\x89PNG")
 

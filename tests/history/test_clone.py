@@ -86,14 +86,14 @@ def test_on_disk(tmp_path: Path) -> None:
     (home.parent / "notes").mkdir()
     (home.parent / "notes" / "todo").touch()
     # The directory of a cluster was asked for, which would be refused too.
-    with pytest.raises(ex.NotACluster, match=r"expected a new directory or an empty one, got .* todo"):
+    with pytest.raises(ex.NotACluster, match=r"expected a new or empty directory, got .* todo"):
         db.clone(home.parent / "notes")
     shutil.rmtree(third)
     with pytest.raises(ex.InvalidOption):
         db.clone()
     with pytest.raises(ex.InvalidOption, match="memory=True"):
         memory.clone(third)
-    with pytest.raises(ex.InvalidOption, match="outside of"):
+    with pytest.raises(ex.InvalidOption, match="a directory outside"):
         db.clone(home / "inside")
     assert not (home / "inside").exists()
     put(clone, clone.table("readings", Reading), {1000: 1})

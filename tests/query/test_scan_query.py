@@ -176,7 +176,7 @@ def test_a_transaction_sees_its_own_changes(db: au.Cluster, orders: au.Table[Ord
         tx.delete(orders, 6)
         assert [row["id"] for row in big.to_dicts()] == [5]
         assert tx.scan(orders).count() == ROWS - 1
-        assert "own" in tx.scan(orders, parallel_query="force").agg(n=au.count()).explain()
+        assert "uncommitted" in tx.scan(orders, parallel_query="force").agg(n=au.count()).explain()
         assert db.scan(orders).count() == ROWS
         tx.rollback()
 
@@ -282,7 +282,7 @@ def test_explain_says_where_and_why(db: au.Cluster, orders: au.Table[Order]) -> 
     assert "skipped by zone maps" in analyzed
     assert "node az1/" in analyzed
     assert 'Not using parallel query: parallel_query is "off"' in query("off").explain()
-    assert "found by the tree" in db.scan(orders, 5, 9, parallel_query="force").agg(n=au.count()).explain()
+    assert "use the B-tree" in db.scan(orders, 5, 9, parallel_query="force").agg(n=au.count()).explain()
 
 
 def test_counters_and_instance_classes(db: au.Cluster, orders: au.Table[Order]) -> None:

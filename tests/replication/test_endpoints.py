@@ -49,7 +49,7 @@ def test_an_instance_endpoint_stays_with_its_instance(db: au.Cluster) -> None:
     assert names(db.instance("r")) == {"r": 60}
     db.failover("r")
     assert db.instance("r").pick().role == "writer"
-    with pytest.raises(ex.UnknownInstance, match="expected one of r, instance-1, got none"):
+    with pytest.raises(ex.UnknownInstance, match="does not exist; the instances are r, instance-1"):
         db.instance("x").view()
 
 

@@ -67,7 +67,7 @@ def test_a_crash_is_found_and_work_goes_on(db: au.Cluster, counters: au.Table[Co
     put(db, counters, 1, 2)  # Waits for the new writer.
     assert db.instances[0] != "instance-1"
     event = next(event for event in db.events() if event.what == "failover")
-    silent_ms = re.search(r"instance-1 was silent for (\d+) ms", str(event.detail))
+    silent_ms = re.search(r"instance-1 was unresponsive for (\d+) ms", str(event.detail))
     assert silent_ms is not None
     assert (event.took_s or 0) * 1000 >= int(silent_ms[1]), "nobody could write during the detection either"
     # The crashed one is made anew and follows.
@@ -121,8 +121,8 @@ def test_the_policy_chooses_within_a_tenth_of_a_second(db: au.Cluster, counters:
     db.set_choose(lambda _candidates: "nobody")
     assert db.failover().target in {"instance-2", "instance-3"}
     late, wrong = [str(event.detail) for event in db.events() if event.what == "policy ignored"][-2:]
-    assert "no answer within 100ms" in late
-    assert "no candidate" in wrong
+    assert "did not return within 100ms" in late
+    assert "not a candidate" in wrong
     db.set_choose(None)
     put(db, counters, 1, 1)
 

@@ -70,7 +70,7 @@ def test_the_sixteenth_and_other_regions_are_refused_with_the_reason(db: au.Clus
         db.add_replica()
     with pytest.raises(ex.InvalidOption, match="expected at most 15 replicas of one volume, got 16"):
         db.add_replica()
-    with pytest.raises(ex.RegionMismatch, match="lives in the region of its cluster"):
+    with pytest.raises(ex.RegionMismatch, match="must be in its cluster's region"):
         db.add_replica(region="elsewhere")
     with pytest.raises(ex.InvalidOption, match="expected 0 to 15"):
         au.open(memory=True, replicas=16)
@@ -78,7 +78,7 @@ def test_the_sixteenth_and_other_regions_are_refused_with_the_reason(db: au.Clus
     for arguments, message in (
         ({"tier": 16}, "expected 0 to 15"),
         ({"instance_class": "t2"}, "expected small, medium"),
-        ({"name": "instance-2"}, "no instance of the cluster has"),
+        ({"name": "instance-2"}, "no other instance uses"),
     ):
         with pytest.raises(ex.InvalidOption, match=message):
             db.add_replica(**arguments)  # type: ignore[arg-type]

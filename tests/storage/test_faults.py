@@ -363,7 +363,7 @@ def test_a_commit_that_has_nobody_to_read_from_says_so(db: au.Cluster, counters:
     with db.faults.pause(interval=3600 * SECOND):
         db.faults.crash_writer()
         with pytest.raises(
-            ex.QuorumLost, match=r"^0 of 6 copies left, 1 needed: missing az1/node1, .*; a read"
+            ex.QuorumLost, match=r"^quorum lost: 0 of 6 copies left, 1 needed; missing az1/node1, .*; a read"
         ) as lost:
             put(db, counters, 1, 1)
         assert (lost.value.have, lost.value.need, len(lost.value.missing)) == (0, 1, 6)

@@ -157,17 +157,17 @@ def test_what_cannot_come_or_go_is_refused(cluster_dir: Path, tmp_path: Path) ->
             db.add_node("az4", "az4/node7")
         with pytest.raises(InvalidOption, match="an empty directory"):
             db.add_node("az1", "az1/node1")
-        with pytest.raises(InvalidOption, match="two others stay"):
+        with pytest.raises(InvalidOption, match="keeps two other nodes"):
             db.drain_node("az1/node1")
         with pytest.raises(InvalidOption, match="drain_node"):
             db.remove_node("az1/node1")
-        with pytest.raises(InvalidOption, match=r"one node \(az1-a, .*az3-b\)"):
+        with pytest.raises(InvalidOption, match=r"of a node \(az1-a, .*az3-b\)"):
             db.drain_node("az9/node1")
-        with pytest.raises(InvalidOption, match="one node"):
+        with pytest.raises(InvalidOption, match="directory of a node"):
             db.drain_node("az1")
         assert len(db.status().nodes) == 6
     with au.open(tmp_path / "tails", tails=True) as db:
-        with pytest.raises(InvalidOption, match="another of its kind"):
+        with pytest.raises(InvalidOption, match="another node of the same kind"):
             db.drain_node("az1/node1")
         added = [db.add_node("az1", f"az1/node{number}") for number in (7, 8)]
         nodes = {node.path: node.tail for node in db.status().nodes}
@@ -186,7 +186,7 @@ def test_a_node_shares_no_directory_under_any_name(cluster_dir: Path, path: str)
     with au.open(cluster_dir) as db:
         (cluster_dir / "link").symlink_to(cluster_dir / "az1/node1")
         identity = (cluster_dir / "az1/node1/identity").read_bytes()
-        with pytest.raises(InvalidOption, match="apart from"):
+        with pytest.raises(InvalidOption, match="does not overlap"):
             db.add_node("az1", path)
         assert (cluster_dir / "az1/node1/identity").read_bytes() == identity
         assert len(db.status().nodes) == 6
@@ -195,7 +195,7 @@ def test_a_node_shares_no_directory_under_any_name(cluster_dir: Path, path: str)
 @pytest.mark.parametrize("path", ["az1/../az1/n1", "az1/n1/inner", "az1", "log", "sort/n"])
 def test_nor_do_the_nodes_of_a_new_cluster(cluster_dir: Path, path: str) -> None:
     """Two members had one directory, and nodes below `sort` were removed with it at the next opening."""
-    with pytest.raises(InvalidOption, match="apart from"):
+    with pytest.raises(InvalidOption, match="does not overlap"):
         au.open(cluster_dir, nodes=[*places(2, 2, 1), ("az3", path)])
     au.open(cluster_dir, nodes=places(2, 2, 2)).close()
 

@@ -136,7 +136,7 @@ def test_a_way_forward_that_nobody_knows_any_more_is_refused_with_the_reason(clu
         db = without(db, cluster_dir, zone)
     with db:
         for go in (db.backtrack, lambda to: db.clone(memory=True, at=to)):
-            with pytest.raises(ex.QuorumLost, match=r"^0 of 6 copies left, 1 needed: a moment .* were made anew"):
+            with pytest.raises(ex.QuorumLost, match=r"0 of 6 copies left, 1 needed; an abandoned .* been rebuilt"):
                 go(undone)
         assert seen(db) == {1: b"kept"}
 
@@ -149,7 +149,7 @@ def test_a_way_forward_waits_for_nodes_that_are_only_away(cluster_dir: Path) -> 
     for zone in ZONES[:2]:
         db = without(db, cluster_dir, zone)
     with db:
-        with db.faults.az_down("az3"), pytest.raises(ex.QuorumLost, match="when they are back") as refused:
+        with db.faults.az_down("az3"), pytest.raises(ex.QuorumLost, match="directories are back") as refused:
             db.backtrack(to=undone)
         assert refused.value.missing == list(ZONES[2])
         db.backtrack(to=undone)

@@ -66,7 +66,7 @@ def test_it_belongs_to_the_volume(tmp_path: Path) -> None:
     with au.open(tmp_path / "c") as db:
         assert [node.tail for node in db.status().nodes] == [False, True] * 3
         check(db, 300)
-    with pytest.raises(InvalidOption, match="tails: expected True, fixed when the cluster was made, got False"):
+    with pytest.raises(InvalidOption, match=r"tails: expected True \(fixed when the cluster was created\), got False"):
         au.open(tmp_path / "c", tails=False)
     with pytest.raises(InvalidOption, match="tails: expected True or False"):
         au.open(memory=True, tails="yes")  # type: ignore[arg-type]
@@ -146,7 +146,7 @@ def test_tails_alone_are_refused(tmp_path: Path) -> None:
         write(db, range(100))
     for node in FULL:
         shutil.move(tmp_path / "c" / node, tmp_path / node.replace("/", "-"))
-    with pytest.raises(QuorumLost, match="tails, which keep the end of the log and no pages"):
+    with pytest.raises(QuorumLost, match=r"log-only nodes .* store no pages"):
         au.open(tmp_path / "c")
     shutil.move(tmp_path / FULL[0].replace("/", "-"), tmp_path / "c" / FULL[0])
     with au.open(tmp_path / "c") as db:

@@ -26,7 +26,7 @@ def fill(db: au.Cluster, table: au.Table[Blob], first: int) -> int:
                 tx.insert(table, Blob(key, bytes(30_000)))
         except ex.VolumeFull as full:
             assert (full.bytes_max, full.segment_bytes) == (MAX, SEGMENT)  # noqa: PT017 - which of the rows it is, is open
-            assert "expected to need at most 12582912 bytes, got a change" in str(full)  # noqa: PT017
+            assert "would exceed its limit of 12582912 bytes" in str(full)  # noqa: PT017
             return key
     raise AssertionError("the volume has no end")
 

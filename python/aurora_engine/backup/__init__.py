@@ -304,7 +304,7 @@ def status_of(raw: dict[str, Any] | None, drill: DrillReport | None = None) -> B
     if raw is None:
         raise InvalidOption(
             "the cluster has no backup; open it with backup=...",
-            option="backup", expected="a cluster that was opened with backup=...", got="one without",
+            option="backup", expected="a cluster opened with backup=...", got="a cluster without a backup",
         )  # fmt: skip
     return BackupStatus(**raw, drill=drill)
 

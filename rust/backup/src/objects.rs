@@ -18,7 +18,7 @@ use crate::options::BackupOptions;
 pub(crate) enum StepError {
     #[error("{name}: {error}")]
     Place { name: String, error: PlaceError },
-    #[error("object {name} is damaged {damage}")]
+    #[error("object {name} is corrupt {damage}")]
     Damaged { name: String, damage: pack::Damaged },
     /// A node has a damaged layer where the backup would take it from.
     #[error("node {node}: {error}")]
@@ -28,7 +28,7 @@ pub(crate) enum StepError {
     Refused(String),
     #[error(transparent)]
     Other(#[from] Error),
-    #[error("packing: {0}")]
+    #[error("cannot encode an object: {0}")]
     Pack(#[from] std::io::Error),
 }
 
@@ -50,7 +50,7 @@ impl From<StoreError> for StepError {
 
 impl From<aurora_redo::RedoError> for StepError {
     fn from(error: aurora_redo::RedoError) -> StepError {
-        StepError::Refused(format!("a History in a manifest: {error}"))
+        StepError::Refused(format!("invalid timeline in a manifest: {error}"))
     }
 }
 
@@ -85,7 +85,7 @@ pub(crate) fn read_format(bytes: &[u8]) -> Result<FormatObject, StepError> {
         serde_json::from_slice(bytes).map_err(|e| refused(e.to_string()))?;
     match value.get("format").and_then(serde_json::Value::as_u64) {
         Some(got) if got != u64::from(FORMAT) => Err(refused(format!(
-            "expected backup format {FORMAT}, got {got}: another release of aurora-engine reads it"
+            "expected backup format {FORMAT}, got {got}; use a release of aurora-engine that reads it"
         ))),
         _ => serde_json::from_value(value).map_err(|e| refused(e.to_string())),
     }
@@ -109,7 +109,7 @@ pub(crate) fn begin(
 pub(crate) fn check_format(found: &FormatObject, wanted: &FormatObject) -> Result<(), StepError> {
     if found.cluster != wanted.cluster {
         return Err(StepError::Refused(format!(
-            "expected the backup of cluster {}, got that of cluster {}: choose another place",
+            "the location holds another cluster's backup (expected cluster {}, got {}); choose another location",
             wanted.cluster, found.cluster
         )));
     }
@@ -120,13 +120,17 @@ pub(crate) fn check_format(found: &FormatObject, wanted: &FormatObject) -> Resul
 pub(crate) fn check_key(found: &FormatObject, got: Option<&str>) -> Result<(), String> {
     let said = |check: Option<&str>| {
         check.map_or("no key".into(), |check| {
-            format!("the key with check {check}")
+            format!("the key with fingerprint {check}")
         })
     };
     let expected = found.key_check.as_deref();
     match expected == got {
         true => Ok(()),
-        false => Err(format!("expected {}, got {}", said(expected), said(got))),
+        false => Err(format!(
+            "wrong encryption key: expected {}, got {}",
+            said(expected),
+            said(got)
+        )),
     }
 }
 
@@ -182,7 +186,8 @@ pub(crate) fn check_present(place: &dyn ObjectPlace) -> Result<(), StepError> {
     if place.size(FORMAT_NAME).map_err(at(FORMAT_NAME))?.is_some() {
         return Ok(());
     }
-    let detail = "it was there: bring it back, or open the cluster again to begin another backup";
+    let detail =
+        "the backup has disappeared; bring it back, or reopen the cluster to start a new backup";
     Err(at(FORMAT_NAME)(PlaceError::new(
         PlaceFault::NoPlace,
         detail,
@@ -204,7 +209,7 @@ pub(crate) fn check_arrived<'a>(
     check_present(place)?;
     for (name, entry) in uploaded {
         if there(place, name, entry.raw)?.as_ref() != Some(entry) {
-            let detail = "expected what was just uploaded, got nothing or something else: the directory may have been away";
+            let detail = "it is missing or different right after its upload; the directory may have been unmounted";
             return Err(at(name)(PlaceError::new(PlaceFault::NotFound, detail)));
         }
     }

@@ -95,7 +95,7 @@ impl BackupOptions {
             true => Err(Error::InvalidOption {
                 option: "backup",
                 expected: format!(
-                    "a place apart from the cluster's directory {}",
+                    "a location that does not overlap the cluster's directory {}",
                     cluster.display()
                 ),
                 got: format!("{:?}", self.url),

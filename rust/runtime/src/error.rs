@@ -9,7 +9,7 @@ use aurora_proto::MetaError;
 use aurora_store::{LogError, StoreError, is_full};
 use thiserror::Error;
 
-/// An error of the embedded cluster. Each says what was expected and what was found.
+/// An error of the embedded cluster. Each message states the fault, then the remedy.
 #[derive(Debug, Error)]
 pub enum Error {
     /// The caller's interrupt asked to stop; nothing was lost, the call may be made again.
@@ -57,7 +57,10 @@ pub enum Error {
         got: u32,
     },
     /// Too few copies are left for the operation.
-    #[error("{have} of {of} copies left, {need} needed: {}{hint}", named(missing))]
+    #[error(
+        "quorum lost: {have} of {of} copies left, {need} needed; {}{hint}",
+        named(missing)
+    )]
     QuorumLost {
         /// Living copies.
         have: usize,
@@ -78,7 +81,7 @@ pub enum Error {
     },
     /// The disk has no room. What was acknowledged is safe, and reads go on; commits go on once there is room again, without
     /// opening the cluster anew. A commit that was waiting is held: its outcome is unknown, for it may yet become durable then.
-    #[error("no space left for {}, or no more files may be opened: free some, and commits go on; a commit that was waiting is held and may still become durable: its outcome is unknown until its token is looked up", path.display())]
+    #[error("no space left for {}, or too many open files; free space or raise the file limit, and commits resume. A commit that was waiting may still become durable: its outcome is unknown until you look up its token", path.display())]
     DiskFull {
         /// What was being written.
         path: PathBuf,
@@ -90,15 +93,13 @@ pub enum Error {
         detail: String,
     },
     /// A newer epoch owns the volume; this handle can never write again.
-    #[error("fenced: another owner opened the volume with epoch {by}")]
+    #[error("fenced: another owner opened the volume with epoch {by}; close this handle")]
     Fenced {
         /// The newer volume epoch.
         by: u64,
     },
     /// The log device failed: commits that were waiting have an unknown outcome until the cluster is opened again.
-    #[error(
-        "the log failed and is not written again: {detail}; open the cluster again to learn which commits are durable"
-    )]
+    #[error("WAL write failed: {detail}; reopen the cluster to find out which commits are durable")]
     LogFailed {
         /// The first failure.
         detail: String,
@@ -113,7 +114,7 @@ pub enum Error {
         source: io::Error,
     },
     /// The window does not reach back so far, or the time is not yet here.
-    #[error("{what} is outside the window: expected {expected}, got {got}")]
+    #[error("{what} {got} is outside the window; use {expected}")]
     OutsideWindow {
         /// `LSN` or `time`.
         what: &'static str,
@@ -123,19 +124,21 @@ pub enum Error {
         got: String,
     },
     /// No snapshot has this name.
-    #[error("expected a snapshot {name:?}, got none of this name")]
+    #[error("snapshot {name:?} does not exist")]
     UnknownSnapshot {
         /// The name.
         name: String,
     },
     /// A snapshot of this name is there already.
-    #[error("expected no snapshot {name:?}, got one: choose another name or delete it")]
+    #[error("snapshot {name:?} already exists; choose another name or delete it")]
     SnapshotExists {
         /// The name.
         name: String,
     },
     /// A replica did not show a commit in the time that its reader gave it.
-    #[error("replica {instance} is behind: expected it to show LSN {expected}, got {got}")]
+    #[error(
+        "replica {instance} is behind: it is at LSN {got}, and the read needs LSN {expected}; retry, or read from the writer"
+    )]
     ReplicaLag {
         /// The replica.
         instance: String,
@@ -145,13 +148,13 @@ pub enum Error {
         got: Lsn,
     },
     /// The instance was removed while somebody waited for it.
-    #[error("instance {instance} was removed; another one can be asked")]
+    #[error("instance {instance} was removed; use another instance")]
     InstanceGone {
         /// The instance.
         instance: String,
     },
     /// There is no such instance.
-    #[error("instance {instance:?}: expected one of {}, got none of this name", there.join(", "))]
+    #[error("instance {instance:?} does not exist; the instances are {}", there.join(", "))]
     UnknownInstance {
         /// What was asked for.
         instance: String,
@@ -160,7 +163,7 @@ pub enum Error {
     },
     /// The volume has its largest size.
     #[error(
-        "the volume is full: expected to need at most {bytes_max} bytes, got a change that needs another segment of {segment_bytes}; everything can be read, and what is dropped, truncated or deleted makes room"
+        "the volume is full: another segment of {segment_bytes} bytes would exceed its limit of {bytes_max} bytes; delete rows, or truncate or drop tables, to free space (reads still work)"
     )]
     VolumeFull {
         /// Bytes the volume may have.
@@ -169,10 +172,10 @@ pub enum Error {
         segment_bytes: u64,
     },
     /// The writer crashed, and what it had numbered and not confirmed may be there or not.
-    #[error("the writer crashed before it could confirm this")]
+    #[error("the writer crashed before it confirmed the operation")]
     WriterCrashed,
     /// A commit was numbered, and it could not be learnt whether it is durable: what it wrote is to be read back.
-    #[error("commit {lsn} was not confirmed durable ({source}): read back what it wrote")]
+    #[error("the outcome of commit {lsn} is unknown ({source}); read the rows back to find out")]
     CommitUnknown {
         /// The commit.
         lsn: Lsn,
@@ -257,7 +260,7 @@ impl From<MetaError> for Error {
                 of,
                 need: needed,
                 missing: Vec::new(),
-                hint: "the manifest is kept in the cluster's directory and its six nodes': bring missing ones back".into(),
+                hint: "the manifest is replicated in the cluster's directory and in six node directories; bring the missing ones back".into(),
             },
             MetaError::Store(source) => match source.downcast::<io::Error>() {
                 Ok(source) => Error::io(Path::new("the manifest"), *source),
@@ -318,7 +321,7 @@ mod tests {
         }
         .to_string();
         for told in [
-            "no space left for /c, or no more files may be opened",
+            "no space left for /c, or too many open files",
             "may still become durable",
             "outcome is unknown",
             "token",

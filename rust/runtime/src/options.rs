@@ -222,7 +222,7 @@ impl OpenOptions {
         match &self.nodes {
             Some(nodes) if nodes.len() > ALL_HOLD => Err(invalid(
                 "nodes",
-                format!("{ALL_HOLD} for a clone or a restore, to which others can be added"),
+                format!("{ALL_HOLD} for a clone or a restore (add more nodes afterwards)"),
                 nodes.len(),
             )),
             _ => Ok(()),
@@ -237,11 +237,11 @@ impl OpenOptions {
             return Err(invalid("path", accepts, format!("{path:?}")));
         }
         if self.read_only && self.takeover {
-            let accepts = "False with read_only=True, which takes no ownership".into();
+            let accepts = "False when read_only=True (a read-only open takes no ownership)".into();
             return Err(invalid("takeover", accepts, "True"));
         }
         match self.region.as_deref().map(str::trim) {
-            Some("") => Err(invalid("region", "a name".into(), "an empty one")),
+            Some("") => Err(invalid("region", "a name".into(), "an empty string")),
             _ => Ok(()),
         }
     }
@@ -260,7 +260,7 @@ impl OpenOptions {
                 _ => format!("{} in {} zones", nodes.len(), zones.len()),
             };
             let accepts = format!(
-                "{ALL_HOLD} to {NODES_MAX} placements, two or more in each of {ZONES} zones"
+                "{ALL_HOLD} to {NODES_MAX} placements, at least two in each of {ZONES} zones"
             );
             return Err(invalid("nodes", accepts, got));
         }

@@ -49,7 +49,7 @@ fn back_forward_and_back_again() {
     // What was left cannot be read beside the present, and the error says where it is.
     let error = balance_at(&cluster, &table, 0, first[7].0).unwrap_err();
     assert!(
-        error.to_string().contains("a backtrack has left LSN"),
+        error.to_string().contains("a backtrack abandoned LSN"),
         "{error}"
     );
     assert_eq!(

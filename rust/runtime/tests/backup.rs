@@ -498,7 +498,9 @@ fn the_place_of_another_cluster_is_refused() {
     wait(&backed_up(&first, &objects));
     let other = backed_up(&second, &objects);
     match other.backup_wait(None, LIMIT, &never) {
-        Err(Error::Backup { detail, .. }) => assert!(detail.contains("of cluster"), "{detail}"),
+        Err(Error::Backup { detail, .. }) => {
+            assert!(detail.contains("another cluster's backup"), "{detail}")
+        }
         done => panic!("{done:?}"),
     }
     let table = accounts(&other);

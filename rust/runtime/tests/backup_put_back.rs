@@ -42,7 +42,7 @@ fn assert_refused(disk: &MemDisk, objects: &Arc<Objects>) {
     let cluster = open(disk, Some(objects));
     assert_eq!(first_state(&cluster), "refused");
     let reason = cluster.backup_status().unwrap().last_error.unwrap();
-    assert!(reason.contains("put back from a copy"), "{reason}");
+    assert!(reason.contains("replaced by an older copy"), "{reason}");
     cluster.close().unwrap();
     assert_eq!(objects.names(""), before);
 }

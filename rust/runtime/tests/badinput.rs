@@ -325,7 +325,7 @@ fn a_log_that_is_gone_is_missed_and_not_replaced() {
     fs::rename(&log, &away).unwrap();
     for _ in 0..2 {
         match error_of(small(&dir)) {
-            Error::Corrupt { detail } => assert!(detail.contains("log"), "{detail}"),
+            Error::Corrupt { detail } => assert!(detail.contains("WAL"), "{detail}"),
             other => panic!("expected Corrupt, got {other}"),
         }
         assert!(!log.exists());

@@ -70,7 +70,7 @@ fn copied() -> (MemDisk, Cluster, Files) {
 fn assert_refused(disk: &MemDisk, home: &str) {
     let before = disk.changes();
     let error = open(disk, home).map(drop).unwrap_err().to_string();
-    assert!(error.contains("a copy or an older state"), "{error}");
+    assert!(error.contains("is a stale copy"), "{error}");
     assert_eq!(disk.changes(), before);
 }
 

@@ -382,7 +382,7 @@ fn a_node_that_cannot_be_mended_is_made_anew() {
     let events = cluster.events();
     let lost = events.iter().find(|event| event.what == "node lost");
     let why = lost.and_then(|event| event.detail.clone()).unwrap();
-    assert!(why.contains("cannot be mended"), "{why}");
+    assert!(why.contains("cannot be repaired"), "{why}");
     commit_some(&cluster, 100, 10);
     eventually("it cannot be made anew either", || {
         happened("node repair failed")

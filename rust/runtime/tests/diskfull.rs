@@ -190,7 +190,7 @@ fn a_failed_sync_ends_the_log_and_opening_finds_exactly_what_was_durable() {
             ));
         }
         assert!(
-            cluster.status().state.contains("the log failed"),
+            cluster.status().state.contains("WAL write failed"),
             "{}",
             cluster.status().state
         );

@@ -86,7 +86,9 @@ fn with_a_zone_out_one_node_more_may_be_lost_and_all_count_when_it_is_back() {
     assert_eq!(status.zone_out.as_deref(), Some("az3"));
     let sentence = status.fault_domains();
     assert!(
-        sentence.ends_with("az3 does not count while it is away: writes need 3 of the other 4"),
+        sentence.ends_with(
+            "az3 is unreachable and excluded from the quorum: writes need 3 of the other 4 copies"
+        ),
         "{sentence}"
     );
     // The device of a node of another zone goes, too: three of four are left.

@@ -205,7 +205,10 @@ fn nothing_is_set_aside_while_the_log_cannot_say_that_a_node_begins() {
     let events = cluster.events();
     let failed = events.iter().find(|e| e.what == "node repair failed");
     let why = failed.and_then(|event| event.detail.clone()).unwrap();
-    assert!(why.contains("the log that it shares with others"), "{why}");
+    assert!(
+        why.contains("the WAL that it shares with other nodes"),
+        "{why}"
+    );
     assert!(!dir.0.join("az1/node1.damaged-1").exists());
     assert!(dir.0.join("az1/node1/layers").is_dir());
     put(&cluster, &table, &[(1, 3)]).unwrap();

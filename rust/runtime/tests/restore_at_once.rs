@@ -315,7 +315,7 @@ fn a_changed_or_missing_object_is_named_and_others_come() {
             Ok(found) => assert!(found, "row {id}"),
             Err(Error::Incomplete { detail, .. }) => {
                 // A restore that was slower than the backup deletes said "no such object", and not what to do.
-                let helps = detail.contains("restore the same moment again");
+                let helps = detail.contains("restore the same point in time again");
                 assert_eq!(helps, detail.contains(missing), "{detail}");
                 let of = blobs.iter().find(|blob| detail.contains(*blob));
                 named.insert(of.unwrap_or_else(|| panic!("{detail}")).clone());

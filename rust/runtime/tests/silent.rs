@@ -149,7 +149,7 @@ fn copies_of_a_silent_node_go_to_another_of_its_zone_and_to_no_other_zone() {
     site.commit_some();
     eventually("it says what is wanting", || {
         let sentence = site.cluster.status().fault_domains();
-        sentence.contains("az3 has no node to take the copies of /mnt/az3/node6")
+        sentence.contains("az3 has no spare node for the copies of /mnt/az3/node6")
     });
     site.has_copies(5);
     site.add_node("az3", "/mnt/az3/node8");
@@ -160,7 +160,7 @@ fn copies_of_a_silent_node_go_to_another_of_its_zone_and_to_no_other_zone() {
     site.has_copies(6);
     assert_eq!(site.cluster.status().without_spare, []);
     let refused = site.cluster.remove_node("/mnt/az3/node6").unwrap_err();
-    assert!(refused.to_string().contains("silent"), "{refused}");
+    assert!(refused.to_string().contains("unresponsive"), "{refused}");
     site.hang(false);
     eventually("it is back", || {
         states(&site.cluster)[5] != NodeState::Silent

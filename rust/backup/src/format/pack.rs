@@ -169,7 +169,7 @@ impl Packer {
         let mut stored = zstd::bulk::compress(raw, LEVEL)?;
         if let Some(key) = &self.key {
             key.seal_in_place_append_tag(nonce(self.chunks), Aad::empty(), &mut stored)
-                .map_err(|_| std::io::Error::other("AES-256-GCM refused a chunk"))?;
+                .map_err(|_| std::io::Error::other("AES-256-GCM failed to encrypt a chunk"))?;
         }
         for number in [stored.len() as u32, raw.len() as u32, crc32c(&stored)] {
             self.table.extend_from_slice(&number.to_le_bytes());
@@ -233,7 +233,7 @@ impl Tail {
     pub(crate) fn read(bytes: &[u8], size: u64) -> Result<Tail, Damaged> {
         let at = size.saturating_sub(TAIL_BYTES as u64);
         if bytes.len() != TAIL_BYTES {
-            let expected = format!("a tail of {TAIL_BYTES} bytes");
+            let expected = format!("a trailer of {TAIL_BYTES} bytes");
             return Err(damaged(at, expected, format!("{} bytes", bytes.len())));
         }
         if bytes[52..] != *TAIL_MAGIC {
@@ -376,7 +376,13 @@ impl Unpacker {
         if let Some(key) = &self.0 {
             let opened = key.open_in_place(nonce(number), Aad::empty(), &mut stored);
             let len = opened
-                .map_err(|_| damaged(entry.at, "a chunk that this key has sealed", "another"))?
+                .map_err(|_| {
+                    damaged(
+                        entry.at,
+                        "a chunk encrypted with this key",
+                        "one that fails authentication",
+                    )
+                })?
                 .len();
             stored.truncate(len);
         }

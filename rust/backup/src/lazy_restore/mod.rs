@@ -179,13 +179,13 @@ impl LazyRestore {
         }
         if plan.encrypted != from.key.is_some() {
             let named = |key| match key {
-                true => "the key of the backup that it is restored from",
-                false => "no key: the backup that it is restored from is not encrypted",
+                true => "the key of the backup being restored",
+                false => "no key (the backup being restored is not encrypted)",
             };
             return Err(Error::InvalidOption {
                 option: "restore_key",
                 expected: named(plan.encrypted).into(),
-                got: if plan.encrypted { "none" } else { "one" }.into(),
+                got: if plan.encrypted { "no key" } else { "a key" }.into(),
             });
         }
         // A node that has been rebuilt since has its own files, even if their names are the same.
@@ -251,7 +251,9 @@ impl LazyRestore {
         let (here, all) = (status.bytes, status.bytes_in_all);
         Error::Incomplete {
             url: status.url,
-            detail: format!("{what} needs all {all} bytes, {here} have come: wait for the rest"),
+            detail: format!(
+                "{what} needs all {all} bytes, but only {here} have been restored; wait for the restore to finish"
+            ),
         }
     }
 

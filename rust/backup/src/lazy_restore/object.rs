@@ -23,8 +23,8 @@ pub(super) const WHOLE_BYTES: u64 = 512 << 10;
 /// Of a larger one, so much of each end comes with its table: the footers of a layer are there then.
 const END_BYTES: u64 = WHOLE_BYTES / 2;
 /// What to do about an object that is not there any more.
-const GONE: &str = "it was removed, by somebody or by the backup, which keeps for an hour \
-                    what it needs no more; restore the same moment again, into another directory";
+const GONE: &str = "it was deleted, either externally or by the backup's garbage collection, which keeps unneeded \
+                    objects for an hour; restore the same point in time again, into another directory";
 
 /// Why an object does not come.
 #[derive(Debug)]

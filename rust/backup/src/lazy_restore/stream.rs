@@ -261,7 +261,7 @@ impl LazyRestore {
             }
             let left = limit.map(|limit| limit.saturating_sub(begun.elapsed()));
             if left.is_some_and(|left| left.is_zero()) {
-                return Err(self.not_complete(format!("not done after {:?}", begun.elapsed())));
+                return Err(self.not_complete(format!("timed out after {:?}", begun.elapsed())));
             }
             let wait = left.unwrap_or(SIGNALS_EVERY).min(SIGNALS_EVERY);
             if self.told.wait_for(&mut rounds, wait).timed_out()

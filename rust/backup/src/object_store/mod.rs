@@ -43,12 +43,14 @@ impl fmt::Display for PlaceFault {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             PlaceFault::NotFound => "no such object",
-            PlaceFault::Exists => "the object is there already",
+            PlaceFault::Exists => "the object already exists",
             PlaceFault::NoPlace => "no such bucket or directory",
-            PlaceFault::Denied => "the credentials are missing, wrong, or do not allow it",
+            PlaceFault::Denied => {
+                "access denied (the credentials are missing, wrong or insufficient)"
+            }
             PlaceFault::Full => "no space left",
             PlaceFault::Stopped => "stopped",
-            PlaceFault::Unreachable => "the object store does not answer as it should",
+            PlaceFault::Unreachable => "the object store request failed",
         })
     }
 }

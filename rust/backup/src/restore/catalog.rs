@@ -130,7 +130,7 @@ impl Wanted<'_> {
         let (mut layers, mut parts, mut last) = (BTreeMap::new(), Vec::new(), 0);
         for name in &self.base.objects {
             let (number, is_part) = layer_number(name)
-                .ok_or_else(|| format!("expected a layer's name, got {name:?}"))?;
+                .ok_or_else(|| format!("invalid layer name {name:?} in the manifest"))?;
             last = number.max(last);
             match is_part {
                 true => parts.push(name),
@@ -202,16 +202,16 @@ impl Catalog {
 
     fn read(options: &BackupOptions, place: Arc<dyn ObjectPlace>) -> Result<Catalog, StepError> {
         let bytes = place.get(FORMAT_NAME).map_err(|error| match error.what {
-            PlaceFault::NotFound => {
-                StepError::Refused("expected a backup, found no object named format".into())
-            }
+            PlaceFault::NotFound => StepError::Refused(
+                "no backup found (the object \"format\" does not exist); check the URL".into(),
+            ),
             _ => at(FORMAT_NAME)(error),
         })?;
         let format = read_format(&bytes)?;
         check_key(&format, options.key().map(Key::check).as_deref()).map_err(StepError::Refused)?;
         let found = newest(&*place, options)?;
         let (manifest, _) = found.ok_or_else(|| {
-            StepError::Refused("expected a manifest, found none: the backup has only begun".into())
+            StepError::Refused("the backup has no manifest yet; wait for its first upload".into())
         })?;
         Ok(Catalog {
             bases: manifest.base_facts()?,
@@ -259,11 +259,11 @@ impl Catalog {
         let parts = self.parts(&found.history, found.lsn).map_err(|lacks| {
             self.options.failed(match lacks {
                 Lacks::Base => {
-                    format!("LSN {}: expected a base that has it, found none", found.lsn)
+                    format!("LSN {} cannot be restored: no base backup covers it", found.lsn)
                 }
                 Lacks::Log(from, to) => {
                     format!(
-                        "LSN {}: expected the log above {from} up to {to}, found none",
+                        "LSN {} cannot be restored: the log after LSN {from} up to LSN {to} is missing",
                         found.lsn
                     )
                 }
@@ -285,7 +285,7 @@ impl Catalog {
         if self.bases.is_empty() {
             return Err(self
                 .options
-                .failed("expected a base, found none: the first one is still on its way"));
+                .failed("the first base backup is still being uploaded; wait for it to finish"));
         }
         match target {
             RestoreAt::Latest => Ok(Found {
@@ -303,8 +303,7 @@ impl Catalog {
                     });
                 }
                 let era = decide::era_at(&self.eras, *time_us);
-                let era =
-                    era.ok_or_else(|| self.options.failed("expected a History, found none"))?;
+                let era = era.ok_or_else(|| self.options.failed("the manifest has no timeline"))?;
                 self.newest_commit(&era.history, |commit| commit.time_us <= *time_us)
             }
             RestoreAt::Lsn(lsn) => {
@@ -347,7 +346,7 @@ impl Catalog {
 
     fn present(&self) -> Result<History, Error> {
         let present = self.eras.last().map(|era| era.history.clone());
-        present.ok_or_else(|| self.options.failed("expected a History, found none"))
+        present.ok_or_else(|| self.options.failed("the manifest has no timeline"))
     }
 
     fn find_snapshot(&self, name: &str) -> Result<Found, Error> {
@@ -452,7 +451,7 @@ impl Catalog {
         let end = after.map_or(Lsn::NONE, |commit| commit.lsn);
         let none = || {
             self.options.failed(format!(
-                "expected log or a base with the commits above {end}, found none"
+                "the commits after LSN {end} are in neither the log nor a base backup"
             ))
         };
         let bases = self.bases.iter().zip(&self.manifest.bases);
@@ -536,9 +535,8 @@ impl Catalog {
         let entry = self.manifest.objects.get(name);
         entry.ok_or_else(|| {
             let number = self.manifest.number;
-            self.options.failed(format!(
-                "manifest {number}: expected object {name}, found no entry of it"
-            ))
+            self.options
+                .failed(format!("manifest {number} has no entry for object {name}"))
         })
     }
 

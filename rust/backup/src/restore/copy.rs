@@ -64,7 +64,7 @@ impl Copy<'_> {
         check_format(&begin(self.place, &format)?, &format)?;
         if let Some((found, _)) = newest(self.place, self.to)? {
             return Err(StepError::Refused(format!(
-                "expected a place without a backup, found manifest {}",
+                "the location already holds a backup (manifest {}); choose an empty location",
                 found.number
             )));
         }
@@ -100,7 +100,7 @@ impl Copy<'_> {
         }
         put.map_err(at(name))?;
         let packed = pieces.packed.ok_or_else(|| {
-            let detail = "the store took less than the whole object";
+            let detail = "the upload ended before the end of the object";
             at(name)(PlaceError::new(PlaceFault::Unreachable, detail))
         })?;
         Ok(packed.into())

@@ -118,7 +118,7 @@ impl Restore<'_> {
         let cluster = u128::from_str_radix(&catalog.manifest.cluster, 16).map_err(|error| {
             catalog
                 .options
-                .failed(format!("expected a cluster's id, got {error}"))
+                .failed(format!("invalid cluster id in the manifest: {error}"))
         })?;
         let mut parent = Manifest::create(NewCluster {
             cluster: ClusterId(cluster),
@@ -192,7 +192,7 @@ impl Restore<'_> {
             let id = name
                 .strip_prefix("blob/")
                 .and_then(|id| u128::from_str_radix(id, 16).ok());
-            let wrong = || format!("expected a blob's name, got {name:?}");
+            let wrong = || format!("invalid blob name {name:?} in the manifest");
             let id = id.ok_or_else(|| catalog.options.failed(wrong()))?;
             Ok((Part::Blob(BlobId(id)), name))
         });

@@ -318,7 +318,9 @@ impl Upload {
         let is_kept = found == item.known;
         if !is_kept {
             let said = |object: &ObjectEntry| format!("sha-256 {}", object.sha256);
-            let got = found.as_ref().map_or("no whole object".into(), said);
+            let got = found
+                .as_ref()
+                .map_or("a missing or truncated object".into(), said);
             let detail = format!("expected {}, got {got}", said(known));
             self.source.event("backup mended", &item.name, Some(detail));
         }
@@ -375,7 +377,7 @@ impl Upload {
         }
         went.map_err(at(name))?;
         pieces.packed.ok_or_else(|| {
-            let detail = "the store took less than the whole object";
+            let detail = "the upload ended before the end of the object";
             at(name)(PlaceError::new(PlaceFault::Unreachable, detail))
         })
     }
@@ -424,7 +426,7 @@ impl<'a> FilePieces<'a> {
         let failed = |error: std::io::Error| {
             PlaceError::new(
                 PlaceFault::Unreachable,
-                format!("reading the file: {error}"),
+                format!("cannot read the file: {error}"),
             )
         };
         if let Some(head) = self.head.take() {

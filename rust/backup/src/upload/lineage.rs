@@ -103,9 +103,9 @@ pub(super) fn check(manifest: &Manifest, backup: &BackupManifest) -> Result<(), 
         return Ok(());
     }
     Err(StepError::Refused(format!(
-        "expected a backup of this cluster's own past, got one that went on without it, to LSN {covered} of epoch {}: the cluster was \
-         put back from a copy, or a copy of it has written here, and going on would mix two pasts; choose another place, or restore \
-         from this one",
+        "the backup has diverged from this cluster (it continues to LSN {covered} of epoch {}): the \
+         cluster was replaced by an older copy, or a copy of it has written here; choose another \
+         location, or restore from this backup",
         backup.epoch
     )))
 }

@@ -226,7 +226,7 @@ impl<'a> Uploader<'a> {
         lineage::check(&cluster.manifest, &known)?;
         if known.epoch > cluster.manifest.epoch {
             return Err(StepError::Refused(format!(
-                "manifest {} is of epoch {}, this owner has {}: another one has the cluster open",
+                "another owner has the cluster open: manifest {} has epoch {}, and this owner has epoch {}",
                 known.number, known.epoch, cluster.manifest.epoch
             )));
         }
@@ -570,7 +570,7 @@ impl<'a> Uploader<'a> {
             self.pending_deletes.found(self.waited_us(), found);
         }
         // Nobody but this thread uploads now: no base is on its way.
-        let unfinished = "uploads that did not end";
+        let unfinished = "unfinished uploads";
         self.place.clear_unfinished().map_err(at(unfinished))?;
         self.swept = true;
         Ok(())

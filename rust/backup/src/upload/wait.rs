@@ -75,7 +75,7 @@ impl BackupWait<'_> {
             WaitError::Closed => Error::Closed,
             WaitError::Interrupted => Error::Interrupted,
             WaitError::Late(error) => {
-                let late = || format!("not done after {limit:?}");
+                let late = || format!("timed out after {limit:?}");
                 self.options.failed(error.unwrap_or_else(late))
             }
         })

@@ -109,8 +109,8 @@ impl Cluster {
         let options = self.parts().storage.options.backup.as_ref();
         options.ok_or_else(|| Error::InvalidOption {
             option: "backup",
-            expected: "a cluster that was opened with backup=...".into(),
-            got: "one without".into(),
+            expected: "a cluster opened with backup=...".into(),
+            got: "a cluster without a backup".into(),
         })
     }
 

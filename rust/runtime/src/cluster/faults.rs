@@ -75,7 +75,7 @@ impl Cluster {
     pub fn crash_writer(&self) -> Result<(), Error> {
         self.check_open()?;
         self.check_writable()?;
-        self.parts().supervisor.crash_writer("asked for")
+        self.parts().supervisor.crash_writer("on request")
     }
 
     /// The same during the next commit of a transaction. Gives the number by which [`Cluster::call_off_crash`] knows it; none where

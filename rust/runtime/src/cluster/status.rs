@@ -231,18 +231,18 @@ impl Status {
         };
         let waits = |node: &&NodeStatus| self.without_spare.contains(&node.id);
         for NodeStatus { az, path, .. } in self.nodes.iter().filter(waits) {
-            sentence = format!("{sentence}; {az} has no node to take the copies of {path}");
+            sentence = format!("{sentence}; {az} has no spare node for the copies of {path}");
         }
         if self.displaced_groups > 0 {
             sentence = format!(
-                "{sentence}; {} segments have three copies in one zone: without it writes stop, and with one node more commits may be lost",
+                "{sentence}; {} segments have three copies in one zone: losing that zone stops writes, and losing one more node may lose commits",
                 self.displaced_groups
             );
         }
         match &self.zone_out {
             None => sentence,
             Some(zone) => format!(
-                "{sentence}; {zone} does not count while it is away: writes need 3 of the other 4"
+                "{sentence}; {zone} is unreachable and excluded from the quorum: writes need 3 of the other 4 copies"
             ),
         }
     }

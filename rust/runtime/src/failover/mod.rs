@@ -120,9 +120,12 @@ impl Supervisor {
         };
         match hook.map_or(Some(None), |hook| ask(hook, candidates.clone())) {
             Some(Some(name)) if candidates.iter().any(|c| c.name == name) => return Some(name),
-            Some(Some(name)) => ignored(&name, format!("named {name:?}, which is no candidate")),
+            Some(Some(name)) => ignored(
+                &name,
+                format!("returned {name:?}, which is not a candidate"),
+            ),
             Some(None) => {}
-            None => ignored("cluster", format!("gave no answer within {CHOOSE_MAX:?}")),
+            None => ignored("cluster", format!("did not return within {CHOOSE_MAX:?}")),
         }
         choose(&candidates).map(|c| c.name.clone())
     }
@@ -370,7 +373,7 @@ impl Supervisor {
             gap: cause.silence + begun.elapsed(),
         };
         let detail = format!(
-            "{}: {} writes in the place of {}",
+            "{}: {} replaced {} as the writer",
             cause.text, done.to, done.from
         );
         self.instances.roster.set_writer(target.spec());
@@ -407,7 +410,7 @@ fn check_target(old: &Instance, target: &Instance) -> Result<(), Error> {
     };
     Err(Error::InvalidOption {
         option: "to",
-        expected: "a replica that lives".into(),
+        expected: "a running replica".into(),
         got: format!("{}, which {what}", target.name()),
     })
 }

@@ -55,7 +55,11 @@ impl Supervisor {
         let writer = self.instances.writer();
         if let Some(silence_us) = detector.silent(writer.name(), now_us) {
             let cause = Cause {
-                text: &format!("{} was silent for {} ms", writer.name(), silence_us / 1000),
+                text: &format!(
+                    "{} was unresponsive for {} ms",
+                    writer.name(),
+                    silence_us / 1000
+                ),
                 forced: true,
                 silence: Duration::from_micros(silence_us.unsigned_abs()),
                 silent: Some(writer.id),

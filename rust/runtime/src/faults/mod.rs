@@ -316,7 +316,10 @@ impl Faults {
         };
         let Some(name) = target else {
             if replicas.is_empty() {
-                return Err(refused("a cluster with replicas", "one without".into()));
+                return Err(refused(
+                    "a cluster with replicas",
+                    "a cluster without replicas".into(),
+                ));
             }
             return Ok(replicas.iter().map(|r| r.name().to_owned()).collect());
         };

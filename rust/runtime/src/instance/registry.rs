@@ -61,7 +61,7 @@ impl Lists {
         };
         let lists: Lists = serde_json::from_str(text).map_err(|error| error.to_string())?;
         match lists.instances.is_empty() {
-            true => Err("expected a writer, got no instance".into()),
+            true => Err("the list of instances has no writer".into()),
             false => Ok(lists),
         }
     }

@@ -278,7 +278,7 @@ impl Instances {
             return Ok(());
         }
         let expected = format!(
-            "{region}: a replica lives in the region of its cluster, whose storage it reads"
+            "{region} (a replica must be in its cluster's region, because it reads the cluster's storage)"
         );
         Err(refused("region", expected, got))
     }
@@ -302,7 +302,7 @@ impl Instances {
             return Err(refused("name", "1 to 63 bytes".into(), name.len()));
         }
         if self.find(&name).is_ok() {
-            let expected = "a name that no instance of the cluster has".into();
+            let expected = "a name that no other instance uses".into();
             return Err(refused("name", expected, name));
         }
         Ok(InstanceSpec { name, tier, class })

@@ -109,7 +109,7 @@ impl Instances {
                 Err(RecvTimeoutError::Timeout) => {}
                 Err(RecvTimeoutError::Disconnected) => {
                     return Err(Error::Corrupt {
-                        detail: format!("the thread that read page {page} died"),
+                        detail: format!("the thread that read page {page} panicked"),
                     });
                 }
             }

@@ -241,7 +241,7 @@ impl Run {
     fn damaged(&self, expected: impl std::fmt::Display, got: impl std::fmt::Display) -> Error {
         let path = self.path.display();
         Error::Corrupt {
-            detail: format!("{path}, a run of a load: expected {expected}, got {got}"),
+            detail: format!("sort run {path}: expected {expected}, got {got}"),
         }
     }
 }

@@ -109,7 +109,7 @@ impl Watchdog {
     }
 
     fn check(&self) -> io::Result<()> {
-        let what = "expected an answer of the disk, got none: it is left alone until one comes";
+        let what = "the disk is unresponsive; it gets no requests until it responds";
         match self.state.lock().is_hung {
             true => Err(io::Error::new(io::ErrorKind::TimedOut, what)),
             false => Ok(()),

@@ -176,7 +176,7 @@ fn build(
     interrupt: &dyn Fn() -> bool,
 ) -> Result<(), Error> {
     let damaged = || Error::Corrupt {
-        detail: "a run of a load: expected an entry of an index, got fewer bytes".into(),
+        detail: "a sort run ends in the middle of an index entry".into(),
     };
     // The unique values at hand, and the earliest row that has them. A row of the table has no number, and is earlier than any.
     let mut holder: Option<(KeyBuf, Option<u64>)> = None;

@@ -153,7 +153,7 @@ impl Maintenance {
         };
         if allowed < target && !short.window {
             let detail = format!(
-                "with the room on the disks it will reach back {allowed:.0?} of the {target:?} that it should, if commits go on like this"
+                "disk space is low: at the current write rate the window will cover {allowed:.0?} instead of {target:?}"
             );
             let events = &self.storage.events;
             events.note("window shrinks", "backtrack", Some(detail), None);
@@ -169,8 +169,9 @@ impl Maintenance {
         let Some(options) = &self.storage.options.backup else {
             return;
         };
-        let detail = "log waited for the backup until there was no more room for it: what is committed now can be \
-                      restored once the next base is there, and what was committed meanwhile as far as that has it";
+        let detail = "disk space ran out, so log records were discarded before they were uploaded; new commits can be \
+                      restored after the next base backup, and commits in the gap only if that base still contains \
+                      them";
         let events = &self.storage.events;
         events.note("backup has a gap", &options.url, Some(detail.into()), None);
     }

@@ -32,8 +32,8 @@ pub(crate) fn check(manifest: &Manifest, vdl: Lsn) -> Result<(), Error> {
     match closed {
         Some(closed) if vdl < closed => Err(Error::Corrupt {
             detail: format!(
-                "the cluster was closed at LSN {closed}, and here is everything up to {vdl} only: this is a copy or an older state of its \
-                 directory; open the one that was used last"
+                "this directory is a stale copy: it ends at LSN {vdl}, but the cluster was closed at LSN \
+                 {closed}; open the directory that was used last"
             ),
         }),
         _ => Ok(()),

@@ -71,7 +71,7 @@ impl MakingDisk {
         };
         std::thread::scope(|scope| {
             let threads: Vec<_> = (0..threads).map(|_| scope.spawn(work)).collect();
-            let panicked = |_| Err(io::Error::other("a thread that syncs panicked"));
+            let panicked = |_| Err(io::Error::other("an fsync thread panicked"));
             let ended = threads
                 .into_iter()
                 .map(|t| t.join().unwrap_or_else(panicked));

@@ -25,7 +25,10 @@ pub(crate) fn check_apart<'p>(
         None => Ok(()),
         Some(other) => Err(Error::InvalidOption {
             option,
-            expected: format!("an empty directory apart from {}", other.display()),
+            expected: format!(
+                "an empty directory that does not overlap {}",
+                other.display()
+            ),
             got: place.display().to_string(),
         }),
     }

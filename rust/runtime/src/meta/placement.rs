@@ -50,7 +50,7 @@ pub(crate) fn groups_of(manifest: &Manifest, node: NodeId) -> impl Iterator<Item
 fn unplaced(error: PlacementError) -> Error {
     Error::InvalidOption {
         option: "nodes",
-        expected: "two nodes or more in each of 3 zones".into(),
+        expected: "at least two nodes in each of 3 zones".into(),
         got: error.to_string(),
     }
 }

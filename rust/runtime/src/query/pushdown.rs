@@ -45,21 +45,21 @@ pub enum NotChosen {
     Off,
     #[error("instance class {0} does not allow it")]
     InstanceClass(String),
-    #[error("the transaction has changes of its own, which only the head has")]
+    #[error("the transaction has uncommitted changes, which the storage nodes cannot see")]
     OwnChanges,
-    #[error("a serializable transaction notes what it reads, which only the head can")]
+    #[error("a serializable transaction must track its reads on the compute node")]
     Serializable,
-    #[error("an index, a range of keys or their reverse order is found by the tree")]
+    #[error("index lookups, key ranges and reverse scans use the B-tree")]
     RangeScan,
-    #[error("row objects are made from the head's own pages")]
+    #[error("row objects are built from the compute node's pages")]
     RowObjects,
-    #[error("only the first few rows are wanted")]
+    #[error("the query needs only the first few rows")]
     FewRows,
-    #[error("the keys that may pass lie on few pages, found by the tree")]
+    #[error("the filter limits the keys to a few pages of the B-tree")]
     KeyLookup,
     #[error("the table is small")]
     SmallTable,
-    #[error("the buffer pool has the pages, and all their rows would come back")]
+    #[error("the pages are in the buffer pool, and the query returns all their rows")]
     Pooled,
 }
 
@@ -154,7 +154,7 @@ impl fmt::Display for Estimate {
         } = self;
         write!(
             f,
-            "{pages} pages, {pooled_percent}% in the buffer pool; {returns} come back"
+            "{pages} pages, {pooled_percent}% in the buffer pool; returns {returns}"
         )
     }
 }

@@ -170,7 +170,7 @@ impl Repair {
         }
         let mute = self.volume.mute();
         if node.refused() >= LOOKS && mute.without(node.id()).len() <= LOST_MAX {
-            let why = format!("its damage cannot be mended: {error}");
+            let why = format!("its corruption cannot be repaired: {error}");
             self.volume.lose(node, &why);
         }
     }
@@ -381,7 +381,7 @@ impl Repair {
         let refused = damage.map(|damage| StoreError::Corrupt {
             path: damage.path,
             offset: damage.offset,
-            expected: "records that nobody else need have".into(),
+            expected: "intact log records".into(),
             got: "damage".into(),
         });
         self.give_up_or_not(node, refused);

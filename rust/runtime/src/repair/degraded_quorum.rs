@@ -54,7 +54,8 @@ impl Repair {
         self.volume.set_members(&members);
         let (what, who, detail) = match change {
             Geometry::Narrow { zone, .. } => {
-                let detail = "its copies do not count: writes need three of the other four";
+                let detail =
+                    "its copies are excluded from the quorum: writes need three of the other four";
                 ("zone out", zone, detail)
             }
             Geometry::Widen { nodes } => {
@@ -63,7 +64,7 @@ impl Repair {
                 (
                     "zone back",
                     zone,
-                    "all copies count: writes need four of six",
+                    "all copies are in the quorum: writes need four of six",
                 )
             }
         };

@@ -66,7 +66,7 @@ impl Repair {
 
     fn go_on_without(&self, node: &Node, watchdog: &Watchdog) {
         let why = format!(
-            "its disk has not answered for {:?}",
+            "its disk has not responded for {:?}",
             self.storage.options.silent_after
         );
         let events = &self.storage.events;

@@ -219,7 +219,7 @@ impl Hydration<'_> {
         let full = self.nodes.iter().filter(has_all).count();
         if full < FULL_MIN {
             return Err(unexpected(format!(
-                "{} of {} keeps no pages: expected {FULL_MIN} full copies with everything up to {}, got {full}",
+                "{} is a log-only copy of {}: expected {FULL_MIN} full copies complete up to LSN {}, got {full}",
                 self.to.id(),
                 job.pg,
                 job.upto
@@ -313,7 +313,7 @@ impl Hydration<'_> {
         let follows = first.is_some_and(|record| record.lsn > gone && record.prev_pg <= after);
         if after < gone && !follows {
             return Err(unexpected(format!(
-                "{} has given up the records of {} up to {gone}, expected those above {after}",
+                "{} has truncated the records of {} up to LSN {gone}, but those above LSN {after} are needed",
                 self.from.id(),
                 job.pg
             )));
@@ -346,8 +346,9 @@ impl Hydration<'_> {
     }
 
     fn offer(&self, batch: &PgBatch) -> Result<Accepted, Error> {
-        let refused =
-            |refuse: Refuse| unexpected(format!("{} refused {}: {refuse}", self.to.id(), batch.pg));
+        let refused = |refuse: Refuse| {
+            unexpected(format!("{} rejected {}: {refuse}", self.to.id(), batch.pg))
+        };
         let accepted = match self.fenced {
             false => self.to.receive(batch),
             true => self
@@ -440,7 +441,10 @@ pub(crate) fn hydration<'a>(
         (find(job.from), find(job.to), device_of(devices, job.to))
     else {
         return Err(Error::Corrupt {
-            detail: format!("no way from {} to {}", job.from, job.to),
+            detail: format!(
+                "cannot copy from {} to {}: a node or its WAL is missing",
+                job.from, job.to
+            ),
         });
     };
     let epoch = manifest.epoch;

@@ -29,8 +29,8 @@ use crate::volume::log_device::Device;
 /// Each zone keeps as many nodes that are not to go as it has copies of a group: two, or one of each kind.
 fn check_left(manifest: &Manifest, id: NodeId, leaving: NodeSet) -> Result<(), Error> {
     let expected = match manifest.tails().is_empty() {
-        true => "one of a zone in which two others stay",
-        false => "one of a zone in which another of its kind stays",
+        true => "a node whose zone keeps two other nodes",
+        false => "a node whose zone keeps another node of the same kind",
     };
     if !has_spare(manifest, id, leaving) {
         let got = manifest.node(id).map(|info| info.path.clone());
@@ -79,7 +79,7 @@ impl Repair {
         let found = meant.find(|(_, node)| node.name == name || node.path == name);
         found.map(|(id, _)| *id).ok_or_else(|| {
             let there: Vec<&str> = names.iter().map(|(_, node)| node.name.as_str()).collect();
-            let expected = format!("the name or directory of one node ({})", there.join(", "));
+            let expected = format!("the name or directory of a node ({})", there.join(", "));
             refused("node", &expected, name.into())
         })
     }
@@ -286,14 +286,18 @@ impl Repair {
         if copies > 0 {
             return Err(refused(
                 "node",
-                "one without copies: drain_node() has them go to others",
-                format!("{node}, which has copies of {copies} groups"),
+                "a node without copies (call drain_node() first)",
+                format!("{node}, which has copies of {copies} protection groups"),
             ));
         }
         if self.storage.is_hung(id) {
             // Its log cannot be closed in the middle of a write.
-            let got = format!("{node}, which is silent");
-            return Err(refused("node", "one whose disk answers, or is gone", got));
+            let got = format!("{node}, which is unresponsive");
+            return Err(refused(
+                "node",
+                "a node whose disk is responsive or gone",
+                got,
+            ));
         }
         let draining = meta.manifest.draining();
         check_left(&meta.manifest, id, draining.with(id))?;

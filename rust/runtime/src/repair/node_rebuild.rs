@@ -210,7 +210,7 @@ impl Repair {
             }
             known.insert(id, rebuild);
             drop(known);
-            let why = loss.map_or("it was not there when the cluster was opened", |loss| {
+            let why = loss.map_or("it was missing when the cluster was opened", |loss| {
                 &loss.why
             });
             let (who, why) = (self.volume.path_of(id), Some(why.to_owned()));
@@ -326,12 +326,12 @@ impl Repair {
         let Some(device) = device_of(&devices, info.id) else {
             return Err(failure(
                 &dir,
-                "its log could not be opened with the cluster",
+                "its WAL could not be opened when the cluster was opened",
             ));
         };
         if set_aside_already(&*site.disk, &dir) >= SET_ASIDE_MAX {
             let what = format!(
-                "{SET_ASIDE_MAX} directories of this node were set aside: look at what happens to its disk, and remove them"
+                "{SET_ASIDE_MAX} failed directories of this node have been set aside; check its disk, then remove them"
             );
             return Err(failure(&dir, &what));
         }
@@ -485,7 +485,7 @@ impl Repair {
             return;
         };
         let detail = format!(
-            "made anew and filled with {} bytes in {:.3} s",
+            "rebuilt with {} bytes in {:.3} s",
             filling.moved_bytes,
             filling.began.elapsed().as_secs_f64()
         );
@@ -509,7 +509,7 @@ fn check_log(dir: &Path, device: &Device) -> Result<(), Error> {
     match log.poisoned() {
         Some(reason) => Err(failure(
             dir,
-            &format!("the log that it shares with others has failed: {reason}"),
+            &format!("the WAL that it shares with other nodes has failed: {reason}"),
         )),
         None if device.has_held() => Err(Error::DiskFull {
             path: log.dir().to_path_buf(),

@@ -93,7 +93,7 @@ impl Repair {
         }
         for (pg, from, to) in moved {
             let events = &self.storage.events;
-            events.note_rarely("copy moved", &from, format!("that of {pg}, to {to}"));
+            events.note_rarely("copy moved", &from, format!("{pg} moved to {to}"));
         }
         drained.into_iter().for_each(|id| self.tell_drained(id));
         self.tell_displaced(displaced);
@@ -105,7 +105,7 @@ impl Repair {
         let (what, detail) = match before_and_after {
             [false, true] => (
                 "copies displaced",
-                "a zone has too few nodes: another one has three copies",
+                "a zone has too few nodes, so another zone holds three copies",
             ),
             [true, false] => ("copies back", "each zone has two copies"),
             _ => return,
@@ -129,7 +129,7 @@ impl Repair {
 
     /// Nothing is left at a node that is to go.
     pub(crate) fn tell_drained(&self, id: NodeId) {
-        let detail = "its copies are at other nodes of its zone: it can be removed";
+        let detail = "its copies have moved to other nodes of its zone; it can be removed";
         let (events, who) = (&self.storage.events, self.volume.path_of(id));
         events.note("node drained", &who, Some(detail.into()), None);
     }

@@ -173,7 +173,7 @@ impl Repair {
         };
         if !to.acknowledges() {
             // A fault that was injected ends; then it goes on from where it was.
-            return waits(repair, "an injected fault keeps it away");
+            return waits(repair, "an injected fault makes it unreachable");
         }
         let is_kept = volume.is_tail(job.from);
         if !by_pages(&job, volume.tails()) && job.after < self.storage.floor() && !is_kept {
@@ -202,7 +202,7 @@ impl Repair {
             return Outcome::Over;
         }
         if sources.is_empty() {
-            return waits(repair, "no other copy has all of what it lacks");
+            return waits(repair, "no other copy has all the missing records");
         }
         if !sources.contains(&job.from) {
             // It has been made anew since, or was behind: what it has would pass for everything.

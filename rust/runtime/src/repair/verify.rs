@@ -66,7 +66,7 @@ impl Hydration<'_> {
                 if ours != theirs && canonical(&ours) != canonical(&theirs) && !is_free() =>
             {
                 Err(unexpected(format!(
-                    "page {page} at {at} is another one at {} than at {}: it came from {}",
+                    "page {page} at LSN {at} differs between {} and {}; it was copied from {}",
                     self.to.id(),
                     peer.id(),
                     self.from.id()
@@ -89,7 +89,7 @@ impl Hydration<'_> {
         match self.peers_with(blob).into_iter().find(differs) {
             None => Ok(()),
             Some(peer) => Err(unexpected(format!(
-                "blob {blob} is another one at {} than at {}",
+                "blob {blob} differs between {} and {}",
                 self.to.id(),
                 peer.id()
             ))),
@@ -178,7 +178,7 @@ mod tests {
             });
             let told = told.unwrap_err().to_string();
             assert!(
-                told.contains("page ") && told.contains("is another one"),
+                told.contains("page ") && told.contains("differs between"),
                 "{told}"
             );
         }
@@ -195,7 +195,7 @@ mod tests {
         });
         let told = told.unwrap_err().to_string();
         assert!(
-            told.contains("blob ") && told.contains("is another one"),
+            told.contains("blob ") && told.contains("differs between"),
             "{told}"
         );
     }

@@ -136,7 +136,7 @@ fn not_empty(path: PathBuf) -> Error {
     Error::NotACluster {
         path,
         expected,
-        got: "a directory with entries".into(),
+        got: "a directory that is not empty".into(),
     }
 }
 

@@ -60,7 +60,7 @@ pub(crate) fn open_on(options: &OpenOptions, disk: Arc<dyn Disk>) -> Result<Open
 pub(crate) fn site_on(options: &OpenOptions, disk: Arc<dyn Disk>) -> Result<Site, Error> {
     let dir = options.path.clone().ok_or_else(|| Error::InvalidOption {
         option: "path",
-        expected: "the cluster's directory on the disk that is handed in".into(),
+        expected: "the cluster's directory on the given disk".into(),
         got: "none".into(),
     })?;
     if !disk.exists(&dir) {
@@ -144,7 +144,7 @@ pub(crate) fn prepare_site(options: &OpenOptions) -> Result<Site, Error> {
 }
 
 fn not_a_cluster(path: &Path, got: &str) -> Error {
-    let expected = "a directory with a manifest, as au.open() makes".into();
+    let expected = "a cluster directory created by au.open()".into();
     Error::NotACluster {
         path: path.to_path_buf(),
         expected,
@@ -216,10 +216,10 @@ pub(crate) fn clear_unfinished(site: &Site) -> Result<(), Error> {
             {
                 return Err(Error::NotACluster {
                     path: site.dir.clone(),
-                    expected: "a directory, or what is left of a cluster that was never made"
+                    expected: "a cluster directory, or the leftovers of an interrupted creation"
                         .into(),
                     got: format!(
-                        "one whose nodes were to lie in {}, which another cluster has by now",
+                        "leftovers that refer to {}, which now belongs to another cluster",
                         place.display()
                     ),
                 });
@@ -356,7 +356,7 @@ fn open_log(site: &Site, manifest: &Manifest, place: LogPlace) -> Result<OpenLog
         }),
         Err(LogError::Missing { path }) => Err(Error::Corrupt {
             detail: format!(
-                "{}: expected the hot log, found none; what was committed last is in it alone: bring it back",
+                "the WAL {} is missing, and it holds the only copy of the latest commits; bring it back",
                 path.display()
             ),
         }),
@@ -368,7 +368,7 @@ fn open_log(site: &Site, manifest: &Manifest, place: LogPlace) -> Result<OpenLog
 fn check_against(manifest: &Manifest, options: &OpenOptions) -> Result<(), Error> {
     let fixed = |option: &'static str, expected: String, got: Option<String>| match got {
         Some(got) if got != expected => {
-            let expected = format!("{expected}, fixed when the cluster was made");
+            let expected = format!("{expected} (fixed when the cluster was created)");
             Err(Error::InvalidOption {
                 option,
                 expected,

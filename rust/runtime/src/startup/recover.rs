@@ -68,7 +68,7 @@ pub(crate) fn recover(
     nodes
         .iter()
         .filter(|node| device_of(&devices, node.id()).is_none())
-        .for_each(|node| node.silence("its log is gone"));
+        .for_each(|node| node.silence("its WAL is missing"));
     let made_anew: NodeSet = replace.iter().map(|made| made.with.id).collect();
     let refused = |error| refused(&recovering, ids(&nodes).difference(made_anew), error);
     let mut recovery = Recovery::new(&recovering, &replace).map_err(refused)?;
@@ -533,7 +533,7 @@ fn refused(manifest: &Manifest, living: NodeSet, error: RecoveryError) -> Error 
             no_full_copy(
                 manifest,
                 living,
-                &format!("{error}, and a full copy that is missing may"),
+                &format!("{error}, but a missing full copy may have them"),
             )
         }
         other => Error::Corrupt {
@@ -546,7 +546,7 @@ fn refused(manifest: &Manifest, living: NodeSet, error: RecoveryError) -> Error 
 pub(crate) fn too_few(manifest: &Manifest, living: NodeSet) -> Error {
     let missing = |info: &&NodeInfo| !living.contains(info.id);
     if !living.is_empty() && living.is_subset(manifest.tails()) {
-        let why = "the nodes that are left are tails, which keep the end of the log and no pages";
+        let why = "only log-only nodes (tails) are left, and they store no pages";
         return no_full_copy(manifest, living, why);
     }
     // Of the group that has the fewest.
@@ -556,8 +556,15 @@ pub(crate) fn too_few(manifest: &Manifest, living: NodeSet) -> Error {
         have,
         of,
         need: of / 2 + 1,
-        missing: manifest.nodes.iter().filter(missing).map(|info| info.path.clone()).collect(),
-        hint: "bring the directories back (mount their disks, restore them) and open the cluster again".into(),
+        missing: manifest
+            .nodes
+            .iter()
+            .filter(missing)
+            .map(|info| info.path.clone())
+            .collect(),
+        hint:
+            "bring the directories back (mount their disks or restore them) and reopen the cluster"
+                .into(),
     }
 }
 
@@ -574,6 +581,6 @@ fn no_full_copy(manifest: &Manifest, living: NodeSet, why: &str) -> Error {
         of: full.count(),
         need: 1,
         missing: missing.map(|info| info.path.clone()).collect(),
-        hint: format!("{why}: bring one of these back and open the cluster again"),
+        hint: format!("{why}; bring a missing node back and reopen the cluster"),
     }
 }

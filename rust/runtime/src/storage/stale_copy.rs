@@ -185,8 +185,8 @@ pub(crate) fn check(site: &Site, manifest: &Manifest) -> Result<(), Error> {
     }
     Err(Error::Corrupt {
         detail: format!(
-            "{}: expected a hot log with {expected}, got {here}: this is a copy or an older state of the cluster's directory, and \
-             opening it would lose commits; open the one that was used last, which was at {}",
+            "{} is a stale copy of the cluster's directory, and opening it would lose commits (expected a \
+             WAL with {expected}, got {here}); open the directory that was used last, which was at {}",
             site.dir.display(),
             last.display()
         ),

@@ -230,7 +230,7 @@ impl Branching<'_> {
     fn silence(&self, nodes: NodeSet) {
         for id in nodes {
             if let Some(node) = self.timeline.volume.node(id) {
-                node.silence("its log failed");
+                node.silence("its WAL failed");
             }
         }
     }

@@ -93,7 +93,7 @@ impl Timeline {
         match path.filter(|path| !self.storage.in_memory && path.starts_with(&self.storage.dir)) {
             Some(path) => Err(Error::InvalidOption {
                 option: "path",
-                expected: format!("a directory outside of {}", self.storage.dir.display()),
+                expected: format!("a directory outside {}", self.storage.dir.display()),
                 got: path.display().to_string(),
             }),
             None => Ok(()),
@@ -141,8 +141,8 @@ impl Timeline {
         }
         Err(Error::InvalidOption {
             option: "clone",
-            expected: "a cluster with nodes on one disk that together have everything".into(),
-            got: "one whose nodes have it on several disks only".into(),
+            expected: "a cluster that has a complete copy of its data on one disk".into(),
+            got: "a cluster whose data is spread over several disks".into(),
         })
     }
 
@@ -188,7 +188,7 @@ pub(crate) fn check_new(site: &Site, options: &OpenOptions) -> Result<(), Error>
         return Err(Error::NotACluster {
             path: site.dir.clone(),
             expected: "a new directory".into(),
-            got: "one with a cluster in it already".into(),
+            got: "a directory that already holds a cluster".into(),
         });
     }
     check_empty(&site.disk, &site.dir, options).map_err(expects_new)?;
@@ -200,7 +200,7 @@ pub(crate) fn expects_new(error: Error) -> Error {
     match error {
         Error::NotACluster { path, got, .. } => Error::NotACluster {
             path,
-            expected: "a new directory or an empty one".into(),
+            expected: "a new or empty directory".into(),
             got,
         },
         other => other,
@@ -295,7 +295,7 @@ fn name_together(stores: Vec<NodeStore>) -> Result<Vec<NodeStore>, Error> {
     let died = |_| {
         Err(StoreError::Io {
             path: PathBuf::new(),
-            source: std::io::Error::other("a thread that makes a clone has died"),
+            source: std::io::Error::other("a clone thread panicked"),
         })
     };
     std::thread::scope(|scope| {

@@ -108,7 +108,7 @@ impl Timeline {
         let vdl = self.volume.vdl();
         let outside = || Error::OutsideWindow {
             what: "LSN",
-            expected: format!("{earliest} to {vdl}, or one that a backtrack has left"),
+            expected: format!("{earliest} to {vdl}, or an LSN of an abandoned timeline"),
             got: lsn.to_string(),
         };
         if lsn < earliest {
@@ -309,7 +309,7 @@ pub(crate) fn history_of<'m>(manifest: &'m Manifest, place: &Place) -> &'m Histo
 
 fn left(what: &'static str, lsn: Lsn, got: String) -> Error {
     let expected = format!(
-        "a moment of the present history: a backtrack has left LSN {lsn} (clone(at=...) shows it, backtrack(to=...) goes there)"
+        "a point on the current timeline (a backtrack abandoned LSN {lsn}: clone(at=...) reads it, and backtrack(to=...) returns to it)"
     );
     Error::OutsideWindow {
         what,

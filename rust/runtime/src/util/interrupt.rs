@@ -42,7 +42,7 @@ pub(crate) fn ask_beside<T: Send>(
             }
         }
         let died = |_| Error::Corrupt {
-            detail: format!("the thread {NAME} died"),
+            detail: format!("thread {NAME} panicked"),
         };
         thread.join().map_err(died).and_then(|done| done)
     })

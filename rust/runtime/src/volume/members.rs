@@ -77,7 +77,7 @@ impl EmbeddedVolume {
             need: 1,
             missing: self.paths_of(self.lost()),
             hint: format!(
-                "a read needs one copy with pages that answers and has everything up to LSN {at}; {}",
+                "a read needs one reachable full copy that is complete up to LSN {at}; {}",
                 self.way_back()
             ),
         }
@@ -93,8 +93,10 @@ impl EmbeddedVolume {
         let nodes = self.nodes();
         let away: NodeSet = nodes.iter().filter(may_return).map(|n| n.id()).collect();
         let remedy = match away.is_empty() {
-            true => "those were made anew or replaced since, so only a backup has that moment",
-            false => "try again when they are back with their directories",
+            true => {
+                "those copies have since been rebuilt or replaced, so restore from a backup instead"
+            }
+            false => "retry when their directories are back",
         };
         Error::QuorumLost {
             have: 0,
@@ -102,7 +104,7 @@ impl EmbeddedVolume {
             need: 1,
             missing: self.paths_of(away),
             hint: format!(
-                "a moment that a backtrack has undone needs, of each group, a copy with pages that was there at that backtrack; {remedy}"
+                "an abandoned timeline needs, in each protection group, a full copy that existed at the time of the backtrack; {remedy}"
             ),
         }
     }
@@ -119,11 +121,11 @@ impl EmbeddedVolume {
 
     fn way_back(&self) -> &'static str {
         if self.nodes().iter().any(|node| node.gate.is_hung()) {
-            "the disks of some nodes are silent: those are back when they answer"
+            "the disks of some nodes are unresponsive, and the nodes rejoin when they respond"
         } else if self.nodes().iter().any(|node| node.gate.is_on()) {
-            "injected faults keep nodes away, which are back when those end"
+            "injected faults make nodes unreachable, and the nodes rejoin when the faults end"
         } else {
-            "open the cluster again to rebuild lost directories from the copies that are left, or bring the directories back first"
+            "bring the directories back, or reopen the cluster to rebuild them from the remaining copies"
         }
     }
 

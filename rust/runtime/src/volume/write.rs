@@ -102,7 +102,7 @@ impl EmbeddedVolume {
             .is_none_or(|lock| lock.upgrade().is_some_and(|lock| lock.is_held()));
         if !held {
             let reason = format!(
-                "{LOCK_FILE} was removed, or its directory moved, while the cluster was open, so another process may own what is there"
+                "{LOCK_FILE} was removed, or its directory moved, while the cluster was open, so another process may own the directory"
             );
             self.fail(Failure::ReadOnly { reason });
         }
@@ -143,7 +143,7 @@ impl EmbeddedVolume {
                     // Sent before the volume went over to another branch, to a device that is slow: others have it.
                     Err(Refuse::StaleEpoch { have, .. }) if have <= self.epoch() => {}
                     Err(Refuse::StaleEpoch { have, .. }) => self.fenced(have),
-                    Err(refuse) => self.lose(node, &format!("it refused {}: {refuse}", batch.pg)),
+                    Err(refuse) => self.lose(node, &format!("it rejected {}: {refuse}", batch.pg)),
                 }
             }
             if !tickets.is_empty() {
