@@ -532,7 +532,7 @@ mod tests {
     }
 
     /// A base was taken after a backtrack, so it ended where that had led. It had all of what was left above, too, but nobody asked it for
-    /// that, and the log did not go back so far (`runtime/tests/backup_random.rs`, seed 2, once in a hundred times).
+    /// that, and the log did not go back so far (`runtime/tests/backup/upload_random.rs`, seed 2, once in a hundred times).
     #[test]
     fn a_base_gives_what_had_been_left_when_it_was_taken() {
         let first = History::new(A);

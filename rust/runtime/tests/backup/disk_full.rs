@@ -1,0 +1,106 @@
+//! A full disk while the object store is unreachable, and the space that is freed afterwards.
+
+use crate::common;
+use crate::objects;
+use crate::versions;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use aurora_runtime::{BackupOptions, Cluster, Error, NodeState, OpenOptions, RestoreAt};
+use aurora_store::MemDisk;
+
+use common::{eventually, never, states};
+use objects::{Fault, Mood, Objects};
+use versions::{IDS, ROW_BYTES, Versions, node_bytes};
+
+const LIMIT: Duration = Duration::from_secs(120);
+
+fn from(objects: &Arc<Objects>) -> BackupOptions {
+    BackupOptions {
+        place: Some(objects.clone()),
+        ..BackupOptions::new("/objects")
+    }
+}
+
+fn open(disk: &MemDisk, objects: &Arc<Objects>) -> Cluster {
+    let options = OpenOptions {
+        window: Some(Duration::from_millis(100)),
+        backup: Some(from(objects)),
+        ..OpenOptions::at("/cluster")
+    };
+    Cluster::open_on(options, Arc::new(disk.clone())).unwrap()
+}
+
+/// Waits for the look of the background that is under way, and two whole ones: each compacts, and scrubs after that.
+fn wait_for_compaction(cluster: &Cluster) {
+    let scrubbed = || cluster.status().background.scrubbed_bytes;
+    for _ in 0..3 {
+        let before = scrubbed();
+        eventually("the background goes on", || scrubbed() > before);
+    }
+}
+
+#[test]
+fn a_full_disk_beside_a_store_that_is_away_loses_nothing_and_both_come_back() {
+    let (disk, objects) = (MemDisk::faulty(), Arc::new(Objects::default()));
+    let cluster = open(&disk, &objects);
+    let mut versions = Versions::default();
+    (0..IDS).for_each(|id| versions.next(&cluster, id).unwrap());
+    cluster.backup_wait(None, LIMIT, &never).unwrap();
+
+    // Away, and no room: the error is that of the disk, the backup says what is wrong with the store.
+    objects.be(Mood::Refuses(Fault::Unreachable));
+    disk.set_capacity(Some(disk.used_bytes()));
+    let mut count = 0;
+    let (full, held) = loop {
+        let id = count % IDS;
+        match versions.next(&cluster, id) {
+            Ok(()) => count += 1,
+            Err(error) => break (error, id),
+        }
+        assert!(count < 20_000, "the disk has room without end");
+    };
+    assert!(matches!(full, Error::DiskFull { .. }), "{full}");
+    assert!(count > 5 * IDS, "only {count} rows fit");
+    eventually("the backup says that the store is away", || {
+        let status = cluster.backup_status().unwrap();
+        status.state == "failing" && status.last_error.is_some()
+    });
+    cluster.engine().evict_all();
+    versions.check(&cluster, (0..IDS).filter(|id| *id != held));
+
+    // Room, and the store still away: commits go on.
+    disk.set_capacity(None);
+    (0..IDS).for_each(|id| versions.next(&cluster, id).unwrap());
+    assert_eq!(cluster.backup_status().unwrap().state, "failing");
+    cluster.flush_now().unwrap();
+    // A snapshot keeps the records since the last image of each page. Where the next commit came before the images, that was all of them.
+    wait_for_compaction(&cluster);
+    let kept = cluster.snapshot("kept").unwrap();
+    let most = node_bytes(&cluster);
+    assert!(most > 50 * IDS as u64 * ROW_BYTES as u64, "{most}");
+
+    // The store is back: everything is uploaded, and what nobody needs any more goes.
+    objects.be(Mood::Well);
+    cluster.backup_wait(None, LIMIT, &never).unwrap();
+    eventually("bytes fall", || {
+        // Commits move the window on.
+        versions.next(&cluster, 0).unwrap();
+        cluster.flush_now().unwrap();
+        node_bytes(&cluster) < most / 4
+    });
+    assert_eq!(states(&cluster), [NodeState::Healthy; 6]);
+    cluster.engine().evict_all();
+    versions.check(&cluster, 0..IDS);
+    cluster.backup_wait(None, LIMIT, &never).unwrap();
+    cluster.close().unwrap();
+    let restore = |to: &RestoreAt| {
+        let (restored, _) = Cluster::restore(OpenOptions::memory(), &from(&objects), to).unwrap();
+        restored
+    };
+    versions.check(&restore(&RestoreAt::Latest), 0..IDS);
+    // Row 0 has been written since.
+    versions.check(&restore(&RestoreAt::Snapshot(kept.name)), 1..IDS);
+    versions.check(&open(&disk, &objects), 0..IDS);
+}

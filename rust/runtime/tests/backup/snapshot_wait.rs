@@ -1,0 +1,79 @@
+//! A wait for the backup includes new snapshots and their table proofs.
+//!
+//! Who waited for the backup right after a snapshot could get one without it, or without what it had counted: only commits were waited
+//! for, and a snapshot makes none. The cluster was closed in the same way. A drill then compared nothing, and said that all was well.
+
+use crate::common;
+use crate::gated::Gated;
+use crate::objects::Objects;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use aurora_runtime::{BackupOptions, Cluster, Error, OpenOptions, RestoreAt, TableProof};
+use common::{TempDir, accounts, never, put, small};
+
+const LIMIT: Duration = Duration::from_secs(60);
+
+fn at(objects: &Arc<Objects>) -> BackupOptions {
+    BackupOptions {
+        place: Some(objects.clone()),
+        ..BackupOptions::new("/objects")
+    }
+}
+
+/// What the backup says that the tables of a snapshot were.
+fn counted(objects: &Arc<Objects>, snapshot: &str) -> Result<Option<Vec<TableProof>>, Error> {
+    let moment = RestoreAt::Snapshot(snapshot.into());
+    Cluster::explain_restore(&at(objects), &moment, &never).map(|plan| plan.tables)
+}
+
+#[test]
+fn a_backup_that_was_waited_for_has_snapshots_and_their_proofs() {
+    let (dir, objects) = (TempDir::new(), Arc::new(Objects::default()));
+    let gate = Gated::shut(objects.clone());
+    gate.open();
+    let backup = BackupOptions {
+        place: Some(gate.clone()),
+        ..at(&objects)
+    };
+    let cluster = Cluster::open(OpenOptions {
+        backup: Some(backup),
+        ..small(&dir)
+    })
+    .unwrap();
+    let table = accounts(&cluster);
+    put(&cluster, &table, &[(1, 1)]).unwrap();
+    cluster.backup_wait(None, LIMIT, &never).unwrap();
+    // The store answers only when somebody waits for it.
+    let waited_for = || {
+        gate.open();
+        false
+    };
+    let proof = vec![TableProof {
+        name: "accounts".into(),
+        rows: 1,
+        digest: "0".repeat(32),
+    }];
+
+    gate.shut_for_all();
+    cluster.snapshot("kept").unwrap();
+    cluster.backup_wait(None, LIMIT, &waited_for).unwrap();
+    assert_eq!(counted(&objects, "kept").unwrap(), None);
+
+    gate.shut_for_all();
+    cluster.record_tables("kept", proof.clone()).unwrap();
+    cluster.backup_wait(None, LIMIT, &waited_for).unwrap();
+    assert_eq!(counted(&objects, "kept").unwrap(), Some(proof.clone()));
+
+    gate.shut_for_all();
+    cluster.delete_snapshot("kept").unwrap();
+    cluster.snapshot("last").unwrap();
+    cluster.record_tables("last", proof.clone()).unwrap();
+    cluster.close_unless(&waited_for).unwrap();
+    assert_eq!(counted(&objects, "last").unwrap(), Some(proof));
+    assert!(matches!(
+        counted(&objects, "kept"),
+        Err(Error::UnknownSnapshot { .. })
+    ));
+}

@@ -1,0 +1,105 @@
+//! A manifest never names an object that was uploaded while the backup directory was unmounted.
+//!
+//! A backup's directory was not mounted for a moment, and a file went into what had its place. It was back before the next manifest,
+//! which named the file: the backup was said to be well, and could not be restored.
+
+use std::ops::Range;
+use std::sync::Arc;
+use std::time::Duration;
+
+use aurora_runtime::{
+    BackupOptions, Cluster, ObjectPlace, OpenOptions, Pieces, PlaceError, RestoreAt,
+};
+
+use crate::common::{TempDir, accounts, balance, never, put, small};
+use crate::objects::Objects;
+
+/// A directory that is away for the first upload of a kind.
+#[derive(Debug, Default)]
+struct Away {
+    prefix: &'static str,
+    mounted: Objects,
+    beneath: Objects,
+}
+
+impl Away {
+    fn target(&self, name: &str) -> &Objects {
+        match name.starts_with(self.prefix) && self.beneath.names("").is_empty() {
+            true => &self.beneath,
+            false => &self.mounted,
+        }
+    }
+}
+
+impl ObjectPlace for Away {
+    fn put(&self, name: &str, bytes: Vec<u8>, create_only: bool) -> Result<(), PlaceError> {
+        self.target(name).put(name, bytes, create_only)
+    }
+
+    fn put_pieces(&self, name: &str, pieces: &mut Pieces<'_>) -> Result<(), PlaceError> {
+        self.target(name).put_pieces(name, pieces)
+    }
+
+    fn get(&self, name: &str) -> Result<Vec<u8>, PlaceError> {
+        self.mounted.get(name)
+    }
+
+    fn get_range(&self, name: &str, range: Range<u64>) -> Result<Vec<u8>, PlaceError> {
+        self.mounted.get_range(name, range)
+    }
+
+    fn size(&self, name: &str) -> Result<Option<u64>, PlaceError> {
+        self.mounted.size(name)
+    }
+
+    fn list(&self, prefix: &str) -> Result<Vec<String>, PlaceError> {
+        self.mounted.list(prefix)
+    }
+
+    fn delete(&self, name: &str) -> Result<(), PlaceError> {
+        self.mounted.delete(name)
+    }
+}
+
+fn is_restored_after_losing(prefix: &'static str) {
+    let dir = TempDir::new();
+    // So that the first base has a layer.
+    accounts(&Cluster::open(small(&dir)).unwrap());
+    let place = Arc::new(Away {
+        prefix,
+        ..Away::default()
+    });
+    let backup = BackupOptions {
+        place: Some(place.clone()),
+        ..BackupOptions::new("/objects")
+    };
+    let options = OpenOptions {
+        backup: Some(backup.clone()),
+        ..small(&dir)
+    };
+    let cluster = Cluster::open(options).unwrap();
+    for value in [1, 2] {
+        put(&cluster, &accounts(&cluster), &[(1, value)]).unwrap();
+        cluster
+            .backup_wait(None, Duration::from_secs(60), &never)
+            .unwrap();
+    }
+    cluster.close().unwrap();
+    assert_eq!(place.beneath.names("").len(), 1);
+    let (restored, _) =
+        Cluster::restore(OpenOptions::memory(), &backup, &RestoreAt::Latest).unwrap();
+    assert_eq!(
+        balance(&restored, &accounts(&restored), 1).unwrap(),
+        Some(2)
+    );
+}
+
+#[test]
+fn a_layer_of_a_base_is_uploaded_again() {
+    is_restored_after_losing("base/");
+}
+
+#[test]
+fn a_range_of_the_log_is_uploaded_again() {
+    is_restored_after_losing("log/");
+}

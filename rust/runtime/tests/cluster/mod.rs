@@ -1,0 +1,4 @@
+//! Concurrent use of one cluster, and its events.
+
+mod concurrency;
+mod events;

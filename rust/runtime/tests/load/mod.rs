@@ -1,0 +1,4 @@
+//! Bulk loads under faults.
+
+mod disk_full;
+mod failover;

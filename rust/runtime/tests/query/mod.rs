@@ -1,0 +1,4 @@
+//! Scans on the storage nodes, and prefetch.
+
+mod prefetch;
+mod scan;

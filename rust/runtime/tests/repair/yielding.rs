@@ -1,0 +1,58 @@
+//! A long repair yields to other maintenance and to a close.
+//!
+//! The background stood still while a large copy was filled: nothing else was done, and closing waited for the end.
+
+use crate::common;
+
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use aurora_runtime::{Cluster, NodeState, OpenOptions};
+use aurora_store::{Disk, MemDisk};
+use common::{bulky, has_bulk, put_bulk, states};
+
+const ROWS: i64 = 400;
+/// At this rate the copy of some 24 MB takes minutes, so whoever waits for its end finds it complete.
+const BYTES_PER_S: u64 = 128 << 10;
+
+#[test]
+fn a_large_repair_keeps_to_its_budget_and_ends_when_it_is_asked_to() {
+    let disk = MemDisk::faulty();
+    let open = || {
+        let segment_bytes = Some(64 << 20);
+        let options = OpenOptions {
+            segment_bytes,
+            repair_bytes_per_s: BYTES_PER_S,
+            ..OpenOptions::at("/c")
+        };
+        Cluster::open_on(options, Arc::new(disk.clone()) as Arc<dyn Disk>).unwrap()
+    };
+    let cluster = open();
+    let table = bulky(&cluster);
+    (0..ROWS).for_each(|id| put_bulk(&cluster, &table, id).unwrap());
+    cluster.flush_now().unwrap();
+    cluster.close().unwrap();
+    disk.remove_dir_all(Path::new("/c/az1/node1")).unwrap();
+    let cluster = open();
+    let table = bulky(&cluster);
+    // A part has come; the rest is for later, and everything else goes on.
+    std::thread::sleep(Duration::from_millis(500));
+    assert_ne!(states(&cluster)[0], NodeState::Healthy);
+    put_bulk(&cluster, &table, ROWS).unwrap();
+    cluster.flush_now().unwrap();
+    cluster.close().unwrap();
+    let cluster = open();
+    assert_ne!(
+        states(&cluster)[0],
+        NodeState::Healthy,
+        "closing did not wait for the rest"
+    );
+    // It begins again, and who does not want to wait says so.
+    cluster.repair_now().unwrap();
+    assert_eq!(states(&cluster), [NodeState::Healthy; 6]);
+    let table = bulky(&cluster);
+    (0..=ROWS)
+        .step_by(17)
+        .for_each(|id| assert!(has_bulk(&cluster, &table, id)));
+}

@@ -1,0 +1,122 @@
+//! Restores whose objects are garbage collected before they have been downloaded.
+
+use crate::common;
+use crate::objects;
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use aurora_runtime::{
+    BackupOptions, Cluster, ObjectPlace, OpenOptions, Pieces, PlaceError, RestoreAt,
+};
+
+use common::{TempDir, accounts, balance, eventually, never, put, small};
+use objects::Objects;
+
+const LIMIT: Duration = Duration::from_secs(60);
+
+/// A store as it was, until somebody reads what a manifest names: by then it is as it is now.
+#[derive(Debug)]
+struct Aging {
+    before: Objects,
+    now: Arc<Objects>,
+    is_now: AtomicBool,
+}
+
+impl Aging {
+    fn new(before: &BTreeMap<String, Vec<u8>>, now: &Arc<Objects>) -> Arc<Aging> {
+        let place = Aging {
+            before: Objects::default(),
+            now: now.clone(),
+            is_now: AtomicBool::new(false),
+        };
+        place.before.objects.lock().unwrap().clone_from(before);
+        Arc::new(place)
+    }
+
+    fn at(&self, name: &str) -> &Objects {
+        if name.starts_with("log/") || name.starts_with("base/") {
+            self.is_now.store(true, Ordering::Relaxed);
+        }
+        match self.is_now.load(Ordering::Relaxed) {
+            true => &self.now,
+            false => &self.before,
+        }
+    }
+}
+
+impl ObjectPlace for Aging {
+    fn put(&self, name: &str, bytes: Vec<u8>, create_only: bool) -> Result<(), PlaceError> {
+        self.at(name).put(name, bytes, create_only)
+    }
+
+    fn put_pieces(&self, name: &str, pieces: &mut Pieces<'_>) -> Result<(), PlaceError> {
+        self.at(name).put_pieces(name, pieces)
+    }
+
+    fn get(&self, name: &str) -> Result<Vec<u8>, PlaceError> {
+        self.at(name).get(name)
+    }
+
+    fn get_range(&self, name: &str, range: Range<u64>) -> Result<Vec<u8>, PlaceError> {
+        self.at(name).get_range(name, range)
+    }
+
+    fn size(&self, name: &str) -> Result<Option<u64>, PlaceError> {
+        self.at(name).size(name)
+    }
+
+    fn list(&self, prefix: &str) -> Result<Vec<String>, PlaceError> {
+        self.at(prefix).list(prefix)
+    }
+
+    fn delete(&self, name: &str) -> Result<(), PlaceError> {
+        self.at(name).delete(name)
+    }
+}
+
+/// A restore that took more than an hour failed on a range of the log which had become part of a larger one since.
+#[test]
+fn a_restore_goes_on_with_what_has_taken_the_place_of_deleted_objects() {
+    let (dir, objects) = (TempDir::new(), Arc::new(Objects::default()));
+    let at = |place: Arc<dyn ObjectPlace>| BackupOptions {
+        place: Some(place),
+        delete_after: Duration::ZERO,
+        ..BackupOptions::new("/objects")
+    };
+    let options = OpenOptions {
+        backup: Some(at(objects.clone())),
+        ..small(&dir)
+    };
+    let cluster = Cluster::open(options).unwrap();
+    let table = accounts(&cluster);
+    let commit = |n: i64| {
+        put(&cluster, &table, &[(1, n)]).unwrap();
+        cluster.backup_wait(None, LIMIT, &never).unwrap();
+    };
+    (1..=8).for_each(commit);
+    let before = objects.objects.lock().unwrap().clone();
+    let ranges = objects.names("log/");
+    assert!(!ranges.is_empty());
+    let mut n = 8;
+    eventually("the log is merged, and its parts deleted", || {
+        n += 1;
+        commit(n);
+        let now = objects.names("log/");
+        !ranges.iter().any(|range| now.contains(range))
+    });
+    cluster.close().unwrap();
+
+    let (to, target) = (RestoreAt::Latest, TempDir::new());
+    let place = || at(Aging::new(&before, &objects));
+    let (whole, _) = Cluster::restore(OpenOptions::memory(), &place(), &to).unwrap();
+    let options = OpenOptions::at(&target.0);
+    let (at_once, _) = Cluster::restore_at_once(options, &place(), &to, &|_| false).unwrap();
+    for restored in [whole, at_once] {
+        let table = accounts(&restored);
+        assert_eq!(balance(&restored, &table, 1).unwrap(), Some(8));
+    }
+}

@@ -1,0 +1,110 @@
+//! Before the disk fills, the backtrack window shrinks and log that waits for the backup is discarded.
+
+use crate::common;
+use crate::objects;
+use crate::versions;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use aurora_page::Lsn;
+use aurora_runtime::{BackupOptions, Cluster, Error, OpenOptions, RestoreAt, Target};
+use aurora_store::MemDisk;
+
+use common::{eventually, never};
+use objects::{Fault, Mood, Objects};
+use versions::{IDS, ROW_BYTES, Versions};
+
+const LIMIT: Duration = Duration::from_secs(120);
+const DAY: Duration = Duration::from_secs(24 * 3600);
+/// Of which the hot log takes some 80 MiB.
+const ROOM: u64 = 600 << 20;
+
+/// Commits between two looks at the disk.
+const BATCH: u64 = 100;
+/// Six copies of every row.
+const BATCH_BYTES: u64 = BATCH * 6 * IDS as u64 * ROW_BYTES as u64;
+
+/// Writes twice what the disk has room for, and never so fast that the background cannot follow. Gives the LSN of the first commit.
+fn write_more_than_fits(cluster: &Cluster, disk: &MemDisk, versions: &mut Versions) -> Lsn {
+    let capacity = disk.used_bytes() + ROOM;
+    disk.set_capacity(Some(capacity));
+    let first = versions.next_of_all(cluster).unwrap();
+    for _ in 0..2 * ROOM / BATCH_BYTES {
+        for _ in 0..BATCH {
+            versions.next_of_all(cluster).unwrap();
+        }
+        cluster.flush_now().unwrap();
+        eventually("there is room again", || {
+            disk.used_bytes() + ROOM / 4 < capacity
+        });
+    }
+    first
+}
+
+fn told(cluster: &Cluster, what: &str) -> usize {
+    let events = cluster.events();
+    events.iter().filter(|event| event.what == what).count()
+}
+
+/// The window was cut to a fifth at the most, however little time it spanned: of a cluster that had filled the disk in an hour, 4.8 hours
+/// were to be kept.
+#[test]
+fn the_window_shrinks_before_the_disk_is_full() {
+    let disk = MemDisk::faulty();
+    let cluster = Cluster::open_on(OpenOptions::at("/cluster"), Arc::new(disk.clone())).unwrap();
+    let mut versions = Versions::default();
+    versions.next_of_all(&cluster).unwrap();
+    let window = cluster.backtrack_window().unwrap();
+    assert_eq!((window.target, window.allowed), (DAY, DAY));
+    assert_eq!(told(&cluster, "window shrinks"), 0);
+
+    let first = write_more_than_fits(&cluster, &disk, &mut versions);
+    assert_eq!(cluster.backtrack_window().unwrap().target, DAY);
+    assert_eq!(told(&cluster, "window shrinks"), 1);
+    let back = cluster.backtrack(&Target::Lsn(first), false, &never);
+    assert!(matches!(back, Err(Error::OutsideWindow { .. })), "{back:?}");
+    cluster.engine().evict_all();
+    versions.check(&cluster, 0..IDS);
+}
+
+/// The log was kept for the backup until the disk was full, and nothing could be committed.
+#[test]
+fn log_that_waits_for_a_store_that_is_away_gives_way_to_commits() {
+    let (disk, objects) = (MemDisk::faulty(), Arc::new(Objects::default()));
+    let from = || BackupOptions {
+        place: Some(objects.clone()),
+        ..BackupOptions::new("/objects")
+    };
+    let options = OpenOptions {
+        window: Some(Duration::from_millis(100)),
+        backup: Some(from()),
+        ..OpenOptions::at("/cluster")
+    };
+    let cluster = Cluster::open_on(options, Arc::new(disk.clone())).unwrap();
+    let mut versions = Versions::default();
+    let before = versions.next_of_all(&cluster).unwrap();
+    cluster.backup_wait(None, LIMIT, &never).unwrap();
+
+    objects.be(Mood::Refuses(Fault::Unreachable));
+    let first = write_more_than_fits(&cluster, &disk, &mut versions);
+    assert_eq!(cluster.backup_status().unwrap().state, "failing");
+    assert_eq!(
+        told(&cluster, "backup has a gap"),
+        1,
+        "{:#?}",
+        cluster.events()
+    );
+
+    // A new base goes on from here. What was in the backup before is still there, and what was given up is said not to be.
+    objects.be(Mood::Well);
+    cluster.backup_wait(None, LIMIT, &never).unwrap();
+    cluster.close().unwrap();
+    let restore = |to: &RestoreAt| Cluster::restore(OpenOptions::memory(), &from(), to);
+    versions.check(&restore(&RestoreAt::Latest).unwrap().0, 0..IDS);
+    let (old, plan) = restore(&RestoreAt::Lsn(before)).unwrap();
+    assert_eq!(plan.lsn, before);
+    Versions::first().check(&old, 0..IDS);
+    let lost = restore(&RestoreAt::Lsn(first)).map(|(_, plan)| plan);
+    assert!(matches!(lost, Err(Error::OutsideWindow { .. })), "{lost:?}");
+}
