@@ -67,6 +67,8 @@ nav:
       - File formats:
           - reference/formats/page.md
           - reference/formats/redo.md
+          - reference/formats/node.md
+          - reference/formats/manifest.md
           - reference/formats/backup.md
   - Design:
       - design/overview.md

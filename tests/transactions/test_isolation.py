@@ -1,4 +1,4 @@
-"""The anomalies of the literature, each shown absent or present at each level, as docs/transactions.md says.
+"""The anomalies of the literature, each shown absent or present at each level, as docs/how-to/transactions.md says.
 
 Names as in Adya's thesis and in the hermitage tests: G0 dirty write, G1a aborted read, G1b intermediate read, G1c
 circular information flow, OTV observed transaction vanishes, PMP predicate-many-preceders, P4 lost update, G-single
