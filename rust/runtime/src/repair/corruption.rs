@@ -382,7 +382,7 @@ impl Repair {
             path: damage.path,
             offset: damage.offset,
             expected: "intact log records".into(),
-            got: "damage".into(),
+            got: "corrupt data".into(),
         });
         self.give_up_or_not(node, refused);
     }

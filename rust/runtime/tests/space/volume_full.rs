@@ -83,8 +83,8 @@ fn assert_full(error: &Error) {
     );
     assert_eq!(
         error.to_string(),
-        "the volume is full: expected to need at most 16777216 bytes, got a change that needs another segment of 1048576; \
-         everything can be read, and what is dropped, truncated or deleted makes room"
+        "the volume is full: another segment of 1048576 bytes would exceed its limit of 16777216 bytes; \
+         delete rows, or truncate or drop tables, to free space (reads still work)"
     );
 }
 
