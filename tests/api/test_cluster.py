@@ -416,7 +416,15 @@ def test_status_is_readable(cluster_dir: Path) -> None:
         assert 0 <= status.cache.hit_ratio <= 1
         assert status.backup is None
         text = repr(status)
-        for word in (str(cluster_dir), "az3", "healthy", "vdl", "hit ratio", "unprotected", "single point of failure"):
+        for word in (
+            str(cluster_dir),
+            "az3",
+            "healthy",
+            "vdl",
+            "hit ratio",
+            "lose the data",
+            "single point of failure",
+        ):
             assert word in text
 
 

@@ -158,7 +158,7 @@ def test_a_row_class_is_made_from_a_schema() -> None:
     [
         ("list[int]", r'column "x": expected bool, int, float, .*, got list\[int\]'),
         ("int | str", r'column "x": expected bool'),
-        ("Decimal", r"expected Annotated\[Decimal, au.precision\(digits, scale\)\], got Decimal"),
+        ("Decimal", r"Decimal needs a precision; use Annotated\[Decimal, au.precision\(digits, scale\)\]"),
         ("Annotated[str, au.zoned]", "expected a marker for str"),
         (
             "Annotated[Decimal, au.precision(39, 2)]",

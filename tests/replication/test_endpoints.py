@@ -69,7 +69,7 @@ def test_custom_endpoints_by_list_and_by_exclusion(db: au.Cluster) -> None:
     assert set(names(pair)) == {"b"}  # A reader endpoint leaves its members out while they write.
     assert set(names(writer)) == {"a"}
     db.remove_replica("b")
-    with pytest.raises(ex.UnknownInstance, match=r"endpoint .pair.: expected a replica among a, b, got a .writer."):
+    with pytest.raises(ex.UnknownInstance, match=r".pair. has no usable .* replica among a, b, .* has a .writer."):
         db.endpoints["pair"].view()
     assert list(db.endpoints) == ["pair", "rest", "writer"]
     assert db.endpoints.rule("pair").static == ("a", "b")

@@ -160,7 +160,7 @@ def test_progress_is_shown(tmp_path: Path):
             if node.progress is not None:
                 assert node.state == "repairing"
                 assert 0 <= node.progress <= 1
-                assert "filled" in str(db.status()) or db.status().nodes[5].progress is None
+                assert "rebuilt" in str(db.status()) or db.status().nodes[5].progress is None
                 shares.append(node.progress)
             return any(0 < share < 1 for share in shares)
 
