@@ -210,7 +210,7 @@ impl World {
         upto.unwrap_or(Lsn::MAX).min(self.writer.vdl())
     }
 
-    /// As `rust/runtime/src/tails.rs` does it.
+    /// As `rust/runtime/src/maintenance/tail_trim.rs` does it.
     fn release(&mut self, tail: NodeId) {
         let vdl = self.writer.vdl();
         let full = self.manifest.full();
@@ -350,7 +350,7 @@ impl World {
         plan
     }
 
-    /// Does a job of the recovery as `rust/runtime/src/recover.rs` does: a tail takes no pages.
+    /// Does a job of the recovery as `rust/runtime/src/startup/recover.rs` does: a tail takes no pages.
     fn fill(&mut self, job: &Job, epoch: u64) -> Option<Ack> {
         let records = if job.pages && self.is_tail(job.to) {
             self.released.insert((job.pg, job.to), job.upto);

@@ -287,6 +287,12 @@ impl Error {
             },
         }
     }
+
+    /// Wraps an error that only corrupt data or metadata can cause.
+    pub(crate) fn corrupt(error: impl ToString) -> Error {
+        let detail = error.to_string();
+        Error::Corrupt { detail }
+    }
 }
 
 /// Missing nodes as a part of a sentence, if there are any.

@@ -44,7 +44,7 @@
 //! # Lock order
 //!
 //! 1. `Instances::changing`: instances are added, removed or promoted.
-//! 2. The maintenance lock, `Storage::working`.
+//! 2. The maintenance lock, `Storage::lock_maintenance`.
 //! 3. The manifest, `Storage::meta`.
 //! 4. The lead of the group commit.
 //! 5. A WAL device's `io`.

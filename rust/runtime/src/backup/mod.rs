@@ -77,7 +77,7 @@ impl Backups {
                 return None;
             }
             // The first base needs every file, so it waits for the end of a lazy restore.
-            match self.storage.is_filling() {
+            match self.storage.is_restoring() {
                 true => Some(UploadLoop::INTERVAL),
                 false => uploads.round(),
             }
@@ -89,7 +89,7 @@ impl Backups {
         let Some(options) = &self.storage.options.backup else {
             return true;
         };
-        if self.storage.is_filling()
+        if self.storage.is_restoring()
             || self.storage.read_only.is_some()
             || self.volume.failure().is_some()
         {

@@ -82,7 +82,7 @@ fn create_nodes(
         Mode::Lazy => {
             let lazy = restore.download_lazily(&to, options.restore_bytes_per_s)?;
             site.disk = lazy.disk();
-            site.filling = Some(lazy);
+            site.lazy_restore = Some(lazy);
         }
     }
     let layers: BTreeSet<u64> = restore.layers()?.into_keys().collect();

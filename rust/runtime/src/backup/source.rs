@@ -90,7 +90,7 @@ impl BackupSource for Backups {
 
     fn seal(&self) -> Result<SealedBase, Error> {
         // Under this lock no layer is added or removed, and the volume neither branches nor grows.
-        let _work = self.storage.working()?;
+        let _work = self.storage.lock_maintenance()?;
         let (manifest, vdl) = self.manifest_and_vdl();
         let nodes = self.covering_nodes(&manifest, vdl, Lsn::NONE)?;
         for device in self.volume.devices().iter() {
@@ -145,6 +145,6 @@ impl SourceNode for NodeHandle {
     }
 
     fn verified_blob(&self, blob: BlobId) -> Result<SealedFile, Error> {
-        Ok(self.0.sound_blob(&self.1, blob)?)
+        Ok(self.0.verified_blob(&self.1, blob)?)
     }
 }

@@ -184,8 +184,8 @@ impl Cluster {
 
     /// The progress of a lazy restore, or `None` for any other cluster.
     pub fn restore_status(&self) -> Option<RestoreStatus> {
-        let filling = self.parts().storage.filling.as_ref()?;
-        Some(filling.status())
+        let lazy_restore = self.parts().storage.lazy_restore.as_ref()?;
+        Some(lazy_restore.status())
     }
 
     /// Waits until a lazy restore is complete.
@@ -199,8 +199,10 @@ impl Cluster {
         interrupt: &dyn Fn() -> bool,
     ) -> Result<(), Error> {
         self.check_open()?;
-        let filling = self.parts().storage.filling.as_ref();
-        filling.map_or(Ok(()), |filling| Ok(filling.wait(limit, interrupt)?))
+        let lazy_restore = self.parts().storage.lazy_restore.as_ref();
+        lazy_restore.map_or(Ok(()), |lazy_restore| {
+            Ok(lazy_restore.wait(limit, interrupt)?)
+        })
     }
 
     /// Lists the objects that a restore would read.
@@ -240,9 +242,9 @@ fn restore(
         Ok(create(&options, disk.clone(), restore, mode)?)
     })?;
     let cluster = Cluster::start(options, opened)?;
-    if let Some(filling) = &cluster.parts().storage.filling {
+    if let Some(lazy_restore) = &cluster.parts().storage.lazy_restore {
         // Record what the open has read, so that the next open works without the object store.
-        filling.save()?;
+        lazy_restore.save()?;
     }
     Ok((cluster, plan))
 }

@@ -117,12 +117,12 @@ impl Cluster {
 
     /// The replicas that belong to the cluster, also where it is only read and they do not run.
     pub fn kept_replicas(&self) -> Vec<InstanceSpec> {
-        self.parts().instances.roster.replicas()
+        self.parts().instances.registry.replicas()
     }
 
     /// The custom endpoints that belong to the cluster.
     pub fn endpoints(&self) -> Vec<EndpointRule> {
-        self.parts().instances.roster.endpoints()
+        self.parts().instances.registry.endpoints()
     }
 
     /// Has these custom endpoints belong to the cluster, and no others.
@@ -131,8 +131,8 @@ impl Cluster {
     /// [`Error::Closed`].
     pub fn set_endpoints(&self, endpoints: Vec<EndpointRule>) -> Result<(), Error> {
         self.check_open()?;
-        self.parts().instances.roster.set_endpoints(endpoints);
-        self.parts().instances.keep_roster();
+        self.parts().instances.registry.set_endpoints(endpoints);
+        self.parts().instances.persist_registry();
         Ok(())
     }
 

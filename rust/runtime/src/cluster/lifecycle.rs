@@ -16,7 +16,7 @@ use crate::error::Error;
 use crate::failover::Supervisor;
 use crate::faults::Faults;
 use crate::instance::Instance;
-use crate::instance::registry::Roster;
+use crate::instance::registry::Registry;
 use crate::instance::set::{Instances, ReplicaSpec, cache_bytes};
 use crate::maintenance::Maintenance;
 use crate::meta::clean_shutdown;
@@ -25,7 +25,7 @@ use crate::meta::placement::ALL_HOLD;
 use crate::options::OpenOptions;
 use crate::query::Query;
 use crate::repair::Repair;
-use crate::startup::clone_links::{self, Borrowed};
+use crate::startup::clone_links::{self, CloneLinks};
 use crate::startup::open;
 use crate::storage::fetch::Fetcher;
 use crate::storage::growth::{Growth, segments_max};
@@ -80,8 +80,8 @@ impl Cluster {
         for history in manifest.histories() {
             last_time_us = last_time_us.max(last_commit_us(&volume, history)?);
         }
-        let (roster, unread) = Roster::read(&manifest);
-        let first = roster.writer();
+        let (registry, unread) = Registry::read(&manifest);
+        let first = registry.writer();
         let config = EngineConfig {
             cache_bytes: cache_bytes(&first.class, options.cache_bytes),
             conflict_bytes: options.conflict_bytes,
@@ -111,13 +111,13 @@ impl Cluster {
                 manifest,
             }),
             read_only: opened.read_only,
-            filling: site.filling,
+            lazy_restore: site.lazy_restore,
             stop: AtomicBool::new(false),
             events: Events::default(),
             background: Background::default(),
             growth: Growth::default(),
         });
-        let instances = Arc::new(Instances::new(storage.clone(), writer, roster));
+        let instances = Arc::new(Instances::new(storage.clone(), writer, registry));
         let parts = Parts::new(storage, instances, opened.jobs, opened.borrowed);
         parts.instances.prefetcher.serve(&parts.instances.writer());
         if !parts.storage.in_memory {
@@ -133,7 +133,7 @@ impl Cluster {
             events.note("instances not read", writer.name(), unread, None);
         }
         // Before any thread calls a disk that is not watched yet.
-        parts.repair.listen_to_nodes(Duration::ZERO);
+        parts.repair.check_nodes(Duration::ZERO);
         let threads = Mutex::new(threads::start(&parts)?);
         let lock = site.lock.map(Arc::new);
         if let Some(lock) = &lock {
@@ -187,8 +187,8 @@ impl Handle {
             return Ok(());
         }
         parts.backups.state.stop();
-        if let Some(filling) = &storage.filling {
-            filling.stop();
+        if let Some(lazy_restore) = &storage.lazy_restore {
+            lazy_restore.stop();
         }
         parts.end_all_faults();
         volume.flush_pending();
@@ -202,14 +202,14 @@ impl Handle {
         // A change of instances that is under way ends; after it none begins.
         drop(instances.changing.lock());
         instances.join_threads();
-        volume.late.join();
+        volume.delayed.join();
         instances.prefetcher.close();
         parts.query.close();
         for thread in self.threads.lock().drain(..) {
             // A thread that panicked has been reported on standard error; closing goes on.
             let _ = thread.join();
         }
-        parts.repair.stop_listening();
+        parts.repair.stop_watchdogs();
         // Whoever is in the middle of a write, a repair or a change of the manifest ends it; whoever comes later finds the cluster closed.
         // Only then may another owner come.
         storage.background.work.end();
@@ -221,9 +221,9 @@ impl Handle {
                 node.store.give_up_work();
             }
             volume.name_blobs_of_clones();
-            if let Some(filling) = &storage.filling {
+            if let Some(lazy_restore) = &storage.lazy_restore {
                 // What is not written down is fetched once more.
-                let _ = filling.save();
+                let _ = lazy_restore.save();
             }
         }
         for device in volume.devices().iter() {
@@ -236,7 +236,7 @@ impl Handle {
         // A volume that has failed has told its callers so; closing it is no second failure, and the next open recovers.
         let closed = if healthy && owns {
             if !storage.in_memory && storage.read_only.is_none() {
-                instances.remember_warm();
+                instances.save_warmup();
             }
             parts.mark_closed()
         } else {
@@ -264,7 +264,7 @@ impl Parts {
         storage: Arc<Storage>,
         instances: Arc<Instances>,
         jobs: Vec<Job>,
-        borrowed: Option<Borrowed>,
+        borrowed: Option<CloneLinks>,
     ) -> Parts {
         let query = Arc::new(Query::new(storage.clone(), instances.clone()));
         let faults = Arc::new(Faults::new(storage.clone(), instances.clone()));
@@ -315,10 +315,10 @@ impl Parts {
             return Ok(());
         }
         let mut meta = self.storage.meta.lock();
-        let kept = match self.instances.roster.is_in(&meta.manifest) {
+        let kept = match self.instances.registry.is_in(&meta.manifest) {
             true => Ok(()),
             false => {
-                let next = self.instances.roster.put_into(&meta.manifest);
+                let next = self.instances.registry.put_into(&meta.manifest);
                 meta.advance(next)
             }
         };

@@ -1,4 +1,4 @@
-//! A cluster inside this process: what a caller holds, and the loop that serves the engine's stops.
+//! The facade: [`Cluster`] checks that it is open and delegates to the part that owns the state.
 
 pub(crate) mod backup;
 pub(crate) mod faults;

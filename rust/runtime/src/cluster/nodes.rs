@@ -19,7 +19,7 @@ impl Cluster {
     pub fn add_node(&self, place: &NodePlacement) -> Result<NodeId, Error> {
         self.check_writable()?;
         let parts = self.parts();
-        let _work = parts.storage.working()?;
+        let _work = parts.storage.lock_maintenance()?;
         let mut meta = parts.repair.open_meta("add_node")?;
         let id = parts
             .repair

@@ -55,11 +55,11 @@ fn bodies(parts: &Parts) -> Vec<(&'static str, Body)> {
         let backups = parts.backups.clone();
         bodies.push(("aurora-backup", Box::new(move || backups.back_up())));
     }
-    if parts.storage.is_filling() && parts.storage.read_only.is_none() {
+    if parts.storage.is_restoring() && parts.storage.read_only.is_none() {
         let (storage, backups) = (parts.storage.clone(), parts.backups.clone());
         let fill = move || {
-            if let Some(filling) = &storage.filling {
-                filling.run(&|| storage.lost_dirs());
+            if let Some(lazy_restore) = &storage.lazy_restore {
+                lazy_restore.run(&|| storage.lost_dirs());
                 backups.state.wake();
                 storage.background.wake();
             }
@@ -83,8 +83,8 @@ fn stop(parts: &Parts) {
     parts.storage.background.wake();
     parts.supervisor.control.wake();
     parts.backups.state.stop();
-    if let Some(filling) = &parts.storage.filling {
-        filling.stop();
+    if let Some(lazy_restore) = &parts.storage.lazy_restore {
+        lazy_restore.stop();
     }
 }
 

@@ -29,7 +29,7 @@ impl Cluster {
     ) -> Result<Backtracked, Error> {
         self.check_open()?;
         self.check_writable()?;
-        self.parts().storage.check_filled("a backtrack")?;
+        self.parts().storage.check_restored("a backtrack")?;
         self.parts().timeline.backtrack(to, use_earliest, interrupt)
     }
 
@@ -115,7 +115,7 @@ impl Cluster {
     ) -> Result<Cluster, Error> {
         self.check_open()?;
         options.check()?;
-        self.parts().storage.check_filled("a clone")?;
+        self.parts().storage.check_restored("a clone")?;
         let opened = self.parts().timeline.fork(&options, at, site)?;
         Cluster::start(options, opened)
     }

@@ -1,4 +1,4 @@
-//! A crash of the writer: what is in its memory is gone, and the volume goes on at the VDL in a new epoch.
+//! Injected writer crashes: the writer's memory is lost, and the volume continues at the VDL in a new epoch.
 //!
 //! ```text
 //!   halt      nothing is numbered, and no acknowledgement counts any more: the VDL stays where it is
@@ -66,7 +66,7 @@ impl Supervisor {
             // It was bound to a commit and cannot come: commits go on.
             self.volume.resume();
         }
-        self.volume.fates.settle_due(crashed.is_ok());
+        self.volume.outcomes.settle_due(crashed.is_ok());
         self.volume.wake_committers();
         self.instances.wake_all();
         self.control.wake();
@@ -78,9 +78,7 @@ impl Supervisor {
         // Frozen from here on.
         let at = self.volume.halt();
         let next = branching.manifest().failed_over(at);
-        let next = next.map_err(|error| Error::Corrupt {
-            detail: error.to_string(),
-        })?;
+        let next = next.map_err(Error::corrupt)?;
         branching.cut(next, at)
     }
 

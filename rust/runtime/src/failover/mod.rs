@@ -1,4 +1,4 @@
-//! Failover: another instance becomes the writer, when the writer is silent or when it is asked for.
+//! Failover: another instance becomes the writer, on request or when the writer is unresponsive.
 //!
 //! | | planned | forced, or after a crash |
 //! |---|---|---|
@@ -32,7 +32,7 @@ use crate::instance::set::{Choose, Instances};
 use crate::repair::Repair;
 use crate::storage::Storage;
 use crate::timeline::Timeline;
-use crate::util::interrupt::ask_beside;
+use crate::util::interrupt::run_interruptible;
 use crate::util::worker::Rounds;
 use crate::volume::EmbeddedVolume;
 
@@ -163,7 +163,7 @@ impl Supervisor {
                 }
                 Ok(done) => {
                     if done.to != done.from {
-                        self.instances.keep_roster_soon();
+                        self.instances.persist_registry_soon();
                     }
                     return Ok(done);
                 }
@@ -254,7 +254,7 @@ impl Supervisor {
         old.take(tip);
         target.promote(Some(handed), 0);
         self.instances.put(old.clone(), Some(target.id));
-        let done = self.crown(old, target, (cause, begun));
+        let done = self.install_writer(old, target, (cause, begun));
         old.become_replica(&done.to, tip);
         if !old.has_thread() && self.instances.start_following(old).is_err() {
             // It is made anew when there are threads again.
@@ -309,7 +309,7 @@ impl Supervisor {
             (!why.0.forced && handed.is_trusted(), handed.last_time_us());
         target.promote(is_trusted.then_some(handed), last_time_us);
         self.instances.drop_replica(target.id);
-        let done = self.crown(old, target, why);
+        let done = self.install_writer(old, target, why);
         self.instances.remove(old);
         if done.to != done.from {
             match self.instances.follower(old.spec().clone()) {
@@ -327,7 +327,7 @@ impl Supervisor {
                 }
             }
         }
-        self.instances.warm.inherit(old);
+        self.instances.warmup.inherit(old);
         Ok(done)
     }
 
@@ -355,7 +355,7 @@ impl Supervisor {
     }
 
     /// The new writer takes its place, and everybody hears of it: for which cause, and since when nobody could write.
-    fn crown(
+    fn install_writer(
         &self,
         old: &Arc<Instance>,
         target: Arc<Instance>,
@@ -376,7 +376,7 @@ impl Supervisor {
             "{}: {} replaced {} as the writer",
             cause.text, done.to, done.from
         );
-        self.instances.roster.set_writer(target.spec());
+        self.instances.registry.set_writer(target.spec());
         self.instances.set_writer(target, |events| {
             events.note("failover", &done.to, Some(detail), Some(done.gap));
         });
@@ -397,7 +397,7 @@ impl Supervisor {
             silent: None,
         };
         // Nobody else changes the instances meanwhile, and a cluster that closes waits for it.
-        ask_beside(interrupt, |ends| self.failover(to, cause, ends))
+        run_interruptible(interrupt, |ends| self.failover(to, cause, ends))
     }
 }
 

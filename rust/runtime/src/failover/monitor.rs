@@ -33,16 +33,16 @@ impl Supervisor {
             }
             let listened_us = now_us - last_us - pause_us.max(0);
             self.repair
-                .listen_to_nodes(Duration::from_micros(listened_us.unsigned_abs()));
+                .check_nodes(Duration::from_micros(listened_us.unsigned_abs()));
             self.volume.meter.sample(self.volume.meter.age());
             last_us = now_us;
             self.crash_if_due();
-            self.look_after(&mut detector, now_us);
+            self.check_instances(&mut detector, now_us);
             Some(look_every)
         });
     }
 
-    fn look_after(&self, detector: &mut Detector, now_us: i64) {
+    fn check_instances(&self, detector: &mut Detector, now_us: i64) {
         if self.storage.read_only.is_some() {
             return;
         }
@@ -92,7 +92,7 @@ impl Supervisor {
         self.instances.start_following(&again)?;
         self.instances.put(again, Some(replica.id));
         self.instances.remove(replica);
-        self.instances.warm.inherit(replica);
+        self.instances.warmup.inherit(replica);
         let events = &self.storage.events;
         events.note(
             "replica restarted",

@@ -26,12 +26,12 @@ pub struct Corruption {
 impl Faults {
     pub(crate) fn corrupt_page(&self, node: &str) -> Result<Corruption, Error> {
         let meant = self.nodes_of(Some(node))?;
-        let dice = &self.volume.late;
+        let rng = self.volume.delayed.rng();
         let mut nodes = self.storage.living();
         nodes.retain(|node| meant.contains(node.id()));
         self.storage.flush_all()?;
         // Nobody merges meanwhile: a layer that is being written is none yet, and one that was replaced is gone.
-        let _work = self.storage.working()?;
+        let _work = self.storage.lock_maintenance()?;
         let layers = |node: &Arc<Node>| {
             let path = |layer: LayerInfo| layer_path(&node.dir, layer.layer);
             node.store
@@ -48,7 +48,7 @@ impl Faults {
                 got: node.to_owned(),
             });
         }
-        let path = files.swap_remove(dice.dice().below(files.len() as u64) as usize);
+        let path = files.swap_remove(rng.below(files.len() as u64) as usize);
         let io = |source| Error::io(&path, source);
         let file = self
             .storage
@@ -57,7 +57,7 @@ impl Faults {
             .map_err(io)?;
         // The first half: that is data, the directory of a layer is at its end.
         let len = file.len().map_err(io)? / 2;
-        let offset = dice.dice().below(len.max(1));
+        let offset = rng.below(len.max(1));
         let mut sector = vec![0; SECTOR.min((len - offset).max(1) as usize)];
         file.read_exact_at(&mut sector, offset).map_err(io)?;
         sector.iter_mut().for_each(|byte| *byte ^= 0x5a);

@@ -1,11 +1,11 @@
-//! Injected faults: nodes, disks and the writer break when they are told to, and work again when they are told to.
+//! Injected faults of nodes, disks and replicas.
 //!
 //! | | what it is made of |
 //! |---|---|
-//! | a node that is down, partitioned or paused | its [`gate`]: no batch, gossip or read passes |
-//! | a slow or failing disk | a share of the node's batches is late or does not arrive; so are I/Os in its directory ([`disk`]) |
+//! | a node that is down, partitioned or paused | its `node::gate`: no batch, gossip or read passes |
+//! | a slow or failing disk | a share of the node's batches is late or does not arrive; so are I/Os in its directory (`storage::fault_disk`) |
 //! | a full disk | the node takes nothing; of all nodes: the log device has no room |
-//! | a crash of the writer | [`crash`]: what is in its memory is gone, and the volume goes on at the VDL in a new epoch |
+//! | a crash of the writer | `failover::crash`: what is in its memory is gone, and the volume goes on at the VDL in a new epoch |
 //!
 //! What is on is a list; after each change every node's condition is computed from all of it, so faults overlap and end in any
 //! order. While nothing is on, each of these costs one atomic load.
@@ -116,7 +116,7 @@ pub(crate) struct Faults {
 
 impl Faults {
     /// Some batch may not have reached a node.
-    pub(crate) fn look_again(&self) {
+    pub(crate) fn request_resend(&self) {
         self.lossy.store(true, Ordering::Release);
     }
 
@@ -210,7 +210,7 @@ impl Faults {
     /// Has the states of a node's copies be written when its disk takes them again.
     pub(crate) fn write_states_later(&self, node: &Node) {
         self.unwritten.lock().insert(node.id());
-        self.look_again();
+        self.request_resend();
     }
 
     fn write_states_again(&self) {
@@ -237,7 +237,7 @@ impl Faults {
     }
 
     /// Sends what nodes have missed to those that are reached again. By whoever does the background's work.
-    pub(crate) fn send_again(&self) {
+    pub(crate) fn resend(&self) {
         // Taken back first: whoever says so from here on is heard at the next look.
         if !self.lossy.swap(false, Ordering::AcqRel) {
             return;
@@ -250,9 +250,9 @@ impl Faults {
             .into_iter()
             .filter(|node| node.acknowledges())
         {
-            let late = &self.volume.late;
+            let late = &self.volume.delayed;
             match node.gate.rough() {
-                Some(rough) if late.dice().percent(rough.percent) => {}
+                Some(rough) if late.rng().percent(rough.percent) => {}
                 Some(Condition {
                     delay: Some(delay), ..
                 }) => {
@@ -260,7 +260,7 @@ impl Faults {
                     if !late.has(node.id()) {
                         for batch in self.volume.missed(&node) {
                             missed = true;
-                            late.put(node.id(), batch, late.dice().between(delay));
+                            late.put(node.id(), batch, late.rng().between(delay));
                         }
                     }
                 }
@@ -270,7 +270,7 @@ impl Faults {
         self.volume.wake_waiters();
         let inner = self.inner.lock();
         if missed || !inner.active.is_empty() || !self.unwritten.lock().is_empty() {
-            self.look_again();
+            self.request_resend();
         }
     }
 
@@ -344,7 +344,8 @@ impl Faults {
         let text = fault.text();
         if matches!(fault, Fault::DiskCongestion { .. }) {
             let storage = self.storage.clone();
-            self.volume.deliver_late(move || storage.is_closed())?;
+            self.volume
+                .start_delayed_delivery(move || storage.is_closed())?;
         }
         let who = fault.target().unwrap_or("all").to_owned();
         let id = {

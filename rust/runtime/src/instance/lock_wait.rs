@@ -1,4 +1,4 @@
-//! Callers that wait for a row's lock: threads are parked, event loops get a completion.
+//! Row lock waits: threads are parked, and event loops get a completion.
 //!
 //! No wake-up is lost: a caller makes itself known here, then asks the engine whether it still has to wait. Whoever gives the
 //! lock back hands it over in the engine first, then looks here.

@@ -19,7 +19,7 @@ use crate::storage::fetch::Fetcher;
 use crate::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use crate::sync::thread::{self, JoinHandle};
 use crate::sync::{Condvar, Instant, Mutex, planted};
-use crate::util::cpu_yield::give_way;
+use crate::util::cpu_yield::yield_cpu;
 use crate::volume::EmbeddedVolume;
 
 /// Pages that are fetched side by side.
@@ -153,7 +153,7 @@ impl Prefetcher {
             if !planted("nobody hears that a page has come") {
                 self.done.notify_all();
             }
-            give_way();
+            yield_cpu();
         }
     }
 

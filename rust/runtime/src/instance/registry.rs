@@ -1,4 +1,4 @@
-//! Who belongs to a cluster: its instances and its custom endpoints. The manifest keeps them, so they are there after the next opening.
+//! The instances and custom endpoints of a cluster, persisted in the manifest.
 //!
 //! ```text
 //!   setting `roster`    {"instances": [{"name": "instance-1", "tier": 1, "class": "large"}, ...],       the writer first
@@ -25,7 +25,7 @@ use crate::instance::InstanceSpec;
 use crate::instance::set::{CLASS_DEFAULT, Instances, ReplicaSpec, TIER_DEFAULT};
 
 /// The setting that keeps the list.
-const ROSTER_KEY: &str = "roster";
+const REGISTRY_KEY: &str = "roster";
 /// How long after a failover the list is written: at once, the first commits of the new writer would share the disk with it.
 const AFTER_FAILOVER: Duration = Duration::from_secs(1);
 
@@ -56,7 +56,7 @@ impl Default for Lists {
 impl Lists {
     /// What a manifest keeps, or why that cannot be read.
     fn of(manifest: &Manifest) -> Result<Lists, String> {
-        let Some(text) = manifest.config.get(ROSTER_KEY) else {
+        let Some(text) = manifest.config.get(REGISTRY_KEY) else {
             return Ok(Lists::default());
         };
         let lists: Lists = serde_json::from_str(text).map_err(|error| error.to_string())?;
@@ -68,24 +68,24 @@ impl Lists {
 }
 
 /// Who belongs to an open cluster.
-pub(crate) struct Roster {
+pub(crate) struct Registry {
     lists: Mutex<Lists>,
     /// A thread is going to write it down.
     is_due: AtomicBool,
 }
 
-impl Roster {
+impl Registry {
     /// What a manifest keeps. Where that cannot be read, a writer alone, and why.
-    pub(crate) fn read(manifest: &Manifest) -> (Roster, Option<String>) {
+    pub(crate) fn read(manifest: &Manifest) -> (Registry, Option<String>) {
         let (lists, unread) = match Lists::of(manifest) {
             Ok(lists) => (lists, None),
             Err(error) => (Lists::default(), Some(error)),
         };
-        let roster = Roster {
+        let registry = Registry {
             lists: Mutex::new(lists),
             is_due: AtomicBool::new(false),
         };
-        (roster, unread)
+        (registry, unread)
     }
 
     pub(crate) fn writer(&self) -> InstanceSpec {
@@ -132,7 +132,7 @@ impl Roster {
     /// The manifest with this list.
     pub(crate) fn put_into(&self, manifest: &Manifest) -> Manifest {
         let text = json!(*self.lists.lock()).to_string();
-        manifest.with_config(ROSTER_KEY, &text)
+        manifest.with_config(REGISTRY_KEY, &text)
     }
 
     pub(crate) fn endpoints(&self) -> Vec<EndpointRule> {
@@ -148,7 +148,7 @@ impl Instances {
     /// Starts the replicas that belong to the cluster. One that cannot be started is missing until the next opening.
     pub(crate) fn start_kept_replicas(self: &Arc<Self>) {
         let _changing = self.changing.lock();
-        for spec in self.roster.replicas() {
+        for spec in self.registry.replicas() {
             let name = spec.name.clone();
             let started = self.start_replica(ReplicaSpec {
                 name: Some(spec.name),
@@ -163,13 +163,13 @@ impl Instances {
         }
     }
 
-    fn keeps_roster(&self) -> bool {
+    fn persists_registry(&self) -> bool {
         !self.storage.in_memory && self.storage.read_only.is_none()
     }
 
     /// Writes the list down, unless it is there already. A disk that refuses it is no reason to be without an instance.
-    pub(crate) fn keep_roster(&self) {
-        match self.write_roster() {
+    pub(crate) fn persist_registry(&self) {
+        match self.write_registry() {
             Ok(()) | Err(Error::Closed) => {}
             Err(error) => {
                 let (writer, detail) = (self.writer(), Some(error.to_string()));
@@ -179,19 +179,19 @@ impl Instances {
         }
     }
 
-    fn write_roster(&self) -> Result<(), Error> {
-        if !self.keeps_roster() || self.roster.is_in(&self.storage.meta.lock().manifest) {
+    fn write_registry(&self) -> Result<(), Error> {
+        if !self.persists_registry() || self.registry.is_in(&self.storage.meta.lock().manifest) {
             return Ok(());
         }
         self.volume.check_or_retry()?;
         self.storage
-            .edit(|manifest| Ok(self.roster.put_into(manifest)))
+            .edit(|manifest| Ok(self.registry.put_into(manifest)))
             .map(drop)
     }
 
     /// Has the list written down once the new writer is at work. The caller has the right to change instances.
-    pub(crate) fn keep_roster_soon(self: &Arc<Self>) {
-        if !self.keeps_roster() || self.roster.is_due.swap(true, Ordering::AcqRel) {
+    pub(crate) fn persist_registry_soon(self: &Arc<Self>) {
+        if !self.persists_registry() || self.registry.is_due.swap(true, Ordering::AcqRel) {
             return;
         }
         let instances = self.clone();
@@ -201,12 +201,12 @@ impl Instances {
             // Nobody interrupts it.
             let _ = instances.wait_until(&is_time, &|| false);
             // First: whoever takes over from here on has it written once more.
-            instances.roster.is_due.store(false, Ordering::Release);
-            instances.keep_roster();
+            instances.registry.is_due.store(false, Ordering::Release);
+            instances.persist_registry();
         };
         match Builder::new().name("aurora-roster".into()).spawn(body) {
             Ok(thread) => self.join_later(thread),
-            Err(_) => self.roster.is_due.store(false, Ordering::Release),
+            Err(_) => self.registry.is_due.store(false, Ordering::Release),
         }
     }
 }
@@ -232,7 +232,7 @@ mod tests {
         let parts = cluster.parts();
         let edited = parts
             .storage
-            .edit(|m| Ok(m.with_config(ROSTER_KEY, "of a later version")));
+            .edit(|m| Ok(m.with_config(REGISTRY_KEY, "of a later version")));
         edited.unwrap();
         cluster.close().unwrap();
         let cluster = open();

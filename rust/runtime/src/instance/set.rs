@@ -23,8 +23,8 @@ use parking_lot::{Mutex, RwLock};
 use crate::error::Error;
 use crate::instance::lock_wait::LockWaiters;
 use crate::instance::prefetch::Prefetcher;
-use crate::instance::registry::Roster;
-use crate::instance::warmup::Warm;
+use crate::instance::registry::Registry;
+use crate::instance::warmup::Warmup;
 use crate::instance::{Instance, InstanceSpec};
 use crate::options::REPLICAS_MAX;
 use crate::scan_cache::ScanCache;
@@ -66,11 +66,11 @@ pub(crate) struct Instances {
     threads: Mutex<Vec<JoinHandle<()>>>,
     pub(crate) choose: Mutex<Option<Choose>>,
     /// The persisted list of instances and endpoints.
-    pub(crate) roster: Roster,
+    pub(crate) registry: Registry,
     pub(crate) locks: Arc<LockWaiters>,
     pub(crate) prefetcher: Arc<Prefetcher>,
     /// Pages to load into the caches after a restart.
-    pub(crate) warm: Warm,
+    pub(crate) warmup: Warmup,
     /// Leaves that scans have read. It borrows the memory that the writer's cache does not use.
     pub(crate) scans: ScanCache,
     /// When a full volume last reclaimed dropped extents. Held while reclaiming, except during interrupt checks.
@@ -78,14 +78,14 @@ pub(crate) struct Instances {
 }
 
 impl Instances {
-    pub(crate) fn new(storage: Arc<Storage>, writer: Instance, roster: Roster) -> Instances {
+    pub(crate) fn new(storage: Arc<Storage>, writer: Instance, registry: Registry) -> Instances {
         let volume = storage.volume.clone();
         let locks = Arc::new(LockWaiters::new(volume.clone()));
         // All instances share one table of locks.
         writer.set_lock_waker(locks.clone());
-        let warm = match (&storage.options.path, &storage.read_only) {
-            (Some(_), None) => Warm::read(&*storage.disk, &storage.dir),
-            _ => Warm::default(),
+        let warmup = match (&storage.options.path, &storage.read_only) {
+            (Some(_), None) => Warmup::read(&*storage.disk, &storage.dir),
+            _ => Warmup::default(),
         };
         Instances {
             next_id: AtomicU64::new(writer.id + 1),
@@ -97,10 +97,10 @@ impl Instances {
             waiters: Waiters::default(),
             threads: Mutex::default(),
             choose: Mutex::new(None),
-            roster,
+            registry,
             locks,
             prefetcher: Prefetcher::new(volume.clone(), storage.fetcher.clone()),
-            warm,
+            warmup,
             scans: ScanCache::default(),
             given_back: Mutex::default(),
             storage,
@@ -391,9 +391,9 @@ impl Instances {
             .events
             .note("replica added", instance.name(), None, None);
         if kept {
-            self.roster.add(instance.spec());
+            self.registry.add(instance.spec());
             drop(changing);
-            self.keep_roster();
+            self.persist_registry();
         }
         Ok(instance)
     }
@@ -411,9 +411,9 @@ impl Instances {
         self.storage
             .events
             .note("replica removed", name, None, None);
-        self.roster.remove(name);
+        self.registry.remove(name);
         drop(changing);
-        self.keep_roster();
+        self.persist_registry();
         Ok(())
     }
 

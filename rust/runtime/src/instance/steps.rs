@@ -89,7 +89,7 @@ impl Instances {
     /// A page from storage. While a restore is under way it may have to come from an object store that does not answer: then the
     /// caller waits for it only as long as it likes.
     fn fetch(&self, page: PageId, at: Lsn, interrupt: &dyn Fn() -> bool) -> Result<Page, Error> {
-        if !self.storage.is_filling() {
+        if !self.storage.is_restoring() {
             return self.storage.fetcher.page(&self.volume, page, at);
         }
         let (fetcher, volume) = (self.storage.fetcher.clone(), self.volume.clone());

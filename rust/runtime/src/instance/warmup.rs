@@ -1,5 +1,5 @@
-//! Which pages the instances had in memory when the cluster was closed: after the next opening they are fetched again, a few at a time. So are
-//! those of an instance that is made anew after a crash or a forced failover.
+//! Cache warm-up. The pages that were cached at the last close are fetched again after an open, a few
+//! at a time. So are those of an instance that restarts after a crash or a forced failover.
 //!
 //! ```text
 //!   <cluster>/warm    header | instance | instance | ...
@@ -42,17 +42,17 @@ const FILLED_MAX: (u64, u64) = (3, 4);
 
 /// Pages that are to be fetched yet with the tries that are left, by the names of instances.
 #[derive(Default)]
-pub(crate) struct Warm(Mutex<BTreeMap<String, VecDeque<(PageId, u8)>>>);
+pub(crate) struct Warmup(Mutex<BTreeMap<String, VecDeque<(PageId, u8)>>>);
 
-impl Warm {
+impl Warmup {
     /// What was remembered at the last close; nothing where that cannot be read.
-    pub(crate) fn read(disk: &dyn Disk, dir: &Path) -> Warm {
+    pub(crate) fn read(disk: &dyn Disk, dir: &Path) -> Warmup {
         let bytes = atomic_file::read(disk, &dir.join(NAME), BYTES_MAX).unwrap_or_default();
-        let warm = Warm::default();
+        let warmup = Warmup::default();
         for (name, pages) in decode(&bytes).unwrap_or_default() {
-            warm.want(name, pages);
+            warmup.want(name, pages);
         }
-        warm
+        warmup
     }
 
     /// An instance has been made anew under the name of this one. Nothing is trusted of the old one but the numbers of its pages.
@@ -93,13 +93,13 @@ impl Instances {
     pub(crate) fn warm_some(&self) {
         for instance in self.all() {
             let is_cached = |page| instance.is_cached(page);
-            let pages = self.warm.take(instance.name(), is_cached);
+            let pages = self.warmup.take(instance.name(), is_cached);
             if pages.is_empty() {
                 continue;
             }
             let cache = instance.cache_stats();
             if cache.bytes * FILLED_MAX.1 >= cache.bytes_max * FILLED_MAX.0 {
-                self.warm.forget(instance.name());
+                self.warmup.forget(instance.name());
                 continue;
             }
             let at = instance.readable().min(self.volume.vdl());
@@ -108,7 +108,7 @@ impl Instances {
     }
 
     /// Writes down which pages the instances have. Where that cannot be, the next opening begins cold.
-    pub(crate) fn remember_warm(&self) {
+    pub(crate) fn save_warmup(&self) {
         let instances = self.all();
         let cached = instances
             .iter()
@@ -200,16 +200,16 @@ mod tests {
 
     #[test]
     fn pages_are_asked_for_a_few_at_a_time_until_they_have_come_or_were_tried_enough() {
-        let (warm, pages) = (Warm::default(), hundred_pages());
+        let (warmup, pages) = (Warmup::default(), hundred_pages());
         let (first, rest) = pages.split_at(PAGES_A_LOOK);
-        warm.want("a".to_owned(), pages.clone());
-        assert!(warm.take("nobody", |_| false).is_empty());
-        assert_eq!(warm.take("a", |_| false), first);
-        assert_eq!(warm.take("a", |_| false), first);
+        warmup.want("a".to_owned(), pages.clone());
+        assert!(warmup.take("nobody", |_| false).is_empty());
+        assert_eq!(warmup.take("a", |_| false), first);
+        assert_eq!(warmup.take("a", |_| false), first);
         for _ in 0..TRIES {
-            assert_eq!(warm.take("a", |page| first.contains(&page)), rest);
+            assert_eq!(warmup.take("a", |page| first.contains(&page)), rest);
         }
-        assert!(warm.take("a", |_| false).is_empty());
-        assert!(warm.0.lock().is_empty());
+        assert!(warmup.take("a", |_| false).is_empty());
+        assert!(warmup.0.lock().is_empty());
     }
 }

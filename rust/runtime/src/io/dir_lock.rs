@@ -1,4 +1,4 @@
-//! One owner per cluster directory: an OS lock that dies with its process.
+//! The directory lock: one owner per cluster, released by the OS when the process ends.
 //!
 //! The lock file holds the owner's process id for the message `AlreadyOpen`; the lock itself is what counts, so a stale id
 //! in a file nobody has locked means nothing. The file must stay while the cluster is open: whoever removes it lets a second

@@ -1,4 +1,4 @@
-//! Durable writes past the page cache.
+//! Durable writes that bypass the page cache.
 //!
 //! A group commit writes whole blocks and needs them on disk at once. Through the page cache that is a copy, a write-back and a wait
 //! for each of two calls; `O_DIRECT` with `O_DSYNC` hands the blocks to the disk in one. Where a file system has no such writes, or

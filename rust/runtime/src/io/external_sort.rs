@@ -1,4 +1,4 @@
-//! Sorting rows within a budget of memory: what goes beyond it is written to files as sorted runs, and merged on the way out.
+//! An external merge sort: rows beyond the memory budget go to files as sorted runs.
 //!
 //! ```text
 //!   push ──> arena ── full: sorted ──> run 0, run 1, ...          each in a file

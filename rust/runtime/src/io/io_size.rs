@@ -1,4 +1,4 @@
-//! How much a repair gives the disk at once.
+//! Adapts the size of a repair's writes to the disk.
 //!
 //! A commit waits for the step that is under way. So steps are made to take about as long as the slowest of a hundred log writes do by
 //! themselves, which aims at twice their p99 and does not promise it. How many bytes that is differs from disk to disk, and on a shared

@@ -19,7 +19,7 @@ use crate::io::priority::LOG_WRITES;
 use crate::io::throttle::Pace;
 use crate::io::watchdog_disk::Caller;
 use crate::io::writeback::WriteBack;
-use crate::util::cpu_yield::give_way;
+use crate::util::cpu_yield::yield_cpu;
 
 /// Who writes so much at once, and does not wait for it to be durable, is in the background.
 const MUCH_BYTES: usize = 128 << 10;
@@ -111,7 +111,7 @@ impl Disk for OsDisk {
 
 impl DiskFile for OsFile {
     fn read_exact_at(&self, buf: &mut [u8], offset: u64) -> io::Result<()> {
-        give_way_in_background();
+        yield_cpu_in_background();
         self.file.read_exact_at(buf, offset)
     }
 
@@ -123,12 +123,12 @@ impl DiskFile for OsFile {
         {
             self.write_back()?;
         }
-        give_way_in_background();
+        yield_cpu_in_background();
         self.file.write_all_at(buf, offset)?;
         self.step_bytes.fetch_add(buf.len(), Ordering::Relaxed);
-        give_way_in_background();
+        yield_cpu_in_background();
         if buf.len() >= MUCH_BYTES {
-            give_way();
+            yield_cpu();
         }
         Ok(())
     }
@@ -199,9 +199,9 @@ fn let_log_pass_in_background() {
     }
 }
 
-fn give_way_in_background() {
+fn yield_cpu_in_background() {
     if Caller::current() == Caller::Background {
-        give_way();
+        yield_cpu();
     }
 }
 

@@ -1,4 +1,4 @@
-//! A few pieces of work at once, each of which waits for disks.
+//! A parallel map for a few I/O-bound tasks.
 
 use std::panic::resume_unwind;
 use std::thread::{Builder, scope};
@@ -7,7 +7,7 @@ use crate::io::watchdog_disk::as_this_thread;
 
 /// Does the work for each item, in threads of this name and in the calling one; gives the results in the order of the items. What no
 /// thread can be started for is done by the caller.
-pub(crate) fn side_by_side<I: Sync, T: Send>(
+pub(crate) fn parallel_map<I: Sync, T: Send>(
     name: &str,
     items: &[I],
     work: impl Fn(&I) -> T + Sync,
@@ -44,14 +44,14 @@ mod tests {
     #[test]
     fn all_call_the_disk_as_their_caller_does() {
         let callers =
-            Caller::Background.runs(|| side_by_side("test", &[(); 2], |()| Caller::current()));
+            Caller::Background.runs(|| parallel_map("test", &[(); 2], |()| Caller::current()));
         assert!(callers == [Caller::Background; 2]);
     }
 
     #[test]
     fn all_work_at_once_and_answer_in_order() {
         let all_are_there = Barrier::new(3);
-        let done = side_by_side("test", &[1, 2, 3], |item| {
+        let done = parallel_map("test", &[1, 2, 3], |item| {
             all_are_there.wait();
             item * 10
         });

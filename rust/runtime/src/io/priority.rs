@@ -1,4 +1,4 @@
-//! Writes of the log go before those of the background.
+//! Gives WAL writes priority over background writes.
 //!
 //! A durable write is two requests, the bytes and a flush of the disk's cache. What the background sends between the two is flushed along,
 //! and the commit waits for that. So a step of the background begins when the log's write has ended: a commit then waits for the rest of

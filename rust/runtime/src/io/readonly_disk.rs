@@ -1,4 +1,4 @@
-//! A disk on which nothing is changed: what a cluster that is opened for reading works with.
+//! A disk wrapper for read-only opens, through which nothing is changed.
 //!
 //! Opening a log or a node's store mends what an owner may have left unfinished: torn tails, blocks that differ, remains of files.
 //! Here all of that happens in memory only. Making a file is refused, as it could not be read afterwards.

@@ -1,4 +1,4 @@
-//! How large the steps are in which the background writes.
+//! Throttles background writes by limiting their step size.
 //!
 //! A commit waits for the step that the disk is busy with. Small steps keep that short, and cost about half of the disk's speed: so they
 //! are taken while somebody commits, and only as long as the background keeps up with them.

@@ -1,4 +1,4 @@
-//! Notices that files were removed, without asking for each of them at every commit.
+//! Detects removed files without checking each file on every commit.
 //!
 //! Whether six directories and the lock are still there is asked before every acknowledgement [8]. As seven calls that was 6 us of a
 //! commit. The kernel tells of an unlinked file before the unlinking call returns (inotify), so one call that finds nothing to read
@@ -14,9 +14,9 @@ use crate::sync::Mutex;
 
 /// A watch on files that should stay.
 #[derive(Debug, Default)]
-pub(crate) struct Removals(Mutex<Option<OwnedFd>>);
+pub(crate) struct UnlinkWatch(Mutex<Option<OwnedFd>>);
 
-impl Removals {
+impl UnlinkWatch {
     /// Watches the files. Where that cannot be done (no inotify, too many watches, a file that is gone), every question is answered
     /// by "perhaps". `present` says, once the watch has begun, that nothing was removed before; nobody is answered until it has.
     pub(crate) fn watch(
@@ -67,19 +67,19 @@ mod tests {
         for file in &files {
             fs::write(file, "x").expect("written");
         }
-        let removals = Removals::default();
-        assert!(!removals.none(), "nothing is watched yet");
-        removals.watch(files.iter().cloned(), &dir, || false);
-        assert!(!removals.none(), "something was removed before");
-        removals.watch(files.iter().cloned(), &dir, || true);
-        assert!(removals.none());
+        let unlinks = UnlinkWatch::default();
+        assert!(!unlinks.none(), "nothing is watched yet");
+        unlinks.watch(files.iter().cloned(), &dir, || false);
+        assert!(!unlinks.none(), "something was removed before");
+        unlinks.watch(files.iter().cloned(), &dir, || true);
+        assert!(unlinks.none());
         // A handle that is still open does not hide the removal of the name.
         let _open = fs::File::open(&files[1]).expect("opened");
         fs::remove_file(&files[1]).expect("removed");
-        assert!(!removals.none());
-        assert!(!removals.none());
-        removals.watch(files.iter().cloned(), &dir, || true);
-        assert!(!removals.none(), "a file that is gone cannot be watched");
+        assert!(!unlinks.none());
+        assert!(!unlinks.none());
+        unlinks.watch(files.iter().cloned(), &dir, || true);
+        assert!(!unlinks.none(), "a file that is gone cannot be watched");
         fs::remove_dir_all(dir).expect("removed");
     }
 }

@@ -1,4 +1,4 @@
-//! Which row a load that fails is blamed on.
+//! Chooses the row that a failed load reports.
 //!
 //! Rules are checked in the order of some key, and the caller knows rows in the order in which they came. So a bad row does not end
 //! the checks: it is noted, and at their end the earliest is named.

@@ -1,4 +1,4 @@
-//! What the rows of a load bring with them: entries of indexes, and parents that must be there.
+//! Builds index entries and checks foreign keys for the rows of a load.
 //!
 //! ```text
 //!   each row ──> its entry of each index ──> a sorter each ──> neighbours compared, if unique ──> the index's tree

@@ -1,4 +1,4 @@
-//! Loading rows in any order into any table, all of them or none.
+//! Atomic loads of unsorted rows into any table.
 //!
 //! | the table | the rows | what is done |
 //! |---|---|---|
@@ -7,7 +7,7 @@
 //! | has rows | few | sorted, then written by one transaction |
 //! | has rows | many | sorted, merged with the rows that are there, built anew, and swapped |
 //!
-//! Indexes are built in the same pass, and foreign keys checked, by what each row brings with it (`load_follow`).
+//! Indexes are built in the same pass, and foreign keys checked, by what each row brings with it (`indexes`).
 //!
 //! Merging reads the table as of one LSN. Commits meanwhile go on; what they changed is carried over where the load has nothing
 //! to say of it, otherwise the rows are merged once more, a few times at the most.

@@ -1,4 +1,4 @@
-//! What becomes of the rows of a load whose keys are taken.
+//! Handles duplicate keys in a load.
 
 use aurora_engine::{EngineError, Table};
 

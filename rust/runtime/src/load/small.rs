@@ -1,4 +1,4 @@
-//! A load of few rows into a table with rows: one transaction.
+//! Loads a few rows into a non-empty table as one transaction.
 //!
 //! Rows that are written together fail together. The engine names a bad one, of the rule that it checks first; only
 //! then an earlier one is looked for: among the rows before it, together, and then one by one.

@@ -1,4 +1,4 @@
-//! The collection floor: below it versions of pages are collected.
+//! The GC horizon (the manifest's collection floor): older page versions are garbage.
 //!
 //! It follows the beginning of the window, and stays below every open read point and below what a backup has yet to upload. Where that
 //! takes more room than history may, the window is cut, and at last the backup does without a stretch of log: commits need the disk.
@@ -12,12 +12,12 @@ use aurora_redo::History;
 
 use crate::error::Error;
 use crate::maintenance::Maintenance;
-use crate::timeline::space_budget::{FOR_CHOSEN, Rooms};
+use crate::timeline::space_budget::{FOR_CHOSEN, SpaceBudget};
 use crate::util::clock::aged_us;
 
 /// What there is no room for, as far as it was told.
 #[derive(Default)]
-pub(crate) struct Short {
+pub(crate) struct SpaceShortage {
     /// The window will not reach as far back as it should.
     window: bool,
     /// Up to where log was given up that the backup did not have, when that was told last.
@@ -26,7 +26,7 @@ pub(crate) struct Short {
     given_up: Option<(u64, Instant)>,
 }
 
-impl Short {
+impl SpaceShortage {
     /// Notes that log up to `floor` was given up while the backup has what is up to `covered`; true where a gap begins with that. One
     /// gap lasts until the backup has something behind it.
     fn begins_gap(&mut self, floor: Lsn, covered: Lsn) -> bool {
@@ -50,21 +50,21 @@ impl Maintenance {
     /// Whether there may soon be too little room for history.
     pub(crate) fn is_tight(&self) -> bool {
         self.timeline
-            .rooms(self.storage.floor())
+            .space(self.storage.floor())
             .is_tight(self.timeline.window_share())
     }
 
     /// Moves the floor to where it belongs now. The manifest first, then the nodes: a floor that is not on record must not be collected
     /// to.
-    pub(crate) fn move_floor(&self, short: &mut Short) -> Result<(), Error> {
+    pub(crate) fn advance_gc_horizon(&self, short: &mut SpaceShortage) -> Result<(), Error> {
         // Before the manifest's lock: disks and nodes are asked.
         let manifest = self.storage.manifest();
-        let mut rooms = self.timeline.rooms(manifest.collection_floor);
+        let mut space = self.timeline.space(manifest.collection_floor);
         // Every byte is read and written once.
         let uncollected = short.uncollected(self.storage.options.background_bytes_per_s / 2);
-        rooms.count_free(uncollected);
-        self.tell_short_window(&manifest, &rooms, short)?;
-        let start_us = self.window_start_us(&manifest, &rooms)?;
+        space.count_free(uncollected);
+        self.report_short_window(&manifest, &space, short)?;
+        let start_us = self.window_start_us(&manifest, &space)?;
         let mut meta = self.storage.meta.lock();
         // Under the manifest's lock: a view that begins later asks for the floor, and finds the new one.
         let oldest = self.instances.oldest_read_point();
@@ -90,7 +90,7 @@ impl Maintenance {
             .backup
             .as_ref()
             .map(|_| self.backups.state.pinned());
-        let kept = waits.map(|waits| waits.max(rooms.lowest(FOR_CHOSEN)));
+        let kept = waits.map(|waits| waits.max(space.lowest(FOR_CHOSEN)));
         let roots = retention::Roots {
             vdl: self.volume.vdl(),
             open_reads: vec![oldest],
@@ -102,7 +102,7 @@ impl Maintenance {
             meta.advance(next)?;
         }
         drop(meta);
-        short.given_up = Some((uncollected + rooms.given_up(floor), Instant::now()));
+        short.given_up = Some((uncollected + space.given_up(floor), Instant::now()));
         let is_gap = waits.is_some_and(|waits| floor > waits);
         // Not one from before, when the cluster was open without its backup.
         let covered = self
@@ -111,16 +111,16 @@ impl Maintenance {
             .covered()
             .filter(|_| is_gap && kept > waits);
         if covered.is_some_and(|covered| short.begins_gap(floor, covered)) {
-            self.tell_gap();
+            self.report_backup_gap();
         }
         Ok(())
     }
 
     /// The time at which the window begins: later than it should where there is no room for more.
-    fn window_start_us(&self, manifest: &Manifest, rooms: &Rooms) -> Result<i64, Error> {
+    fn window_start_us(&self, manifest: &Manifest, space: &SpaceBudget) -> Result<i64, Error> {
         let window_us = i64::try_from(self.timeline.window().as_micros()).unwrap_or(i64::MAX);
         let start_us = aged_us().saturating_sub(window_us);
-        let lowest = rooms.lowest(self.timeline.window_share());
+        let lowest = space.lowest(self.timeline.window_share());
         if lowest.is_none() {
             return Ok(start_us);
         }
@@ -138,17 +138,17 @@ impl Maintenance {
     }
 
     /// Tells once that the window will not reach as far back as it should, and before that is so.
-    fn tell_short_window(
+    fn report_short_window(
         &self,
         manifest: &Manifest,
-        rooms: &Rooms,
-        short: &mut Short,
+        space: &SpaceBudget,
+        short: &mut SpaceShortage,
     ) -> Result<(), Error> {
         let target = self.timeline.window();
-        let allowed = match rooms.is_tight(self.timeline.window_share()) {
+        let allowed = match space.is_tight(self.timeline.window_share()) {
             true => self
                 .timeline
-                .window_in(rooms, self.timeline.earliest(manifest)?.1),
+                .window_in(space, self.timeline.earliest(manifest)?.1),
             false => target,
         };
         if allowed < target && !short.window {
@@ -159,13 +159,13 @@ impl Maintenance {
             events.note("window shrinks", "backtrack", Some(detail), None);
         }
         // It is over once there is plenty of room, and not between two collections.
-        let is_over = !rooms.is_tight(2 * self.timeline.window_share());
+        let is_over = !space.is_tight(2 * self.timeline.window_share());
         short.window = allowed < target || short.window && !is_over;
         Ok(())
     }
 
     /// Tells that log was given up before the backup had it.
-    fn tell_gap(&self) {
+    fn report_backup_gap(&self) {
         let Some(options) = &self.storage.options.backup else {
             return;
         };
@@ -185,7 +185,7 @@ mod tests {
     /// again.
     #[test]
     fn a_gap_lasts_until_the_backup_has_something_behind_it() {
-        let mut short = Short::default();
+        let mut short = SpaceShortage::default();
         assert!(!short.begins_gap(Lsn(10), Lsn(10)), "nothing is missing");
         assert!(short.begins_gap(Lsn(20), Lsn(10)));
         assert!(!short.begins_gap(Lsn(30), Lsn(10)));

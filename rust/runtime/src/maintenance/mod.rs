@@ -1,4 +1,5 @@
-//! Work in the background: flush, compact, collect, scrub, repair. It has a byte budget per second and yields.
+//! The maintenance thread: flush, compaction, garbage collection, scrub and repair, within a byte
+//! budget per second.
 //!
 //! ```text
 //!   hot log --flush--> delta layers --compact--> larger ones, images --collect--> below the floor, gone
@@ -21,7 +22,7 @@ use crate::error::Error;
 use crate::faults::Faults;
 use crate::instance::set::Instances;
 use crate::io::throttle::{Inflow, Pace};
-use crate::maintenance::gc_horizon::Short;
+use crate::maintenance::gc_horizon::SpaceShortage;
 use crate::maintenance::shrink::Survey;
 use crate::repair::Repair;
 use crate::repair::corruption::LOOK_MAX;
@@ -37,11 +38,11 @@ const REWRITE_SLICES: u64 = 5;
 const SCRUB_SHARE: u64 = 16;
 /// The collection floor is moved this often: each move is a compare-and-swap of the manifest. A window shorter than a few times
 /// this is followed more closely.
-const FLOOR_EVERY: Duration = Duration::from_secs(5);
+const GC_EVERY: Duration = Duration::from_secs(5);
 /// The same where history takes much of the room on a disk.
-const FLOOR_EVERY_TIGHT: Duration = Duration::from_secs(1);
+const GC_EVERY_TIGHT: Duration = Duration::from_secs(1);
 /// The floor is not moved more often than this.
-const FLOOR_EVERY_MIN: Duration = Duration::from_millis(200);
+const GC_EVERY_MIN: Duration = Duration::from_millis(200);
 /// How often the engine's own chores are done.
 const UPKEEP_EVERY: Duration = Duration::from_secs(5);
 /// How long a commit's token is kept: a day.
@@ -62,9 +63,9 @@ pub(crate) struct Maintenance {
 
 /// What the thread remembers from one look to the next.
 struct Turn {
-    floor_moved: Instant,
+    gc_advanced: Instant,
     /// When there was a look at the room on the disks.
-    room_seen: Instant,
+    space_checked: Instant,
     upkept: Instant,
     inflow: Inflow,
     /// Records wait for a flush, which this thread does too.
@@ -76,7 +77,7 @@ struct Turn {
     repairs: Budget,
     /// The nodes that did not answer at the last look.
     mute: NodeSet,
-    short: Short,
+    short: SpaceShortage,
     survey: Survey,
 }
 
@@ -106,7 +107,7 @@ impl Maintenance {
     pub(crate) fn maintain(&self) {
         let now = Instant::now();
         if self.storage.has_tails()
-            && let Ok(_work) = self.storage.working()
+            && let Ok(_work) = self.storage.lock_maintenance()
         {
             // A tail may have passed over something in the recovery, whose VDL nobody was to believe yet.
             self.storage
@@ -114,8 +115,8 @@ impl Maintenance {
                 .unwrap_or_else(|error| self.storage.background.note(error));
         }
         let mut turn = Turn {
-            floor_moved: now,
-            room_seen: now,
+            gc_advanced: now,
+            space_checked: now,
             upkept: now,
             inflow: Inflow::new(now),
             is_pressed: false,
@@ -124,7 +125,7 @@ impl Maintenance {
             scrub_next: 0,
             repairs: Budget::default(),
             mute: NodeSet::EMPTY,
-            short: Short::default(),
+            short: SpaceShortage::default(),
             survey: Survey::default(),
         };
         self.storage.background.rounds.make(|| {
@@ -133,7 +134,7 @@ impl Maintenance {
             }
             let goes_on = self
                 .storage
-                .working()
+                .lock_maintenance()
                 .is_ok_and(|_work| self.maintain_once(&mut turn));
             Some(if goes_on { Duration::ZERO } else { TICK })
         });
@@ -157,15 +158,15 @@ impl Maintenance {
         let pace = self.pace(turn);
         pace.runs(|| self.storage.prepare_and_flush());
         self.volume.flush_pending();
-        if self.storage.is_filling() {
+        if self.storage.is_restoring() {
             // Everything else reads what may still be on its way, and would wait for it.
-            self.faults.send_again();
+            self.faults.resend();
             return false;
         }
         self.repair.rebuild_lost(false);
         self.repair
-            .change_geometry()
-            .and_then(|()| self.repair.rearrange())
+            .adjust_quorum()
+            .and_then(|()| self.repair.rebalance())
             .unwrap_or_else(|error| self.storage.background.note(error));
         let mute = self.volume.mute();
         if std::mem::replace(&mut turn.mute, mute) != mute {
@@ -182,19 +183,19 @@ impl Maintenance {
         let repaired = repair_pace.runs(|| self.repair.repair_some(granted));
         turn.repairs.spend(repaired);
         self.instances.warm_some();
-        self.repair.bring_blobs();
+        self.repair.fetch_missing_blobs();
         self.repair.gossip();
-        self.faults.send_again();
+        self.faults.resend();
         self.release_tails();
-        self.repair.repair_damage(Some(LOOK_MAX));
-        let floor_every = (self.timeline.window() / 4).clamp(FLOOR_EVERY_MIN, FLOOR_EVERY);
-        let looks = turn.room_seen.elapsed() >= FLOOR_EVERY_TIGHT;
+        self.repair.repair_corruption(Some(LOOK_MAX));
+        let gc_every = (self.timeline.window() / 4).clamp(GC_EVERY_MIN, GC_EVERY);
+        let looks = turn.space_checked.elapsed() >= GC_EVERY_TIGHT;
         if looks {
-            turn.room_seen = Instant::now();
+            turn.space_checked = Instant::now();
         }
-        if turn.floor_moved.elapsed() >= floor_every || looks && self.is_tight() {
-            turn.floor_moved = Instant::now();
-            self.move_floor(&mut turn.short)
+        if turn.gc_advanced.elapsed() >= gc_every || looks && self.is_tight() {
+            turn.gc_advanced = Instant::now();
+            self.advance_gc_horizon(&mut turn.short)
                 .unwrap_or_else(|error| self.storage.background.note(error));
         }
         if turn.upkept.elapsed() >= UPKEEP_EVERY {
@@ -286,7 +287,7 @@ impl Maintenance {
                     turn.scrub_next += 1;
                 }
                 for blob in report.blobs {
-                    self.repair.mend_blob(node, blob);
+                    self.repair.repair_blob(node, blob);
                 }
             }
             Err(error) => self.storage.background.note(error),
@@ -331,7 +332,7 @@ mod tests {
     fn a_copy_is_filled_also_in_a_group_that_ends_below_the_floor() {
         let cluster = Cluster::open(OpenOptions::memory()).unwrap();
         let parts = cluster.parts();
-        let _work = parts.storage.working().unwrap();
+        let _work = parts.storage.lock_maintenance().unwrap();
         let (group, node) = (PgId(0), parts.storage.living().swap_remove(5));
         let complete = parts.volume.pgcl(group);
         let job = parts
@@ -353,7 +354,7 @@ mod tests {
         cluster.crash_writer().unwrap();
         let parts = cluster.parts();
         {
-            let _work = parts.storage.working().unwrap();
+            let _work = parts.storage.lock_maintenance().unwrap();
             parts.maintenance.engine_upkeep();
         }
         assert_eq!(cluster.status().background.last_error, None);

@@ -65,8 +65,8 @@ impl Maintenance {
         if released != before {
             self.storage
                 .edit(|manifest| Ok(manifest.with_released(&released)))?;
-            self.tell_groups("group released", &released - &before);
-            self.tell_groups("group in use again", &before - &released);
+            self.report_groups("group released", &released - &before);
+            self.report_groups("group in use again", &before - &released);
             // What is in the log and in memory alone is not collected.
             let flush_soon = &self.storage.background.flush_soon;
             flush_soon.fetch_or(!released.is_subset(&before), Ordering::Relaxed);
@@ -118,7 +118,7 @@ impl Maintenance {
         ((unused > 0).then_some(true), unused == copies.len())
     }
 
-    fn tell_groups(&self, what: &'static str, groups: BTreeSet<PgId>) {
+    fn report_groups(&self, what: &'static str, groups: BTreeSet<PgId>) {
         for pg in groups {
             self.storage.events.note(what, &pg.to_string(), None, None);
         }

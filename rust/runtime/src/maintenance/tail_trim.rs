@@ -1,4 +1,4 @@
-//! Tails give up what all full members have: the runtime's part of `proto::tails`.
+//! Trims log-only copies to what some full copy still lacks: the driver of `proto::tails`.
 //!
 //! ```text
 //!   flush   every node puts its log into a layer, tails too: until then nobody else may have it
@@ -104,7 +104,7 @@ mod tests {
 
     /// Tells one copy of a group that ends below the VDL that it has everything up to there.
     fn fill_up_to_the_vdl(parts: &Parts) -> Job {
-        let _work = parts.storage.working().unwrap();
+        let _work = parts.storage.lock_maintenance().unwrap();
         let (volume, full) = (&parts.volume, parts.storage.full());
         let vdl = volume.vdl();
         let is_idle = |pg: &PgId| volume.tail(*pg) < vdl;
@@ -136,7 +136,7 @@ mod tests {
     fn a_tail_that_passes_over_gives_up_a_record_of_its_group() {
         let cluster = in_two_groups();
         let (parts, pg) = (cluster.parts(), PgId(0));
-        let _work = parts.storage.working().unwrap();
+        let _work = parts.storage.lock_maintenance().unwrap();
         let (full, tail) = (
             parts.storage.full().swap_remove(0),
             parts.storage.tails().swap_remove(0),
@@ -201,7 +201,7 @@ mod tests {
     fn full_copies_have_written_down_a_vdl_above_what_tails_give_up() {
         let cluster = in_two_groups();
         let (parts, pg) = (cluster.parts(), PgId(0));
-        let _work = parts.storage.working().unwrap();
+        let _work = parts.storage.lock_maintenance().unwrap();
         let tail = parts.storage.tails().swap_remove(0);
         // As where it has a log of its own.
         let (states, unsettled) = tail.states();
@@ -232,7 +232,7 @@ mod tests {
     fn a_repair_that_no_full_copy_can_serve_is_left_to_gossip() {
         let cluster = tailed();
         let parts = cluster.parts();
-        let _work = parts.storage.working().unwrap();
+        let _work = parts.storage.lock_maintenance().unwrap();
         let (pg, full) = (PgId(0), parts.storage.full());
         parts.repair.queue(vec![Job {
             pg,

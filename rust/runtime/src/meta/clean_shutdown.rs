@@ -1,4 +1,4 @@
-//! Up to where everything was durable when the cluster was closed. The manifest says so until the next opening, which must find as much.
+//! Records the VDL of a clean shutdown in the manifest. The next open must recover at least that much.
 //!
 //! ```text
 //!   close   manifest "closed" = <cluster> <VDL>          (nodes on disks of their own have it too)

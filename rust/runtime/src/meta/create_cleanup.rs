@@ -1,4 +1,4 @@
-//! What is left of a cluster whose making was interrupted.
+//! Removes the leftovers of an interrupted cluster creation.
 //!
 //! A process that dies between its first directory and its first manifest leaves directories that belong to no cluster and never
 //! held anything. A mark says so: it is there before the first of them and goes when the manifest is written. Whoever finds the

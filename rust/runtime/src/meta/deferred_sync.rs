@@ -1,4 +1,4 @@
-//! The disk below a cluster that is being made.
+//! A disk wrapper that batches the fsyncs of a cluster creation.
 //!
 //! Until the first manifest is written there is no cluster, and a mark has whatever a crash leaves cleared away. So none of the syncs
 //! on the way there protects anything: they are noted, and done all at once before that manifest. A file system commits them
@@ -18,9 +18,9 @@ use crate::meta::layout;
 /// Syncs that wait for the disk at the same time.
 const THREADS: usize = 16;
 
-/// A disk that keeps its syncs back until [`MakingDisk::finish`], and from then on none.
+/// A disk that keeps its syncs back until [`DeferredSyncDisk::finish`], and from then on none.
 #[derive(Debug)]
-pub(crate) struct MakingDisk {
+pub(crate) struct DeferredSyncDisk {
     inner: Arc<dyn Disk>,
     due: Arc<Due>,
 }
@@ -44,10 +44,10 @@ enum Unsynced {
     Dir(PathBuf),
 }
 
-impl MakingDisk {
-    pub(crate) fn over(inner: Arc<dyn Disk>) -> MakingDisk {
+impl DeferredSyncDisk {
+    pub(crate) fn over(inner: Arc<dyn Disk>) -> DeferredSyncDisk {
         let due = Arc::default();
-        MakingDisk { inner, due }
+        DeferredSyncDisk { inner, due }
     }
 
     /// Makes everything durable that was written, made and named.
@@ -80,7 +80,7 @@ impl MakingDisk {
     }
 }
 
-impl Disk for MakingDisk {
+impl Disk for DeferredSyncDisk {
     forward!(inner: create_dir_all, rename, link, remove_file, remove_dir_all);
     forward!(inner: list, exists, free_bytes, device_of);
 
@@ -90,7 +90,7 @@ impl Disk for MakingDisk {
             return Ok(inner);
         }
         let due = self.due.clone();
-        Ok(Arc::new(MakingFile { inner, due }))
+        Ok(Arc::new(DeferredSyncFile { inner, due }))
     }
 
     fn sync_dir(&self, dir: &Path) -> io::Result<()> {
@@ -107,12 +107,12 @@ impl Disk for MakingDisk {
 
 /// A file that was made, or opened for writing, meanwhile.
 #[derive(Debug)]
-struct MakingFile {
+struct DeferredSyncFile {
     inner: Arc<dyn DiskFile>,
     due: Arc<Due>,
 }
 
-impl DiskFile for MakingFile {
+impl DiskFile for DeferredSyncFile {
     forward!(inner: read_exact_at, write_all_at, len, set_len, is_linked, allocate, evict);
 
     fn sync_data(&self) -> io::Result<()> {
@@ -156,9 +156,9 @@ mod tests {
     fn before_the_end_a_crash_may_take_everything_and_after_it_nothing() {
         let (dir, path) = (Path::new("/c"), Path::new("/c/file"));
         let disk = MemDisk::faulty();
-        let making = MakingDisk::over(Arc::new(disk.clone()));
-        making.create_dir_all(dir).expect("made");
-        let file = making.open(path, OpenMode::Create).expect("made");
+        let deferred_sync = DeferredSyncDisk::over(Arc::new(disk.clone()));
+        deferred_sync.create_dir_all(dir).expect("made");
+        let file = deferred_sync.open(path, OpenMode::Create).expect("made");
         let kept = |bytes: &[u8]| {
             let is_there = |seed: &u64| {
                 let mut found = vec![0; bytes.len()];
@@ -169,9 +169,9 @@ mod tests {
             (0..64).filter(is_there).count()
         };
         file.write_durable_at(b"first", 0).expect("written");
-        making.sync_dir(dir).expect("noted");
+        deferred_sync.sync_dir(dir).expect("noted");
         assert!(kept(b"first") < 64);
-        making.finish().expect("synced");
+        deferred_sync.finish().expect("synced");
         assert_eq!(kept(b"first"), 64);
         file.write_durable_at(b"later", 5).expect("written");
         assert_eq!(kept(b"firstlater"), 64);

@@ -1,4 +1,4 @@
-//! The manifest of an embedded cluster: numbered files in seven places, the cluster's directory and the six nodes'.
+//! The manifest store: numbered files in the cluster's directory, replicated to each node's directory.
 //!
 //! ```text
 //!   <place>/manifest-00000000000000000042     one version, created by link(2), never changed

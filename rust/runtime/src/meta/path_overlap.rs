@@ -1,4 +1,4 @@
-//! A node's directory is its own.
+//! Rejects node directories that overlap other managed paths.
 //!
 //! It is emptied when the node is removed or made anew, so nothing else may lie in it, nor it in what somebody else empties. Paths are
 //! compared by where they lead, not by how they are spelled.
@@ -10,7 +10,7 @@ use crate::io::dir_lock::LOCK_FILE;
 use crate::meta::layout::OF_CLUSTER;
 
 /// Refuses, as this option, a place for a node that overlaps with those of others or with the cluster's files. Relative paths begin at `home`.
-pub(crate) fn check_apart<'p>(
+pub(crate) fn check_no_overlap<'p>(
     option: &'static str,
     home: &Path,
     place: &Path,

@@ -1,4 +1,4 @@
-//! Which nodes are the members of a group: all six, or those that `control::placement` gives it to.
+//! Chooses the members of a protection group: all six nodes, or those that `control::placement` picks.
 
 use aurora_control::placement::place_next;
 use aurora_control::{Placement, PlacementError};

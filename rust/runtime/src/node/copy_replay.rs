@@ -1,4 +1,4 @@
-//! A node's copies as they were: from its store's last checkpoint and from what the log has accepted since.
+//! Restores a node's copies from its last checkpoint and the WAL.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -99,7 +99,7 @@ fn since(
 }
 
 /// The copies of a node that is made anew under the epoch of a manifest, empty; with 0 installed, of nothing before its fence.
-pub(crate) fn anew(manifest: &Manifest, node: NodeId, installed: u64) -> Vec<CopyState> {
+pub(crate) fn empty_states(manifest: &Manifest, node: NodeId, installed: u64) -> Vec<CopyState> {
     let history = Arc::new(manifest.history.clone());
     let state = |pg| CopyState {
         pg,
@@ -235,7 +235,7 @@ mod tests {
             }
         };
         manifest.epoch = 5;
-        store.flush(&anew(&manifest, NODE, 0)).unwrap();
+        store.flush(&empty_states(&manifest, NODE, 0)).unwrap();
         let entries = [batch(1, 1), fence(3), batch(2, 3), fence(5), batch(4, 5)];
         let copies = restore_copies(&manifest, NODE, &store, &entries).unwrap();
         assert_eq!((copies[0].scl(), copies[0].highest()), (Lsn::NONE, Lsn(4)));
@@ -246,7 +246,7 @@ mod tests {
                 .is_empty()
         );
         // The log goes on across a loss while the cluster is open: each making of the node has its own part of it.
-        let anew = |incarnation| LogEntry::Anew {
+        let empty_states = |incarnation| LogEntry::Anew {
             node: NODE,
             incarnation,
         };
@@ -257,12 +257,12 @@ mod tests {
         let log = [
             fence(5),
             batch(1, 5),
-            anew(2),
+            empty_states(2),
             batch(2, 5),
             other,
-            anew(2),
+            empty_states(2),
             batch(3, 5),
-            anew(3),
+            empty_states(3),
             batch(4, 5),
         ];
         let of = |incarnation, epoch| {

@@ -1,4 +1,4 @@
-//! What reaches a node while faults are on, or its disk hangs. Nothing is on: one atomic load.
+//! The hook through which faults and hung disks cut a node off. Without either it costs one atomic load.
 
 use std::time::Duration;
 

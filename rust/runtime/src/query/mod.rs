@@ -1,4 +1,4 @@
-//! Parallel query and ordered scans, with their cache and read threads.
+//! Parallel query and ordered scans.
 
 pub(crate) mod ordered;
 pub(crate) mod ordered_pages;
@@ -13,7 +13,7 @@ pub(crate) mod stats;
 use std::sync::Arc;
 
 use crate::instance::set::Instances;
-use crate::query::read_pool::ScanHelpers;
+use crate::query::read_pool::ReadPool;
 use crate::query::stats::PqCounters;
 use crate::storage::Storage;
 use crate::volume::EmbeddedVolume;
@@ -23,7 +23,7 @@ pub(crate) struct Query {
     storage: Arc<Storage>,
     volume: Arc<EmbeddedVolume>,
     instances: Arc<Instances>,
-    scan_helpers: Arc<ScanHelpers>,
+    read_pool: Arc<ReadPool>,
     pq: PqCounters,
 }
 
@@ -33,13 +33,13 @@ impl Query {
             volume: storage.volume.clone(),
             storage,
             instances,
-            scan_helpers: Arc::default(),
+            read_pool: Arc::default(),
             pq: PqCounters::default(),
         }
     }
 
     /// Stops the read threads.
     pub(crate) fn close(&self) {
-        self.scan_helpers.close();
+        self.read_pool.close();
     }
 }

@@ -5,7 +5,7 @@
 //!                                                             the reader gives them out in theirs
 //! ```
 //! Only the order of the leaves is found one after the other. A stream that nobody reads on has no threads and holds no more than the
-//! parts that were made ahead (`parts`).
+//! parts that were made ahead (`util::pipeline`).
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -30,7 +30,7 @@ use crate::query::routing::micros;
 use crate::query::stats::{PqRequest, ScanReport};
 use crate::scan_cache::runs::leaf_bytes;
 use crate::util::cores::cores;
-use crate::util::cpu_yield::give_way;
+use crate::util::cpu_yield::yield_cpu;
 use crate::util::pipeline::Parts;
 
 /// Rows of a batch: enough for the consumer's loops to run hot.
@@ -271,7 +271,7 @@ impl Work {
                     })?;
                     counters.pages_patched += u64::from(matches!(held, Held::Unsealed(_)));
                     bytes_scanned += held.bytes() as u64;
-                    give_way();
+                    yield_cpu();
                     (held, rows)
                 }
             };

@@ -185,9 +185,7 @@ impl LeafPages {
 fn held(page: Arc<ScanPage>) -> Result<Held, Error> {
     match &*page {
         ScanPage::Patched(leaf) => {
-            let plain = leaf.unseal().map_err(|error| Error::Corrupt {
-                detail: error.to_string(),
-            })?;
+            let plain = leaf.unseal().map_err(Error::corrupt)?;
             Ok(Held::Unsealed(Arc::new(plain)))
         }
         ScanPage::Sealed { .. } | ScanPage::Plain(_) => Ok(Held::Scanned(page)),

@@ -1,4 +1,4 @@
-//! Where a table can be cut into parts of about as many pages each, for readers that work beside each other.
+//! Splits a table into key ranges of about equal size, for parallel readers.
 
 use std::sync::Arc;
 
@@ -40,9 +40,7 @@ impl Query {
             if page.kind() != PageKind::Leaf || page.object() != table.id {
                 continue;
             }
-            let leaf = LeafRef::new(&page).map_err(|error| Error::Corrupt {
-                detail: error.to_string(),
-            })?;
+            let leaf = LeafRef::new(&page).map_err(Error::corrupt)?;
             if !leaf.is_empty() {
                 keys.push(leaf.key_at(0));
             }

@@ -1,4 +1,4 @@
-//! Where a query runs: on the storage nodes, or at the head by way of its buffer pool.
+//! Decides whether a query runs on the storage nodes or through the instance's buffer pool.
 //!
 //! The nodes spare the head the reading of pages, keep from it what is not wanted, and are many. `auto` takes them unless there are
 //! few pages, or the head has them all and would get all of their rows back.

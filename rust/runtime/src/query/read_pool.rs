@@ -1,4 +1,4 @@
-//! Threads that read pages for scans, so that whoever scans does not depend on a node that does not answer.
+//! Threads that read pages for scans, so that an unresponsive node cannot block a scan.
 //!
 //! ```text
 //!   scan:  "pages 1 to 64 of node 3" ──> helper reads 1, 2, 3 ...     the scan waits until all are there
@@ -18,7 +18,7 @@ use parking_lot::{Condvar, Mutex};
 
 use crate::error::Error;
 use crate::node::Node;
-use crate::util::cpu_yield::give_way;
+use crate::util::cpu_yield::yield_cpu;
 
 /// Whoever waits looks up after so long without a page.
 const LOOK_UP: Duration = Duration::from_millis(20);
@@ -74,7 +74,7 @@ impl Reading {
             history,
         } = &self.batch;
         for page in pages {
-            give_way();
+            yield_cpu();
             let began = Instant::now();
             if !node.answers() {
                 return;
@@ -133,11 +133,11 @@ impl Helper {
 
 /// Those of a cluster that have nothing to do.
 #[derive(Default)]
-pub(crate) struct ScanHelpers {
+pub(crate) struct ReadPool {
     idle: Mutex<Vec<Helper>>,
 }
 
-impl ScanHelpers {
+impl ReadPool {
     /// Has a batch read. See [`Reading::wait`].
     pub(crate) fn read(
         &self,

@@ -1,4 +1,4 @@
-//! Which node gives a scan its pages: the one whose turn it is, and another one where that is slow, away or damaged.
+//! Routes a scan's reads round-robin, and around nodes that are slow, unreachable or corrupt.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -12,7 +12,7 @@ use aurora_store::ScanPage;
 use crate::error::Error;
 use crate::node::Node;
 use crate::query::Query;
-use crate::query::read_pool::{Batch, ScanHelpers};
+use crate::query::read_pool::{Batch, ReadPool};
 use crate::query::stats::NodeReport;
 use crate::storage::fetch::Fetcher;
 use crate::volume::EmbeddedVolume;
@@ -47,7 +47,7 @@ pub(crate) struct NodePage {
 pub(crate) struct ScanReads {
     volume: Arc<EmbeddedVolume>,
     fetcher: Arc<Fetcher>,
-    helpers: Arc<ScanHelpers>,
+    helpers: Arc<ReadPool>,
     pub(crate) nodes: Arc<[Arc<Node>]>,
     paces: Vec<Pace>,
     pages_elsewhere: AtomicU64,
@@ -61,7 +61,7 @@ impl ScanReads {
         ScanReads {
             volume: query.volume.clone(),
             fetcher: query.storage.fetcher.clone(),
-            helpers: query.scan_helpers.clone(),
+            helpers: query.read_pool.clone(),
             paces: nodes.iter().map(|_| Pace::default()).collect(),
             pages_elsewhere: AtomicU64::new(0),
             nodes,

@@ -28,7 +28,7 @@ use crate::query::stats::{NodeReport, PqRequest, ScanReport};
 use crate::scan_cache::runs::CachedRun;
 use crate::scan_cache::{CachedExtent, ScanPoint};
 use crate::util::cores::cores;
-use crate::util::cpu_yield::give_way;
+use crate::util::cpu_yield::yield_cpu;
 
 /// Most threads of one scan.
 const THREADS_MAX: usize = 16;
@@ -119,17 +119,13 @@ pub(crate) fn used_pages(
 /// A bit for each page of an extent that is in use, by its place in a map page; `None` if it is not the table's.
 pub(crate) fn used_of(map: &Page, index: usize, table: &Table) -> Result<Option<u64>, Error> {
     let entry = ExtentRef::new(map).and_then(|map| map.get(index));
-    let entry = entry.map_err(|error| Error::Corrupt {
-        detail: error.to_string(),
-    })?;
+    let entry = entry.map_err(Error::corrupt)?;
     let is_own = entry.owner == table.id && entry.state == ExtentState::Linked;
     Ok(is_own.then_some(entry.used))
 }
 
 fn plain_leaf(page: &Page) -> Result<LeafRef<'_>, Error> {
-    LeafRef::new(page).map_err(|error| Error::Corrupt {
-        detail: error.to_string(),
-    })
+    LeafRef::new(page).map_err(Error::corrupt)
 }
 
 impl Scan<'_> {
@@ -207,7 +203,7 @@ impl Scan<'_> {
             cache.make_columns(part.extent, &extent, self.job);
             let is_own = |run: &&Arc<CachedRun>| run.table == self.table.id;
             for run in extent.runs().iter().filter(is_own) {
-                give_way();
+                yield_cpu();
                 worker.bytes += run.bytes as u64;
                 match run.serving(self.job) {
                     Some(run) => worker.partial.fold_run(run, &mut long)?,

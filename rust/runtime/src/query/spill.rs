@@ -1,4 +1,4 @@
-//! Groups beyond what a query may take in memory, and rows that are sorted beyond it: they go through files.
+//! Spills groups and sorted rows to files when a query exceeds its memory budget.
 //!
 //! ```text
 //!   a thread's partial result over its share ── given away ──> Sorter           (files in the cluster's directory)

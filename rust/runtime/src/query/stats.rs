@@ -1,4 +1,4 @@
-//! What the storage nodes did for one query, and for all of them.
+//! Statistics of parallel query, per scan and in total.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};

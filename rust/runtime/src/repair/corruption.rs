@@ -1,4 +1,4 @@
-//! Damage at a node is mended from its peers; a node that cannot be mended is lost.
+//! Repairs a node's corrupt data from its peers. A node that cannot be repaired is declared lost.
 
 use std::collections::BTreeSet;
 use std::fmt::Display;
@@ -27,23 +27,23 @@ const LOOKS: u32 = 10;
 const LOST_MAX: usize = 1;
 
 /// Why something was not mended.
-enum Unmended {
+enum RepairFailure {
     /// No peer could give what it takes, or there is no room.
     Peers(Error),
     /// The node does not take it.
     Node(StoreError),
 }
 
-impl From<StoreError> for Unmended {
-    fn from(error: StoreError) -> Unmended {
-        Unmended::Peers(error.into())
+impl From<StoreError> for RepairFailure {
+    fn from(error: StoreError) -> RepairFailure {
+        RepairFailure::Peers(error.into())
     }
 }
 
 impl Repair {
     /// Rebuilds damaged parts of layers from peers: all of them, or with a limit as much as can be brought by then, and something at
     /// each node. The next call goes on where this one ends.
-    pub(crate) fn repair_damage(&self, limit: Option<Duration>) {
+    pub(crate) fn repair_corruption(&self, limit: Option<Duration>) {
         let is_late = |begun: Instant| {
             self.storage.is_closed() || limit.is_some_and(|limit| begun.elapsed() >= limit)
         };
@@ -61,10 +61,10 @@ impl Repair {
         for node in self.storage.living() {
             let damages = node.store.damage();
             if let Some(damage) = damages.first() {
-                self.tell_damage(&node, &damage.path.display());
+                self.report_corruption(&node, &damage.path.display());
             }
             if self.volume.is_tail(node.id()) {
-                self.mend_tail(&node);
+                self.repair_tail(&node);
                 continue;
             }
             let (begun, paused) = (Instant::now(), node.go_on_looking());
@@ -77,7 +77,7 @@ impl Repair {
             for damage in damages.by_ref() {
                 let before = unfinished.take_if(|(of, _)| *of == damage);
                 let from = before.map_or(*damage.pages.start(), |(_, next)| next);
-                self.mend(&node, &damage, from, &mut look, &|| is_late(begun));
+                self.repair_part(&node, &damage, from, &mut look, &|| is_late(begun));
                 if is_late(begun) {
                     break;
                 }
@@ -87,7 +87,7 @@ impl Repair {
                 continue;
             }
             node.looked(look.is_unserved);
-            self.give_up_or_not(&node, look.refused);
+            self.drop_if_unrepairable(&node, look.refused);
         }
     }
 
@@ -101,21 +101,21 @@ impl Repair {
             return;
         }
         let what = format!("page {page}");
-        self.tell_damage(&node, &what);
+        self.report_corruption(&node, &what);
         match self.fetch_from_peers(&node, &(page..=page), |_| true, &|| false) {
-            Ok(_) => self.tell_mended(&node, &what),
+            Ok(_) => self.report_repaired(&node, &what),
             Err(error) => self.storage.background.note(error.into_error()),
         }
     }
 
     /// A disk that rots is worth knowing of, though its peers make up for it.
-    fn tell_damage(&self, node: &Node, what: &dyn Display) {
+    fn report_corruption(&self, node: &Node, what: &dyn Display) {
         let events = &self.storage.events;
         events.note_rarely("damage found", &node.info.path, format!("in {what}"));
     }
 
-    fn tell_mended(&self, node: &Node, what: &dyn Display) {
-        self.count_mended();
+    fn report_repaired(&self, node: &Node, what: &dyn Display) {
+        self.count_repaired_part();
         let events = &self.storage.events;
         events.note_rarely(
             "damage mended",
@@ -125,7 +125,7 @@ impl Repair {
     }
 
     /// Mends a part, or brings some of what it takes: it may be of many pages, and an earlier round may have brought those before `from`.
-    fn mend(
+    fn repair_part(
         &self,
         node: &Node,
         damage: &Damage,
@@ -133,7 +133,7 @@ impl Repair {
         look: &mut Look,
         is_late: &dyn Fn() -> bool,
     ) {
-        let brought = self.bring_what_is_damaged(node, &(from..=*damage.pages.end()), is_late);
+        let brought = self.fetch_corrupt_pages(node, &(from..=*damage.pages.end()), is_late);
         let mended = match brought {
             Ok(Some(next)) => {
                 look.begun = Some((damage.clone(), next));
@@ -143,16 +143,16 @@ impl Repair {
             Err(error) => Err(error),
         };
         let Err(error) = mended else {
-            return self.tell_mended(node, &damage.path.display());
+            return self.report_repaired(node, &damage.path.display());
         };
         look.left += 1;
         match error {
-            Unmended::Peers(error) => {
+            RepairFailure::Peers(error) => {
                 // Room comes back; what peers lack does not.
                 look.is_unserved |= !matches!(error, Error::DiskFull { .. });
                 self.storage.background.note(error);
             }
-            Unmended::Node(error) => {
+            RepairFailure::Node(error) => {
                 self.storage.background.note(&error);
                 look.refused = Some(error);
             }
@@ -160,7 +160,7 @@ impl Repair {
     }
 
     /// A node whose disk refuses again and again what would mend it is made anew, as long as there are others to make it from.
-    pub(crate) fn give_up_or_not(&self, node: &Node, refused: Option<StoreError>) {
+    pub(crate) fn drop_if_unrepairable(&self, node: &Node, refused: Option<StoreError>) {
         let Some(error) = refused else {
             return node.mended();
         };
@@ -176,7 +176,7 @@ impl Repair {
     }
 
     /// A blob as a node has it, or another one where that is damaged: then it is brought from there.
-    pub(crate) fn sound_blob(&self, node: &Node, blob: BlobId) -> Result<SealedFile, Error> {
+    pub(crate) fn verified_blob(&self, node: &Node, blob: BlobId) -> Result<SealedFile, Error> {
         let first = match checked_blob(&node.store, blob) {
             Ok(file) => return Ok(file),
             Err(error) => error,
@@ -185,7 +185,7 @@ impl Repair {
             if let Ok(file) = checked_blob(&peer.store, blob) {
                 let (events, who) = (&self.storage.events, format!("node {}", node.id().0));
                 events.note("backup found damage", &who, Some(first.to_string()), None);
-                self.mend_blob(node, blob);
+                self.repair_blob(node, blob);
                 return Ok(file);
             }
         }
@@ -193,11 +193,11 @@ impl Repair {
     }
 
     /// Brings a blob that was found damaged from a peer.
-    pub(crate) fn mend_blob(&self, node: &Node, blob: BlobId) {
+    pub(crate) fn repair_blob(&self, node: &Node, blob: BlobId) {
         let what = format!("blob {blob}");
-        self.tell_damage(node, &what);
+        self.report_corruption(node, &what);
         if self.refetch_blob(node, blob) {
-            self.tell_mended(node, &what);
+            self.report_repaired(node, &what);
         }
     }
 
@@ -215,7 +215,7 @@ impl Repair {
     }
 
     /// Brings the blobs to nodes that lack them, and then has sent again what passed them by.
-    pub(crate) fn bring_blobs(&self) {
+    pub(crate) fn fetch_missing_blobs(&self) {
         for node in self
             .storage
             .living()
@@ -230,19 +230,19 @@ impl Repair {
                 self.refetch_blob(node, blob);
             }
             // What could not be brought, it is found to lack again.
-            self.faults.look_again();
+            self.faults.request_resend();
         }
     }
 
     /// What a peer gives will take the place of a damaged part. What a backtrack has left, and the peer lacks, the node then lacks too:
     /// that is written down first. Peers that have as much of it come first, and the others only when those could not help for some looks:
     /// a peer may be behind or busy for a moment, and what is left may be nowhere else.
-    fn bring_what_is_damaged(
+    fn fetch_corrupt_pages(
         &self,
         node: &Node,
         pages: &RangeInclusive<PageId>,
         is_late: &dyn Fn() -> bool,
-    ) -> Result<Option<PageId>, Unmended> {
+    ) -> Result<Option<PageId>, RepairFailure> {
         let known_as = |node: &Node| (node.id(), node.info.incarnation);
         let manifest = self.storage.manifest();
         let had_as_much = |peer: &Node| manifest.had_as_much(known_as(peer), known_as(node));
@@ -252,13 +252,13 @@ impl Repair {
             .peers(node)
             .iter()
             .any(|peer| !had_as_much(peer));
-        let is_unserved = matches!(&mended, Err(Unmended::Peers(error)) if !matches!(error, Error::DiskFull { .. }));
+        let is_unserved = matches!(&mended, Err(RepairFailure::Peers(error)) if !matches!(error, Error::DiskFull { .. }));
         if !others || !is_unserved || node.unserved() < LOOKS {
             return mended;
         }
         self.storage
             .edit(|manifest| Ok(manifest.lost_by(known_as(node))))
-            .map_err(Unmended::Peers)?;
+            .map_err(RepairFailure::Peers)?;
         self.fetch_from_peers(node, pages, |_| true, is_late)
     }
 
@@ -270,7 +270,7 @@ impl Repair {
         pages: &RangeInclusive<PageId>,
         counts: impl Fn(&Node) -> bool,
         is_late: &dyn Fn() -> bool,
-    ) -> Result<Option<PageId>, Unmended> {
+    ) -> Result<Option<PageId>, RepairFailure> {
         for stretch in self.stretches(node, pages) {
             let next = self.fetch_stretch(node, &stretch, &counts, is_late)?;
             let behind = PageId(stretch.end().0.saturating_add(1));
@@ -315,7 +315,7 @@ impl Repair {
         pages: &RangeInclusive<PageId>,
         counts: &impl Fn(&Node) -> bool,
         is_late: &dyn Fn() -> bool,
-    ) -> Result<Option<PageId>, Unmended> {
+    ) -> Result<Option<PageId>, RepairFailure> {
         let mut failed = None;
         let mut peers = self.storage.peers(node);
         peers.retain(|peer| !self.volume.is_tail(peer.id()));
@@ -327,7 +327,7 @@ impl Repair {
                 Err(error) => failed = Some(error),
             }
         }
-        Err(failed.unwrap_or_else(|| Unmended::Peers(self.volume.quorum_lost())))
+        Err(failed.unwrap_or_else(|| RepairFailure::Peers(self.volume.quorum_lost())))
     }
 
     /// A part at a time: there may be much more than memory holds.
@@ -337,7 +337,7 @@ impl Repair {
         node: &Node,
         pages: &RangeInclusive<PageId>,
         is_late: &dyn Fn() -> bool,
-    ) -> Result<Option<PageId>, Unmended> {
+    ) -> Result<Option<PageId>, RepairFailure> {
         let histories = self.storage.roots().histories;
         let (mut next, mut seen) = (Some(*pages.start()), BTreeSet::new());
         while let Some(page) = next {
@@ -376,7 +376,7 @@ impl Repair {
     }
 
     /// Damage at a tail goes with its layer. One that stays has a tail made anew, which takes no more than the end of the log.
-    pub(crate) fn mend_tail(&self, node: &Node) {
+    pub(crate) fn repair_tail(&self, node: &Node) {
         let damage = node.store.damage().into_iter().next();
         let refused = damage.map(|damage| StoreError::Corrupt {
             path: damage.path,
@@ -384,15 +384,15 @@ impl Repair {
             expected: "intact log records".into(),
             got: "corrupt data".into(),
         });
-        self.give_up_or_not(node, refused);
+        self.drop_if_unrepairable(node, refused);
     }
 }
 
-impl Unmended {
+impl RepairFailure {
     fn into_error(self) -> Error {
         match self {
-            Unmended::Peers(error) => error,
-            Unmended::Node(error) => error.into(),
+            RepairFailure::Peers(error) => error,
+            RepairFailure::Node(error) => error.into(),
         }
     }
 }
@@ -407,10 +407,10 @@ pub(crate) fn sort_by_size(peers: &mut [Arc<Node>]) {
 }
 
 /// What a node has answered to what would mend it.
-fn taken(answer: Result<(), StoreError>) -> Result<(), Unmended> {
+fn taken(answer: Result<(), StoreError>) -> Result<(), RepairFailure> {
     match answer {
-        Err(error @ StoreError::Full { .. }) => Err(Unmended::Peers(error.into())),
-        answer => answer.map_err(Unmended::Node),
+        Err(error @ StoreError::Full { .. }) => Err(RepairFailure::Peers(error.into())),
+        answer => answer.map_err(RepairFailure::Node),
     }
 }
 
@@ -437,7 +437,7 @@ mod tests {
     fn what_was_brought_for_a_damaged_layer_outlives_the_rounds_until_it_is_mended() {
         let cluster = Cluster::open(OpenOptions::memory()).unwrap();
         let parts = cluster.parts();
-        let _work = parts.storage.working().unwrap();
+        let _work = parts.storage.lock_maintenance().unwrap();
         let tables = ["a", "b"].map(|name| {
             let make = |engine: &Engine<_>| engine.create_table(name, ids(), false, wall_us());
             let (table, commit) = cluster.run(&|| false, make).unwrap();
@@ -500,7 +500,7 @@ mod tests {
         let damaged = node.store.damage();
         assert_eq!(damaged.len(), 1);
         while !node.store.damage().is_empty() {
-            parts.repair.repair_damage(Some(Duration::ZERO));
+            parts.repair.repair_corruption(Some(Duration::ZERO));
             parts.maintenance.rewrite(1 << 30);
         }
         for page in (damaged[0].pages.start().0..=damaged[0].pages.end().0).map(PageId) {
@@ -517,7 +517,7 @@ mod tests {
         let cluster = Cluster::open(OpenOptions::memory()).unwrap();
         let parts = cluster.parts();
         // Nobody but this test mends or merges.
-        let _work = parts.storage.working().unwrap();
+        let _work = parts.storage.lock_maintenance().unwrap();
         for name in ["a", "b", "c"] {
             let made = cluster.run(&|| false, |engine| {
                 engine.create_table(name, ids(), false, wall_us())
@@ -545,7 +545,7 @@ mod tests {
         let (damaged, mut rounds) = (node.store.damage().len(), 0);
         assert!(damaged > 1);
         while let left @ 1.. = node.store.damage().len() {
-            parts.repair.repair_damage(Some(Duration::ZERO));
+            parts.repair.repair_corruption(Some(Duration::ZERO));
             assert!(node.store.damage().len() + 1 >= left, "{left} were left");
             rounds += 1;
         }

@@ -1,4 +1,4 @@
-//! Four of six, or three of four while a whole zone is away for long.
+//! Switches the write quorum from four of six to three of four during a long zone outage, and back.
 //!
 //! ```text
 //!   away for long -> both quorums are needed -> what is durable has met both -> CAS [4] -> the next one is needed only
@@ -17,7 +17,7 @@ use crate::volume::{EmbeddedVolume, out_of};
 impl Repair {
     /// Has writes need three of four when a zone has been away for long, and four of six when it is whole again. The caller does the
     /// background's work, so no branch begins meanwhile.
-    pub(crate) fn change_geometry(&self) -> Result<(), Error> {
+    pub(crate) fn adjust_quorum(&self) -> Result<(), Error> {
         if self.volume.failure().is_some() {
             return Ok(());
         }
@@ -37,9 +37,7 @@ impl Repair {
             Geometry::Narrow { nodes, .. } => manifest.without_zone(*nodes),
             Geometry::Widen { .. } => manifest.with_all_zones(),
         };
-        let next = next.map_err(|error| Error::Corrupt {
-            detail: error.to_string(),
-        })?;
+        let next = next.map_err(Error::corrupt)?;
         // Whether a manifest was written that failed to be is not known: both quorums are needed until one is.
         let in_doubt = self.volume.is_preparing();
         let members = numbered(&next.pgs);

@@ -10,12 +10,12 @@ use aurora_store::{Disk, NodeIdentity, NodeStore};
 use crate::error::Error;
 use crate::meta::layout;
 use crate::node::Node;
-use crate::node::copy_replay::{anew, restore_copies};
+use crate::node::copy_replay::{empty_states, restore_copies};
 use crate::storage::site::{Site, identity, node_config};
 
 /// What is where a node should be. Device numbers change between mounts: living neighbours of the same recorded device tell what
 /// its number is now.
-pub(crate) fn look(site: &Site, info: &NodeInfo, found: &[Arc<Node>]) -> Seen {
+pub(crate) fn probe_node(site: &Site, info: &NodeInfo, found: &[Arc<Node>]) -> Seen {
     if found.iter().any(|node| node.id() == info.id) {
         return Seen::Living;
     }
@@ -39,7 +39,7 @@ pub(crate) fn look(site: &Site, info: &NodeInfo, found: &[Arc<Node>]) -> Seen {
 }
 
 /// An empty node in the place of a lost one, with this epoch installed.
-pub(crate) fn make_anew(
+pub(crate) fn create_empty_node(
     site: &Site,
     manifest: &Manifest,
     info: &NodeInfo,
@@ -59,7 +59,7 @@ pub(crate) fn make_anew(
     );
     let begun = made.and_then(|store| {
         store
-            .flush(&anew(manifest, info.id, installed))
+            .flush(&empty_states(manifest, info.id, installed))
             .map(|_| store)
     });
     let store = begun.inspect_err(|_| {

@@ -1,8 +1,8 @@
-//! Nodes that are silent: their disks neither answer nor fail.
+//! Detects hung (silent) nodes, whose disks neither answer nor fail.
 //!
 //! ```text
 //!   a call is overdue -> silent: nothing goes to the node, nobody waits for it -> every call has returned -> it is caught up
-//!                          '-- for long: its copies go to others (`rearrange`), or its zone goes out (`geometry`)
+//!                          '-- for long: its copies go to others (`rebalance`), or its zone goes out (`degraded_quorum`)
 //! ```
 //! Silence takes nothing from a node: what it has acknowledged goes on counting, and it leaves a group only by the steps of any change of
 //! members [14]. So taking a slow node for silent costs work, and never a commit.
@@ -21,11 +21,11 @@ use crate::volume::log_device::device_of;
 
 /// For how long nodes have been silent, or cut off by an injected fault. A leaf among the locks.
 #[derive(Default)]
-pub(crate) struct Silences(Mutex<Absences>);
+pub(crate) struct HungNodes(Mutex<Absences>);
 
 impl Repair {
     /// Finds who has fallen silent and who is back, after listening for so long. Not by the background, which may be the one that waits.
-    pub(crate) fn listen_to_nodes(&self, listened: Duration) {
+    pub(crate) fn check_nodes(&self, listened: Duration) {
         if self.storage.read_only.is_some() {
             return;
         }
@@ -33,7 +33,7 @@ impl Repair {
         for (node, watchdog) in self.watched_nodes() {
             if node.gate.is_hung() {
                 if watchdog.try_resume() {
-                    self.take_back(&node);
+                    self.mark_responsive(&node);
                 }
             } else if watchdog.tick(listened) >= Some(self.storage.options.silent_after) {
                 overdue.push((node, watchdog));
@@ -47,10 +47,10 @@ impl Repair {
                 .is_blocked_without(self.volume.mute().union(ids))
         {
             for (node, watchdog) in overdue {
-                self.go_on_without(&node, &watchdog);
+                self.mark_hung(&node, &watchdog);
             }
         }
-        self.note_silences(listened);
+        self.note_hung_nodes(listened);
     }
 
     /// The nodes on disks of their own. The others share theirs with the cluster's directory, without which nothing goes on.
@@ -64,7 +64,7 @@ impl Repair {
         nodes.iter().filter(has_own_log).map(watched).collect()
     }
 
-    fn go_on_without(&self, node: &Node, watchdog: &Watchdog) {
+    fn mark_hung(&self, node: &Node, watchdog: &Watchdog) {
         let why = format!(
             "its disk has not responded for {:?}",
             self.storage.options.silent_after
@@ -77,25 +77,25 @@ impl Repair {
         watchdog.give_up();
     }
 
-    fn take_back(&self, node: &Node) {
-        let took = self.silences.0.lock().of(node.id());
+    fn mark_responsive(&self, node: &Node) {
+        let took = self.hung_nodes.0.lock().of(node.id());
         let events = &self.storage.events;
         events.note("node back", &node.info.path, None, took);
         node.gate.set_hung(false);
         self.volume.update_lost();
-        self.faults.look_again();
+        self.faults.request_resend();
         self.storage.background.wake();
     }
 
-    fn note_silences(&self, listened: Duration) {
+    fn note_hung_nodes(&self, listened: Duration) {
         let nodes = self.volume.nodes();
         let away = nodes.iter().filter(|node| node.gate.is_away());
         let away: NodeSet = away.map(|node| node.id()).collect();
-        self.silences.0.lock().tick(listened, away);
+        self.hung_nodes.0.lock().tick(listened, away);
     }
 
     /// The cluster closes. A call that was given up must not reach a directory that has another owner, so it is waited for.
-    pub(crate) fn stop_listening(&self) {
+    pub(crate) fn stop_watchdogs(&self) {
         self.storage.disk_faults.watchdogs.end();
         for node in self.volume.nodes().iter() {
             node.gate.set_hung(false);
@@ -105,6 +105,6 @@ impl Repair {
     /// Nodes that have been lost, silent or cut off for so long.
     pub(crate) fn away_for(&self, long: Duration) -> NodeSet {
         let lost = self.rebuilds.lost_for(long);
-        lost.union(self.silences.0.lock().at_least(long))
+        lost.union(self.hung_nodes.0.lock().at_least(long))
     }
 }

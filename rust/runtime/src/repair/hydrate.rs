@@ -10,7 +10,7 @@ use aurora_store::{LogEntry, StoreError, Ticket};
 use parking_lot::MutexGuard;
 
 use crate::error::Error;
-use crate::io::parallel::side_by_side;
+use crate::io::parallel::parallel_map;
 use crate::node::{Node, referenced};
 use crate::storage::blob_transfer::{Uncopied, copy_blob};
 use crate::sync::atomic::Ordering;
@@ -369,7 +369,7 @@ impl Hydration<'_> {
             Some((self.peers_with(*blob).into_iter().cycle().nth(turn)?, *blob))
         };
         let asked: Vec<(&Node, BlobId)> = blobs.iter().enumerate().filter_map(from).collect();
-        let copied = side_by_side("aurora-copy", &asked, |(peer, blob)| {
+        let copied = parallel_map("aurora-copy", &asked, |(peer, blob)| {
             match self.copy_blob(peer, *blob) {
                 Err(Uncopied::Giver(_)) => Ok(0),
                 copied => copied.map_err(Uncopied::into_error),

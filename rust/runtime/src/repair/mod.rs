@@ -22,9 +22,9 @@ use parking_lot::Mutex;
 
 use crate::error::Error;
 use crate::faults::Faults;
-use crate::repair::hung_nodes::Silences;
+use crate::repair::hung_nodes::HungNodes;
 use crate::repair::node_rebuild::Rebuilds;
-use crate::repair::rebalance::Rearranging;
+use crate::repair::rebalance::Rebalancer;
 use crate::repair::scheduler::RepairTask;
 use crate::storage::Storage;
 use crate::volume::EmbeddedVolume;
@@ -37,8 +37,8 @@ pub(crate) struct Repair {
     /// Changed only under the maintenance lock.
     jobs: Mutex<VecDeque<RepairTask>>,
     pub(crate) rebuilds: Rebuilds,
-    silences: Silences,
-    rearranging: Rearranging,
+    hung_nodes: HungNodes,
+    rebalancer: Rebalancer,
     pub(crate) repaired_records: AtomicU64,
     pub(crate) mended_parts: AtomicU64,
 }
@@ -52,8 +52,8 @@ impl Repair {
             faults,
             jobs: Mutex::new(jobs.into_iter().map(RepairTask::new).collect()),
             rebuilds: Rebuilds::default(),
-            silences: Silences::default(),
-            rearranging: Rearranging::default(),
+            hung_nodes: HungNodes::default(),
+            rebalancer: Rebalancer::default(),
             repaired_records: AtomicU64::new(0),
             mended_parts: AtomicU64::new(0),
         }
@@ -70,7 +70,7 @@ impl Repair {
         self.jobs
             .lock()
             .iter_mut()
-            .for_each(RepairTask::wait_no_more);
+            .for_each(RepairTask::reset_back_off);
     }
 
     /// The History has changed: what each copy lacks is found anew, by gossip.
@@ -102,22 +102,22 @@ impl Repair {
     }
 
     /// Something that was damaged has come from a peer.
-    pub(crate) fn count_mended(&self) {
+    pub(crate) fn count_repaired_part(&self) {
         self.mended_parts.fetch_add(1, Ordering::Relaxed);
     }
 
     /// Does every repair that is pending, now and in the calling thread.
     pub(crate) fn repair_all(&self) -> Result<(), Error> {
-        self.storage.check_filled("a repair")?;
-        let _work = self.storage.working()?;
+        self.storage.check_restored("a repair")?;
+        let _work = self.storage.lock_maintenance()?;
         self.storage.find_lost();
         let mut filled = Ok(());
         // Once for what the others lack, once for who is lost, once to see that it is done.
         for _ in 0..3 {
-            self.bring_blobs();
+            self.fetch_missing_blobs();
             self.gossip();
             self.rebuild_lost(true);
-            self.rearrange()
+            self.rebalance()
                 .unwrap_or_else(|error| self.storage.background.note(error));
             filled = self.repair_pending();
             if self.storage.is_closed() {
@@ -125,7 +125,7 @@ impl Repair {
             }
         }
         // Also where a copy could not be filled.
-        self.repair_damage(None);
+        self.repair_corruption(None);
         self.rebuild_lost(true);
         filled
     }

@@ -1,7 +1,7 @@
-//! Storage nodes come and go while the cluster is open.
+//! Adds, drains and removes storage nodes while the cluster is open.
 //!
 //! ```text
-//!   add      an empty node, a log that knows it, CAS [4]; from then on copies come to it (`rearrange`)
+//!   add      an empty node, a log that knows it, CAS [4]; from then on copies come to it (`rebalance`)
 //!   drain    what it has goes to others of its zone
 //!   remove   a node that has nothing leaves the manifest, and its directory is emptied
 //! ```
@@ -19,7 +19,7 @@ use parking_lot::MutexGuard;
 use crate::error::Error;
 use crate::meta::layout::{self, LOG_DIR, NodePlacement};
 use crate::meta::manifest_store::Meta;
-use crate::meta::path_overlap::{check_apart, is_in_other_home};
+use crate::meta::path_overlap::{check_no_overlap, is_in_other_home};
 use crate::node::Node;
 use crate::options::NODES_MAX;
 use crate::repair::Repair;
@@ -64,7 +64,7 @@ fn refused(option: &'static str, expected: &str, got: String) -> Error {
 impl Repair {
     /// The manifest, to be changed by a call of this name.
     pub(crate) fn open_meta(&self, call: &'static str) -> Result<MutexGuard<'_, Meta>, Error> {
-        self.storage.check_filled(call)?;
+        self.storage.check_restored(call)?;
         let meta = self.storage.meta.lock();
         if self.storage.is_closed() || meta.manifest.state != VolumeState::Open {
             return Err(Error::Closed);
@@ -186,7 +186,7 @@ impl Repair {
         let dir = site.dir.join(path);
         let io = |source| Error::io(&dir, source);
         let members = manifest.nodes.iter().map(|info| Path::new(&info.path));
-        check_apart("path", &site.dir, &place.path, members)?;
+        check_no_overlap("path", &site.dir, &place.path, members)?;
         layout::make_dir(&*site.disk, &dir).map_err(io)?;
         // What an attempt has left that did not come to its end. A member is known by its identity: a directory may have any number
         // of names.
@@ -250,7 +250,7 @@ impl Repair {
 
     pub(crate) fn drain_node(&self, node: &str, undo: bool) -> Result<(), Error> {
         let id = self.node_called(node)?;
-        let _work = self.storage.working()?;
+        let _work = self.storage.lock_maintenance()?;
         let mut meta = self.open_meta("drain_node")?;
         let manifest = &meta.manifest;
         let draining = manifest.draining();
@@ -271,7 +271,7 @@ impl Repair {
         let events = &self.storage.events;
         events.note(what, &self.volume.path_of(id), None, None);
         if !undo && !holds {
-            self.tell_drained(id);
+            self.report_drained(id);
         }
         drop(meta);
         self.storage.background.wake();
@@ -280,7 +280,7 @@ impl Repair {
 
     pub(crate) fn remove_node(&self, node: &str) -> Result<(), Error> {
         let id = self.node_called(node)?;
-        let _work = self.storage.working()?;
+        let _work = self.storage.lock_maintenance()?;
         let mut meta = self.open_meta("remove_node")?;
         let copies = meta.manifest.pgs.iter().filter(|pg| pg.holds(id)).count();
         if copies > 0 {

@@ -1,4 +1,4 @@
-//! Lost nodes are made anew while the cluster is open.
+//! Rebuilds lost nodes while the cluster is open.
 //!
 //! ```text
 //!   forget    once a quorum of the others has everything that is durable, nothing counts any more that the lost node acknowledged
@@ -29,7 +29,7 @@ use crate::error::Error;
 use crate::meta::layout;
 use crate::node::Node;
 use crate::repair::Repair;
-use crate::repair::empty_node::{look, make_anew, set_aside_already};
+use crate::repair::empty_node::{create_empty_node, probe_node, set_aside_already};
 use crate::repair::scheduler::RepairTask;
 use crate::storage::site::{Site, identity, make_log};
 use crate::volume::log_device::{Device, device_of};
@@ -243,7 +243,7 @@ impl Repair {
         let living = self.storage.living();
         let gone = manifest.nodes.iter().filter(|info| lost.contains(info.id));
         let seen: Vec<_> = gone
-            .map(|info| (info.id, self.see(&site, &manifest, info, &living)))
+            .map(|info| (info.id, self.probe_lost(&site, &manifest, info, &living)))
             .collect();
         let mut replace = renewals(&manifest, &seen);
         replace.retain(|replacement| ready.contains(replacement.lost));
@@ -297,7 +297,13 @@ impl Repair {
 
     /// What is where a lost node was. A device that is not there may come back with the copy, and a directory that may be whole is
     /// looked at when the cluster is opened.
-    fn see(&self, site: &Site, manifest: &Manifest, info: &NodeInfo, living: &[Arc<Node>]) -> Seen {
+    fn probe_lost(
+        &self,
+        site: &Site,
+        manifest: &Manifest,
+        info: &NodeInfo,
+        living: &[Arc<Node>],
+    ) -> Seen {
         let dir = layout::node_dir(&site.dir, info);
         match self.volume.node(info.id) {
             Some(node) => {
@@ -315,7 +321,7 @@ impl Repair {
             {
                 Seen::Unknown
             }
-            None => look(site, info, living),
+            None => probe_node(site, info, living),
         }
     }
 
@@ -341,7 +347,7 @@ impl Repair {
             // What is left of it. Clones read the rest at their other nodes.
             let _ = old.store.name_blobs_of_clones();
         }
-        let mut node = make_anew(site, manifest, info, manifest.epoch)?;
+        let mut node = create_empty_node(site, manifest, info, manifest.epoch)?;
         // What comes back late for the lost one must not pass for something that this one waits for.
         let tickets = old.as_ref().map_or(0, |old| {
             old.with_copies(|copies| copies.iter().map(Copy::last_ticket).max().unwrap_or(0))
@@ -389,7 +395,7 @@ impl Repair {
         // They have none of what those before them had been given.
         ids.iter().for_each(|id| self.forget_jobs_of(*id));
         // What was on its way when they came was offered to those that they replace; faults that are on are on for them too.
-        self.faults.look_again();
+        self.faults.request_resend();
         self.faults.apply_faults();
         let peers = self.storage.living();
         let has = |node: &Arc<Node>| node.store.used_bytes() + node.store.unflushed_bytes();

@@ -1,5 +1,5 @@
-//! Copies go from node to node while the cluster is open: a node that was added gets its share, one that is to go loses what it has, and what
-//! a lost or silent node had is made anew on others of its zone when its own place cannot be used.
+//! Moves copies between nodes while the cluster is open. A new node gets its share, a draining node is
+//! emptied, and the copies of a lost or hung node that cannot be rebuilt in place go to others in its zone.
 //!
 //! ```text
 //!   begin      the newcomer has an empty copy, and the quorums of both memberships are needed; what is durable has met both; CAS [4]
@@ -23,7 +23,7 @@ const LOOKS_MAX: u32 = 100;
 
 /// What is to move, and the changes of members that wait for their quorums.
 #[derive(Default)]
-pub(crate) struct Rearranging(Mutex<State>);
+pub(crate) struct Rebalancer(Mutex<State>);
 
 #[derive(Default)]
 struct State {
@@ -36,7 +36,7 @@ struct State {
 
 impl Repair {
     /// Takes the next steps. The caller does the background's work, so no branch begins meanwhile.
-    pub(crate) fn rearrange(&self) -> Result<(), Error> {
+    pub(crate) fn rebalance(&self) -> Result<(), Error> {
         if self.volume.failure().is_some() {
             return Ok(());
         }
@@ -47,9 +47,9 @@ impl Repair {
             return Ok(());
         }
         self.fill_newcomers(manifest);
-        let mut state = self.rearranging.0.lock();
+        let mut state = self.rebalancer.0.lock();
         let state = &mut *state;
-        self.think(manifest, state)?;
+        self.plan_steps(manifest, state)?;
         if state.steps.is_empty() {
             return Ok(());
         }
@@ -58,14 +58,12 @@ impl Repair {
         if !self.volume.prepare_members(&members) {
             state.looks += 1;
             if state.looks > LOOKS_MAX && !state.in_doubt {
-                self.give_up(manifest, std::mem::take(&mut state.steps));
+                self.abort_steps(manifest, std::mem::take(&mut state.steps));
             }
             return Ok(());
         }
         let next = manifest.with_members(&members);
-        let next = next.map_err(|error| Error::Corrupt {
-            detail: error.to_string(),
-        })?;
+        let next = next.map_err(Error::corrupt)?;
         let holds = |manifest: &Manifest, id| manifest.pgs.iter().any(|pg| pg.holds(id));
         let draining = manifest.draining().iter();
         let drained: Vec<NodeId> = draining
@@ -95,13 +93,13 @@ impl Repair {
             let events = &self.storage.events;
             events.note_rarely("copy moved", &from, format!("{pg} moved to {to}"));
         }
-        drained.into_iter().for_each(|id| self.tell_drained(id));
-        self.tell_displaced(displaced);
+        drained.into_iter().for_each(|id| self.report_drained(id));
+        self.report_displaced(displaced);
         Ok(())
     }
 
     /// What the volume bears changes with the first copy that leaves its zone, and with the last that comes back.
-    fn tell_displaced(&self, before_and_after: [bool; 2]) {
+    fn report_displaced(&self, before_and_after: [bool; 2]) {
         let (what, detail) = match before_and_after {
             [false, true] => (
                 "copies displaced",
@@ -116,9 +114,9 @@ impl Repair {
     }
 
     /// Finds the next steps, if none is under way.
-    fn think(&self, manifest: &Manifest, state: &mut State) -> Result<(), Error> {
+    fn plan_steps(&self, manifest: &Manifest, state: &mut State) -> Result<(), Error> {
         if !state.steps.iter().all(|step| step.applies(manifest)) {
-            self.give_up(manifest, std::mem::take(&mut state.steps));
+            self.abort_steps(manifest, std::mem::take(&mut state.steps));
         }
         if state.steps.is_empty() {
             state.steps = self.next_steps(manifest, state)?;
@@ -128,7 +126,7 @@ impl Repair {
     }
 
     /// Nothing is left at a node that is to go.
-    pub(crate) fn tell_drained(&self, id: NodeId) {
+    pub(crate) fn report_drained(&self, id: NodeId) {
         let detail = "its copies have moved to other nodes of its zone; it can be removed";
         let (events, who) = (&self.storage.events, self.volume.path_of(id));
         events.note("node drained", &who, Some(detail.into()), None);
@@ -136,10 +134,10 @@ impl Repair {
 
     /// Moves that are under way or planned.
     pub(crate) fn moving(&self, manifest: &Manifest) -> usize {
-        self.rearranging.0.lock().mover.pending(manifest)
+        self.rebalancer.0.lock().mover.pending(manifest)
     }
 
-    fn give_up(&self, manifest: &Manifest, steps: Vec<Step>) {
+    fn abort_steps(&self, manifest: &Manifest, steps: Vec<Step>) {
         let before = steps.iter().filter_map(|step| {
             let members = manifest.membership(step.pg)?;
             Some((step.pg, members.clone()))
@@ -219,7 +217,7 @@ mod tests {
         let cluster = Cluster::open(OpenOptions::memory()).unwrap();
         let parts = cluster.parts();
         let (_work, node) = (
-            parts.storage.working().unwrap(),
+            parts.storage.lock_maintenance().unwrap(),
             parts.storage.living().swap_remove(5),
         );
         let late = node.with_copies(|copies| copies.get(GROUP).unwrap().ack());
@@ -236,7 +234,7 @@ mod tests {
         let cluster = Cluster::open(OpenOptions::memory()).unwrap();
         let parts = cluster.parts();
         let (_work, node) = (
-            parts.storage.working().unwrap(),
+            parts.storage.lock_maintenance().unwrap(),
             parts.storage.living().swap_remove(5),
         );
         begin_again(parts, &node);

@@ -1,5 +1,5 @@
-//! Filling copies that a recovery left behind: several side by side, a chunk of each at a time, so that the rest of the background has its
-//! turn, and from another copy where one cannot give what it has.
+//! Runs the repair queue. Several copies are repaired concurrently, one chunk at a time, so that other
+//! maintenance gets its turn. A failed repair continues from another source.
 
 use std::sync::Arc;
 use std::time::Instant;
@@ -8,7 +8,7 @@ use aurora_control::repair::{AT_ONCE_MAX, BackOff, next_source};
 use aurora_proto::{Job, NodeId, NodeSet, Volume};
 
 use crate::error::Error;
-use crate::io::parallel::side_by_side;
+use crate::io::parallel::parallel_map;
 use crate::node::Node;
 use crate::repair::Repair;
 use crate::repair::hydrate::{Progress, by_pages, hydration};
@@ -49,7 +49,7 @@ impl RepairTask {
     }
 
     /// It is tried at once, as if it had never failed.
-    pub(crate) fn wait_no_more(&mut self) {
+    pub(crate) fn reset_back_off(&mut self) {
         self.back_off = BackOff::default();
     }
 
@@ -126,7 +126,7 @@ impl Repair {
     /// Takes a step of each of these repairs, which stand at these ascending places of the list; gives the bytes moved, and a failure.
     /// The caller does the background's work, so nobody else changes the list.
     fn repair_steps(&self, repairs: &[(usize, RepairTask)]) -> (u64, Option<Error>) {
-        let stepped = side_by_side("aurora-repair", repairs, |(_, repair)| {
+        let stepped = parallel_map("aurora-repair", repairs, |(_, repair)| {
             self.repair_step(repair.clone())
         });
         let (mut jobs, mut moved, mut failed) = (self.jobs.lock(), 0, None);
@@ -356,7 +356,7 @@ mod tests {
         (0..40).for_each(|_| repair.failed(&[], now));
         assert_eq!(repair.job.from, NodeId(2), "there is no other");
         assert!(repair.is_ready(now + BACK_OFF_MAX) && !repair.is_ready(now));
-        repair.wait_no_more();
+        repair.reset_back_off();
         assert!(repair.is_ready(now));
     }
 }

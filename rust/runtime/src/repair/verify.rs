@@ -1,4 +1,4 @@
-//! What a copy was filled with is compared with what its peers have, before it counts.
+//! Compares a repaired copy with its peers before it counts towards a quorum.
 
 use std::sync::Arc;
 
@@ -7,10 +7,10 @@ use aurora_redo::{BlobId, History, Op, PgId};
 use aurora_store::{Export, PageChain, StoreError};
 
 use crate::error::Error;
-use crate::io::parallel::side_by_side;
+use crate::io::parallel::parallel_map;
 use crate::node::Node;
 use crate::repair::hydrate::{Hydration, unexpected};
-use crate::util::cpu_yield::give_way;
+use crate::util::cpu_yield::yield_cpu;
 
 /// Pages of a chunk that are compared with a peer's: all of them, unless they are nearly empty.
 const COMPARED_MAX: usize = 4096;
@@ -41,7 +41,7 @@ impl Hydration<'_> {
         let pages = sample(&export.chains);
         let per_thread = pages.len().div_ceil(THREADS_MAX).max(PAGES_PER_THREAD_MIN);
         let shares: Vec<&[PageId]> = pages.chunks(per_thread).collect();
-        let compared = side_by_side("aurora-compare", &shares, |share| {
+        let compared = parallel_map("aurora-compare", &shares, |share| {
             let mut pages = share.iter();
             pages.try_for_each(|page| self.compare_page(peer, *page, at, &history))
         });
@@ -55,7 +55,7 @@ impl Hydration<'_> {
         at: Lsn,
         history: &History,
     ) -> Result<(), Error> {
-        give_way();
+        yield_cpu();
         let ours = self.to.store.materialise(page, at, history);
         let theirs = peer.store.materialise(page, at, history);
         // Each copy gives up the pages of a released group in its own time.
@@ -131,7 +131,7 @@ mod tests {
             make_table(&cluster, &format!("t{number}"));
         }
         let (parts, pg) = (cluster.parts(), PgId(0));
-        let _work = parts.storage.working().unwrap();
+        let _work = parts.storage.lock_maintenance().unwrap();
         let (nodes, devices) = (parts.volume.nodes(), parts.volume.devices());
         let job = Job {
             pg,

@@ -1,4 +1,4 @@
-//! Leaves that scans have read, sealed or plain, by extent: what a scan need not read and unpack again.
+//! The scan cache: leaves by extent, sealed or plain, so that later scans need not read and decode them.
 //!
 //! An extent's pages are good for a read point if nothing has changed them between the read point that they were read for and
 //! this one; the volume's change clock tells, for all commits of this owner go through it. A read point before a page's newest
@@ -172,13 +172,13 @@ struct Extents {
     /// Of the columns of their runs.
     column_bytes: usize,
     /// What columns may take that are being made.
-    making: usize,
+    deferred_sync: usize,
     bytes_max: usize,
 }
 
 impl Extents {
     fn all_bytes(&self) -> usize {
-        self.bytes + self.column_bytes + self.making
+        self.bytes + self.column_bytes + self.deferred_sync
     }
 
     fn insert(&mut self, extent: u64, entry: Arc<CachedExtent>) {
@@ -346,11 +346,11 @@ impl ScanCache {
             if !is_kept || extents.all_bytes() + most > extents.bytes_max {
                 return;
             }
-            extents.making += most;
+            extents.deferred_sync += most;
         }
         runs.iter().for_each(|run| run.make(job));
         let mut extents = self.extents.lock();
-        extents.making -= most;
+        extents.deferred_sync -= most;
         extents.count_columns(extent);
     }
 

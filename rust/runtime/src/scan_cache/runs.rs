@@ -1,4 +1,4 @@
-//! The leaves of a kept extent as runs that are scanned as one.
+//! Groups the leaves of a cached extent into runs that are scanned as a unit.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! Where the files that a clone in memory reads have names of its own, once the cluster on disk that it was made of gives them up.
+//! Hard links that keep a parent's files alive for its in-memory clones.
 //!
 //! ```text
 //!   bank/                               the cluster: it may be closed and deleted before its clones
@@ -18,52 +18,52 @@ use crate::io::dir_lock::{self, DirectoryLock};
 use crate::node::Node;
 use crate::startup::create::random_u64;
 
-const SHELF: &str = ".aurora-clone-";
+const LINK_DIR_PREFIX: &str = ".aurora-clone-";
 
 /// A directory that goes with the last clone that reads in it: one in memory, its clones, and theirs.
 #[derive(Debug)]
-struct Shelf {
+struct LinkDir {
     disk: Arc<dyn Disk>,
     dir: PathBuf,
     /// By which whoever clears away knows that it is read. A cluster in memory has its disk for itself.
     _lock: Option<DirectoryLock>,
 }
 
-impl Shelf {
+impl LinkDir {
     /// On the disk of a cluster in memory.
-    fn within(disk: &Arc<dyn Disk>, home: &Path) -> Result<Shelf, Error> {
-        Ok(Shelf {
+    fn within(disk: &Arc<dyn Disk>, home: &Path) -> Result<LinkDir, Error> {
+        Ok(LinkDir {
             disk: disk.clone(),
-            dir: home.join(random_name(SHELF)?),
+            dir: home.join(random_name(LINK_DIR_PREFIX)?),
             _lock: None,
         })
     }
 
     /// Beside a directory that may be deleted before it.
-    fn beside(disk: &Arc<dyn Disk>, home: &Path) -> Result<Shelf, Error> {
-        let name = random_name(SHELF)?;
+    fn beside(disk: &Arc<dyn Disk>, home: &Path) -> Result<LinkDir, Error> {
+        let name = random_name(LINK_DIR_PREFIX)?;
         let dir = home.join(&name);
         disk.create_dir_all(&dir)
             .map_err(|source| Error::io(&dir, source))?;
         // From here on it is removed again if anything fails.
-        let mut shelf = Shelf {
+        let mut link_dir = LinkDir {
             disk: disk.clone(),
             dir,
             _lock: None,
         };
         // Before it comes to where others clear away.
-        shelf._lock = Some(DirectoryLock::take(&shelf.dir, false)?);
+        link_dir._lock = Some(DirectoryLock::take(&link_dir.dir, false)?);
         let outside = home.parent().map(|parent| parent.join(&name));
         if let Some(outside) = outside
-            && disk.rename(&shelf.dir, &outside).is_ok()
+            && disk.rename(&link_dir.dir, &outside).is_ok()
         {
-            shelf.dir = outside;
+            link_dir.dir = outside;
         }
-        Ok(shelf)
+        Ok(link_dir)
     }
 }
 
-impl Drop for Shelf {
+impl Drop for LinkDir {
     fn drop(&mut self) {
         // What cannot be removed now, the next owner of a cluster there removes.
         let _ = self.disk.remove_dir_all(&self.dir);
@@ -72,36 +72,36 @@ impl Drop for Shelf {
 
 /// The part of a shelf that goes with the clone that reads it.
 #[derive(Debug)]
-pub(crate) struct Borrowed {
-    shelf: Arc<Shelf>,
+pub(crate) struct CloneLinks {
+    link_dir: Arc<LinkDir>,
     pub(crate) dir: PathBuf,
 }
 
-impl Borrowed {
+impl CloneLinks {
     /// For a clone of a cluster in memory.
-    pub(crate) fn within(disk: &Arc<dyn Disk>, home: &Path) -> Result<Borrowed, Error> {
-        Borrowed::on(Arc::new(Shelf::within(disk, home)?))
+    pub(crate) fn within(disk: &Arc<dyn Disk>, home: &Path) -> Result<CloneLinks, Error> {
+        CloneLinks::on(Arc::new(LinkDir::within(disk, home)?))
     }
 
     /// For a clone of a cluster on disk.
-    pub(crate) fn beside(disk: &Arc<dyn Disk>, home: &Path) -> Result<Borrowed, Error> {
-        Borrowed::on(Arc::new(Shelf::beside(disk, home)?))
+    pub(crate) fn beside(disk: &Arc<dyn Disk>, home: &Path) -> Result<CloneLinks, Error> {
+        CloneLinks::on(Arc::new(LinkDir::beside(disk, home)?))
     }
 
     /// For a clone of the clone that has this one.
-    pub(crate) fn next(&self) -> Result<Borrowed, Error> {
-        Borrowed::on(self.shelf.clone())
+    pub(crate) fn next(&self) -> Result<CloneLinks, Error> {
+        CloneLinks::on(self.link_dir.clone())
     }
 
-    fn on(shelf: Arc<Shelf>) -> Result<Borrowed, Error> {
-        let dir = shelf.dir.join(random_name("")?);
-        Ok(Borrowed { shelf, dir })
+    fn on(link_dir: Arc<LinkDir>) -> Result<CloneLinks, Error> {
+        let dir = link_dir.dir.join(random_name("")?);
+        Ok(CloneLinks { link_dir, dir })
     }
 }
 
-impl Drop for Borrowed {
+impl Drop for CloneLinks {
     fn drop(&mut self) {
-        let _ = self.shelf.disk.remove_dir_all(&self.dir);
+        let _ = self.link_dir.disk.remove_dir_all(&self.dir);
     }
 }
 
@@ -130,7 +130,10 @@ pub(crate) fn homes(
 pub(crate) fn clear(disk: &dyn Disk, home: &Path) {
     for dir in [Some(home), home.parent()].into_iter().flatten() {
         let names = disk.list(dir).unwrap_or_default();
-        for name in names.iter().filter(|name| name.starts_with(SHELF)) {
+        for name in names
+            .iter()
+            .filter(|name| name.starts_with(LINK_DIR_PREFIX))
+        {
             let left = dir.join(name);
             if dir_lock::is_free(&left) {
                 let _ = disk.remove_dir_all(&left);
@@ -150,21 +153,22 @@ mod tests {
     fn what_nobody_holds_is_cleared_away() {
         let parent = std::env::temp_dir().join(format!("aurora-shelves-{}", std::process::id()));
         let home = parent.join("bank");
-        let [within, beside] = [&home, &parent].map(|dir| dir.join(format!("{SHELF}left")));
+        let [within, beside] =
+            [&home, &parent].map(|dir| dir.join(format!("{LINK_DIR_PREFIX}left")));
         for dir in [&within, &beside] {
             std::fs::create_dir_all(dir.join("0")).unwrap();
         }
         let disk: Arc<dyn Disk> = Arc::new(OsDisk);
-        let read = Borrowed::beside(&disk, &home).unwrap();
-        let shelf = read.shelf.dir.clone();
-        assert_eq!(shelf.parent(), Some(&*parent));
+        let read = CloneLinks::beside(&disk, &home).unwrap();
+        let link_dir = read.link_dir.dir.clone();
+        assert_eq!(link_dir.parent(), Some(&*parent));
         clear(&OsDisk, &home);
-        assert!(!within.exists() && !beside.exists() && shelf.exists());
+        assert!(!within.exists() && !beside.exists() && link_dir.exists());
         let next = read.next().unwrap();
         drop(read);
-        assert!(shelf.exists());
+        assert!(link_dir.exists());
         drop(next);
-        assert!(!shelf.exists());
+        assert!(!link_dir.exists());
         std::fs::remove_dir_all(&parent).unwrap();
     }
 }

@@ -12,7 +12,7 @@ use rustix::rand::{GetRandomFlags, getrandom};
 
 use crate::error::Error;
 use crate::meta::manifest_store::{DirMetaStore, WINDOW_KEY};
-use crate::meta::path_overlap::check_apart;
+use crate::meta::path_overlap::check_no_overlap;
 use crate::meta::{create_cleanup, layout, placement};
 use crate::node::Node;
 use crate::options::{OpenOptions, SEGMENT_BYTES_DEFAULT};
@@ -83,8 +83,8 @@ pub(crate) fn make_logs(site: &Site, manifest: &Manifest) -> Result<Vec<Arc<Devi
 
 /// Writes the first manifest: from then on there is a cluster, and not what a crash left of its making.
 pub(crate) fn begin(site: &Site, manifest: &Manifest) -> Result<DirMetaStore, Error> {
-    if let Some(making) = &site.making {
-        making
+    if let Some(deferred_sync) = &site.deferred_sync {
+        deferred_sync
             .finish()
             .map_err(|source| Error::io(&site.dir, source))?;
     }
@@ -105,7 +105,7 @@ pub(crate) fn announce(site: &Site, options: &OpenOptions) -> Result<(), Error> 
     let nodes = options.nodes.clone().unwrap_or_else(layout::default_nodes);
     for (at, place) in nodes.iter().enumerate() {
         let before = nodes[..at].iter().map(|other| other.path.as_path());
-        check_apart("nodes", &site.dir, &place.path, before)?;
+        check_no_overlap("nodes", &site.dir, &place.path, before)?;
     }
     for dir in nodes
         .iter()

@@ -41,7 +41,7 @@ pub(crate) struct Opened {
     /// Why nothing may be written, if so.
     pub(crate) read_only: Option<String>,
     /// What it reads from another cluster's disk.
-    pub(crate) borrowed: Option<crate::startup::clone_links::Borrowed>,
+    pub(crate) borrowed: Option<crate::startup::clone_links::CloneLinks>,
 }
 
 /// Opens the cluster that the options name, making it if there is none and they allow it.
@@ -75,8 +75,8 @@ pub(crate) fn site_on(options: &OpenOptions, disk: Arc<dyn Disk>) -> Result<Site
         disk_faults,
         dir,
         lock: None,
-        filling: None,
-        making: None,
+        lazy_restore: None,
+        deferred_sync: None,
     })
 }
 
@@ -108,8 +108,8 @@ pub(crate) fn prepare_site(options: &OpenOptions) -> Result<Site, Error> {
             disk_faults,
             dir,
             lock: None,
-            filling: None,
-            making: None,
+            lazy_restore: None,
+            deferred_sync: None,
         });
     };
     let disk: Arc<dyn Disk> = Arc::new(OsDisk);
@@ -138,8 +138,8 @@ pub(crate) fn prepare_site(options: &OpenOptions) -> Result<Site, Error> {
         disk_faults,
         dir,
         lock,
-        filling: None,
-        making: None,
+        lazy_restore: None,
+        deferred_sync: None,
     })
 }
 
@@ -299,17 +299,17 @@ fn resume_restore(
     options: &OpenOptions,
 ) -> Result<(), Error> {
     let (from, bytes_per_s) = (options.restore.as_ref(), options.restore_bytes_per_s);
-    let Some(filling) =
+    let Some(lazy_restore) =
         LazyRestore::resume(&site.restore_destination(manifest), from, bytes_per_s)?
     else {
         return Ok(());
     };
     if options.read_only {
-        return Err(filling.incomplete("opening read-only").into());
+        return Err(lazy_restore.incomplete("opening read-only").into());
     }
-    let filling = Arc::new(filling);
-    site.disk = filling.disk();
-    site.filling = Some(filling);
+    let lazy_restore = Arc::new(lazy_restore);
+    site.disk = lazy_restore.disk();
+    site.lazy_restore = Some(lazy_restore);
     Ok(())
 }
 

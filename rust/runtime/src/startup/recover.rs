@@ -20,7 +20,7 @@ use crate::meta::placement::groups_of;
 use crate::meta::{clean_shutdown, layout};
 use crate::node::Node;
 use crate::node::copy_replay::restore_copies;
-use crate::repair::empty_node::{look, make_anew};
+use crate::repair::empty_node::{create_empty_node, probe_node};
 use crate::repair::hydrate::{by_pages, hydrate};
 use crate::startup::open::Opened;
 use crate::storage::site::{BYTES_IN_FLIGHT_MAX, OpenLog, Site, identity, make_log, node_config};
@@ -49,7 +49,7 @@ pub(crate) fn recover(
     let seen: Vec<_> = manifest
         .nodes
         .iter()
-        .map(|info| (info.id, look(&site, info, &found)))
+        .map(|info| (info.id, probe_node(&site, info, &found)))
         .collect();
     let replace = match opening(&manifest, &seen, REBUILD) {
         Opening::RecreateAndHydrate { replace, .. } => replace,
@@ -69,8 +69,8 @@ pub(crate) fn recover(
         .iter()
         .filter(|node| device_of(&devices, node.id()).is_none())
         .for_each(|node| node.silence("its WAL is missing"));
-    let made_anew: NodeSet = replace.iter().map(|made| made.with.id).collect();
-    let refused = |error| refused(&recovering, ids(&nodes).difference(made_anew), error);
+    let rebuilt: NodeSet = replace.iter().map(|made| made.with.id).collect();
+    let refused = |error| refused(&recovering, ids(&nodes).difference(rebuilt), error);
     let mut recovery = Recovery::new(&recovering, &replace).map_err(refused)?;
     for inventory in fence(&recovering, &nodes, &devices, &replace, &mut failed)? {
         recovery.on_inventory(inventory).map_err(refused)?;
@@ -99,9 +99,7 @@ pub(crate) fn recover(
     }
     clean_shutdown::check(&recovering, plan.vdl())?;
     let jobs = replicate(&recovering, &nodes, &devices, &mut plan)?;
-    let mut opened = plan.opened().map_err(|error| Error::Corrupt {
-        detail: error.to_string(),
-    })?;
+    let mut opened = plan.opened().map_err(Error::corrupt)?;
     clean_shutdown::forget(&mut opened);
     stale_copy::note_opened(&mut opened, &site.dir, &devices, ids(&nodes));
     record_writer_end(&mut opened, &manifest, plan.vdl());
@@ -219,7 +217,7 @@ fn all_nodes(
     let mut made = Vec::with_capacity(replace.len());
     for replacement in replace {
         // Of nothing before the fence that is to come.
-        match make_anew(site, manifest, &replacement.with, 0) {
+        match create_empty_node(site, manifest, &replacement.with, 0) {
             Ok(node) => {
                 nodes.push(Arc::new(node));
                 made.push(replacement);
@@ -344,8 +342,8 @@ fn fence_device(
     let of: NodeSet = nodes.iter().map(|node| node.id()).collect();
     let tickets = tickets.into();
     // What the log has of a lost node is none of the one that was made in its place.
-    let anew = replace.iter().filter(|made| of.contains(made.with.id));
-    let mut entries: Vec<LogEntry> = anew
+    let empty_states = replace.iter().filter(|made| of.contains(made.with.id));
+    let mut entries: Vec<LogEntry> = empty_states
         .map(|made| LogEntry::Anew {
             node: made.with.id,
             incarnation: made.with.incarnation,

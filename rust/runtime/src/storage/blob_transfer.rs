@@ -1,11 +1,11 @@
-//! Blobs from one node to another, some pages at a time: a blob may have more of them than belong into memory.
+//! Copies a blob between nodes a few pages at a time, because it may not fit in memory.
 
 use aurora_redo::BlobId;
 use aurora_store::{BlobLayout, BlobRun, BlobWriter, NodeStore, StoreError};
 
 use crate::io::priority::LOG_WRITES;
 use crate::io::throttle::Pace;
-use crate::util::cpu_yield::give_way;
+use crate::util::cpu_yield::yield_cpu;
 
 /// What the disk gets at once: a commit that comes meanwhile waits for the whole of it.
 fn step_bytes() -> usize {
@@ -52,7 +52,7 @@ pub(crate) fn copy_blob(
     read(0, step_left, &mut run)?;
     let mut writer = to.begin_blob(blob).map_err(Uncopied::Taker)?;
     while !run.is_empty() {
-        give_way();
+        yield_cpu();
         writer.append(&mut layout, &run).map_err(Uncopied::Taker)?;
         let run_bytes: usize = run.pages().map(<[u8]>::len).sum();
         bytes += run_bytes as u64;

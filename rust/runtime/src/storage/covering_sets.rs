@@ -1,4 +1,4 @@
-//! Nodes that together have everything: what backups read, and what clones begin with.
+//! Sets of nodes that together hold every group: the sources of backups and clones.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! A disk below a cluster whose nodes' directories can be made slow, failing or full. Nothing is on: one atomic load an operation.
+//! A disk wrapper that makes node directories slow, failing or full. Without a fault it costs one atomic load.
 //!
 //! Logs are left alone: nodes share one, and a node's share of it fails at the node's [`Gate`](crate::node::gate::Gate). What happens
 //! here is what a node's own files meet: layers, blobs, its state and its copy of the manifest.
@@ -15,7 +15,7 @@ use parking_lot::RwLock;
 
 use crate::io::watchdog_disk::{Watchdogs, WatchedDisk};
 use crate::meta::layout::LOG_DIR;
-use crate::util::rng::Dice;
+use crate::util::rng::Rng;
 
 /// What the files below a directory meet.
 #[derive(Clone, Debug, Default)]
@@ -31,7 +31,7 @@ pub(crate) struct DiskRule {
 pub(crate) struct DiskFaults {
     on: AtomicBool,
     rules: RwLock<Vec<DiskRule>>,
-    pub(crate) dice: Dice,
+    pub(crate) rng: Rng,
     /// They find the fault that nobody has injected: a disk that hangs.
     pub(crate) watchdogs: Arc<Watchdogs>,
 }
@@ -63,12 +63,12 @@ impl DiskFaults {
             return Ok(());
         };
         if let Some(delay) = rule.delay {
-            std::thread::sleep(self.dice.between(delay));
+            std::thread::sleep(self.rng.between(delay));
         }
         if rule.full && writes {
             return Err(io::ErrorKind::StorageFull.into());
         }
-        if self.dice.percent(rule.percent) {
+        if self.rng.percent(rule.percent) {
             return Err(io::Error::other("injected disk failure"));
         }
         Ok(())

@@ -20,7 +20,7 @@ const FLUSH_AT_BYTES: u64 = 40 << 20;
 impl Storage {
     /// Puts everything into layers, now and in the calling thread.
     pub(crate) fn flush_all(&self) -> Result<(), Error> {
-        let _work = self.working()?;
+        let _work = self.lock_maintenance()?;
         self.volume
             .devices()
             .iter()

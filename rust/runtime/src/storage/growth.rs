@@ -88,9 +88,7 @@ impl Storage {
         let next = meta
             .manifest
             .add_segment(members.clone())
-            .map_err(|error| Error::Corrupt {
-                detail: error.to_string(),
-            })?;
+            .map_err(Error::corrupt)?;
         meta.advance(next)?;
         self.volume.add_segment(members);
         *self.growth.grown.lock() = Some(Instant::now());

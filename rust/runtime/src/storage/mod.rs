@@ -51,7 +51,7 @@ pub(crate) struct Storage {
     /// Why writes are rejected, if they are.
     pub(crate) read_only: Option<String>,
     /// The lazy restore that was incomplete when the cluster was opened.
-    pub(crate) filling: Option<Arc<LazyRestore>>,
+    pub(crate) lazy_restore: Option<Arc<LazyRestore>>,
     /// Set once the cluster is closed.
     pub(crate) stop: AtomicBool,
     pub(crate) events: Events,
@@ -103,15 +103,17 @@ impl Storage {
     }
 
     /// Whether a restore is under way of which something is still to come.
-    pub(crate) fn is_filling(&self) -> bool {
-        let filling = self.filling.as_ref();
-        filling.is_some_and(|filling| !filling.is_complete())
+    pub(crate) fn is_restoring(&self) -> bool {
+        let lazy_restore = self.lazy_restore.as_ref();
+        lazy_restore.is_some_and(|lazy_restore| !lazy_restore.is_complete())
     }
 
     /// Refuses what reads or copies everything while a restore is under way.
-    pub(crate) fn check_filled(&self, what: &str) -> Result<(), Error> {
-        match &self.filling {
-            Some(filling) if !filling.is_complete() => Err(filling.incomplete(what).into()),
+    pub(crate) fn check_restored(&self, what: &str) -> Result<(), Error> {
+        match &self.lazy_restore {
+            Some(lazy_restore) if !lazy_restore.is_complete() => {
+                Err(lazy_restore.incomplete(what).into())
+            }
             _ => Ok(()),
         }
     }
@@ -146,7 +148,7 @@ impl Storage {
     }
 
     /// The right to work in the background, or why there is nothing to be done.
-    pub(crate) fn working(&self) -> Result<MutexGuard<'_, ()>, Error> {
+    pub(crate) fn lock_maintenance(&self) -> Result<MutexGuard<'_, ()>, Error> {
         let work = self
             .background
             .work

@@ -8,7 +8,7 @@ use aurora_proto::{Manifest, NodeInfo, NodeSet};
 use aurora_store::{Disk, LogConfig, LogDevice, LogEntry, LogError, NodeConfig, NodeIdentity};
 
 use crate::io::dir_lock::DirectoryLock;
-use crate::meta::deferred_sync::MakingDisk;
+use crate::meta::deferred_sync::DeferredSyncDisk;
 use crate::meta::layout::{self, LogPlace};
 use crate::options::OpenOptions;
 use crate::storage::Storage;
@@ -33,9 +33,9 @@ pub(crate) struct Site {
     pub(crate) dir: PathBuf,
     pub(crate) lock: Option<DirectoryLock>,
     /// What of a restore is still to come; its files are those of `disk`.
-    pub(crate) filling: Option<Arc<LazyRestore>>,
+    pub(crate) lazy_restore: Option<Arc<LazyRestore>>,
     /// What keeps the syncs back while a cluster is made here; `disk` is this one then.
-    pub(crate) making: Option<Arc<MakingDisk>>,
+    pub(crate) deferred_sync: Option<Arc<DeferredSyncDisk>>,
 }
 
 impl Site {
@@ -44,9 +44,9 @@ impl Site {
         if options.path.is_none() {
             return;
         }
-        let making = Arc::new(MakingDisk::over(self.disk.clone()));
-        self.disk = making.clone();
-        self.making = Some(making);
+        let deferred_sync = Arc::new(DeferredSyncDisk::over(self.disk.clone()));
+        self.disk = deferred_sync.clone();
+        self.deferred_sync = Some(deferred_sync);
     }
 
     /// The directories that a restore of this cluster writes to.
@@ -104,8 +104,8 @@ impl Storage {
             disk_faults: self.disk_faults.clone(),
             dir: self.dir.clone(),
             lock: None,
-            filling: None,
-            making: None,
+            lazy_restore: None,
+            deferred_sync: None,
         }
     }
 }

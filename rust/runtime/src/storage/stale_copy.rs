@@ -1,5 +1,5 @@
-//! Tells a cluster's home directory from a copy or an older state of it. Where nodes lie elsewhere, each of these leads to the same nodes,
-//! but only one has the shared log with the newest commits: recovery from another would give those up for good.
+//! Detects a copy or an older state of a cluster's home directory. If nodes are stored elsewhere, both lead to
+//! the same nodes, but only one has the newest WAL. Recovery from the other would lose commits.
 //!
 //! ```text
 //!   making, opening, flush, close   manifest "home" = <epoch> <groups> <directory>      how far the shared log has come, and where

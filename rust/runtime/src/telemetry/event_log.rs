@@ -1,4 +1,4 @@
-//! The file in which a cluster's events outlive its process.
+//! The file that persists a cluster's events.
 //!
 //! ```text
 //!   <cluster>/events       header | entry | entry | ...       the oldest first
@@ -77,11 +77,11 @@ impl EventFile {
                 .write_all_at(&bytes, at)
                 .ok()
                 .map(|()| (file, at + bytes.len() as u64)),
-            _ => self.write_anew(all).ok(),
+            _ => self.rewrite_file(all).ok(),
         };
     }
 
-    fn write_anew(&self, events: &[Event]) -> io::Result<(Arc<dyn DiskFile>, u64)> {
+    fn rewrite_file(&self, events: &[Event]) -> io::Result<(Arc<dyn DiskFile>, u64)> {
         let mut bytes = header().to_vec();
         events.iter().for_each(|event| encode(event, &mut bytes));
         let file = atomic_file::replace(&*self.disk, &self.dir, (TEMP, NAME), &bytes)?;

@@ -1,4 +1,4 @@
-//! What the volume does, counted for metrics. A round of commits reads the clock once; a commit by itself does nothing here.
+//! Counters of volume activity. A group commit reads the clock once; a single commit costs nothing here.
 
 use std::collections::VecDeque;
 use std::sync::atomic::{AtomicU64, Ordering};

@@ -14,7 +14,7 @@ use crate::options::WINDOW_MAX;
 use crate::storage::edit_error;
 use crate::timeline::Timeline;
 use crate::timeline::lookup::{Place, Target, history_of, unknown};
-use crate::timeline::space_budget::{FOR_CHOSEN, FOR_DEFAULT, Rooms};
+use crate::timeline::space_budget::{FOR_CHOSEN, FOR_DEFAULT, SpaceBudget};
 use crate::util::clock::{aged_us, wall_us};
 
 /// The window of a cluster whose maker names none, where the disk has room for it.
@@ -148,9 +148,9 @@ impl Timeline {
     }
 
     /// How far back they will reach with the room that there is. `earliest_us` is as far back as they do now.
-    pub(crate) fn window_in(&self, rooms: &Rooms, earliest_us: i64) -> Duration {
+    pub(crate) fn window_in(&self, space: &SpaceBudget, earliest_us: i64) -> Duration {
         let reach_us = u64::try_from(aged_us() - earliest_us).unwrap_or_default();
-        let reach = rooms.reach(self.window_share(), Duration::from_micros(reach_us));
+        let reach = space.reach(self.window_share(), Duration::from_micros(reach_us));
         self.window().min(reach)
     }
 
@@ -164,10 +164,10 @@ impl Timeline {
     pub(crate) fn backtrack_window(&self) -> Result<Window, Error> {
         let manifest = self.storage.manifest();
         let earliest_us = self.earliest(&manifest)?.1;
-        let rooms = self.rooms(manifest.collection_floor);
+        let space = self.space(manifest.collection_floor);
         Ok(Window {
             target: self.window(),
-            allowed: self.window_in(&rooms, earliest_us),
+            allowed: self.window_in(&space, earliest_us),
             earliest_us,
             abandoned: manifest.abandoned.len(),
         })

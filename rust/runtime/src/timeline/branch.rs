@@ -93,7 +93,7 @@ impl Timeline {
     /// Why the volume takes no commits, if it does not.
     pub(crate) fn stop_numbering(&self) -> Result<Branching<'_>, Error> {
         let changing = self.instances.changing.lock();
-        let work = self.storage.working()?;
+        let work = self.storage.lock_maintenance()?;
         let meta = self.storage.meta.lock();
         self.volume.check_or_retry()?;
         self.volume.pause();

@@ -21,7 +21,7 @@ use crate::meta::layout;
 use crate::meta::manifest_store::{DirMetaStore, WINDOW_KEY};
 use crate::node::Node;
 use crate::options::OpenOptions;
-use crate::startup::clone_links::{self, Borrowed};
+use crate::startup::clone_links::{self, CloneLinks};
 use crate::startup::create::{announce, begin, make_directories, make_logs, random_u64};
 use crate::startup::open::{Opened, check_empty, clear_unfinished};
 use crate::storage::covering_sets::Cover;
@@ -116,7 +116,7 @@ impl Timeline {
 
     /// A place for the names of what a clone in memory reads, if there is anything: beside those that this cluster reads itself, if it is such a
     /// clone. All of them lie on one disk, so of the sources those there are left.
-    fn lend(&self, sources: &mut Vec<Cover>) -> Result<Option<Borrowed>, Error> {
+    fn lend(&self, sources: &mut Vec<Cover>) -> Result<Option<CloneLinks>, Error> {
         let mut has_blobs = false;
         for source in sources.iter().flatten() {
             has_blobs |= source.store.has_blobs()?;
@@ -128,7 +128,7 @@ impl Timeline {
             return borrowed.next().map(Some);
         }
         if self.volume.owner.get().is_none() {
-            return Borrowed::within(&self.storage.disk, &self.storage.dir).map(Some);
+            return CloneLinks::within(&self.storage.disk, &self.storage.dir).map(Some);
         }
         for (device, home) in
             clone_links::homes(&*self.storage.disk, &self.storage.dir, &sources.concat())?
@@ -136,7 +136,7 @@ impl Timeline {
             let is_here = |source: &Cover| source.iter().all(|node| node.device == device);
             if sources.iter().any(is_here) {
                 sources.retain(is_here);
-                return Borrowed::beside(&self.storage.disk, &home).map(Some);
+                return CloneLinks::beside(&self.storage.disk, &home).map(Some);
             }
         }
         Err(Error::InvalidOption {
@@ -258,7 +258,7 @@ fn fork_nodes(
     manifest: &Manifest,
     seed: &Seed,
     in_memory: bool,
-    borrowed: Option<&Borrowed>,
+    borrowed: Option<&CloneLinks>,
 ) -> Result<Vec<Arc<Node>>, Error> {
     let blobs = |info: &NodeInfo| borrowed.map(|borrowed| borrowed.dir.join(info.id.0.to_string()));
     let (infos, tails) = (manifest.nodes.iter(), manifest.tails());
@@ -366,7 +366,7 @@ pub(crate) fn begin_branch(
     manifest: Manifest,
     nodes: Vec<Arc<Node>>,
     seed: &Seed,
-    borrowed: Option<Borrowed>,
+    borrowed: Option<CloneLinks>,
 ) -> Result<Opened, Error> {
     let devices = make_logs(&site, &manifest)?;
     let meta = begin(&site, &manifest)?;

@@ -14,7 +14,7 @@ use parking_lot::Mutex;
 use crate::faults::Faults;
 use crate::instance::set::Instances;
 use crate::repair::Repair;
-use crate::startup::clone_links::Borrowed;
+use crate::startup::clone_links::CloneLinks;
 use crate::storage::Storage;
 use crate::volume::EmbeddedVolume;
 
@@ -28,7 +28,7 @@ pub(crate) struct Timeline {
     /// The backtrack window that the caller chose, which overrides the manifest's.
     window_set: Mutex<Option<Duration>>,
     /// In an in-memory clone: the hard links to its parent's files, until it is closed.
-    pub(crate) borrowed: Mutex<Option<Borrowed>>,
+    pub(crate) borrowed: Mutex<Option<CloneLinks>>,
 }
 
 impl Timeline {
@@ -37,7 +37,7 @@ impl Timeline {
         instances: Arc<Instances>,
         faults: Arc<Faults>,
         repair: Arc<Repair>,
-        borrowed: Option<Borrowed>,
+        borrowed: Option<CloneLinks>,
     ) -> Timeline {
         Timeline {
             volume: storage.volume.clone(),

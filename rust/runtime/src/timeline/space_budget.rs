@@ -1,4 +1,4 @@
-//! How much history the disks have room for.
+//! The disk space that old page versions may use.
 //!
 //! Versions are kept for the window, and for a backup that has yet to upload them. Neither may fill a disk, for on a full one nothing can
 //! be committed: each has its share of the room, and the collection floor rises where that is not enough.
@@ -25,13 +25,13 @@ pub(crate) const FOR_CHOSEN: u64 = 3;
 
 /// The history on one disk, and the room for it.
 #[derive(Debug, Default)]
-struct Room {
+struct DiskSpace {
     free: u64,
     /// LSNs and bytes of each delta layer.
     deltas: Vec<(RangeInclusive<Lsn>, u64)>,
 }
 
-impl Room {
+impl DiskSpace {
     /// Bytes of what came after an LSN. A layer that begins before it counts in part.
     fn after(&self, floor: Lsn) -> u64 {
         let part = |(lsns, bytes): &(RangeInclusive<Lsn>, u64)| {
@@ -80,57 +80,58 @@ impl Room {
 }
 
 /// The history on all disks of a cluster, and the room for it.
-pub(crate) struct Rooms {
+pub(crate) struct SpaceBudget {
     floor: Lsn,
-    rooms: Vec<Room>,
+    space: Vec<DiskSpace>,
 }
 
-impl Rooms {
+impl SpaceBudget {
     /// Counts what was given up and is not collected yet as room: each look would cut more of the history otherwise.
     pub(crate) fn count_free(&mut self, uncollected: u64) {
-        let each = uncollected / self.rooms.len().max(1) as u64;
-        let rooms = self.rooms.iter_mut();
-        rooms.for_each(|room| room.free = room.free.saturating_add(each));
+        let each = uncollected / self.space.len().max(1) as u64;
+        let space = self.space.iter_mut();
+        space.for_each(|room| room.free = room.free.saturating_add(each));
     }
 
     /// Bytes that are history no more when the floor rises to here.
     pub(crate) fn given_up(&self, floor: Lsn) -> u64 {
-        let given_up = |room: &Room| room.after(self.floor) - room.after(floor.max(self.floor));
-        self.rooms.iter().map(given_up).sum()
+        let given_up =
+            |room: &DiskSpace| room.after(self.floor) - room.after(floor.max(self.floor));
+        self.space.iter().map(given_up).sum()
     }
 
     /// Where history must begin to take no more than its share of any disk; [`Lsn::NONE`] if it does not take more.
     pub(crate) fn lowest(&self, one_in: u64) -> Lsn {
-        let lowest = self.rooms.iter().map(|r| r.lowest(self.floor, one_in));
+        let lowest = self.space.iter().map(|r| r.lowest(self.floor, one_in));
         lowest.max().unwrap_or(Lsn::NONE)
     }
 
     /// Whether there may soon be too little room on one.
     pub(crate) fn is_tight(&self, one_in: u64) -> bool {
-        self.rooms.iter().any(|r| r.is_tight(self.floor, one_in))
+        self.space.iter().any(|r| r.is_tight(self.floor, one_in))
     }
 
     /// How far back history will reach on the fullest disk if it goes on as in the time that it reaches back for now.
     pub(crate) fn reach(&self, one_in: u64, now: Duration) -> Duration {
-        let reaches = self.rooms.iter().map(|r| r.reach(self.floor, one_in, now));
+        let reaches = self.space.iter().map(|r| r.reach(self.floor, one_in, now));
         reaches.min().unwrap_or(Duration::MAX)
     }
 }
 
 impl Timeline {
     /// Looks at the disks and at what history takes of them, above this collection floor.
-    pub(crate) fn rooms(&self, floor: Lsn) -> Rooms {
-        let mut rooms: BTreeMap<u64, Room> = BTreeMap::new();
+    pub(crate) fn space(&self, floor: Lsn) -> SpaceBudget {
+        let mut space: BTreeMap<u64, DiskSpace> = BTreeMap::new();
         for node in self.storage.full() {
-            let room = rooms.entry(node.device).or_insert_with(|| {
+            let room = space.entry(node.device).or_insert_with(|| {
                 let free = match self.storage.in_memory {
                     true => free_memory(),
                     false => self.storage.disk.free_bytes(&node.dir).ok(),
                 };
-                Room {
+                DiskSpace {
                     // What cannot be asked is not known to be full.
                     free: free.unwrap_or(u64::MAX),
-                    ..Room::default()
+                    ..DiskSpace::default()
                 }
             });
             let layers = node.store.layers().into_iter();
@@ -138,9 +139,9 @@ impl Timeline {
             room.deltas
                 .extend(deltas.map(|layer| (layer.lsns, layer.bytes)));
         }
-        Rooms {
+        SpaceBudget {
             floor,
-            rooms: rooms.into_values().collect(),
+            space: space.into_values().collect(),
         }
     }
 }
@@ -157,9 +158,9 @@ fn free_memory() -> Option<u64> {
 mod tests {
     use super::*;
 
-    fn room(free: u64, deltas: &[(u64, u64, u64)]) -> Room {
+    fn room(free: u64, deltas: &[(u64, u64, u64)]) -> DiskSpace {
         let layer = |&(first, last, bytes): &(u64, u64, u64)| (Lsn(first)..=Lsn(last), bytes);
-        Room {
+        DiskSpace {
             free,
             deltas: deltas.iter().map(layer).collect(),
         }
@@ -183,9 +184,9 @@ mod tests {
     #[test]
     fn what_is_given_up_is_room() {
         let deltas = [(1, 100, 1000), (101, 200, 1000), (201, 300, 1000)];
-        let at = |floor| Rooms {
+        let at = |floor| SpaceBudget {
             floor,
-            rooms: vec![room(0, &deltas)],
+            space: vec![room(0, &deltas)],
         };
         let lowest = at(Lsn::NONE).lowest(2);
         assert_eq!(lowest, Lsn(150));

@@ -1,4 +1,4 @@
-//! Long work lets commits have a core.
+//! Yields the CPU from scans and compaction to keep commit latency low.
 //!
 //! Linux lets a thread that computes go on for milliseconds while another one is ready, which is ten times what a commit takes.
 
@@ -35,7 +35,7 @@ thread_local! {
 }
 
 /// To be called between small steps of work: once the thread has had its turn, whoever waits for the core runs.
-pub(crate) fn give_way() {
+pub(crate) fn yield_cpu() {
     let (share, now) = (SHARE.get(), Instant::now());
     if let Some(owed) = share.after_turn(now) {
         std::thread::yield_now();

@@ -20,7 +20,7 @@ const NAME: &str = "aurora-change";
 ///
 /// # Errors
 /// Those of the work; [`Error::Io`] where no thread can be started.
-pub(crate) fn ask_beside<T: Send>(
+pub(crate) fn run_interruptible<T: Send>(
     interrupt: &dyn Fn() -> bool,
     work: impl FnOnce(&dyn Fn() -> bool) -> Result<T, Error> + Send,
 ) -> Result<T, Error> {

@@ -1,4 +1,4 @@
-//! Parts of a long work, done some ahead by helper threads and given out in their order.
+//! An ordered pipeline: helper threads work ahead, and results are returned in order.
 //!
 //! ```text
 //!   reader: cuts parts ──> | waits | waits | is made | made | made | ──> takes the first, in order

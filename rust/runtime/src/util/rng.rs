@@ -1,4 +1,4 @@
-//! Dice that fall the same way for the same seed (SplitMix64).
+//! A seeded random number generator (SplitMix64).
 
 use std::time::Duration;
 
@@ -6,9 +6,9 @@ use crate::sync::atomic::{AtomicU64, Ordering};
 
 /// Seeded dice that threads share.
 #[derive(Debug, Default)]
-pub(crate) struct Dice(AtomicU64);
+pub(crate) struct Rng(AtomicU64);
 
-impl Dice {
+impl Rng {
     /// Begins anew from a seed.
     pub(crate) fn seed(&self, seed: u64) {
         self.0.store(seed, Ordering::Relaxed);
@@ -46,10 +46,10 @@ mod tests {
 
     #[test]
     fn one_seed_gives_one_sequence() {
-        let (a, b) = (Dice::default(), Dice::default());
+        let (a, b) = (Rng::default(), Rng::default());
         a.seed(7);
         b.seed(7);
-        let draw = |dice: &Dice| (0..100).map(|_| dice.below(1000)).collect::<Vec<_>>();
+        let draw = |rng: &Rng| (0..100).map(|_| rng.below(1000)).collect::<Vec<_>>();
         assert_eq!(draw(&a), draw(&b));
         assert_ne!(draw(&a), {
             b.seed(8);
@@ -59,9 +59,9 @@ mod tests {
 
     #[test]
     fn percent_is_a_share() {
-        let dice = Dice::default();
-        let hits = (0..10_000).filter(|_| dice.percent(30)).count();
+        let rng = Rng::default();
+        let hits = (0..10_000).filter(|_| rng.percent(30)).count();
         assert!((2_700..3_300).contains(&hits), "{hits}");
-        assert!((0..1000).all(|_| dice.percent(100) && !dice.percent(0)));
+        assert!((0..1000).all(|_| rng.percent(100) && !rng.percent(0)));
     }
 }

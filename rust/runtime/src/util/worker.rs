@@ -1,4 +1,4 @@
-//! Threads that make their rounds by themselves, and the right to do the background's work.
+//! Periodic worker threads, and the maintenance lock.
 
 use std::sync::Arc;
 use std::time::Duration;

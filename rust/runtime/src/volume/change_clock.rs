@@ -1,4 +1,4 @@
-//! When pages changed last, roughly: what a scan keeps of a page is good as long as nothing has changed it.
+//! Tracks roughly when each page last changed, to validate the scan cache.
 
 use aurora_page::{Lsn, PageId};
 

@@ -1,4 +1,4 @@
-//! When the leader of a group commit waits for others before it writes.
+//! Decides how long the leader of a group commit waits for more commits.
 //!
 //! Threads that commit one row after the other fall into two halves: while one half's commits are on their way to the disk, the other
 //! half's fill the next batch, and each commit waits for a write that it is not in. Where the first half is back soon, one batch with
@@ -25,7 +25,7 @@ const PAUSE_MAX: u32 = 64;
 
 /// What is known of the last rounds.
 #[derive(Debug, Default)]
-pub(crate) struct Gather {
+pub(crate) struct CommitDelay {
     /// Threads that the last round told of their commits, and those that waited for the next one then.
     committers: usize,
     /// The end of the last round.
@@ -38,7 +38,7 @@ pub(crate) struct Gather {
     pause: u32,
 }
 
-impl Gather {
+impl CommitDelay {
     /// Notes a round: when its write began and ended, and how many threads it told or left waiting.
     pub(crate) fn after(&mut self, began: Instant, ended: Instant, committers: usize) {
         self.committers = committers;
@@ -80,8 +80,8 @@ mod tests {
     const MS: Duration = Duration::from_millis(1);
 
     /// After two rounds of 1 ms that told or left `committers`, the last of which has just ended.
-    fn after_rounds(committers: usize) -> (Gather, Instant) {
-        let mut gather = Gather::default();
+    fn after_rounds(committers: usize) -> (CommitDelay, Instant) {
+        let mut gather = CommitDelay::default();
         let begun = Instant::now();
         gather.after(begun, begun + MS, committers);
         gather.after(begun + MS, begun + MS * 2, committers);
@@ -101,7 +101,11 @@ mod tests {
         assert_eq!(lone.before(now), None);
         let (mut late, now) = after_rounds(16);
         assert_eq!(late.before(now + MS), None);
-        assert_eq!(Gather::default().before(now), None, "nothing was written");
+        assert_eq!(
+            CommitDelay::default().before(now),
+            None,
+            "nothing was written"
+        );
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! What became of commits that were under way when the writer crashed: some are gone, of some nobody was told.
+//! The outcomes of commits in flight at a writer crash: lost, or durable but unacknowledged.
 
 use aurora_page::Lsn;
 
@@ -7,7 +7,7 @@ use crate::sync::atomic::{AtomicBool, Ordering};
 
 /// What the committer of an LSN that has been passed is told.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Fate {
+pub(crate) enum CommitOutcome {
     /// It is durable.
     Told,
     /// Nothing for now: the writer is about to crash.
@@ -27,7 +27,7 @@ struct Inner {
 
 /// The LSNs of a volume that nobody is told of, or that are gone: stretches, first and last.
 #[derive(Default)]
-pub(crate) struct Fates {
+pub(crate) struct CommitOutcomes {
     any: AtomicBool,
     inner: Mutex<Inner>,
 }
@@ -36,28 +36,28 @@ fn within((first, last): (Lsn, Lsn), lsn: Lsn) -> bool {
     (first..=last).contains(&lsn)
 }
 
-impl Fates {
+impl CommitOutcomes {
     /// What is said of an LSN once the volume has passed it.
     #[inline]
-    pub(crate) fn of(&self, lsn: Lsn) -> Fate {
+    pub(crate) fn of(&self, lsn: Lsn) -> CommitOutcome {
         if self.any.load(Ordering::Acquire) {
             self.find(lsn)
         } else {
-            Fate::Told
+            CommitOutcome::Told
         }
     }
 
     #[cold]
-    fn find(&self, lsn: Lsn) -> Fate {
+    fn find(&self, lsn: Lsn) -> CommitOutcome {
         let inner = self.inner.lock();
         if inner.gone.iter().any(|range| within(*range, lsn)) {
-            Fate::Gone
+            CommitOutcome::Gone
         } else if inner.untold.iter().any(|range| within(*range, lsn)) {
-            Fate::Untold
+            CommitOutcome::Untold
         } else if inner.due.is_some_and(|range| within(range, lsn)) {
-            Fate::Later
+            CommitOutcome::Later
         } else {
-            Fate::Told
+            CommitOutcome::Told
         }
     }
 
@@ -70,14 +70,14 @@ impl Fates {
         }
     }
 
-    /// Nobody is told of these until [`Fates::settle_due`].
+    /// Nobody is told of these until [`CommitOutcomes::settle_due`].
     pub(crate) fn hold(&self, first: Lsn, last: Lsn) {
         let mut inner = self.inner.lock();
         inner.due = Some((first, last));
         self.any.store(true, Ordering::Release);
     }
 
-    /// Ends what [`Fates::hold`] began: nobody is told, or everybody.
+    /// Ends what [`CommitOutcomes::hold`] began: nobody is told, or everybody.
     pub(crate) fn settle_due(&self, crashed: bool) {
         let mut inner = self.inner.lock();
         if let Some(range) = inner.due.take().filter(|_| crashed) {
@@ -92,19 +92,30 @@ mod tests {
 
     #[test]
     fn what_is_held_back_is_told_later_or_never() {
-        let fates = Fates::default();
-        fates.hold(Lsn(5), Lsn(7));
-        assert_eq!([4, 5, 7, 8].map(|lsn| fates.of(Lsn(lsn))), {
-            [Fate::Told, Fate::Later, Fate::Later, Fate::Told]
+        let outcomes = CommitOutcomes::default();
+        outcomes.hold(Lsn(5), Lsn(7));
+        assert_eq!([4, 5, 7, 8].map(|lsn| outcomes.of(Lsn(lsn))), {
+            [
+                CommitOutcome::Told,
+                CommitOutcome::Later,
+                CommitOutcome::Later,
+                CommitOutcome::Told,
+            ]
         });
-        fates.settle_due(false);
-        assert_eq!(fates.of(Lsn(6)), Fate::Told);
-        fates.hold(Lsn(9), Lsn(9));
-        fates.settle_due(true);
-        fates.forget(Lsn(11), Lsn(10));
-        fates.forget(Lsn(20), Lsn(30));
-        assert_eq!([6, 9, 10, 11, 25].map(|lsn| fates.of(Lsn(lsn))), {
-            [Fate::Told, Fate::Untold, Fate::Told, Fate::Told, Fate::Gone]
+        outcomes.settle_due(false);
+        assert_eq!(outcomes.of(Lsn(6)), CommitOutcome::Told);
+        outcomes.hold(Lsn(9), Lsn(9));
+        outcomes.settle_due(true);
+        outcomes.forget(Lsn(11), Lsn(10));
+        outcomes.forget(Lsn(20), Lsn(30));
+        assert_eq!([6, 9, 10, 11, 25].map(|lsn| outcomes.of(Lsn(lsn))), {
+            [
+                CommitOutcome::Told,
+                CommitOutcome::Untold,
+                CommitOutcome::Told,
+                CommitOutcome::Told,
+                CommitOutcome::Gone,
+            ]
         });
     }
 }

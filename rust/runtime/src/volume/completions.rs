@@ -8,7 +8,7 @@ use rustix::event::{EventfdFlags, eventfd};
 
 use crate::error::Error;
 use crate::sync::{Mutex, planted};
-use crate::volume::commit_outcomes::{Fate, Fates};
+use crate::volume::commit_outcomes::{CommitOutcome, CommitOutcomes};
 
 /// Outcome of one awaited commit: its caller's id, and whether it is durable.
 pub type Completion = (u64, Result<(), Error>);
@@ -80,18 +80,18 @@ impl CompletionQueue {
     }
 
     /// Moves every commit at or below `vdl` to the ready list and signals once.
-    pub(crate) fn advance(&self, vdl: Lsn, fates: &Fates) {
-        self.complete(|lsn| match fates.of(lsn) {
+    pub(crate) fn advance(&self, vdl: Lsn, outcomes: &CommitOutcomes) {
+        self.complete(|lsn| match outcomes.of(lsn) {
             _ if lsn > vdl => None,
-            Fate::Told => Some(Ok(())),
-            Fate::Untold | Fate::Gone => Some(Err(Error::WriterCrashed)),
-            Fate::Later => None,
+            CommitOutcome::Told => Some(Ok(())),
+            CommitOutcome::Untold | CommitOutcome::Gone => Some(Err(Error::WriterCrashed)),
+            CommitOutcome::Later => None,
         });
     }
 
     /// Fails every commit above `vdl`: their fate is unknown until the cluster is opened again.
-    pub(crate) fn fail(&self, vdl: Lsn, fates: &Fates, error: impl Fn() -> Error) {
-        self.advance(vdl, fates);
+    pub(crate) fn fail(&self, vdl: Lsn, outcomes: &CommitOutcomes, error: impl Fn() -> Error) {
+        self.advance(vdl, outcomes);
         self.complete(|_| Some(Err(error())));
     }
 
@@ -124,13 +124,13 @@ mod tests {
         for lsn in 1..=10 {
             queue.register(Lsn(lsn), lsn);
         }
-        let fates = Fates::default();
-        queue.advance(Lsn(7), &fates);
+        let outcomes = CommitOutcomes::default();
+        queue.advance(Lsn(7), &outcomes);
         let mut ids: Vec<u64> = queue.drain().into_iter().map(|(id, _)| id).collect();
         ids.sort_unstable();
         assert_eq!(ids, (1..=7).collect::<Vec<_>>());
         assert!(queue.is_waiting());
-        queue.fail(Lsn(8), &fates, || Error::Closed);
+        queue.fail(Lsn(8), &outcomes, || Error::Closed);
         let failed = queue
             .drain()
             .iter()

@@ -1,4 +1,4 @@
-//! Batches that reach a node late, because its disk is slow: they wait here, and a thread delivers them when they are due.
+//! Applies a node's fault gate to its batches. Those delayed by a slow disk wait here for a delivery thread.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -12,7 +12,7 @@ use parking_lot::Mutex;
 
 use crate::error::Error;
 use crate::node::Node;
-use crate::util::rng::Dice;
+use crate::util::rng::Rng;
 use crate::util::waiters::Parker;
 use crate::volume::EmbeddedVolume;
 use crate::volume::log_device::device_of;
@@ -20,24 +20,24 @@ use crate::volume::log_device::device_of;
 /// How often the thread looks at its stop flag.
 const IDLE: Duration = Duration::from_millis(50);
 /// Batches that wait at most; the oldest are dropped, for gossip brings them.
-const LATE_MAX: usize = 4096;
+const DELAYED_MAX: usize = 4096;
 
 type Due = BTreeMap<(Instant, u64), (NodeId, Arc<PgBatch>)>;
 
 /// What is to be delivered, and who does it.
 #[derive(Default)]
-pub(crate) struct Late {
-    dice: Dice,
+pub(crate) struct DelayedBatches {
+    rng: Rng,
     due: Mutex<(u64, Due)>,
     has_thread: AtomicBool,
     parker: Mutex<Option<Arc<Parker>>>,
     thread: Mutex<Option<JoinHandle<()>>>,
 }
 
-impl Late {
+impl DelayedBatches {
     /// The dice that say what arrives, and when.
-    pub(crate) fn dice(&self) -> &Dice {
-        &self.dice
+    pub(crate) fn rng(&self) -> &Rng {
+        &self.rng
     }
 
     /// Has a batch reach a node after a while.
@@ -46,7 +46,7 @@ impl Late {
             let (number, due) = &mut *self.due.lock();
             *number += 1;
             due.insert((Instant::now() + after, *number), (node, batch));
-            if due.len() > LATE_MAX {
+            if due.len() > DELAYED_MAX {
                 due.pop_first();
             }
         }
@@ -104,12 +104,12 @@ impl EmbeddedVolume {
         let Some(rough) = node.gate.rough() else {
             return true;
         };
-        if self.late.dice().percent(rough.percent) {
+        if self.delayed.rng().percent(rough.percent) {
             return false;
         }
         if let Some(delay) = rough.delay {
-            let after = self.late.dice().between(delay);
-            self.late.put(node.id(), batch.clone(), after);
+            let after = self.delayed.rng().between(delay);
+            self.delayed.put(node.id(), batch.clone(), after);
             return false;
         }
         true
@@ -123,18 +123,18 @@ impl EmbeddedVolume {
     }
 
     /// Has somebody deliver what comes late.
-    pub(crate) fn deliver_late(
+    pub(crate) fn start_delayed_delivery(
         self: &Arc<Self>,
         is_closed: impl Fn() -> bool + Send + 'static,
     ) -> Result<(), Error> {
-        let late = &self.late;
+        let late = &self.delayed;
         if late.has_thread.swap(true, Ordering::AcqRel) {
             return Ok(());
         }
         let volume = self.clone();
         let started = Builder::new()
             .name("aurora-late".into())
-            .spawn(move || volume.run_late(is_closed));
+            .spawn(move || volume.deliver_delayed(is_closed));
         match started {
             Ok(thread) => {
                 *late.thread.lock() = Some(thread);
@@ -147,8 +147,8 @@ impl EmbeddedVolume {
         }
     }
 
-    fn run_late(&self, is_closed: impl Fn() -> bool) {
-        let (parker, late) = (Parker::current(), &self.late);
+    fn deliver_delayed(&self, is_closed: impl Fn() -> bool) {
+        let (parker, late) = (Parker::current(), &self.delayed);
         *late.parker.lock() = Some(parker.clone());
         while !is_closed() {
             match late.take() {

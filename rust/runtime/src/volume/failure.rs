@@ -73,7 +73,7 @@ impl EmbeddedVolume {
         drop(place);
         if let Some(reason) = reason {
             self.completions
-                .fail(self.vdl(), &self.fates, || self.error_of(&reason));
+                .fail(self.vdl(), &self.outcomes, || self.error_of(&reason));
         }
         if planted("a failure wakes nobody") {
             return;

@@ -1,4 +1,4 @@
-//! The group commit: who leads a round, and to whom the lead is handed on.
+//! Chooses the leader of each group commit, and hands the lead on.
 
 use aurora_proto::Volume;
 use aurora_store::LogError;

@@ -1,4 +1,4 @@
-//! A log device: the log that the nodes on one disk share, and the queue of its thread where there are several.
+//! A WAL device: the log that the nodes on one disk share, and its thread's queue if there are several.
 
 use std::collections::VecDeque;
 use std::io;

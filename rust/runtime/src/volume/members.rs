@@ -146,7 +146,7 @@ impl EmbeddedVolume {
         let identities = nodes.iter().map(|node| node.dir.join(IDENTITY_FILE));
         let files = identities.chain([lock.path().to_path_buf()]);
         let home = lock.path().parent().unwrap_or(Path::new("/"));
-        self.removals.watch(files, home, || {
+        self.unlinks.watch(files, home, || {
             lock.is_held() && nodes.iter().all(|node| node.is_alive())
         });
     }

@@ -11,8 +11,8 @@
 //!
 //! | module | is about |
 //! |---|---|
-//! | `wait` | who waits for an LSN, and what he is told |
-//! | `lead` | who leads a round |
+//! | `wait` | waiting for an LSN to become durable |
+//! | `leader` | who leads a round |
 //! | `write` | one device's part of it |
 //! | `failure` | why no more commits become durable |
 
@@ -41,17 +41,17 @@ use smallvec::SmallVec;
 
 use crate::error::Error;
 use crate::io::dir_lock::DirectoryLock;
-use crate::io::unlink_watch::Removals;
+use crate::io::unlink_watch::UnlinkWatch;
 use crate::node::Node;
 use crate::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, Ordering};
 use crate::sync::{Mutex, RwLock, planted};
 use crate::telemetry::metrics::Meter;
 use crate::util::waiters::{Parker, Waiters};
 use crate::volume::change_clock::ChangeClock;
-use crate::volume::commit_delay::Gather;
-use crate::volume::commit_outcomes::Fates;
+use crate::volume::commit_delay::CommitDelay;
+use crate::volume::commit_outcomes::CommitOutcomes;
 use crate::volume::completions::CompletionQueue;
-use crate::volume::delayed::Late;
+use crate::volume::delayed::DelayedBatches;
 use crate::volume::log_device::Device;
 use crate::volume::members::first_acks;
 use crate::volume::redo_stream::Stream;
@@ -80,7 +80,7 @@ pub struct EmbeddedVolume {
     /// Gone once the cluster has given the directory up; none on memory disks.
     pub(crate) owner: OnceLock<Weak<DirectoryLock>>,
     /// Of the lock and of the nodes' identity files.
-    pub(crate) removals: Removals,
+    pub(crate) unlinks: UnlinkWatch,
     pub(crate) writer: Mutex<Writer>,
     /// Changed under the writer's lock.
     vdl: AtomicU64,
@@ -98,9 +98,9 @@ pub struct EmbeddedVolume {
     /// Whether acknowledgements count. Changed under the writer's lock.
     counting: AtomicU8,
     /// Who is told of a commit, where a crash came between.
-    pub(crate) fates: Fates,
+    pub(crate) outcomes: CommitOutcomes,
     /// Batches on their way to nodes whose disks are slow.
-    pub(crate) late: Late,
+    pub(crate) delayed: DelayedBatches,
     history: RwLock<Arc<History>>,
     /// The nodes that are here. One that was lost stays until another making of it takes its place.
     pub(crate) nodes: RwLock<Arc<[Arc<Node>]>>,
@@ -114,7 +114,7 @@ pub struct EmbeddedVolume {
     pub(crate) fewest: RwLock<(usize, usize)>,
     pub(crate) devices: RwLock<Arc<[Arc<Device>]>>,
     /// Held by the one thread that sends, with what it goes by.
-    lead: Mutex<Gather>,
+    lead: Mutex<CommitDelay>,
     /// Everything numbered up to here has been sent, or is being sent by whoever leads.
     polled: AtomicU64,
     waiters: Waiters,
@@ -148,7 +148,7 @@ impl EmbeddedVolume {
             epoch: AtomicU64::new(writer.epoch()),
             geometry,
             owner: OnceLock::new(),
-            removals: Removals::default(),
+            unlinks: UnlinkWatch::default(),
             vdl: AtomicU64::new(writer.vdl().0),
             settled: AtomicU64::new(0),
             branching: AtomicBool::new(false),
@@ -160,8 +160,8 @@ impl EmbeddedVolume {
             stream: Stream::new(writer.numbered()),
             writer: Mutex::new(writer),
             counting: AtomicU8::new(COUNTS),
-            fates: Fates::default(),
-            late: Late::default(),
+            outcomes: CommitOutcomes::default(),
+            delayed: DelayedBatches::default(),
             history: RwLock::new(history),
             nodes: RwLock::new(nodes.into()),
             members: RwLock::new(members.into()),
@@ -251,7 +251,7 @@ impl EmbeddedVolume {
         if last <= before {
             return Ok((made, false));
         }
-        self.fates.hold(before.next(), last);
+        self.outcomes.hold(before.next(), last);
         if lost {
             self.halt();
         }
@@ -270,7 +270,7 @@ impl EmbeddedVolume {
             writer.set_lost(self.mute());
             if self.end_halt() {
                 // Before anything above them is durable.
-                self.fates.forget(writer.vdl().next(), was_numbered);
+                self.outcomes.forget(writer.vdl().next(), was_numbered);
             }
             self.settled
                 .fetch_max(history.first_new_lsn().prev().0, Ordering::AcqRel);
@@ -279,7 +279,7 @@ impl EmbeddedVolume {
             self.numbered.store(writer.numbered().0, Ordering::Release);
             self.epoch.store(writer.epoch(), Ordering::Release);
         }
-        self.completions.advance(self.known(), &self.fates);
+        self.completions.advance(self.known(), &self.outcomes);
         self.waiters.wake_all();
     }
 

@@ -1,4 +1,4 @@
-//! The redo stream inside this process: the writer's MTRs on their way to the replicas' threads.
+//! The in-process redo stream, which carries the writer's MTRs to the replica threads.
 //!
 //! The writer does two things for it: while it holds the lock that numbers an MTR it puts the MTR into the log, and when the VDL has
 //! moved it wakes *one* sleeping replica, which wakes the next. So fifteen replicas cost a commit no more than one does.

@@ -10,7 +10,7 @@ use crate::error::Error;
 use crate::sync::atomic::Ordering;
 use crate::sync::planted;
 use crate::util::waiters::Parker;
-use crate::volume::commit_outcomes::Fate;
+use crate::volume::commit_outcomes::CommitOutcome;
 
 impl EmbeddedVolume {
     /// Waits a little for the VDL to pass `vdl`, leading if it must: how back-pressure is waited out.
@@ -53,13 +53,13 @@ impl EmbeddedVolume {
     /// Whether a committer may be told, without waiting, that everything up to `lsn` is durable.
     #[inline]
     pub(crate) fn is_told(&self, lsn: Lsn) -> bool {
-        self.vdl() >= lsn && self.fates.of(lsn) == Fate::Told
+        self.vdl() >= lsn && self.outcomes.of(lsn) == CommitOutcome::Told
     }
 
     /// Whether what ends at `lsn` is durable, and was not lost in a crash of the writer.
     #[inline]
     pub(crate) fn is_there(&self, lsn: Lsn) -> bool {
-        self.vdl() >= lsn && self.fates.of(lsn) != Fate::Gone
+        self.vdl() >= lsn && self.outcomes.of(lsn) != CommitOutcome::Gone
     }
 
     /// What is known of an LSN, for its committer or for others; `None` as long as it is open.
@@ -67,10 +67,10 @@ impl EmbeddedVolume {
         if self.known() < lsn {
             return None;
         }
-        match self.fates.of(lsn) {
-            Fate::Gone => Some(Err(Error::WriterCrashed)),
-            Fate::Untold if committer => Some(Err(Error::WriterCrashed)),
-            Fate::Later if committer => None,
+        match self.outcomes.of(lsn) {
+            CommitOutcome::Gone => Some(Err(Error::WriterCrashed)),
+            CommitOutcome::Untold if committer => Some(Err(Error::WriterCrashed)),
+            CommitOutcome::Later if committer => None,
             _ => Some(Ok(())),
         }
     }
@@ -113,12 +113,12 @@ impl EmbeddedVolume {
     pub(crate) fn notify(&self, lsn: Lsn, id: u64) {
         self.completions.register(lsn, id);
         if self.known() >= lsn && !planted("no look after registering a completion") {
-            self.completions.advance(self.known(), &self.fates);
+            self.completions.advance(self.known(), &self.outcomes);
         } else if let Some(failure) = self.failure()
             && !planted("no look at a failure after registering")
         {
             self.completions
-                .fail(self.vdl(), &self.fates, || self.error_of(&failure));
+                .fail(self.vdl(), &self.outcomes, || self.error_of(&failure));
         } else if let Some(thread) = self.log_thread.lock().as_ref() {
             thread.wake();
         }

@@ -31,7 +31,7 @@ impl EmbeddedVolume {
         batches: &[Arc<PgBatch>],
         only: Option<NodeId>,
     ) -> Result<(), LogError> {
-        if !self.removals.none() && !self.is_owner() {
+        if !self.unlinks.none() && !self.is_owner() {
             return Ok(());
         }
         let io = match only {
@@ -63,7 +63,7 @@ impl EmbeddedVolume {
         drop(io);
         self.recovered();
         // Once more: what was removed during the write may have let a second owner in.
-        let complete = self.removals.none();
+        let complete = self.unlinks.none();
         if !complete && !self.is_owner() {
             return Ok(());
         }
@@ -88,7 +88,7 @@ impl EmbeddedVolume {
 
     /// Refuses to write to a directory that may be another's by now.
     pub(crate) fn check_owner(&self) -> Result<(), Error> {
-        match self.removals.none() || self.is_owner() {
+        match self.unlinks.none() || self.is_owner() {
             true => Ok(()),
             false => self.check(),
         }
@@ -207,7 +207,7 @@ impl EmbeddedVolume {
             self.fenced(by);
         }
         if moved {
-            self.completions.advance(vdl, &self.fates);
+            self.completions.advance(vdl, &self.outcomes);
             self.stream.wake();
         }
     }
@@ -226,7 +226,7 @@ impl EmbeddedVolume {
 
     /// What committers are told has changed.
     pub(crate) fn wake_committers(&self) {
-        self.completions.advance(self.known(), &self.fates);
+        self.completions.advance(self.known(), &self.outcomes);
         self.waiters.wake_all();
     }
 

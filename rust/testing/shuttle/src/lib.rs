@@ -6,8 +6,8 @@
 //! everybody waits for ever fails, as does one whose check does.
 //!
 //! ```text
-//!   bin/engine     all of rust/engine/src                     bin/runtime    waiters, completions, lockwait, prefetch, stream,
-//!                  over a volume in memory                                   changes, volume, device, node of rust/runtime/src
+//!   bin/engine     all of rust/engine/src                     bin/runtime    volume, node, scan_cache, lock waits, prefetch,
+//!                  over a volume in memory                                   waiters, workers and pipeline of rust/runtime/src
 //! ```
 //! A program of its own for each, for each is a crate of its own: they say `crate::`. What a file of the runtime needs beside those
 //! has a small stand-in in `runtime/`.

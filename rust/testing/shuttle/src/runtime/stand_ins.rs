@@ -9,7 +9,7 @@ pub(crate) mod clock {
 
 pub(crate) mod cpu_yield {
     /// The scenario decides which thread runs.
-    pub(crate) fn give_way() {}
+    pub(crate) fn yield_cpu() {}
 }
 
 pub(crate) mod dir_lock {
