@@ -11,7 +11,7 @@ use aurora_proto::Refused;
 use aurora_redo::RedoError;
 use thiserror::Error;
 
-use crate::locks::{LockWait, TxnId, WaitsFor};
+use crate::lock_wait::{LockWait, TxnId, WaitsFor};
 
 /// What a step answers.
 pub type Attempt<T> = Result<T, Stop>;

@@ -26,100 +26,74 @@
 //! 6. One engine writes a volume at a time ([`Role`]); others follow it ([`Engine::apply`]). An engine is dropped, or
 //!    told ([`Engine::rejoin`], [`Engine::become_replica`]), when the volume's History changes.
 //!
-//! | module | idea |
+//! # Layers
+//!
+//! A module imports only from those listed before it.
+//!
+//! | Module | Role |
 //! |---|---|
-//! | `pool` | page versions in memory by page and read point |
-//! | `work`, `edit` | an MTR in the making |
-//! | `btree` | trees: descend, insert, delete, split, merge |
-//! | `space`, `extents` | pages and extents for objects |
-//! | `catalogue`, `definition`, `make_table`, `table`, `sweep` | tables, and what drops leave over |
-//! | `index`, `derive`, `follow` | indexes: what they are, what a commit does to them, what a transaction sees of them |
-//! | `index_build`, `index_cursor` | building them under load, and reading by them |
-//! | `txn`, `write`, `write_many`, `read`, `cursor`, `leaf_walk`, `row`, `savepoint` | what a transaction does and sees |
-//! | `locks`, `locking`, `locking_cursor` | row locks, and reading under them |
-//! | `constraints`, `cascade`, `sequence` | checks, foreign keys, auto-increment columns |
-//! | `commit`, `conflicts`, `reads`, `readpoints`, `tokens` | how it ends |
-//! | `statistics` | what is known of a table's rows |
-//! | `rules` | constraints that come to a table with rows, and go |
-//! | `alter`, `btree::upgrade` | tables whose columns change, and leaves of before |
-//! | `replica` | following a writer, and becoming one |
-//! | `overflow` | values too large for a leaf |
-//! | `load` | bulk load of sealed pages, with the indexes, past the log |
+//! | `sync` | locks and atomics, which shuttle replaces |
+//! | `lock_wait` | identifiers of transactions, locks and lock waits |
+//! | `error` | errors, and the requests that stop a step |
+//! | `pool` | the buffer pool: page versions by read point |
+//! | `locks` | the row lock table and deadlock detection |
+//! | `schema` | tables, indexes and constraints as definitions |
+//! | `storage` | B+trees, overflow chains, extents and MTRs |
+//! | `txn` | a transaction's snapshot, write buffer and read set; conflict detection |
+//! | `engine` | shared state, the commit lock, and the writer or replica role |
+//! | `catalog` | creating, altering, dropping and looking up tables |
+//! | `read` | point reads, cursors, locking reads and prefetching |
+//! | `index` | index maintenance, index reads and online builds |
+//! | `write` | inserts, updates, deletes, foreign keys and commit |
+//! | `constraint_build` | adding constraints to tables that have rows |
+//! | `analyze` | table statistics |
+//! | `load` | bulk load of sealed pages, bypassing the log |
 
-mod ahead;
-mod alter;
-mod btree;
-mod cascade;
-mod catalogue;
-mod commit;
-mod conflicts;
-mod constraints;
-mod cursor;
-mod defaults;
-mod definition;
-mod derive;
-mod edit;
+mod analyze;
+mod catalog;
+mod constraint_build;
 mod engine;
 mod error;
-mod extents;
-mod follow;
 mod index;
-mod index_build;
-mod index_cursor;
-mod leaf_walk;
 mod load;
-mod locking;
-mod locking_cursor;
+mod lock_wait;
 mod locks;
-mod make_table;
-mod overflow;
 mod pool;
 mod read;
-mod readpoints;
-mod reads;
-mod replica;
-mod row;
-mod rules;
-mod savepoint;
-mod sequence;
-mod space;
-mod statistics;
-mod sweep;
+mod schema;
+mod storage;
 mod sync;
-mod table;
-mod tokens;
 mod txn;
-mod work;
 mod write;
-mod write_many;
 
-pub use ahead::Prefetch;
-pub use alter::Alter;
-pub use catalogue::{TABLE_NAME_BYTES_MAX, TableSpec};
-pub use constraints::{Check, CheckSpec, Reference, ReferenceSpec};
-pub use cursor::{Block, Cursor, RangeSpec};
-pub use definition::{
+pub use analyze::{Analysis, TableSize};
+pub use catalog::alter_table::Alter;
+pub use catalog::reclaim::Swept;
+pub use catalog::{TABLE_NAME_BYTES_MAX, TableSpec};
+pub use constraint_build::{NewRule, RuleBuild};
+pub use engine::replica::{HandOver, Role};
+pub use engine::{Engine, EngineConfig, Prefetch};
+pub use error::{Attempt, EngineError, ErrorClass, Stop};
+pub use index::build::{BuildProgress, IndexBuild};
+pub use index::cursor::IndexCursor;
+pub use load::{Load, LoadEntry, LoadPart};
+pub use lock_wait::{LockName, LockWait, TxnId, WaitsFor};
+pub use locks::{LockWaiting, LockWaker};
+pub use pool::CacheStats;
+pub use read::cursor::{Block, Cursor, RangeSpec};
+pub use read::leaf_walk::{LeafPlace, LeafWalk};
+pub use schema::constraints::{Check, CheckSpec, Reference, ReferenceSpec};
+pub use schema::definition::{
     CheckDef, DefaultDef, Definition, IndexDef, IndexPart, IndexState, OnDelete, ReferenceDef,
 };
-pub use engine::{Engine, EngineConfig};
-pub use error::{Attempt, EngineError, ErrorClass, Stop};
-pub use extents::Run;
-pub use index::{INDEX_NAME_BYTES_MAX, Index, IndexOn, IndexSource, IndexSpec};
-pub use index_build::{BuildProgress, IndexBuild};
-pub use index_cursor::IndexCursor;
-pub use leaf_walk::{LeafPlace, LeafWalk};
-pub use load::{Load, LoadEntry, LoadPart};
-pub use locking_cursor::LockingCursor;
-pub use locks::{LockName, LockWait, LockWaiting, LockWaker, TxnId, WaitsFor};
-pub use overflow::{OverflowReader, VALUE_BYTES_MAX};
-pub use pool::CacheStats;
-pub use replica::{HandOver, Role};
-pub use row::RowView;
-pub use rules::{NewRule, RuleBuild};
-pub use savepoint::Savepoint;
-pub use statistics::{Analysis, ColumnStatistics, Statistics, TableSize};
-pub use sweep::Swept;
-pub use table::Table;
-pub use tokens::{Purged, TOKEN_BYTES_MAX};
+pub use schema::index::{INDEX_NAME_BYTES_MAX, Index, IndexOn, IndexSource, IndexSpec};
+pub use schema::statistics::{ColumnStatistics, Statistics};
+pub use schema::table::Table;
+pub use storage::extents::Run;
+pub use storage::overflow::{OverflowReader, VALUE_BYTES_MAX};
+pub use storage::row::RowView;
+pub use txn::savepoint::Savepoint;
 pub use txn::{Commit, Isolation, Mode, Txn};
-pub use write_many::NewRows;
+pub use write::batch::NewRows;
+pub use write::for_update::LockingCursor;
+pub use write::tokens::{Purged, TOKEN_BYTES_MAX};

@@ -1,4 +1,4 @@
-//! Whether a text is JSON that everybody can read: nothing is made of it.
+//! Validates JSON text without building a value.
 
 use std::fmt;
 

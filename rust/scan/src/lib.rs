@@ -11,56 +11,49 @@
 //! For Arrow there are schemas both ways ([`to_arrow_schema`], [`from_arrow_schema`]), record batches out of
 //! leaves and rows ([`BatchBuilder`]), keys and encoded rows out of record batches ([`BatchRows`]). Nothing here does
 //! I/O: pages, rows and the values of overflow chains are handed in. Needs only `aurora-page`.
+//!
+//! A module imports only from those listed before it.
+//!
+//! | Module | Role |
+//! |---|---|
+//! | `decimal` | decimals as text and as unscaled integers |
+//! | `json` | JSON validation |
+//! | `cpu` | vectorized loops and prefetch hints |
+//! | `arrow` | schemas, rows and pages to and from Arrow |
+//! | `expr` | expressions: binding, encoding and evaluation on one row |
+//! | `error` | scan errors |
+//! | `view` | a page, or a run of leaves, as columns |
+//! | `eval` | filters, semi-joins and vectorized expressions on a page |
+//! | `plan` | what a scan computes, bound to a schema |
+//! | `aggregate` | groups and aggregate states |
+//! | `execute` | jobs and partial results: fold, merge, spill, finish |
 
-mod arrow_column;
-pub mod arrow_schema;
-mod column_builder;
-mod conditions;
+mod aggregate;
+mod arrow;
+mod cpu;
 pub mod decimal;
 mod error;
+mod eval;
+mod execute;
 pub mod expr;
-mod filter;
-mod float_sum;
-mod fold;
-mod fold_most;
-mod from_arrow;
-mod group;
-mod having;
 mod json;
-mod kernels;
-mod key_bounds;
-mod long_tail;
-mod number_index;
-mod number_set;
-mod on_row;
-mod page_rows;
 mod plan;
-mod prefetch;
-mod quantile;
-mod run;
-mod semi;
-mod spill;
-mod state;
-mod to_arrow;
-mod unpack;
-mod vector;
 mod view;
-mod zones;
 
-pub use crate::arrow_schema::{
+pub use arrow::export::{AppendError, BatchBuilder, ReadOverflow, ToArrowError};
+pub use arrow::import::{BatchRows, EncodedRow, FromArrowError, each_row};
+pub use arrow::schema::{
     ArrowSchemaError, TIMESTAMP_ZONE, from_arrow_field, from_arrow_schema, to_arrow_field,
     to_arrow_schema, to_arrow_type,
 };
+pub use cpu::prefetch::prefetch_value;
 pub use error::{ReadLong, ScanError};
+pub use eval::semi_join::{KeySet, KeySetBuilder, SemiJoin, join_key};
+pub use execute::fold::{Counters, Job, Partial, RowOrder, sort_rows};
+pub use execute::page_rows::{PageReader, PageRows, PageRowsError};
+pub use execute::spill::{decode_row, encode_row, sort_key};
+pub use execute::zone_map::ZoneMap;
 pub use expr::{Aggregate, AggregateFunction, Interpolation, Share};
-pub use fold::{Counters, Job, Partial, RowOrder, sort_rows};
-pub use from_arrow::{BatchRows, EncodedRow, FromArrowError, each_row};
-pub use page_rows::{PageReader, PageRows, PageRowsError};
 pub use plan::{BoundPlan, Output, Plan};
-pub use prefetch::prefetch_value;
-pub use run::LeafRun;
-pub use semi::{KeySet, KeySetBuilder, SemiJoin, join_key};
-pub use spill::{decode_row, encode_row, sort_key};
-pub use to_arrow::{AppendError, BatchBuilder, ReadOverflow, ToArrowError};
+pub use view::run::LeafRun;
 pub use view::{LeafView, PageView};
-pub use zones::ZoneMap;

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use aurora_page::{Column, DataType, KeyPart, Schema};
 
+use crate::eval::semi_join::{BoundSemi, SemiJoin};
 use crate::expr::{Aggregate, AggregateFunction, BoundExpr, Expr, ExprError, Kind, Node};
-use crate::semi::{BoundSemi, SemiJoin};
 
 /// What a scan gives.
 #[derive(Clone, PartialEq, Debug)]

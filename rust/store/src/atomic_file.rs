@@ -11,7 +11,7 @@ pub fn read(disk: &dyn Disk, path: &Path, bytes_max: u64) -> io::Result<Vec<u8>>
     let file = disk.open(path, OpenMode::Read)?;
     let len = file.len()?;
     if len > bytes_max {
-        return Err(io::Error::other("larger than any that was written"));
+        return Err(io::Error::other("the file exceeds its size limit"));
     }
     let mut bytes = vec![0; usize::try_from(len).map_err(io::Error::other)?];
     file.read_exact_at(&mut bytes, 0)?;

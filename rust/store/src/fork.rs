@@ -9,39 +9,21 @@
 //! Layers never change once they are there, so it does not matter who reads them, nor who gives them up first.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::PathBuf;
 use std::sync::Arc;
 
 use aurora_page::inject_bug;
 use aurora_proto::CopyState;
 
-use crate::disk::Disk;
-use crate::error::StoreError;
-use crate::flush::{Delta, write_deltas};
-use crate::identity::NodeIdentity;
-use crate::inventory;
-use crate::layer::{Layer, LayerDir};
-use crate::layermap::LayerSet;
-use crate::memlayer::MemLayer;
-use crate::node::{BLOBS, LAYERS, NodeStore};
-use crate::state::State;
-use crate::types::NodeConfig;
+use crate::compact::flush::{Delta, write_deltas};
 
-/// Where a new node lies.
-#[derive(Clone, Debug)]
-pub struct ForkTarget {
-    /// Its disk.
-    pub disk: Arc<dyn Disk>,
-    /// Its directory.
-    pub dir: PathBuf,
-    /// Whose it is.
-    pub identity: NodeIdentity,
-    /// Sizes and thresholds: page and segment sizes are those of the other node.
-    pub config: NodeConfig,
-    /// A directory on the disk of the other node's blobs for their new names, where the new node lies on another disk. It is made when there
-    /// is one.
-    pub blobs: Option<PathBuf>,
-}
+use crate::error::StoreError;
+use crate::layer::map::LayerSet;
+use crate::layer::memory::MemLayer;
+use crate::layer::{Layer, LayerDir};
+use crate::meta::identity::NodeIdentity;
+use crate::meta::layer_list;
+use crate::meta::state::State;
+use crate::node::{BLOBS, ForkTarget, LAYERS, NodeStore};
 
 /// A node that is to begin as others are.
 #[derive(Clone, Debug)]
@@ -169,7 +151,7 @@ impl Fork<'_> {
         numbers.extend(is_delta_written.then_some(begun.next));
         begun.layers.sync()?;
         self.state().write(&**disk, dir)?;
-        inventory::write(&**disk, &dir.join(LAYERS), &numbers)?;
+        layer_list::write(&**disk, &dir.join(LAYERS), &numbers)?;
         target.identity.write(&**disk, dir)?;
         if let Some(parent) = dir.parent() {
             disk.sync_dir(parent).map_err(StoreError::io(parent))?;
@@ -213,9 +195,4 @@ impl NodeStore {
         inject_bug!(ForkWithoutBlobs => return Ok(()));
         self.blobs.borrow_from(&source.blobs)
     }
-}
-
-/// The files of a layer that another node has too are not removed with it.
-pub(crate) fn is_own(dir: &LayerDir, layer: &Layer) -> bool {
-    layer.path == dir.path(layer.layer)
 }

@@ -8,22 +8,24 @@
 //!                                     materialise(page, at, history) <-----+
 //! ```
 //!
-//! | module | idea |
+//! A module imports only from those listed before it.
+//!
+//! | Module | Role |
 //! |---|---|
-//! | [`disk`] | what is asked of a file system, and what is assumed of it |
-//! | [`memdisk`] | a file system in memory: `memory=True`, and all faults for tests |
-//! | [`logdev`] | one log for all nodes of a disk: one write and one sync for six copies |
-//! | `layer` | immutable files of records or sealed pages |
-//! | `blob` | pages of bulk loads, in files of their own; `blobwriter`: written part by part; `blobrun`: read so, for another copy |
-//! | [`node`] | one node's memory, layers and identity; what its driver has to do |
-//! | `flush` | from memory into layers, once for all nodes that have the same |
-//! | `materialise` | a page as of any LSN at or above the floor |
-//! | `compact`, `collect` | fewer layers, images where they pay; nothing kept that no root needs |
-//! | `release` | what a tail gives up |
-//! | `left` | groups whose copies have gone to other nodes |
-//! | `vacant` | groups of which no root uses an extent |
-//! | `scrub` | everything is read again; damage is mended from another copy |
-//! | `transfer` | records and pages for other copies |
+//! | `error` | errors of the WAL and of the page store |
+//! | `types` | arguments and results of a node store |
+//! | `disk` | the file system interface, and an in-memory file system with fault injection |
+//! | `atomic_file` | small files that are read and replaced as a whole |
+//! | `wal` | one WAL for all nodes of a disk: one write and one fsync for six copies |
+//! | `meta` | a node's identity, state and layer list |
+//! | `layer` | the memory layer, and immutable files of records or page images |
+//! | `blob` | the pages of bulk loads, in files of their own |
+//! | `node` | a node's store, and the duties of its driver |
+//! | `read` | a page as of any LSN at or above the GC horizon |
+//! | `compact` | flush, compaction and garbage collection |
+//! | `repair` | scrubbing, and transfers between copies |
+//! | `fork` | a clone's node, which shares the files of its source |
+//! | `backup` | export for a backup, and import from one |
 //!
 //! No clock, threads or randomness: the shell calls, with a budget of bytes where work could be long. Bytes from disk are
 //! never trusted: what fails its checksum is an error that says the file, the place, expected and got [7], and the shell
@@ -32,55 +34,34 @@
 pub mod atomic_file;
 mod backup;
 mod blob;
-mod blobfile;
-mod blobrun;
-mod blobwriter;
-mod cache;
-mod collect;
-mod commits;
 mod compact;
 pub mod disk;
 pub mod error;
-mod flush;
 mod fork;
-pub mod identity;
-mod images;
-mod inventory;
 mod layer;
-mod layermap;
-mod left;
-pub mod logdev;
-mod materialise;
-pub mod memdisk;
-mod memfile;
-mod memlayer;
+mod meta;
 pub mod node;
-mod passing;
-mod release;
-mod rewrite;
-mod scrub;
-mod state;
-mod token;
-mod transfer;
+mod read;
+mod repair;
 pub mod types;
-mod vacant;
+pub mod wal;
 
+pub use backup::block_check::{BlockCheck, SealedKind};
 pub use backup::{LogRange, Sealed, SealedFile, blob_path, layer_path, replaced_by};
-pub use blobrun::BlobRun;
-pub use blobwriter::{BlobLayout, BlobPart, BlobWriter};
+pub use blob::run::BlobRun;
+pub use blob::writer::{BlobLayout, BlobPart, BlobWriter, PersistedBlob};
+pub use compact::flush::{Flush, Frozen, flush_together};
+pub use disk::mem_disk::MemDisk;
 pub use disk::{Disk, DiskFile, OpenMode};
 pub use error::{LogError, NotHere, StoreError, is_full};
-pub use flush::{Flush, Frozen, flush_together};
-pub use fork::{Fork, ForkTarget, fork_linked};
-pub use identity::{IDENTITY_FILE, NodeIdentity};
-pub use images::SharedImages;
-pub use logdev::{Appended, LogConfig, LogDevice, LogEntry, Position, Replay, Ticket};
-pub use materialise::ScanPage;
-pub use memdisk::MemDisk;
-pub use node::NodeStore;
-pub use passing::{BlockCheck, SealedKind};
-pub use token::{PersistedBlob, PersistedToken};
+pub use fork::{Fork, fork_linked};
+pub use layer::shared_images::SharedImages;
+pub use meta::identity::{IDENTITY_FILE, NodeIdentity};
+pub use node::{ForkTarget, NodeStore};
+pub use read::materialize::ScanPage;
 pub use types::{
     CommitPoint, Damage, Export, Image, LayerInfo, LayerKind, NodeConfig, PageChain, Roots,
     ScrubReport,
 };
+pub use wal::token::PersistedToken;
+pub use wal::{Appended, LogConfig, LogDevice, LogEntry, Position, Replay, Ticket};

@@ -9,9 +9,9 @@ use aurora_page::{
     row_heap_bytes, row_heap_max,
 };
 
-use crate::btree::{Root, first_layout, separator};
 use crate::error::{Attempt, EngineError, Stop};
-use crate::table::Table;
+use crate::schema::table::Table;
+use crate::storage::btree::{Root, first_layout, separator};
 
 /// How full pages are made, of 100: later inserts find room.
 const FILL_PERCENT: usize = 92;

@@ -4,13 +4,13 @@ use aurora_page::{ExtentState, Lsn, ObjectId};
 use aurora_proto::Volume;
 
 use super::{Load, State};
-use crate::btree::{Pages, is_empty_leaf};
-use crate::conflicts::Conflicts;
-use crate::edit::Edit;
 use crate::engine::Engine;
 use crate::error::{Attempt, EngineError, Stop};
-use crate::extents::Run;
+use crate::storage::btree::{Pages, is_empty_leaf};
+use crate::storage::edit::Edit;
+use crate::storage::extents::Run;
 use crate::txn::Commit;
+use crate::txn::conflicts::Conflicts;
 
 impl<V: Volume> Engine<V> {
     /// Makes the rows appear, all at once.

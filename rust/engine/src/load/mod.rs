@@ -17,7 +17,7 @@
 
 mod build;
 mod link;
-mod over;
+mod merge;
 mod parents;
 mod parts;
 mod tree;
@@ -27,23 +27,23 @@ use std::sync::Arc;
 use aurora_page::{KeyBuf, Lsn, PageError, PageId, Value, decode_row, encode_row, inject_bug};
 use aurora_proto::Volume;
 use aurora_redo::{BlobId, Op};
+use merge::Over;
+use parents::Parents;
+use parts::Parts;
+use tree::Tree;
 
-use crate::alter::same_definition;
-use crate::btree::{Pages, is_empty_leaf};
-use crate::constraints::check_values;
-use crate::edit::Edit;
 use crate::engine::Engine;
 use crate::error::{Attempt, EngineError, Stop};
-use crate::extents::Run;
-use crate::overflow::{spill, var_bytes};
-use crate::table::Table;
+use crate::schema::constraints::check_values;
+use crate::schema::table::{Table, same_definition};
+use crate::storage::btree::{Pages, is_empty_leaf};
+use crate::storage::edit::Edit;
+use crate::storage::extents::Run;
+use crate::storage::overflow::{spill, var_bytes};
 use crate::txn::Commit;
-use over::Over;
-use parents::Parents;
+
 pub use parts::LoadPart;
-use parts::Parts;
 pub use tree::LoadEntry;
-use tree::Tree;
 
 /// Most extents taken by one MTR.
 const TAKE_EXTENTS_MAX: u64 = 64;

@@ -11,10 +11,10 @@ use aurora_page::KeyBuf;
 use rustc_hash::FxHashSet;
 
 use super::Load;
-use crate::conflicts::{Conflicts, key_hash};
-use crate::edit::Edit;
 use crate::error::{Attempt, EngineError};
-use crate::table::Table;
+use crate::schema::table::Table;
+use crate::storage::edit::Edit;
+use crate::txn::conflicts::{Conflicts, key_hash};
 
 /// Parents that are remembered; beyond, every parent counts as referred to.
 const PARENTS_MAX: usize = 1 << 22;

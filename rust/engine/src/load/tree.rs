@@ -8,14 +8,14 @@ use aurora_proto::Volume;
 
 use super::build::{Builder, Ids, copy_key};
 use super::{Load, State, TAKE_EXTENTS_MAX};
-use crate::btree::Root;
-use crate::constraints::Reference;
-use crate::edit::Edit;
 use crate::engine::Engine;
 use crate::error::{Attempt, EngineError, Stop};
-use crate::extents::Run;
-use crate::index::Index;
-use crate::table::Table;
+use crate::schema::constraints::Reference;
+use crate::schema::index::Index;
+use crate::schema::table::Table;
+use crate::storage::btree::Root;
+use crate::storage::edit::Edit;
+use crate::storage::extents::Run;
 
 /// A tree in the making.
 pub(super) struct Tree {

@@ -13,15 +13,13 @@ mod tests;
 use std::sync::{Arc, OnceLock};
 
 use aurora_page::inject_bug;
-use aurora_proto::Volume;
 
-use crate::engine::Engine;
 use crate::error::{EngineError, Stop};
+use crate::lock_wait::{LockName, LockWait, TxnId};
 use crate::sync::Mutex;
 use crate::sync::atomic::{AtomicU64, Ordering};
 
 pub(crate) use table::{Asked, LockTable, Place};
-pub use table::{LockName, TxnId, WaitsFor};
 
 /// What to do about a row that another transaction has locked.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
@@ -35,13 +33,6 @@ pub enum LockWaiting {
     Skip,
 }
 
-/// A wait for a lock.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct LockWait {
-    /// Who waits.
-    pub txn: TxnId,
-}
-
 /// The shell's part: it hears who may go on.
 pub trait LockWaker: Send + Sync {
     /// These transactions have got the locks that they waited for. Called by whoever gave them back, with no lock of the
@@ -53,8 +44,8 @@ pub trait LockWaker: Send + Sync {
 /// writer.
 #[derive(Default)]
 pub(crate) struct Locks {
-    table: Mutex<LockTable>,
-    waker: OnceLock<Arc<dyn LockWaker>>,
+    pub table: Mutex<LockTable>,
+    pub waker: OnceLock<Arc<dyn LockWaker>>,
     next: AtomicU64,
 }
 
@@ -201,34 +192,5 @@ impl Held {
 impl Drop for Held {
     fn drop(&mut self) {
         self.release();
-    }
-}
-
-impl<V: Volume> Engine<V> {
-    /// Has the shell hear of locks that are handed over. To be set once, before the first transaction waits.
-    pub fn set_lock_waker(&self, waker: Arc<dyn LockWaker>) {
-        let _ = self.locks.waker.set(waker);
-    }
-
-    /// Whether the lock is still to come. A shell asks after it has made itself known to its waker, so that no wake-up is
-    /// lost between.
-    pub fn is_lock_awaited(&self, wait: &LockWait) -> bool {
-        self.locks.table.lock().is_waiting(wait.txn)
-    }
-
-    /// Ends a wait without the lock, and says what to tell the caller; `None` if the lock has come after all.
-    pub fn leave_lock(&self, wait: &LockWait, waited_ms: u64) -> Option<EngineError> {
-        let (LockName { table, key }, holder) = self.locks.table.lock().leave(wait.txn)?;
-        Some(EngineError::LockTimeout {
-            table,
-            key,
-            holder,
-            waited_ms,
-        })
-    }
-
-    /// Row locks that are held now.
-    pub fn locks_held(&self) -> usize {
-        self.locks.table.lock().len()
     }
 }

@@ -4,7 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use proptest::prelude::*;
 
-use super::table::{Asked, LockName, LockTable, Place, TxnId};
+use super::table::{Asked, LockTable, Place};
+use crate::lock_wait::{LockName, TxnId};
 
 fn name(place: Place) -> LockName {
     LockName {

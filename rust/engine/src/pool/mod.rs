@@ -13,6 +13,8 @@
 //! Locks: one reader-writer lock per shard, held for a lookup or an exchange of pointers and never while anything
 //! else is called; rebuilding an older version happens outside. Only that redo is applied under it, once for a page.
 
+pub(crate) mod read_points;
+
 mod frame;
 mod shard;
 mod tail;
@@ -23,12 +25,12 @@ use std::sync::Arc;
 
 use aurora_page::{Lsn, Page, PageId};
 use aurora_redo::{History, Record, apply};
+use frame::Lookup;
+use shard::{Base, Follow, Shard};
 
 use crate::error::{Attempt, EngineError, Stop};
 use crate::sync::RwLock;
 use crate::sync::atomic::{AtomicU64, Ordering};
-use frame::Lookup;
-use shard::{Base, Follow, Shard};
 
 /// Fewest pages that a pool holds, whatever its budget: paths of a tree and of its extent maps, for several threads.
 const PAGES_MIN: usize = 64;

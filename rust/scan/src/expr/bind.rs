@@ -6,7 +6,6 @@ use aurora_page::{Column, DataType, Schema};
 
 use super::aggregate::{Aggregate, is_same};
 use super::bound::{BoundExpr, Node, Typed};
-use super::cast;
 use super::cast_kernel::has_kernel;
 use super::datum::{Datum, Kind};
 use super::error::ExprError;
@@ -14,7 +13,7 @@ use super::function::Function;
 use super::kernel::Kernel;
 use super::number::POW10_MAX;
 use super::prepare::{self, counted};
-use super::{Arithmetic, ColumnName, Comparison, DEPTH_MAX, Expr, Literal};
+use super::{Arithmetic, ColumnName, Comparison, DEPTH_MAX, Expr, Literal, cast};
 
 impl Expr {
     /// The expression over rows of a schema.

@@ -15,7 +15,7 @@ use super::calendar::DAY_US;
 use super::cast::unreadable;
 use super::datum::{Datum, Kind};
 use super::error::EvalError;
-use crate::arrow_schema::to_arrow_type;
+use crate::arrow::schema::to_arrow_type;
 use crate::decimal::format_decimal;
 
 /// Whether Arrow's cast means what ours does.

@@ -131,8 +131,8 @@ fn check_block(bytes: &[u8], path: &Path, offset: u64) -> Result<(u32, usize), S
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::disk::mem_disk::MemDisk;
     use crate::disk::{Disk, OpenMode};
-    use crate::memdisk::MemDisk;
 
     fn refused(bytes: &[u8], len: usize) -> String {
         let (disk, path) = (MemDisk::new(), Path::new("/d/layer"));

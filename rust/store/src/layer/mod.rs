@@ -14,6 +14,11 @@
 //! A layer is written under a temporary name, synced, renamed, and the directory synced. Its footer names the layers it
 //! replaces: those are removed when it is there, at once or at the next open.
 
+pub(crate) mod cache;
+pub(crate) mod map;
+pub(crate) mod memory;
+pub(crate) mod shared_images;
+
 pub(crate) mod bloom;
 pub(crate) mod entry;
 pub(crate) mod footer;
@@ -25,4 +30,4 @@ pub(crate) mod writer;
 pub(crate) use entry::ImageEntry;
 pub(crate) use footer::Meta;
 pub(crate) use reader::Layer;
-pub(crate) use writer::{DeltaWriter, ImageWriter, LayerDir, STEP_BYTES};
+pub(crate) use writer::{DeltaWriter, ImageWriter, LayerDir};

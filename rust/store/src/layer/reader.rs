@@ -13,9 +13,9 @@ use super::entry::{self, ImageEntry, RecordReader};
 use super::footer::{BlockEntry, CommitBlock, Footer, Meta};
 use super::frame;
 use super::writer::LayerDir;
-use crate::cache::BlockCache;
 use crate::disk::{DiskFile, OpenMode};
 use crate::error::StoreError;
+use crate::layer::cache::BlockCache;
 use crate::types::{CommitPoint, Damage, LayerInfo, LayerKind};
 
 /// An open layer.

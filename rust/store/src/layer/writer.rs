@@ -12,7 +12,7 @@ use super::bloom::Bloom;
 use super::entry::{self, ImageEntry};
 use super::footer::{BlockEntry, CommitBlock, FRONT_BYTES, Footer, Heavy, Meta};
 use super::{Layer, frame};
-use crate::disk::{Disk, DiskFile, OpenMode};
+use crate::disk::{Disk, DiskFile, OpenMode, STEP_BYTES};
 use crate::error::StoreError;
 use crate::types::{CommitPoint, LayerKind};
 
@@ -22,8 +22,6 @@ const IMAGES_PER_BLOCK: usize = 128;
 const COMMITS_PER_BLOCK: usize = 4096;
 /// Small, as the shell lets commits have the processor between two writes.
 const BUFFER_BYTES: usize = 32 << 10;
-/// What is written goes to the disk in steps of this size: a commit that comes meanwhile waits for the whole of one.
-pub(crate) const STEP_BYTES: u64 = 256 << 10;
 const TEMP: &str = "new-";
 const NAME: &str = "layer-";
 

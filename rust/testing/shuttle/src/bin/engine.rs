@@ -15,130 +15,73 @@ mod sync {
 }
 
 // The product's files, as lib.rs of the engine has them.
-#[path = "../../../../engine/src/ahead.rs"]
-mod ahead;
-#[path = "../../../../engine/src/alter.rs"]
-mod alter;
-#[path = "../../../../engine/src/btree/mod.rs"]
-mod btree;
-#[path = "../../../../engine/src/cascade.rs"]
-mod cascade;
-#[path = "../../../../engine/src/catalogue.rs"]
-mod catalogue;
-#[path = "../../../../engine/src/commit.rs"]
-mod commit;
-#[path = "../../../../engine/src/conflicts.rs"]
-mod conflicts;
-#[path = "../../../../engine/src/constraints.rs"]
-mod constraints;
-#[path = "../../../../engine/src/cursor.rs"]
-mod cursor;
-#[path = "../../../../engine/src/defaults.rs"]
-mod defaults;
-#[path = "../../../../engine/src/definition.rs"]
-mod definition;
-#[path = "../../../../engine/src/derive.rs"]
-mod derive;
-#[path = "../../../../engine/src/edit.rs"]
-mod edit;
-#[path = "../../../../engine/src/engine.rs"]
+#[path = "../../../../engine/src/analyze.rs"]
+mod analyze;
+#[path = "../../../../engine/src/catalog/mod.rs"]
+mod catalog;
+#[path = "../../../../engine/src/constraint_build.rs"]
+mod constraint_build;
+#[path = "../../../../engine/src/engine/mod.rs"]
 mod engine;
 #[path = "../../../../engine/src/error.rs"]
 mod error;
-#[path = "../../../../engine/src/extents.rs"]
-mod extents;
-#[path = "../../../../engine/src/follow.rs"]
-mod follow;
-#[path = "../../../../engine/src/index.rs"]
+#[path = "../../../../engine/src/index/mod.rs"]
 mod index;
-#[path = "../../../../engine/src/index_build.rs"]
-mod index_build;
-#[path = "../../../../engine/src/index_cursor.rs"]
-mod index_cursor;
-#[path = "../../../../engine/src/leaf_walk.rs"]
-mod leaf_walk;
 #[path = "../../../../engine/src/load/mod.rs"]
 mod load;
-#[path = "../../../../engine/src/locking.rs"]
-mod locking;
-#[path = "../../../../engine/src/locking_cursor.rs"]
-mod locking_cursor;
+#[path = "../../../../engine/src/lock_wait.rs"]
+mod lock_wait;
 #[path = "../../../../engine/src/locks/mod.rs"]
 mod locks;
-#[path = "../../../../engine/src/make_table.rs"]
-mod make_table;
-#[path = "../../../../engine/src/overflow.rs"]
-mod overflow;
 #[path = "../../../../engine/src/pool/mod.rs"]
 mod pool;
-#[path = "../../../../engine/src/read.rs"]
+#[path = "../../../../engine/src/read/mod.rs"]
 mod read;
-#[path = "../../../../engine/src/readpoints.rs"]
-mod readpoints;
-#[path = "../../../../engine/src/reads.rs"]
-mod reads;
-#[path = "../../../../engine/src/replica.rs"]
-mod replica;
-#[path = "../../../../engine/src/row.rs"]
-mod row;
-#[path = "../../../../engine/src/rules.rs"]
-mod rules;
-#[path = "../../../../engine/src/savepoint.rs"]
-mod savepoint;
-#[path = "../../../../engine/src/sequence.rs"]
-mod sequence;
-#[path = "../../../../engine/src/space.rs"]
-mod space;
-#[path = "../../../../engine/src/statistics.rs"]
-mod statistics;
-#[path = "../../../../engine/src/sweep.rs"]
-mod sweep;
-#[path = "../../../../engine/src/table.rs"]
-mod table;
-#[path = "../../../../engine/src/tokens.rs"]
-mod tokens;
-#[path = "../../../../engine/src/txn.rs"]
+#[path = "../../../../engine/src/schema/mod.rs"]
+mod schema;
+#[path = "../../../../engine/src/storage/mod.rs"]
+mod storage;
+#[path = "../../../../engine/src/txn/mod.rs"]
 mod txn;
-#[path = "../../../../engine/src/work.rs"]
-mod work;
-#[path = "../../../../engine/src/write.rs"]
+#[path = "../../../../engine/src/write/mod.rs"]
 mod write;
-#[path = "../../../../engine/src/write_many.rs"]
-mod write_many;
 
 #[path = "../../../../engine/tests/common/mod.rs"]
 mod common;
 #[path = "../engine/scenarios.rs"]
 mod scenarios;
 
-pub use ahead::Prefetch;
-pub use alter::Alter;
-pub use catalogue::{TABLE_NAME_BYTES_MAX, TableSpec};
-pub use constraints::{Check, CheckSpec, Reference, ReferenceSpec};
-pub use cursor::{Block, Cursor, RangeSpec};
-pub use definition::{
-    CheckDef, Definition, IndexDef, IndexPart, IndexState, OnDelete, ReferenceDef,
-};
-pub use engine::{Engine, EngineConfig};
+pub use analyze::{Analysis, TableSize};
+pub use catalog::alter_table::Alter;
+pub use catalog::reclaim::Swept;
+pub use catalog::{TABLE_NAME_BYTES_MAX, TableSpec};
+pub use constraint_build::{NewRule, RuleBuild};
+pub use engine::replica::{HandOver, Role};
+pub use engine::{Engine, EngineConfig, Prefetch};
 pub use error::{Attempt, EngineError, ErrorClass, Stop};
-pub use extents::Run;
-pub use index::{INDEX_NAME_BYTES_MAX, Index, IndexOn, IndexSource, IndexSpec};
-pub use index_build::{BuildProgress, IndexBuild};
-pub use index_cursor::IndexCursor;
+pub use index::build::{BuildProgress, IndexBuild};
+pub use index::cursor::IndexCursor;
 pub use load::{Load, LoadEntry, LoadPart};
-pub use locking_cursor::LockingCursor;
-pub use locks::{LockName, LockWait, LockWaiting, LockWaker, TxnId, WaitsFor};
-pub use overflow::{OverflowReader, VALUE_BYTES_MAX};
+pub use lock_wait::{LockName, LockWait, TxnId, WaitsFor};
+pub use locks::{LockWaiting, LockWaker};
 pub use pool::CacheStats;
-pub use replica::{HandOver, Role};
-pub use row::RowView;
-pub use rules::{NewRule, RuleBuild};
-pub use savepoint::Savepoint;
-pub use statistics::{Analysis, ColumnStatistics, Statistics, TableSize};
-pub use table::Table;
-pub use tokens::{Purged, TOKEN_BYTES_MAX};
+pub use read::cursor::{Block, Cursor, RangeSpec};
+pub use read::leaf_walk::{LeafPlace, LeafWalk};
+pub use schema::constraints::{Check, CheckSpec, Reference, ReferenceSpec};
+pub use schema::definition::{
+    CheckDef, DefaultDef, Definition, IndexDef, IndexPart, IndexState, OnDelete, ReferenceDef,
+};
+pub use schema::index::{INDEX_NAME_BYTES_MAX, Index, IndexOn, IndexSource, IndexSpec};
+pub use schema::statistics::{ColumnStatistics, Statistics};
+pub use schema::table::Table;
+pub use storage::extents::Run;
+pub use storage::overflow::{OverflowReader, VALUE_BYTES_MAX};
+pub use storage::row::RowView;
+pub use txn::savepoint::Savepoint;
 pub use txn::{Commit, Isolation, Mode, Txn};
-pub use write_many::NewRows;
+pub use write::batch::NewRows;
+pub use write::for_update::LockingCursor;
+pub use write::tokens::{Purged, TOKEN_BYTES_MAX};
 
 use std::process::ExitCode;
 

@@ -7,7 +7,7 @@ use aurora_shuttle::harness::Scenario;
 use aurora_shuttle::sync::{Condvar, one_in, thread};
 
 use crate::common::{Db, MemVolume, check, people};
-use crate::readpoints::ReadPoints;
+use crate::pool::read_points::ReadPoints;
 use crate::sync::Mutex;
 use crate::sync::atomic::{AtomicU64, Ordering};
 use crate::{

@@ -1,0 +1,233 @@
+//! Gathers statistics of a table: row count, size and the distribution of each column.
+//!
+//! | figure | how it is kept |
+//! |---|---|
+//! | bytes | read when asked for, from the list of the table's extents |
+//! | rows | counted once by a writer that has not made the table, when they are asked for; commits add and subtract in memory, for nothing |
+//! | nulls, distinct values, least and greatest | by an analysis: one read of the table at a snapshot, a leaf at a time |
+//!
+//! The result of an analysis lies in the catalogue, with the table's definition. Distinct values are estimated by a HyperLogLog
+//! sketch of 2^12 registers (standard error 1.6%), whose hash is fixed, so the same rows give the same figure everywhere.
+
+use std::sync::Arc;
+
+use aurora_page::{DataType, KeyBuf, Lsn, Value, ValueRef, encode_part, encode_value};
+use aurora_proto::Volume;
+use datasketches::hll::{HllSketch, HllType};
+
+use crate::engine::Engine;
+use crate::engine::counters::RowCounts;
+use crate::error::{Attempt, EngineError};
+use crate::read::cursor::{Cursor, RangeSpec};
+use crate::schema::statistics::{ColumnStatistics, Statistics};
+use crate::schema::table::Table;
+use crate::storage::edit::Edit;
+use crate::storage::overflow::{Chains, var_bytes};
+use crate::txn::{Commit, Isolation};
+
+/// Registers of a sketch, as a power of two.
+const SKETCH_LG: u8 = 12;
+/// Longer texts and bytes are not compared for the least and the greatest value.
+const BOUND_BYTES_MAX: usize = 64;
+
+/// How large a table is now.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct TableSize {
+    /// Rows; `None` until [`Engine::begin_count`] or an analysis has counted them.
+    pub rows: Option<u64>,
+    /// Bytes of its extents.
+    pub bytes: u64,
+    /// Name of each index, and the bytes of its extents.
+    pub index_bytes: Vec<(String, u64)>,
+}
+
+/// A read of a whole table that counts.
+pub struct Analysis {
+    table: Arc<Table>,
+    cursor: Cursor,
+    rows: u64,
+    columns: Vec<Counter>,
+    /// As of the state that it reads.
+    counts: RowCounts,
+}
+
+impl Analysis {
+    /// Rows that it has read so far.
+    pub fn rows(&self) -> u64 {
+        self.rows
+    }
+}
+
+struct Counter {
+    data_type: DataType,
+    nulls: u64,
+    sketch: HllSketch,
+    /// Keys of the smallest and the largest value, with the values.
+    bounds: Option<[(KeyBuf, Value); 2]>,
+    key: KeyBuf,
+}
+
+impl Counter {
+    fn new(data_type: DataType) -> Attempt<Counter> {
+        let sketch = HllSketch::new(SKETCH_LG, HllType::Hll8).map_err(|error| {
+            EngineError::corrupt(
+                Default::default(),
+                Lsn::NONE,
+                "a sketch of 2^12 registers",
+                error.to_string(),
+            )
+        })?;
+        Ok(Counter {
+            data_type,
+            nulls: 0,
+            sketch,
+            bounds: None,
+            key: KeyBuf::new(),
+        })
+    }
+
+    fn count(&mut self, value: ValueRef<'_>) {
+        match value {
+            ValueRef::Null => self.nulls += 1,
+            ValueRef::Overflow(reference) => self.sketch.update(reference.to_bytes()),
+            value => {
+                self.key.clear();
+                encode_part(&mut self.key, self.data_type, value, false, false);
+                self.sketch.update(&*self.key);
+                self.bound(value);
+            }
+        }
+    }
+
+    fn bound(&mut self, value: ValueRef<'_>) {
+        let is_long = var_bytes(value).is_some_and(|bytes| bytes.len() > BOUND_BYTES_MAX);
+        if is_long || self.data_type == DataType::Json {
+            return;
+        }
+        let owned = || (self.key.clone(), value.to_owned());
+        match &mut self.bounds {
+            None => self.bounds = Some([owned(), owned()]),
+            Some([least, greatest]) => {
+                if self.key < least.0 {
+                    *least = owned();
+                }
+                if self.key > greatest.0 {
+                    *greatest = owned();
+                }
+            }
+        }
+    }
+
+    fn finish(&self, column: u16) -> ColumnStatistics {
+        let bound = |which: usize| match &self.bounds {
+            Some(bounds) => encode_value(self.data_type, bounds[which].1.as_ref()),
+            None => encode_value(self.data_type, ValueRef::Null),
+        };
+        ColumnStatistics {
+            column,
+            data_type: self.data_type,
+            nulls: self.nulls,
+            distinct: self.sketch.estimate().round() as u64,
+            bounds: (bound(0), bound(1)),
+        }
+    }
+}
+
+impl<V: Volume> Engine<V> {
+    /// Begins to count the rows of the table of this name, at the newest state: an analysis that looks at no column.
+    pub fn begin_count(&self, name: &str) -> Attempt<Analysis> {
+        let (txn, counts) = {
+            // No commit comes between the two.
+            let committing = self.committing.lock();
+            let txn = self.begin_txn(Isolation::Snapshot, false, || self.published());
+            (txn, committing.counts.clone())
+        };
+        let table = self
+            .table_in(&txn, name)?
+            .ok_or_else(|| EngineError::UnknownTable {
+                table: name.to_owned(),
+                at: txn.snapshot(),
+            })?;
+        Ok(Analysis {
+            columns: Vec::new(),
+            cursor: self.range(&txn, &table, RangeSpec::default())?,
+            rows: 0,
+            counts,
+            table,
+        })
+    }
+
+    /// Begins an analysis of the table of this name, at the newest state.
+    pub fn begin_analysis(&self, name: &str) -> Attempt<Analysis> {
+        let count = self.begin_count(name)?;
+        let columns = count.table.schema.columns().iter();
+        let columns = columns
+            .map(|column| Counter::new(column.data_type))
+            .collect::<Attempt<_>>()?;
+        Ok(Analysis { columns, ..count })
+    }
+
+    /// Counts the rows of the next leaf; whether there was one. After the last the table's rows are known. A stop loses nothing.
+    pub fn analysis_step(&self, analysis: &mut Analysis) -> Attempt<bool> {
+        let Some(block) = analysis.cursor.next_block(self)? else {
+            let counts = &mut self.committing.lock().counts;
+            counts.counted(analysis.table.id, analysis.rows, &analysis.counts);
+            return Ok(false);
+        };
+        if !analysis.columns.is_empty() {
+            for row in block.rows()? {
+                row.for_each(|column, value| analysis.columns[column].count(value))?;
+            }
+        }
+        analysis.rows += block.len() as u64;
+        Ok(true)
+    }
+
+    /// Puts the result of an analysis that has come to its end into the catalogue.
+    pub fn keep_analysis(
+        &self,
+        analysis: &Analysis,
+        now_us: i64,
+    ) -> Attempt<(Arc<Table>, Option<Commit>)> {
+        let columns = analysis.table.schema.columns().iter();
+        let statistics = Statistics {
+            at: analysis.cursor.at(),
+            time_us: now_us,
+            rows: analysis.rows,
+            columns: columns
+                .zip(&analysis.columns)
+                .map(|(column, counter)| counter.finish(column.id))
+                .collect(),
+        };
+        let id = analysis.table.id;
+        let keep = |_: &mut Edit<'_>, head: &Table, _: &mut Chains| {
+            if head.id != id {
+                // Emptied since it was read.
+                return Ok((None, ()));
+            }
+            let mut definition = head.definition.clone();
+            definition.statistics = Some(statistics.clone());
+            Ok((Some(head.clone().defined(head.version, definition)?), ()))
+        };
+        let ((), table, commit) = self.redefine(&analysis.table, now_us, keep)?;
+        Ok((table, commit))
+    }
+
+    /// How large a table is at a read point.
+    pub fn table_size(&self, table: &Table, at: Lsn) -> Attempt<TableSize> {
+        let bytes = |tree: &Table| -> Attempt<u64> {
+            let extents: u64 = self.extents_of(tree, at)?.iter().map(|run| run.count).sum();
+            Ok(extents * self.geometry.extent_pages * self.geometry.page_bytes as u64)
+        };
+        let mut index_bytes = Vec::new();
+        for index in &table.indexes {
+            index_bytes.push((index.name().to_owned(), bytes(&index.tree)?));
+        }
+        let rows = self.committing.lock().counts.rows(table.id);
+        Ok(TableSize {
+            rows,
+            bytes: bytes(table)?,
+            index_bytes,
+        })
+    }
+}

@@ -1,0 +1,195 @@
+//! Frees the extents of dropped tables and abandoned bulk loads, a batch at a time.
+
+use aurora_page::{
+    InnerRef, KeyBuf, LeafRef, Lsn, ObjectId, Value, ValueRef, inject_bug, prefix_end,
+};
+use aurora_proto::Volume;
+
+use crate::catalog::HIDDEN_PREFIX;
+use crate::engine::Engine;
+use crate::error::Attempt;
+use crate::schema::table::{Table, tables_column};
+use crate::storage::btree::descend_with;
+use crate::storage::edit::Edit;
+use crate::storage::extents::Run;
+use crate::storage::overflow::Chains;
+
+/// Runs that nobody fills any more, with their objects.
+type DeadRuns = Vec<(ObjectId, Run)>;
+
+/// Leaves of `aurora.extents` that one step looks at.
+const SWEEP_LEAVES: usize = 16;
+/// Runs that one step gives back: each is in an extent map of its own at worst, and all of them are in the cache at once.
+const SWEEP_RUNS: usize = 16;
+
+/// What a step has done.
+#[derive(Clone, Copy, Default, Debug)]
+pub struct Swept {
+    /// Extents were given back.
+    pub has_freed: bool,
+    /// Another step may give back more.
+    pub has_more: bool,
+}
+
+impl<V: Volume> Engine<V> {
+    /// Gives back extents that nobody uses: of dropped tables, and of bulk loads and indexes under construction that this
+    /// engine does not know, so that they ended with an earlier one. Each call is a step; `true` while there may be more. Call it after opening, after
+    /// dropping a table, and from time to time.
+    pub fn sweep(&self, now_us: i64) -> Attempt<bool> {
+        Ok(self.sweep_builds(now_us)? || self.make_room(now_us)?.has_more)
+    }
+
+    /// One step that gives back extents of a dropped table, or of loads that have failed: the part of [`Engine::sweep`] for whoever
+    /// finds no room.
+    pub fn make_room(&self, now_us: i64) -> Attempt<Swept> {
+        match self.sweep_dropped(now_us)? {
+            true => Ok(Swept {
+                has_freed: true,
+                has_more: true,
+            }),
+            false => self.sweep_loads(now_us),
+        }
+    }
+
+    /// One step for one dropped table; whether there was one.
+    fn sweep_dropped(&self, now_us: i64) -> Attempt<bool> {
+        let mut chains = Chains::default();
+        let step = |edit: &mut Edit<'_>, _: &_| {
+            let Some((name, id)) = edit.first_dropped()? else {
+                return Ok(false);
+            };
+            if edit.free_runs(id)? {
+                edit.delete_entry(&name, &mut chains)?;
+            }
+            Ok(true)
+        };
+        Ok(self.mutate_system(now_us, step, |_, _, _| {})?.0)
+    }
+
+    /// One step through `aurora.extents`.
+    fn sweep_loads(&self, now_us: i64) -> Attempt<Swept> {
+        let from = self.committing.lock().sweep_from.clone();
+        let (mut dead, next) = self.dead_loads(from)?;
+        let is_all = dead.len() <= SWEEP_RUNS;
+        dead.truncate(SWEEP_RUNS);
+        let free = |edit: &mut Edit<'_>, _: &_| {
+            let mut cleared = 0;
+            for (object, run) in &dead {
+                // Unless it was freed or linked meanwhile.
+                if edit.is_listed(*object, *run)? && !edit.free_run(*object, *run, &mut cleared)? {
+                    return Ok(false);
+                }
+            }
+            Ok(true)
+        };
+        let (is_whole, _) = self.mutate_system(now_us, free, |_, _, _| {})?;
+        let has_more = !(is_all && is_whole) || next.is_some();
+        if is_all && is_whole {
+            self.committing.lock().sweep_from = next.unwrap_or_default();
+        }
+        let has_freed = !dead.is_empty();
+        Ok(Swept {
+            has_freed,
+            has_more,
+        })
+    }
+
+    /// Runs of loads that are not under way, and where to go on.
+    fn dead_loads(&self, mut from: KeyBuf) -> Attempt<(DeadRuns, Option<KeyBuf>)> {
+        let view = self.view(self.published());
+        let table = &self.system.extents;
+        let mut dead = Vec::new();
+        for _ in 0..SWEEP_LEAVES {
+            let choose = |inner: &InnerRef<'_>| inner.child_for(&from).0;
+            let (page, fences) = descend_with(&view, table, choose, &mut Lsn::default())?;
+            let leaf = LeafRef::new(&page)?;
+            let names = self.names.read();
+            let under_way = |load: u32| {
+                inject_bug!(SweepTakesLoads => return false);
+                names.loads.contains(&load)
+            };
+            for rank in leaf.lower_bound(&from)..leaf.len() {
+                let run = Run::of_row(&leaf, rank);
+                if let ValueRef::Int(object) = leaf.value_at(rank, 0)
+                    && run.load != 0
+                    && !under_way(run.load)
+                {
+                    dead.push((ObjectId(object as u64), run));
+                }
+            }
+            match fences.upper {
+                Some(upper) => from = upper,
+                None => return Ok((dead, None)),
+            }
+        }
+        Ok((dead, Some(from)))
+    }
+}
+
+impl Edit<'_> {
+    /// The first dropped table whose extents are not all given back.
+    fn first_dropped(&self) -> Attempt<Option<(String, ObjectId)>> {
+        let tables = self.system.tables.clone();
+        let mut from = tables.key(&[Value::Text(HIDDEN_PREFIX.to_owned())])?;
+        loop {
+            let choose = |inner: &InnerRef<'_>| inner.child_for(&from).0;
+            let (page, fences) = descend_with(self, &tables, choose, &mut Lsn::default())?;
+            let leaf = LeafRef::new(&page)?;
+            let rank = leaf.lower_bound(&from);
+            if rank < leaf.len() {
+                let (name, id) = (
+                    leaf.value_at(rank, 0),
+                    leaf.value_at(rank, tables_column::ID),
+                );
+                return Ok(match (name, id) {
+                    (ValueRef::Text(name), ValueRef::Int(id))
+                        if name.starts_with(HIDDEN_PREFIX) =>
+                    {
+                        Some((name.to_owned(), ObjectId(id as u64)))
+                    }
+                    _ => None,
+                });
+            }
+            match fences.upper {
+                Some(upper) => from = upper,
+                None => return Ok(None),
+            }
+        }
+    }
+}
+
+impl<V: Volume> Engine<V> {
+    /// An answer to [`Stop::NeedSegment`]: these segments should have room. True if one of them was not looked into since the opening,
+    /// so that the step is worth another attempt before the volume grows.
+    pub fn offer_segments(&self, segments: impl IntoIterator<Item = u64>) -> bool {
+        let offer = |segment| self.committing.lock().space.offer(segment);
+        segments.into_iter().any(offer)
+    }
+
+    /// The extents of a table at a read point: what a scan reads, runs that are being loaded left out.
+    pub fn extents_of(&self, table: &Table, at: Lsn) -> Attempt<Vec<Run>> {
+        let (extents, view) = (&self.system.extents, self.view(at));
+        let prefix = extents.key(&[Value::Int(table.id.0 as i64)])?;
+        let end = prefix_end(&prefix).unwrap_or_default();
+        let (mut runs, mut from) = (Vec::new(), prefix);
+        loop {
+            let (page, fences) = descend_with(
+                &view,
+                extents,
+                |inner| inner.child_for(&from).0,
+                &mut Lsn::default(),
+            )?;
+            let leaf = LeafRef::new(&page)?;
+            let ranks = leaf.lower_bound(&from)..leaf.lower_bound(&end);
+            runs.extend(
+                ranks
+                    .map(|rank| Run::of_row(&leaf, rank))
+                    .filter(|run| run.load == 0),
+            );
+            match fences.upper {
+                Some(upper) if upper < end => from = upper,
+                _ => return Ok(runs),
+            }
+        }
+    }
+}

@@ -1,0 +1,353 @@
+//! Reads through an index: its entries in order, and the rows that they point to.
+
+use std::collections::VecDeque;
+use std::ops::Bound;
+use std::sync::Arc;
+
+use aurora_page::{KeyBuf, LeafRef, Lsn, Page, Value};
+use aurora_proto::Volume;
+
+use crate::engine::Engine;
+use crate::error::{Attempt, EngineError, Stop};
+use crate::index::buffered::readable;
+use crate::read::cursor::{Block, Cursor, RangeSpec};
+use crate::schema::index::Index;
+use crate::schema::table::{Table, schema_changed};
+use crate::storage::row::RowView;
+use crate::txn::Txn;
+
+/// Rows that are looked up in one round.
+const ROUND: usize = 64;
+
+/// A place in a range of an index. It sees the transaction's changes of when it was opened; a row that the transaction
+/// has changed since is left out if it has left its place in the index.
+pub struct IndexCursor {
+    table: Arc<Table>,
+    index: Arc<Index>,
+    entries: Cursor,
+    /// Entries that were read, and whose rows were not.
+    pending: Pending,
+    /// The next rows' keys, with those of their entries.
+    round: Vec<(KeyBuf, KeyBuf)>,
+    /// Most rows of the next round.
+    round_rows: usize,
+    /// Rows of the round that were found before a stop.
+    found: Vec<Option<RowView>>,
+    left: usize,
+    /// The transaction had changes when the range was begun: entries may be of rows that it has taken back since.
+    had_own: bool,
+}
+
+enum Pending {
+    Leaf {
+        page: Arc<Page>,
+        ranks: std::ops::Range<usize>,
+    },
+    Rows(VecDeque<RowView>),
+}
+
+impl<V: Volume> Engine<V> {
+    /// The index of this name as the transaction's snapshot has it.
+    pub fn index_at(&self, txn: &Txn, table: &Arc<Table>, name: &str) -> Attempt<Arc<Index>> {
+        let named = self.peek_table(txn, &table.name)?;
+        if let Some(other) = named.as_ref().filter(|other| other.id != table.id)
+            && txn.is_writable()
+        {
+            // It was emptied, which gives it another number, or made anew.
+            return Err(schema_changed(table, other.since).into());
+        }
+        let seen = named.filter(|seen| seen.id == table.id);
+        let found = seen.as_ref().and_then(|seen| seen.index(name));
+        match (found, &seen) {
+            (Some(index), Some(seen)) if seen.since == table.since => Ok(index.clone()),
+            // The same index of a table whose columns have other places by now.
+            (Some(index), _) => Ok(Arc::new(Index::resolve(table, &index.def)?)),
+            (None, _) => Err(EngineError::UnknownIndex {
+                table: table.name.clone(),
+                index: name.to_owned(),
+                at: txn.snapshot(),
+                got: "does not exist",
+            }
+            .into()),
+        }
+    }
+
+    /// The same index as the transaction's snapshot has it; one of other columns that has its name by now is none.
+    pub fn index_as(&self, txn: &Txn, table: &Arc<Table>, known: &Index) -> Attempt<Arc<Index>> {
+        let found = self.index_at(txn, table, known.name())?;
+        if (&found.def.parts, found.def.unique) == (&known.def.parts, known.def.unique) {
+            return Ok(found);
+        }
+        Err(EngineError::UnknownIndex {
+            table: table.name.clone(),
+            index: known.name().to_owned(),
+            at: txn.snapshot(),
+            got: "has a different definition",
+        }
+        .into())
+    }
+
+    /// Opens a range of an index. Bounds are encoded values of the index's first columns.
+    pub fn index_range(
+        &self,
+        txn: &Txn,
+        table: &Arc<Table>,
+        index: &Arc<Index>,
+        spec: RangeSpec,
+    ) -> Attempt<IndexCursor> {
+        txn.fix();
+        self.open_index_range(txn, table, index, spec)
+    }
+
+    /// The same without keeping the transaction's read point where it is.
+    pub(crate) fn open_index_range(
+        &self,
+        txn: &Txn,
+        table: &Arc<Table>,
+        index: &Arc<Index>,
+        spec: RangeSpec,
+    ) -> Attempt<IndexCursor> {
+        self.check_readable(txn, table, index)?;
+        let left = spec.limit.unwrap_or(usize::MAX);
+        let spec = RangeSpec {
+            // A row that is left out does not count.
+            limit: if left == 0 { Some(0) } else { None },
+            ..spec
+        };
+        let mut entries = self.open_range(txn, &index.tree, spec)?;
+        entries.expect(left);
+        Ok(IndexCursor {
+            table: table.clone(),
+            index: index.clone(),
+            entries,
+            pending: Pending::Rows(VecDeque::new()),
+            had_own: !txn.writes.is_empty(),
+            round: Vec::new(),
+            round_rows: ROUND,
+            found: Vec::new(),
+            left,
+        })
+    }
+
+    /// The row that has these values in a unique index. `prefix` is the encoded values of all its columns.
+    pub fn index_get(
+        &self,
+        txn: &Txn,
+        table: &Arc<Table>,
+        index: &Arc<Index>,
+        prefix: &KeyBuf,
+    ) -> Attempt<Option<RowView>> {
+        let spec = index.range_of(table, prefix)?;
+        let mut cursor = self.index_range(txn, table, index, spec)?;
+        Ok(cursor
+            .next_rows(self, txn)?
+            .and_then(|rows| rows.into_iter().next()))
+    }
+
+    /// The index has every row that the transaction sees.
+    fn check_readable(&self, txn: &Txn, table: &Table, index: &Index) -> Attempt<()> {
+        txn.check_open("index")?;
+        // Changes made before the index was there, or after it was dropped, have left no entries in the buffer.
+        let unseen = txn.writes.lack_entries(table.id, index.tree.id);
+        if readable(index, txn.snapshot()) && !unseen {
+            return Ok(());
+        }
+        if txn.is_writable() && index.is_ready() && !unseen {
+            // It has come since, with the table's present rows perhaps: a transaction that begins now sees it.
+            return Err(schema_changed(table, index.tree.since).into());
+        }
+        Err(EngineError::UnknownIndex {
+            table: table.name.clone(),
+            index: index.name().to_owned(),
+            at: txn.snapshot(),
+            got: match index.is_ready() {
+                true if readable(index, txn.snapshot()) => {
+                    "was created or dropped between the writes of the transaction that reads"
+                }
+                true => "was not ready yet",
+                false => "is still being built",
+            },
+        }
+        .into())
+    }
+}
+
+impl Index {
+    /// The range of the one row that has these values; `prefix` is the encoded values of all columns. An index that is not unique
+    /// refuses.
+    pub fn range_of(&self, table: &Table, prefix: &KeyBuf) -> Attempt<RangeSpec> {
+        if !self.def.unique {
+            return Err(EngineError::IndexNotUnique {
+                table: table.name.clone(),
+                index: self.name().to_owned(),
+            }
+            .into());
+        }
+        Ok(RangeSpec {
+            low: Bound::Included(prefix.clone()),
+            high: Bound::Included(prefix.clone()),
+            reverse: false,
+            limit: Some(1),
+        })
+    }
+}
+
+impl IndexCursor {
+    /// The state that it reads.
+    pub fn at(&self) -> Lsn {
+        self.entries.at()
+    }
+
+    pub(crate) fn index(&self) -> &Index {
+        &self.index
+    }
+
+    /// For a reader who may want no more than so many rows: rounds begin that small, and grow.
+    pub(crate) fn beginning_with(mut self, rows: usize) -> IndexCursor {
+        self.entries.expect(rows);
+        self.round_rows = rows.clamp(1, ROUND);
+        self
+    }
+
+    /// The next rows as a block, as [`Cursor::next_block`] gives them; `None` at the end.
+    pub fn next_block<V: Volume>(
+        &mut self,
+        engine: &Engine<V>,
+        txn: &Txn,
+    ) -> Attempt<Option<Block>> {
+        let rows = self.next_rows(engine, txn)?;
+        Ok(rows.map(|rows| Block::of_rows(rows, self.entries.is_reverse())))
+    }
+
+    /// The next rows; `None` at the end. A stop loses no place.
+    pub fn next_rows<V: Volume>(
+        &mut self,
+        engine: &Engine<V>,
+        txn: &Txn,
+    ) -> Attempt<Option<Vec<RowView>>> {
+        while self.left > 0 {
+            self.fill(engine)?;
+            if self.round.is_empty() {
+                return Ok(None);
+            }
+            let keys: Vec<KeyBuf> = self.round.iter().map(|(key, _)| key.clone()).collect();
+            let point = self.entries.point();
+            let looked_up = engine.get_many_at(txn, point, &self.table, &keys, &mut self.found);
+            if let Err(Stop::NeedPage { page, .. }) = &looked_up {
+                // The rows of a round lie anywhere: they are all fetched at one time.
+                let missing = keys.get(self.found.len()..).unwrap_or_default();
+                engine.want_rows(point, &self.table, missing, *page);
+            }
+            looked_up?;
+            let mut rows = Vec::with_capacity(self.found.len());
+            for (row, (key, entry)) in self.found.iter().zip(&self.round) {
+                rows.extend(match (txn.writes.get(&self.table, key), row) {
+                    // It may have been changed since it was found, between a stop and the next try.
+                    (Some(_), _) => {
+                        self.check(engine, txn, engine.get(txn, &self.table, key)?, entry)?
+                    }
+                    // Row and entry are of one state.
+                    (None, Some(row)) if !self.had_own => Some(row.clone()),
+                    (None, row) => self.check(engine, txn, row.clone(), entry)?,
+                });
+            }
+            self.found.clear();
+            self.round.clear();
+            if !rows.is_empty() {
+                self.left -= rows.len();
+                return Ok(Some(rows));
+            }
+        }
+        Ok(None)
+    }
+
+    /// The row, if it is still where the entry says.
+    fn check<V: Volume>(
+        &self,
+        engine: &Engine<V>,
+        txn: &Txn,
+        row: Option<RowView>,
+        entry: &KeyBuf,
+    ) -> Attempt<Option<RowView>> {
+        let moved = self.had_own || !txn.writes.is_empty();
+        match row {
+            Some(row) => {
+                let now = engine.entry_of(txn, &self.table, &self.index, &row)?;
+                Ok((now.key == *entry).then_some(row))
+            }
+            None if moved => Ok(None),
+            None => {
+                let expected = format!(
+                    "the row of entry {} of index {:?}",
+                    self.index.tree.show_key(entry),
+                    self.index.tree.name
+                );
+                Err(EngineError::corrupt(self.table.root, txn.snapshot(), expected, "none").into())
+            }
+        }
+    }
+
+    /// Takes the keys of the next rows from the entries.
+    fn fill<V: Volume>(&mut self, engine: &Engine<V>) -> Attempt<()> {
+        while self.round.is_empty() {
+            if self.pending.is_empty() {
+                let Some(block) = self.entries.next_block(engine)? else {
+                    return Ok(());
+                };
+                self.pending = match block.leaf() {
+                    Some((page, ranks)) => Pending::Leaf {
+                        page: page.clone(),
+                        ranks,
+                    },
+                    None => Pending::Rows(block.rows()?.into()),
+                };
+            }
+            self.take_round()?;
+        }
+        Ok(())
+    }
+
+    fn take_round(&mut self) -> Attempt<()> {
+        let count = self.round_rows.min(self.left);
+        self.round_rows = ROUND.min(self.round_rows * 2);
+        let (table, index, reverse) = (&self.table, &self.index, self.entries.is_reverse());
+        let mut round = Vec::with_capacity(count);
+        match &mut self.pending {
+            Pending::Leaf { page, ranks } => {
+                let leaf = LeafRef::new(page)?;
+                while round.len() < count {
+                    let next = if reverse {
+                        ranks.next_back()
+                    } else {
+                        ranks.next()
+                    };
+                    let Some(rank) = next else { break };
+                    let values: Vec<Value> = index
+                        .key_columns()
+                        .iter()
+                        .map(|column| leaf.value_at(rank, *column).to_owned())
+                        .collect();
+                    round.push((table.key(&values)?, leaf.key_at(rank)));
+                }
+            }
+            Pending::Rows(rows) => {
+                while round.len() < count {
+                    let Some(row) = rows.pop_front() else { break };
+                    let values = row.values()?;
+                    round.push((index.row_key(table, &values)?, index.tree.key_of(&values)?));
+                }
+            }
+        }
+        self.round = round;
+        Ok(())
+    }
+}
+
+impl Pending {
+    fn is_empty(&self) -> bool {
+        match self {
+            Pending::Leaf { ranks, .. } => ranks.is_empty(),
+            Pending::Rows(rows) => rows.is_empty(),
+        }
+    }
+}

@@ -1,0 +1,6 @@
+//! Secondary indexes: maintenance, reads and online builds. `schema::index` defines them.
+
+pub(crate) mod buffered;
+pub(crate) mod build;
+pub(crate) mod cursor;
+pub(crate) mod maintain;

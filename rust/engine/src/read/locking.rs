@@ -1,0 +1,208 @@
+//! Locking reads: a transaction locks a row, then reads it.
+
+use std::sync::Arc;
+
+use aurora_page::{KeyBuf, LeafRef, Lsn, inject_bug};
+use aurora_proto::Volume;
+
+use crate::engine::Engine;
+use crate::error::{Attempt, EngineError};
+use crate::lock_wait::{LockName, LockWait};
+use crate::locks::{LockWaiting, LockWaker, Taken};
+use crate::read::merged;
+use crate::schema::table::Table;
+use crate::storage::btree::descend;
+use crate::storage::row::RowView;
+use crate::txn::conflicts::{Verdict, key_hash};
+use crate::txn::{Isolation, Txn, Write};
+
+impl<V: Volume> Engine<V> {
+    /// Begins an operation: at READ COMMITTED it reads what is newest now. To be called once an operation, and not once a
+    /// try of it.
+    pub fn begin_statement(&self, txn: &mut Txn) {
+        if txn.isolation == Isolation::ReadCommitted {
+            self.renew(txn);
+        }
+    }
+
+    /// The row with this key, locked for the transaction, present or not; `None` too if another transaction has locked it
+    /// and the caller skips such rows.
+    pub fn get_for_update(
+        &self,
+        txn: &mut Txn,
+        table: &Arc<Table>,
+        key: &[u8],
+        waiting: LockWaiting,
+    ) -> Attempt<Option<RowView>> {
+        self.prepare(txn, table, "get for update")?;
+        if self.lock(txn, table, key, waiting)? == Taken::Skipped {
+            return Ok(None);
+        }
+        self.current(txn, table, key)
+    }
+
+    /// Locks a key, whether there is a row or not. The first lock of a transaction that has read nothing yet moves its read
+    /// point behind whatever it had to wait for.
+    pub(crate) fn lock(
+        &self,
+        txn: &mut Txn,
+        table: &Table,
+        key: &[u8],
+        waiting: LockWaiting,
+    ) -> Attempt<Taken> {
+        let name = || LockName {
+            table: table.name.clone(),
+            key: table.show_key(key),
+        };
+        let taken = txn.locks.take(key_hash(table.id, key), waiting, name)?;
+        let handed = txn.locks.take_handed();
+        if (taken == Taken::Now || handed) && txn.reads_newest() {
+            self.renew(txn);
+        }
+        Ok(taken)
+    }
+
+    /// Locks keys that nobody else has locked, one after the other up to the first that is: how many. As [`Engine::lock`] of
+    /// each, at the price of one.
+    pub(crate) fn lock_free<'k>(
+        &self,
+        txn: &mut Txn,
+        table: &Table,
+        keys: impl ExactSizeIterator<Item = &'k KeyBuf>,
+    ) -> usize {
+        let (locked, is_new) = txn.locks.take_free(keys.map(|key| key_hash(table.id, key)));
+        if is_new && txn.reads_newest() {
+            self.renew(txn);
+        }
+        locked
+    }
+
+    /// Moves the read point to the newest state.
+    pub(crate) fn renew(&self, txn: &mut Txn) {
+        let newest = || {
+            if txn.writable {
+                self.published()
+            } else {
+                self.readable()
+            }
+        };
+        if newest() > txn.point.at {
+            txn.point = self.points.reopen(&txn.point, newest);
+        }
+    }
+
+    /// A row whose lock the transaction has, with its own changes.
+    pub(crate) fn current(
+        &self,
+        txn: &Txn,
+        table: &Arc<Table>,
+        key: &[u8],
+    ) -> Attempt<Option<RowView>> {
+        match txn.writes.get(table, key) {
+            None => self.locked_row(txn, table, key),
+            Some(write) => {
+                let base = match write {
+                    Write::Update { .. } => self.look_up(txn, table, key)?,
+                    _ => None,
+                };
+                merged(table, base, write)
+            }
+        }
+    }
+
+    /// A row whose lock the transaction has, without its own changes: as it is at the newest state, which must be what it is
+    /// at the transaction's snapshot. Nobody else can change it from here on.
+    pub(crate) fn locked_row(
+        &self,
+        txn: &Txn,
+        table: &Arc<Table>,
+        key: &[u8],
+    ) -> Attempt<Option<RowView>> {
+        let at = self.locked_at(txn, table)?;
+        if txn.reads_newest() {
+            let row = self.look_up(txn, table, key)?;
+            txn.fix();
+            return Ok(row);
+        }
+        let mut newest = Lsn::NONE;
+        let page = descend(&self.view(at), table, key, &mut newest)?;
+        if newest > txn.snapshot() {
+            self.check_unchanged(txn, table, key, newest)?;
+            return self.look_up(txn, table, key);
+        }
+        txn.point.note(newest);
+        let leaf = LeafRef::new(&page)?;
+        let found = leaf.search(key).ok().map(|rank| leaf.slot(rank));
+        found.map(|slot| RowView::of(table, page, slot)).transpose()
+    }
+
+    /// The state in which locked rows are read. It may be newer than the one in which the write began, and a table that was emptied in
+    /// between has no tree there.
+    pub(crate) fn locked_at(&self, txn: &Txn, table: &Table) -> Attempt<Lsn> {
+        let at = match txn.reads_newest() {
+            true => txn.snapshot(),
+            false => self.published(),
+        };
+        inject_bug!("a locked row is read in a tree that is gone" => return Ok(at));
+        self.check_definition(table, at)?;
+        Ok(at)
+    }
+
+    /// First committer wins: nobody may have changed the row since the snapshot.
+    fn check_unchanged(&self, txn: &Txn, table: &Table, key: &[u8], newest: Lsn) -> Attempt<()> {
+        let snapshot = txn.snapshot();
+        let committing = self.committing.lock();
+        let conflicts = &committing.conflicts;
+        let changed = match conflicts.load_since(table.id, snapshot) {
+            Some(by) => Verdict::Changed(by),
+            None => conflicts.since(key_hash(table.id, key), snapshot),
+        };
+        inject_bug!(FirstCommitterIgnored => return Ok(()));
+        match changed {
+            Verdict::Unchanged => Ok(()),
+            Verdict::Changed(by) => {
+                txn.point.note(newest);
+                Err(EngineError::WriteConflict {
+                    table: table.name.clone(),
+                    key: table.show_key(key),
+                    snapshot,
+                    by,
+                }
+                .into())
+            }
+            Verdict::Unknown(floor) => {
+                inject_bug!(ConflictFloorIgnored => return Ok(()));
+                Err(EngineError::SnapshotTooOld { snapshot, floor }.into())
+            }
+        }
+    }
+}
+
+impl<V: Volume> Engine<V> {
+    /// Has the shell hear of locks that are handed over. To be set once, before the first transaction waits.
+    pub fn set_lock_waker(&self, waker: Arc<dyn LockWaker>) {
+        let _ = self.locks.waker.set(waker);
+    }
+
+    /// Whether the lock is still to come. A shell asks after it has made itself known to its waker, so that no wake-up is
+    /// lost between.
+    pub fn is_lock_awaited(&self, wait: &LockWait) -> bool {
+        self.locks.table.lock().is_waiting(wait.txn)
+    }
+
+    /// Ends a wait without the lock, and says what to tell the caller; `None` if the lock has come after all.
+    pub fn leave_lock(&self, wait: &LockWait, waited_ms: u64) -> Option<EngineError> {
+        let (LockName { table, key }, holder) = self.locks.table.lock().leave(wait.txn)?;
+        Some(EngineError::LockTimeout {
+            table,
+            key,
+            holder,
+            waited_ms,
+        })
+    }
+
+    /// Row locks that are held now.
+    pub fn locks_held(&self) -> usize {
+        self.locks.table.lock().len()
+    }
+}

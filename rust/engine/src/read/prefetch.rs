@@ -1,0 +1,343 @@
+//! Tells the runtime which pages will be needed soon, so that it fetches them in the background.
+//!
+//! ```text
+//!   a cursor that has met a leaf that was not in memory      the leaves that follow it, as the inner page above says
+//!   rows of an index, or of many keys                        the leaves of all of them
+//!   a commit that was stopped for a page                     the pages of all its changes, a level of the trees at a time
+//! ```
+//! Only who had to wait for a page once looks ahead, so that a scan of what is in memory pays nothing. What is told here is a
+//! hint: the reader asks for each page all the same, and is right whether it was fetched or not.
+//!
+//! A commit looks ahead without its lock and waits there for what is missing, so that it is not begun anew for each page. What
+//! cannot be known by then, such as a neighbour to merge with, stops it under the lock.
+
+use std::sync::Arc;
+
+use aurora_page::{InnerRef, KeyBuf, LeafRef, Lsn, OverflowView, Page, PageId, PageKind, ValueRef};
+use aurora_proto::Volume;
+use smallvec::SmallVec;
+
+use crate::engine::{Engine, Prefetch};
+use crate::error::{Attempt, Stop};
+use crate::pool::read_points::ReadPoint;
+use crate::schema::table::Table;
+use crate::storage::btree::{Pages, descend, tree_page};
+use crate::storage::edit::View;
+use crate::txn::{Gathering, Txn, Write, Writes};
+
+/// Leaves that a cursor looks ahead.
+pub(crate) const LEAVES_AHEAD: usize = 8;
+/// Pages that a commit tells of at one time: the shell keeps room for other readers.
+const COMMIT_AHEAD: usize = 64;
+/// Pages of a long value that are looked for before it is dropped. The rest is walked by the commit, which keeps its place.
+const CHAIN_AHEAD: usize = 8;
+/// A tree of more levels is damaged.
+const LEVELS_MAX: usize = 32;
+
+/// Pages that are wanted soon.
+pub(crate) type Coming = SmallVec<[PageId; LEAVES_AHEAD]>;
+
+impl<V: Volume> Engine<V> {
+    /// Says who fetches pages ahead. Before that, and without anybody, none are.
+    pub fn set_prefetch(&self, prefetch: Arc<dyn Prefetch>) {
+        // The first one stays: an engine has one shell.
+        let _ = self.prefetch.set(prefetch);
+    }
+
+    /// Tells the shell of pages that will be read at a read point; those that are in memory are left out.
+    pub(crate) fn want(&self, point: &ReadPoint, pages: Coming) {
+        self.want_at(point.at, pages);
+    }
+
+    fn want_at(&self, read_at: Lsn, mut pages: Coming) {
+        let Some(prefetch) = self.prefetch.get() else {
+            return;
+        };
+        let at = read_at.min(self.volume.vdl());
+        pages.retain(|page| !self.pool.has(*page, read_at));
+        if !pages.is_empty() {
+            prefetch.prefetch(&pages, at);
+        }
+    }
+
+    /// Tells of the leaves of all these keys, but for the one that their reader fetches himself.
+    pub(crate) fn want_rows(
+        &self,
+        point: &ReadPoint,
+        table: &Table,
+        keys: &[KeyBuf],
+        fetched: PageId,
+    ) {
+        if self.prefetch.get().is_none() || keys.len() < 2 {
+            return;
+        }
+        let view = self.view_of(point);
+        let mut leaves = Coming::new();
+        for key in keys {
+            let choose = |inner: &InnerRef<'_>| inner.child_for(key).0;
+            // Inner pages that are missing come one after the other: nothing is known of what is below.
+            if let Ok(Some((parent, pos))) = above_leaf(&view, table, choose)
+                && let Ok(inner) = InnerRef::new(&parent)
+            {
+                leaves.push(inner.child(pos));
+            }
+        }
+        leaves.retain(|leaf| *leaf != fetched);
+        leaves.sort_unstable();
+        leaves.dedup();
+        self.want(point, leaves);
+    }
+}
+
+/// Looks for heads without the commit lock, and keeps which are missing.
+///
+/// A commit may be publishing its pages meanwhile, so the ways that are found here can be half old and half new. They say which
+/// pages to fetch and nothing else.
+struct Search<'v> {
+    heads: View<'v>,
+    missing: Vec<PageId>,
+}
+
+impl Search<'_> {
+    /// What a step has found. What it finds wrong is told under the lock, if it is so there.
+    fn note<T>(&mut self, step: Attempt<T>) -> Option<T> {
+        match step {
+            Ok(found) => Some(found),
+            Err(Stop::NeedPage { page, .. }) => {
+                self.missing.push(page);
+                None
+            }
+            Err(_) => None,
+        }
+    }
+
+    /// Goes the way to where a key is, or would be.
+    fn look(&mut self, tree: &Table, key: &[u8]) -> Option<Arc<Page>> {
+        let leaf = descend(&self.heads, tree, key, &mut Lsn::default());
+        self.note(leaf)
+    }
+
+    /// The same for a key that is changed, and on to the long values that the row loses.
+    fn look_at_change(&mut self, table: &Table, key: &[u8], write: &Write) {
+        let Some(leaf) = self.look(table, key) else {
+            return;
+        };
+        for first in dropped_values(table, &leaf, key, write) {
+            self.look_through(first);
+        }
+    }
+
+    /// Goes through the pages of a long value. Nobody has read them to replace it, so they are often the ones that are missing.
+    fn look_through(&mut self, first: PageId) {
+        let mut next = first;
+        for _ in 0..CHAIN_AHEAD {
+            let page = self.heads.page(next);
+            let Some(page) = self.note(page) else {
+                return;
+            };
+            match OverflowView::new(&page) {
+                Ok(piece) if piece.next() != PageId::default() => next = piece.next(),
+                _ => return,
+            }
+        }
+    }
+}
+
+/// Where the long values begin that a change takes from the row in its leaf.
+fn dropped_values(table: &Table, page: &Page, key: &[u8], write: &Write) -> Vec<PageId> {
+    // The columns of a leaf that is to be upgraded are others.
+    if page.schema_version() != table.schema.version {
+        return Vec::new();
+    }
+    let Ok(leaf) = LeafRef::new(page) else {
+        return Vec::new();
+    };
+    let Ok(rank) = leaf.search(key) else {
+        return Vec::new();
+    };
+    let first = |column: usize| match leaf.value_at(rank, column) {
+        ValueRef::Overflow(reference) => Some(reference.first),
+        _ => None,
+    };
+    match write {
+        Write::Update { changes, .. } => {
+            let changed = changes.iter().map(|(column, _)| usize::from(*column));
+            changed.filter_map(first).collect()
+        }
+        Write::Put { .. } | Write::Delete => {
+            let columns = 0..table.schema.columns().len();
+            columns.filter_map(first).collect()
+        }
+    }
+}
+
+impl<V: Volume> Engine<V> {
+    /// Waits for the pages that a commit needs, as far as they can be known without its lock. All of them stay until it has come
+    /// through, so each look at the trees finds fewer that are missing, however small the pool is.
+    pub(crate) fn gather(&self, txn: &mut Txn) -> Attempt<()> {
+        // Who may not commit is told why under the lock, and needs no pages for that.
+        if !self.is_writer() || txn.branch != self.branch() {
+            return Ok(());
+        }
+        while let Some(gathering) = &mut txn.gathering {
+            self.await_next(gathering)?;
+            let missing = self.missing_for(&txn.writes);
+            if missing.is_empty() {
+                txn.gathering = None;
+                break;
+            }
+            let pins = txn.pins.of(&self.pool);
+            missing.iter().for_each(|page| pins.add(*page));
+            **gathering = Gathering {
+                missing,
+                ..Gathering::default()
+            };
+        }
+        Ok(())
+    }
+
+    /// Stops for the next page that has not come, and tells the shell of those after it.
+    fn await_next(&self, gathering: &mut Gathering) -> Attempt<()> {
+        let Gathering {
+            missing,
+            come,
+            told,
+        } = gathering;
+        let has_come = |page: &&PageId| self.pool.has(**page, Lsn::MAX);
+        *come += missing[*come..].iter().take_while(has_come).count();
+        let Some(next) = missing.get(*come) else {
+            return Ok(());
+        };
+        if *come >= *told {
+            *told = missing.len().min(*come + COMMIT_AHEAD);
+            self.want_at(Lsn::MAX, Coming::from_slice(&missing[*come + 1..*told]));
+        }
+        Err(Stop::NeedPage {
+            page: *next,
+            at: self.volume.vdl(),
+        })
+    }
+
+    /// The pages that are missing on the ways to what a commit of these changes looks at. Of what is below them nothing is known
+    /// yet.
+    fn missing_for(&self, writes: &Writes) -> Vec<PageId> {
+        let mut search = Search {
+            heads: self.view(Lsn::MAX),
+            missing: Vec::new(),
+        };
+        // The entries that follow from the rows are among the changes, as the transaction has seen them.
+        for table in writes.tables() {
+            for (key, write) in writes.of(table.id) {
+                search.look_at_change(table, key, write);
+            }
+            self.look_for_parents(&mut search, writes, table);
+            self.look_for_children(&mut search, writes, table);
+        }
+        let mut missing = search.missing;
+        missing.sort_unstable();
+        missing.dedup();
+        // What another reader has fetched since is not waited for.
+        missing.retain(|page| !self.pool.has(*page, Lsn::MAX));
+        missing
+    }
+
+    /// Looks where the parents of rows are that refer to them anew.
+    fn look_for_parents(&self, search: &mut Search<'_>, writes: &Writes, table: &Table) {
+        for reference in &table.references {
+            let entries = &table.indexes[reference.index].tree;
+            if writes.table(entries.id).is_none() {
+                continue;
+            }
+            let Some(parent) = search.note(self.head_named(&reference.def.parent)) else {
+                continue;
+            };
+            for (entry, write) in writes.of(entries.id) {
+                if matches!(write, Write::Put { .. })
+                    && let Ok(values) = entries.key_values(entry)
+                    && let Ok(key) = parent.key(&values[..reference.columns.len()])
+                {
+                    search.look(&parent, &key);
+                }
+            }
+        }
+    }
+
+    /// Looks where rows would be that refer to deleted ones.
+    fn look_for_children(&self, search: &mut Search<'_>, writes: &Writes, table: &Table) {
+        if table.definition.referenced.is_empty() {
+            return;
+        }
+        let changes = writes.of(table.id);
+        let deleted: Vec<_> = changes
+            .filter(|(_, write)| matches!(write, Write::Delete))
+            .filter_map(|(key, _)| table.key_values(key).ok())
+            .collect();
+        if deleted.is_empty() {
+            return;
+        }
+        for name in &table.definition.referenced {
+            let Some(child) = search.note(self.head_named(name)) else {
+                continue;
+            };
+            let references = child.references.iter();
+            for reference in references.filter(|reference| reference.def.parent == table.name) {
+                let entries = &child.indexes[reference.index].tree;
+                for values in &deleted {
+                    if let Ok(prefix) = entries.key(values) {
+                        search.look(entries, &prefix);
+                    }
+                }
+            }
+        }
+    }
+}
+
+/// The inner page above the leaf that is chosen, and the leaf's position in it; `None` where the root is a leaf.
+fn above_leaf<'a, P: Pages>(
+    pages: &'a P,
+    table: &Table,
+    choose: impl Fn(&InnerRef<'_>) -> usize,
+) -> Attempt<Option<(P::Ref<'a>, usize)>> {
+    let mut id = table.root;
+    for _ in 0..LEVELS_MAX {
+        let page = tree_page(pages, table, id)?;
+        if page.kind() == PageKind::Leaf {
+            return Ok(None);
+        }
+        let inner = InnerRef::new(&page)?;
+        let pos = choose(&inner);
+        if inner.level() == 1 {
+            return Ok(Some((page, pos)));
+        }
+        id = inner.child(pos);
+    }
+    Ok(None)
+}
+
+/// The leaves that follow the chosen one under the same inner page, in the direction of a range and within it, the nearest
+/// first; the chosen one is not among them.
+pub(crate) fn leaves_after<P: Pages>(
+    pages: &P,
+    table: &Table,
+    choose: impl Fn(&InnerRef<'_>) -> usize,
+    reverse: bool,
+    end: Option<&KeyBuf>,
+    count: usize,
+) -> Attempt<Coming> {
+    let mut coming = Coming::new();
+    let Some((parent, pos)) = above_leaf(pages, table, choose)? else {
+        return Ok(coming);
+    };
+    let inner = InnerRef::new(&parent)?;
+    if reverse {
+        // A child holds what is below the separator at its own position.
+        let within = |pos: &usize| end.is_none_or(|low| inner.key(*pos) > &low[..]);
+        let before = (0..pos).rev().take_while(within);
+        coming.extend(before.take(count).map(|pos| inner.child(pos)));
+    } else {
+        let within = |pos: &usize| end.is_none_or(|high| inner.key(*pos - 1) < &high[..]);
+        let after = (pos + 1..=inner.len()).take_while(within);
+        coming.extend(after.take(count).map(|pos| inner.child(pos)));
+    }
+    Ok(coming)
+}

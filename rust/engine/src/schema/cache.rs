@@ -1,0 +1,129 @@
+//! The engine's cache of table definitions, which saves catalog lookups.
+
+use std::sync::Arc;
+
+use aurora_page::{Lsn, ObjectId};
+use rustc_hash::{FxHashMap, FxHashSet};
+
+use crate::schema::table::{DropMark, Table};
+
+/// What this engine knows of tables, so that it need not ask the catalogue.
+#[derive(Default)]
+pub(crate) struct Names {
+    /// Tables that are there at the head, as they are defined there. Changes under the commit lock only, apart from
+    /// tables that come in because they were looked up.
+    pub(crate) live: FxHashMap<ObjectId, Arc<Table>>,
+    /// Tables that were dropped since the engine began.
+    pub(crate) dropped: FxHashSet<ObjectId>,
+    /// Every table that was looked up, by the version of its definition.
+    pub(crate) known: FxHashMap<(ObjectId, u64), Arc<Table>>,
+    /// The definitions that this engine has given to tables that had other columns or another name, oldest first. A table
+    /// that was emptied goes on under another number, which is that of its next definition.
+    altered: FxHashMap<ObjectId, Vec<Arc<Table>>>,
+    /// Tells those who have a table, in whichever version, that it was dropped.
+    marks: FxHashMap<ObjectId, DropMark>,
+    /// For each branch that the volume went over to, up to where it is what the one before was.
+    kept: Vec<Lsn>,
+    /// For each branch gone over to, up to where it has the past of the one before.
+    common: Vec<Lsn>,
+    /// Bulk loads that are under way, whoever writes: their extents are not given back.
+    pub loads: FxHashSet<u32>,
+    /// Indexes that this engine is building.
+    pub builds: FxHashSet<ObjectId>,
+    /// Whether no index is left that an earlier engine was building.
+    pub builds_swept: bool,
+}
+
+impl Names {
+    /// The mark that all versions of a table share.
+    pub fn mark(&mut self, id: ObjectId) -> DropMark {
+        self.marks.entry(id).or_default().clone()
+    }
+
+    /// The volume goes over to another branch: a row of the catalogue may say something else from now on.
+    pub fn forget_known(&mut self) {
+        self.known.clear();
+    }
+
+    /// The volume has gone over to a branch that has what was before `at`: a table that was dropped after it is back. Up to
+    /// `kept` nothing is different, so what became of tables until then stays known. Everything else is asked anew.
+    pub fn rebranch(&mut self, common: Lsn, kept: Lsn, at: Lsn) {
+        let mut known = std::mem::take(self);
+        for mark in known.marks.values() {
+            if mark.get().is_some_and(|dropped| dropped > at) {
+                mark.clear();
+            }
+        }
+        known.altered.retain(|_, definitions| {
+            definitions.retain(|table| table.since <= kept);
+            !definitions.is_empty()
+        });
+        known.kept.push(kept);
+        known.common.push(common);
+        (self.marks, self.altered) = (known.marks, known.altered);
+        (self.kept, self.common) = (known.kept, known.common);
+    }
+
+    /// Whether a definition that was found on the branch of this number is there in the present one.
+    pub fn counts(&self, table: &Table, found_on: u64) -> bool {
+        let mut gone_over = self.kept.iter().skip(found_on as usize);
+        gone_over.all(|kept| table.since <= *kept)
+    }
+
+    /// Whether all branches since the one of this number have the definition in their past: then a table with its number is the same one on
+    /// the present branch, whatever became of it there.
+    pub fn is_shared(&self, table: &Table, found_on: u64) -> bool {
+        let mut gone_over = self.common.iter().skip(found_on as usize);
+        gone_over.all(|common| table.since <= *common)
+    }
+
+    /// A table has other columns, another name or another number from now on.
+    pub fn alter(&mut self, was: ObjectId, table: &Arc<Table>) {
+        if was != table.id {
+            self.live.remove(&was);
+        }
+        self.define(table);
+        self.altered.entry(was).or_default().push(table.clone());
+    }
+
+    pub(crate) fn define(&mut self, table: &Arc<Table>) {
+        self.live.insert(table.id, table.clone());
+        self.known.insert((table.id, table.version), table.clone());
+    }
+
+    /// Whether a tree that was read, a table's own or that of an index, is one that the table still has. What nobody has changed
+    /// since the engine began need not be known, and is there.
+    pub fn has_tree(&self, tree: &Table) -> bool {
+        let id = tree.index_of.unwrap_or(tree.id);
+        if let Some(head) = self.live.get(&id) {
+            return head.objects().any(|object| object == tree.id);
+        }
+        // A table that was emptied goes on under another number.
+        let newest = self.altered.get(&id).and_then(|later| later.last());
+        !self.dropped.contains(&id) && newest.is_none_or(|newest| newest.id == id)
+    }
+
+    /// The definition that came after this one.
+    pub fn first_after(&self, table: &Table) -> Option<&Arc<Table>> {
+        let definitions = self.altered.get(&table.id)?;
+        definitions.iter().find(|newer| newer.since > table.since)
+    }
+
+    /// The newest definition after this one.
+    pub fn newest(&self, table: &Table) -> Option<Arc<Table>> {
+        let mut newest = self.first_after(table)?;
+        while let Some(newer) = self.first_after(newest) {
+            newest = newer;
+        }
+        Some(newest.clone())
+    }
+
+    /// The newest definition that a read point sees, from this one on.
+    pub fn newest_at(&self, table: &Arc<Table>, at: Lsn) -> Arc<Table> {
+        let mut newest = table;
+        while let Some(newer) = self.first_after(newest).filter(|newer| newer.since <= at) {
+            newest = newer;
+        }
+        newest.clone()
+    }
+}

@@ -1,0 +1,80 @@
+//! Column defaults, which are stored with the table.
+//!
+//! The engine takes whole rows only. It keeps the defaults for whoever makes them, as a part of the definition, so that they change
+//! with it. An added column has its initial value as its default until it is given another one, as in PostgreSQL.
+
+use aurora_page::{DataType, EvolveError, Value, decode_value, encode_value, widen, widens};
+
+use crate::error::EngineError;
+use crate::schema::definition::{DefaultDef, Definition};
+use crate::schema::table::Table;
+
+impl Table {
+    /// The default of the column at a position; null where it has none.
+    pub fn default_of(&self, index: usize) -> Value {
+        let column = &self.schema.columns()[index];
+        let mut defaults = self.definition.defaults.iter();
+        let Some(default) = defaults.find(|default| default.column == column.id) else {
+            return self.schema.initial(index);
+        };
+        let value = decode_value(default.data_type, &default.value)
+            .expect("a default is checked when it is set, and when it is read");
+        widen(value.as_ref(), default.data_type, column.data_type).to_owned()
+    }
+}
+
+impl Definition {
+    /// Gives a column of the table a default; null takes it away. `made_for` is the type that the value has, if it may be an earlier one.
+    pub(crate) fn set_default(
+        &mut self,
+        table: &Table,
+        name: &str,
+        value: &Value,
+        made_for: Option<DataType>,
+    ) -> Result<(), EngineError> {
+        let refused = |source| EngineError::Alter {
+            table: table.name.clone(),
+            source,
+        };
+        let index = table.schema.find(name).map_err(refused)?;
+        let column = &table.schema.columns()[index];
+        if self.auto == Some(column.id) {
+            return Err(EngineError::ColumnInUse {
+                table: table.name.clone(),
+                column: column.name.clone(),
+                by: "auto-increment".to_owned(),
+            });
+        }
+        let made_for = made_for.unwrap_or(column.data_type);
+        if made_for != column.data_type && !widens(made_for, column.data_type) {
+            // Another column has got the name meanwhile.
+            return Err(refused(EvolveError::NotWider {
+                column: column.name.clone(),
+                have: made_for,
+                got: column.data_type,
+            }));
+        }
+        let value = widen(value.as_ref(), made_for, column.data_type).to_owned();
+        if !value.is_null() {
+            column
+                .check(value.as_ref())
+                .map_err(|source| EngineError::Value {
+                    table: table.name.clone(),
+                    source,
+                })?;
+        }
+        self.defaults.retain(|default| default.column != column.id);
+        self.defaults.push(DefaultDef {
+            column: column.id,
+            data_type: column.data_type,
+            value: encode_value(column.data_type, value.as_ref()),
+        });
+        Ok(())
+    }
+
+    /// Forgets the defaults of columns that the table does not have any more.
+    pub(crate) fn forget_dropped_defaults(&mut self, table: &Table) {
+        let columns = table.schema.columns();
+        (self.defaults).retain(|default| columns.iter().any(|column| column.id == default.column));
+    }
+}

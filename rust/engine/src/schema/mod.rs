@@ -1,0 +1,9 @@
+//! Table definitions in memory and their stored form. Nothing here reads a page.
+
+pub(crate) mod cache;
+pub(crate) mod constraints;
+pub(crate) mod defaults;
+pub(crate) mod definition;
+pub(crate) mod index;
+pub(crate) mod statistics;
+pub(crate) mod table;

@@ -1,0 +1,9 @@
+//! Pages as data structures: B+trees, overflow chains and extents, and the MTR that changes them.
+
+pub(crate) mod btree;
+pub(crate) mod edit;
+pub(crate) mod extents;
+pub(crate) mod free_space;
+pub(crate) mod mtr;
+pub(crate) mod overflow;
+pub(crate) mod row;

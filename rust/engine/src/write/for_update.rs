@@ -1,0 +1,171 @@
+//! Range reads for update: a cursor over a table or an index that locks each row it returns.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use aurora_page::{KeyBuf, Lsn};
+use aurora_proto::Volume;
+
+use crate::engine::Engine;
+use crate::error::{Attempt, Stop};
+use crate::index::cursor::IndexCursor;
+use crate::locks::{LockWaiting, Taken};
+use crate::read::cursor::{Block, Cursor, RangeSpec};
+use crate::schema::index::Index;
+use crate::schema::table::Table;
+use crate::storage::row::RowView;
+use crate::txn::Txn;
+
+/// A place in a range whose rows are locked as they are asked for.
+///
+/// Which rows there are is read first, then each is locked, and read as it is then: one that was deleted meanwhile, or has left the
+/// range of the index, is left out. The limit counts rows that are given, not those that are skipped.
+pub struct LockingCursor {
+    table: Arc<Table>,
+    /// What the range is one of, unless it is one of the primary key.
+    index: Option<Arc<Index>>,
+    spec: RangeSpec,
+    waiting: LockWaiting,
+    left: usize,
+    /// Rows still to come from the present block, as they were when it was read.
+    rows: VecDeque<(KeyBuf, RowView)>,
+    candidates: Option<Candidates>,
+}
+
+/// The rows of the range before they are locked. Reading them does not fix the transaction's snapshot.
+enum Candidates {
+    ByKey(Cursor),
+    ByIndex(Box<IndexCursor>),
+}
+
+impl Candidates {
+    fn at(&self) -> Lsn {
+        match self {
+            Candidates::ByKey(cursor) => cursor.at(),
+            Candidates::ByIndex(cursor) => cursor.at(),
+        }
+    }
+
+    fn next_block<V: Volume>(&mut self, engine: &Engine<V>, txn: &Txn) -> Attempt<Option<Block>> {
+        match self {
+            Candidates::ByKey(cursor) => cursor.next_block(engine),
+            Candidates::ByIndex(cursor) => cursor.next_block(engine, txn),
+        }
+    }
+}
+
+impl LockingCursor {
+    /// A cursor before the first row.
+    pub fn new(table: Arc<Table>, spec: RangeSpec, waiting: LockWaiting) -> LockingCursor {
+        LockingCursor {
+            table,
+            index: None,
+            waiting,
+            left: spec.limit.unwrap_or(usize::MAX),
+            spec: RangeSpec {
+                limit: None,
+                ..spec
+            },
+            rows: VecDeque::new(),
+            candidates: None,
+        }
+    }
+
+    /// The same where the bounds and the order are those of an index. What is locked are the rows, not their entries.
+    pub fn by_index(self, index: Arc<Index>) -> LockingCursor {
+        LockingCursor {
+            index: Some(index),
+            ..self
+        }
+    }
+
+    /// The next row, locked; `None` at the end. A stop loses no place.
+    pub fn next<V: Volume>(
+        &mut self,
+        engine: &Engine<V>,
+        txn: &mut Txn,
+    ) -> Attempt<Option<RowView>> {
+        self.next_if(engine, txn, &mut |_, _| Ok(true))
+    }
+
+    /// The next row that is wanted, locked; `None` at the end. Rows are asked about twice, each time with where they were
+    /// read: before they are locked, so that others stay free, and as they are then. A stop or an error loses no place.
+    pub fn next_if<V: Volume, E: From<Stop>>(
+        &mut self,
+        engine: &Engine<V>,
+        txn: &mut Txn,
+        wanted: &mut dyn FnMut(&RowView, Lsn) -> Result<bool, E>,
+    ) -> Result<Option<RowView>, E> {
+        engine.prepare(txn, &self.table, "range for update")?;
+        while self.left > 0 && self.fill(engine, txn)? {
+            let Some((key, seen)) = self.rows.front() else {
+                break;
+            };
+            let read_at = self.candidates.as_ref().map(Candidates::at);
+            if !wanted(seen, read_at.unwrap_or(txn.snapshot()))? {
+                self.rows.pop_front();
+                continue;
+            }
+            let taken = engine.lock(txn, &self.table, key, self.waiting)?;
+            if txn.is_unread() && read_at != Some(txn.snapshot()) {
+                // The read point has moved behind this lock: the range is read again there, from its start. The lock stays,
+                // so this ends.
+                self.candidates = None;
+                self.rows.clear();
+                continue;
+            }
+            let row = match taken {
+                Taken::Skipped => None,
+                Taken::Now | Taken::Before => engine.current(txn, &self.table, key)?,
+            };
+            let is_given = match &row {
+                Some(row) => self.is_within(engine, txn, row)? && wanted(row, txn.snapshot())?,
+                None => false,
+            };
+            self.rows.pop_front();
+            if is_given {
+                self.left -= 1;
+                return Ok(row);
+            }
+        }
+        txn.fix();
+        Ok(None)
+    }
+
+    /// Whether a row is still in the range: whoever had its lock may have changed what it is indexed by.
+    fn is_within<V: Volume>(&self, engine: &Engine<V>, txn: &Txn, row: &RowView) -> Attempt<bool> {
+        let Some(Candidates::ByIndex(cursor)) = &self.candidates else {
+            return Ok(true);
+        };
+        let entry = engine.entry_of(txn, &self.table, cursor.index(), row)?;
+        Ok(self.spec.contains(&entry.key))
+    }
+
+    fn open<V: Volume>(&self, engine: &Engine<V>, txn: &Txn) -> Attempt<Candidates> {
+        let (table, spec) = (&self.table, self.spec.clone());
+        let Some(known) = &self.index else {
+            return engine.open_range(txn, table, spec).map(Candidates::ByKey);
+        };
+        let index = engine.index_as(txn, table, known)?;
+        let cursor = engine.open_index_range(txn, table, &index, spec)?;
+        Ok(Candidates::ByIndex(Box::new(
+            cursor.beginning_with(self.left),
+        )))
+    }
+
+    /// Sees to it that a row is there; false at the end of the range.
+    fn fill<V: Volume>(&mut self, engine: &Engine<V>, txn: &Txn) -> Attempt<bool> {
+        while self.rows.is_empty() {
+            let Some(candidates) = &mut self.candidates else {
+                self.candidates = Some(self.open(engine, txn)?);
+                continue;
+            };
+            let Some(block) = candidates.next_block(engine, txn)? else {
+                return Ok(false);
+            };
+            let keys = block.keys(&self.table)?;
+            self.rows = keys.into_iter().zip(block.rows()?).collect();
+        }
+        Ok(true)
+    }
+}

@@ -1,0 +1,330 @@
+//! Assigns rows to groups by the values of their keys.
+
+use aurora_page::{DataType, KeyBuf, Value, encode_part};
+use rustc_hash::FxHashMap;
+
+use crate::aggregate::number_index::Numbers;
+use crate::aggregate::state::NOT_COUNTED;
+use crate::cpu::kernels;
+use crate::error::{ReadLong, ScanError};
+use crate::eval::row::on_values;
+use crate::eval::vector::{Rows, Values, Vector};
+use crate::expr::{Datum, EvalError, Kind};
+use crate::plan::BoundPlan;
+use crate::view::Lanes;
+
+/// Most combinations of codes of one page that are looked up in a table.
+const CODES_MAX: usize = 1 << 14;
+
+/// Bytes that a group takes besides its key, roughly; one of an integer is found without bytes.
+const GROUP_BYTES: usize = 160;
+const NUMBER_BYTES: usize = size_of::<GroupKey>();
+
+/// The keys of a group.
+#[derive(Clone, Debug)]
+pub(crate) enum GroupKey {
+    /// One integer, which needs no memory of its own.
+    Number(i64),
+    Values(Box<[Value]>),
+}
+
+impl GroupKey {
+    /// As values, in the order of the plan's keys.
+    pub(crate) fn values(&self) -> impl Iterator<Item = Value> + '_ {
+        let (number, values) = match self {
+            GroupKey::Number(number) => (Some(Value::Int(*number)), &[][..]),
+            GroupKey::Values(values) => (None, &values[..]),
+        };
+        number.into_iter().chain(values.iter().cloned())
+    }
+
+    /// The value of one of the keys.
+    pub(crate) fn value(&self, index: usize) -> Value {
+        match self {
+            GroupKey::Number(number) => Value::Int(*number),
+            GroupKey::Values(values) => values[index].clone(),
+        }
+    }
+
+    fn into_values(self) -> Vec<Value> {
+        match self {
+            GroupKey::Number(number) => vec![Value::Int(number)],
+            GroupKey::Values(values) => values.into(),
+        }
+    }
+}
+
+/// The groups so far, in the order in which they were met.
+#[derive(Clone, Default, Debug)]
+pub(crate) struct Groups {
+    index: FxHashMap<KeyBuf, u32>,
+    /// Of groups by one integer.
+    numbers: Numbers,
+    pub(crate) keys: Vec<GroupKey>,
+    key_bytes: usize,
+}
+
+impl Groups {
+    /// Groups.
+    pub(crate) fn len(&self) -> usize {
+        self.keys.len()
+    }
+
+    /// Whether there are none.
+    pub(crate) fn is_empty(&self) -> bool {
+        self.keys.is_empty()
+    }
+
+    /// Memory that they take, roughly, without what is computed for them.
+    pub(crate) fn bytes(&self) -> usize {
+        self.key_bytes + self.keys.len() * NUMBER_BYTES + self.numbers.bytes()
+    }
+
+    /// The group of these keys.
+    pub(crate) fn of(&mut self, types: &[DataType], mut keys: Vec<Value>) -> u32 {
+        keys.iter_mut().for_each(make_canonical);
+        if let [Value::Int(number)] = keys[..] {
+            return self.of_number(number);
+        }
+        let mut encoded = KeyBuf::new();
+        for (value, data_type) in keys.iter().zip(types) {
+            encode_part(&mut encoded, *data_type, value.as_ref(), true, false);
+        }
+        if let Some(group) = self.index.get(&encoded) {
+            return *group;
+        }
+        let group = self.keys.len() as u32;
+        self.key_bytes += 2 * encoded.len() + GROUP_BYTES;
+        self.index.insert(encoded, group);
+        self.keys.push(GroupKey::Values(keys.into()));
+        group
+    }
+
+    /// The group of keys of another table of groups.
+    pub(crate) fn of_key(&mut self, types: &[DataType], key: GroupKey) -> u32 {
+        match key {
+            GroupKey::Number(number) => self.of_number(number),
+            GroupKey::Values(_) => self.of(types, key.into_values()),
+        }
+    }
+
+    /// Another table of groups comes: its integers are expected.
+    pub(crate) fn expect_all(&mut self, other: &Groups) {
+        if let Some((low, high)) = other.numbers.bounds() {
+            let known = self.keys.len() + other.keys.len();
+            self.numbers.expect(low.into(), high.into(), known);
+        }
+    }
+
+    /// The group of one integer, which needs no bytes to be found.
+    #[inline]
+    fn of_number(&mut self, number: i64) -> u32 {
+        let next = self.keys.len() as u32;
+        let group = self.numbers.get_or(number, next);
+        if group == next {
+            self.keys.push(GroupKey::Number(number));
+        }
+        group
+    }
+
+    /// The group of each selected row of a page.
+    pub(crate) fn of_page(
+        &mut self,
+        plan: &BoundPlan,
+        types: &[DataType],
+        rows: &Rows<'_, '_>,
+        long: ReadLong<'_>,
+    ) -> Result<Vec<u32>, ScanError> {
+        if let Some(groups) = self.by_codes(plan, types, rows, None, &mut *long)? {
+            return Ok(groups);
+        }
+        let mut vectors = Vec::with_capacity(plan.keys.len());
+        for key in &plan.keys {
+            let vector = rows.evaluate(key.root(), &mut *long);
+            vectors.push(vector.map_err(|error| error.of(key.expr()))?);
+        }
+        if let [vector] = &vectors[..]
+            && let Values::Small { values, .. } = &vector.values
+        {
+            return self.by_number(plan, types, vector, values);
+        }
+        (0..rows.positions.len())
+            .map(|index| {
+                let keys = plan.keys.iter().zip(&vectors).zip(types);
+                let keys: Result<Vec<Value>, ScanError> = keys
+                    .map(|((key, vector), data_type)| {
+                        value_of(vector.datum(index, key.kind()), *data_type)
+                    })
+                    .collect();
+                Ok(self.of(types, keys?))
+            })
+            .collect()
+    }
+
+    fn by_number(
+        &mut self,
+        plan: &BoundPlan,
+        types: &[DataType],
+        vector: &Vector,
+        values: &[i64],
+    ) -> Result<Vec<u32>, ScanError> {
+        let is_int = plan.keys[0].kind() == Kind::Int && types[0] == DataType::Int64
+            || matches!(types[0], DataType::Int8 | DataType::Int16 | DataType::Int32);
+        if is_int
+            && vector.nulls.is_none()
+            && let Some((min, max)) = types[0].int_range()
+            && values.iter().all(|number| (min..=max).contains(number))
+        {
+            if let Values::Small { low, high, .. } = vector.values {
+                self.numbers.expect(low, high, self.keys.len());
+                if self.numbers.covers(low, high) {
+                    return Ok(values
+                        .iter()
+                        .map(|number| self.of_number(*number))
+                        .collect());
+                }
+            }
+            // Rows come in the order of the table's key, so one like the last is common, and spares a hash.
+            let mut last = None;
+            let of = values.iter().map(|number| match last {
+                Some((known, group)) if known == *number => group,
+                _ => {
+                    let group = self.of_number(*number);
+                    last = Some((*number, group));
+                    group
+                }
+            });
+            return Ok(of.collect());
+        }
+        let mut groups = Vec::with_capacity(values.len());
+        for index in 0..values.len() {
+            let datum = vector.datum(index, plan.keys[0].kind());
+            groups.push(self.of(types, vec![value_of(datum, types[0])?]));
+        }
+        Ok(groups)
+    }
+
+    /// Where every key is a column with few codes in this page, a table of their combinations tells the group. Rows that a mask
+    /// leaves out are [`NOT_COUNTED`].
+    pub(crate) fn by_codes(
+        &mut self,
+        plan: &BoundPlan,
+        types: &[DataType],
+        rows: &Rows<'_, '_>,
+        mask: Option<&[u8]>,
+        long: ReadLong<'_>,
+    ) -> Result<Option<Vec<u32>>, ScanError> {
+        let is_number = |data_type: &DataType| data_type.int_range().is_some();
+        let mut combined = vec![0u16; rows.positions.len()];
+        let mut combinations = 1;
+        for key in &plan.keys {
+            let crate::expr::Node::Column(column) = key.root().node else {
+                return Ok(None);
+            };
+            let Some(place) = rows.places.get(column).copied().flatten() else {
+                return Ok(None);
+            };
+            let view = rows.page.column(place);
+            let (codes, count) = match (&view.sealed, view.lanes) {
+                (_, Some(Lanes::Dictionary { codes, len, .. })) => (codes, len),
+                (Some(sealed), None) => match sealed.data {
+                    aurora_page::SealedData::VarDictionary { codes, len, .. } => (codes, len),
+                    _ => return Ok(None),
+                },
+                // One integer has a table over all pages, which needs to be told what comes.
+                (Some(_), Some(_)) if plan.keys.len() == 1 && is_number(&types[0]) => {
+                    return Ok(None);
+                }
+                (Some(sealed), Some(_)) => match sealed.data {
+                    aurora_page::SealedData::Packed { offsets, .. } if offsets.width() <= 1 => {
+                        (offsets, 256)
+                    }
+                    _ => return Ok(None),
+                },
+                (None, _) => return Ok(None),
+            };
+            // One more, for null.
+            let radix = count + 1;
+            if combinations * radix > CODES_MAX {
+                return Ok(None);
+            }
+            combinations *= radix;
+            // A code that no entry has, as only damage makes it, must not reach another group's place, or beyond the table.
+            let last = count as u16;
+            let null = |at: u16| {
+                view.nulls
+                    .is_some_and(|nulls| nulls[usize::from(at) / 8] >> (at % 8) & 1 == 1)
+            };
+            match (codes.width(), view.nulls) {
+                (0, None) => combined.iter_mut().for_each(|code| *code *= radix as u16),
+                (1, None) if mask.is_some() => {
+                    kernels::combine_codes(&mut combined, codes.bytes(), radix as u16, last);
+                }
+                (1, None) => {
+                    let bytes = codes.bytes();
+                    for (code, at) in combined.iter_mut().zip(rows.positions) {
+                        let own = bytes.get(usize::from(*at)).copied().unwrap_or(0);
+                        *code = *code * radix as u16 + u16::from(own).min(last);
+                    }
+                }
+                _ => {
+                    for (code, at) in combined.iter_mut().zip(rows.positions) {
+                        let own = if null(*at) {
+                            last
+                        } else {
+                            codes.get(usize::from(*at)).min(u128::from(last)) as u16
+                        };
+                        *code = *code * radix as u16 + own;
+                    }
+                }
+            }
+        }
+        const UNKNOWN: u32 = u32::MAX;
+        let mut table = vec![UNKNOWN; combinations];
+        if let Some(mask) = mask {
+            kernels::put_others(&mut combined, mask, combinations as u16);
+            table.push(NOT_COUNTED);
+        }
+        let mut groups = vec![0; combined.len()];
+        for ((group, code), at) in groups.iter_mut().zip(&combined).zip(rows.positions) {
+            let place = &mut table[usize::from(*code)];
+            if *place == UNKNOWN {
+                let mut keys = Vec::with_capacity(plan.keys.len());
+                for (key, data_type) in plan.keys.iter().zip(types) {
+                    let row =
+                        |column: usize| rows.page.value(usize::from(*at), rows.places[column]);
+                    let value = on_values(key.root(), &row, &mut *long, |typed, row| {
+                        typed.evaluate(row).map(Datum::into_owned)
+                    })?;
+                    keys.push(value_of(value, *data_type)?);
+                }
+                *place = self.of(types, keys);
+            }
+            *group = *place;
+        }
+        Ok(Some(groups))
+    }
+}
+
+/// Of floats that are equal, one: which of them a group met first depends on the order of the pages.
+pub(crate) fn make_canonical(value: &mut Value) {
+    match value {
+        Value::Float64(v) if v.is_nan() => *v = f64::NAN,
+        Value::Float64(v) if *v == 0.0 => *v = 0.0,
+        Value::Float32(v) if v.is_nan() => *v = f32::NAN,
+        Value::Float32(v) if *v == 0.0 => *v = 0.0,
+        _ => {}
+    }
+}
+
+/// A result as a stored value.
+pub(crate) fn value_of(datum: Datum<'_>, data_type: DataType) -> Result<Value, ScanError> {
+    datum.into_value(data_type).map_err(eval_error)
+}
+
+pub(crate) fn eval_error(source: EvalError) -> ScanError {
+    ScanError::Eval {
+        expression: "result".into(),
+        source,
+    }
+}

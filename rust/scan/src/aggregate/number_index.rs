@@ -1,0 +1,130 @@
+//! Maps an integer key to its group: by array if the keys are dense, otherwise by hash.
+
+use rustc_hash::FxHashMap;
+
+/// Integers that a table covers whatever there is of them, at four bytes each.
+const TABLE_MAX: i128 = 1 << 20;
+/// A larger one covers at most so many integers for each that has a group: a hash takes as much for one.
+const SPARSE_MAX: i128 = 16;
+
+/// No group yet.
+const NONE: u32 = u32::MAX;
+
+/// Integers and their groups.
+#[derive(Clone, Default, Debug)]
+pub(crate) struct Numbers {
+    /// The integer of the table's first place.
+    low: i64,
+    table: Vec<u32>,
+    /// Those that lie outside the table.
+    others: FxHashMap<i64, u32>,
+}
+
+impl Numbers {
+    /// Integers from `low` to `high` will be asked for: the table is made to cover them if it may become as large. `known` is how
+    /// many integers there are.
+    pub(crate) fn expect(&mut self, low: i128, high: i128, known: usize) {
+        let own = i128::from(self.low)..i128::from(self.low) + self.table.len() as i128;
+        if low > high || self.covers(low, high) {
+            return;
+        }
+        let (first, end) = if self.table.is_empty() {
+            (low, high + 1)
+        } else {
+            (low.min(own.start), (high + 1).max(own.end))
+        };
+        // Pages come in any order: twice the room each time, so that it is not made anew for every one.
+        let twice = (end - first) * 2;
+        let room = if twice <= 2 * SPARSE_MAX * known as i128 {
+            twice
+        } else {
+            twice.min(TABLE_MAX)
+        };
+        let (Ok(start), true) = (i64::try_from(first), end - first <= room) else {
+            return;
+        };
+        let mut table = vec![NONE; room as usize];
+        let shift = (own.start - first) as usize;
+        if !self.table.is_empty() {
+            let len = self.table.len().min(table.len() - shift);
+            table[shift..shift + len].copy_from_slice(&self.table[..len]);
+        }
+        (self.low, self.table) = (start, table);
+        let (low, table) = (self.low, &mut self.table);
+        self.others.retain(|number, group| {
+            let place = table.get_mut(number.wrapping_sub(low) as u64 as usize);
+            place.map(|place| *place = *group).is_none()
+        });
+    }
+
+    /// Whether the table has a place for all integers from `low` to `high`.
+    pub(crate) fn covers(&self, low: i128, high: i128) -> bool {
+        let own = i128::from(self.low)..i128::from(self.low) + self.table.len() as i128;
+        own.contains(&low) && own.contains(&high)
+    }
+
+    /// The integers that are covered, if any are and no others have groups.
+    pub(crate) fn bounds(&self) -> Option<(i64, i64)> {
+        let is_all = !self.table.is_empty() && self.others.is_empty();
+        let last = self.low.checked_add(self.table.len() as i64 - 1)?;
+        is_all.then_some((self.low, last))
+    }
+
+    /// Memory that it takes, roughly.
+    pub(crate) fn bytes(&self) -> usize {
+        (self.table.len() + 4 * self.others.capacity()) * size_of::<u32>()
+    }
+
+    /// The group of an integer: `next` if it has none yet, and from now on.
+    #[inline]
+    pub(crate) fn get_or(&mut self, number: i64, next: u32) -> u32 {
+        match self
+            .table
+            .get_mut(number.wrapping_sub(self.low) as u64 as usize)
+        {
+            Some(place) => {
+                if *place == NONE {
+                    *place = next;
+                }
+                *place
+            }
+            None => *self.others.entry(number).or_insert(next),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+    use rustc_hash::FxHashMap;
+
+    use super::Numbers;
+
+    fn number() -> impl Strategy<Value = i64> {
+        prop_oneof![
+            -2_000i64..2_000,
+            -3_000_000i64..3_000_000,
+            any::<i64>(),
+            Just(i64::MIN),
+            Just(i64::MAX),
+        ]
+    }
+
+    proptest! {
+        #[test]
+        fn it_is_a_map_whatever_is_expected(
+            steps in prop::collection::vec((prop::option::of((number(), number())), number()), 0..200),
+            known in prop_oneof![Just(1usize), Just(10_000)],
+        ) {
+            let (mut numbers, mut model) = (Numbers::default(), FxHashMap::default());
+            for (range, number) in steps {
+                if let Some((low, high)) = range {
+                    numbers.expect(low.into(), high.into(), known * model.len());
+                }
+                let next = model.len() as u32;
+                let expected = *model.entry(number).or_insert(next);
+                prop_assert_eq!(numbers.get_or(number, next), expected);
+            }
+        }
+    }
+}

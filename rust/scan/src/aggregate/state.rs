@@ -1,0 +1,747 @@
+//! What is kept for each group until its aggregates are known. Every state is the same in whatever order rows come and parts
+//! are merged.
+
+use std::cmp::Ordering;
+
+use aurora_page::{DataType, KeyBuf, Value, encode_part};
+use rustc_hash::FxHashSet;
+
+use crate::aggregate::float_sum::FloatSum;
+use crate::aggregate::group::{eval_error, make_canonical, value_of};
+use crate::aggregate::sketch::{DistinctSketch, SizeSketch, quantile};
+use crate::cpu::kernels;
+use crate::error::ScanError;
+use crate::eval::vector::{Values, Vector, out_of_range};
+use crate::expr::{AggregateFunction, Datum, Kind, nearest_float, pow10_float};
+
+/// Most groups whose rows are counted, and whose values are summed, page by page.
+pub(crate) const FEW: usize = 64;
+
+/// The group of rows that do not count, where few groups are.
+pub(crate) const NOT_COUNTED: u32 = FEW as u32 - 1;
+
+/// The groups of a page's rows.
+pub(crate) struct PageGroups<'a> {
+    of: &'a [u32],
+    groups: usize,
+    /// Of few groups, how many rows of the page each has.
+    rows: Option<[u32; FEW]>,
+}
+
+impl<'a> PageGroups<'a> {
+    /// `groups` is how many there are in all.
+    pub(crate) fn new(of: &'a [u32], groups: usize) -> PageGroups<'a> {
+        let rows = (groups <= FEW && of.len() > groups).then(|| count_groups(of, groups));
+        PageGroups { of, groups, rows }
+    }
+}
+
+/// Which state an aggregate needs.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum StateKind {
+    Rows,
+    Values,
+    /// Sum and count.
+    Sum,
+    Extreme {
+        largest: bool,
+    },
+    Distinct,
+    /// Sums of values and of squares.
+    Moments,
+    /// What tells roughly how many different values there are.
+    Sketch,
+    /// All values.
+    Kept,
+    /// How many values there are of about each size.
+    Sizes,
+}
+
+impl StateKind {
+    pub(crate) fn of(function: AggregateFunction) -> StateKind {
+        match function {
+            AggregateFunction::Len => StateKind::Rows,
+            AggregateFunction::Count => StateKind::Values,
+            AggregateFunction::Sum | AggregateFunction::Mean => StateKind::Sum,
+            AggregateFunction::Min => StateKind::Extreme { largest: false },
+            AggregateFunction::Max => StateKind::Extreme { largest: true },
+            AggregateFunction::CountDistinct => StateKind::Distinct,
+            AggregateFunction::Variance | AggregateFunction::StdDev => StateKind::Moments,
+            AggregateFunction::ApproxDistinct => StateKind::Sketch,
+            AggregateFunction::Quantile(..) => StateKind::Kept,
+            AggregateFunction::ApproxQuantile(_) => StateKind::Sizes,
+        }
+    }
+}
+
+/// A state of every group.
+#[derive(Clone, Debug)]
+pub(crate) enum State {
+    Count(Vec<u64>),
+    Exact {
+        sums: Vec<i128>,
+        counts: Vec<u64>,
+    },
+    Float {
+        sums: Vec<FloatSum>,
+        counts: Vec<u64>,
+    },
+    Extreme {
+        largest: bool,
+        values: Vec<Datum<'static>>,
+    },
+    /// Different values: those that are integers of 64 bits, and the encoded others. A value is always of the same sort.
+    Distinct {
+        numbers: Vec<FxHashSet<i64>>,
+        sets: Vec<FxHashSet<KeyBuf>>,
+        bytes: usize,
+    },
+    Moments {
+        sums: Vec<[FloatSum; 2]>,
+        counts: Vec<u64>,
+    },
+    Sketch(Vec<DistinctSketch>),
+    Kept {
+        values: Vec<Vec<f64>>,
+        kept: usize,
+    },
+    Sizes(Vec<SizeSketch>),
+}
+
+impl State {
+    pub(crate) fn new(kind: StateKind, of: Kind) -> State {
+        match kind {
+            StateKind::Rows | StateKind::Values => State::Count(Vec::new()),
+            StateKind::Sum if of == Kind::Float => State::Float {
+                sums: Vec::new(),
+                counts: Vec::new(),
+            },
+            StateKind::Sum => State::Exact {
+                sums: Vec::new(),
+                counts: Vec::new(),
+            },
+            StateKind::Extreme { largest } => State::Extreme {
+                largest,
+                values: Vec::new(),
+            },
+            StateKind::Distinct => State::Distinct {
+                numbers: Vec::new(),
+                sets: Vec::new(),
+                bytes: 0,
+            },
+            StateKind::Moments => State::Moments {
+                sums: Vec::new(),
+                counts: Vec::new(),
+            },
+            StateKind::Sketch => State::Sketch(Vec::new()),
+            StateKind::Kept => State::Kept {
+                values: Vec::new(),
+                kept: 0,
+            },
+            StateKind::Sizes => State::Sizes(Vec::new()),
+        }
+    }
+
+    /// Of a state that keeps one end of the values, whether it is the largest.
+    pub(crate) fn looks_for(&self) -> Option<bool> {
+        match self {
+            State::Extreme { largest, .. } => Some(*largest),
+            _ => None,
+        }
+    }
+
+    /// Makes room for so many groups.
+    pub(crate) fn grow(&mut self, groups: usize) {
+        match self {
+            State::Count(counts) => counts.resize(groups, 0),
+            State::Exact { sums, counts } => {
+                sums.resize(groups, 0);
+                counts.resize(groups, 0);
+            }
+            State::Float { sums, counts } => {
+                sums.resize_with(groups, FloatSum::default);
+                counts.resize(groups, 0);
+            }
+            State::Extreme { values, .. } => values.resize(groups, Datum::Null),
+            State::Distinct { numbers, sets, .. } => {
+                numbers.resize_with(groups, FxHashSet::default);
+                sets.resize_with(groups, FxHashSet::default);
+            }
+            State::Moments { sums, counts } => {
+                sums.resize_with(groups, Default::default);
+                counts.resize(groups, 0);
+            }
+            State::Sketch(sketches) => sketches.resize_with(groups, Default::default),
+            State::Kept { values, .. } => values.resize_with(groups, Vec::new),
+            State::Sizes(sketches) => sketches.resize_with(groups, Default::default),
+        }
+    }
+
+    /// Memory that it takes, roughly.
+    pub(crate) fn bytes(&self) -> usize {
+        match self {
+            State::Count(counts) => counts.len() * 8,
+            State::Exact { sums, .. } => sums.len() * 24,
+            State::Float { sums, .. } => sums.len() * 600,
+            State::Extreme { values, .. } => values.len() * 48,
+            State::Distinct { sets, bytes, .. } => sets.len() * 80 + bytes,
+            State::Moments { sums, .. } => sums.len() * 1200,
+            State::Sketch(sketches) => sketches.iter().map(DistinctSketch::bytes).sum(),
+            State::Kept { values, kept } => values.len() * 24 + kept * 8,
+            State::Sizes(sketches) => sketches.iter().map(SizeSketch::bytes).sum(),
+        }
+    }
+
+    /// Adds rows without looking at values.
+    pub(crate) fn add_rows(&mut self, groups: Option<&PageGroups<'_>>, rows: usize) {
+        if let State::Count(counts) = self {
+            match groups {
+                None => counts[0] += rows as u64,
+                Some(groups) => count_rows(counts, groups),
+            }
+        }
+    }
+
+    /// Null is one of a group's different values, and the only one without bytes.
+    fn add_nulls(&mut self, vector: &Vector, groups: Option<&PageGroups<'_>>, rows: usize) {
+        let nulls = (0..rows).filter(|index| vector.is_null(*index));
+        let with_null = nulls.map(|index| groups.map_or(0, |groups| groups.of[index] as usize));
+        match self {
+            State::Distinct { sets, bytes, .. } => {
+                *bytes += 48
+                    * with_null
+                        .filter(|group| sets[*group].insert(KeyBuf::new()))
+                        .count();
+            }
+            State::Sketch(sketches) => with_null.for_each(|group| sketches[group].add(&[])),
+            _ => {}
+        }
+    }
+
+    /// Adds the values of rows; `groups` are theirs, or all are of the first.
+    pub(crate) fn add(
+        &mut self,
+        vector: &Vector,
+        (kind, data_type): (Kind, DataType),
+        groups: Option<&PageGroups<'_>>,
+        rows: usize,
+    ) -> Result<(), ScanError> {
+        self.add_nulls(vector, groups, rows);
+        // Without nulls numbers go through the kernels.
+        if let Some((numbers, there)) = vector.without_nulls() {
+            let pick = |groups: &PageGroups<'_>| {
+                there.iter().map(|at| groups.of[usize::from(*at)]).collect()
+            };
+            let of: Option<Vec<u32>> = groups.map(pick);
+            let groups = groups
+                .zip(of.as_ref())
+                .map(|(all, of)| PageGroups::new(of, all.groups));
+            return self.add(&numbers, (kind, data_type), groups.as_ref(), there.len());
+        }
+        let group_of = |index: usize| groups.map_or(0, |groups| groups.of[index] as usize);
+        match self {
+            State::Count(counts) if vector.nulls.is_none() => match groups {
+                None => counts[0] += rows as u64,
+                Some(groups) => count_rows(counts, groups),
+            },
+            State::Count(counts) => {
+                for index in (0..rows).filter(|index| !vector.is_null(*index)) {
+                    counts[group_of(index)] += 1;
+                }
+            }
+            State::Exact { sums, counts } => add_exact(sums, counts, vector, groups, rows)?,
+            State::Float { sums, counts } => {
+                for index in (0..rows).filter(|index| !vector.is_null(*index)) {
+                    if let Datum::Float(value) = vector.datum(index, kind) {
+                        sums[group_of(index)].add(value);
+                        counts[group_of(index)] += 1;
+                    }
+                }
+            }
+            State::Extreme { largest, values } => {
+                if let (
+                    None,
+                    None,
+                    Values::Small {
+                        values: numbers, ..
+                    },
+                ) = (groups, &vector.nulls, &vector.values)
+                {
+                    // The best of the page first: one comparison of values is left.
+                    let best = if *largest {
+                        (0..rows).max_by_key(|index| numbers[*index])
+                    } else {
+                        (0..rows).min_by_key(|index| numbers[*index])
+                    };
+                    if let Some(best) = best {
+                        let datum = vector.datum(best, kind);
+                        if is_better(*largest, &datum, &values[0]) {
+                            values[0] = datum.into_owned();
+                        }
+                    }
+                    return Ok(());
+                }
+                for index in 0..rows {
+                    let datum = vector.datum(index, kind);
+                    let place = &mut values[group_of(index)];
+                    if is_better(*largest, &datum, place) {
+                        *place = datum.into_owned();
+                    }
+                }
+            }
+            State::Distinct {
+                numbers,
+                sets,
+                bytes,
+            } => {
+                if let (Values::Small { values, .. }, true) = (
+                    &vector.values,
+                    matches!(kind, Kind::Int | Kind::Decimal { .. }),
+                ) {
+                    for index in (0..rows).filter(|index| !vector.is_null(*index)) {
+                        let new = numbers[group_of(index)].insert(values[index]);
+                        *bytes += if new { 16 } else { 0 };
+                    }
+                    return Ok(());
+                }
+                for index in (0..rows).filter(|index| !vector.is_null(*index)) {
+                    let datum = vector.datum(index, kind);
+                    if let Datum::Exact(number) = datum
+                        && let Ok(number) = i64::try_from(number)
+                    {
+                        let new = numbers[group_of(index)].insert(number);
+                        *bytes += if new { 16 } else { 0 };
+                        continue;
+                    }
+                    let encoded = identity(datum, data_type)?;
+                    let len = encoded.len();
+                    if sets[group_of(index)].insert(encoded) {
+                        *bytes += 48 + if len > 32 { len } else { 0 };
+                    }
+                }
+            }
+            State::Moments { sums, counts } => {
+                for (index, value) in floats(vector, kind, rows) {
+                    let [first, second] = &mut sums[group_of(index)];
+                    let square = value * value;
+                    first.add(value);
+                    second.add(square);
+                    if square.is_finite() {
+                        second.add(value.mul_add(value, -square));
+                    }
+                    counts[group_of(index)] += 1;
+                }
+            }
+            State::Sketch(sketches) => {
+                for index in (0..rows).filter(|index| !vector.is_null(*index)) {
+                    let encoded = identity(vector.datum(index, kind), data_type)?;
+                    sketches[group_of(index)].add(&encoded);
+                }
+            }
+            State::Kept { values, kept } => {
+                for (index, value) in floats(vector, kind, rows) {
+                    values[group_of(index)].push(value);
+                    *kept += 1;
+                }
+            }
+            State::Sizes(sketches) => {
+                for (index, value) in floats(vector, kind, rows) {
+                    sketches[group_of(index)].add(value);
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Adds the state of another part; `to` says which group each of its groups is here.
+    pub(crate) fn merge(&mut self, other: State, to: &[u32]) -> Result<(), ScanError> {
+        let places = || to.iter().map(|group| *group as usize);
+        match (self, other) {
+            (State::Count(counts), State::Count(more)) => {
+                places().zip(more).for_each(|(at, more)| counts[at] += more);
+            }
+            (
+                State::Exact { sums, counts },
+                State::Exact {
+                    sums: more,
+                    counts: n,
+                },
+            ) => {
+                for ((at, more), n) in places().zip(more).zip(n) {
+                    sums[at] = sums[at].checked_add(more).ok_or_else(too_large)?;
+                    counts[at] += n;
+                }
+            }
+            (
+                State::Float { sums, counts },
+                State::Float {
+                    sums: more,
+                    counts: n,
+                },
+            ) => {
+                for ((at, more), n) in places().zip(more).zip(n) {
+                    sums[at].merge(&more);
+                    counts[at] += n;
+                }
+            }
+            (State::Extreme { largest, values }, State::Extreme { values: more, .. }) => {
+                for (at, more) in places().zip(more) {
+                    if is_better(*largest, &more, &values[at]) {
+                        values[at] = more;
+                    }
+                }
+            }
+            (
+                State::Distinct {
+                    numbers,
+                    sets,
+                    bytes,
+                },
+                State::Distinct {
+                    numbers: more_numbers,
+                    sets: more,
+                    bytes: n,
+                },
+            ) => {
+                for (at, more) in places().zip(more_numbers) {
+                    if numbers[at].is_empty() {
+                        numbers[at] = more;
+                    } else {
+                        numbers[at].extend(more);
+                    }
+                }
+                for (at, more) in places().zip(more) {
+                    sets[at].extend(more);
+                }
+                *bytes += n;
+            }
+            (
+                State::Moments { sums, counts },
+                State::Moments {
+                    sums: more,
+                    counts: n,
+                },
+            ) => {
+                for ((at, more), n) in places().zip(more).zip(n) {
+                    sums[at][0].merge(&more[0]);
+                    sums[at][1].merge(&more[1]);
+                    counts[at] += n;
+                }
+            }
+            (State::Sketch(sketches), State::Sketch(more)) => {
+                places()
+                    .zip(more)
+                    .for_each(|(at, more)| sketches[at].merge(more));
+            }
+            (
+                State::Kept { values, kept },
+                State::Kept {
+                    values: more,
+                    kept: n,
+                },
+            ) => {
+                places()
+                    .zip(more)
+                    .for_each(|(at, more)| values[at].extend(more));
+                *kept += n;
+            }
+            (State::Sizes(sketches), State::Sizes(more)) => {
+                places()
+                    .zip(more)
+                    .for_each(|(at, more)| sketches[at].merge(more));
+            }
+            _ => unreachable!("parts of one plan have the same states"),
+        }
+        Ok(())
+    }
+
+    /// The value of an aggregate for a group.
+    pub(crate) fn value(
+        &self,
+        group: usize,
+        function: AggregateFunction,
+        kind: Kind,
+        data_type: DataType,
+    ) -> Result<Value, ScanError> {
+        let scale = kind.scale().unwrap_or(0);
+        let mut value = match self {
+            State::Count(counts) => Value::Int(counts[group] as i64),
+            State::Distinct { numbers, sets, .. } => {
+                Value::Int((numbers[group].len() + sets[group].len()) as i64)
+            }
+            State::Exact { counts, .. } | State::Float { counts, .. }
+                if counts[group] == 0 && function == AggregateFunction::Mean =>
+            {
+                Value::Null
+            }
+            State::Exact { sums, counts } if function == AggregateFunction::Mean => {
+                let mean = sums[group] as f64 / counts[group] as f64;
+                Value::Float64(mean / pow10_float(scale))
+            }
+            State::Exact { sums, .. } => Datum::Exact(sums[group])
+                .into_value(data_type)
+                .map_err(eval_error)?,
+            State::Float { sums, counts } => {
+                let sum = sums[group].value();
+                Value::Float64(if function == AggregateFunction::Mean {
+                    sum / counts[group] as f64
+                } else {
+                    sum
+                })
+            }
+            State::Extreme { values, .. } => value_of(values[group].clone(), data_type)?,
+            State::Sketch(sketches) => Value::Int(sketches[group].estimate()),
+            State::Kept { values, .. } => match function {
+                AggregateFunction::Quantile(share, between) => {
+                    quantile(values[group].clone(), share, between)
+                        .map_or(Value::Null, Value::Float64)
+                }
+                _ => Value::Null,
+            },
+            State::Sizes(sketches) => match function {
+                AggregateFunction::ApproxQuantile(share) => sketches[group]
+                    .quantile(share)
+                    .map_or(Value::Null, Value::Float64),
+                _ => Value::Null,
+            },
+            State::Moments { counts, .. } if counts[group] < 2 => Value::Null,
+            State::Moments { sums, counts } => {
+                let variance = variance(&sums[group], counts[group] as f64);
+                Value::Float64(if function == AggregateFunction::StdDev {
+                    variance.sqrt()
+                } else {
+                    variance
+                })
+            }
+        };
+        // Which of a zero and its negative was met first, and what is left of them, depends on the order of the pages.
+        make_canonical(&mut value);
+        Ok(value)
+    }
+}
+
+/// The numbers of a vector as floats, with their places; nulls left out.
+fn floats<'v>(
+    vector: &'v Vector,
+    kind: Kind,
+    rows: usize,
+) -> impl Iterator<Item = (usize, f64)> + 'v {
+    let scale = kind.scale().unwrap_or(0);
+    let there = (0..rows).filter(|index| !vector.is_null(*index));
+    there.filter_map(move |index| match vector.datum(index, kind) {
+        Datum::Float(value) => Some((index, value)),
+        Datum::Exact(value) => Some((index, nearest_float(value, scale))),
+        _ => None,
+    })
+}
+
+fn count_rows(counts: &mut [u64], groups: &PageGroups<'_>) {
+    match &groups.rows {
+        Some(rows) => {
+            for (count, rows) in counts.iter_mut().zip(rows) {
+                *count += u64::from(*rows);
+            }
+        }
+        None => groups
+            .of
+            .iter()
+            .for_each(|group| counts[*group as usize] += 1),
+    }
+}
+
+fn too_large() -> ScanError {
+    eval_error(out_of_range(
+        "a sum of at most 38 digits",
+        "more than 38 digits".into(),
+    ))
+}
+
+/// Whether a sum of so many numbers within these bounds stays within 64 bits; that of a page does almost always.
+fn stays_small((low, high): (i128, i128), rows: usize) -> bool {
+    let most = low.unsigned_abs().max(high.unsigned_abs());
+    most.saturating_mul(rows as u128) < i64::MAX as u128
+}
+
+/// The same of a vector, whose rows all have a value.
+pub(crate) fn sum_is_small(vector: &Vector, rows: usize) -> bool {
+    let bounds = match vector.values {
+        Values::Small { low, high, .. } => Some((low, high)),
+        _ => None,
+    };
+    vector.nulls.is_none() && bounds.is_some_and(|bounds| stays_small(bounds, rows))
+}
+
+/// So many groups are added up one after the other, by comparing: no row has to wait for what the one before has stored.
+const COMPARED: usize = 8;
+
+/// Tables that rows take in turn: what the last row has stored is not ready to be read for the next.
+const TURNS: usize = 4;
+
+/// How many rows each of few groups has.
+fn count_groups(of: &[u32], groups: usize) -> [u32; FEW] {
+    if groups <= COMPARED {
+        let mut all = [0; FEW];
+        for (group, count) in (0..).zip(&mut all[..groups]) {
+            *count = kernels::count_of_group(of, group);
+        }
+        return all;
+    }
+    let mut turns = [[0u32; FEW]; TURNS];
+    let (rows, rest) = of.as_chunks::<TURNS>();
+    for groups in rows {
+        for (counts, group) in turns.iter_mut().zip(groups) {
+            counts[*group as usize % FEW] += 1;
+        }
+    }
+    let [mut all, others @ ..] = turns;
+    rest.iter()
+        .for_each(|group| all[*group as usize % FEW] += 1);
+    for (count, more) in others.iter().flat_map(|counts| (0..).zip(counts)) {
+        all[count] += more;
+    }
+    all
+}
+
+/// The sum of each of few groups, wrapping.
+fn sum_groups(values: &[i64], of: &[u32], groups: usize) -> [i64; FEW] {
+    if groups <= COMPARED {
+        let mut all = [0; FEW];
+        for (group, sum) in (0..).zip(&mut all[..groups]) {
+            *sum = kernels::sum_of_group(values, of, group);
+        }
+        return all;
+    }
+    let mut turns = [[0i64; FEW]; TURNS];
+    let ((rows, rest), (of, of_rest)) = (values.as_chunks::<TURNS>(), of.as_chunks::<TURNS>());
+    let add = |sums: &mut [i64; FEW], group: u32, value: i64| {
+        let sum = &mut sums[group as usize % FEW];
+        *sum = sum.wrapping_add(value);
+    };
+    for (values, groups) in rows.iter().zip(of) {
+        for ((sums, group), value) in turns.iter_mut().zip(groups).zip(values) {
+            add(sums, *group, *value);
+        }
+    }
+    let [mut all, others @ ..] = turns;
+    let rest = rest.iter().zip(of_rest);
+    rest.for_each(|(value, group)| add(&mut all, *group, *value));
+    for (group, more) in others.iter().flat_map(|sums| (0..).zip(sums)) {
+        add(&mut all, group, *more);
+    }
+    all
+}
+
+fn add_exact(
+    sums: &mut [i128],
+    counts: &mut [u64],
+    vector: &Vector,
+    groups: Option<&PageGroups<'_>>,
+    rows: usize,
+) -> Result<(), ScanError> {
+    let (values, nulls) = (&vector.values, &vector.nulls);
+    match (values, nulls, groups) {
+        (Values::Small { values, low, high }, None, None) => {
+            let sum = if stays_small((*low, *high), rows) {
+                kernels::sum_of(values).into()
+            } else {
+                values.iter().map(|value| i128::from(*value)).sum::<i128>()
+            };
+            sums[0] = sums[0].checked_add(sum).ok_or_else(too_large)?;
+            counts[0] += rows as u64;
+        }
+        (
+            Values::Small { values, low, high },
+            None,
+            Some(PageGroups {
+                of,
+                rows: Some(own),
+                ..
+            }),
+        ) if stays_small((*low, *high), rows) => {
+            let page = sum_groups(values, of, sums.len());
+            for (((sum, count), page), own) in sums.iter_mut().zip(counts).zip(page).zip(own) {
+                *sum = sum.wrapping_add(i128::from(page));
+                *count += u64::from(*own);
+            }
+        }
+        (Values::Small { values, .. }, None, Some(groups)) => {
+            // 64 bits times the rows that there can be do not overflow 128.
+            for (value, group) in values.iter().zip(groups.of) {
+                let at = *group as usize;
+                sums[at] = sums[at].wrapping_add(i128::from(*value));
+                counts[at] += 1;
+            }
+        }
+        _ => {
+            for index in (0..rows).filter(|index| !vector.is_null(*index)) {
+                if let Datum::Exact(value) = vector.datum(index, Kind::Int) {
+                    let at = groups.map_or(0, |groups| groups.of[index] as usize);
+                    sums[at] = sums[at].checked_add(value).ok_or_else(too_large)?;
+                    counts[at] += 1;
+                }
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Bytes by which different values are told apart. A number that was computed is counted even if its type does not hold it.
+fn identity(datum: Datum<'_>, data_type: DataType) -> Result<KeyBuf, ScanError> {
+    if let Datum::Exact(number) = datum {
+        return Ok(KeyBuf::from_slice(&number.to_le_bytes()));
+    }
+    let mut encoded = KeyBuf::new();
+    encode_part(
+        &mut encoded,
+        data_type,
+        value_of(datum, data_type)?.as_ref(),
+        false,
+        false,
+    );
+    Ok(encoded)
+}
+
+fn is_better(largest: bool, candidate: &Datum<'_>, best: &Datum<'_>) -> bool {
+    if candidate.is_null() {
+        return false;
+    }
+    let is_nan = |datum: &Datum<'_>| matches!(datum, Datum::Float(value) if value.is_nan());
+    if is_nan(candidate) || is_nan(best) {
+        return best.is_null() || !is_nan(candidate);
+    }
+    let order = candidate.order(best);
+    best.is_null()
+        || order
+            == if largest {
+                Ordering::Greater
+            } else {
+                Ordering::Less
+            }
+}
+
+/// The sample variance from exact sums of values and squares, with twice the digits of a float on the way: their difference
+/// may be far smaller than they are.
+fn variance([first, second]: &[FloatSum; 2], n: f64) -> f64 {
+    let (sum, sum_low) = halves(first);
+    let (squares, squares_low) = halves(second);
+    if !sum.is_finite() || !squares.is_finite() {
+        return f64::NAN;
+    }
+    // The sum times the mean, which is no more than the squares: the square of the sum may be too large for a float.
+    let mean = sum / n;
+    let mean_low = ((-mean).mul_add(n, sum) + sum_low) / n;
+    let quotient = sum * mean;
+    let quotient_low = sum.mul_add(mean, -quotient) + sum * mean_low + sum_low * mean;
+    let difference = (squares - quotient) + (squares_low - quotient_low);
+    (difference / (n - 1.0)).max(0.0)
+}
+
+fn halves(sum: &FloatSum) -> (f64, f64) {
+    let high = sum.value();
+    if !high.is_finite() {
+        return (high, 0.0);
+    }
+    let mut rest = sum.clone();
+    rest.add(-high);
+    (high, rest.value())
+}

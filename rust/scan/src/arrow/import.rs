@@ -1,0 +1,306 @@
+//! Converts Arrow record batches to table rows.
+//!
+//! A column may come in any Arrow type whose values can be those of the column (see [`crate::arrow::schema`]):
+//! narrower integers, other units of time, other scales of decimals, dictionaries. Every value is checked, and an
+//! error names row and column.
+
+use arrow_array::RecordBatch;
+use aurora_page::{Column, KeyBuf, KeyError, RowBatch, Schema, Value, ValueError, ValueRef};
+use thiserror::Error;
+
+use crate::arrow::column_reader::{Source, source};
+
+/// Rows that are encoded column by column: they stay in the processor's first cache meanwhile.
+const ROWS_AT_ONCE: usize = 128;
+
+/// Why a batch holds no rows of the table. Rows count from the first batch on.
+#[derive(Clone, PartialEq, Debug, Error)]
+pub enum FromArrowError {
+    /// The batch has a column that the table lacks.
+    #[error("column {got:?} does not exist; the columns are {columns:?}")]
+    UnknownColumn {
+        /// The table's columns.
+        columns: Vec<String>,
+        /// The batch's.
+        got: String,
+    },
+    /// The batch has two columns of one name.
+    #[error("column {column:?} appears twice")]
+    RepeatedColumn {
+        /// The name.
+        column: String,
+    },
+    /// A column is missing, and it cannot be null.
+    #[error("column {column:?} is missing and is not nullable")]
+    MissingColumn {
+        /// The name.
+        column: String,
+    },
+    /// A column of a type that cannot hold values of the table's column.
+    #[error("column {column:?}: expected Arrow values for {expected}, got {got}")]
+    Type {
+        /// The name.
+        column: String,
+        /// The table's type.
+        expected: String,
+        /// The batch's.
+        got: String,
+    },
+    /// A value that the table's column does not take.
+    #[error("row {row}, column {column:?}: expected {expected}, got {got}")]
+    Value {
+        /// The row.
+        row: u64,
+        /// The name.
+        column: String,
+        /// What the column takes.
+        expected: String,
+        /// The value.
+        got: String,
+    },
+    /// A row whose key cannot be encoded.
+    #[error("row {row}: {source}")]
+    Key {
+        /// The row.
+        row: u64,
+        /// What is wrong with it.
+        source: KeyError,
+    },
+}
+
+/// One row of a table, as trees and log records take it.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct EncodedRow {
+    /// Its key.
+    pub key: KeyBuf,
+    /// All of it, as [`aurora_page::encode_row`] writes it.
+    pub row: Vec<u8>,
+}
+
+/// The rows of one batch.
+pub struct BatchRows<'a> {
+    schema: &'a Schema,
+    sources: Vec<Source<'a>>,
+    first_row: u64,
+    rows: usize,
+}
+
+impl<'a> BatchRows<'a> {
+    /// Matches the batch's columns with the table's by name; a nullable column that the batch lacks is null.
+    /// `first_row` is the number of the batch's first row, for errors.
+    pub fn new(
+        schema: &'a Schema,
+        batch: &'a RecordBatch,
+        first_row: u64,
+    ) -> Result<BatchRows<'a>, FromArrowError> {
+        check_names(schema, batch)?;
+        let sources = schema
+            .columns()
+            .iter()
+            .map(|column| bind(column, batch))
+            .collect::<Result<Vec<_>, _>>()?;
+        Ok(BatchRows {
+            schema,
+            sources,
+            first_row,
+            rows: batch.num_rows(),
+        })
+    }
+
+    /// How many rows there are.
+    pub fn len(&self) -> usize {
+        self.rows
+    }
+
+    /// Whether there are none.
+    pub fn is_empty(&self) -> bool {
+        self.rows == 0
+    }
+
+    /// Key and bytes of a row.
+    pub fn encode(&self, row: usize) -> Result<EncodedRow, FromArrowError> {
+        let mut values = Vec::with_capacity(self.sources.len());
+        self.encode_with(row, &mut values)
+    }
+
+    /// Key and bytes of each row in turn.
+    pub fn iter(&self) -> impl Iterator<Item = Result<EncodedRow, FromArrowError>> + '_ {
+        let mut values = Vec::with_capacity(self.sources.len());
+        (0..self.rows).map(move |row| self.encode_with(row, &mut values))
+    }
+
+    /// Gives key and bytes of each row in turn to `with`, up to the first bad one. Nothing is allocated by the row.
+    pub fn for_each<E: From<FromArrowError>>(
+        &self,
+        mut with: impl FnMut(&KeyBuf, &[u8]) -> Result<(), E>,
+    ) -> Result<(), E> {
+        let mut values = vec![ValueRef::Null; self.sources.len()];
+        let (mut batch, mut single) = (RowBatch::default(), Vec::new());
+        for first in (0..self.rows).step_by(ROWS_AT_ONCE) {
+            let rows = first..self.rows.min(first + ROWS_AT_ONCE);
+            batch.begin(rows.len(), self.sources.len());
+            let mut columns = self.schema.columns().iter().zip(&self.sources);
+            if columns.all(|(column, source)| source.put(first, column, &mut batch)) {
+                for (row, bytes) in rows.zip(batch.rows()) {
+                    self.read_key(row, &mut values)?;
+                    with(&self.key(row, &values)?, bytes)?;
+                }
+                continue;
+            }
+            for row in rows {
+                self.read(row, &mut values)?;
+                aurora_page::encode_row_into(&mut single, self.schema, values.iter().copied());
+                with(&self.key(row, &values)?, &single)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// The values of a row.
+    pub fn values(&self, row: usize) -> Result<Vec<Value>, FromArrowError> {
+        let mut values = Vec::with_capacity(self.sources.len());
+        self.read(row, &mut values)?;
+        Ok(values.into_iter().map(ValueRef::to_owned).collect())
+    }
+
+    fn encode_with(
+        &self,
+        row: usize,
+        values: &mut Vec<ValueRef<'a>>,
+    ) -> Result<EncodedRow, FromArrowError> {
+        self.read(row, values)?;
+        let key = self.key(row, values)?;
+        let row = aurora_page::encode_row_from(self.schema, values.iter().copied());
+        Ok(EncodedRow { key, row })
+    }
+
+    fn key(&self, row: usize, values: &[ValueRef<'a>]) -> Result<KeyBuf, FromArrowError> {
+        aurora_page::encode_key_from(self.schema, values).map_err(|source| FromArrowError::Key {
+            row: self.first_row + row as u64,
+            source,
+        })
+    }
+
+    fn read(&self, row: usize, values: &mut Vec<ValueRef<'a>>) -> Result<(), FromArrowError> {
+        values.clear();
+        for (column, source) in self.schema.columns().iter().zip(&self.sources) {
+            let value = source
+                .value(row)
+                .map_err(|got| self.wrong(row, column, got))?;
+            if let Err(error) = column.check(value) {
+                return Err(self.refused(row, column, error));
+            }
+            values.push(value);
+        }
+        Ok(())
+    }
+
+    /// Reads the columns of the key into their places.
+    fn read_key(&self, row: usize, values: &mut [ValueRef<'a>]) -> Result<(), FromArrowError> {
+        for part in self.schema.key() {
+            let column = usize::from(part.column);
+            let wrong = |got| self.wrong(row, &self.schema.columns()[column], got);
+            values[column] = self.sources[column].value(row).map_err(wrong)?;
+        }
+        Ok(())
+    }
+
+    #[cold]
+    fn wrong(&self, row: usize, column: &Column, got: String) -> FromArrowError {
+        FromArrowError::Value {
+            row: self.first_row + row as u64,
+            column: column.name.clone(),
+            expected: column.data_type.to_string(),
+            got,
+        }
+    }
+
+    #[cold]
+    fn refused(&self, row: usize, column: &Column, error: ValueError) -> FromArrowError {
+        let (expected, got) = match error {
+            ValueError::Mismatch { expected, got, .. } => (expected, got),
+            ValueError::Count { expected, got } => (expected.to_string(), got.to_string()),
+        };
+        let row = self.first_row + row as u64;
+        FromArrowError::Value {
+            row,
+            column: column.name.clone(),
+            expected,
+            got,
+        }
+    }
+}
+
+/// Reads arrays of one length as values of these types, row by row.
+///
+/// # Errors
+/// The type of an array that holds no values of its type, or what a row has instead of one; as a text.
+pub fn each_row<E: From<String>>(
+    columns: &[(aurora_page::DataType, &dyn arrow_array::Array)],
+    mut with: impl FnMut(&[ValueRef<'_>]) -> Result<(), E>,
+) -> Result<(), E> {
+    let sources = columns.iter().map(|(data_type, array)| {
+        source(*data_type, *array).ok_or_else(|| {
+            format!(
+                "expected Arrow values for {data_type}, got {}",
+                array.data_type()
+            )
+        })
+    });
+    let sources: Vec<Source<'_>> = sources.collect::<Result<_, _>>()?;
+    let rows = columns.first().map_or(0, |(_, array)| array.len());
+    let mut values = Vec::with_capacity(sources.len());
+    for row in 0..rows {
+        values.clear();
+        for source in &sources {
+            values.push(source.value(row)?);
+        }
+        with(&values)?;
+    }
+    Ok(())
+}
+
+fn check_names(schema: &Schema, batch: &RecordBatch) -> Result<(), FromArrowError> {
+    let fields = batch.schema_ref().fields();
+    for (index, field) in fields.iter().enumerate() {
+        let name = field.name();
+        if schema.column_index(name).is_none() {
+            let columns = schema
+                .columns()
+                .iter()
+                .map(|column| column.name.clone())
+                .collect();
+            return Err(FromArrowError::UnknownColumn {
+                columns,
+                got: name.clone(),
+            });
+        }
+        if fields[..index].iter().any(|earlier| earlier.name() == name) {
+            return Err(FromArrowError::RepeatedColumn {
+                column: name.clone(),
+            });
+        }
+    }
+    Ok(())
+}
+
+fn bind<'a>(column: &Column, batch: &'a RecordBatch) -> Result<Source<'a>, FromArrowError> {
+    match batch.column_by_name(&column.name) {
+        None if column.nullable => Ok(Source::nothing()),
+        None => Err(FromArrowError::MissingColumn {
+            column: column.name.clone(),
+        }),
+        Some(array) => {
+            // A column without any value has whatever type its producer has guessed.
+            let is_all_null = !array.is_empty() && array.null_count() == array.len();
+            let source = source(column.data_type, array.as_ref());
+            (source.or_else(|| is_all_null.then(Source::nothing))).ok_or_else(|| {
+                FromArrowError::Type {
+                    column: column.name.clone(),
+                    expected: column.data_type.to_string(),
+                    got: array.data_type().to_string(),
+                }
+            })
+        }
+    }
+}

@@ -1,0 +1,381 @@
+//! Unpacks columns of sealed leaves into Arrow's layout, many rows at a time.
+//!
+//! ```text
+//!   packed       base + offset, widened to the type's width in one loop; a copy where they are equally wide
+//!   dictionary   entry by entry; short texts as 16 bytes of which as many count as the text has
+//!   texts        the bytes of all rows in one copy, the offsets moved along
+//! ```
+//! What has to be looked at value by value (references to overflow pages, a batch that is nearly full, offsets that make no
+//! sense in a damaged page) is left to the caller.
+
+use std::ops::Range;
+
+use arrow_buffer::{BooleanBuffer, Buffer, MutableBuffer, NullBuffer, NullBufferBuilder};
+use aurora_page::{PackedArray, SealedColumn, SealedData};
+
+/// Texts of dictionaries up to this long are copied as so many bytes, whatever their length.
+const SHORT: usize = 16;
+
+/// Room for so many more values.
+pub(crate) fn grow<const WIDTH: usize>(
+    out: &mut MutableBuffer,
+    count: usize,
+) -> &mut [[u8; WIDTH]] {
+    let start = out.len();
+    out.resize(start + count * WIDTH, 0);
+    let (places, _) = out.as_slice_mut()[start..].as_chunks_mut::<WIDTH>();
+    places
+}
+
+/// Appends whether the values at these ranks are there.
+pub(crate) fn append_nulls(
+    out: &mut NullBufferBuilder,
+    column: &SealedColumn<'_>,
+    ranks: Range<usize>,
+) {
+    match column.nulls {
+        Some(bits) if bits.len() * 8 >= ranks.end => {
+            let nulls = BooleanBuffer::new(Buffer::from(bits), ranks.start, ranks.len());
+            out.append_buffer(&NullBuffer::new(!&nulls));
+        }
+        Some(_) => ranks.for_each(|rank| out.append(!column.is_null(rank))),
+        None => out.append_n_non_nulls(ranks.len()),
+    }
+}
+
+/// Writes values of a fixed width.
+pub(crate) fn unpack(
+    out: &mut MutableBuffer,
+    width: usize,
+    column: &SealedColumn<'_>,
+    ranks: Range<usize>,
+) {
+    if let SealedData::Packed { offsets, .. } = column.data
+        && offsets.width() == width
+        && let Some(plain) = offsets.bytes().get(ranks.start * width..ranks.end * width)
+    {
+        out.extend_from_slice(plain);
+        return;
+    }
+    match width {
+        1 => unpack_each::<1>(out, column, ranks),
+        2 => unpack_each::<2>(out, column, ranks),
+        4 => unpack_each::<4>(out, column, ranks),
+        8 => unpack_each::<8>(out, column, ranks),
+        _ => unpack_each::<16>(out, column, ranks),
+    }
+}
+
+fn unpack_each<const WIDTH: usize>(
+    out: &mut MutableBuffer,
+    column: &SealedColumn<'_>,
+    ranks: Range<usize>,
+) {
+    let places = grow::<WIDTH>(out, ranks.len());
+    let done = match column.data {
+        SealedData::Packed { base, offsets } => widen(places, base, offsets, ranks.start),
+        SealedData::Dictionary { codes, values, .. } => look_up(places, codes, values, ranks.start),
+        SealedData::Var { .. } | SealedData::VarDictionary { .. } => false,
+    };
+    if !done {
+        for (place, rank) in places.iter_mut().zip(ranks) {
+            *place = low_bytes(column.fixed_bits(rank));
+        }
+    }
+}
+
+/// Base plus offset; false, and nothing, for widths that do not come up often.
+fn widen<const WIDTH: usize>(
+    places: &mut [[u8; WIDTH]],
+    base: i128,
+    offsets: PackedArray<'_>,
+    start: usize,
+) -> bool {
+    let bytes = offsets.bytes();
+    match offsets.width() {
+        0 => places.fill(low_bytes(base as u128)),
+        1 => widen_each(
+            places,
+            base,
+            from(bytes.as_chunks().0, start),
+            u8::from_le_bytes,
+        ),
+        2 => widen_each(
+            places,
+            base,
+            from(bytes.as_chunks().0, start),
+            u16::from_le_bytes,
+        ),
+        4 => widen_each(
+            places,
+            base,
+            from(bytes.as_chunks().0, start),
+            u32::from_le_bytes,
+        ),
+        _ => return false,
+    }
+    true
+}
+
+fn from<T>(lanes: &[T], start: usize) -> &[T] {
+    lanes.get(start..).unwrap_or(&[])
+}
+
+#[inline(always)]
+fn widen_each<const WIDTH: usize, const FROM: usize, T: Into<u64>>(
+    places: &mut [[u8; WIDTH]],
+    base: i128,
+    lanes: &[[u8; FROM]],
+    number: impl Fn([u8; FROM]) -> T,
+) {
+    // Offsets are below 2^32, so with such a base no sum leaves 64 bits.
+    let is_narrow =
+        (i128::from(i64::MIN)..i128::from(i64::MAX - i64::from(u32::MAX))).contains(&base);
+    if WIDTH <= 8 {
+        let base = base as u64;
+        for (place, lane) in places.iter_mut().zip(lanes) {
+            let value = base.wrapping_add(number(*lane).into());
+            place.copy_from_slice(&value.to_le_bytes()[..WIDTH]);
+        }
+    } else if is_narrow {
+        let base = base as i64;
+        for (place, lane) in places.iter_mut().zip(lanes) {
+            let value = base.wrapping_add(number(*lane).into() as i64);
+            *place = low_bytes(i128::from(value) as u128);
+        }
+    } else {
+        for (place, lane) in places.iter_mut().zip(lanes) {
+            *place = low_bytes((base as u128).wrapping_add(number(*lane).into().into()));
+        }
+    }
+}
+
+/// The entries of a dictionary; false, and nothing, if its codes are wide.
+fn look_up<const WIDTH: usize>(
+    places: &mut [[u8; WIDTH]],
+    codes: PackedArray<'_>,
+    values: PackedArray<'_>,
+    start: usize,
+) -> bool {
+    if values.width() != WIDTH {
+        return false;
+    }
+    let (values, _) = values.bytes().as_chunks::<WIDTH>();
+    let value = |code: usize| values.get(code).copied().unwrap_or([0; WIDTH]);
+    match codes.width() {
+        0 => places.fill(value(0)),
+        1 => {
+            for (place, code) in places.iter_mut().zip(from(codes.bytes(), start)) {
+                *place = value(usize::from(*code));
+            }
+        }
+        2 => {
+            let (codes, _) = codes.bytes().as_chunks::<2>();
+            for (place, code) in places.iter_mut().zip(from(codes, start)) {
+                *place = value(u16::from_le_bytes(*code).into());
+            }
+        }
+        _ => return false,
+    }
+    true
+}
+
+fn low_bytes<const WIDTH: usize>(bits: u128) -> [u8; WIDTH] {
+    let mut low = [0; WIDTH];
+    low.copy_from_slice(&bits.to_le_bytes()[..WIDTH]);
+    low
+}
+
+/// Texts as Arrow has them: where each ends, and the bytes of all.
+pub(crate) struct Texts<'o> {
+    pub(crate) offsets: &'o mut MutableBuffer,
+    pub(crate) bytes: &'o mut MutableBuffer,
+    /// More bytes than this there must not be.
+    pub(crate) bytes_max: usize,
+}
+
+impl Texts<'_> {
+    /// Appends values of varying length at these ranks; false, and nothing, if they have to be looked at one by one.
+    pub(crate) fn append(&mut self, column: &SealedColumn<'_>, ranks: Range<usize>) -> bool {
+        if column.overflow.is_some() {
+            return false;
+        }
+        match column.data {
+            // What a null has here is no more than it has to be: nothing, or an entry of the dictionary.
+            SealedData::Var { offsets, bytes } => match offsets.width() {
+                0 => self.append_empty(ranks.len()),
+                1 => self.append_run(
+                    bytes,
+                    offsets.bytes().as_chunks().0,
+                    ranks,
+                    u8::from_le_bytes,
+                ),
+                2 => self.append_run(
+                    bytes,
+                    offsets.bytes().as_chunks().0,
+                    ranks,
+                    u16::from_le_bytes,
+                ),
+                4 => self.append_run(
+                    bytes,
+                    offsets.bytes().as_chunks().0,
+                    ranks,
+                    u32::from_le_bytes,
+                ),
+                _ => false,
+            },
+            SealedData::VarDictionary {
+                codes,
+                offsets,
+                bytes,
+                len,
+            } => {
+                let Some(entries) = Entries::of(offsets, bytes, len) else {
+                    return false;
+                };
+                let end = self.bytes.len() + ranks.len().saturating_mul(entries.longest);
+                if end > self.bytes_max {
+                    return false;
+                }
+                match (codes.width(), column.nulls) {
+                    (1, None) => {
+                        let codes = codes.bytes().get(ranks).unwrap_or(&[]);
+                        self.append_entries(&entries, codes.iter().map(|code| usize::from(*code)));
+                    }
+                    (_, None) => {
+                        self.append_entries(&entries, ranks.map(|rank| codes.get(rank) as usize));
+                    }
+                    (_, Some(_)) => {
+                        // Past the last entry is the empty one.
+                        let code = |rank| match column.is_null(rank) {
+                            true => usize::MAX,
+                            false => codes.get(rank) as usize,
+                        };
+                        self.append_entries(&entries, ranks.map(code));
+                    }
+                }
+                true
+            }
+            SealedData::Packed { .. } | SealedData::Dictionary { .. } => false,
+        }
+    }
+
+    fn append_empty(&mut self, count: usize) -> bool {
+        let end = (self.bytes.len() as i32).to_le_bytes();
+        grow::<4>(self.offsets, count).fill(end);
+        true
+    }
+
+    /// Texts that lie one after the other.
+    #[inline(always)]
+    fn append_run<const FROM: usize, T: Into<u64>>(
+        &mut self,
+        bytes: &[u8],
+        ends: &[[u8; FROM]],
+        ranks: Range<usize>,
+        number: impl Fn([u8; FROM]) -> T,
+    ) -> bool {
+        let Some(([first], ends)) = ends
+            .get(ranks.start..=ranks.end)
+            .and_then(<[_]>::split_first_chunk)
+        else {
+            return false;
+        };
+        let start: u64 = number(*first).into();
+        let (mut last, mut ascending) = (start, true);
+        for end in ends {
+            let end = number(*end).into();
+            ascending &= last <= end;
+            last = end;
+        }
+        let Some(run) = bytes
+            .get(start as usize..last as usize)
+            .filter(|_| ascending)
+        else {
+            return false;
+        };
+        if self.bytes.len() + run.len() > self.bytes_max {
+            return false;
+        }
+        let moved = (self.bytes.len() as u64).wrapping_sub(start);
+        let places = grow::<4>(self.offsets, ends.len());
+        for (place, end) in places.iter_mut().zip(ends) {
+            // Below 2^31, as `bytes_max` is.
+            *place = (number(*end).into().wrapping_add(moved) as i32).to_le_bytes();
+        }
+        self.bytes.extend_from_slice(run);
+        true
+    }
+
+    fn append_entries(
+        &mut self,
+        entries: &Entries<'_>,
+        codes: impl ExactSizeIterator<Item = usize>,
+    ) {
+        let (start, count) = (self.bytes.len(), codes.len());
+        let places = grow::<4>(self.offsets, count);
+        if entries.longest > SHORT {
+            for (place, code) in places.iter_mut().zip(codes) {
+                self.bytes.extend_from_slice(entries.get(code));
+                *place = (self.bytes.len() as i32).to_le_bytes();
+            }
+            return;
+        }
+        self.bytes
+            .resize(start + count * entries.longest + SHORT, 0);
+        let out = self.bytes.as_slice_mut();
+        let mut end = start;
+        for (place, code) in places.iter_mut().zip(codes) {
+            let (text, len) = entries.short(code);
+            if let Some(room) = out.get_mut(end..end + SHORT) {
+                room.copy_from_slice(&text);
+            }
+            end += len;
+            *place = (end as i32).to_le_bytes();
+        }
+        self.bytes.truncate(end);
+    }
+}
+
+/// The texts of a dictionary.
+struct Entries<'a> {
+    texts: Vec<&'a [u8]>,
+    /// The same, if all are short: as many of the bytes count as the text has.
+    short: Vec<([u8; SHORT], usize)>,
+    longest: usize,
+}
+
+impl<'a> Entries<'a> {
+    /// `None` if they do not lie one after the other.
+    fn of(offsets: PackedArray<'a>, bytes: &'a [u8], len: usize) -> Option<Entries<'a>> {
+        let mut texts = Vec::with_capacity(len);
+        for code in 0..len {
+            let range = offsets.get(code) as usize..offsets.get(code + 1) as usize;
+            texts.push(bytes.get(range)?);
+        }
+        let longest = texts.iter().map(|text| text.len()).max().unwrap_or(0);
+        let mut short = Vec::new();
+        if longest <= SHORT {
+            short.extend(texts.iter().map(|text| {
+                let mut padded = [0; SHORT];
+                padded[..text.len()].copy_from_slice(text);
+                (padded, text.len())
+            }));
+        }
+        Some(Entries {
+            texts,
+            short,
+            longest,
+        })
+    }
+
+    #[inline]
+    fn get(&self, code: usize) -> &'a [u8] {
+        self.texts.get(code).copied().unwrap_or(&[])
+    }
+
+    #[inline]
+    fn short(&self, code: usize) -> ([u8; SHORT], usize) {
+        self.short.get(code).copied().unwrap_or(([0; SHORT], 0))
+    }
+}

@@ -1,0 +1,270 @@
+//! A filter as conditions that must all be true, each in the form that can be tested fastest.
+
+use crate::eval::number_set::NumberSet;
+use crate::eval::semi_join::BoundSemi;
+use crate::expr::{Comparison, Datum, Kernel, Kind, Node, Pattern, Typed, pow10};
+
+/// One condition of a filter.
+#[derive(Clone, Debug)]
+pub(crate) enum Test {
+    /// A column's number lies within `low..=high`, or outside if `negated`.
+    Range {
+        column: usize,
+        low: i128,
+        high: i128,
+        negated: bool,
+    },
+    /// A column's number is one of these.
+    Member { column: usize, numbers: NumberSet },
+    /// A text has what a constant says, or has not if `negated`.
+    Matches {
+        column: usize,
+        pattern: Pattern,
+        /// The search, not negated.
+        condition: Typed,
+        negated: bool,
+    },
+    /// A column is null, or is not if `negated`.
+    Null { column: usize, negated: bool },
+    /// Something of one column alone.
+    Single { column: usize, condition: Typed },
+    /// The row has a match among the keys of something else, or none.
+    Semi(BoundSemi),
+    /// Anything else.
+    General(Typed),
+}
+
+/// The conditions and semi-joins that must all be true.
+pub(crate) fn tests(filter: impl IntoIterator<Item = Typed>, semi: &[BoundSemi]) -> Vec<Test> {
+    let mut tests = Vec::new();
+    for condition in filter {
+        flatten(condition, &mut tests);
+    }
+    let mut tests = merged(tests);
+    tests.extend(semi.iter().cloned().map(Test::Semi));
+    // Cheap ones first: what they leave out, the others need not look at. Those that some rows have no value for come last and as they were
+    // written, so that a condition before one of them protects it.
+    tests.sort_by_key(|test| match test {
+        Test::Single { condition, .. } | Test::General(condition) if can_fail(condition) => 7,
+        Test::Range { .. } | Test::Null { .. } => 0,
+        Test::Member { .. } => 1,
+        Test::Semi(semi) if semi.is_fast() => 2,
+        Test::Single { .. } => 3,
+        Test::Matches { .. } => 4,
+        Test::Semi(_) => 5,
+        Test::General(_) => 6,
+    });
+    tests
+}
+
+/// Two ends of one column make one range.
+fn merged(tests: Vec<Test>) -> Vec<Test> {
+    let mut out: Vec<Test> = Vec::with_capacity(tests.len());
+    for test in tests {
+        if let Test::Range {
+            column,
+            low,
+            high,
+            negated: false,
+        } = test
+        {
+            let known = out.iter_mut().find_map(|known| match known {
+                Test::Range {
+                    column: of,
+                    low,
+                    high,
+                    negated: false,
+                } if *of == column => Some((low, high)),
+                _ => None,
+            });
+            if let Some((known_low, known_high)) = known {
+                (*known_low, *known_high) = (low.max(*known_low), high.min(*known_high));
+                continue;
+            }
+        }
+        out.push(test);
+    }
+    out
+}
+
+fn flatten(condition: Typed, out: &mut Vec<Test>) {
+    if let Node::And(left, right) = condition.node {
+        flatten(*left, out);
+        flatten(*right, out);
+        return;
+    }
+    if let Some(test) = range(&condition)
+        .or_else(|| null(&condition))
+        .or_else(|| member(&condition))
+        .or_else(|| matches(&condition))
+    {
+        out.push(test);
+        return;
+    }
+    let mut columns = Vec::new();
+    columns_of(&condition, &mut columns);
+    columns.sort_unstable();
+    columns.dedup();
+    out.push(match columns[..] {
+        [column] => Test::Single { column, condition },
+        _ => Test::General(condition),
+    });
+}
+
+pub(crate) fn columns_of(typed: &Typed, out: &mut Vec<usize>) {
+    if let Node::Column(index) = typed.node {
+        out.push(index);
+    }
+    typed.each_below(&mut |below| columns_of(below, out));
+}
+
+/// Whether there may be rows for which it has no value.
+fn can_fail(typed: &Typed) -> bool {
+    match &typed.node {
+        Node::Column(_) | Node::Literal(_) => false,
+        Node::Negate(_)
+        | Node::Arithmetic(..)
+        | Node::Cast(_, Some(_))
+        | Node::Round(..)
+        | Node::Truncate(..) => true,
+        // Without a type it only makes two sides of one kind.
+        Node::Cast(of, None)
+        | Node::Not(of)
+        | Node::IsNull(of)
+        | Node::Rewrite(of, _)
+        | Node::In { value: of, .. } => can_fail(of),
+        Node::Compare(_, left, right) | Node::And(left, right) | Node::Or(left, right) => {
+            can_fail(left) || can_fail(right)
+        }
+        Node::Case(branches, otherwise) => {
+            let mut of = branches.iter().flat_map(|(when, then)| [when, then]);
+            of.any(can_fail) || otherwise.as_deref().is_some_and(can_fail)
+        }
+        Node::Coalesce(of) => of.iter().any(can_fail),
+        Node::Kernel(kernel, of) => kernel.can_fail() || of.iter().any(can_fail),
+        Node::Call(function, of) => function.can_fail() || of.iter().any(can_fail),
+    }
+}
+
+/// A comparison of a column of numbers with a constant, as a range of the column's own numbers.
+pub(crate) fn range(condition: &Typed) -> Option<Test> {
+    let Node::Compare(comparison, left, right) = &condition.node else {
+        return None;
+    };
+    let (column, kind, comparison, literal) = match (&left.node, &right.node) {
+        (Node::Column(column), Node::Literal(literal)) => {
+            (*column, left.kind, *comparison, (literal, right.kind))
+        }
+        (Node::Literal(literal), Node::Column(column)) => (
+            *column,
+            right.kind,
+            comparison.mirrored(),
+            (literal, left.kind),
+        ),
+        _ => return None,
+    };
+    let (floor, exact) = floor_of(literal.0, literal.1, kind)?;
+    let (low, high, negated) = match comparison {
+        Comparison::Eq if exact => (floor, floor, false),
+        Comparison::Ne if exact => (floor, floor, true),
+        // No number of the column is the constant.
+        Comparison::Eq => (1, 0, false),
+        Comparison::Ne => (1, 0, true),
+        Comparison::Lt if exact => (i128::MIN, floor.checked_sub(1)?, false),
+        Comparison::Lt | Comparison::Le => (i128::MIN, floor, false),
+        Comparison::Ge if exact => (floor, i128::MAX, false),
+        Comparison::Ge | Comparison::Gt => (floor.checked_add(1)?, i128::MAX, false),
+    };
+    Some(Test::Range {
+        column,
+        low,
+        high,
+        negated,
+    })
+}
+
+/// A list of numbers that a column's are looked up in. With a null in the list, what is not found is unknown: it does not pass
+/// either way.
+fn member(condition: &Typed) -> Option<Test> {
+    let Node::In { value, list, .. } = &condition.node else {
+        return None;
+    };
+    let is_number = matches!(
+        value.kind,
+        Kind::Bool
+            | Kind::Int
+            | Kind::Decimal { .. }
+            | Kind::Date
+            | Kind::Time
+            | Kind::Timestamp { .. }
+    );
+    let (Node::Column(column), true) = (&value.node, is_number) else {
+        return None;
+    };
+    let numbers: Option<Vec<i128>> = list
+        .iter()
+        .map(|item| floor_of(item, value.kind, value.kind).map(|(number, _)| number))
+        .collect();
+    Some(Test::Member {
+        column: *column,
+        numbers: NumberSet::new(numbers?),
+    })
+}
+
+/// A question that the bitmap of a column's nulls answers.
+fn null(condition: &Typed) -> Option<Test> {
+    let (condition, negated) = without_not(condition);
+    let Node::IsNull(of) = &condition.node else {
+        return None;
+    };
+    match of.node {
+        Node::Column(column) => Some(Test::Null { column, negated }),
+        _ => None,
+    }
+}
+
+/// What a condition denies, if it is a NOT, and whether it is.
+fn without_not(condition: &Typed) -> (&Typed, bool) {
+    match &condition.node {
+        Node::Not(of) => (of, true),
+        _ => (condition, false),
+    }
+}
+
+/// A text column that is searched for a constant.
+fn matches(condition: &Typed) -> Option<Test> {
+    let (condition, negated) = without_not(condition);
+    let Node::Kernel(Kernel::Matches(pattern), of) = &condition.node else {
+        return None;
+    };
+    match (of[0].kind, &of[0].node) {
+        (Kind::Text, Node::Column(column)) => Some(Test::Matches {
+            column: *column,
+            pattern: pattern.clone(),
+            condition: condition.clone(),
+            negated,
+        }),
+        _ => None,
+    }
+}
+
+/// The largest number of a kind that is not above a constant, and whether it is the constant.
+fn floor_of(literal: &Datum<'_>, from: Kind, to: Kind) -> Option<(i128, bool)> {
+    Some(match (literal, to) {
+        (Datum::Exact(v), Kind::Int | Kind::Decimal { .. }) => {
+            let (have, want) = (from.scale()?, to.scale()?);
+            if have <= want {
+                (pow10(want - have)?.checked_mul(*v)?, true)
+            } else {
+                let power = pow10(have - want)?;
+                (v.div_euclid(power), v.rem_euclid(power) == 0)
+            }
+        }
+        (Datum::Date(v), Kind::Date) => ((*v).into(), true),
+        (Datum::Time(v), Kind::Time) | (Datum::Timestamp(v), Kind::Timestamp { .. }) => {
+            ((*v).into(), true)
+        }
+        (Datum::Bool(v), Kind::Bool) => ((*v).into(), true),
+        _ => return None,
+    })
+}

@@ -1,0 +1,431 @@
+//! Which rows of a page pass: conditions on packed columns as they lie, on dictionaries once per entry, on rows where nothing
+//! else helps. And which pages need not be looked at, by their zone maps.
+
+use aurora_page::{SealedColumn, SealedData, ValueRef, VarCell, zone_prefix};
+use memchr::memmem::Finder;
+
+use crate::cpu::kernels;
+use crate::error::{ReadLong, ScanError};
+use crate::eval::conditions::Test;
+use crate::eval::number_set::NumberSet;
+use crate::eval::row::on_row;
+use crate::eval::vector::Rows;
+use crate::expr::{Comparison, Datum, Node, Typed};
+use crate::view::{ColumnView, Lanes, PageView, extend, number_zone};
+
+/// Whether all numbers of a column fit 64 bits.
+fn has_small_numbers(column: &ColumnView<'_>) -> bool {
+    number_zone(column).is_some_and(|(low, high)| low > i128::MIN && high < i128::MAX)
+}
+
+impl Test {
+    pub(crate) fn column(&self) -> Option<usize> {
+        match self {
+            Test::Range { column, .. }
+            | Test::Member { column, .. }
+            | Test::Matches { column, .. }
+            | Test::Null { column, .. }
+            | Test::Single { column, .. } => Some(*column),
+            Test::Semi(semi) => semi.column(),
+            Test::General(_) => None,
+        }
+    }
+
+    /// False if the zone says that no value passes.
+    pub(crate) fn may_pass(&self, column: &ColumnView<'_>) -> bool {
+        // Nothing but nulls: no comparison is true.
+        let empty = column.zone.0 > column.zone.1;
+        match self {
+            Test::Range {
+                low,
+                high,
+                negated: false,
+                ..
+            } => {
+                if empty || low > high {
+                    return false;
+                }
+                number_zone(column).is_none_or(|(min, max)| *low <= max && min <= *high)
+            }
+            Test::Range { .. } => !empty,
+            Test::Member { numbers, .. } => {
+                !empty && number_zone(column).is_none_or(|(min, max)| numbers.has_any(min, max))
+            }
+            Test::Matches { .. } => !empty,
+            Test::Single { condition, .. } => text_may_pass(condition, column),
+            Test::Semi(semi) => semi.may_pass(column),
+            Test::Null { .. } | Test::General(_) => true,
+        }
+    }
+
+    /// Takes the positions that do not pass out of the mask.
+    pub(crate) fn apply(
+        &self,
+        page: &PageView<'_>,
+        places: &[Option<usize>],
+        mask: &mut [u8],
+        long: ReadLong<'_>,
+    ) -> Result<(), ScanError> {
+        match self {
+            Test::Range {
+                column,
+                low,
+                high,
+                negated,
+            } => {
+                let Some(place) = places[*column] else {
+                    mask.fill(0);
+                    return Ok(());
+                };
+                let view = page.column(place);
+                clear_nulls(&view, mask);
+                if let Some(lanes) = view.lanes {
+                    keep_range(&lanes, *low, *high, *negated, mask);
+                }
+                Ok(())
+            }
+            Test::Member { column, numbers } => {
+                let Some(place) = places[*column] else {
+                    mask.fill(0);
+                    return Ok(());
+                };
+                keep_members(&page.column(place), numbers, mask);
+                Ok(())
+            }
+            Test::Matches {
+                column,
+                pattern,
+                condition,
+                negated,
+            } => {
+                let Some(place) = places[*column] else {
+                    mask.fill(0);
+                    return Ok(());
+                };
+                let mut search = |mask: &mut [u8]| {
+                    keep_with_needles(page, place, pattern.needles(), mask);
+                    by_column(condition, Some(place), page, places, mask, &mut *long)
+                };
+                if !negated {
+                    return search(mask);
+                }
+                clear_nulls(&page.column(place), mask);
+                let mut found = mask.to_vec();
+                search(&mut found)?;
+                for (place, found) in mask.iter_mut().zip(found) {
+                    *place &= found ^ 1;
+                }
+                Ok(())
+            }
+            Test::Null { column, negated } => {
+                match places[*column].map(|place| page.column(place).nulls) {
+                    Some(Some(nulls)) => keep_bits(nulls, !negated, mask),
+                    // A page has no nulls in a column without a bitmap, and nothing else in one that it lacks.
+                    lacks if lacks.is_none() == *negated => mask.fill(0),
+                    _ => {}
+                }
+                Ok(())
+            }
+            Test::Single { column, condition } => {
+                by_column(condition, places[*column], page, places, mask, long)
+            }
+            Test::Semi(semi) => semi.apply(page, places, mask, long),
+            Test::General(condition) => by_rows(condition, page, places, mask, long),
+        }
+    }
+}
+
+/// Takes texts out of the mask that lack one of some runs of bytes, so that they need not be decoded.
+fn keep_with_needles(page: &PageView<'_>, place: usize, needles: &[Finder<'_>], mask: &mut [u8]) {
+    let Some((longest, others)) = needles.split_first() else {
+        return;
+    };
+    if let PageView::Leaf(leaf) = page
+        && let Some(texts) = leaf.var_column(place)
+    {
+        for (at, keep) in mask.iter_mut().enumerate().filter(|(_, keep)| **keep != 0) {
+            if let VarCell::Bytes(text) = texts.get(at as u16) {
+                *keep = u8::from(has_all(text, needles));
+            }
+        }
+    } else if let Some(sealed) = page.column(place).sealed {
+        keep_sealed_with_needles(&sealed, longest, others, mask);
+    }
+}
+
+fn has_all(text: &[u8], needles: &[Finder<'_>]) -> bool {
+    needles.iter().all(|needle| needle.find(text).is_some())
+}
+
+/// The texts of a sealed leaf lie one after the other, so that all of them are searched as one for the first needle; a dictionary
+/// is left as it is.
+fn keep_sealed_with_needles(
+    sealed: &SealedColumn<'_>,
+    needle: &Finder<'_>,
+    others: &[Finder<'_>],
+    mask: &mut [u8],
+) {
+    let SealedData::Var { offsets, bytes } = sealed.data else {
+        return;
+    };
+    let mut row = 0;
+    let mut at = 0;
+    while let Some(found) = bytes.get(at..).and_then(|rest| needle.find(rest)) {
+        let found = at + found;
+        while row < mask.len() && offsets.get(row + 1) as usize <= found {
+            mask[row] &= u8::from(sealed.is_overflow(row));
+            row += 1;
+        }
+        let Some(end) = (row < mask.len()).then(|| offsets.get(row + 1) as usize) else {
+            return;
+        };
+        if found + needle.needle().len() <= end {
+            let text = bytes
+                .get(offsets.get(row) as usize..end)
+                .unwrap_or_default();
+            mask[row] &= u8::from(sealed.is_overflow(row) || has_all(text, others));
+            row += 1;
+            at = end;
+        } else {
+            // It begins in this text and ends in a later one: a place where none has it.
+            at = found + 1;
+        }
+    }
+    for (row, place) in mask.iter_mut().enumerate().skip(row) {
+        *place &= u8::from(sealed.is_overflow(row));
+    }
+}
+
+/// Keeps positions whose number is one of a set.
+pub(crate) fn keep_members(view: &ColumnView<'_>, numbers: &NumberSet, mask: &mut [u8]) {
+    clear_nulls(view, mask);
+    let Some(lanes) = view.lanes else { return };
+    if has_small_numbers(view) {
+        let mut values = Vec::with_capacity(mask.len());
+        lanes.append_first(mask.len(), &mut values);
+        return numbers.keep(&values, mask);
+    }
+    for (at, place) in mask
+        .iter_mut()
+        .enumerate()
+        .filter(|(_, place)| **place != 0)
+    {
+        *place = u8::from(numbers.contains(lanes.get(at)));
+    }
+}
+
+fn clear_nulls(view: &ColumnView<'_>, mask: &mut [u8]) {
+    if let Some(nulls) = view.nulls {
+        keep_bits(nulls, false, mask);
+    }
+}
+
+/// Keeps positions whose bit is as wanted, eight at a time.
+fn keep_bits(bits: &[u8], wanted: bool, mask: &mut [u8]) {
+    // Each byte gets all eight bits and keeps its own; the sum carries that one into the byte's highest.
+    let spread = |bits: u8| {
+        let bits = u64::from(if wanted { bits } else { !bits });
+        let own = (bits * 0x0101_0101_0101_0101) & 0x8040_2010_0804_0201;
+        (own + 0x7F7F_7F7F_7F7F_7F7F) >> 7 & 0x0101_0101_0101_0101
+    };
+    let (eights, rest) = mask.as_chunks_mut::<8>();
+    let last = spread(bits.get(eights.len()).copied().unwrap_or(0)).to_le_bytes();
+    rest.iter_mut()
+        .zip(last)
+        .for_each(|(place, keep)| *place &= keep);
+    for (eight, bits) in eights.iter_mut().zip(bits) {
+        *eight = (u64::from_le_bytes(*eight) & spread(*bits)).to_le_bytes();
+    }
+}
+
+/// Keeps positions whose number is in the range: lane by lane as wide as they lie, so that the compiler makes vectors of it.
+pub(crate) fn keep_range(lanes: &Lanes<'_>, low: i128, high: i128, negated: bool, mask: &mut [u8]) {
+    macro_rules! lanes_within {
+        ($type:ty, $unsigned:ty, $within:ident, $bytes:expr, $low:expr, $high:expr) => {{
+            // Beyond the ends of the lane's type nothing can be; an empty range keeps nothing.
+            let (min, max) = (i128::from(<$type>::MIN), i128::from(<$type>::MAX));
+            let (low, high) = ($low.max(min), $high.min(max));
+            if low > high {
+                if !negated {
+                    mask.fill(0);
+                }
+                return;
+            }
+            let (start, span) = (low as $type as $unsigned, (high - low) as $unsigned);
+            let (values, _) = $bytes.as_chunks::<{ size_of::<$type>() }>();
+            kernels::$within(mask, values, start, span, u8::from(negated));
+        }};
+    }
+    match *lanes {
+        Lanes::Offset { base, width, bytes } => {
+            // Saturation keeps what is beyond all lanes beyond them.
+            let (whole_low, whole_high) = (low, high);
+            let (low, high) = (low.saturating_sub(base), high.saturating_sub(base));
+            match width {
+                0 => {
+                    if (low..=high).contains(&0) == negated {
+                        mask.fill(0);
+                    }
+                }
+                1 => lanes_within!(u8, u8, within_1, bytes, low, high),
+                2 => lanes_within!(u16, u16, within_2, bytes, low, high),
+                4 => lanes_within!(u32, u32, within_4, bytes, low, high),
+                8 => lanes_within!(u64, u64, within_8, bytes, low, high),
+                _ => keep_each(lanes, whole_low, whole_high, negated, mask),
+            }
+        }
+        Lanes::Native { width, bytes } => match width {
+            1 => lanes_within!(i8, u8, within_1, bytes, low, high),
+            2 => lanes_within!(i16, u16, within_2, bytes, low, high),
+            4 => lanes_within!(i32, u32, within_4, bytes, low, high),
+            8 => lanes_within!(i64, u64, within_8, bytes, low, high),
+            _ => keep_each(lanes, low, high, negated, mask),
+        },
+        Lanes::Dictionary { codes, values, len } => {
+            let passes: Vec<bool> = (0..len)
+                .map(|code| {
+                    let value = extend(values.get(code), values.width());
+                    (low..=high).contains(&value) != negated
+                })
+                .collect();
+            for (at, place) in mask.iter_mut().enumerate() {
+                let code = codes.get(at) as usize;
+                *place &= u8::from(passes.get(code).copied().unwrap_or(false));
+            }
+        }
+    }
+}
+
+fn keep_each(lanes: &Lanes<'_>, low: i128, high: i128, negated: bool, mask: &mut [u8]) {
+    for (at, place) in mask.iter_mut().enumerate() {
+        *place &= u8::from((low..=high).contains(&lanes.get(at)) != negated);
+    }
+}
+
+/// A comparison with a constant text, by the first eight bytes.
+fn text_may_pass(condition: &Typed, column: &ColumnView<'_>) -> bool {
+    let Node::Compare(comparison, left, right) = &condition.node else {
+        return true;
+    };
+    let (comparison, literal) = match (&left.node, &right.node) {
+        (Node::Column(_), Node::Literal(literal)) => (*comparison, literal),
+        (Node::Literal(literal), Node::Column(_)) => (comparison.mirrored(), literal),
+        _ => return true,
+    };
+    let prefix = match literal {
+        Datum::Text(text) => zone_prefix(ValueRef::Text(text)),
+        Datum::Bytes(bytes) => zone_prefix(ValueRef::Bytes(bytes)),
+        Datum::Uuid(bytes) => zone_prefix(ValueRef::Uuid(*bytes)),
+        _ => return true,
+    };
+    let (Some(prefix), (min, max)) = (prefix, column.zone) else {
+        return true;
+    };
+    if min > max {
+        return false;
+    }
+    match comparison {
+        Comparison::Eq => (min..=max).contains(&prefix),
+        Comparison::Lt | Comparison::Le => min <= prefix,
+        Comparison::Gt | Comparison::Ge => max >= prefix,
+        Comparison::Ne => true,
+    }
+}
+
+/// Evaluates a condition on one column: of a dictionary once per entry in use, on the first row that has it.
+fn by_column(
+    condition: &Typed,
+    place: Option<usize>,
+    page: &PageView<'_>,
+    places: &[Option<usize>],
+    mask: &mut [u8],
+    long: ReadLong<'_>,
+) -> Result<(), ScanError> {
+    let Some(sealed) = place.and_then(|place| page.column(place).sealed) else {
+        return by_rows(condition, page, places, mask, long);
+    };
+    let (SealedData::Dictionary { codes, len, .. } | SealedData::VarDictionary { codes, len, .. }) =
+        sealed.data
+    else {
+        return by_rows(condition, page, places, mask, long);
+    };
+    // Null comes after the entries, and so does a code that only damage makes.
+    let code = |at: usize| match sealed.is_null(at) {
+        true => len,
+        false => (codes.get(at) as usize).min(len),
+    };
+    let mut seen = vec![false; len + 1];
+    let firsts: Vec<u16> = (0..mask.len())
+        .filter(|at| mask[*at] != 0 && !std::mem::replace(&mut seen[code(*at)], true))
+        .take(len + usize::from(sealed.nulls.is_some()))
+        .map(|at| at as u16)
+        .collect();
+    let passes = passing(condition, &Rows::new(page, places, &firsts), long)?;
+    let mut answers = vec![0; len + 1];
+    for (at, passes) in firsts.iter().zip(passes) {
+        answers[code(usize::from(*at))] = passes;
+    }
+    if codes.width() == 1 && sealed.nulls.is_none() {
+        let rows = mask.iter_mut().zip(codes.bytes());
+        rows.for_each(|(keep, code)| *keep &= answers[usize::from(*code).min(len)]);
+    } else {
+        let rows = mask.iter_mut().enumerate().filter(|(_, keep)| **keep != 0);
+        rows.for_each(|(at, keep)| *keep = answers[code(at)]);
+    }
+    Ok(())
+}
+
+/// Evaluates a condition on all rows that are left.
+fn by_rows(
+    condition: &Typed,
+    page: &PageView<'_>,
+    places: &[Option<usize>],
+    mask: &mut [u8],
+    long: ReadLong<'_>,
+) -> Result<(), ScanError> {
+    if !mask.contains(&1) {
+        return Ok(());
+    }
+    let mut positions = Vec::new();
+    kernels::positions_of(mask, &mut positions);
+    let passes = passing(condition, &Rows::new(page, places, &positions), long)?;
+    if passes.len() == mask.len() {
+        mask.copy_from_slice(&passes);
+        return Ok(());
+    }
+    for (at, passes) in positions.iter().zip(passes) {
+        mask[usize::from(*at)] = passes;
+    }
+    Ok(())
+}
+
+/// One byte per row, 1 where the condition is true.
+fn passing(
+    condition: &Typed,
+    rows: &Rows<'_, '_>,
+    long: ReadLong<'_>,
+) -> Result<Vec<u8>, ScanError> {
+    if let Node::Compare(comparison, left, right) = &condition.node
+        && let Some(passes) = rows.compare(*comparison, left, right)?
+    {
+        return Ok(passes);
+    }
+    let results = rows.run_kernels([condition]);
+    let mut passes = Vec::with_capacity(rows.positions.len());
+    for at in rows.positions.iter().map(|at| usize::from(*at)) {
+        let known = results.at(at);
+        let truth = match known(condition) {
+            Some(Datum::Bool(truth)) => Some(truth),
+            _ => on_row(
+                condition,
+                rows.page,
+                rows.places,
+                at,
+                &mut *long,
+                |of, row| of.test_with(row, &known),
+            )?,
+        };
+        passes.push(u8::from(truth == Some(true)));
+    }
+    Ok(passes)
+}

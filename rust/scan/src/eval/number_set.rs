@@ -1,0 +1,132 @@
+//! A set of numbers for membership tests: a bitmap if they are dense, otherwise a hash set.
+
+use rustc_hash::FxHashSet;
+
+/// Bits that any set may take: they stay in the processor's cache.
+const BITS_MAX: i128 = 1 << 20;
+/// A larger one may take what a hash table would.
+const BITS_PER_NUMBER_MAX: i128 = 256;
+
+/// Numbers that a condition lists, or that a join looks for.
+#[derive(Clone, PartialEq, Debug)]
+pub(crate) struct NumberSet {
+    /// Ascending, each once.
+    sorted: Vec<i128>,
+    members: Members,
+}
+
+#[derive(Clone, PartialEq, Debug)]
+enum Members {
+    /// A bit for each number from the lowest to the highest.
+    Bits {
+        low: i128,
+        bits: Vec<u64>,
+    },
+    Hashed(FxHashSet<i128>),
+}
+
+impl NumberSet {
+    pub(crate) fn new(mut numbers: Vec<i128>) -> NumberSet {
+        numbers.sort_unstable();
+        numbers.dedup();
+        let span = match (numbers.first(), numbers.last()) {
+            (Some(low), Some(high)) => high.checked_sub(*low),
+            _ => None,
+        };
+        let members = match (numbers.first(), span) {
+            (Some(low), Some(span))
+                if span < BITS_MAX.max(numbers.len() as i128 * BITS_PER_NUMBER_MAX) =>
+            {
+                let mut bits = vec![0u64; span as usize / 64 + 1];
+                for number in &numbers {
+                    let at = (number - low) as usize;
+                    bits[at / 64] |= 1 << (at % 64);
+                }
+                Members::Bits { low: *low, bits }
+            }
+            _ => Members::Hashed(numbers.iter().copied().collect()),
+        };
+        NumberSet {
+            sorted: numbers,
+            members,
+        }
+    }
+
+    /// Whether the number is one of them.
+    #[inline]
+    pub(crate) fn contains(&self, number: i128) -> bool {
+        match &self.members {
+            Members::Bits { low, bits } => {
+                let at = number.wrapping_sub(*low) as u128;
+                usize::try_from(at / 64)
+                    .ok()
+                    .and_then(|word| bits.get(word))
+                    .is_some_and(|word| word >> (at % 64) & 1 == 1)
+            }
+            Members::Hashed(numbers) => numbers.contains(&number),
+        }
+    }
+
+    /// Takes the places of other numbers out of a mask.
+    pub(crate) fn keep(&self, numbers: &[i64], mask: &mut [u8]) {
+        let places = mask.iter_mut().zip(numbers);
+        let ends = (self.sorted.first(), self.sorted.last());
+        if let (Members::Bits { bits, .. }, (Some(low), Some(high))) = (&self.members, ends)
+            && let (Ok(low), Ok(_)) = (i64::try_from(*low), i64::try_from(*high))
+        {
+            for (place, number) in places {
+                let at = number.wrapping_sub(low) as u64;
+                let word = bits.get((at / 64) as usize).copied().unwrap_or(0);
+                *place &= (word >> (at % 64)) as u8 & 1;
+            }
+            return;
+        }
+        for (place, number) in places.filter(|(place, _)| **place != 0) {
+            *place = u8::from(self.contains((*number).into()));
+        }
+    }
+
+    /// Whether one of them lies within `low..=high`.
+    pub(crate) fn has_any(&self, low: i128, high: i128) -> bool {
+        let at = self.sorted.partition_point(|number| *number < low);
+        self.sorted.get(at).is_some_and(|number| *number <= high)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::NumberSet;
+
+    proptest! {
+        #[test]
+        fn bits_and_hashes_say_the_same_as_the_list(
+            numbers in prop_oneof![
+                prop::collection::vec(-300i128..300, 0..50),
+                prop::collection::vec(any::<i128>(), 0..50),
+                prop::collection::vec(prop_oneof![Just(i128::MIN), Just(i128::MAX), -5i128..5], 0..8),
+                // Close together, and not all of 64 bits.
+                prop::collection::vec(i128::from(i64::MAX) - 3..i128::from(i64::MAX) + 4, 0..8),
+            ],
+            others in prop::collection::vec(prop_oneof![-400i128..400, any::<i128>()], 0..50),
+        ) {
+            let set = NumberSet::new(numbers.clone());
+            for number in numbers.iter().chain(&others).chain(&[i128::MIN, i128::MAX]) {
+                prop_assert_eq!(set.contains(*number), numbers.contains(number));
+            }
+            let small = numbers.iter().chain(&others).filter_map(|number| i64::try_from(*number).ok());
+            let small: Vec<i64> = small.chain([i64::MIN, i64::MAX]).collect();
+            let mut mask: Vec<u8> = (0..small.len()).map(|at| u8::from(at % 5 != 0)).collect();
+            set.keep(&small, &mut mask);
+            for (at, number) in small.iter().enumerate() {
+                let expected = at % 5 != 0 && numbers.contains(&(*number).into());
+                prop_assert_eq!(mask[at], u8::from(expected), "{} in {:?}", number, numbers);
+            }
+            for pair in others.windows(2) {
+                let expected = numbers.iter().any(|number| (pair[0]..=pair[1]).contains(number));
+                prop_assert_eq!(set.has_any(pair[0], pair[1]), expected);
+            }
+        }
+    }
+}

@@ -1,0 +1,677 @@
+//! Semi-joins and anti-joins: tests whether a row's key is in a set of keys.
+//!
+//! ```text
+//!   the other side's keys --KeySetBuilder--> KeySet     each as the filtered side would have it; what that cannot have is left out
+//!       small: the set itself goes to the storage nodes
+//!       large: a Bloom filter goes there; what it lets through is looked up in the set, at the head
+//! ```
+//! A key with a null in it is equal to none: a semi-join drops its row, an anti-join keeps it, as NOT EXISTS does.
+
+use std::hash::Hasher;
+
+use aurora_page::{Schema, ValueRef};
+use rustc_hash::{FxHashSet, FxHasher};
+use smallvec::SmallVec;
+
+use crate::error::{ReadLong, ScanError};
+use crate::eval::filter::keep_members;
+use crate::eval::number_set::NumberSet;
+use crate::eval::row::on_values;
+use crate::eval::vector::{Rows, Values};
+use crate::expr::{BoundExpr, Datum, Expr, ExprError, Kind, Node, pow10};
+use crate::view::{ColumnView, Lanes, PageView};
+
+/// Bits of the Bloom filter for each key: about 1 of 200 other keys passes.
+const BLOOM_BITS: usize = 12;
+/// Bytes that a number takes in a set, roughly, and what any other key takes besides its own bytes.
+const NUMBER_BYTES: usize = 18;
+const KEY_BYTES: usize = 64;
+
+/// The bytes of a key: equal if and only if its values are.
+type Encoded = SmallVec<[u8; 24]>;
+
+/// Rows whose values of `on` are among the keys; of an anti-join, those whose are not.
+#[derive(Clone, PartialEq, Debug)]
+pub struct SemiJoin {
+    /// What is looked up, in the kinds of the set.
+    pub on: Vec<Expr>,
+    /// Whether rows with a match are those that are dropped.
+    pub anti: bool,
+    /// The other side.
+    pub keys: std::sync::Arc<KeySet>,
+}
+
+/// The expression that is held against values of another kind, and its kind; an integer beside a float becomes one.
+///
+/// # Errors
+/// Unknown columns, kinds that are never equal.
+pub fn join_key(left: &Expr, schema: &Schema, right: Kind) -> Result<(Expr, Kind), ExprError> {
+    let bound = left.bind(schema)?;
+    let kind = bound.kind();
+    match kind.unify(right) {
+        None => Err(ExprError::Types {
+            expression: left.to_string(),
+            expected: format!("{right}, to match the other side of the join"),
+            got: kind.to_string(),
+        }),
+        Some(Kind::Float) if kind == Kind::Int => {
+            let float = aurora_page::DataType::Float64;
+            Ok((Expr::Cast(left.clone().into(), float), Kind::Float))
+        }
+        Some(unified) if kind == Kind::Null => Ok((left.clone(), unified)),
+        Some(_) => Ok((left.clone(), kind)),
+    }
+}
+
+/// Different keys.
+#[derive(Clone, PartialEq, Debug)]
+enum Keys {
+    /// One number, date or time: as a column of its kind has it.
+    Numbers {
+        small: FxHashSet<i64>,
+        wide: FxHashSet<i128>,
+    },
+    Encoded(FxHashSet<Encoded>),
+}
+
+/// The keys of the other side of a join.
+#[derive(Clone, PartialEq, Debug)]
+pub struct KeySet {
+    kinds: Vec<Kind>,
+    keys: Keys,
+    /// Keys that are numbers, as pages are held against them. Beside a Bloom filter only the least and the largest, for zone maps.
+    numbers: NumberSet,
+    bloom: Option<Bloom>,
+    bytes: usize,
+}
+
+/// Collects keys.
+#[derive(Debug)]
+pub struct KeySetBuilder {
+    /// Of each value: its kind, and that of what it is held against.
+    parts: Vec<(Kind, Kind)>,
+    keys: Keys,
+    bytes: usize,
+    bytes_max: usize,
+}
+
+impl KeySetBuilder {
+    /// No keys yet. `parts` are the kinds of the values that come and of those that they are held against; the keys may take
+    /// `bytes_max` bytes, roughly.
+    pub fn new(parts: Vec<(Kind, Kind)>, bytes_max: usize) -> KeySetBuilder {
+        let keys = match parts[..] {
+            [(_, to)] if is_number(to) => Keys::Numbers {
+                small: FxHashSet::default(),
+                wide: FxHashSet::default(),
+            },
+            _ => Keys::Encoded(FxHashSet::default()),
+        };
+        KeySetBuilder {
+            parts,
+            keys,
+            bytes: 0,
+            bytes_max,
+        }
+    }
+
+    /// Adds a key, unless one of its values is null or equal to none that the filtered side can have.
+    ///
+    /// # Errors
+    /// [`ScanError::Memory`]; [`ScanError::Long`] for a value that was not fetched.
+    pub fn add<'v>(
+        &mut self,
+        values: impl IntoIterator<Item = ValueRef<'v>>,
+    ) -> Result<(), ScanError> {
+        let mut key: SmallVec<[Datum<'v>; 4]> = SmallVec::new();
+        for (value, (from, to)) in values.into_iter().zip(&self.parts) {
+            let datum = Datum::load(value, 0).map_err(|_| {
+                ScanError::Long("a join key has not been fetched from its overflow pages".into())
+            })?;
+            match brought(datum, *from, *to) {
+                Some(datum) => key.push(datum),
+                None => return Ok(()),
+            }
+        }
+        match &mut self.keys {
+            Keys::Numbers { small, wide } => {
+                let Some(number) = key.first().and_then(number_of) else {
+                    return Ok(());
+                };
+                let new = match i64::try_from(number) {
+                    Ok(number) => small.insert(number),
+                    Err(_) => wide.insert(number),
+                };
+                self.bytes += if new { NUMBER_BYTES } else { 0 };
+            }
+            Keys::Encoded(set) => {
+                let encoded = encode(&key);
+                let len = if encoded.spilled() { encoded.len() } else { 0 };
+                self.bytes += if set.insert(encoded) {
+                    KEY_BYTES + len
+                } else {
+                    0
+                };
+            }
+        }
+        if self.bytes > self.bytes_max {
+            return Err(ScanError::Memory {
+                limit: self.bytes_max,
+                got: self.bytes,
+            });
+        }
+        Ok(())
+    }
+
+    /// The set. If it takes more than `pushed_max` bytes, a Bloom filter of it is what goes to the storage nodes.
+    pub fn finish(self, pushed_max: usize) -> KeySet {
+        let mut set = KeySet {
+            kinds: self.parts.iter().map(|(_, to)| *to).collect(),
+            keys: self.keys,
+            numbers: NumberSet::new(Vec::new()),
+            bloom: None,
+            bytes: self.bytes,
+        };
+        if let Keys::Numbers { small, wide } = &set.keys {
+            let all = small
+                .iter()
+                .map(|number| i128::from(*number))
+                .chain(wide.iter().copied());
+            set.numbers = NumberSet::new(match self.bytes > pushed_max {
+                true => [all.clone().min(), all.max()]
+                    .into_iter()
+                    .flatten()
+                    .collect(),
+                false => all.collect(),
+            });
+        }
+        if self.bytes > pushed_max {
+            let mut bloom = Bloom::new(set.len());
+            match &set.keys {
+                Keys::Numbers { small, wide } => {
+                    small
+                        .iter()
+                        .for_each(|number| bloom.add(hash_number((*number).into())));
+                    wide.iter()
+                        .for_each(|number| bloom.add(hash_number(*number)));
+                }
+                Keys::Encoded(keys) => keys.iter().for_each(|key| bloom.add(hash_bytes(key))),
+            }
+            set.bloom = Some(bloom);
+        }
+        set
+    }
+}
+
+impl KeySet {
+    /// No keys, of these kinds: what a plan is checked with before the other side is read.
+    pub fn empty(kinds: Vec<Kind>) -> KeySet {
+        let parts = kinds.into_iter().map(|kind| (kind, kind)).collect();
+        KeySetBuilder::new(parts, usize::MAX).finish(usize::MAX)
+    }
+
+    /// Different keys.
+    pub fn len(&self) -> usize {
+        match &self.keys {
+            Keys::Numbers { small, wide } => small.len() + wide.len(),
+            Keys::Encoded(keys) => keys.len(),
+        }
+    }
+
+    /// Whether there are none.
+    pub fn is_empty(&self) -> bool {
+        self.len() == 0
+    }
+
+    /// Bytes that go to each storage node: of the filter if there is one, else of the set.
+    pub fn pushed_bytes(&self) -> usize {
+        self.bloom.as_ref().map_or(self.bytes, Bloom::bytes)
+    }
+
+    /// Whether the storage nodes have a filter only.
+    pub fn is_filter(&self) -> bool {
+        self.bloom.is_some()
+    }
+
+    /// Whether the set has a number between these.
+    fn meets(&self, min: i128, max: i128) -> bool {
+        if self.bloom.is_some() {
+            return self.numbers.has_any(i128::MIN, max) && self.numbers.has_any(min, i128::MAX);
+        }
+        self.numbers.has_any(min, max)
+    }
+
+    #[inline]
+    fn has_number(&self, number: i128) -> bool {
+        if let Some(bloom) = &self.bloom
+            && !bloom.may_have(hash_number(number))
+        {
+            return false;
+        }
+        match &self.keys {
+            Keys::Numbers { small, wide } => match i64::try_from(number) {
+                Ok(number) => small.contains(&number),
+                Err(_) => wide.contains(&number),
+            },
+            Keys::Encoded(_) => false,
+        }
+    }
+
+    /// Whether the set has these values, of its kinds.
+    fn has(&self, key: &[Datum<'_>]) -> bool {
+        if key.iter().any(Datum::is_null) {
+            return false;
+        }
+        let Keys::Encoded(keys) = &self.keys else {
+            return key
+                .first()
+                .and_then(number_of)
+                .is_some_and(|number| self.has_number(number));
+        };
+        let encoded = encode(key);
+        let may_have = self
+            .bloom
+            .as_ref()
+            .is_none_or(|bloom| bloom.may_have(hash_bytes(&encoded)));
+        may_have && keys.contains(&encoded)
+    }
+}
+
+/// A semi-join over the rows of a schema.
+#[derive(Clone, Debug)]
+pub(crate) struct BoundSemi {
+    pub(crate) on: Vec<BoundExpr>,
+    anti: bool,
+    keys: std::sync::Arc<KeySet>,
+}
+
+impl SemiJoin {
+    pub(crate) fn bind(&self, schema: &Schema) -> Result<BoundSemi, ExprError> {
+        let on: Vec<BoundExpr> = self
+            .on
+            .iter()
+            .map(|on| on.bind(schema))
+            .collect::<Result<_, _>>()?;
+        let kinds = on.iter().map(BoundExpr::kind);
+        if let Some((bound, kind)) = on
+            .iter()
+            .zip(&self.keys.kinds)
+            .find(|(bound, kind)| bound.kind() != **kind && bound.kind() != Kind::Null)
+        {
+            return Err(ExprError::Types {
+                expression: bound.expr().to_string(),
+                expected: kind.to_string(),
+                got: bound.kind().to_string(),
+            });
+        }
+        if kinds.len() != self.keys.kinds.len() {
+            return Err(ExprError::Types {
+                expression: "join".into(),
+                expected: format!("{} keys", self.keys.kinds.len()),
+                got: kinds.len().to_string(),
+            });
+        }
+        Ok(BoundSemi {
+            on,
+            anti: self.anti,
+            keys: self.keys.clone(),
+        })
+    }
+}
+
+impl BoundSemi {
+    /// The column that is looked up, if it is one, and alone.
+    fn only_column(&self) -> Option<usize> {
+        match &self.on[..] {
+            [on] => match on.root().node {
+                Node::Column(column) => Some(column),
+                _ => None,
+            },
+            _ => None,
+        }
+    }
+
+    /// The column whose zone tells whether any row of a page passes.
+    pub(crate) fn column(&self) -> Option<usize> {
+        self.only_column().filter(|_| !self.anti)
+    }
+
+    /// Whether it looks up numbers as they lie in pages.
+    pub(crate) fn is_fast(&self) -> bool {
+        matches!(self.keys.keys, Keys::Numbers { .. }) && self.only_column().is_some()
+    }
+
+    /// False if the zone says that no value is among the keys.
+    pub(crate) fn may_pass(&self, column: &ColumnView<'_>) -> bool {
+        if column.zone.0 > column.zone.1 || self.keys.is_empty() {
+            return false;
+        }
+        match (&self.keys.keys, crate::view::number_zone(column)) {
+            (Keys::Numbers { .. }, Some((min, max))) => self.keys.meets(min, max),
+            _ => true,
+        }
+    }
+
+    /// Takes the positions that do not pass out of the mask.
+    pub(crate) fn apply(
+        &self,
+        page: &PageView<'_>,
+        places: &[Option<usize>],
+        mask: &mut [u8],
+        long: ReadLong<'_>,
+    ) -> Result<(), ScanError> {
+        if let Some(column) = self.only_column()
+            && matches!(self.keys.keys, Keys::Numbers { .. })
+        {
+            match places[column].map(|place| page.column(place)) {
+                // Nothing but nulls.
+                None => mask
+                    .iter_mut()
+                    .for_each(|place| *place &= u8::from(self.anti)),
+                Some(view) if view.lanes.is_some() && !self.keys.is_filter() => {
+                    let before = self.anti.then(|| mask.to_vec());
+                    keep_members(&view, &self.keys.numbers, mask);
+                    let places = mask.iter_mut().zip(before.iter().flatten());
+                    places.for_each(|(found, before)| *found ^= before);
+                }
+                Some(ColumnView {
+                    lanes: Some(lanes),
+                    nulls,
+                    ..
+                }) => self.keep(&lanes, nulls, mask),
+                Some(_) => return self.by_values(page, places, mask, long),
+            }
+            return Ok(());
+        }
+        self.by_values(page, places, mask, long)
+    }
+
+    /// Looks up numbers lane by lane; of a dictionary, each entry once.
+    fn keep(&self, lanes: &Lanes<'_>, nulls: Option<&[u8]>, mask: &mut [u8]) {
+        let null = |at: usize| {
+            nulls.is_some_and(|nulls| {
+                nulls
+                    .get(at / 8)
+                    .is_some_and(|byte| byte >> (at % 8) & 1 == 1)
+            })
+        };
+        let entries: Option<Vec<bool>> = match lanes {
+            Lanes::Dictionary { values, len, .. } => {
+                let entry = |code| crate::view::extend(values.get(code), values.width());
+                Some(
+                    (0..*len)
+                        .map(|code| self.keys.has_number(entry(code)))
+                        .collect(),
+                )
+            }
+            _ => None,
+        };
+        for (at, place) in mask
+            .iter_mut()
+            .enumerate()
+            .filter(|(_, place)| **place != 0)
+        {
+            let found = !null(at)
+                && match (&entries, lanes) {
+                    (Some(entries), Lanes::Dictionary { codes, .. }) => entries
+                        .get(codes.get(at) as usize)
+                        .copied()
+                        .unwrap_or(false),
+                    _ => self.keys.has_number(lanes.get(at)),
+                };
+            *place = u8::from(found != self.anti);
+        }
+    }
+
+    /// Looks up any values, those of the selected rows together.
+    fn by_values(
+        &self,
+        page: &PageView<'_>,
+        places: &[Option<usize>],
+        mask: &mut [u8],
+        long: ReadLong<'_>,
+    ) -> Result<(), ScanError> {
+        let selected = (0u16..).zip(&*mask).filter(|(_, place)| **place != 0);
+        let positions: Vec<u16> = selected.map(|(at, _)| at).collect();
+        let rows = Rows::new(page, places, &positions);
+        let mut vectors = Vec::with_capacity(self.on.len());
+        for on in &self.on {
+            vectors.push(rows.evaluate(on.root(), &mut *long)?);
+        }
+        let mut key: SmallVec<[Datum<'_>; 4]> = SmallVec::new();
+        for (index, at) in positions.iter().enumerate() {
+            key.clear();
+            for (vector, on) in vectors.iter().zip(&self.on) {
+                key.push(match (&vector.values, vector.is_null(index)) {
+                    (_, true) => Datum::Null,
+                    (Values::Other(values), false) => values[index].borrowed(),
+                    _ => vector.datum(index, on.kind()),
+                });
+            }
+            mask[usize::from(*at)] = u8::from(self.keys.has(&key) != self.anti);
+        }
+        Ok(())
+    }
+
+    /// Whether a row passes.
+    pub(crate) fn passes<'r>(
+        &self,
+        row: &dyn Fn(usize) -> ValueRef<'r>,
+        long: ReadLong<'_>,
+    ) -> Result<bool, ScanError> {
+        let mut key: SmallVec<[Datum<'_>; 4]> = SmallVec::new();
+        for on in &self.on {
+            key.push(on_values(on.root(), row, &mut *long, |typed, row| {
+                typed.evaluate(row).map(Datum::into_owned)
+            })?);
+        }
+        Ok(self.keys.has(&key) != self.anti)
+    }
+}
+
+fn is_number(kind: Kind) -> bool {
+    matches!(
+        kind,
+        Kind::Bool
+            | Kind::Int
+            | Kind::Decimal { .. }
+            | Kind::Date
+            | Kind::Time
+            | Kind::Timestamp { .. }
+    )
+}
+
+/// What lanes hold for a value.
+pub(crate) fn number_of(datum: &Datum<'_>) -> Option<i128> {
+    Some(match datum {
+        Datum::Bool(v) => (*v).into(),
+        Datum::Exact(v) => *v,
+        Datum::Date(v) => (*v).into(),
+        Datum::Time(v) | Datum::Timestamp(v) => (*v).into(),
+        _ => return None,
+    })
+}
+
+/// A value as the other kind has it; none if that has no equal, or it is null.
+fn brought<'v>(datum: Datum<'v>, from: Kind, to: Kind) -> Option<Datum<'v>> {
+    Some(match (datum, to) {
+        (Datum::Null, _) => return None,
+        (Datum::Exact(v), Kind::Float) => Datum::Float(v as f64),
+        (Datum::Exact(v), _) => {
+            let (have, want) = (from.scale()?, to.scale()?);
+            Datum::Exact(if have <= want {
+                pow10(want - have)?.checked_mul(v)?
+            } else {
+                let power = pow10(have - want)?;
+                if v % power != 0 {
+                    return None;
+                }
+                v / power
+            })
+        }
+        (datum, _) => datum,
+    })
+}
+
+/// The values one after the other; kinds are known, so only those of no fixed width tell theirs.
+fn encode(key: &[Datum<'_>]) -> Encoded {
+    let mut out = Encoded::new();
+    for datum in key {
+        match datum {
+            Datum::Null => {}
+            Datum::Bool(v) => out.push(u8::from(*v)),
+            Datum::Exact(v) => out.extend_from_slice(&v.to_le_bytes()),
+            Datum::Float(v) => {
+                let canonical = if v.is_nan() { f64::NAN } else { *v + 0.0 };
+                out.extend_from_slice(&canonical.to_bits().to_le_bytes());
+            }
+            Datum::Date(v) => out.extend_from_slice(&v.to_le_bytes()),
+            Datum::Time(v) | Datum::Timestamp(v) => out.extend_from_slice(&v.to_le_bytes()),
+            Datum::Text(v) => prefixed(&mut out, v.as_bytes()),
+            Datum::Bytes(v) => prefixed(&mut out, v),
+            Datum::Uuid(v) => out.extend_from_slice(v),
+        }
+    }
+    out
+}
+
+fn prefixed(out: &mut Encoded, bytes: &[u8]) {
+    out.extend_from_slice(&(bytes.len() as u32).to_le_bytes());
+    out.extend_from_slice(bytes);
+}
+
+fn hash_bytes(bytes: &[u8]) -> u64 {
+    let mut hasher = FxHasher::default();
+    hasher.write(bytes);
+    mixed(hasher.finish())
+}
+
+fn hash_number(number: i128) -> u64 {
+    mixed(number as u64 ^ mixed((number >> 64) as u64))
+}
+
+/// All bits depend on all bits: the finalizer of MurmurHash3.
+fn mixed(mut hash: u64) -> u64 {
+    hash ^= hash >> 33;
+    hash = hash.wrapping_mul(0xFF51_AFD7_ED55_8CCD);
+    hash ^= hash >> 33;
+    hash = hash.wrapping_mul(0xC4CE_B9FE_1A85_EC53);
+    hash ^ hash >> 33
+}
+
+/// A Bloom filter in blocks of 32 bytes, a bit in each of a block's eight words: one line of the cache is looked at.
+#[derive(Clone, PartialEq, Debug)]
+struct Bloom {
+    blocks: Vec<[u32; 8]>,
+}
+
+/// Odd numbers that choose a word's bit, as Parquet's filters have them.
+const SALT: [u32; 8] = [
+    0x47b6_137b,
+    0x4497_4d91,
+    0x8824_ad5b,
+    0xa2b7_289d,
+    0x7054_95c7,
+    0x2df1_424b,
+    0x9efc_4947,
+    0x5c6b_fb31,
+];
+
+impl Bloom {
+    fn new(keys: usize) -> Bloom {
+        let blocks = (keys * BLOOM_BITS).div_ceil(256).max(1);
+        Bloom {
+            blocks: vec![[0; 8]; blocks],
+        }
+    }
+
+    fn bytes(&self) -> usize {
+        self.blocks.len() * 32
+    }
+
+    fn block(&self, hash: u64) -> usize {
+        ((u128::from(hash) * self.blocks.len() as u128) >> 64) as usize
+    }
+
+    fn add(&mut self, hash: u64) {
+        let block = self.block(hash);
+        for (word, salt) in self.blocks[block].iter_mut().zip(SALT) {
+            *word |= 1 << ((hash as u32).wrapping_mul(salt) >> 27);
+        }
+    }
+
+    fn may_have(&self, hash: u64) -> bool {
+        let words = self.blocks[self.block(hash)].iter().zip(SALT);
+        words
+            .map(|(word, salt)| word >> ((hash as u32).wrapping_mul(salt) >> 27) & 1)
+            .fold(1, |all, bit| all & bit)
+            == 1
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_filter_knows_its_keys_and_few_others() {
+        let mut bloom = Bloom::new(10_000);
+        (0..10_000).for_each(|number| bloom.add(hash_number(number)));
+        assert!((0..10_000).all(|number| bloom.may_have(hash_number(number))));
+        let others = (10_000..110_000).filter(|number| bloom.may_have(hash_number(*number)));
+        let others = others.count();
+        assert!(others < 1_500, "{others} of 100,000 others pass");
+        assert!(bloom.bytes() <= 16_000, "{}", bloom.bytes());
+    }
+
+    /// What the filtered side cannot have is in no set; what it can has its scale.
+    #[test]
+    fn numbers_are_brought_to_the_scale_of_the_other_side() {
+        let cents = Kind::Decimal { scale: 2 };
+        let mut builder = KeySetBuilder::new(vec![(cents, Kind::Int)], 1 << 20);
+        for value in [
+            ValueRef::Decimal(500),
+            ValueRef::Decimal(501),
+            ValueRef::Null,
+        ] {
+            builder.add([value]).unwrap();
+        }
+        let set = builder.finish(1 << 20);
+        assert!(set.has(&[Datum::Exact(5)]) && !set.has(&[Datum::Exact(501)]));
+        assert!(!set.has(&[Datum::Null]) && set.len() == 1 && !set.is_filter());
+        assert!(set.meets(5, 5) && set.meets(i128::MIN, i128::MAX) && !set.meets(6, 900));
+        let mut builder = KeySetBuilder::new(vec![(Kind::Int, cents)], 1 << 20);
+        builder.add([ValueRef::Int(i64::MAX)]).unwrap();
+        let set = builder.finish(0);
+        assert!(set.has(&[Datum::Exact(i128::from(i64::MAX) * 100)]) && set.is_filter());
+    }
+
+    #[test]
+    fn keys_of_several_values_do_not_run_into_each_other() {
+        let text = |text: &'static str| ValueRef::Text(text);
+        let mut builder = KeySetBuilder::new(vec![(Kind::Text, Kind::Text); 2], 1 << 20);
+        builder.add([text("ab"), text("c")]).unwrap();
+        builder.add([text("x"), ValueRef::Null]).unwrap();
+        for pushed_max in [0, 1 << 20] {
+            let set = KeySetBuilder {
+                parts: builder.parts.clone(),
+                keys: builder.keys.clone(),
+                ..builder
+            }
+            .finish(pushed_max);
+            let has = |a: &'static str, b: &'static str| {
+                set.has(&[Datum::Text(a.into()), Datum::Text(b.into())])
+            };
+            assert!(has("ab", "c") && !has("a", "bc") && set.len() == 1);
+        }
+    }
+
+    #[test]
+    fn keys_stay_within_their_memory() {
+        let mut builder = KeySetBuilder::new(vec![(Kind::Int, Kind::Int)], 1_000);
+        let refused = (0..100).find_map(|number| builder.add([ValueRef::Int(number)]).err());
+        assert!(matches!(
+            refused,
+            Some(ScanError::Memory { limit: 1_000, .. })
+        ));
+    }
+}

@@ -1,0 +1,83 @@
+//! Sums and counts of few groups over a page of which nearly all rows pass.
+//!
+//! The others are put into a group that does not count, so that columns are read from end to end, where picking the rows that pass
+//! would take longer than what is computed from them.
+
+use crate::aggregate::state::{FEW, NOT_COUNTED, PageGroups, State, sum_is_small};
+use crate::error::{ReadLong, ScanError};
+use crate::eval::vector::{Rows, Vector};
+use crate::execute::fold::{Job, Partial};
+use crate::expr::Typed;
+use crate::view::PageView;
+
+/// Of so many rows, at most one may not pass.
+const ROWS_PER_OTHER: usize = 8;
+
+impl Partial {
+    /// Folds the rows of a page that pass; false, and nothing is counted yet, if that has to be done by their positions.
+    pub(crate) fn fold_most(
+        &mut self,
+        job: &Job,
+        (page, places): (&PageView<'_>, &[Option<usize>]),
+        (mask, passed): (&[u8], usize),
+        long: ReadLong<'_>,
+    ) -> Result<bool, ScanError> {
+        let is_leaf = matches!(page, PageView::Leaf(_));
+        let counts = |state: &State| matches!(state, State::Count(_) | State::Exact { .. });
+        // One sum over all rows needs no groups.
+        let is_plain = job.plan().keys.is_empty() && passed == mask.len();
+        if is_leaf
+            || is_plain
+            || mask.len() <= FEW
+            || self.picks_rows
+            || (mask.len() - passed) * ROWS_PER_OTHER > mask.len()
+            || !self.states.iter().all(counts)
+        {
+            return Ok(false);
+        }
+        let positions: Vec<u16> = (0..).take(mask.len()).collect();
+        let rows = Rows::new(page, places, &positions);
+        let groups = if job.plan().keys.is_empty() {
+            let of = |passes: &u8| if *passes == 0 { NOT_COUNTED } else { 0 };
+            Some(mask.iter().map(of).collect())
+        } else {
+            let (plan, types) = (job.plan(), job.key_types());
+            self.groups.by_codes(plan, types, &rows, Some(mask), long)?
+        };
+        let Some(groups) = groups.filter(|_| self.groups.len() < FEW) else {
+            self.picks_rows = true;
+            return Ok(false);
+        };
+        let mut known: Vec<(&Typed, Vector)> = Vec::with_capacity(job.plan().inputs.len());
+        for input in &job.plan().inputs {
+            let rows = Rows {
+                known: &known,
+                ..rows
+            };
+            match rows.fast(input.root())? {
+                Some(vector) if sum_is_small(&vector, mask.len()) => {
+                    known.push((input.root(), vector));
+                }
+                _ => {
+                    self.picks_rows = true;
+                    return Ok(false);
+                }
+            }
+        }
+        let len = self.groups.len();
+        let groups = PageGroups::new(&groups, len);
+        for ((input, _), state) in job.states().iter().zip(&mut self.states) {
+            state.grow(len);
+            match input {
+                None => state.add_rows(Some(&groups), mask.len()),
+                Some(input) => {
+                    let bound = &job.plan().inputs[*input];
+                    let data_type = bound.data_type().unwrap_or(aurora_page::DataType::Int64);
+                    let of = (bound.kind(), data_type);
+                    state.add(&known[*input].1, of, Some(&groups), mask.len())?;
+                }
+            }
+        }
+        Ok(true)
+    }
+}

@@ -1,0 +1,49 @@
+//! Prepares the columns of a run of leaves for a job.
+
+use crate::execute::fold::Job;
+use crate::view::LeafView;
+use crate::view::run::{LeafRun, RunColumn, TEXT_BYTES_MAX, TEXTS_MAX};
+
+impl LeafRun {
+    /// Whether it has been asked for all columns that a plan reads.
+    pub fn knows(&self, job: &Job) -> bool {
+        let mut read = job.plan().columns.iter();
+        !self.is_of(job) || read.all(|column| self.columns[*column].get().is_some())
+    }
+
+    /// Makes the columns that a plan reads; `leaves` are those that it was made of. Returns the memory that they take.
+    pub fn make(&self, job: &Job, leaves: &[LeafView<'_>]) -> usize {
+        if !self.is_of(job) {
+            return 0;
+        }
+        let mut bytes = 0;
+        for column in &job.plan().columns {
+            self.columns[*column].get_or_init(|| {
+                let id = self.stored()[*column].0;
+                let made = RunColumn::new(leaves, (*column, id), self.rows());
+                bytes += made.as_ref().map_or(0, RunColumn::bytes);
+                made
+            });
+        }
+        bytes
+    }
+
+    /// Memory that the columns may take that a plan reads and that are not made yet.
+    pub fn most_bytes(&self, job: &Job) -> usize {
+        let is_new = |column: &&usize| self.columns[**column].get().is_none();
+        let columns = job.plan().columns.iter().filter(is_new).count();
+        let texts = TEXT_BYTES_MAX + 4 * (TEXTS_MAX + 1);
+        // Of a row, a number of 64 bits at most, and a bit that says whether it is null.
+        columns * (size_of::<RunColumn>() + 16 * self.leaves() + 9 * self.rows() + texts)
+    }
+
+    /// Whether it can be scanned in place of its leaves.
+    pub fn serves(&self, job: &Job) -> bool {
+        let mut read = job.plan().columns.iter();
+        self.is_of(job) && read.all(|column| matches!(self.columns[*column].get(), Some(Some(_))))
+    }
+
+    fn is_of(&self, job: &Job) -> bool {
+        (self.schema_version, self.shape) == (job.plan().schema.version, job.shape)
+    }
+}

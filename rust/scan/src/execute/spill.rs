@@ -1,0 +1,292 @@
+//! Spills the groups and rows of a full partial result to bytes, and reads them back.
+//!
+//! ```text
+//!   row       for each column: datum
+//!   group     for each key: datum | for each state: its bytes
+//!   datum     tag u8 | nothing, u8, 4, 8 or 16 bytes, or length u32 and bytes
+//!   count     u64
+//!   exact     sum i128 | count u64
+//!   float     float sum | count u64          moments   float sum, of squares another | count u64
+//!   extreme   datum                          kept      number u32 | f64 ...
+//!   distinct  numbers u32 | i64 ... | others u32 | (length u32 | bytes) ...
+//!   sketch, sizes   length u32 | bytes as their crates write them
+//! ```
+//! Little-endian; read back by the process that wrote it, and nobody else. Equal keys have equal hashes, so groups that are read
+//! in the order of their hashes are complete when the hash changes. Rows go by keys that sort as they do.
+
+use std::hash::Hasher;
+
+use aurora_page::{DataType, KeyBuf, Value, encode_part};
+use rustc_hash::{FxHashSet, FxHasher};
+
+use crate::aggregate::decode::Reader;
+use crate::aggregate::float_sum::FloatSum;
+use crate::aggregate::group::value_of;
+use crate::aggregate::sketch::{DistinctSketch, SizeSketch};
+use crate::aggregate::state::{State, StateKind};
+use crate::error::ScanError;
+use crate::execute::fold::Partial;
+use crate::expr::{Datum, Kind};
+
+/// A part of a group that cannot be read is not what was written.
+const DAMAGED: &str = "cannot decode a group from a spill file";
+
+impl Partial {
+    /// Whether it takes more than so many bytes, roughly, and can be given away.
+    pub fn is_over(&self, bytes: usize) -> bool {
+        self.job.can_spill() && self.bytes() > bytes
+    }
+
+    /// Gives the groups away one by one, each with the hash of its key, or the rows, each with the key that it is sorted by;
+    /// and is empty then.
+    ///
+    /// # Errors
+    /// What `with` answers.
+    pub fn give_away<E>(
+        &mut self,
+        with: impl FnMut(&[u8], &[u8]) -> Result<(), E>,
+    ) -> Result<(), E> {
+        let mut given = std::mem::replace(self, Partial::new(self.job.clone()));
+        self.counters = given.counters;
+        if self.job.plan().is_grouped() {
+            return given.give_groups(with);
+        }
+        if let Some((by, limit)) = self.job.first_rows() {
+            given.cut(by, limit);
+            // As many rows as are wanted were given away: what lies behind the last of them still does not count.
+            self.bar = given.bar.take();
+        }
+        given.give_rows(with)
+    }
+
+    fn give_rows<E>(self, mut with: impl FnMut(&[u8], &[u8]) -> Result<(), E>) -> Result<(), E> {
+        let by = self.job.order().map_or(&[][..], |order| &order.by);
+        let (mut key, mut bytes) = (KeyBuf::new(), Vec::new());
+        for row in &self.rows {
+            sort_key(row, by, self.job.types(), &mut key);
+            encode_row(row, &mut bytes);
+            with(&key, &bytes)?;
+        }
+        Ok(())
+    }
+
+    fn give_groups<E>(self, mut with: impl FnMut(&[u8], &[u8]) -> Result<(), E>) -> Result<(), E> {
+        let mut states = self.states;
+        let mut row = Vec::new();
+        for (group, keys) in self.groups.keys.iter().enumerate() {
+            row.clear();
+            for key in keys.values() {
+                // Keys of groups were values of expressions, which are never in overflow pages.
+                put_datum(
+                    &mut row,
+                    &Datum::load(key.as_ref(), 0).unwrap_or(Datum::Null),
+                );
+            }
+            let mut hasher = FxHasher::default();
+            hasher.write(&row);
+            let hash = hasher.finish().to_be_bytes();
+            for state in &mut states {
+                state.put(group, &mut row);
+            }
+            with(&hash, &row)?;
+        }
+        Ok(())
+    }
+
+    /// Merges a group that was given away.
+    ///
+    /// # Errors
+    /// Bytes that are no group of this plan; sums that are too large together.
+    pub fn take_back(&mut self, row: &[u8]) -> Result<(), ScanError> {
+        let job = self.job.clone();
+        let (key_types, states) = job.group_shape();
+        let mut from = Reader(row);
+        let damaged = || ScanError::Long(DAMAGED.into());
+        let mut keys = Vec::with_capacity(key_types.len());
+        for data_type in key_types {
+            keys.push(value_of(from.datum().ok_or_else(damaged)?, *data_type)?);
+        }
+        let group = self.groups.of(key_types, keys);
+        let len = self.groups.len();
+        for ((kind, of), state) in states.zip(&mut self.states) {
+            let one = State::read(kind, of, &mut from).ok_or_else(damaged)?;
+            state.grow(len);
+            state.merge(one, &[group])?;
+        }
+        if !from.0.is_empty() {
+            return Err(damaged());
+        }
+        Ok(())
+    }
+}
+
+/// A row of a result, to be read again by [`decode_row`].
+pub fn encode_row(row: &[Value], out: &mut Vec<u8>) {
+    out.clear();
+    for value in row {
+        // Values of results were fetched.
+        put_datum(out, &Datum::load(value.as_ref(), 0).unwrap_or(Datum::Null));
+    }
+}
+
+/// The row again, of columns of these types.
+///
+/// # Errors
+/// Bytes that are no such row.
+pub fn decode_row(
+    types: impl IntoIterator<Item = DataType>,
+    bytes: &[u8],
+) -> Result<Vec<Value>, ScanError> {
+    let mut from = Reader(bytes);
+    types
+        .into_iter()
+        .map(|data_type| match from.datum() {
+            Some(datum) => value_of(datum, data_type),
+            None => Err(ScanError::Long(DAMAGED.into())),
+        })
+        .collect()
+}
+
+/// A key that orders rows as [`crate::sort_rows`] does.
+pub fn sort_key(row: &[Value], by: &[(usize, bool)], types: &[DataType], out: &mut KeyBuf) {
+    out.clear();
+    for (column, descending) in by {
+        let value = row[*column].as_ref();
+        encode_part(out, types[*column], value, true, *descending);
+    }
+}
+
+impl State {
+    /// Writes the state of a group.
+    fn put(&mut self, group: usize, out: &mut Vec<u8>) {
+        let number = |out: &mut Vec<u8>, n: u64| out.extend_from_slice(&n.to_le_bytes());
+        match self {
+            State::Count(counts) => number(out, counts[group]),
+            State::Exact { sums, counts } => {
+                out.extend_from_slice(&sums[group].to_le_bytes());
+                number(out, counts[group]);
+            }
+            State::Float { sums, counts } => {
+                sums[group].put(out);
+                number(out, counts[group]);
+            }
+            State::Extreme { values, .. } => put_datum(out, &values[group]),
+            State::Distinct { numbers, sets, .. } => {
+                put_len(out, numbers[group].len());
+                numbers[group]
+                    .iter()
+                    .for_each(|n| out.extend_from_slice(&n.to_le_bytes()));
+                put_len(out, sets[group].len());
+                sets[group].iter().for_each(|value| put_bytes(out, value));
+            }
+            State::Moments { sums, counts } => {
+                sums[group].iter_mut().for_each(|sum| sum.put(out));
+                number(out, counts[group]);
+            }
+            State::Sketch(sketches) => put_bytes(out, &sketches[group].to_bytes()),
+            State::Kept { values, .. } => {
+                put_len(out, values[group].len());
+                values[group]
+                    .iter()
+                    .for_each(|v| out.extend_from_slice(&v.to_bits().to_le_bytes()));
+            }
+            State::Sizes(sketches) => put_bytes(out, &sketches[group].to_bytes()),
+        }
+    }
+
+    /// The state of one group.
+    fn read(kind: StateKind, of: Kind, from: &mut Reader<'_>) -> Option<State> {
+        let mut state = State::new(kind, of);
+        state.grow(1);
+        match &mut state {
+            State::Count(counts) => counts[0] = from.number()?,
+            State::Exact { sums, counts } => {
+                sums[0] = i128::from_le_bytes(from.array()?);
+                counts[0] = from.number()?;
+            }
+            State::Float { sums, counts } => {
+                sums[0] = FloatSum::read(from)?;
+                counts[0] = from.number()?;
+            }
+            State::Extreme { values, .. } => values[0] = from.datum()?.into_owned(),
+            State::Distinct {
+                numbers,
+                sets,
+                bytes,
+            } => {
+                let read: Option<FxHashSet<i64>> = (0..from.len()?)
+                    .map(|_| from.array().map(i64::from_le_bytes))
+                    .collect();
+                numbers[0] = read?;
+                *bytes = numbers[0].len() * 16;
+                for _ in 0..from.len()? {
+                    let value = from.bytes()?;
+                    *bytes += 48 + if value.len() > 32 { value.len() } else { 0 };
+                    sets[0].insert(KeyBuf::from_slice(value));
+                }
+            }
+            State::Moments { sums, counts } => {
+                sums[0] = [FloatSum::read(from)?, FloatSum::read(from)?];
+                counts[0] = from.number()?;
+            }
+            State::Sketch(sketches) => sketches[0] = DistinctSketch::from_bytes(from.bytes()?)?,
+            State::Kept { values, kept } => {
+                let read: Option<Vec<f64>> = (0..from.len()?)
+                    .map(|_| from.number().map(f64::from_bits))
+                    .collect();
+                values[0] = read?;
+                *kept = values[0].len();
+            }
+            State::Sizes(sketches) => sketches[0] = SizeSketch::from_bytes(from.bytes()?)?,
+        }
+        Some(state)
+    }
+}
+
+fn put_len(out: &mut Vec<u8>, len: usize) {
+    out.extend_from_slice(&(len as u32).to_le_bytes());
+}
+
+fn put_bytes(out: &mut Vec<u8>, bytes: &[u8]) {
+    put_len(out, bytes.len());
+    out.extend_from_slice(bytes);
+}
+
+fn put_datum(out: &mut Vec<u8>, datum: &Datum<'_>) {
+    match datum {
+        Datum::Null => out.push(0),
+        Datum::Bool(v) => out.extend_from_slice(&[1, u8::from(*v)]),
+        Datum::Exact(v) => {
+            out.push(2);
+            out.extend_from_slice(&v.to_le_bytes());
+        }
+        Datum::Float(v) => {
+            out.push(3);
+            out.extend_from_slice(&v.to_bits().to_le_bytes());
+        }
+        Datum::Date(v) => {
+            out.push(4);
+            out.extend_from_slice(&v.to_le_bytes());
+        }
+        Datum::Time(v) => {
+            out.push(5);
+            out.extend_from_slice(&v.to_le_bytes());
+        }
+        Datum::Timestamp(v) => {
+            out.push(6);
+            out.extend_from_slice(&v.to_le_bytes());
+        }
+        Datum::Text(v) => {
+            out.push(7);
+            put_bytes(out, v.as_bytes());
+        }
+        Datum::Bytes(v) => {
+            out.push(8);
+            put_bytes(out, v);
+        }
+        Datum::Uuid(v) => {
+            out.push(9);
+            out.extend_from_slice(v);
+        }
+    }
+}

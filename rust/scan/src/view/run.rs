@@ -1,0 +1,479 @@
+//! A run of adjacent leaves that is scanned as one page, which amortizes the cost per leaf.
+//!
+//! A run has the columns that plans have read, in the form of a sealed leaf's. Each is made of those of the leaves, plain and
+//! sealed ones, when it is first read, and can be made again at any time. Texts that differ from row to row, and numbers of more
+//! than 64 bits, are read where they are: plans over them go leaf by leaf.
+
+use std::ops::Range;
+use std::sync::OnceLock;
+
+use aurora_page::{DataType, PackedArray, SealedColumn, SealedData, VarCell};
+use rustc_hash::FxHashMap;
+
+use crate::cpu::kernels;
+use crate::view::{ColumnView, LeafView, PageView, number_zone};
+
+/// Leaves are added to a run until it has so many rows: a vector of as many numbers fits the processor's nearest cache.
+const ROWS_ENOUGH: usize = 4096;
+
+/// Positions have 16 bits, of which one is left.
+const ROWS_MAX: usize = 1 << 15;
+
+/// Most different texts of a column, and the most bytes that they have: more do not repeat often enough to be worth a dictionary.
+pub(crate) const TEXTS_MAX: usize = 1024;
+pub(crate) const TEXT_BYTES_MAX: usize = 32 * 1024;
+
+/// The code of what has no text.
+const UNKNOWN: u16 = u16::MAX;
+
+/// The zone of no value at all.
+const ZONE_EMPTY: (u64, u64) = (u64::MAX, 0);
+
+/// See the module.
+#[derive(Debug)]
+pub struct LeafRun {
+    pub(crate) schema_version: u32,
+    pub(crate) shape: u64,
+    /// Id, type, and whether there may be nulls.
+    stored: Vec<(u16, DataType, bool)>,
+    /// Where the rows of each leaf begin, and where the last ones end.
+    starts: Vec<usize>,
+    pub(crate) sealed: u64,
+    pub(crate) patched: u64,
+    /// `None` in a place that was asked for: it can only be read leaf by leaf.
+    pub(crate) columns: Vec<OnceLock<Option<RunColumn>>>,
+}
+
+/// One column of a run.
+#[derive(Debug)]
+pub(crate) struct RunColumn {
+    id: u16,
+    data_type: DataType,
+    zone: (u64, u64),
+    /// Of each leaf.
+    zones: Vec<(u64, u64)>,
+    nulls: Option<Vec<u8>>,
+    data: RunData,
+}
+
+#[derive(Debug)]
+enum RunData {
+    Packed {
+        base: i128,
+        width: usize,
+        bytes: Vec<u8>,
+    },
+    Texts {
+        width: usize,
+        codes: Vec<u8>,
+        /// Of four bytes each.
+        offsets: Vec<u8>,
+        bytes: Vec<u8>,
+        len: usize,
+    },
+}
+
+impl LeafRun {
+    /// Cuts leaves into runs, as ranges of them: those of one run have the same columns.
+    pub fn cut(leaves: &[LeafView<'_>]) -> Vec<Range<usize>> {
+        let mut runs = Vec::new();
+        let (mut first, mut rows) = (0, 0);
+        for (at, leaf) in leaves.iter().enumerate() {
+            let like = |other: &LeafView<'_>| {
+                let (page, other) = (leaf.page(), other.page());
+                (page.schema_version(), page.shape()) == (other.schema_version(), other.shape())
+            };
+            let is_full = rows >= ROWS_ENOUGH || rows + leaf.rows() >= ROWS_MAX;
+            if at > first && (is_full || !like(&leaves[first])) {
+                runs.push(first..at);
+                (first, rows) = (at, 0);
+            }
+            rows += leaf.rows();
+        }
+        if first < leaves.len() {
+            runs.push(first..leaves.len());
+        }
+        runs
+    }
+
+    /// A run of leaves that [`cut`](Self::cut) has put together, without columns yet; `None` of one leaf, which is as quick by
+    /// itself.
+    pub fn new(leaves: &[LeafView<'_>]) -> Option<LeafRun> {
+        let (first, true) = (leaves.first()?.page(), leaves.len() > 1) else {
+            return None;
+        };
+        let stored = first.stored();
+        let count = |is_counted: fn(&&LeafView<'_>) -> bool| {
+            leaves.iter().filter(is_counted).count() as u64
+        };
+        let mut starts = vec![0];
+        for leaf in leaves {
+            starts.push(starts[starts.len() - 1] + leaf.rows());
+        }
+        Some(LeafRun {
+            schema_version: first.schema_version(),
+            shape: first.shape(),
+            starts,
+            sealed: count(|leaf| matches!(leaf, LeafView::Sealed(_))),
+            patched: count(|leaf| matches!(leaf, LeafView::Patched(..))),
+            columns: stored.iter().map(|_| OnceLock::new()).collect(),
+            stored,
+        })
+    }
+
+    /// Memory that its columns take.
+    pub fn bytes(&self) -> usize {
+        let made = self
+            .columns
+            .iter()
+            .filter_map(|column| column.get()?.as_ref());
+        made.map(RunColumn::bytes).sum()
+    }
+
+    pub(crate) fn schema_version(&self) -> u32 {
+        self.schema_version
+    }
+
+    pub(crate) fn shape(&self) -> u64 {
+        self.shape
+    }
+
+    pub(crate) fn stored(&self) -> &[(u16, DataType, bool)] {
+        &self.stored
+    }
+
+    pub(crate) fn rows(&self) -> usize {
+        self.starts[self.leaves()]
+    }
+
+    pub(crate) fn leaves(&self) -> usize {
+        self.starts.len() - 1
+    }
+
+    /// The rows of some of the leaves.
+    pub(crate) fn rows_of(&self, leaves: Range<usize>) -> Range<usize> {
+        self.starts[leaves.start]..self.starts[leaves.end]
+    }
+
+    /// As [`column`](Self::column), with the zone that one of the leaves has.
+    pub(crate) fn column_of(&self, column: usize, leaf: usize) -> ColumnView<'_> {
+        let zone = match self.columns[column].get() {
+            Some(Some(column)) => column.zones.get(leaf).copied(),
+            _ => None,
+        };
+        let view = ColumnView::from(self.column(column));
+        ColumnView {
+            zone: zone.unwrap_or(view.zone),
+            ..view
+        }
+    }
+
+    /// A column that a plan reads which the run [serves](Self::serves).
+    pub(crate) fn column(&self, column: usize) -> SealedColumn<'_> {
+        match self.columns[column].get() {
+            Some(Some(column)) => column.view(),
+            _ => unreachable!("column {column} was made before the run was scanned"),
+        }
+    }
+}
+
+impl RunColumn {
+    pub(crate) fn new(
+        leaves: &[LeafView<'_>],
+        (index, id): (usize, u16),
+        rows: usize,
+    ) -> Option<RunColumn> {
+        let mut parts = Vec::with_capacity(leaves.len());
+        let mut zones = Vec::with_capacity(leaves.len());
+        for leaf in leaves {
+            let first = parts.len();
+            parts.push(Part::new(leaf, index));
+            if let LeafView::Patched(_, patches) = leaf {
+                parts.push(Part::new(&LeafView::Plain(patches), index));
+            }
+            zones.push(zone_of(&parts[first..]));
+        }
+        let data_type = parts.first()?.column.data_type;
+        let nulls = nulls_of(&parts, rows);
+        let (zone, data) = match data_type.fixed_width() {
+            Some(_) if data_type == DataType::Uuid => return None,
+            Some(native) => numbers(&parts, native, nulls.as_deref(), rows)?,
+            None => texts(&parts, rows)?,
+        };
+        Some(RunColumn {
+            id,
+            data_type,
+            zone,
+            zones,
+            nulls,
+            data,
+        })
+    }
+
+    pub(crate) fn bytes(&self) -> usize {
+        let data = match &self.data {
+            RunData::Packed { bytes, .. } => bytes.len(),
+            RunData::Texts {
+                codes,
+                offsets,
+                bytes,
+                ..
+            } => codes.len() + offsets.len() + bytes.len(),
+        };
+        let nulls = self.nulls.as_ref().map_or(0, Vec::len);
+        size_of::<RunColumn>() + 16 * self.zones.len() + data + nulls
+    }
+
+    fn view(&self) -> SealedColumn<'_> {
+        let data = match &self.data {
+            RunData::Packed { base, width, bytes } => SealedData::Packed {
+                base: *base,
+                offsets: PackedArray::new(*width, bytes),
+            },
+            RunData::Texts {
+                width,
+                codes,
+                offsets,
+                bytes,
+                len,
+            } => SealedData::VarDictionary {
+                codes: PackedArray::new(*width, codes),
+                offsets: PackedArray::new(4, offsets),
+                bytes,
+                len: *len,
+            },
+        };
+        SealedColumn {
+            id: self.id,
+            data_type: self.data_type,
+            zone: self.zone,
+            nulls: self.nulls.as_deref(),
+            overflow: None,
+            data,
+        }
+    }
+}
+
+/// A column of one of the leaves, or of the patches of one.
+struct Part<'a> {
+    page: PageView<'a>,
+    index: usize,
+    column: ColumnView<'a>,
+    /// Where its rows lie in the page, in the order of the key; `None` if these are all, from the first on.
+    positions: Option<Vec<u16>>,
+}
+
+impl<'a> Part<'a> {
+    fn new(leaf: &LeafView<'a>, index: usize) -> Part<'a> {
+        let page = leaf.page();
+        Part {
+            page,
+            index,
+            column: page.column(index),
+            positions: match leaf {
+                LeafView::Plain(leaf) => Some(leaf.slots().collect()),
+                LeafView::Sealed(_) => None,
+                LeafView::Patched(leaf, _) => {
+                    let kept = leaf.kept().into_iter().flatten();
+                    Some(kept.map(|rank| rank as u16).collect())
+                }
+            },
+        }
+    }
+
+    fn rows(&self) -> usize {
+        (self.positions.as_ref()).map_or(self.page.rows(), Vec::len)
+    }
+
+    fn positions(&self) -> impl Iterator<Item = usize> + '_ {
+        let of = |rank| match &self.positions {
+            Some(positions) => usize::from(positions[rank]),
+            None => rank,
+        };
+        (0..self.rows()).map(of)
+    }
+}
+
+fn is_set(bits: &[u8], at: usize) -> bool {
+    bits.get(at / 8)
+        .is_some_and(|byte| byte >> (at % 8) & 1 == 1)
+}
+
+/// A bit for each row that is null; `None` if none is.
+fn nulls_of(parts: &[Part<'_>], rows: usize) -> Option<Vec<u8>> {
+    let mut nulls = None;
+    let mut first = 0;
+    for part in parts {
+        let own = part
+            .column
+            .nulls
+            .filter(|bits| bits.iter().any(|byte| *byte != 0));
+        if let Some(bits) = own {
+            for (rank, position) in part.positions().enumerate() {
+                if is_set(bits, position) {
+                    let all = nulls.get_or_insert_with(|| vec![0u8; rows.div_ceil(8)]);
+                    all[(first + rank) / 8] |= 1 << ((first + rank) % 8);
+                }
+            }
+        }
+        first += part.rows();
+    }
+    nulls
+}
+
+/// Numbers as offsets of the least, in as few bytes as hold them; `None` if one may need more than 64 bits. Floats stay as they are.
+fn numbers(
+    parts: &[Part<'_>],
+    native: usize,
+    nulls: Option<&[u8]>,
+    rows: usize,
+) -> Option<((u64, u64), RunData)> {
+    let mut values = Vec::with_capacity(rows);
+    for part in parts {
+        if let Some((low, high)) = number_zone(&part.column)
+            && low <= high
+            && (low == i128::MIN || high == i128::MAX)
+        {
+            return None;
+        }
+        let lanes = part.column.lanes?;
+        match &part.positions {
+            Some(positions) => lanes.append_each(positions, &mut values),
+            None => lanes.append_first(part.rows(), &mut values),
+        }
+    }
+    let is_float = matches!(
+        parts[0].column.data_type,
+        DataType::Float32 | DataType::Float64
+    );
+    let some = (0..rows).find(|row| !nulls.is_some_and(|nulls| is_set(nulls, *row)));
+    if let (Some(nulls), Some(some)) = (nulls, some) {
+        // What lies in the place of a null must not widen anything.
+        let filler = values[some];
+        let there = values.iter_mut().enumerate();
+        there
+            .filter(|(row, _)| is_set(nulls, *row))
+            .for_each(|(_, value)| *value = filler);
+    }
+    let (low, high) = kernels::ends_of(&values);
+    let span = high.wrapping_sub(low) as u64;
+    let width = match span {
+        0 => 0,
+        1..=0xFF => 1,
+        0x100..=0xFFFF => 2,
+        0x1_0000..=0xFFFF_FFFF => 4,
+        _ => 8,
+    };
+    let is_native = is_float || width >= native;
+    let (base, width) = if is_native { (0, native) } else { (low, width) };
+    let mut bytes = Vec::with_capacity(rows * width);
+    match width {
+        0 => {}
+        1 => kernels::narrow_1(&values, base, &mut bytes),
+        2 => kernels::narrow_2(&values, base, &mut bytes),
+        4 => kernels::narrow_4(&values, base, &mut bytes),
+        _ => kernels::narrow_8(&values, base, &mut bytes),
+    }
+    let zone = match (some, parts[0].column.data_type) {
+        (None, _) => ZONE_EMPTY,
+        (_, DataType::Bool) => (low as u64, high as u64),
+        (_, DataType::Float32 | DataType::Float64) => zone_of(parts),
+        _ => (low as u64 ^ 1 << 63, high as u64 ^ 1 << 63),
+    };
+    let base = base.into();
+    Some((zone, RunData::Packed { base, width, bytes }))
+}
+
+/// What the zones of the leaves cover together.
+fn zone_of(parts: &[Part<'_>]) -> (u64, u64) {
+    let zones = parts.iter().map(|part| part.column.zone);
+    zones.fold(ZONE_EMPTY, |all, own| (all.0.min(own.0), all.1.max(own.1)))
+}
+
+/// Texts as codes into those that there are; `None` if they do not repeat, or lie in overflow pages.
+fn texts(parts: &[Part<'_>], rows: usize) -> Option<((u64, u64), RunData)> {
+    let mut known: FxHashMap<&[u8], u16> = FxHashMap::default();
+    let mut codes: Vec<u16> = Vec::with_capacity(rows);
+    for part in parts {
+        let mut code = |text| {
+            let next = known.len();
+            let code = *known.entry(text).or_insert(next as u16);
+            (known.len() <= TEXTS_MAX).then_some(code)
+        };
+        let mut cell = |cell| match cell {
+            VarCell::Null => Some(0),
+            VarCell::Bytes(text) => code(text),
+            VarCell::Overflow(_) => None,
+        };
+        match (&part.column.sealed, part.page) {
+            (Some(sealed), _) => match sealed.data {
+                SealedData::VarDictionary {
+                    codes: own, len, ..
+                } if sealed.overflow.is_none() && sealed.nulls.is_none() => {
+                    let texts = entries(sealed, len);
+                    let table: Option<Vec<u16>> = texts.map(&mut code).collect();
+                    let table = table?;
+                    let mut push = |code: u128| {
+                        codes.push(table.get(code as usize).copied().unwrap_or(UNKNOWN));
+                    };
+                    match &part.positions {
+                        None => own.each(part.rows(), push),
+                        Some(_) => part.positions().for_each(|at| push(own.get(at))),
+                    }
+                }
+                _ => {
+                    for at in part.positions() {
+                        codes.push(cell(sealed.var_value(at))?);
+                    }
+                }
+            },
+            (None, PageView::Leaf(leaf)) => {
+                let column = leaf.var_column(part.index)?;
+                for slot in part.positions.iter().flatten() {
+                    codes.push(cell(column.get(*slot))?);
+                }
+            }
+            (None, _) => return None,
+        }
+    }
+    let bytes: usize = known.keys().map(|text| text.len()).sum();
+    let is_whole = bytes <= TEXT_BYTES_MAX && !codes.contains(&UNKNOWN);
+    is_whole.then(|| (zone_of(parts), dictionary(known, &codes)))
+}
+
+/// The entries of a column's dictionary.
+fn entries<'a>(sealed: &SealedColumn<'a>, len: usize) -> impl Iterator<Item = &'a [u8]> + use<'a> {
+    let SealedData::VarDictionary { offsets, bytes, .. } = sealed.data else {
+        unreachable!("asked for the entries of a dictionary");
+    };
+    (0..len).map(move |code| {
+        let (from, to) = (offsets.get(code) as usize, offsets.get(code + 1) as usize);
+        bytes.get(from..to).unwrap_or(&[])
+    })
+}
+
+/// Entries in ascending order, as in a sealed leaf, and the codes as these have them.
+fn dictionary(known: FxHashMap<&[u8], u16>, codes: &[u16]) -> RunData {
+    let mut entries: Vec<(&[u8], u16)> = known.into_iter().collect();
+    entries.sort_unstable();
+    let mut places = vec![0u16; entries.len().max(1)];
+    let (mut offsets, mut bytes) = (vec![0; 4], Vec::new());
+    for ((text, code), place) in entries.iter().zip(0..) {
+        places[usize::from(*code)] = place;
+        bytes.extend_from_slice(text);
+        offsets.extend_from_slice(&(bytes.len() as u32).to_le_bytes());
+    }
+    let places = codes.iter().map(|code| places[usize::from(*code)]);
+    let (width, codes) = if entries.len() <= 1 << 8 {
+        (1, places.map(|place| place as u8).collect())
+    } else {
+        (2, places.flat_map(u16::to_le_bytes).collect())
+    };
+    RunData::Texts {
+        width,
+        codes,
+        offsets,
+        bytes,
+        len: entries.len(),
+    }
+}

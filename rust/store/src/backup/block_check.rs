@@ -1,0 +1,222 @@
+//! Verifies a layer or a blob block by block while it is copied, so that corruption does not spread.
+//!
+//! ```text
+//!   layer   | front footer, 512 | block | block | ... | meta block | back footer |
+//!   blob    | head, 64          | block | block | ... | table      |
+//!   block   raw length u32 | stored length u32 | codec u32 | crc u32 of these twelve bytes and of what is stored | stored
+//! ```
+//! Nothing is read twice and nothing is kept but the head of the block that goes by.
+
+use std::path::{Path, PathBuf};
+
+use aurora_page::{crc32c, crc32c_append};
+
+use crate::blob::file;
+use crate::error::StoreError;
+use crate::layer::footer::{FRONT_BYTES, Footer};
+use crate::layer::frame::FRAME_BYTES;
+
+/// What kind of a file goes by.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum SealedKind {
+    /// A layer.
+    Layer,
+    /// A blob of a bulk load.
+    Blob,
+}
+
+/// Checks a file whose bytes are handed in one after another.
+#[derive(Debug)]
+pub struct BlockCheck {
+    path: PathBuf,
+    kind: SealedKind,
+    /// Length of the file.
+    len: u64,
+    /// Bytes that went by.
+    at: u64,
+    /// Where the last block ends, once the head has said so.
+    blocks_end: u64,
+    part: Part,
+    /// What went by of a part that is read as a whole.
+    held: Vec<u8>,
+}
+
+/// The part of the file that goes by.
+#[derive(Clone, Copy, Debug)]
+enum Part {
+    /// The front footer, or the head of a blob.
+    Head,
+    /// The first sixteen bytes of a block.
+    Frame,
+    /// The rest of the block that begins at `from`.
+    Body {
+        from: u64,
+        left: u64,
+        crc: u32,
+        expected: u32,
+    },
+    /// What lies behind the blocks.
+    Back,
+}
+
+impl BlockCheck {
+    pub(crate) fn new(path: &Path, kind: SealedKind, len: u64) -> BlockCheck {
+        BlockCheck {
+            path: path.to_path_buf(),
+            kind,
+            len,
+            at: 0,
+            blocks_end: 0,
+            part: Part::Head,
+            held: Vec::new(),
+        }
+    }
+
+    /// The next bytes of the file.
+    ///
+    /// # Errors
+    /// [`StoreError::Corrupt`] with where the damaged block begins.
+    pub fn pass(&mut self, mut bytes: &[u8]) -> Result<(), StoreError> {
+        while !bytes.is_empty() {
+            let taken = match self.part {
+                Part::Head => self.hold(bytes, self.head_bytes())?,
+                Part::Frame => self.hold(bytes, FRAME_BYTES)?,
+                Part::Body { .. } => self.body(bytes)?,
+                Part::Back => self.hold(bytes, usize::MAX)?,
+            };
+            self.at += taken as u64;
+            bytes = &bytes[taken..];
+            self.next()?;
+        }
+        Ok(())
+    }
+
+    /// The file has gone by.
+    ///
+    /// # Errors
+    /// As [`BlockCheck::pass`].
+    pub fn finish(self) -> Result<(), StoreError> {
+        if !matches!(self.part, Part::Back) || self.at != self.len {
+            let expected = format!("{} bytes of whole blocks", self.len);
+            return Err(self.corrupt(0, expected, format!("the end after {}", self.at)));
+        }
+        let behind = self.held.len();
+        match self.kind {
+            SealedKind::Blob if behind == 0 => Ok(()),
+            SealedKind::Blob => Err(self.corrupt(0, "no bytes after the table", behind)),
+            SealedKind::Layer => {
+                let content = behind.saturating_sub(8);
+                let (content, end) = self.held.split_at(content);
+                let expected = [crc32c(content), content.len() as u32];
+                let sound = end.len() == 8 && [u32_at(end, 0), u32_at(end, 4)] == expected;
+                match sound {
+                    true => Ok(()),
+                    false => Err(self.corrupt(0, "a valid footer at the end", "an invalid one")),
+                }
+            }
+        }
+    }
+
+    fn head_bytes(&self) -> usize {
+        match self.kind {
+            SealedKind::Layer => FRONT_BYTES,
+            SealedKind::Blob => file::HEAD_BYTES,
+        }
+    }
+
+    fn hold(&mut self, bytes: &[u8], wanted: usize) -> Result<usize, StoreError> {
+        let taken = bytes.len().min(wanted - self.held.len());
+        if self.held.len() + taken > FRONT_BYTES {
+            return Err(self.corrupt(0, "a footer of at most 512 bytes", "a longer one"));
+        }
+        self.held.extend_from_slice(&bytes[..taken]);
+        Ok(taken)
+    }
+
+    fn body(&mut self, bytes: &[u8]) -> Result<usize, StoreError> {
+        let Part::Body { left, crc, .. } = &mut self.part else {
+            return Ok(0);
+        };
+        let taken = (bytes.len() as u64).min(*left) as usize;
+        *crc = crc32c_append(*crc, &bytes[..taken]);
+        *left -= taken as u64;
+        Ok(taken)
+    }
+
+    /// Goes on to the next part where one has gone by.
+    fn next(&mut self) -> Result<(), StoreError> {
+        match self.part {
+            Part::Head if self.held.len() == self.head_bytes() => {
+                self.blocks_end = self.head()?;
+                self.held.clear();
+                self.between()
+            }
+            Part::Frame if self.held.len() == FRAME_BYTES => {
+                let from = self.at - FRAME_BYTES as u64;
+                let left = u64::from(u32_at(&self.held, 4));
+                if self.at + left > self.blocks_end {
+                    let room = self.blocks_end - self.at;
+                    let expected = format!("a block of at most {room} bytes");
+                    return Err(self.corrupt(from, expected, left));
+                }
+                self.part = Part::Body {
+                    from,
+                    left,
+                    crc: crc32c(&self.held[..12]),
+                    expected: u32_at(&self.held, 12),
+                };
+                self.held.clear();
+                self.end_of_block()
+            }
+            Part::Body { .. } => self.end_of_block(),
+            _ => Ok(()),
+        }
+    }
+
+    /// Where the blocks end, as the head says.
+    fn head(&self) -> Result<u64, StoreError> {
+        let end = match self.kind {
+            SealedKind::Layer => Footer::at_front(&self.held, &self.path, self.len)?.blocks_end(),
+            SealedKind::Blob => file::blocks_end(&self.held, &self.path)?,
+        };
+        match (self.at..=self.len).contains(&end) {
+            true => Ok(end),
+            false => Err(self.corrupt(0, format!("blocks up to {}", self.len), end)),
+        }
+    }
+
+    fn end_of_block(&mut self) -> Result<(), StoreError> {
+        match self.part {
+            Part::Body {
+                from,
+                left: 0,
+                crc,
+                expected,
+            } => {
+                if crc != expected {
+                    let (expected, got) = (format!("crc {expected:08x}"), format!("crc {crc:08x}"));
+                    return Err(self.corrupt(from, expected, got));
+                }
+                self.between()
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// After the head or a block.
+    fn between(&mut self) -> Result<(), StoreError> {
+        self.part = match self.at == self.blocks_end {
+            true => Part::Back,
+            false => Part::Frame,
+        };
+        Ok(())
+    }
+
+    fn corrupt(&self, at: u64, expected: impl ToString, got: impl ToString) -> StoreError {
+        StoreError::corrupt(&self.path, at, expected, got)
+    }
+}
+
+fn u32_at(b: &[u8], at: usize) -> u32 {
+    u32::from_le_bytes([b[at], b[at + 1], b[at + 2], b[at + 3]])
+}

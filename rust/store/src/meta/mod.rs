@@ -1,0 +1,6 @@
+//! A node's small metadata files.
+
+pub(crate) mod identity;
+pub(crate) mod layer_list;
+pub(crate) mod rewrite;
+pub(crate) mod state;

@@ -1,0 +1,4 @@
+//! Reads from a node: pages as of an LSN, and commits by time.
+
+pub(crate) mod commit_times;
+pub(crate) mod materialize;

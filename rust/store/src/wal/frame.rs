@@ -1,0 +1,300 @@
+//! Entries, and the body of a group: the entries of one append.
+//!
+//! ```text
+//!   body    entry, entry, ...
+//!   entry   kind u8 | nodes | length varint | content
+//!   nodes   varint, a bit for each; if an id is above 63, the kind has the bit WIDE and it is: count varint, then each id as varint
+//!   content batch: as aurora-redo packs it;  fence and install: epoch varint | history;  anew: incarnation varint
+//! ```
+
+use std::sync::Arc;
+
+use aurora_proto::{NodeId, NodeSet};
+use aurora_redo::varint::{Reader, put_u64};
+use aurora_redo::{History, PgBatch, PgId, RedoError};
+use bytes::Bytes;
+use smallvec::SmallVec;
+
+use crate::wal::token::PersistedToken;
+
+/// What a copy gave out when it accepted something; it acknowledges when it gets the ticket back as a
+/// [`PersistedToken`] [8]. Tickets are not stored.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Ticket {
+    /// The node.
+    pub node: NodeId,
+    /// The protection group.
+    pub pg: PgId,
+    /// The copy's number for what it accepted.
+    pub number: u64,
+}
+
+/// Something that nodes of this device accepted and that must be durable before they say so.
+#[derive(Clone, Debug)]
+pub enum LogEntry {
+    /// Records for the copies of a protection group.
+    Batch {
+        /// The nodes that accepted it.
+        nodes: NodeSet,
+        /// One ticket per node; empty in what a replay gives.
+        tickets: SmallVec<[Ticket; 6]>,
+        /// The records.
+        batch: Arc<PgBatch>,
+    },
+    /// The nodes refuse older epochs from now on, and take over the History that is being recovered.
+    Fence {
+        /// The nodes.
+        nodes: NodeSet,
+        /// Tickets, one for each copy that waits.
+        tickets: SmallVec<[Ticket; 6]>,
+        /// The new epoch.
+        epoch: u64,
+        /// The History before it.
+        history: History,
+    },
+    /// The nodes regard this History as what happened, from this epoch on.
+    Install {
+        /// The nodes.
+        nodes: NodeSet,
+        /// Tickets, one for each copy that waits.
+        tickets: SmallVec<[Ticket; 6]>,
+        /// The epoch.
+        epoch: u64,
+        /// Its History.
+        history: History,
+    },
+    /// A node was made anew while the log went on: what is before this and says that it is for the node is for the copy that was lost.
+    Anew {
+        /// The node.
+        node: NodeId,
+        /// The making of it that begins here.
+        incarnation: u64,
+    },
+}
+
+const BATCH: u8 = 1;
+const FENCE: u8 = 2;
+const INSTALL: u8 = 3;
+const ANEW: u8 = 4;
+/// Set in the kind where the nodes are listed.
+const WIDE: u8 = 0x80;
+
+impl LogEntry {
+    /// A batch with the tickets of the copies that accepted it.
+    pub fn batch(batch: Arc<PgBatch>, tickets: impl IntoIterator<Item = Ticket>) -> LogEntry {
+        let tickets: SmallVec<[Ticket; 6]> = tickets.into_iter().collect();
+        LogEntry::Batch {
+            nodes: nodes_of(&tickets),
+            tickets,
+            batch,
+        }
+    }
+
+    /// The nodes that it is for.
+    pub fn nodes(&self) -> NodeSet {
+        match self {
+            LogEntry::Batch { nodes, .. }
+            | LogEntry::Fence { nodes, .. }
+            | LogEntry::Install { nodes, .. } => *nodes,
+            LogEntry::Anew { node, .. } => NodeSet::EMPTY.with(*node),
+        }
+    }
+
+    fn tickets(&self) -> &[Ticket] {
+        match self {
+            LogEntry::Batch { tickets, .. }
+            | LogEntry::Fence { tickets, .. }
+            | LogEntry::Install { tickets, .. } => tickets,
+            LogEntry::Anew { .. } => &[],
+        }
+    }
+
+    /// Turns tickets into tokens; only the device does, after its sync.
+    pub(super) fn redeem(&self, out: &mut Vec<PersistedToken>) {
+        out.extend(self.tickets().iter().map(PersistedToken::new));
+    }
+
+    pub(super) fn encode_into(&self, out: &mut Vec<u8>, scratch: &mut Vec<u8>) {
+        scratch.clear();
+        let kind = match self {
+            LogEntry::Batch { batch, .. } => {
+                batch.encode_into(scratch);
+                BATCH
+            }
+            LogEntry::Fence { epoch, history, .. } => {
+                put_epoch(scratch, *epoch, history);
+                FENCE
+            }
+            LogEntry::Install { epoch, history, .. } => {
+                put_epoch(scratch, *epoch, history);
+                INSTALL
+            }
+            LogEntry::Anew { incarnation, .. } => {
+                put_u64(scratch, *incarnation);
+                ANEW
+            }
+        };
+        put_nodes(out, kind, self.nodes());
+        put_u64(out, scratch.len() as u64);
+        out.extend_from_slice(scratch);
+    }
+}
+
+fn put_epoch(out: &mut Vec<u8>, epoch: u64, history: &History) {
+    put_u64(out, epoch);
+    out.extend_from_slice(&history.encode());
+}
+
+fn take_epoch(what: &'static str, content: &[u8]) -> Result<(u64, History), RedoError> {
+    let mut content = Reader::new(what, content);
+    let epoch = content.u64()?;
+    Ok((epoch, History::decode(content.rest())?))
+}
+
+fn nodes_of(tickets: &[Ticket]) -> NodeSet {
+    tickets
+        .iter()
+        .fold(NodeSet::EMPTY, |set, t| set.with(t.node))
+}
+
+fn put_nodes(out: &mut Vec<u8>, kind: u8, nodes: NodeSet) {
+    if let Some(bits) = nodes.low_bits() {
+        out.push(kind);
+        return put_u64(out, bits);
+    }
+    out.push(kind | WIDE);
+    put_u64(out, nodes.len() as u64);
+    nodes.iter().for_each(|node| put_u64(out, node.0.into()));
+}
+
+fn take_nodes(kind: u8, reader: &mut Reader<'_>) -> Result<NodeSet, RedoError> {
+    if kind & WIDE == 0 {
+        return Ok(NodeSet::of_low_bits(reader.u64()?));
+    }
+    let mut nodes = NodeSet::EMPTY;
+    for _ in 0..reader.u64()? {
+        let id = reader.u64()?;
+        let node = u16::try_from(id).ok().filter(|id| *id < NodeId::LIMIT);
+        nodes.insert(NodeId(node.ok_or(RedoError::Unknown {
+            what: "log group",
+            field: "node id",
+            expected: "an id below 1024",
+            got: id,
+        })?));
+    }
+    Ok(nodes)
+}
+
+/// Reads the body of a group; records share its memory.
+pub(super) fn decode_group(body: &Bytes, out: &mut Vec<LogEntry>) -> Result<(), RedoError> {
+    let mut reader = Reader::new("log group", body);
+    while reader.remaining() > 0 {
+        let kind = reader.u8()?;
+        let nodes = take_nodes(kind, &mut reader)?;
+        let kind = kind & !WIDE;
+        let len = reader.length()?;
+        let start = reader.position();
+        let content = reader.bytes(len)?;
+        out.push(match kind {
+            BATCH => {
+                let batch = Arc::new(PgBatch::decode(body.slice(start..start + len))?);
+                LogEntry::Batch {
+                    nodes,
+                    tickets: SmallVec::new(),
+                    batch,
+                }
+            }
+            FENCE => {
+                let (epoch, history) = take_epoch("fence", content)?;
+                LogEntry::Fence {
+                    nodes,
+                    tickets: SmallVec::new(),
+                    epoch,
+                    history,
+                }
+            }
+            INSTALL => {
+                let (epoch, history) = take_epoch("install", content)?;
+                LogEntry::Install {
+                    nodes,
+                    tickets: SmallVec::new(),
+                    epoch,
+                    history,
+                }
+            }
+            ANEW => {
+                let incarnation = Reader::new("anew", content).u64()?;
+                let Some(node) = nodes.iter().next().filter(|_| nodes.len() == 1) else {
+                    return Err(RedoError::Unknown {
+                        what: "log group",
+                        field: "node count of a rebuild entry",
+                        expected: "one",
+                        got: nodes.len() as u64,
+                    });
+                };
+                LogEntry::Anew { node, incarnation }
+            }
+            got => {
+                let expected = "batch, fence, install or rebuild";
+                return Err(RedoError::Unknown {
+                    what: "log group",
+                    field: "kind",
+                    expected,
+                    got: got.into(),
+                });
+            }
+        });
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Entries of nodes with small ids are written as they always were; others come back as well.
+    #[test]
+    fn the_nodes_of_an_entry_come_back_whatever_their_ids() {
+        for (ids, bytes) in [
+            (vec![0, 5], 4),
+            (vec![63], 12),
+            (vec![64], 5),
+            (vec![3, 700, 1023], 9),
+        ] {
+            let mut out = Vec::new();
+            for id in &ids {
+                let anew = LogEntry::Anew {
+                    node: NodeId(*id),
+                    incarnation: 7,
+                };
+                anew.encode_into(&mut out, &mut Vec::new());
+            }
+            let nodes: NodeSet = ids.iter().copied().map(NodeId).collect();
+            let mut read = Vec::new();
+            decode_group(&out.into(), &mut read).unwrap();
+            assert_eq!(
+                read.iter()
+                    .fold(NodeSet::EMPTY, |set, e| set.union(e.nodes())),
+                nodes
+            );
+            let mut listed = Vec::new();
+            put_nodes(&mut listed, INSTALL, nodes);
+            let mut reader = Reader::new("nodes", &listed[1..]);
+            assert_eq!(take_nodes(listed[0], &mut reader).unwrap(), nodes);
+            assert!(listed.len() <= bytes, "{ids:?}: {} bytes", listed.len());
+        }
+        let beyond = [ANEW | WIDE, 1, 0x80, 0x08, 1, 7];
+        let refused = decode_group(&beyond.to_vec().into(), &mut Vec::new());
+        assert!(
+            matches!(
+                refused,
+                Err(RedoError::Unknown {
+                    field: "node id",
+                    got: 1024,
+                    ..
+                })
+            ),
+            "{refused:?}"
+        );
+    }
+}

@@ -1,0 +1,41 @@
+//! Proof that an append is on disk. Only this crate can create one, so code that acknowledges
+//! early does not compile [8].
+
+use aurora_proto::{NodeId, Persisted};
+use aurora_redo::PgId;
+
+use crate::wal::Ticket;
+
+/// What the log device gives for a ticket after the sync that covers it.
+#[derive(Debug, PartialEq, Eq)]
+pub struct PersistedToken {
+    node: NodeId,
+    pg: PgId,
+    number: u64,
+}
+
+impl PersistedToken {
+    pub(crate) fn new(ticket: &Ticket) -> PersistedToken {
+        PersistedToken {
+            node: ticket.node,
+            pg: ticket.pg,
+            number: ticket.number,
+        }
+    }
+
+    /// The node whose ticket it was.
+    pub fn node(&self) -> NodeId {
+        self.node
+    }
+
+    /// The protection group of the copy.
+    pub fn pg(&self) -> PgId {
+        self.pg
+    }
+}
+
+impl Persisted for PersistedToken {
+    fn ticket(&self) -> u64 {
+        self.number
+    }
+}
