@@ -14,8 +14,11 @@ from aurora_engine.__main__ import main
 @pytest.mark.parametrize(
     ("what", "kind"),
     [
+        ("backup damaged", "backup corrupt"),
         ("backup found damage", "backup found corruption"),
+        ("backup goes on", "backup resumed"),
         ("backup mended", "backup repaired"),
+        ("copies back", "copies returned"),
         ("damage found", "corruption found"),
         ("damage mended", "corruption repaired"),
         ("instances not kept", "instance list not saved"),
@@ -24,6 +27,8 @@ from aurora_engine.__main__ import main
         ("node drains", "node drain started"),
         ("node silent", "node unresponsive"),
         ("node stays", "node drain cancelled"),
+        ("zone back", "zone included"),
+        ("zone out", "zone excluded"),
         ("failover", "failover"),
     ],
 )

@@ -15,8 +15,11 @@ from aurora_engine.history import BacktrackWindow
 _UNITS = ("B", "KiB", "MiB", "GiB", "TiB")
 _STANDARD_STATES = {"silent": "unresponsive"}
 _STANDARD_EVENTS = {
+    "backup damaged": "backup corrupt",
     "backup found damage": "backup found corruption",
+    "backup goes on": "backup resumed",
     "backup mended": "backup repaired",
+    "copies back": "copies returned",
     "damage found": "corruption found",
     "damage mended": "corruption repaired",
     "instances not kept": "instance list not saved",
@@ -25,6 +28,8 @@ _STANDARD_EVENTS = {
     "node drains": "node drain started",
     "node silent": "node unresponsive",
     "node stays": "node drain cancelled",
+    "zone back": "zone included",
+    "zone out": "zone excluded",
 }
 
 

@@ -1,4 +1,4 @@
-//! Changes of a table's definition, for `aurora_engine.definitions` to offer.
+//! Changes of a table's definition, for `aurora_engine.cluster.ddl` to offer.
 
 use aurora_engine::{Alter, Commit, Table};
 use aurora_page::{Column, Value};

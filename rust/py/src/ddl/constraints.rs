@@ -1,4 +1,4 @@
-//! Constraints that come to a table with rows, and go, for `aurora_engine.definitions` to offer.
+//! Constraints that come to a table with rows, and go, for `aurora_engine.cluster.ddl` to offer.
 
 use aurora_engine::{Alter, CheckSpec, NewRule, ReferenceSpec, RuleBuild};
 use pyo3::prelude::*;
@@ -15,7 +15,7 @@ use crate::table::index::{drive, head, no_column, on_delete_name, on_delete_of};
 /// Steps between two reports of how far it has come.
 const STEPS: usize = 64;
 
-/// What a table has, as `aurora_engine.rules` declares it: its checks, then its foreign keys.
+/// What a table has, as `aurora_engine._schema.constraints` declares it: its checks, then its foreign keys.
 pub fn constraints<'py>(table: &Bound<'py, PyTable>) -> PyResult<Bound<'py, PyTuple>> {
     let py = table.py();
     let head = head(table)?;

@@ -1,4 +1,4 @@
-//! What is known of a table's rows, for `aurora_engine.statistics` to give a face.
+//! What is known of a table's rows, for `aurora_engine._schema.statistics` to give a face.
 
 use aurora_engine::{Analysis, Attempt, ColumnStatistics};
 use aurora_page::{Column, DataType, Value};

@@ -13,7 +13,7 @@ use crate::interpreter::signals::defer;
 /// How often it is told.
 const TELL_EVERY: Duration = Duration::from_millis(100);
 
-/// What `aurora_engine.progress` draws, if anything.
+/// What `aurora_engine._util.progress` draws, if anything.
 pub struct Bar {
     drawn: Option<Py<PyAny>>,
     told: Mutex<Option<Instant>>,
