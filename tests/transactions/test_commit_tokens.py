@@ -54,3 +54,12 @@ async def test_nor_on_an_event_loop(db: au.Cluster) -> None:
         await db.aio.run(add, token="once")
     assert isinstance(caught.value.__cause__, ex.QuorumLost)
     assert db.committed("once") is not None
+
+
+def test_a_lost_commit_with_no_retry_left_raises_its_error() -> None:
+    with au.open(memory=True, detection=dt.timedelta(milliseconds=30)) as db:
+        counts = db.create_table("counts", Count)
+        db.faults.crash_writer(during_commit="lost")
+        with pytest.raises(ex.CommitUnknown):
+            db.run(lambda tx: tx.insert(counts, Count(1, 1)), token="once", retries=0)
+        assert db.committed("once") is None

@@ -221,7 +221,7 @@ def test_tokens_make_a_commit_happen_once(db: au.Cluster, accounts: au.Table[Acc
     with pytest.raises(ex.TokenUsed) as caught, db.transaction(token="pay-42") as tx:
         pay(tx)
     assert caught.value.token == "pay-42"
-    assert str(caught.value).endswith(f"got one that was committed at {caught.value.time}")
+    assert str(caught.value).endswith(f"already used by a commit at {caught.value.time}")
     for bad in ("", "x" * 1000):
         with pytest.raises(ex.InvalidOption, match="commit token: expected 1 to"), db.transaction(token=bad) as tx:
             pay(tx)

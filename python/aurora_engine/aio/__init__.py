@@ -21,12 +21,11 @@ from aurora_engine._query.load_sources import LoadSource
 from aurora_engine._schema.keys import IndexColumn
 from aurora_engine._schema.rows import AnyRow, ArrowRows, Row, RowInput
 from aurora_engine._schema.statistics import TableStatistics
-from aurora_engine._util.retry import RETRIES, check_retries, pause_s
+from aurora_engine._util.retry import RETRIES, check_retries
 from aurora_engine.aio.reads import AsyncScan, AsyncView, in_thread
 from aurora_engine.backup import RestorePlan
 from aurora_engine.endpoints import Endpoint, Failover
-from aurora_engine.exceptions import AsyncMisuse, AuroraError, CommitUnknown, Retryable, TokenUsed
-from aurora_engine.exceptions import LockTimeout as LockTimeoutError
+from aurora_engine.exceptions import AsyncMisuse, AuroraError
 from aurora_engine.history import Backtrack, Changes, Moment, Snapshot
 from aurora_engine.status import NodeStatus, Status
 
@@ -82,38 +81,22 @@ class Aio(_engine.Aio, Generic[C]):
         retries: int = RETRIES,
     ) -> T | None:
         """Awaits ``fn(tx)`` in a transaction and commits it, with the retries and tokens of ``Cluster.run``."""
-        check_retries(retries)
-        for attempt in range(retries + 1):
-            if token is not None and await asyncio.to_thread(self.cluster.committed, token) is not None:
-                return None
-            result: T | None = None
+        retry = _engine.Retry(check_retries(retries), token)
+        result: T | None = None
+        while not retry.is_done:
             try:
+                if (lookup := retry.lookup) is not None:
+                    retry.looked_up(await self.committed(lookup))
+                    continue
+                result = None
                 async with self.transaction(token=token, isolation=isolation, lock_timeout=lock_timeout) as tx:
                     result = await _begun(fn(tx))
-            except TokenUsed as used:
-                if used.token != token:
-                    raise
-                return None
-            except LockTimeoutError:
-                # It was waited for already, as long as the caller wants to wait.
-                raise
-            except Retryable:
-                if attempt == retries:
-                    raise
-                await asyncio.sleep(pause_s(attempt))
-            except CommitUnknown as unknown:
-                if token is None:
-                    raise
-                try:
-                    if (there := await asyncio.to_thread(self.cluster.committed, token)) is not None:
-                        # Somebody else may have done it with the same token meanwhile.
-                        return result if there.lsn == unknown.lsn else None
-                except AuroraError as error:
-                    # What keeps the token from being looked up says nothing of the commit.
-                    raise unknown from error
+            except AuroraError as error:
+                if pause_s := retry.failed(error):
+                    await asyncio.sleep(pause_s)
             else:
                 return result
-        raise AssertionError("every attempt returns, raises or goes on")  # pragma: no cover
+        return result if retry.is_own_commit else None
 
     @asynccontextmanager
     async def view(

@@ -14,9 +14,8 @@ from aurora_engine._query.load_sources import LoadSource, source_of
 from aurora_engine._schema.rows import AnyRow, ArrowRows, RowInput
 from aurora_engine._util.arguments import MIB, check_size, invalid_option
 from aurora_engine._util.progress import progress
-from aurora_engine._util.retry import RETRIES, check_retries, pause_s
-from aurora_engine.exceptions import AsyncMisuse, AuroraError, CommitUnknown, LoadOrder, Retryable, TokenUsed
-from aurora_engine.exceptions import LockTimeout as LockTimeoutError
+from aurora_engine._util.retry import RETRIES, check_retries
+from aurora_engine.exceptions import AsyncMisuse, AuroraError, LoadOrder
 
 A = TypeVar("A", bound=AnyRow)
 T = TypeVar("T")
@@ -103,39 +102,22 @@ class Writing(_engine.Cluster):
             AsyncMisuse: ``fn`` is a coroutine function or a generator function, so calling it did no work.
             CommitUnknown: The commit's outcome is unknown, and there is no token or the token cannot be looked up.
         """
-        check_retries(retries)
-        for attempt in range(retries + 1):
-            # Asked first: what fn finds once its work is done may well make it fail, as an insert of the same key does.
-            if token is not None and self.committed(token) is not None:
-                return None
-            result: T | None = None
+        retry = _engine.Retry(check_retries(retries), token)
+        result: T | None = None
+        while not retry.is_done:
             try:
+                if (lookup := retry.lookup) is not None:
+                    retry.looked_up(self.committed(lookup))
+                    continue
+                result = None
                 with self.transaction(token=token, isolation=isolation, lock_timeout=lock_timeout) as tx:
                     result = check_done(fn(tx))
-            except TokenUsed as used:
-                if used.token != token:
-                    raise
-                return None
-            except LockTimeoutError:
-                # It was waited for already, as long as the caller wants to wait.
-                raise
-            except Retryable:
-                if attempt == retries:
-                    raise
-                time.sleep(pause_s(attempt))
-            except CommitUnknown as unknown:
-                if token is None:
-                    raise
-                try:
-                    if (there := self.committed(token)) is not None:
-                        # Somebody else may have done it with the same token meanwhile.
-                        return result if there.lsn == unknown.lsn else None
-                except AuroraError as error:
-                    # What keeps the token from being looked up says nothing of the commit.
-                    raise unknown from error
+            except AuroraError as error:
+                if pause_s := retry.failed(error):
+                    time.sleep(pause_s)
             else:
                 return result
-        raise AssertionError("every attempt returns, raises or goes on")  # pragma: no cover
+        return result if retry.is_own_commit else None
 
     def load(
         self,

@@ -183,6 +183,7 @@ impl Database {
                 (Next::LookUp, Some(token)) => (self.committed(waiter, token))
                     .map(|found| retry.looked_up(found.map(|commit| commit.lsn))),
                 _ => {
+                    result = None;
                     let txn = Transaction::new(self.clone(), token.map(Into::into), options, None);
                     let attempt = txn.begin(waiter).and_then(|()| {
                         result = Some(work(&txn)?);
