@@ -139,6 +139,7 @@ lint: $(VENV)/.dev ## Formatting, clippy, ruff, mypy, and the direction of depen
 	cargo fmt --check
 	cargo fmt --check --manifest-path $(PROBE)/Cargo.toml
 	$(PY) tools/check_layers.py
+	$(PY) tools/check_python_layers.py
 	cargo clippy --workspace --locked --lib --bins -- -D warnings
 	@# Tests are not shipped: threads, clocks and temporary directories are theirs to use.
 	cargo clippy --workspace --locked --tests -- -D warnings -A clippy::disallowed_methods

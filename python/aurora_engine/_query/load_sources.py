@@ -39,11 +39,15 @@ _EXTRA = 'pip install "aurora-engine[files]"'
 
 
 @dataclass
-class Source(Totals):
-    """The rows to load, in parts."""
-
+class _Parts:
     parts: Iterable[Any]
     """Arrow streams or iterables of rows."""
+
+
+@dataclass
+class Source(Totals, _Parts):
+    """The rows to load, in parts. The order of the bases makes ``parts`` the first argument."""
+
     again: Any = None
     """A source that yields the same rows again, or ``None`` if they can be read only once."""
 

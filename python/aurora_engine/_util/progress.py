@@ -16,7 +16,7 @@ LATE_AFTER = 1.0
 """The seconds before a query or a restore shows its bar."""
 
 
-@dataclass(kw_only=True)
+@dataclass
 class Totals:
     """The size of an input, as far as it is known."""
 
