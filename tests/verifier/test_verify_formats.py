@@ -86,7 +86,7 @@ def test_batch_and_history() -> None:
 
 
 def test_a_history_by_example() -> None:
-    """The rows of the table in docs/design/redo.md."""
+    """The rows of the table in docs/design/timelines.md."""
     a, b = 10, 11
     history = History.of([Interval(a, 1, 104), Interval(a, 205, 600), Interval(a, 1001, (1 << 64) - 1)])
     assert str(history) == "a[1..104] a[205..600] a[1001..)"
@@ -198,7 +198,7 @@ def test_keys_keep_the_order_of_values(kind: types.DataType, values: list[Any]) 
 
 
 def test_the_example_of_a_key() -> None:
-    """(int16, text descending) with the values (-1, "a"), from docs/design/types.md."""
+    """(int16, text descending) with the values (-1, "a"), from docs/reference/formats/page.md."""
     number = keys.encoder(types.DataType(3), nullable=False, descending=False)(types.unsigned(-1, 2))
     text = keys.encoder(types.DataType(12), nullable=False, descending=True)(b"a")
     assert number + text == bytes.fromhex("7fff 9effff")

@@ -1,4 +1,4 @@
-"""What a backup's manifest says. docs/design/backup.md has the meaning of each field.
+"""What a backup's manifest says. docs/reference/formats/backup.md has the meaning of each field.
 
 A manifest whose ``on`` is null is whole. Any other is a change to the whole one of that number: what it lists came
 since then, what ``gone`` lists went, and everything else it says in full.

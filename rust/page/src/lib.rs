@@ -15,7 +15,7 @@
 //! - Rows and changes outside pages are bytes too ([`encode_row`], [`encode_changes`]): that is what log records carry.
 //! - Keys are compared as bytes ([`encode_key`]): the order of the bytes is the order of the rows.
 //!
-//! `docs/design/page.md` draws the layouts and says why they are so.
+//! `docs/reference/formats/page.md` draws the layouts, and `docs/design/encodings.md` explains them.
 
 mod bytes_at;
 mod cell;

@@ -29,7 +29,7 @@
 //!
 //! No clock, threads or randomness: the shell calls, with a budget of bytes where work could be long. Bytes from disk are
 //! never trusted: what fails its checksum is an error that says the file, the place, expected and got [7], and the shell
-//! reads another copy. `docs/design/store.md` is the long form.
+//! reads another copy. `docs/design/storage-node.md` is the long form.
 
 pub mod atomic_file;
 mod backup;

@@ -131,7 +131,7 @@ pub struct TableProof {
     pub name: String,
     /// Its rows.
     pub rows: u64,
-    /// The sum of its rows' digests; see `docs/design/backup.md`.
+    /// The sum of its rows' digests; see `docs/reference/formats/backup.md`.
     pub digest: String,
 }
 

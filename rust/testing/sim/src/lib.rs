@@ -29,7 +29,7 @@
 //! | [`shrink`] | a failing world with fewer faults |
 //! | [`net`], [`disk`], [`meta`], [`queue`], [`rng`], [`trace`], [`contents`] | the surroundings |
 //!
-//! `docs/design/simulation.md` says what is checked, and how it is known that the checks can fail.
+//! `docs/contributing/simulator.md` says what is checked, and how it is known that the checks can fail.
 
 pub mod accept;
 mod appended;

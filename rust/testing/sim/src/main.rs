@@ -279,7 +279,7 @@ fn worlds(arguments: &Arguments, jobs: usize) -> bool {
     clean
 }
 
-/// Each mistake until it is caught; a table for `docs/design/simulation.md`.
+/// Each mistake until it is caught, as a table.
 fn mutations(arguments: &Arguments, jobs: usize) -> bool {
     println!("| planted | seeds until caught | by |\n|---|---|---|");
     let mut all_caught = true;
@@ -321,7 +321,7 @@ fn mutations(arguments: &Arguments, jobs: usize) -> bool {
     all_caught
 }
 
-/// What volumes of many groups on many nodes cost; tables for `docs/design/replication.md`.
+/// What volumes of many groups on many nodes cost, as tables.
 #[expect(
     clippy::disallowed_methods,
     reason = "only the program measures how long something takes"

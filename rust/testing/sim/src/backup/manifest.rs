@@ -1,4 +1,4 @@
-//! What a backup says of itself. In the product it is JSON (`docs/design/backup.md`); here it is the same facts.
+//! What a backup says of itself. In the product it is JSON (`docs/reference/formats/backup.md`); here it is the same facts.
 
 use std::collections::{BTreeMap, BTreeSet};
 
