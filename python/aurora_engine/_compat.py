@@ -5,6 +5,7 @@ An old path is a second name for the module that replaced it, so both see the sa
 
 from __future__ import annotations
 
+import random
 import sys
 from importlib import import_module
 
@@ -49,8 +50,14 @@ MOVED_NAMES = {
     "rows.IndexColumn": "_schema.keys.IndexColumn",
     "rows.KeyColumn": "_schema.keys.KeyColumn",
     "rows.index_parts": "_schema.keys.index_parts",
+    "writing.pause_s": "_compat.pause_s",
 }
 """Names that were renamed, or that moved to another module than the rest of their old one."""
+
+
+def pause_s(attempt: int) -> float:
+    """Returns a random exponential backoff in seconds. ``run`` gets its own from ``_engine.Retry``."""
+    return random.uniform(0, min(1.0, 0.000_2 * 2**attempt))
 
 
 def install() -> None:

@@ -295,7 +295,7 @@ def test_one_transaction_used_by_many_threads_does_not_dead_lock(db: au.Cluster,
 
 @pytest.mark.parametrize("retries", [-1, None, 1.5])
 def test_retries_that_cannot_be(db: au.Cluster, retries: Any) -> None:
-    with pytest.raises(ex.InvalidOption, match=r"option retries: expected a whole number from 0 up, got "):
+    with pytest.raises(ex.InvalidOption, match=r"option retries: expected a non-negative integer, got "):
         db.run(lambda tx: None, retries=retries)
     with pytest.raises(ex.InvalidOption, match=r"option retries"):
         asyncio.run(db.aio.run(lambda tx: asyncio.sleep(0), retries=retries))

@@ -11,5 +11,5 @@ RETRIES = 50
 def check_retries(retries: int) -> int:
     """Return ``retries`` if it is a non-negative integer."""
     if not isinstance(retries, int) or retries < 0:
-        raise invalid_option("retries", "a whole number from 0 up", retries)
+        raise invalid_option("retries", "a non-negative integer", retries)
     return retries
