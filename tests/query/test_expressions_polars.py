@@ -205,7 +205,7 @@ def test_what_cannot_be_meant_is_refused(db: au.Cluster) -> None:
     refused: list[tuple[Any, str]] = [
         (lambda: col("word").is_in("ab"), "a list of values"),
         (lambda: au.coalesce("word", "day"), 'col("name")'),
-        (lambda: db.scan(rows).limit(-1), "not negative"),
+        (lambda: db.scan(rows).limit(-1), "non-negative"),
         (lambda: db.scan(rows).select(x=au.when(col("id") > 1).then(5)), "otherwise"),
         (lambda: db.scan(rows).select(x=col("day").dt.truncate("1h")), "a span of days"),
         (lambda: db.scan(rows).select(x=col("at").dt.truncate("1x")), "a span such as"),

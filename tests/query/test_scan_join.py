@@ -194,7 +194,7 @@ def test_the_other_side_may_be_groups_or_the_first_rows(db: au.Cluster) -> None:
     assert db.scan(orders).join(first, left_on="customer", right_on="id", how="semi").group_by("customer").agg(
         n=au.count()
     ).count() == len({0, 3})
-    with pytest.raises(ex.UnknownColumn, match='the other side has no column "x", but customer, n'):
+    with pytest.raises(ex.UnknownColumn, match='the other side: column "x" does not exist; the columns are customer, n'):
         db.scan(customers).join(largest, left_on="id", right_on="x", how="semi")
 
 
@@ -223,9 +223,9 @@ def test_one_moment(db: au.Cluster) -> None:
             assert [r["id"] for r in own.join(cluster.scan(t), left_on="n", right_on="id", how="semi").to_dicts()] == [
                 1, 2, 3, 4,
             ]  # fmt: skip
-            with pytest.raises(ex.InvalidOption, match="same moment"):
+            with pytest.raises(ex.InvalidOption, match="same snapshot"):
                 before.scan(t).join(own, on="id", how="semi")
-        with cluster.view() as later, pytest.raises(ex.InvalidOption, match=r"same moment.*got one of LSN"):
+        with cluster.view() as later, pytest.raises(ex.InvalidOption, match=r"same snapshot.*got one of LSN"):
             later.scan(t).join(before.scan(t), on="id", how="semi")
         before.close()
         with pytest.raises(ex.InvalidOption, match="another cluster"):

@@ -183,13 +183,13 @@ def test_parts_of_ranges_and_of_little(db: au.Cluster) -> None:
         assert sorted(n for part in parts for n in part.to_arrow()["id"].to_pylist()) == list(range(ROWS))
     scan = db.scan(items)
     for refused in (scan.limit(5), scan.sort("id"), scan.agg(n=au.count())):
-        with pytest.raises(ex.InvalidOption, match="without groups, sort or limit"):
+        with pytest.raises(ex.InvalidOption, match="cannot split a scan with groups, sort or limit"):
             refused.partitions(2)
     with pytest.raises(ex.InvalidOption, match="at least one part"):
         scan.partitions(0)
     with db.transaction() as tx:
         tx.update(items, 1, price=0.0)
-        with pytest.raises(ex.InvalidOption, match="changes of its own"):
+        with pytest.raises(ex.InvalidOption, match="uncommitted changes"):
             tx.scan(items).partitions(2)
         tx.update(items, 1, price=1 / 8)
 

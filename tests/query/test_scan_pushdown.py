@@ -113,7 +113,7 @@ def test_each_instance_goes_by_its_own_class(db: au.Cluster, items: au.Table[Any
     with db.instance("small").view(after=db.vdl) as view:
         assert place(db, view.scan(items)) == "instance_class"
         for read in (au.Scan.count, au.Scan.to_arrow, au.Scan.to_dicts, iter):
-            with pytest.raises(ex.ParallelQueryRefused, match=r"got db\.t3\.small"):
+            with pytest.raises(ex.ParallelQueryRefused, match=r"class db\.t3\.small does not"):
                 read(view.scan(items, parallel_query="force"))
     db.failover("small")
     assert place(db, db.scan(items)) == "instance_class"

@@ -297,7 +297,7 @@ def test_counters_and_instance_classes(db: au.Cluster, orders: au.Table[Order]) 
         table = small.create_table("t", Order)
         assert small.scan(table).agg(n=au.count()).to_dicts() == [{"n": 0}]
         assert "instance class db.t3.medium does not allow it" in small.scan(table).agg(n=au.count()).explain()
-        with pytest.raises(ex.ParallelQueryRefused, match=r"such as db\.r6g\.large, got db\.t3\.medium") as refused:
+        with pytest.raises(ex.ParallelQueryRefused, match=r"db\.t3\.medium does not.*db\.r6g\.large") as refused:
             small.scan(table, parallel_query="force").count()
         assert refused.value.instance_class == "db.t3.medium"
         small.set_parallel_query("force", "db.r6g.large")
@@ -319,7 +319,7 @@ def test_counters_and_instance_classes(db: au.Cluster, orders: au.Table[Order]) 
         (lambda s: s.filter(col("id") + 1), ex.TypeMismatch, "expected a condition"),
         (lambda s: s.filter("id > 5"), ex.InvalidOption, "expected a condition"),
         (lambda s: s.select(), ex.InvalidOption, "at least one column"),
-        (lambda s: s.select(col("id") + 1), ex.InvalidOption, "a name for what is computed"),
+        (lambda s: s.select(col("id") + 1), ex.InvalidOption, "a name for the computed column"),
         (lambda s: s.select("id", id=col("id")), ex.TypeMismatch, "distinct column names"),
         (
             lambda s: s.select("id").filter(col("total") > 1),

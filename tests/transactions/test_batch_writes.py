@@ -267,7 +267,7 @@ def test_columns_that_cannot_be_asked_for(db: au.Cluster, accounts: au.Table[Acc
 
 @pytest.mark.parametrize("limit", [-1, 2.5, "3", True])
 def test_limits_that_are_none(db: au.Cluster, accounts: au.Table[Account], limit: Any) -> None:
-    with db.view() as view, pytest.raises(ex.InvalidOption, match="limit: expected a number of rows from 0 up"):
+    with db.view() as view, pytest.raises(ex.InvalidOption, match="limit: expected a non-negative number of rows"):
         view.range(accounts, limit=limit)
 
 

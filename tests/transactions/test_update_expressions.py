@@ -171,5 +171,5 @@ def test_an_expression_does_not_double_without_end() -> None:
     for _ in range(13):
         total = total + total
     assert repr(total).count("a") == 2**13
-    with pytest.raises(ex.InvalidOption, match="expression: too large: the limit is 20000 columns, constants and"):
+    with pytest.raises(ex.InvalidOption, match="expression: expected at most 20000 columns, constants and operations"):
         total + total

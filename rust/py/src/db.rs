@@ -1,15 +1,13 @@
 //! The open cluster that the binding's classes share. Its methods call the session and raise its errors.
 
-use std::collections::BTreeMap;
 use std::ops::Deref;
 use std::sync::Arc;
 
 use aurora_engine::{Attempt, Commit};
 use aurora_page::Lsn;
-use aurora_runtime::{Cluster, Error, NotChosen, PqMode};
+use aurora_runtime::{Cluster, Error};
 pub use aurora_session::Engine;
 use aurora_session::{Database, Waiter};
-use parking_lot::Mutex;
 use pyo3::prelude::*;
 
 use crate::session::{Gil, OrRaise, Tried};
@@ -17,7 +15,6 @@ use crate::session::{Gil, OrRaise, Tried};
 /// An open cluster.
 pub struct Db {
     pub session: Database,
-    queries: Mutex<Queries>,
 }
 
 impl Deref for Db {
@@ -28,47 +25,11 @@ impl Deref for Db {
     }
 }
 
-/// Where this cluster's queries run unless they say otherwise, and what was decided so far.
-#[derive(Default)]
-struct Queries {
-    mode: PqMode,
-    class: Option<String>,
-    not_chosen: BTreeMap<&'static str, u64>,
-}
-
 impl Db {
-    /// Whether queries run on the storage nodes, and the instance class.
-    pub fn parallel_query(&self) -> (PqMode, Option<String>) {
-        let queries = self.queries.lock();
-        (queries.mode, queries.class.clone())
-    }
-
-    /// Sets what [`Db::parallel_query`] says.
-    pub fn set_parallel_query(&self, mode: PqMode, class: Option<String>) {
-        let mut queries = self.queries.lock();
-        (queries.mode, queries.class) = (mode, class);
-    }
-
-    /// Counts a query that runs at the head.
-    pub fn count_not_chosen(&self, why: &NotChosen) {
-        *self
-            .queries
-            .lock()
-            .not_chosen
-            .entry(why.counter())
-            .or_default() += 1;
-    }
-
-    /// How often queries were not run on the storage nodes, by reason.
-    pub fn not_chosen(&self) -> BTreeMap<&'static str, u64> {
-        self.queries.lock().not_chosen.clone()
-    }
-
     /// Shares a cluster that was opened in this process.
     pub fn new(cluster: Cluster) -> Arc<Db> {
         Arc::new(Db {
             session: Database::new(cluster),
-            queries: Mutex::default(),
         })
     }
 

@@ -60,11 +60,13 @@ mod _engine {
     use super::convert::schema::PySchema;
     #[pymodule_export]
     use super::ddl::alter::{
-        add_column, drop_column, rename_column, rename_table, set_default, truncate, widen_column,
+        add_column, check_owner_of, drop_column, rename_column, rename_table, set_default,
+        truncate, widen_column,
     };
     #[pymodule_export]
     use super::ddl::constraints::{
-        add_check, add_reference, drop_constraint, drop_not_null, set_not_null,
+        add_check, add_reference, create_index, drop_constraint, drop_index, drop_not_null,
+        set_not_null,
     };
     #[pymodule_export]
     use super::ddl::statistics::{analyze, statistics};
@@ -77,9 +79,7 @@ mod _engine {
     #[pymodule_export]
     use super::interpreter::signals::Cancellable;
     #[pymodule_export]
-    use super::query::group_by::GroupBy;
-    #[pymodule_export]
-    use super::query::scan::Scan;
+    use super::query::scan::{GroupBy, Scan};
     #[pymodule_export]
     use super::statement::commit::PyCommit;
     #[pymodule_export]
@@ -87,11 +87,9 @@ mod _engine {
     #[pymodule_export]
     use super::table::batches::Batches;
     #[pymodule_export]
-    use super::table::definition::check_owner_of;
-    #[pymodule_export]
     use super::table::handle::PyTable;
     #[pymodule_export]
-    use super::table::index::{PyIndex, create_index, drop_index};
+    use super::table::index::PyIndex;
     #[pymodule_export]
     use super::transaction::blocking::Transaction;
     #[pymodule_export]

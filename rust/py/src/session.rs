@@ -1,16 +1,17 @@
 //! Connects the session crate to Python: blocking releases the GIL, and errors become exceptions.
 
 use aurora_engine::Stop;
+use aurora_scan::ScanError;
 use aurora_session::{Error, Waiter};
 use parking_lot::{Mutex, MutexGuard};
 use pyo3::exceptions::PyRuntimeError;
 use pyo3::prelude::*;
 
 use crate::convert::errors::{commit_unknown, raise};
-use crate::exceptions::{Raise, in_table};
-use crate::expr::expression::{raise_eval, raise_null};
+use crate::exceptions::{Raise, in_table, misused_option};
+use crate::expr::expression::{raise_eval, raise_expr, raise_null};
 use crate::interpreter::lock::lock;
-use crate::interpreter::signals::signalled;
+use crate::interpreter::signals::{check_interrupted, signalled};
 
 /// The waiter of a thread that holds the GIL. A signal such as Ctrl-C ends a wait with the signal's exception.
 #[derive(Clone, Copy)]
@@ -28,6 +29,10 @@ impl Waiter for Gil<'_> {
 
     fn lock<T: Send>(self, mutex: &Mutex<T>) -> MutexGuard<'_, T> {
         lock(self.0, mutex)
+    }
+
+    fn check_interrupt(self) -> Result<(), Error> {
+        check_interrupted(self.0).map_err(from_python)
     }
 }
 
@@ -148,6 +153,62 @@ pub fn raise_session(py: Python<'_>, error: Error) -> PyErr {
                 None => raise_null(py, &context, &column),
             };
             in_table(py, error, &table, Some(&key))
+        }
+        Error::InvalidArgument {
+            option,
+            fault,
+            expected,
+            got,
+        } => misused_option(py, &option, &fault, &expected, &got),
+        Error::Expression { context, source } => raise_expr(py, &context, None, source),
+        Error::Evaluation { context, source } => raise_eval(py, &context, None, &source),
+        Error::Scan(error) => raise_scan(py, error),
+        Error::JoinInput(_) => new("TypeMismatch").err(),
+        Error::ParallelQueryRefused { class } => new("ParallelQueryRefused")
+            .with("instance_class", class)
+            .err(),
+        Error::UnknownColumn {
+            table,
+            column,
+            columns,
+        } => new("UnknownColumn")
+            .with("table", table)
+            .with("column", &column)
+            .with("expected", format!("a column among {columns}"))
+            .with("got", column)
+            .err(),
+        Error::UnknownIndex { table, index } => new("UnknownIndex")
+            .with("table", table)
+            .with("index", index)
+            .err(),
+        Error::Internal(_) => new("InternalError").err(),
+    }
+}
+
+/// The exception for a table that does not exist.
+pub fn unknown_table(py: Python<'_>, name: &str) -> PyErr {
+    raise_session(py, Error::UnknownTable { table: name.into() })
+}
+
+fn raise_scan(py: Python<'_>, error: ScanError) -> PyErr {
+    match error {
+        ScanError::Eval { expression, source } if expression.is_empty() => {
+            raise_eval(py, "scan", None, &source)
+        }
+        ScanError::Eval { expression, source } => {
+            raise_eval(py, &format!("scan: {expression}"), None, &source)
+        }
+        ScanError::Memory { limit, got } => {
+            let message = format!(
+                "scan: one group or the keys of joins need {got} bytes of memory, but the limit is {limit}: add a filter, or raise memory_bytes"
+            );
+            Raise::new(py, "QueryTooLarge", message)
+                .with("limit", limit)
+                .with("got", got)
+                .err()
+        }
+        ScanError::Long(_) | ScanError::Page(_) => {
+            Raise::new(py, "Corrupt", error.to_string()).err()
         }
     }
 }

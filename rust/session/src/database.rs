@@ -10,6 +10,7 @@ use aurora_runtime::{Cluster, Instance, LOCK_TIMEOUT_DEFAULT};
 
 use crate::error::{Error, Result};
 use crate::fork::{ForkSafe, watch_forks};
+use crate::parallel_query::ParallelQuery;
 use crate::step::{Engine, Halt, Wait, Waiter};
 
 /// A durable commit.
@@ -30,6 +31,7 @@ pub struct Database(Arc<Inner>);
 struct Inner {
     cluster: ForkSafe<Cluster>,
     closed: AtomicBool,
+    parallel_query: ParallelQuery,
 }
 
 impl Database {
@@ -39,6 +41,7 @@ impl Database {
         Database(Arc::new(Inner {
             cluster: ForkSafe::new(cluster),
             closed: AtomicBool::new(false),
+            parallel_query: ParallelQuery::default(),
         }))
     }
 
@@ -60,6 +63,11 @@ impl Database {
             return Err(Error::Forked { opened_by, pid });
         }
         Ok(&self.0.cluster)
+    }
+
+    /// The parallel query settings and counters.
+    pub fn parallel_query(&self) -> &ParallelQuery {
+        &self.0.parallel_query
     }
 
     /// Whether this is a fork of the process that opened the cluster.

@@ -1,8 +1,11 @@
 //! The errors of a session.
 
+use std::fmt::Display;
+
 use aurora_engine::EngineError;
-use aurora_page::{Column, Lsn};
-use aurora_scan::expr::EvalError;
+use aurora_page::{Column, Lsn, Schema};
+use aurora_scan::ScanError;
+use aurora_scan::expr::{EvalError, ExprError};
 
 /// The result of a session call.
 pub type Result<T, E = Error> = std::result::Result<T, E>;
@@ -89,6 +92,117 @@ pub enum Error {
         /// The failure; `None` if the result is null and the column is not nullable.
         source: Option<Box<EvalError>>,
     },
+    /// An argument is not accepted.
+    #[error("{option}: {fault}")]
+    InvalidArgument {
+        /// The argument, or the query step that took it.
+        option: String,
+        /// What is wrong with it.
+        fault: String,
+        /// What is accepted.
+        expected: String,
+        /// What was given.
+        got: String,
+    },
+    /// An expression does not fit the columns that it reads.
+    #[error("{context}: {source}")]
+    Expression {
+        /// Where the expression was used.
+        context: String,
+        /// What is wrong with it.
+        source: ExprError,
+    },
+    /// The filter of a row cursor failed on a row.
+    #[error("{context}: {source}")]
+    Evaluation {
+        /// The filter, formatted.
+        context: String,
+        /// The failure.
+        source: EvalError,
+    },
+    /// A query failed on a row or a page, or exceeded its memory limit.
+    #[error(transparent)]
+    Scan(#[from] ScanError),
+    /// The Arrow data of a join has an unsupported type, or its stream failed.
+    #[error("join: {0}")]
+    JoinInput(String),
+    /// Parallel query was forced on an instance class that does not support it.
+    #[error(
+        "instance class {class} does not support parallel_query=\"force\": use \"auto\", or a class such as db.r6g.large"
+    )]
+    ParallelQueryRefused {
+        /// The instance class.
+        class: String,
+    },
+    /// A schema change names a column that the table does not have.
+    #[error("column {column:?} does not exist in table {table:?}; the columns are {columns}")]
+    UnknownColumn {
+        /// The table.
+        table: String,
+        /// The name that was given.
+        column: String,
+        /// The table's columns, separated by commas.
+        columns: String,
+    },
+    /// The table has no index of this name.
+    #[error("index {index:?} does not exist on table {table:?}")]
+    UnknownIndex {
+        /// The table.
+        table: String,
+        /// The name that was given.
+        index: String,
+    },
+    /// Rows could not be converted to Arrow or back. This is a bug or undetected corruption.
+    #[error("{0}")]
+    Internal(String),
+}
+
+impl Error {
+    /// An argument whose value is not the expected one.
+    pub(crate) fn invalid(option: &str, expected: impl Display, got: impl Display) -> Error {
+        let fault = format!("expected {expected}, got {got}");
+        Error::misused(option, fault, expected, got)
+    }
+
+    /// As [`Error::invalid`], with a message that states the fault in its own words.
+    pub(crate) fn misused(
+        option: &str,
+        fault: impl Into<String>,
+        expected: impl Display,
+        got: impl Display,
+    ) -> Error {
+        Error::InvalidArgument {
+            option: option.to_owned(),
+            fault: fault.into(),
+            expected: expected.to_string(),
+            got: got.to_string(),
+        }
+    }
+
+    pub(crate) fn expression(context: impl Into<String>, source: ExprError) -> Error {
+        let context = context.into();
+        Error::Expression { context, source }
+    }
+
+    pub(crate) fn unknown_index(table: &str, index: &str) -> Error {
+        let (table, index) = (table.to_owned(), index.to_owned());
+        Error::UnknownIndex { table, index }
+    }
+
+    pub(crate) fn internal(error: impl Display) -> Error {
+        Error::Internal(error.to_string())
+    }
+}
+
+/// Formats a list for a message.
+pub(crate) fn comma_separated(items: impl IntoIterator<Item = impl Display>) -> String {
+    let items: Vec<String> = items.into_iter().map(|item| item.to_string()).collect();
+    items.join(", ")
+}
+
+/// Formats the names of a schema's columns for a message.
+pub(crate) fn column_names(schema: &Schema) -> String {
+    comma_separated(schema.columns().iter().map(|column| &column.name))
 }
 
 impl From<EngineError> for Error {

@@ -40,15 +40,21 @@
 //! | `error` | the crate's error type |
 //! | `fork` | fork detection |
 //! | `step` | the outcomes of a step, and how a caller blocks |
+//! | `parallel_query` | a cluster's parallel query settings and counters |
 //! | `database` | the open cluster; steps outside of transactions; commit tokens |
 //! | `table` | table handles that follow schema changes; column defaults |
 //! | `statement` | reads and writes of rows |
 //! | `transaction` | begin, statements, savepoints and commit |
 //! | `retry` | the retry policy and its blocking driver |
+//! | `query` | query planning and execution; row cursors |
+//! | `ddl` | schema changes, online index and constraint builds, statistics |
 
 mod database;
+mod ddl;
 mod error;
 mod fork;
+mod parallel_query;
+mod query;
 mod retry;
 mod statement;
 mod step;
@@ -56,8 +62,19 @@ mod table;
 mod transaction;
 
 pub use database::{Commit, Database};
+pub use ddl::alter::column_position;
+pub use ddl::build::index_spec;
+pub use ddl::statistics::TableStatistics;
 pub use error::{Error, Result};
 pub use fork::{ForkSafe, watch_forks};
+pub use parallel_query::ParallelQuery;
+pub use query::answer::Answer;
+pub use query::cursor::{Filter, RowCursor};
+pub use query::join::JoinOn;
+pub use query::key_range::{KeyBound, KeyRange};
+pub use query::lookup::IndexLookup;
+pub use query::plan::{EXPR_PARTS_MAX, Named};
+pub use query::scan::{Grouped, Order, Scan, ScanProgress};
 pub use retry::{Failure, Next, Retry};
 pub use statement::Statement;
 pub use statement::long_values::LongValues;

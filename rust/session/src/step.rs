@@ -58,6 +58,11 @@ pub trait Waiter: Copy {
     fn lock<T: Send>(self, mutex: &Mutex<T>) -> MutexGuard<'_, T> {
         mutex.lock()
     }
+
+    /// Fails if the caller was interrupted. Long work that does not block calls this between steps.
+    fn check_interrupt(self) -> Result<()> {
+        Ok(())
+    }
 }
 
 /// The waiter of a plain thread that nothing interrupts.

@@ -6,7 +6,8 @@ use aurora_engine::{EngineError, Table, TableSpec};
 use aurora_page::{Column, DataType, KeyBuf, KeyPart, Schema, Value};
 use aurora_runtime::{Cluster, OpenOptions};
 use aurora_session::{
-    Changes, Database, Error, Get, Options, Result, Statement, Thread, Transaction, Update, Upsert,
+    Changes, Database, Error, Get, Options, Result, Statement, TableHandle, Thread, Transaction,
+    Update, Upsert, Waiter,
 };
 
 pub struct Bank {
@@ -58,6 +59,13 @@ impl Bank {
         self.db.cluster().unwrap()
     }
 
+    /// A handle for the current definition of the table.
+    pub fn handle(&self) -> TableHandle {
+        let branch = self.cluster().engine().branch();
+        let table = self.db.find_table(Thread, "accounts").unwrap();
+        TableHandle::new(self.db.clone(), table, branch)
+    }
+
     pub fn begin(&self) -> Transaction {
         self.begin_with(Options::default())
     }
@@ -105,6 +113,23 @@ impl Bank {
 
     pub fn balance(&self, id: i64) -> Option<i64> {
         self.balance_in(&self.begin(), id)
+    }
+}
+
+/// The waiter of a caller that has been interrupted.
+#[derive(Clone, Copy)]
+pub struct Interrupted;
+
+impl Waiter for Interrupted {
+    fn block<T: Send>(
+        self,
+        call: impl FnOnce(&dyn Fn() -> bool) -> Result<T, aurora_runtime::Error> + Send,
+    ) -> Result<T> {
+        Ok(call(&|| true)?)
+    }
+
+    fn check_interrupt(self) -> Result<()> {
+        Err(aurora_runtime::Error::Interrupted.into())
     }
 }
 

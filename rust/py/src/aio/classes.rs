@@ -25,6 +25,7 @@ use crate::interpreter::allocator::give_back_soon;
 use crate::interpreter::hooks::hooks;
 use crate::session::{Gil, OrRaise};
 use crate::statement::commit::PyCommit;
+use crate::statement::lookup::{GetBy, IndexGet, LockBy};
 use crate::statement::many::WriteMany;
 use crate::statement::ops::{Delete, Get, GetMany, Insert, Operation, Update, Upsert, listed};
 use crate::statement::range::{NextRow, RangeArgs, RowIterator};
@@ -32,7 +33,7 @@ use crate::statement::txn::{AnyCall, Call, Core};
 use crate::statement::waiting::{LockTimeout, isolation_name, locking, options};
 use crate::table::arguments;
 use crate::table::handle::PyTable;
-use crate::table::index::{GetBy, IndexGet, LockBy, PyIndex, table_of};
+use crate::table::index::{PyIndex, table_of};
 use crate::transaction::blocking::Transaction;
 use crate::transaction::savepoint::{self, AsyncSavepoint};
 
@@ -417,7 +418,7 @@ impl AsyncTransaction {
             condition: r#where,
         };
         let locking = locking(py, for_update, nowait, skip_locked)?;
-        let rows = RowIterator::new(self.0.core.clone(), table, args)?;
+        let rows = RowIterator::new(&self.0.core, table, args)?;
         Ok(AsyncRowIterator {
             rows: Arc::new(rows.locking(locking)),
             txn: self.0.clone(),

@@ -20,20 +20,23 @@ use crate::convert::from_py::datetime_us;
 use crate::convert::pytypes::types;
 use crate::convert::schema::PySchema;
 use crate::db::{Db, interruptible};
-use crate::exceptions::{Raise, describe, invalid_option, is_a};
 use crate::exceptions::{both_given, duration};
+use crate::exceptions::{describe, invalid_option, is_a};
 use crate::interpreter::signals::signalled;
-use crate::query::choice::{mode_name, parse_mode};
+use crate::query::options::{mode_name, parse_mode};
 use crate::query::scan::Scan;
+use crate::session::unknown_table;
 use crate::session::{Gil, OrRaise};
 use crate::statement::commit::PyCommit;
+use crate::statement::lookup::IndexGet;
 use crate::statement::ops::{Get, GetMany, Operation, listed};
 use crate::statement::range::RangeArgs;
 use crate::statement::txn::Core;
 use crate::statement::waiting::{LockTimeout, options};
 use crate::table::arguments;
 use crate::table::handle::PyTable;
-use crate::table::index::{Extras, IndexGet, PyIndex, table_of};
+use crate::table::index::{PyIndex, table_of};
+use crate::table::spec::Extras;
 use crate::transaction::blocking::Transaction;
 use crate::transaction::view::View;
 
@@ -358,29 +361,23 @@ impl Cluster {
         memory_bytes: Option<usize>,
         show_progress: Option<bool>,
     ) -> PyResult<Scan> {
-        let mode = parallel_query
-            .map(|mode| parse_mode(py, mode))
-            .transpose()?;
+        let mode = parse_mode(py, parallel_query)?;
         let at = match at {
             Some(at) => Some(moment_of(&self.db, at)?),
             None => None,
         };
         let (core, _) = Core::view(py, self.db.clone(), None, at)?;
-        Scan::new(
-            Arc::new(core),
-            table,
-            RangeArgs {
-                lo,
-                hi,
-                prefix,
-                limit: None,
-                reverse,
-                columns: None,
-                condition: None,
-            },
-        )
-        .and_then(|scan| scan.with_options(py, mode, (memory_bytes, show_progress)))
-        .map(|scan| if at.is_none() { scan.floating() } else { scan })
+        let args = RangeArgs {
+            lo,
+            hi,
+            prefix,
+            limit: None,
+            reverse,
+            columns: None,
+            condition: None,
+        };
+        let scan = Scan::new(&core, table, args, (mode, memory_bytes, show_progress))?;
+        Ok(if at.is_none() { scan.floating() } else { scan })
     }
 
     /// The commit that used a token within the last 24 hours, or None.
@@ -557,20 +554,20 @@ impl Cluster {
         mode: &str,
         instance_class: Option<String>,
     ) -> PyResult<()> {
-        self.db
-            .set_parallel_query(parse_mode(py, mode)?, instance_class);
+        let mode = parse_mode(py, Some(mode))?.unwrap_or_default();
+        self.db.parallel_query().set(mode, instance_class);
         Ok(())
     }
 
     fn _parallel_query(&self) -> (&'static str, Option<String>) {
-        let (mode, class) = self.db.parallel_query();
+        let (mode, class) = self.db.parallel_query().get();
         (mode_name(mode), class)
     }
 
     /// The parallel query counters, under Aurora's names.
     fn _pq_counters(&self, py: Python<'_>) -> PyResult<BTreeMap<String, u64>> {
         let status = self.db.cluster(py)?.pq_status();
-        let not_chosen = self.db.not_chosen();
+        let not_chosen = self.db.parallel_query().not_chosen();
         let mut counters = BTreeMap::from([
             ("request_attempted".to_owned(), status.attempted),
             ("request_executed".to_owned(), status.executed),
@@ -703,10 +700,7 @@ impl Cluster {
     }
 
     pub fn find_table(&self, py: Python<'_>, name: &str) -> PyResult<Arc<aurora_engine::Table>> {
-        let found = self
-            .db
-            .call(py, |engine| engine.table(name, engine.readable()))?;
-        found.ok_or_else(|| unknown_table(py, name))
+        self.db.find_table(Gil(py), name).or_raise(py)
     }
 
     pub fn writable(&self, py: Python<'_>) -> PyResult<&aurora_runtime::Cluster> {
@@ -803,12 +797,4 @@ pub fn lsn_of(db: &Db, object: &Bound<'_, PyAny>, times: bool) -> PyResult<Lsn> 
         expected,
         &describe(object),
     ))
-}
-
-/// There is no table of this name.
-pub fn unknown_table(py: Python<'_>, name: &str) -> PyErr {
-    let message = format!("table {name:?} does not exist");
-    Raise::new(py, "UnknownTable", message)
-        .with("table", name)
-        .err()
 }

@@ -10,13 +10,14 @@ use pyo3::types::{PyDict, PyList};
 use crate::cluster::handle::{lsn_of, moment_of, within_window};
 use crate::db::{Db, interruptible};
 use crate::exceptions::{both_given, duration};
+use crate::statement::lookup::IndexGet;
 use crate::statement::ops::{Get, GetMany};
 use crate::statement::txn::Core;
 use crate::statement::waiting::{LockTimeout, options};
 use crate::table::arguments;
 use crate::table::definition::readable_on;
 use crate::table::handle::PyTable;
-use crate::table::index::{IndexGet, PyIndex, table_of};
+use crate::table::index::{PyIndex, table_of};
 use crate::transaction::blocking::Transaction;
 use crate::transaction::view::View;
 

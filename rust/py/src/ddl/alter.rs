@@ -1,40 +1,38 @@
-//! Changes of a table's definition, for `aurora_engine.cluster.ddl` to offer.
+//! Changes the columns and the name of a table.
 
-use aurora_engine::{Alter, Commit, Table};
-use aurora_page::{Column, Value};
+use aurora_engine::Alter;
+use aurora_page::{Column, DataType, Value};
+use aurora_session::column_position;
 use pyo3::prelude::*;
-use std::sync::Arc;
 
 use crate::cluster::handle::Cluster;
-use crate::convert::errors::raise;
 use crate::convert::from_py::{is_null, to_value};
-use crate::convert::schema::parse_type;
-use crate::exceptions::{Raise, in_table};
-use crate::table::index::no_column;
+use crate::convert::schema::{parse_type, unknown_type};
+use crate::exceptions::in_table;
+use crate::session::{Gil, OrRaise};
+use crate::table::arguments;
+use crate::table::definition::check_owner;
+use crate::table::handle::PyTable;
 
-type Altered = (Arc<Table>, Option<Commit>);
+/// Raises `InvalidOption` if the table belongs to another cluster.
+#[pyfunction(name = "check_owner")]
+pub fn check_owner_of(
+    cluster: &Cluster,
+    #[pyo3(from_py_with = arguments::table)] table: &Bound<'_, PyTable>,
+) -> PyResult<()> {
+    check_owner(&cluster.db, table)
+}
 
-/// Makes a change, and waits until it is durable.
+/// Applies a change and waits until it is durable.
 pub fn alter(py: Python<'_>, cluster: &Cluster, table: &str, change: &Alter) -> PyResult<()> {
-    let open = cluster.db.cluster(py)?;
-    open.check_writable().map_err(|error| raise(py, error))?;
-    let now_us = open.now_us();
-    let (_, commit): Altered = cluster
-        .db
-        .call(py, |engine| engine.alter_table(table, change, now_us))?;
-    cluster.db.confirm(py, commit)
+    cluster.db.alter_table(Gil(py), table, change).or_raise(py)
 }
 
-fn typed(py: Python<'_>, column: &str, kind: &str) -> PyResult<aurora_page::DataType> {
-    parse_type(kind).ok_or_else(|| {
-        let message = format!("column {column:?}: expected a column type, got {kind}");
-        Raise::new(py, "SchemaError", message)
-            .with("column", column)
-            .err()
-    })
+fn typed(py: Python<'_>, column: &str, kind: &str) -> PyResult<DataType> {
+    parse_type(kind).ok_or_else(|| unknown_type(py, column, kind))
 }
 
-/// One column more, the last.
+/// Appends a column.
 #[pyfunction]
 pub fn add_column(
     py: Python<'_>,
@@ -66,7 +64,7 @@ pub fn add_column(
     alter(py, cluster, table, &change)
 }
 
-/// Another default for a column; `None` for none.
+/// Sets a column's default. `None` removes it.
 #[pyfunction]
 pub fn set_default(
     py: Python<'_>,
@@ -76,8 +74,7 @@ pub fn set_default(
     default: &Bound<'_, PyAny>,
 ) -> PyResult<()> {
     let schema = &cluster.find_table(py, table)?.schema;
-    let index = schema.column_index(column);
-    let index = index.ok_or_else(|| no_column(py, table, schema, column))?;
+    let index = usize::from(column_position(table, schema, column).or_raise(py)?);
     let to = match is_null(default) {
         true => Value::Null,
         false => to_value(&schema.columns()[index], default)
@@ -92,14 +89,14 @@ pub fn set_default(
     )
 }
 
-/// One column less.
+/// Drops a column.
 #[pyfunction]
 pub fn drop_column(py: Python<'_>, cluster: &Cluster, table: &str, column: &str) -> PyResult<()> {
     let name = column.to_owned();
     alter(py, cluster, table, &Alter::DropColumn { name })
 }
 
-/// Another name for a column.
+/// Renames a column.
 #[pyfunction]
 pub fn rename_column(
     py: Python<'_>,
@@ -112,7 +109,7 @@ pub fn rename_column(
     alter(py, cluster, table, &Alter::RenameColumn { name, to })
 }
 
-/// A wider type for a column.
+/// Widens a column's type.
 #[pyfunction]
 pub fn widen_column(
     py: Python<'_>,
@@ -125,19 +122,13 @@ pub fn widen_column(
     alter(py, cluster, table, &Alter::WidenColumn { name, to })
 }
 
-/// No rows any more.
+/// Removes all rows.
 #[pyfunction]
 pub fn truncate(py: Python<'_>, cluster: &Cluster, table: &str) -> PyResult<()> {
-    let open = cluster.db.cluster(py)?;
-    open.check_writable().map_err(|error| raise(py, error))?;
-    let now_us = open.now_us();
-    let (_, commit): Altered = cluster
-        .db
-        .call(py, |engine| engine.truncate_table(table, now_us))?;
-    cluster.db.confirm(py, commit)
+    cluster.db.truncate_table(Gil(py), table).or_raise(py)
 }
 
-/// Another name for the table.
+/// Renames a table.
 #[pyfunction]
 pub fn rename_table(py: Python<'_>, cluster: &Cluster, table: &str, to: &str) -> PyResult<()> {
     let to = to.to_owned();

@@ -1,43 +1,17 @@
-//! What is known of a table's rows, for `aurora_engine._schema.statistics` to give a face.
+//! Table statistics as tuples, which the Python package turns into records.
 
-use aurora_engine::{Analysis, Attempt, ColumnStatistics};
+use aurora_engine::ColumnStatistics;
 use aurora_page::{Column, DataType, Value};
-use aurora_runtime::Error;
 use pyo3::prelude::*;
 
-use crate::cluster::handle::{Cluster, unknown_table};
-use crate::convert::errors::raise;
+use crate::cluster::handle::Cluster;
 use crate::convert::to_py::{timestamp_to_py, to_py};
-use crate::db::{Engine, interruptible};
+use crate::session::{Gil, OrRaise};
 
-/// Reads a whole table and keeps what it finds in the catalogue.
+/// Reads a whole table and stores its column statistics in the catalog.
 #[pyfunction]
 pub fn analyze(py: Python<'_>, cluster: &Cluster, table: &str) -> PyResult<()> {
-    let db = &cluster.db;
-    let open = db.cluster(py)?;
-    open.check_writable().map_err(|error| raise(py, error))?;
-    let commit = interruptible(py, |interrupt| {
-        let analysis = read_all(open, interrupt, |engine| engine.begin_analysis(table))?;
-        let now_us = open.now_us();
-        let (_, commit) = open.run(interrupt, |engine| engine.keep_analysis(&analysis, now_us))?;
-        Ok(commit)
-    })?;
-    db.confirm(py, commit)
-}
-
-/// Takes an analysis to its end.
-fn read_all(
-    open: &aurora_runtime::Cluster,
-    interrupt: &dyn Fn() -> bool,
-    begin: impl FnMut(&Engine) -> Attempt<Analysis>,
-) -> Result<Analysis, Error> {
-    let mut analysis = open.run(interrupt, begin)?;
-    while open.run(interrupt, |engine| engine.analysis_step(&mut analysis))? {
-        if interrupt() {
-            return Err(Error::Interrupted);
-        }
-    }
-    Ok(analysis)
+    cluster.db.analyze(Gil(py), table).or_raise(py)
 }
 
 type Object<'py> = Bound<'py, PyAny>;
@@ -51,27 +25,11 @@ type Figures<'py> = (
     Option<(u64, Object<'py>, Vec<ColumnFigures<'py>>)>,
 );
 
-/// What is known of a table.
+/// A table's size and the results of its last analysis.
 #[pyfunction]
 pub fn statistics<'py>(py: Python<'py>, cluster: &Cluster, table: &str) -> PyResult<Figures<'py>> {
-    let found = cluster.db.call(py, |engine| {
-        let at = engine.readable();
-        match engine.table(table, at)? {
-            Some(found) => Ok(Some((engine.table_size(&found, at)?, found))),
-            None => Ok(None),
-        }
-    })?;
-    let Some((size, found)) = found else {
-        return Err(unknown_table(py, table));
-    };
-    let open = cluster.db.cluster(py)?;
-    let count = |interrupt: &dyn Fn() -> bool| {
-        read_all(open, interrupt, |engine| engine.begin_count(table))
-    };
-    let rows = match size.rows {
-        Some(rows) => rows,
-        None => interruptible(py, count)?.rows(),
-    };
+    let size = cluster.db.statistics(Gil(py), table).or_raise(py)?;
+    let found = &size.table;
     let analysed = match &found.definition.statistics {
         None => None,
         Some(statistics) => {
@@ -87,7 +45,7 @@ pub fn statistics<'py>(py: Python<'py>, cluster: &Cluster, table: &str) -> PyRes
             Some((statistics.at.0, time, columns))
         }
     };
-    Ok((rows, size.bytes, size.index_bytes, analysed))
+    Ok((size.rows, size.bytes, size.index_bytes, analysed))
 }
 
 fn figures<'py>(

@@ -3,6 +3,7 @@
 //! The language is [`aurora_scan::expr`]; here are its operators and methods. One tree serves updates, filters and
 //! aggregates.
 
+use aurora_session::EXPR_PARTS_MAX;
 use std::sync::Arc;
 
 use aurora_page::{Column, DataType, Schema};
@@ -24,9 +25,6 @@ use crate::convert::to_py::EPOCH_ORDINAL;
 use crate::exceptions::{Raise, describe, invalid_option, misused_option};
 use crate::expr::functions::{TextFunctions, TimeFunctions};
 use crate::interpreter::hooks::hooks;
-
-/// Most parts of an expression: beyond, evaluating it on the rows of a table would hardly end.
-pub const PARTS_MAX: usize = 20_000;
 
 /// An expression over the columns of a row.
 #[pyclass(module = "aurora_engine._engine", frozen, subclass)]
@@ -511,7 +509,7 @@ impl Expr {
     pub fn of(tree: Tree) -> Expr {
         let size = Size {
             depth: tree.depth(),
-            parts: tree.parts(PARTS_MAX),
+            parts: tree.parts(EXPR_PARTS_MAX),
         };
         Expr {
             tree: Arc::new(tree),
@@ -547,8 +545,9 @@ impl Expr {
                 &size.depth.to_string(),
             ));
         }
-        if size.parts > PARTS_MAX {
-            return Err(too_many_parts(py));
+        if size.parts > EXPR_PARTS_MAX {
+            let expected = format!("at most {EXPR_PARTS_MAX} columns, constants and operations");
+            return Err(invalid_option(py, "expression", &expected, "more"));
         }
         Ok(Expr {
             tree: Arc::new(tree),
@@ -648,15 +647,6 @@ impl Expr {
             raise_expr(py, &context, Some(&column.name), error)
         })
     }
-}
-
-/// The exception for an expression of more than [`PARTS_MAX`] parts.
-pub fn too_many_parts(py: Python<'_>) -> PyErr {
-    let expected = format!("at most {PARTS_MAX} columns, constants and operations");
-    let fault = format!(
-        "too large: the limit is {PARTS_MAX} columns, constants and operations, including those of computed columns"
-    );
-    misused_option(py, "expression", &fault, &expected, "more")
 }
 
 /// The exception for an expression that makes no sense for the rows; `context` says where it stands.

@@ -1,183 +1,107 @@
-//! The answer of a query, some rows at a time: as record batches, as values, and for a `for` statement.
+//! The result of a query as an Arrow stream, or as a Python iterator.
 
-use std::collections::VecDeque;
 use std::sync::Arc;
 
-use arrow_array::RecordBatch;
+use arrow_array::{ArrayRef, StructArray};
 use arrow_schema::ArrowError;
-use aurora_page::{Schema, Value};
-use aurora_runtime::{Error, ScanReport};
-use aurora_scan::{ScanError, each_row};
-use parking_lot::Mutex;
+use aurora_page::Value;
+use aurora_runtime::Error::Interrupted;
+use aurora_session::{Answer, Error, Thread, Waiter};
+use parking_lot::{Mutex, MutexGuard};
 use pyo3::prelude::*;
 use pyo3::types::{PyDict, PyTuple};
 use pyo3_arrow::PyRecordBatch;
 
-use crate::convert::errors::raise;
 use crate::convert::to_py::to_py;
-use crate::exceptions::Raise;
 use crate::interpreter::attach::attached;
 use crate::interpreter::lock::lock;
 use crate::interpreter::signals::signalled;
-use crate::query::plan::raise_scan;
-use crate::query::result::Done;
-use crate::query::scan_batches::BatchReader;
+use crate::session::{Gil, OrRaise, raise_session};
 
-/// What ended the reading of a stream: the exception of a signal's handler, or the one that an error is.
+/// The exception that ended a stream. The stream's consumer receives only its text.
 pub type Pending = Arc<Mutex<Option<PyErr>>>;
 
-/// Rows of a batch that become values at one time.
-const ROWS_AT_ONCE: usize = 1 << 10;
-
-/// Where the rows come from.
-pub enum Rows {
-    /// Groups or sorted rows: the table was read before the first is known.
-    Collected(Box<Done>),
-    /// Rows in the order of the key: the table is read as they are wanted.
-    Streamed(Box<BatchReader>),
+/// A row of a result as a dictionary.
+pub fn dict<'py>(py: Python<'py>, answer: &Answer, row: &[Value]) -> PyResult<Bound<'py, PyDict>> {
+    let dict = PyDict::new(py);
+    for (column, value) in answer.schema().columns().iter().zip(row) {
+        dict.set_item(&column.name, to_py(py, value.as_ref(), column.data_type)?)?;
+    }
+    Ok(dict)
 }
 
-/// What is left of a query's answer.
-pub struct Answer {
-    pub schema: Schema,
-    rows: Rows,
-    ready: VecDeque<RecordBatch>,
+/// The arrays of an Arrow stream. Foreign code reads them from any thread, with or without the GIL.
+pub struct Stream {
+    answer: Answer,
     pending: Pending,
-    /// Rows are lost with an error, so it is given again and not what came after them.
+    /// An error loses rows, so every later read repeats it.
     failed: Option<String>,
 }
 
-impl Answer {
-    pub fn new(schema: Schema, rows: Rows, pending: Pending) -> Answer {
-        Answer {
-            schema,
-            rows,
-            ready: VecDeque::new(),
+impl Stream {
+    pub fn new(answer: Answer, pending: Pending) -> Stream {
+        Stream {
+            answer,
             pending,
             failed: None,
         }
     }
 
-    /// What it took; complete once all rows are read.
-    pub fn report(&self) -> &ScanReport {
-        match &self.rows {
-            Rows::Collected(done) => &done.report,
-            Rows::Streamed(reader) => &reader.report,
-        }
-    }
-
-    /// Some more rows as values; `None` at the end.
-    pub fn next_rows(&mut self, py: Python<'_>) -> PyResult<Option<Vec<Vec<Value>>>> {
-        if let Rows::Collected(done) = &mut self.rows {
-            return done.rows.next_attached(py);
-        }
-        let Some(mut batch) = self.next_batch(py)? else {
-            return Ok(None);
-        };
-        if let Some(rest @ 1..) = batch.num_rows().checked_sub(ROWS_AT_ONCE) {
-            self.ready.push_front(batch.slice(ROWS_AT_ONCE, rest));
-            batch = batch.slice(0, ROWS_AT_ONCE);
-        }
-        let types = self.schema.columns().iter().map(|column| column.data_type);
-        let columns: Vec<_> = types
-            .zip(batch.columns().iter().map(|array| &**array))
-            .collect();
-        let mut rows = Vec::with_capacity(batch.num_rows());
-        let read = each_row(&columns, |row| {
-            rows.push(row.iter().map(|value| (*value).to_owned()).collect());
-            Ok::<(), String>(())
-        });
-        read.map_err(|error| Raise::new(py, "InternalError", error).err())?;
-        Ok(Some(rows))
-    }
-
-    /// Reads to the end; how many rows that were.
-    pub fn count_rows(&mut self, py: Python<'_>) -> PyResult<u64> {
-        let mut count = 0;
-        loop {
-            let more = match self.rows {
-                Rows::Collected(_) => self.next_rows(py)?.map(|rows| rows.len()),
-                Rows::Streamed(_) => self.next_batch(py)?.map(|batch| batch.num_rows()),
-            };
-            let Some(more) = more else { return Ok(count) };
-            count += more as u64;
-        }
-    }
-
-    /// A row as a dictionary.
-    pub fn dict<'py>(&self, py: Python<'py>, row: &[Value]) -> PyResult<Bound<'py, PyDict>> {
-        let dict = PyDict::new(py);
-        for (column, value) in self.schema.columns().iter().zip(row) {
-            dict.set_item(&column.name, to_py(py, value.as_ref(), column.data_type)?)?;
-        }
-        Ok(dict)
-    }
-
-    fn next_batch(&mut self, py: Python<'_>) -> PyResult<Option<RecordBatch>> {
-        if let Some(batch) = self.ready.pop_front() {
-            return Ok(Some(batch));
-        }
-        py.detach(|| self.next()).transpose().map_err(|error| {
-            let raised = self.pending.lock().take();
-            raised.unwrap_or_else(|| Raise::new(py, "InternalError", error.to_string()).err())
-        })
-    }
-
-    /// Keeps what an error is in Python: whoever reads the stream passes on its text alone.
-    fn keep(&self, error: ArrowError) -> String {
-        let ArrowError::ExternalError(error) = error else {
-            return error.to_string();
-        };
+    /// Keeps the exception for an error, and returns the error's text.
+    fn keep(&self, error: Error) -> String {
         let text = error.to_string();
-        attached(|py| {
-            let raised = match error.downcast::<Error>() {
-                // What a handler raised is kept already.
-                Ok(error) if matches!(*error, Error::Interrupted) => return,
-                Ok(error) => raise(py, *error),
-                Err(error) => match error.downcast::<ScanError>() {
-                    Ok(error) => raise_scan(py, *error),
-                    Err(_) => return,
-                },
-            };
-            self.pending.lock().get_or_insert(raised);
-        });
+        // After an interrupt, the signal handler's exception is already kept.
+        if !matches!(error, Error::Cluster(Interrupted) | Error::Internal(_)) {
+            attached(|py| {
+                let raised = raise_session(py, error);
+                self.pending.lock().get_or_insert(raised);
+            });
+        }
         text
     }
 }
 
-/// Needs no interpreter but to look for signals.
-impl Iterator for Answer {
-    type Item = Result<RecordBatch, ArrowError>;
+impl Iterator for Stream {
+    type Item = Result<ArrayRef, ArrowError>;
 
     fn next(&mut self) -> Option<Self::Item> {
-        while self.ready.is_empty() {
-            if let Some(text) = &self.failed {
-                return Some(Err(ArrowError::ExternalError(text.as_str().into())));
-            }
+        if self.failed.is_none() {
             let interrupt = || signalled(&self.pending);
-            let more = match &mut self.rows {
-                Rows::Collected(done) => done.rows.next_batches(&interrupt),
-                Rows::Streamed(reader) => reader
-                    .next_batch(&interrupt)
-                    .map(|next| next.map(|batch| vec![batch])),
-            };
-            match more {
-                Ok(batches) => self.ready.extend(batches?),
+            match self.answer.read_batch(MaybeGil, &interrupt) {
+                Ok(batch) => return Some(Ok(Arc::new(StructArray::from(batch?)))),
                 Err(error) => self.failed = Some(self.keep(error)),
             }
         }
-        self.ready.pop_front().map(Ok)
+        let text = self.failed.as_deref()?;
+        Some(Err(ArrowError::ExternalError(text.into())))
     }
 }
 
-/// What an iterator gives.
+/// The waiter of a thread that reads an Arrow stream. It may hold the GIL, which the holder of a mutex may be waiting for.
+#[derive(Clone, Copy)]
+struct MaybeGil;
+
+impl Waiter for MaybeGil {
+    fn block<T: Send>(
+        self,
+        call: impl FnOnce(&dyn Fn() -> bool) -> Result<T, aurora_runtime::Error> + Send,
+    ) -> aurora_session::Result<T> {
+        Thread.block(call)
+    }
+
+    fn lock<T: Send>(self, mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+        attached(|py| Gil(py).lock(mutex))
+    }
+}
+
+/// What an iterator yields.
 enum Items {
-    /// With the rows that are read and not given yet.
+    /// Holds the rows that were read but not yet yielded.
     Dicts(std::vec::IntoIter<Vec<Value>>),
     Batches,
 }
 
-/// The answer of a query, read as it is iterated over. Like a generator, it has ended after an exception.
+/// The result of a query, read lazily. Like a generator, it is exhausted after an exception.
 #[pyclass(module = "aurora_engine._engine", frozen)]
 pub struct AnswerIterator(Mutex<Option<(Answer, Items)>>);
 
@@ -201,14 +125,17 @@ impl Items {
         answer: &mut Answer,
     ) -> PyResult<Option<Bound<'py, PyAny>>> {
         let Items::Dicts(rows) = self else {
-            let batch = answer.next_batch(py)?.map(PyRecordBatch::new);
+            let batch = answer
+                .next_batch(Gil(py))
+                .or_raise(py)?
+                .map(PyRecordBatch::new);
             return batch.map(|batch| batch.into_pyarrow(py)).transpose();
         };
         loop {
             if let Some(row) = rows.next() {
-                return Ok(Some(answer.dict(py, &row)?.into_any()));
+                return Ok(Some(dict(py, answer, &row)?.into_any()));
             }
-            let Some(more) = answer.next_rows(py)? else {
+            let Some(more) = answer.next_rows(Gil(py)).or_raise(py)? else {
                 return Ok(None);
             };
             *rows = more.into_iter();
@@ -242,7 +169,7 @@ impl AnswerIterator {
         self.close(py);
     }
 
-    /// Ends it: nothing more is read.
+    /// Ends the iteration and stops reading.
     fn close(&self, py: Python<'_>) {
         *lock(py, &self.0) = None;
     }

@@ -1,8 +1,8 @@
 //! The operations of a transaction, shared by the blocking and the asyncio classes.
 
 pub(crate) mod commit;
-pub(crate) mod filter;
 pub(crate) mod load;
+pub(crate) mod lookup;
 pub(crate) mod many;
 pub(crate) mod ops;
 pub(crate) mod range;

@@ -1,27 +1,24 @@
-//! Rows in key order: an iterator that fetches a leaf's worth at a time.
+//! The arguments of range reads, and the iterator over their rows.
 
 use std::ops::Bound as Limit;
 use std::sync::Arc;
-use std::vec::IntoIter;
 
-use aurora_engine::{Cursor, IndexCursor, LockWaiting, LockingCursor, RangeSpec, RowView, Txn};
-use aurora_page::{KeyBuf, Lsn};
-use aurora_session::{ForkSafe, LongValues};
+use aurora_engine::{LockWaiting, RangeSpec, Txn};
+use aurora_page::KeyBuf;
+use aurora_session::{Engine, Filter, Order, RowCursor, Transaction};
 use parking_lot::Mutex;
 use pyo3::exceptions::PyStopAsyncIteration;
 use pyo3::prelude::*;
 use pyo3::types::PyBool;
 
-use crate::db::Engine;
-use crate::exceptions::{describe, in_table, invalid_option};
+use crate::exceptions::{Raise, both_given, describe, in_table, invalid_option};
+use crate::expr::expression::Expr;
 use crate::interpreter::lock::lock;
-use crate::interpreter::signals::check_interrupted;
-use crate::session::{Halt, Tried};
-use crate::statement::filter::Filter;
+use crate::session::{Gil, Halt, OrRaise, Tried};
 use crate::statement::ops::{Operation, make_row};
 use crate::statement::txn::Core;
 use crate::table::handle::{Part, PyTable};
-use crate::table::index::{Order, PyIndex, table_of};
+use crate::table::index::{PyIndex, table_of};
 
 /// The arguments of a range as they come from Python.
 #[derive(Clone, Copy)]
@@ -42,7 +39,7 @@ impl RangeArgs<'_, '_> {
         spec.map_err(|error| in_table(py, error, &table.table.name, None))
     }
 
-    /// What a table or an index is read by: the handle of the table, the order, and the encoded range.
+    /// The table handle, the order and the encoded range for reading a table or an index.
     pub fn resolve<'py>(
         &self,
         core: &Core,
@@ -66,7 +63,7 @@ impl RangeArgs<'_, '_> {
         }
     }
 
-    /// The same by bounds that are encoded so.
+    /// The range, with its bounds encoded by `encode`.
     fn encode_by(
         &self,
         py: Python<'_>,
@@ -75,12 +72,7 @@ impl RangeArgs<'_, '_> {
         let limit = self.limit.map(row_limit).transpose()?;
         if let Some(prefix) = self.prefix {
             if self.lo.is_some() || self.hi.is_some() {
-                return Err(invalid_option(
-                    py,
-                    "range",
-                    "lo and hi, or a prefix",
-                    "both",
-                ));
+                return Err(both_given(py, "range", "lo and hi, or a prefix"));
             }
             let prefix = encode(prefix)?;
             let (low, high) = (Limit::Included(prefix.clone()), Limit::Included(prefix));
@@ -103,43 +95,12 @@ impl RangeArgs<'_, '_> {
     }
 }
 
-/// What gives the rows.
-enum Source {
-    Plain(Cursor),
-    Index(Box<IndexCursor>),
-    Locking(Box<LockingCursor>),
-}
-
-impl Source {
-    /// The next rows, and the read point that they are of; `None` at the end. Rows that are not wanted are not locked; where
-    /// none are locked, they may be among the others.
-    fn next_rows(
-        &mut self,
-        engine: &Engine,
-        txn: &mut Txn,
-        wanted: &mut dyn FnMut(&RowView, Lsn) -> Tried<bool>,
-    ) -> Tried<Option<(Vec<RowView>, Lsn)>> {
-        Ok(match self {
-            Source::Plain(cursor) => match cursor.next_block(engine)? {
-                Some(block) => Some((block.rows()?, cursor.at())),
-                None => None,
-            },
-            Source::Index(cursor) => cursor
-                .next_rows(engine, txn)?
-                .map(|rows| (rows, cursor.at())),
-            Source::Locking(cursor) => cursor
-                .next_if(engine, txn, wanted)?
-                .map(|row| (vec![row], txn.snapshot())),
-        })
-    }
-}
-
 fn row_limit(limit: &Bound<'_, PyAny>) -> PyResult<usize> {
     let number = limit.extract::<usize>();
     match number {
         Ok(number) if !limit.is_instance_of::<PyBool>() => Ok(number),
         _ => {
-            let expected = "a number of rows from 0 up, or None";
+            let expected = "a non-negative number of rows, or None";
             Err(invalid_option(
                 limit.py(),
                 "limit",
@@ -150,182 +111,91 @@ fn row_limit(limit: &Bound<'_, PyAny>) -> PyResult<usize> {
     }
 }
 
-struct Position {
-    cursor: Option<ForkSafe<Source>>,
-    rows: ForkSafe<IntoIter<RowView>>,
-    /// Where those rows were read.
-    at: Lsn,
-    /// The next row, and where it was read.
-    next: Option<(RowView, Lsn)>,
-    /// Rows that are still to be given.
-    left: usize,
-    long: LongValues,
-    done: bool,
+/// Binds the `where` argument.
+fn filter_of(table: &PyTable, given: &Bound<'_, PyAny>) -> PyResult<Filter> {
+    let Ok(expr) = given.cast::<Expr>() else {
+        let (expected, got) = ("a condition, such as col(\"n\") > 3", describe(given));
+        let message = format!("where: expected {expected}, got {got}");
+        return Err(Raise::new(given.py(), "TypeMismatch", message)
+            .with("expected", expected)
+            .with("got", got)
+            .err());
+    };
+    Filter::bind(&table.table.schema, &expr.get().tree).or_raise(given.py())
 }
 
 /// The rows of a range. Close it, or read it to its end, before its transaction ends.
 #[pyclass(module = "aurora_engine._engine", frozen, generic)]
 pub struct RowIterator {
-    core: Arc<Core>,
+    txn: Arc<Transaction>,
     table: Py<PyTable>,
-    order: Order,
     part: Part,
-    filter: Option<Filter>,
-    spec: RangeSpec,
-    /// Whether its rows are locked, and what about those that others have locked.
-    locking: Option<LockWaiting>,
-    position: Mutex<Position>,
+    cursor: Mutex<RowCursor>,
 }
 
 impl RowIterator {
-    /// An iterator before its first row. `of` is a table or an index.
+    /// An iterator over a range of a table or an index.
     pub fn new(
-        core: Arc<Core>,
+        core: &Core,
         of: &Bound<'_, PyAny>,
         args: RangeArgs<'_, '_>,
     ) -> PyResult<RowIterator> {
-        let (table, order, spec) = args.resolve(&core, of)?;
-        let part = table.get().part(args.columns)?;
-        let filter = Filter::of(table.get(), args.condition)?;
-        let rows = RowIterator::of(core, table.unbind(), part, filter, spec);
-        Ok(rows.in_order(order))
+        let (handle, order, range) = args.resolve(core, of)?;
+        let table = handle.get();
+        let part = table.part(args.columns)?;
+        let filter = args.condition.map(|given| filter_of(table, given));
+        let cursor = RowCursor::new(table.table.clone(), order, range, filter.transpose()?);
+        Ok(RowIterator::of(
+            core.txn.clone(),
+            handle.unbind(),
+            part,
+            cursor,
+        ))
     }
 
-    /// The same in the order of an index.
-    pub fn in_order(self, order: Order) -> RowIterator {
-        RowIterator { order, ..self }
-    }
-
-    /// The same, which locks each row before it gives it.
-    pub fn locking(self, locking: Option<LockWaiting>) -> RowIterator {
-        RowIterator { locking, ..self }
-    }
-
-    /// An iterator over an encoded range.
+    /// An iterator over the rows of a cursor.
     pub fn of(
-        core: Arc<Core>,
+        txn: Arc<Transaction>,
         table: Py<PyTable>,
         part: Part,
-        filter: Option<Filter>,
-        mut spec: RangeSpec,
+        cursor: RowCursor,
     ) -> RowIterator {
-        // Rows are counted once they have met the condition.
-        let left = match &filter {
-            Some(_) => spec.limit.take().unwrap_or(usize::MAX),
-            None => usize::MAX,
-        };
-        let position = Position {
-            cursor: None,
-            rows: ForkSafe::new(Vec::new().into_iter()),
-            at: Lsn::NONE,
-            next: None,
-            left,
-            long: LongValues::default(),
-            done: left == 0,
-        };
+        let cursor = Mutex::new(cursor);
         RowIterator {
-            core,
+            txn,
             table,
-            order: Order::Key,
             part,
-            filter,
-            spec,
-            locking: None,
-            position: Mutex::new(position),
+            cursor,
         }
     }
 
-    /// The next row, `None` at the end.
-    pub fn advance<'py>(&self, py: Python<'py>) -> PyResult<Option<Bound<'py, PyAny>>> {
-        let mut position = lock(py, &self.position);
-        if position.done {
-            return Ok(None);
-        }
-        let row = self.core.step(py, |py, engine, txn| {
-            self.find(py, engine, txn, &mut position)
-        })?;
-        position.moved(row.is_some());
-        Ok(row)
+    /// Locks each row before yielding it.
+    pub fn locking(mut self, locking: Option<LockWaiting>) -> RowIterator {
+        self.cursor.get_mut().set_locking(locking);
+        self
     }
 
-    fn find<'py>(
+    /// One attempt at the next row; `None` at the end.
+    fn attempt<'py>(
         &self,
         py: Python<'py>,
         engine: &Engine,
         txn: &mut Txn,
-        position: &mut Position,
+        cursor: &mut RowCursor,
     ) -> Tried<Option<Bound<'py, PyAny>>> {
+        let next = cursor.peek(Gil(py), engine, txn);
+        let Some((row, at, long)) = next.map_err(|halt| Halt::of(py, halt))? else {
+            return Ok(None);
+        };
         let table = self.table.get();
         let shape = self.part.as_deref().unwrap_or(&table.shape);
-        loop {
-            if let Some((row, at)) = &position.next {
-                let met = match &self.filter {
-                    Some(filter) => filter.test(py, engine, *at, table, row, &mut position.long)?,
-                    None => true,
-                };
-                if met {
-                    let long = &mut position.long;
-                    return make_row(py, engine, *at, table, shape, row, long).map(Some);
-                }
-                position.next = None;
-                position.long.clear();
-                continue;
-            }
-            position.next = position.rows.get_mut().next().map(|row| (row, position.at));
-            if position.next.is_some() {
-                continue;
-            }
-            // A condition that few rows meet must not keep Ctrl-C away.
-            check_interrupted(py)?;
-            let source = match &mut position.cursor {
-                Some(source) => source.get_mut(),
-                place => {
-                    engine.begin_statement(txn);
-                    place
-                        .insert(ForkSafe::new(self.source(engine, txn)?))
-                        .get_mut()
-                }
-            };
-            let long = &mut position.long;
-            let mut wanted = |row: &RowView, at: Lsn| {
-                let Some(filter) = &self.filter else {
-                    return Ok(true);
-                };
-                check_interrupted(py)?;
-                let met = filter.test(py, engine, at, table, row, long)?;
-                long.clear();
-                Ok(met)
-            };
-            match source.next_rows(engine, txn, &mut wanted)? {
-                Some((rows, at)) => {
-                    position.rows = ForkSafe::new(rows.into_iter());
-                    position.at = at;
-                }
-                None => return Ok(None),
-            }
-        }
-    }
-
-    fn source(&self, engine: &Engine, txn: &Txn) -> Tried<Source> {
-        let (table, spec) = (&self.table.get().table, self.spec.clone());
-        Ok(match (&self.order, self.locking) {
-            (Order::Key, None) => Source::Plain(engine.range(txn, table, spec)?),
-            (Order::Key, Some(waiting)) => {
-                Source::Locking(Box::new(LockingCursor::new(table.clone(), spec, waiting)))
-            }
-            (Order::Index(index), Some(waiting)) => {
-                let cursor = LockingCursor::new(table.clone(), spec, waiting);
-                Source::Locking(Box::new(cursor.by_index(index.clone())))
-            }
-            (Order::Index(index), None) => {
-                let index = engine.index_as(txn, table, index)?;
-                Source::Index(Box::new(engine.index_range(txn, table, &index, spec)?))
-            }
-        })
+        let row = make_row(py, engine, at, table, shape, row, long)?;
+        cursor.advance();
+        Ok(Some(row))
     }
 }
 
-/// The next row of an iterator, for event loops; the end is `StopAsyncIteration`.
+/// The next row of an iterator, for event loops. At the end it raises `StopAsyncIteration`.
 pub struct NextRow(pub Arc<RowIterator>);
 
 impl Operation for NextRow {
@@ -335,24 +205,10 @@ impl Operation for NextRow {
         engine: &Engine,
         txn: &mut Txn,
     ) -> Tried<Bound<'py, PyAny>> {
-        let mut position = lock(py, &self.0.position);
-        let row = if position.done {
-            None
-        } else {
-            self.0.find(py, engine, txn, &mut position)?
-        };
-        position.moved(row.is_some());
+        let row = self
+            .0
+            .attempt(py, engine, txn, &mut lock(py, &self.0.cursor))?;
         row.ok_or_else(|| Halt::Python(PyStopAsyncIteration::new_err(())))
-    }
-}
-
-impl Position {
-    /// The row was given, or there was none.
-    fn moved(&mut self, given: bool) {
-        self.next = None;
-        self.long.clear();
-        self.left = self.left.saturating_sub(1);
-        self.done = !given || self.left == 0;
     }
 }
 
@@ -364,15 +220,20 @@ impl RowIterator {
 
     fn __repr__(&self) -> String {
         let name = &self.table.get().table.name;
-        let state = match self.position.try_lock() {
-            Some(position) if position.done => " (ended)",
+        let state = match self.cursor.try_lock() {
+            Some(cursor) if cursor.is_done() => " (ended)",
             _ => "",
         };
         format!("<RowIterator over table {name:?}{state}>")
     }
 
     fn __next__<'py>(&self, py: Python<'py>) -> PyResult<Option<Bound<'py, PyAny>>> {
-        self.advance(py)
+        let mut cursor = lock(py, &self.cursor);
+        if cursor.is_done() {
+            return Ok(None);
+        }
+        let step = |engine: &Engine, txn: &mut Txn| self.attempt(py, engine, txn, &mut cursor);
+        self.txn.step(Gil(py), step).or_raise(py)
     }
 
     fn __enter__(slf: PyRef<'_, Self>) -> PyRef<'_, Self> {
@@ -386,9 +247,6 @@ impl RowIterator {
 
     /// Ends the iteration and frees the pages it holds.
     pub fn close(&self, py: Python<'_>) {
-        let mut position = lock(py, &self.position);
-        position.cursor = None;
-        position.rows = ForkSafe::new(Vec::new().into_iter());
-        position.moved(false);
+        lock(py, &self.cursor).close();
     }
 }

@@ -3,18 +3,14 @@
 use std::ops::Deref;
 use std::sync::Arc;
 
-use aurora_engine::{Attempt, Txn};
+use aurora_engine::Txn;
 use aurora_page::Lsn;
-use aurora_runtime::{Connection, Error, PqMode};
-use aurora_session::{
-    Database, Engine, Options, Phase, Progress, Statement, Thread, Transaction, Waiter,
-};
-use parking_lot::{Mutex, MutexGuard};
+use aurora_runtime::Connection;
+use aurora_session::{Database, Engine, Options, Phase, Progress, Statement, Transaction};
 use pyo3::prelude::*;
 
 use crate::db::Db;
 use crate::interpreter::allocator::give_back_soon;
-use crate::interpreter::attach::attached;
 use crate::session::{Gil, OrRaise, Tried};
 use crate::statement::commit::PyCommit;
 use crate::statement::ops::Operation;
@@ -24,9 +20,7 @@ use crate::table::handle::PyTable;
 /// A transaction or view. Its methods call the session and raise its errors.
 pub struct Core {
     pub db: Arc<Db>,
-    pub txn: Transaction,
-    /// Where its queries run by default; `None` uses the cluster's setting.
-    pub parallel_query: Mutex<Option<PqMode>>,
+    pub txn: Arc<Transaction>,
 }
 
 impl Deref for Core {
@@ -61,11 +55,8 @@ impl Core {
     }
 
     fn of(db: Arc<Db>, txn: Transaction) -> Core {
-        Core {
-            db,
-            txn,
-            parallel_query: Mutex::new(None),
-        }
+        let txn = Arc::new(txn);
+        Core { db, txn }
     }
 
     /// The handle of a table for the definition that the transaction sees.
@@ -87,15 +78,6 @@ impl Core {
     ) -> PyResult<T> {
         let step = |engine: &Engine, txn: &mut Txn| step(py, engine, txn);
         self.txn.step(Gil(py), step).or_raise(py)
-    }
-
-    /// Runs a step of a scan in a thread that may or may not hold the GIL.
-    pub fn run_within<T>(
-        &self,
-        interrupt: &dyn Fn() -> bool,
-        step: impl FnMut(&Engine, &mut Txn) -> Attempt<T>,
-    ) -> Result<T, Error> {
-        self.txn.scan_step_within(MaybeGil, interrupt, step)
     }
 
     /// Commits and waits until the commit is durable.
@@ -126,23 +108,6 @@ impl Core {
             (_, Phase::Ended) => "ended".to_owned(),
         };
         format!("<{class} {state}>")
-    }
-}
-
-/// The waiter of a thread that reads an Arrow stream. It may hold the GIL, which the holder of a mutex may be waiting for.
-#[derive(Clone, Copy)]
-struct MaybeGil;
-
-impl Waiter for MaybeGil {
-    fn block<T: Send>(
-        self,
-        call: impl FnOnce(&dyn Fn() -> bool) -> Result<T, Error> + Send,
-    ) -> aurora_session::Result<T> {
-        Thread.block(call)
-    }
-
-    fn lock<T: Send>(self, mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-        attached(|py| Gil(py).lock(mutex))
     }
 }
 

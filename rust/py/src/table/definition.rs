@@ -12,27 +12,16 @@ use pyo3::intern;
 use pyo3::prelude::*;
 use pyo3::types::PyType;
 
-use crate::cluster::handle::Cluster;
 use crate::convert::schema::PySchema;
 use crate::db::{Db, Engine};
 use crate::exceptions::Raise;
 use crate::interpreter::hooks::hooks;
 use crate::session::{Gil, OrRaise};
-use crate::table::arguments;
 use crate::table::handle::PyTable;
 
 /// Rejects the handle of another cluster's table.
 pub fn check_owner(db: &Db, table: &Bound<'_, PyTable>) -> PyResult<()> {
     table.get().check_owner(db).or_raise(table.py())
-}
-
-/// Raises `InvalidOption` if the table belongs to another cluster.
-#[pyfunction(name = "check_owner")]
-pub fn check_owner_of(
-    cluster: &Cluster,
-    #[pyo3(from_py_with = arguments::table)] table: &Bound<'_, PyTable>,
-) -> PyResult<()> {
-    check_owner(&cluster.db, table)
 }
 
 /// The handle for what is durable now.

@@ -102,7 +102,7 @@ impl PyTable {
     /// The table's current check and foreign key constraints.
     #[getter]
     fn constraints<'py>(slf: &Bound<'py, PyTable>) -> PyResult<Bound<'py, PyTuple>> {
-        crate::ddl::constraints::constraints(slf)
+        crate::table::spec::constraints(slf)
     }
 
     /// Returns the index with this name.

@@ -8,3 +8,4 @@ pub(crate) mod definition;
 pub(crate) mod handle;
 pub(crate) mod index;
 pub(crate) mod input;
+pub(crate) mod spec;

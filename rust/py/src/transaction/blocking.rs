@@ -1,5 +1,6 @@
 //! A transaction in a thread: `with db.transaction() as tx`.
 
+use aurora_session::{KeyBound, KeyRange};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -12,11 +13,11 @@ use pyo3::types::{PyDict, PyList, PyTuple};
 use crate::exceptions::Raise;
 use crate::expr::expression::Expr;
 use crate::interpreter::hooks::hooks;
-use crate::query::choice::parse_mode;
-use crate::query::key_range::{Bound as KeyBound, KeyRange};
+use crate::query::options::parse_mode;
 use crate::query::scan::Scan;
 use crate::session::{Gil, OrRaise};
 use crate::statement::commit::PyCommit;
+use crate::statement::lookup::{GetBy, LockBy};
 use crate::statement::many::WriteMany;
 use crate::statement::ops::{Delete, GetMany, Insert, Operation, Update, Upsert};
 use crate::statement::range::{RangeArgs, RowIterator};
@@ -24,7 +25,6 @@ use crate::statement::txn::Core;
 use crate::statement::waiting::{isolation_name, locking};
 use crate::table::arguments;
 use crate::table::handle::PyTable;
-use crate::table::index::{GetBy, LockBy};
 use crate::transaction::savepoint::{self, Savepoint};
 
 /// A transaction. Leaving its `with` statement commits it, or rolls it back on an error.
@@ -229,7 +229,7 @@ impl Transaction {
         self.check_loop(py)?;
         let locking = locking(py, for_update, nowait, skip_locked)?;
         let rows = RowIterator::new(
-            self.core.clone(),
+            &self.core,
             table,
             RangeArgs {
                 lo,
@@ -289,7 +289,7 @@ impl Transaction {
 
     /// Sets the default parallel query mode of the transaction's queries.
     pub fn set_parallel_query(&self, py: Python<'_>, mode: Option<&str>) -> PyResult<()> {
-        *self.core.parallel_query.lock() = mode.map(|mode| parse_mode(py, mode)).transpose()?;
+        self.core.set_parallel_query(parse_mode(py, mode)?);
         Ok(())
     }
 
@@ -311,9 +311,7 @@ impl Transaction {
         memory_bytes: Option<usize>,
         show_progress: Option<bool>,
     ) -> PyResult<Scan> {
-        let mode = parallel_query
-            .map(|mode| parse_mode(py, mode))
-            .transpose()?;
+        let mode = parse_mode(py, parallel_query)?;
         let args = RangeArgs {
             lo,
             hi,
@@ -323,8 +321,7 @@ impl Transaction {
             columns: None,
             condition: None,
         };
-        Scan::new(self.core.clone(), table, args)
-            .and_then(|scan| scan.with_options(py, mode, (memory_bytes, show_progress)))
+        Scan::new(&self.core, table, args, (mode, memory_bytes, show_progress))
     }
 
     /// Restores rows of a table to their state at a point in time.

@@ -9,15 +9,16 @@ use pyo3::types::{PyList, PyTuple};
 
 use crate::convert::schema::PySchema;
 use crate::db::Db;
-use crate::query::choice::parse_mode;
+use crate::query::options::parse_mode;
 use crate::query::scan::Scan;
+use crate::session::unknown_table;
+use crate::statement::lookup::GetBy;
 use crate::statement::ops::GetMany;
 use crate::statement::range::{RangeArgs, RowIterator};
 use crate::statement::txn::Core;
 use crate::table::arguments;
 use crate::table::definition::row_class;
 use crate::table::handle::PyTable;
-use crate::table::index::GetBy;
 
 /// A read-only snapshot of the cluster at one LSN. It holds back garbage collection, so close it or
 /// use it in a `with` statement.
@@ -76,7 +77,7 @@ impl View {
         let found = self
             .core
             .step(py, |_, engine, txn| Ok(engine.table_in(txn, name)?))?;
-        let table = found.ok_or_else(|| crate::cluster::handle::unknown_table(py, name))?;
+        let table = found.ok_or_else(|| unknown_table(py, name))?;
         let schema = PySchema(Arc::new(table.schema.clone()));
         let class = row_class(py, name, schema)?;
         PyTable::new(self.core.db.clone(), table, &class, &class, branch)
@@ -125,7 +126,7 @@ impl View {
         r#where: Option<&Bound<'py, PyAny>>,
     ) -> PyResult<RowIterator> {
         RowIterator::new(
-            self.core.clone(),
+            &self.core,
             table,
             RangeArgs {
                 lo,
@@ -141,7 +142,7 @@ impl View {
 
     /// Sets the default parallel query mode for the view's scans.
     fn set_parallel_query(&self, py: Python<'_>, mode: Option<&str>) -> PyResult<()> {
-        *self.core.parallel_query.lock() = mode.map(|mode| parse_mode(py, mode)).transpose()?;
+        self.core.set_parallel_query(parse_mode(py, mode)?);
         Ok(())
     }
 
@@ -163,9 +164,7 @@ impl View {
         memory_bytes: Option<usize>,
         show_progress: Option<bool>,
     ) -> PyResult<Scan> {
-        let mode = parallel_query
-            .map(|mode| parse_mode(py, mode))
-            .transpose()?;
+        let mode = parse_mode(py, parallel_query)?;
         let args = RangeArgs {
             lo,
             hi,
@@ -175,7 +174,6 @@ impl View {
             columns: None,
             condition: None,
         };
-        Scan::new(self.core.clone(), table, args)
-            .and_then(|scan| scan.with_options(py, mode, (memory_bytes, show_progress)))
+        Scan::new(&self.core, table, args, (mode, memory_bytes, show_progress))
     }
 }

@@ -20,6 +20,13 @@ pub struct TableHandle {
     branch: AtomicU64,
 }
 
+impl Clone for TableHandle {
+    fn clone(&self) -> TableHandle {
+        let branch = self.branch.load(Ordering::Acquire);
+        TableHandle::new(self.db.clone(), self.table.clone(), branch)
+    }
+}
+
 impl TableHandle {
     /// A handle for a definition. Read `branch` from the engine before looking the definition up.
     pub fn new(db: Database, table: Arc<Table>, branch: u64) -> TableHandle {

@@ -15,7 +15,7 @@ use std::time::Duration;
 
 use aurora_engine::{Attempt, EngineError, Isolation, Mode, Txn};
 use aurora_page::Lsn;
-use aurora_runtime::{Cluster, Connection, Instance, LOCK_TIMEOUT_DEFAULT};
+use aurora_runtime::{Cluster, Connection, Instance, LOCK_TIMEOUT_DEFAULT, PqMode};
 use parking_lot::Mutex;
 
 use crate::database::{Commit, Database};
@@ -80,6 +80,7 @@ pub struct Transaction {
     /// A read-only transaction stays at `via`. A read-write transaction follows the writer.
     stays: AtomicBool,
     id: OnceLock<u64>,
+    parallel_query: Mutex<Option<PqMode>>,
 }
 
 impl Transaction {
@@ -99,6 +100,7 @@ impl Transaction {
             via,
             stays: AtomicBool::new(false),
             id: OnceLock::new(),
+            parallel_query: Mutex::new(None),
         }
     }
 
@@ -171,6 +173,16 @@ impl Transaction {
     /// Its cluster.
     pub fn database(&self) -> &Database {
         &self.db
+    }
+
+    /// The default parallel query mode of its scans; `None` uses the cluster's.
+    pub fn parallel_query(&self) -> Option<PqMode> {
+        *self.parallel_query.lock()
+    }
+
+    /// Sets [`Transaction::parallel_query`].
+    pub fn set_parallel_query(&self, mode: Option<PqMode>) {
+        *self.parallel_query.lock() = mode;
     }
 
     /// Its id in lock messages, once it has begun.

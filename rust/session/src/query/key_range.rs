@@ -1,29 +1,34 @@
-//! The stretch of keys outside of which no row meets a condition: what need not be read.
+//! Derives bounds on the first key column from a condition.
+//!
+//! The bounds are half-open and are values, so a front end can pass them to any range read.
+//! `Job::key_bounds` differs: it yields encoded, inclusive bounds, and none for text inequalities.
 
 use aurora_page::{DataType, Schema};
 use aurora_scan::expr::{ColumnName, Comparison, Expr, Literal};
 
-/// Longer texts bound nothing: a key has its limit.
+/// Longer strings yield no bound, because keys have a size limit.
 const TEXT_BYTES_MAX: usize = 256;
 
-/// Bounds of the first column of a key: from the first up to, and without, the second.
+/// The range `lo..hi` of the first key column, outside of which no row meets a condition.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct KeyRange {
-    /// Rows below it do not meet the condition.
-    pub lo: Option<Bound>,
-    /// Nor do rows from here on.
-    pub hi: Option<Bound>,
+    /// The inclusive lower bound.
+    pub lo: Option<KeyBound>,
+    /// The exclusive upper bound.
+    pub hi: Option<KeyBound>,
 }
 
 /// A value of the first column of a key.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Bound {
+pub enum KeyBound {
+    /// An integer.
     Int(i64),
+    /// A string.
     Text(String),
 }
 
 impl KeyRange {
-    /// What a condition says about the first column of the key: comparisons with constants that must be true.
+    /// The range that a condition implies, from its conjuncts that compare the column with a constant.
     pub fn of(condition: &Expr, schema: &Schema) -> KeyRange {
         let mut range = KeyRange::default();
         let first = schema.key().first().filter(|part| !part.descending);
@@ -45,7 +50,7 @@ impl KeyRange {
                 let (comparison, literal) = match (&**left, &**right) {
                     (column, Expr::Literal(literal)) if is_it(column) => (*comparison, literal),
                     (Expr::Literal(literal), column) if is_it(column) => {
-                        (turned(*comparison), literal)
+                        (mirrored(*comparison), literal)
                     }
                     _ => return,
                 };
@@ -61,7 +66,7 @@ impl KeyRange {
             Comparison::Eq => (at, after),
             Comparison::Lt => (None, at),
             Comparison::Le => (None, after),
-            // One more than there has to be, where there is none behind it.
+            // Without a successor, the range includes the constant itself.
             Comparison::Gt => (after.or(at), None),
             Comparison::Ge => (at, None),
             Comparison::Ne => (None, None),
@@ -75,7 +80,7 @@ impl KeyRange {
 }
 
 /// The comparison with its sides exchanged.
-fn turned(comparison: Comparison) -> Comparison {
+fn mirrored(comparison: Comparison) -> Comparison {
     match comparison {
         Comparison::Lt => Comparison::Gt,
         Comparison::Le => Comparison::Ge,
@@ -85,8 +90,8 @@ fn turned(comparison: Comparison) -> Comparison {
     }
 }
 
-/// A constant as a value of the column; none where it is not one, and then it bounds nothing.
-fn bound(literal: &Literal, data_type: DataType) -> Option<Bound> {
+/// A constant as a value of the column; `None` if the column cannot store it.
+fn bound(literal: &Literal, data_type: DataType) -> Option<KeyBound> {
     match literal {
         Literal::Exact { unscaled, scale: 0 } => integer(*unscaled, data_type),
         Literal::Text(text) => short(text.clone(), data_type),
@@ -94,8 +99,8 @@ fn bound(literal: &Literal, data_type: DataType) -> Option<Bound> {
     }
 }
 
-/// The value next to it.
-fn after(literal: &Literal, data_type: DataType) -> Option<Bound> {
+/// The successor of a constant.
+fn after(literal: &Literal, data_type: DataType) -> Option<KeyBound> {
     match literal {
         Literal::Exact { unscaled, scale: 0 } => integer(unscaled.checked_add(1)?, data_type),
         Literal::Text(text) => short(format!("{text}\0"), data_type),
@@ -103,7 +108,7 @@ fn after(literal: &Literal, data_type: DataType) -> Option<Bound> {
     }
 }
 
-fn integer(value: i128, data_type: DataType) -> Option<Bound> {
+fn integer(value: i128, data_type: DataType) -> Option<KeyBound> {
     let bits = match data_type {
         DataType::Int8 => 8,
         DataType::Int16 => 16,
@@ -113,9 +118,9 @@ fn integer(value: i128, data_type: DataType) -> Option<Bound> {
     };
     let end = 1_i128 << (bits - 1);
     let value = (-end..end).contains(&value).then_some(value)?;
-    i64::try_from(value).ok().map(Bound::Int)
+    i64::try_from(value).ok().map(KeyBound::Int)
 }
 
-fn short(text: String, data_type: DataType) -> Option<Bound> {
-    (data_type == DataType::Text && text.len() <= TEXT_BYTES_MAX).then_some(Bound::Text(text))
+fn short(text: String, data_type: DataType) -> Option<KeyBound> {
+    (data_type == DataType::Text && text.len() <= TEXT_BYTES_MAX).then_some(KeyBound::Text(text))
 }

@@ -1,19 +1,20 @@
-//! What gives a scan its rows: a table in the order of its key, or in that of an index.
+//! The input of a scan at this instance: blocks of rows in key or index order.
 
 use aurora_engine::{Block, Cursor, IndexCursor, LeafWalk};
 use aurora_page::Lsn;
 use aurora_runtime::{Error, NotChosen};
-use aurora_session::ForkSafe;
 
-use crate::statement::txn::Core;
+use crate::fork::ForkSafe;
+use crate::step::Waiter;
+use crate::transaction::Transaction;
 
 enum Source {
     Table(Cursor),
     Index(Box<IndexCursor>),
 }
 
-/// Blocks of rows, each with the read point that it is of. It needs no interpreter.
-pub struct BlockSource {
+/// Blocks of rows, with the read point of the last one.
+pub(super) struct BlockSource {
     source: ForkSafe<Source>,
     at: Lsn,
 }
@@ -25,13 +26,13 @@ impl BlockSource {
         BlockSource { source, at }
     }
 
-    /// The rows in the order of an index. Its transaction or view must be open as long as they are read.
+    /// The rows in the order of an index. The transaction must stay open while they are read.
     pub fn index(cursor: IndexCursor, at: Lsn) -> BlockSource {
         let source = ForkSafe::new(Source::Index(Box::new(cursor)));
         BlockSource { source, at }
     }
 
-    /// The leaves of the range, for the storage nodes; or why there is more to know of its rows than they have.
+    /// The leaves of the range for the storage nodes, or the reason why they cannot run the scan.
     pub fn leaf_walk(&self) -> Result<LeafWalk, NotChosen> {
         match &*self.source {
             Source::Index(_) => Err(NotChosen::RangeScan),
@@ -41,7 +42,7 @@ impl BlockSource {
         }
     }
 
-    /// Where the last rows were read.
+    /// The read point of the last block.
     pub fn at(&self) -> Lsn {
         self.at
     }
@@ -49,13 +50,14 @@ impl BlockSource {
     /// The next rows; `None` at the end.
     pub fn next(
         &mut self,
-        core: &Core,
+        waiter: impl Waiter,
+        txn: &Transaction,
         interrupt: &dyn Fn() -> bool,
     ) -> Result<Option<Block>, Error> {
         match self.source.get_mut() {
-            Source::Table(cursor) => core.scan_step(interrupt, |engine| cursor.next_block(engine)),
+            Source::Table(cursor) => txn.scan_step(interrupt, |engine| cursor.next_block(engine)),
             Source::Index(cursor) => {
-                let next = core.run_within(interrupt, |engine, txn| {
+                let next = txn.scan_step_within(waiter, interrupt, |engine, txn| {
                     let block = cursor.next_block(engine, txn)?;
                     Ok(block.map(|block| (block, txn.snapshot())))
                 })?;

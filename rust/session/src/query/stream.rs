@@ -1,18 +1,20 @@
-//! The rows of a scan as record batches in the order of the key: from the storage nodes, or read here a block at a time.
+//! Streams a scan's rows as record batches, from the storage nodes or block by block at this instance.
 
 use std::sync::Arc;
 
 use arrow_array::RecordBatch;
-use arrow_schema::ArrowError;
 use aurora_engine::{Block, LeafWalk};
-use aurora_page::{LeafRef, OverflowRef};
-use aurora_runtime::{Error, OrderedError, OrderedScan, ScanReport};
+use aurora_page::{LeafRef, OverflowRef, Value};
+use aurora_runtime::Error::{Closed, Interrupted};
+use aurora_runtime::{Cluster, OrderedError, OrderedScan, ScanReport};
 use aurora_scan::{AppendError, BatchBuilder, Job, PageView};
-use aurora_session::ForkSafe;
 
-use crate::interpreter::progress_bar::Bar;
+use crate::error::{Error, Result};
+use crate::fork::ForkSafe;
 use crate::query::blocks::BlockSource;
-use crate::statement::txn::Core;
+use crate::query::scan::ScanProgress;
+use crate::step::Waiter;
+use crate::transaction::Transaction;
 
 /// A block of which some rows are already in a batch.
 struct Part {
@@ -22,84 +24,80 @@ struct Part {
     taken: usize,
 }
 
-/// Reads record batches; needs no interpreter but to look for signals.
-pub struct BatchReader {
-    core: Arc<Core>,
+/// Reads record batches on demand.
+pub(super) struct BatchReader {
+    txn: Arc<Transaction>,
     source: BlockSource,
     builder: BatchBuilder,
-    /// Filter and projection, if the rows are not wanted as they are.
+    /// The filter and projection, if there are any.
     job: Option<Arc<Job>>,
-    /// Rows that are still wanted.
+    /// Rows that the limit still allows.
     left: usize,
     part: Option<Part>,
-    /// Where the storage nodes make the batches.
+    /// The scan on the storage nodes, if they produce the batches.
     pushed: Option<ForkSafe<Option<OrderedScan>>>,
-    bar: Option<Bar>,
+    progress: Option<ScanProgress>,
     done: bool,
-    /// What it took, once it is done.
+    /// The work done, complete at the end.
     pub report: ScanReport,
 }
 
 impl BatchReader {
-    /// Reads what the source gives through filter and projection if there is a job, at most `limit` rows.
+    /// A reader of at most `limit` rows of `source`, filtered and projected by `job`.
     pub fn new(
-        core: Arc<Core>,
+        txn: Arc<Transaction>,
         (source, pushed): (BlockSource, Option<OrderedScan>),
         builder: BatchBuilder,
         (job, limit): (Option<Arc<Job>>, Option<usize>),
-        bar: Bar,
+        progress: ScanProgress,
     ) -> BatchReader {
         BatchReader {
-            core,
+            txn,
             source,
             builder,
             job,
             left: limit.unwrap_or(usize::MAX),
             part: None,
             pushed: pushed.map(|scan| ForkSafe::new(Some(scan))),
-            bar: Some(bar),
+            progress: Some(progress),
             done: false,
             report: ScanReport::default(),
         }
     }
 
-    /// The next rows; `None` at the end. After an error it is not to be asked again.
+    /// The next rows; `None` at the end. Do not call it again after an error.
     pub fn next_batch(
         &mut self,
+        waiter: impl Waiter,
         interrupt: &dyn Fn() -> bool,
-    ) -> Result<Option<RecordBatch>, ArrowError> {
+    ) -> Result<Option<RecordBatch>> {
         let next = match self.pushed {
             Some(_) => self.next_pushed(interrupt),
-            None => self.next_here(interrupt),
+            None => self.next_here(waiter, interrupt),
         };
         if self.done || next.is_err() {
-            (self.pushed, self.bar) = (None, None);
+            (self.pushed, self.progress) = (None, None);
         }
         next
     }
 
-    fn next_pushed(
-        &mut self,
-        interrupt: &dyn Fn() -> bool,
-    ) -> Result<Option<RecordBatch>, ArrowError> {
-        // A fork has none of the helpers.
-        if self.core.db.cluster_unattached().is_none() {
-            return Err(external(Error::Closed));
-        }
+    fn next_pushed(&mut self, interrupt: &dyn Fn() -> bool) -> Result<Option<RecordBatch>> {
+        // A fork has none of the helper threads.
+        cluster_of(&self.txn)?;
         let Some(place) = self.pushed.as_mut().map(ForkSafe::get_mut) else {
             return Ok(None);
         };
-        let (core, bar) = (&self.core, &self.bar);
+        let (txn, progress) = (&self.txn, &self.progress);
         let mut step =
-            |walk: &mut LeafWalk| core.scan_step(interrupt, |engine| walk.next_leaves(engine));
-        let tell = |rows| bar.iter().for_each(|bar| bar.tell(rows, 0));
+            |walk: &mut LeafWalk| txn.scan_step(interrupt, |engine| walk.next_leaves(engine));
+        let tell = |rows| progress.iter().for_each(|report| report(rows, 0));
         let next = place.as_mut().map_or(Ok(None), |scan| {
             scan.next_batch(&mut step, (interrupt, &tell))
         });
         let batch = next.map_err(|error| match error {
-            OrderedError::Cluster(error) => external(error),
-            OrderedError::Scan(error) => external(error),
-            OrderedError::Rows(error) => external(error),
+            OrderedError::Cluster(error) => error.into(),
+            OrderedError::Scan(error) => error.into(),
+            OrderedError::Rows(error) => Error::internal(error),
         })?;
         let batch = batch.map(|batch| batch.slice(0, batch.num_rows().min(self.left)));
         self.left -= batch.as_ref().map_or(0, RecordBatch::num_rows);
@@ -110,28 +108,36 @@ impl BatchReader {
         Ok(batch)
     }
 
-    fn next_block(&mut self, interrupt: &dyn Fn() -> bool) -> Result<Option<Block>, Error> {
+    fn next_block(
+        &mut self,
+        waiter: impl Waiter,
+        interrupt: &dyn Fn() -> bool,
+    ) -> Result<Option<Block>> {
         let counters = &mut self.report.counters;
-        self.bar
-            .iter()
-            .for_each(|bar| bar.tell(counters.rows_scanned, 0));
-        if interrupt() {
-            return Err(Error::Interrupted);
+        if let Some(report) = &self.progress {
+            report(counters.rows_scanned, 0);
         }
-        Ok(self.source.next(&self.core, interrupt)?.inspect(|block| {
-            counters.pages += 1;
-            counters.rows_scanned += block.len() as u64;
-        }))
+        if interrupt() {
+            return Err(Interrupted.into());
+        }
+        Ok(self
+            .source
+            .next(waiter, &self.txn, interrupt)?
+            .inspect(|block| {
+                counters.pages += 1;
+                counters.rows_scanned += block.len() as u64;
+            }))
     }
 
     fn next_here(
         &mut self,
+        waiter: impl Waiter,
         interrupt: &dyn Fn() -> bool,
-    ) -> Result<Option<RecordBatch>, ArrowError> {
+    ) -> Result<Option<RecordBatch>> {
         while !self.done && !self.builder.is_full() {
             let part = match self.part.take() {
                 Some(part) => part,
-                None => match self.next_block(interrupt).map_err(external)? {
+                None => match self.next_block(waiter, interrupt)? {
                     Some(block) => Part {
                         block,
                         passing: None,
@@ -156,21 +162,17 @@ impl BatchReader {
             return Ok(None);
         }
         self.report.counters.rows_passed += self.builder.len() as u64;
-        self.builder.finish().map(Some).map_err(external)
+        self.builder.finish().map(Some).map_err(Error::internal)
     }
 
-    /// Appends what a query makes of a block, as much as fits; gives back what is left of it.
+    /// Appends as many filtered and projected rows of a block as fit. Returns the rest.
     fn append_query(
         &mut self,
         mut part: Part,
         job: &Job,
         interrupt: &dyn Fn() -> bool,
-    ) -> Result<Option<Part>, ArrowError> {
-        let cluster = self
-            .core
-            .db
-            .cluster_unattached()
-            .ok_or_else(|| external(Error::Closed))?;
+    ) -> Result<Option<Part>> {
+        let cluster = cluster_of(&self.txn)?;
         let at = self.source.at();
         let mut long = |reference: OverflowRef| {
             cluster
@@ -179,11 +181,9 @@ impl BatchReader {
         };
         let mut fetch = |reference: OverflowRef| cluster.read_long(reference, at, interrupt);
         if let Some((page, ranks)) = part.block.leaf() {
-            let leaf = LeafRef::new(page).map_err(external)?;
+            let leaf = LeafRef::new(page).map_err(Error::internal)?;
             if part.passing.is_none() {
-                let mut passing = job
-                    .passing_ranks(&PageView::Leaf(&leaf), ranks, &mut long)
-                    .map_err(external)?;
+                let mut passing = job.passing_ranks(&PageView::Leaf(&leaf), ranks, &mut long)?;
                 if part.block.is_reverse() {
                     passing.reverse();
                 }
@@ -195,9 +195,7 @@ impl BatchReader {
                     return Ok(None);
                 }
                 let slot = leaf.slot(*rank);
-                let row = job
-                    .project(&|column| leaf.value(slot, column), &mut long)
-                    .map_err(external)?;
+                let row = job.project(&|column| leaf.value(slot, column), &mut long)?;
                 if !append_values(&mut self.builder, &row, &mut fetch)? {
                     break;
                 }
@@ -207,16 +205,14 @@ impl BatchReader {
             let all = part.taken == passing.len();
             return Ok(if all { None } else { Some(part) });
         }
-        let rows = part.block.rows().map_err(stopped)?;
+        let rows = part.block.rows().map_err(unreadable)?;
         for row in &rows[part.taken..] {
             if self.left == 0 {
                 return Ok(None);
             }
-            let values = row.values().map_err(stopped)?;
-            if job.passes(&values, &mut long).map_err(external)? {
-                let row = job
-                    .project(&|column| values[column].as_ref(), &mut long)
-                    .map_err(external)?;
+            let values = row.values().map_err(unreadable)?;
+            if job.passes(&values, &mut long)? {
+                let row = job.project(&|column| values[column].as_ref(), &mut long)?;
                 if !append_values(&mut self.builder, &row, &mut fetch)? {
                     break;
                 }
@@ -228,21 +224,13 @@ impl BatchReader {
         Ok(if all { None } else { Some(part) })
     }
 
-    /// Appends what fits of a block; gives back what is left of it.
-    fn append(
-        &mut self,
-        mut part: Part,
-        interrupt: &dyn Fn() -> bool,
-    ) -> Result<Option<Part>, ArrowError> {
-        let cluster = self
-            .core
-            .db
-            .cluster_unattached()
-            .ok_or_else(|| external(Error::Closed))?;
+    /// Appends as many rows of a block as fit. Returns the rest.
+    fn append(&mut self, mut part: Part, interrupt: &dyn Fn() -> bool) -> Result<Option<Part>> {
+        let cluster = cluster_of(&self.txn)?;
         let at = self.source.at();
         let mut overflow = |reference| cluster.read_long(reference, at, interrupt);
         let taken = if let Some((page, ranks)) = part.block.leaf() {
-            let leaf = LeafRef::new(page).map_err(external)?;
+            let leaf = LeafRef::new(page).map_err(Error::internal)?;
             if part.block.is_reverse() {
                 let rest = ranks.start..ranks.end - part.taken;
                 let slots: Vec<u16> = rest.rev().map(|rank| leaf.slot(rank)).collect();
@@ -253,10 +241,10 @@ impl BatchReader {
             }
             .map_err(append_error)?
         } else {
-            let rows = part.block.rows().map_err(stopped)?;
+            let rows = part.block.rows().map_err(unreadable)?;
             let mut taken = 0;
             for row in &rows[part.taken..] {
-                let values = row.values().map_err(stopped)?;
+                let values = row.values().map_err(unreadable)?;
                 if !append_values(&mut self.builder, &values, &mut overflow)? {
                     break;
                 }
@@ -273,31 +261,27 @@ impl BatchReader {
     }
 }
 
+/// The cluster. A stream in a fork reports it as closed.
+fn cluster_of(txn: &Transaction) -> Result<&Cluster> {
+    txn.database().cluster().or(Err(Closed.into()))
+}
+
 fn append_values(
     builder: &mut BatchBuilder,
-    values: &[aurora_page::Value],
-    fetch: &mut dyn FnMut(OverflowRef) -> Result<Vec<u8>, Error>,
-) -> Result<bool, ArrowError> {
-    let values: Vec<_> = values.iter().map(aurora_page::Value::as_ref).collect();
+    values: &[Value],
+    fetch: &mut dyn FnMut(OverflowRef) -> Result<Vec<u8>, aurora_runtime::Error>,
+) -> Result<bool> {
+    let values: Vec<_> = values.iter().map(Value::as_ref).collect();
     builder.append_row(&values, fetch).map_err(append_error)
 }
 
-/// A row of a page that is not what it says.
-#[derive(Debug, thiserror::Error)]
-#[error("a row could not be read: {0}")]
-struct StoppedRows(String);
-
-fn stopped(stop: aurora_engine::Stop) -> ArrowError {
-    external(StoppedRows(format!("{stop:?}")))
+fn unreadable(stop: aurora_engine::Stop) -> Error {
+    Error::Internal(format!("a row could not be read: {stop:?}"))
 }
 
-pub fn external(error: impl std::error::Error + Send + Sync + 'static) -> ArrowError {
-    ArrowError::ExternalError(Box::new(error))
-}
-
-fn append_error(error: AppendError<Error>) -> ArrowError {
+fn append_error(error: AppendError<aurora_runtime::Error>) -> Error {
     match error {
-        AppendError::Rows(error) => external(error),
-        AppendError::Overflow(error) => external(error),
+        AppendError::Rows(error) => Error::internal(error),
+        AppendError::Overflow(error) => error.into(),
     }
 }

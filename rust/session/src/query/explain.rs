@@ -1,27 +1,26 @@
-//! What a query does, where and why there, and what that took, as a text.
+//! Describes a query's plan, where it runs and why, and optionally the work that it did.
 
 use std::fmt::Write as _;
 
-use aurora_page::Schema;
 use aurora_runtime::{PqMode, ScanReport};
-use aurora_scan::expr::Expr as Tree;
-use pyo3::prelude::*;
+use aurora_scan::expr::Expr;
 
-use crate::query::answer::Pending;
+use crate::error::{Result, comma_separated};
 use crate::query::choice::Choice;
-use crate::query::plan::{Prepared, Query};
-use crate::query::scan::Scan;
-use crate::table::index::Order;
+use crate::query::plan::{Named, Prepared, Query};
+use crate::query::scan::{Order, Scan};
+use crate::step::Waiter;
 
 impl Scan {
-    /// With `analyze` the query is run as it would be for its rows, which are dropped.
-    pub fn explanation(&self, py: Python<'_>, analyze: bool) -> PyResult<String> {
-        let query = self.query();
-        let prepared = match analyze {
-            true => self.ready(py)?,
-            false => query.prepare(py, self.schema())?,
+    /// The plan as text. With `analyze` the query also runs, and its rows are discarded.
+    pub fn explain(&self, waiter: impl Waiter, analyze: bool) -> Result<String> {
+        let prepared = if analyze {
+            self.begin_statement(waiter)?;
+            self.prepare_to_run(waiter)?
+        } else {
+            self.prepare()?
         };
-        let choice = self.choose(py, &prepared)?;
+        let choice = self.choose(waiter, &prepared)?;
         let by = match &self.order {
             Order::Key => String::new(),
             Order::Index(index) => format!(", by index {:?}", index.name()),
@@ -31,18 +30,49 @@ impl Scan {
             self.table_name(),
             choice.source.at().0
         );
-        query.describe_choice(&prepared, &choice, &mut out);
-        query.describe((&prepared, analyze), self.schema(), &mut out);
+        self.query.describe_choice(&prepared, &choice, &mut out);
+        self.describe_input(&prepared, analyze, &mut out);
+        self.query.describe_output(&mut out);
         if analyze {
             let is_pushed = choice.not_chosen.is_none();
-            let mut answer = self.run(py, &prepared, choice, Pending::default())?;
-            let returned = answer.count_rows(py)?;
-            query.describe_work(answer.report(), returned, &mut out);
+            let mut answer = self.start(waiter, &prepared, choice)?;
+            let returned = answer.count_rows(waiter)?;
+            self.query
+                .describe_work(answer.report(), returned, &mut out);
             if is_pushed {
                 describe_nodes(answer.report(), &mut out);
             }
         }
         Ok(out)
+    }
+
+    /// The columns, filters and joins. `read` is whether the joins have been read.
+    fn describe_input(&self, prepared: &Prepared, read: bool, out: &mut String) {
+        let schema = self.schema();
+        let plan = prepared.job.plan();
+        let names: Vec<&str> = plan
+            .columns()
+            .iter()
+            .map(|column| schema.columns()[*column].name.as_str())
+            .collect();
+        let _ = writeln!(
+            out,
+            "  columns: {} of {}: {}",
+            names.len(),
+            schema.columns().len(),
+            if names.is_empty() {
+                "none".into()
+            } else {
+                names.join(", ")
+            }
+        );
+        for condition in &self.query.filter {
+            let _ = writeln!(out, "  filter: {condition}");
+        }
+        for (index, join) in self.joins.iter().enumerate() {
+            let read = prepared.joins.get(index).filter(|_| read);
+            let _ = writeln!(out, "  {}", join.describe(read));
+        }
     }
 }
 
@@ -74,7 +104,7 @@ impl Query {
                 out,
                 "  Using parallel query ({} columns, {} filters, {} exprs; {} extra): {}",
                 prepared.job.plan().columns().len(),
-                self.filter.len() + self.joins.len(),
+                self.filter.len() + prepared.joins.len(),
                 self.expressions(),
                 self.extra(),
                 match choice.mode {
@@ -117,32 +147,8 @@ impl Query {
         }
     }
 
-    /// What the query is, as lines of text; `read` is whether its joins were read.
-    fn describe(&self, (prepared, read): (&Prepared, bool), schema: &Schema, out: &mut String) {
-        let plan = prepared.job.plan();
-        let names: Vec<&str> = plan
-            .columns()
-            .iter()
-            .map(|column| schema.columns()[*column].name.as_str())
-            .collect();
-        let _ = writeln!(
-            out,
-            "  columns: {} of {}: {}",
-            names.len(),
-            schema.columns().len(),
-            if names.is_empty() {
-                "none".into()
-            } else {
-                names.join(", ")
-            }
-        );
-        for condition in &self.filter {
-            let _ = writeln!(out, "  filter: {condition}");
-        }
-        for (index, join) in self.joins.iter().enumerate() {
-            let read = prepared.joins.get(index).filter(|_| read);
-            let _ = writeln!(out, "  {}", join.describe(read));
-        }
+    /// The steps after the filters and joins.
+    fn describe_output(&self, out: &mut String) {
         match &self.groups {
             Some(groups) => {
                 if !groups.keys.is_empty() {
@@ -150,9 +156,7 @@ impl Query {
                 }
                 let aggregates = self.aggregates();
                 if !aggregates.is_empty() {
-                    let aggregates: Vec<String> =
-                        aggregates.iter().map(ToString::to_string).collect();
-                    let _ = writeln!(out, "  aggregates: {}", aggregates.join(", "));
+                    let _ = writeln!(out, "  aggregates: {}", comma_separated(&aggregates));
                 }
                 let _ = writeln!(
                     out,
@@ -185,17 +189,17 @@ impl Query {
         }
     }
 
-    /// Expressions that are left to the head: they need complete groups, and a node has a part of each.
+    /// Expressions that the instance evaluates, because they need complete groups.
     fn extra(&self) -> usize {
         let columns = self.groups.iter().flat_map(|groups| &groups.columns);
         let computed =
-            columns.filter(|(_, expr)| !matches!(expr, Tree::Column(_) | Tree::Aggregate(_)));
+            columns.filter(|(_, expr)| !matches!(expr, Expr::Column(_) | Expr::Aggregate(_)));
         computed.count() + self.having.len()
     }
 
-    /// Expressions on rows that are more than a column.
+    /// Per-row expressions other than plain columns.
     fn expressions(&self) -> usize {
-        let computed = |expr: &Tree| !matches!(expr, Tree::Column(_));
+        let computed = |expr: &Expr| !matches!(expr, Expr::Column(_));
         let columns = self
             .columns
             .iter()
@@ -210,8 +214,8 @@ impl Query {
     }
 }
 
-fn named<T: std::fmt::Display>(of: &[(String, T)]) -> String {
-    let one = |(name, expr): &(String, T)| {
+fn named(of: &[Named]) -> String {
+    let one = |(name, expr): &Named| {
         let text = expr.to_string();
         if text == *name {
             text
@@ -219,5 +223,5 @@ fn named<T: std::fmt::Display>(of: &[(String, T)]) -> String {
             format!("{name} = {text}")
         }
     };
-    of.iter().map(one).collect::<Vec<_>>().join(", ")
+    comma_separated(of.iter().map(one))
 }

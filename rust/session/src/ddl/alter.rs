@@ -1,0 +1,110 @@
+//! Schema changes that take one step.
+
+use std::sync::Arc;
+
+use aurora_engine::{Alter, Attempt, Table};
+use aurora_page::Schema;
+
+use crate::database::Database;
+use crate::error::{Error, Result, column_names};
+use crate::step::{Engine, Waiter};
+use crate::table::handle::TableHandle;
+
+impl Database {
+    /// The durable definition of a table.
+    pub fn find_table(&self, waiter: impl Waiter, name: &str) -> Result<Arc<Table>> {
+        let found = self.step(waiter, |engine| engine.table(name, engine.readable()))?;
+        found.ok_or_else(|| Error::UnknownTable { table: name.into() })
+    }
+
+    /// The newest definition of a handle's table, including indexes that are still being built.
+    pub fn head_table(&self, waiter: impl Waiter, table: &TableHandle) -> Result<Arc<Table>> {
+        let seen = table.definition_at(waiter, self.cluster()?.engine().published())?;
+        self.step(waiter, |engine| engine.head_table(&seen))
+    }
+
+    /// Changes a table's definition.
+    pub fn alter_table(&self, waiter: impl Waiter, table: &str, change: &Alter) -> Result<()> {
+        let (_, commit) = self.ddl_step(waiter, |engine, now_us| {
+            engine.alter_table(table, change, now_us)
+        })?;
+        self.confirm(waiter, commit)
+    }
+
+    /// Removes all rows of a table.
+    pub fn truncate_table(&self, waiter: impl Waiter, table: &str) -> Result<()> {
+        let (_, commit) = self.ddl_step(waiter, |engine, now_us| {
+            engine.truncate_table(table, now_us)
+        })?;
+        self.confirm(waiter, commit)
+    }
+
+    /// Drops an index.
+    pub fn drop_index(&self, waiter: impl Waiter, table: &TableHandle, name: &str) -> Result<()> {
+        let table = self.writable(table)?;
+        let commit = self.ddl_step(waiter, |engine, now_us| {
+            engine.drop_index(table, name, now_us)
+        })?;
+        let commit = commit.ok_or_else(|| Error::unknown_index(&table.name, name))?;
+        self.confirm(waiter, Some(commit))
+    }
+
+    /// Drops a check, or a foreign key with its index.
+    pub fn drop_constraint(
+        &self,
+        waiter: impl Waiter,
+        table: &TableHandle,
+        name: &str,
+    ) -> Result<()> {
+        let table = self.writable(table)?;
+        let (_, commit) = self.long_step(waiter, |engine, now_us| {
+            engine.drop_constraint(table, name, now_us)
+        })?;
+        self.confirm(waiter, commit)
+    }
+
+    /// Runs a step that writes the catalog. The step gets the current time.
+    fn ddl_step<T>(
+        &self,
+        waiter: impl Waiter,
+        mut step: impl FnMut(&Engine, i64) -> Attempt<T>,
+    ) -> Result<T> {
+        let cluster = self.cluster()?;
+        cluster.check_writable()?;
+        let now_us = cluster.now_us();
+        self.step(waiter, |engine| step(engine, now_us))
+    }
+
+    /// Runs a step that takes long enough to count as blocking. The step gets the current time.
+    ///
+    /// Only a wait polls the interrupt, so the cleanup after an interrupt can still run.
+    pub(super) fn long_step<T: Send>(
+        &self,
+        waiter: impl Waiter,
+        mut step: impl FnMut(&Engine, i64) -> Attempt<T> + Send,
+    ) -> Result<T> {
+        let cluster = self.cluster()?;
+        waiter.block(|interrupt| {
+            loop {
+                cluster.check_open()?;
+                let writer = cluster.engine();
+                match step(&writer, cluster.now_us()) {
+                    Ok(done) => return Ok(done),
+                    Err(stop) => cluster.settle(&writer, stop, interrupt)?,
+                }
+            }
+        })
+    }
+}
+
+/// The position of a table's column.
+pub fn column_position(table: &str, schema: &Schema, column: &str) -> Result<u16> {
+    match schema.column_index(column) {
+        Some(position) => Ok(position as u16),
+        None => Err(Error::UnknownColumn {
+            table: table.into(),
+            column: column.into(),
+            columns: column_names(schema),
+        }),
+    }
+}

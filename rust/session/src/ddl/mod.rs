@@ -1,0 +1,7 @@
+//! Schema changes and table statistics, as methods of [`Database`](crate::database::Database).
+//!
+//! Each call commits by itself, outside of any transaction, and returns once it is durable.
+
+pub(crate) mod alter;
+pub(crate) mod build;
+pub(crate) mod statistics;

@@ -1,0 +1,206 @@
+//! Opens a scan, chooses between the storage nodes and this instance, and starts it there.
+
+use std::ops::Bound::Unbounded;
+use std::sync::Arc;
+
+use aurora_engine::{Attempt, LeafWalk, RangeSpec};
+use aurora_runtime::{Estimate, NotChosen, PqMode, Returns};
+use aurora_scan::expr::Expr;
+use aurora_scan::{BatchBuilder, Job};
+
+use crate::error::{Error, Result};
+use crate::query::answer::{Answer, Rows, block};
+use crate::query::blocks::BlockSource;
+use crate::query::collect::{collect_here, collect_pushed};
+use crate::query::cursor::{Filter, RowCursor};
+use crate::query::plan::{BATCH_ROWS, Prepared};
+use crate::query::scan::{Order, Scan, ScanProgress};
+use crate::query::stream::BatchReader;
+use crate::step::Waiter;
+
+/// An open scan and where it runs.
+pub(super) struct Choice {
+    /// The rows at this instance. Opened for the storage nodes too, to fix and pin the snapshot.
+    pub source: BlockSource,
+    pub mode: PqMode,
+    /// `None` if the storage nodes were ruled out without an estimate.
+    pub estimate: Option<Estimate>,
+    /// `None` if the storage nodes run the scan.
+    pub not_chosen: Option<NotChosen>,
+}
+
+impl Scan {
+    /// A cursor over the stored rows, if the scan only filters and limits them.
+    pub fn cursor(&self) -> Result<Option<RowCursor>> {
+        if !self.has_stored_rows() {
+            return Ok(None);
+        }
+        let why = self.setting()?.1.unwrap_or(NotChosen::RowObjects);
+        self.txn.database().parallel_query().count_not_chosen(&why);
+        let conditions = self.query.filter.iter().cloned();
+        let condition = conditions.reduce(|all, one| Expr::And(all.into(), one.into()));
+        let filter = condition.map(|condition| Filter::bind(self.schema(), &condition));
+        let mut range = self.range_for(&self.prepare()?.job);
+        range.limit = self.query.limit;
+        let (table, order) = (self.table.table.clone(), self.order.clone());
+        Ok(Some(RowCursor::new(
+            table,
+            order,
+            range,
+            filter.transpose()?,
+        )))
+    }
+
+    /// Runs the query within the current statement.
+    pub(super) fn answer(&self, waiter: impl Waiter) -> Result<Answer> {
+        let prepared = self.prepare_to_run(waiter)?;
+        self.start(waiter, &prepared, self.choose(waiter, &prepared)?)
+    }
+
+    /// The mode of the scan, or else of its transaction or cluster, and the reason if that mode or
+    /// the instance class rules out the storage nodes.
+    fn setting(&self) -> Result<(PqMode, Option<NotChosen>)> {
+        let db = self.txn.database();
+        let (default, class) = db.parallel_query().get();
+        let mode = self.mode.or(self.txn.parallel_query()).unwrap_or(default);
+        let instance = self.txn.instance(db.cluster()?);
+        // An instance whose class is only a size belongs to the cluster's family.
+        let own = Some(instance.class()).filter(|class| class.starts_with("db."));
+        match (mode, own.or(class.as_deref()).and_then(NotChosen::by_class)) {
+            (PqMode::Off, _) => Ok((mode, Some(NotChosen::Off))),
+            (PqMode::Force, Some(NotChosen::InstanceClass(class))) => {
+                Err(Error::ParallelQueryRefused { class })
+            }
+            (_, ruled_out) => Ok((mode, ruled_out)),
+        }
+    }
+
+    /// The scan's range. For a whole table, the key range that the filter implies.
+    fn range_for(&self, job: &Job) -> RangeSpec {
+        let mut range = self.range.clone();
+        if self.is_whole() {
+            (range.low, range.high) = job.key_bounds();
+        }
+        range
+    }
+
+    fn is_whole(&self) -> bool {
+        matches!(
+            (&self.order, &self.range.low, &self.range.high),
+            (Order::Key, Unbounded, Unbounded)
+        )
+    }
+
+    pub(super) fn choose(&self, waiter: impl Waiter, prepared: &Prepared) -> Result<Choice> {
+        let (mode, ruled_out) = self.setting()?;
+        let source = self.open(waiter, &prepared.job)?;
+        let returns = Returns::of(&prepared.job, prepared.limit);
+        let walk = match ruled_out {
+            Some(why) => Err(why),
+            // The nodes fold whole extents, and the plan does not contain the range.
+            None if self.query.is_collected() && !self.is_whole() => Err(NotChosen::RangeScan),
+            None if mode == PqMode::Auto && returns == Returns::FirstRows => {
+                Err(NotChosen::FewRows)
+            }
+            None => source.leaf_walk(),
+        };
+        let (not_chosen, estimate) = match walk {
+            Err(why) => (Some(why), None),
+            Ok(walk) => {
+                let estimate = self.estimate(waiter, walk, returns)?;
+                let objection = estimate.objection().filter(|_| mode == PqMode::Auto);
+                (objection, Some(estimate))
+            }
+        };
+        Ok(Choice {
+            source,
+            mode,
+            estimate,
+            not_chosen,
+        })
+    }
+
+    fn open(&self, waiter: impl Waiter, job: &Job) -> Result<BlockSource> {
+        let (query, table) = (&self.query, &self.table.table);
+        let mut range = self.range_for(job);
+        if query.filter.is_empty() && self.joins.is_empty() && !query.is_collected() {
+            range.limit = query.limit;
+        }
+        self.txn.step(waiter, |engine, txn| -> Attempt<_> {
+            Ok(match &self.order {
+                Order::Key => {
+                    BlockSource::table(engine.range(txn, table, range.clone())?, txn.snapshot())
+                }
+                Order::Index(index) => {
+                    let index = engine.index_as(txn, table, index)?;
+                    let cursor = engine.index_range(txn, table, &index, range.clone())?;
+                    BlockSource::index(cursor, txn.snapshot())
+                }
+            })
+        })
+    }
+
+    fn estimate(&self, waiter: impl Waiter, walk: LeafWalk, returns: Returns) -> Result<Estimate> {
+        let (txn, cluster) = (&self.txn, self.txn.database().cluster()?);
+        waiter.block(|interrupt| {
+            let mut step =
+                |walk: &mut LeafWalk| txn.scan_step(interrupt, |engine| walk.next_leaves(engine));
+            cluster.estimate(
+                &txn.instance(cluster),
+                (walk, &mut step),
+                returns,
+                interrupt,
+            )
+        })
+    }
+
+    /// Starts the query where `choice` says. A grouped or sorted query reads its whole input here.
+    pub(super) fn start(
+        &self,
+        waiter: impl Waiter,
+        prepared: &Arc<Prepared>,
+        choice: Choice,
+    ) -> Result<Answer> {
+        let db = self.txn.database();
+        if let Some(why) = &choice.not_chosen {
+            db.parallel_query().count_not_chosen(why);
+        }
+        let progress: ScanProgress = match &self.progress {
+            Some(start) => start(self.table_name())?,
+            None => Box::new(|_, _| ()),
+        };
+        let job = (!self.is_plain()).then(|| prepared.job.clone());
+        let schema = job
+            .as_ref()
+            .map_or(self.schema(), |job| job.plan().output())
+            .clone();
+        let (source, is_pushed) = (choice.source, choice.not_chosen.is_none());
+        let cluster = db.cluster()?;
+        if self.query.is_collected() {
+            let extents = choice.estimate.and_then(|estimate| estimate.extents);
+            let table = (&self.table.table, extents.as_ref());
+            let collected = block(waiter, |interrupt| match is_pushed {
+                true => collect_pushed(cluster, table, &source, prepared, &progress, interrupt),
+                false => collect_here(cluster, &self.txn, source, prepared, &progress, interrupt),
+            })?;
+            return Ok(Answer::new(schema, Rows::Collected(Box::new(collected))));
+        }
+        let builder = BatchBuilder::new(&schema, None, BATCH_ROWS).map_err(Error::internal)?;
+        let push =
+            |walk| waiter.block(|interrupt| cluster.ordered_scan(walk, job.clone(), interrupt));
+        let pushed = source
+            .leaf_walk()
+            .ok()
+            .filter(|_| is_pushed)
+            .map(push)
+            .transpose()?;
+        let reader = BatchReader::new(
+            self.txn.clone(),
+            (source, pushed),
+            builder,
+            (job, self.query.limit),
+            progress,
+        );
+        Ok(Answer::new(schema, Rows::Streamed(Box::new(reader))))
+    }
+}

@@ -1,0 +1,228 @@
+//! Computes a grouped or sorted result, in memory or through spill files.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use arrow_array::RecordBatch;
+use aurora_engine::{RowView, Table};
+use aurora_page::{KeyBuf, LeafRef, OverflowRef, Value};
+use aurora_runtime::Error::{Corrupt, Interrupted};
+use aurora_runtime::{
+    Cluster, RowsInOrder, ScanReport, Scanned, Spill, SpilledGroups, spill_share,
+};
+use aurora_scan::{BatchBuilder, Partial, RowOrder, decode_row, encode_row, sort_key};
+
+use crate::error::{Error, Result};
+use crate::query::blocks::BlockSource;
+use crate::query::plan::{BATCH_ROWS, Prepared};
+use crate::query::scan::ScanProgress;
+use crate::step::Thread;
+use crate::transaction::Transaction;
+
+/// Rows per read from spill files.
+const ROWS_AT_ONCE: usize = 8 << 10;
+
+/// Runs the query on the storage nodes. `source` keeps the read point pinned.
+pub(super) fn collect_pushed(
+    cluster: &Cluster,
+    table: (&Arc<Table>, Option<&BTreeSet<u64>>),
+    source: &BlockSource,
+    prepared: &Arc<Prepared>,
+    progress: &ScanProgress,
+    interrupt: &dyn Fn() -> bool,
+) -> Result<Collected> {
+    // Other threads may take every part before this thread has reported any.
+    progress(0, 0);
+    if interrupt() {
+        return Err(Interrupted.into());
+    }
+    let (scanned, report) =
+        cluster.scan(table, &prepared.job, source.at(), (interrupt, progress))??;
+    Collected::new(cluster, prepared, scanned, report, interrupt)
+}
+
+/// Runs the query at this instance, over the rows of `source`.
+pub(super) fn collect_here(
+    cluster: &Cluster,
+    txn: &Transaction,
+    mut source: BlockSource,
+    prepared: &Arc<Prepared>,
+    progress: &ScanProgress,
+    interrupt: &dyn Fn() -> bool,
+) -> Result<Collected> {
+    let job = &prepared.job;
+    let share = spill_share(job, 1);
+    let mut spill: Option<Spill> = None;
+    let mut partial = Partial::new(job.clone());
+    while let Some(block) = source.next(Thread, txn, interrupt)? {
+        progress(partial.counters.rows_scanned, 0);
+        if interrupt() {
+            return Err(Interrupted.into());
+        }
+        let at = source.at();
+        let mut long = |reference: OverflowRef| {
+            let bytes = cluster.read_long(reference, at, interrupt);
+            bytes.map_err(|error| error.to_string())
+        };
+        // The ranks of a leaf always ascend, so a reverse range is folded row by row.
+        if let Some((page, ranks)) = block.leaf().filter(|_| !block.is_reverse()) {
+            let leaf = LeafRef::new(page).map_err(|error| Corrupt {
+                detail: error.to_string(),
+            })?;
+            partial.fold_leaf(&leaf, Some(ranks), &mut long)?;
+        } else {
+            let rows: Vec<_> = cluster.run(interrupt, |_| {
+                block.rows()?.iter().map(RowView::values).collect()
+            })?;
+            rows.iter()
+                .try_for_each(|row| partial.fold_row(row, &mut long))?;
+        }
+        if partial.is_over(share) {
+            spill
+                .get_or_insert_with(|| cluster.spill(job))
+                .take(&mut partial)?;
+        }
+    }
+    let counters = partial.counters;
+    let scanned = match spill {
+        None => Scanned::Whole(Box::new(partial)),
+        Some(mut spill) => {
+            spill.take(&mut partial)?;
+            spill.finish()?
+        }
+    };
+    let report = ScanReport {
+        counters,
+        spilled: !matches!(scanned, Scanned::Whole(_)),
+        ..ScanReport::default()
+    };
+    Collected::new(cluster, prepared, scanned, report, interrupt)
+}
+
+enum Source {
+    InMemory(Option<Vec<Vec<Value>>>),
+    Groups(Box<SpilledGroups>),
+    Sorted(RowsInOrder),
+}
+
+/// The rows of a result after its conditions on groups, its sort and its limit.
+pub(super) struct Collected {
+    source: Source,
+    prepared: Arc<Prepared>,
+    /// Rows that the limit still allows.
+    left: usize,
+    pub report: ScanReport,
+}
+
+impl Collected {
+    fn new(
+        cluster: &Cluster,
+        prepared: &Arc<Prepared>,
+        scanned: Scanned,
+        report: ScanReport,
+        interrupt: &dyn Fn() -> bool,
+    ) -> Result<Collected> {
+        let source = match scanned {
+            Scanned::Whole(partial) => {
+                Source::InMemory(Some(partial.finish_where(&prepared.having)?))
+            }
+            Scanned::Rows(rows) => Source::Sorted(rows),
+            Scanned::Groups(groups) => match prepared.job.order() {
+                None => Source::Groups(groups),
+                Some(order) => {
+                    Source::Sorted(sort_groups(cluster, prepared, order, *groups, interrupt)?)
+                }
+            },
+        };
+        Ok(Collected {
+            source,
+            prepared: prepared.clone(),
+            left: prepared.limit.unwrap_or(usize::MAX),
+            report,
+        })
+    }
+
+    /// The next rows; `None` at the end.
+    pub fn next_rows(&mut self, interrupt: &dyn Fn() -> bool) -> Result<Option<Vec<Vec<Value>>>> {
+        if self.left == 0 {
+            return Ok(None);
+        }
+        let rows = match &mut self.source {
+            Source::InMemory(rows) => rows.take(),
+            Source::Groups(groups) => match groups.next_groups(interrupt)?? {
+                Some(partial) => Some(partial.finish_where(&self.prepared.having)?),
+                None => None,
+            },
+            Source::Sorted(sorted) => {
+                if interrupt() {
+                    return Err(Interrupted.into());
+                }
+                let types = self.prepared.job.types();
+                let mut rows = Vec::new();
+                while rows.len() < ROWS_AT_ONCE.min(self.left)
+                    && let Some(row) = sorted.next_row()?
+                {
+                    rows.push(decode_row(types.iter().copied(), &row)?);
+                }
+                (!rows.is_empty()).then_some(rows)
+            }
+        };
+        Ok(rows.map(|mut rows| {
+            rows.truncate(self.left);
+            self.left -= rows.len();
+            rows
+        }))
+    }
+
+    /// The next rows as record batches; `None` at the end.
+    pub fn next_batches(
+        &mut self,
+        interrupt: &dyn Fn() -> bool,
+    ) -> Result<Option<Vec<RecordBatch>>> {
+        let Some(rows) = self.next_rows(interrupt)? else {
+            return Ok(None);
+        };
+        let schema = self.prepared.job.plan().output();
+        let mut builder = BatchBuilder::new(schema, None, BATCH_ROWS).map_err(Error::internal)?;
+        let mut batches = Vec::new();
+        let mut unfetched = |reference: OverflowRef| -> Result<Vec<u8>, String> {
+            Err(format!(
+                "a value of {} bytes was not fetched",
+                reference.len
+            ))
+        };
+        for row in &rows {
+            let values: Vec<_> = row.iter().map(Value::as_ref).collect();
+            while !builder
+                .append_row(&values, &mut unfetched)
+                .map_err(Error::internal)?
+            {
+                batches.push(builder.finish().map_err(Error::internal)?);
+            }
+        }
+        if !builder.is_empty() {
+            batches.push(builder.finish().map_err(Error::internal)?);
+        }
+        Ok(Some(batches))
+    }
+}
+
+/// Sorts groups that do not fit in memory.
+fn sort_groups(
+    cluster: &Cluster,
+    prepared: &Prepared,
+    order: &RowOrder,
+    mut groups: SpilledGroups,
+    interrupt: &dyn Fn() -> bool,
+) -> Result<RowsInOrder> {
+    let mut sort = cluster.row_sort(prepared.job.memory_max());
+    let (mut key, mut bytes) = (KeyBuf::new(), Vec::new());
+    while let Some(partial) = groups.next_groups(interrupt)?? {
+        for row in partial.finish_where(&prepared.having)? {
+            sort_key(&row, &order.by, prepared.job.types(), &mut key);
+            encode_row(&row, &mut bytes);
+            sort.push(&key, &bytes)?;
+        }
+    }
+    Ok(sort.finish()?)
+}

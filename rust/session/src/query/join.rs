@@ -1,0 +1,351 @@
+//! Semi and anti joins. The other side becomes a set of keys that is pushed down with the filter.
+
+use std::sync::Arc;
+
+use arrow_array::cast::AsArray;
+use arrow_array::{Array, ArrayRef};
+use arrow_schema::{ArrowError, DataType as Arrow, FieldRef};
+use aurora_page::{DataType, Schema};
+use aurora_scan::expr::{ColumnName, Expr, ExprError, Kind};
+use aurora_scan::{KeySet, KeySetBuilder, SemiJoin, each_row, from_arrow_field, join_key};
+
+use crate::error::{Error, Result, comma_separated};
+use crate::query::answer::block;
+use crate::query::scan::{Grouped, Scan};
+use crate::step::Waiter;
+
+/// A key set larger than this fraction of the memory limit stays at the instance, and only a Bloom
+/// filter of it is pushed down.
+const PUSHED_SHARE: usize = 64;
+
+/// The condition of a join.
+pub struct JoinOn {
+    /// Keys over the scan's current columns.
+    pub left: Vec<Expr>,
+    /// Keys over the other side's columns.
+    pub right: Vec<Expr>,
+    /// Whether to keep the rows that have no match, instead of those that have one.
+    pub anti: bool,
+}
+
+/// A join step of a scan.
+#[derive(Clone)]
+pub(super) struct Join {
+    /// Keys over the table's columns.
+    on: Vec<Expr>,
+    /// For each key, the kind of the other side's values and the kind in which they are compared.
+    kinds: Vec<(Kind, Kind)>,
+    anti: bool,
+    other: Other,
+    /// The other side, for `explain`.
+    name: String,
+}
+
+#[derive(Clone)]
+enum Other {
+    /// Arrow data, read when the step was added.
+    Keys(Arc<KeySet>),
+    /// Columns of a scan, read when the query runs.
+    Scan(Arc<Scan>, Vec<usize>),
+}
+
+impl Scan {
+    /// Keeps the rows that have a match in another scan, or those that have none.
+    ///
+    /// Both sides are read at one snapshot. A [floating](Scan::floating) side moves to the other's.
+    pub fn join(mut self, waiter: impl Waiter, other: &Scan, on: &JoinOn) -> Result<Scan> {
+        self.check_join(on)?;
+        if !self.txn.database().is(other.txn.database()) {
+            let fault = "the other scan belongs to another cluster; join its Arrow data instead";
+            return Err(Error::misused(
+                "join",
+                fault,
+                "a scan of the same cluster",
+                "one of another cluster",
+            ));
+        }
+        if self.floats && !other.floats {
+            self = self.at_snapshot_of(waiter, other)?;
+        }
+        other.check_same_snapshot(waiter, &self)?;
+        let (other, columns) = other.at_snapshot_of(waiter, &self)?.join_keys(&on.right)?;
+        let output = other.output()?;
+        let kind = |column: &usize| Kind::of(output.columns()[*column].data_type);
+        let (left, kinds) = self.bind_keys(on, &columns.iter().map(kind).collect::<Vec<_>>())?;
+        self.joins.push(Join {
+            on: left,
+            kinds,
+            anti: on.anti,
+            name: format!(
+                "{} of table {:?}",
+                comma_separated(&on.right),
+                other.table_name()
+            ),
+            other: Other::Scan(Arc::new(other), columns),
+        });
+        self.checked()
+    }
+
+    /// As [`Scan::join`], with Arrow data as the other side. The data is read now.
+    ///
+    /// `field` describes the arrays: a struct is a table, and any other type is a single key
+    /// column. `name` describes the data in `explain`.
+    pub fn join_arrow(
+        mut self,
+        waiter: impl Waiter,
+        (field, name): (FieldRef, &str),
+        arrays: impl Iterator<Item = Result<ArrayRef, ArrowError>> + Send,
+        on: &JoinOn,
+    ) -> Result<Scan> {
+        self.check_join(on)?;
+        let (fields, columns) = match field.data_type() {
+            Arrow::Struct(fields) => {
+                let names: Vec<&str> = fields.iter().map(|field| field.name().as_str()).collect();
+                let columns = columns_of(&on.right, &names)?;
+                let fields = columns.iter().map(|column| fields[*column].clone());
+                (fields.collect(), Some(columns))
+            }
+            _ => (vec![field], None),
+        };
+        let (mut right, mut types) = (Vec::new(), Vec::new());
+        for field in &fields {
+            let data_type = match field.data_type() {
+                Arrow::Null => None,
+                _ => Some(from_arrow_field(field).map_err(unreadable)?),
+            };
+            right.push(data_type.map_or(Kind::Null, Kind::of));
+            // Untyped values are all null and match nothing, so any type reads them.
+            types.push(data_type.unwrap_or(DataType::Int64));
+        }
+        let (left, kinds) = self.bind_keys(on, &right)?;
+        let memory = self.query.memory_bytes();
+        let mut builder = KeySetBuilder::new(kinds.clone(), memory);
+        let keys = block(waiter, |_| {
+            for array in arrays {
+                add_array(
+                    &mut builder,
+                    &array.map_err(unreadable)?,
+                    columns.as_deref(),
+                    &types,
+                )?;
+            }
+            Ok(builder.finish(memory / PUSHED_SHARE))
+        })?;
+        self.joins.push(Join {
+            on: left,
+            kinds,
+            anti: on.anti,
+            other: Other::Keys(Arc::new(keys)),
+            name: format!("{} of {name}", comma_separated(&on.right)),
+        });
+        self.checked()
+    }
+
+    fn check_join(&self, on: &JoinOn) -> Result<()> {
+        self.check_ungrouped("join")?;
+        if on.left.is_empty() || on.left.len() != on.right.len() {
+            let expected = "the same number of key columns on both sides, at least one";
+            let got = format!("{} and {} columns", on.left.len(), on.right.len());
+            return Err(Error::invalid("join", expected, got));
+        }
+        Ok(())
+    }
+
+    /// Resolves the left keys, and finds the kind in which each is compared with its right key.
+    fn bind_keys(&self, on: &JoinOn, right: &[Kind]) -> Result<(Vec<Expr>, Vec<(Kind, Kind)>)> {
+        if right.len() != on.left.len() {
+            let expected = format!("{} columns of the other side", on.left.len());
+            return Err(Error::invalid("join", expected, right.len()));
+        }
+        let bind = |(left, right): (&Expr, &Kind)| {
+            let left = self.query.resolve(self.schema(), left)?;
+            let (key, kind) = join_key(&left, self.schema(), *right)
+                .map_err(|error| Error::expression(format!("join: {left}"), error))?;
+            Ok((key, (*right, kind)))
+        };
+        on.left.iter().zip(right).map(bind).collect()
+    }
+
+    /// A scan that yields these keys, and their positions in its result.
+    fn join_keys(self, keys: &[Expr]) -> Result<(Scan, Vec<usize>)> {
+        if self.query.is_collected() || self.query.limit.is_some() {
+            let columns = columns_of(keys, &names_of(&self.output()?))?;
+            return Ok((self, columns));
+        }
+        // Grouping removes duplicate keys where the rows are stored.
+        let resolve = |(index, key)| {
+            Ok((
+                format!("key{index}"),
+                self.query.resolve(self.schema(), key)?,
+            ))
+        };
+        let keys: Vec<_> = keys
+            .iter()
+            .enumerate()
+            .map(resolve)
+            .collect::<Result<_>>()?;
+        let columns = (0..keys.len()).collect();
+        Ok((Grouped { scan: self, keys }.aggregate(&[])?, columns))
+    }
+
+    /// Rejects a scan whose rows would differ at the snapshot of `left`, unless it floats.
+    fn check_same_snapshot(&self, waiter: impl Waiter, left: &Scan) -> Result<()> {
+        if self.floats || Arc::ptr_eq(&self.txn, &left.txn) {
+            return Ok(());
+        }
+        let (ours, writable) = self.inspect(waiter, |txn| (txn.snapshot(), txn.is_writable()))?;
+        let theirs = left.inspect(waiter, |txn| txn.snapshot())?;
+        let got = match writable {
+            true => "one of another transaction".to_owned(),
+            false if ours == theirs => return Ok(()),
+            false => format!("one of LSN {}", ours.0),
+        };
+        let expected = format!("a scan of the same snapshot (LSN {})", theirs.0);
+        let fault = format!(
+            "expected {expected}, got {got}; take both scans from one view or transaction, or from db.scan without at="
+        );
+        Err(Error::misused("join", fault, expected, got))
+    }
+
+    /// This scan and the other sides of its joins, in the transaction of `target`.
+    fn at_snapshot_of(&self, waiter: impl Waiter, target: &Scan) -> Result<Scan> {
+        let mut scan = self.clone();
+        if Arc::ptr_eq(&self.txn, &target.txn) {
+            return Ok(scan);
+        }
+        for join in &mut scan.joins {
+            if let Other::Scan(other, _) = &mut join.other {
+                *other = Arc::new(other.at_snapshot_of(waiter, target)?);
+            }
+        }
+        if let Some(table) = target.txn.replacement(waiter, &self.table)? {
+            scan.table = Arc::new(table);
+        }
+        (scan.txn, scan.floats) = (target.txn.clone(), target.floats);
+        Ok(scan)
+    }
+}
+
+impl Join {
+    /// The join with an empty set in place of a scan that has not been read, for type checking.
+    pub fn unread(&self) -> SemiJoin {
+        let kinds = self.kinds.iter().map(|(_, kind)| *kind);
+        self.with_keys(match &self.other {
+            Other::Keys(keys) => keys.clone(),
+            Other::Scan(..) => Arc::new(KeySet::empty(kinds.collect())),
+        })
+    }
+
+    /// Reads the other side.
+    pub fn read(&self, waiter: impl Waiter, memory: usize) -> Result<SemiJoin> {
+        let Other::Scan(scan, columns) = &self.other else {
+            return Ok(self.unread());
+        };
+        let mut answer = scan.answer(waiter)?;
+        let mut builder = KeySetBuilder::new(self.kinds.clone(), memory);
+        while let Some(rows) = answer.next_rows(waiter)? {
+            block(waiter, |_| {
+                for row in &rows {
+                    builder.add(columns.iter().map(|column| row[*column].as_ref()))?;
+                }
+                Ok(())
+            })?;
+        }
+        let keys = block(waiter, |_| Ok(builder.finish(memory / PUSHED_SHARE)))?;
+        Ok(self.with_keys(Arc::new(keys)))
+    }
+
+    fn with_keys(&self, keys: Arc<KeySet>) -> SemiJoin {
+        SemiJoin {
+            on: self.on.clone(),
+            anti: self.anti,
+            keys,
+        }
+    }
+
+    /// Its line in `explain`, with the size of the key set if that is known.
+    pub fn describe(&self, read: Option<&SemiJoin>) -> String {
+        let how = if self.anti { "anti" } else { "semi" };
+        let on = comma_separated(&self.on);
+        let mut text = format!("{how} join (pushed down): {on} in {}", self.name);
+        let keys = match (&self.other, read) {
+            (Other::Keys(keys), _) => Some(keys),
+            (_, read) => read.map(|read| &read.keys),
+        };
+        if let Some(keys) = keys {
+            let form = match keys.is_filter() {
+                true => "a Bloom filter, checked exactly at the head",
+                false => "an exact set",
+            };
+            let (count, bytes) = (keys.len(), keys.pushed_bytes());
+            text += &format!(": {count} keys as {form} of {bytes} bytes");
+        }
+        text
+    }
+}
+
+fn names_of(schema: &Schema) -> Vec<&str> {
+    schema
+        .columns()
+        .iter()
+        .map(|column| &*column.name)
+        .collect()
+}
+
+/// The positions of the other side's columns that `keys` name.
+fn columns_of(keys: &[Expr], names: &[&str]) -> Result<Vec<usize>> {
+    let position = |key: &Expr| {
+        let Expr::Column(ColumnName::Name(name)) = key else {
+            return Err(Error::invalid(
+                "join",
+                "the name of a column of the other side",
+                key,
+            ));
+        };
+        names.iter().position(|of| of == name).ok_or_else(|| {
+            let (name, expected) = (name.clone(), comma_separated(names));
+            Error::expression(
+                "join: the other side",
+                ExprError::UnknownColumn { name, expected },
+            )
+        })
+    };
+    keys.iter().map(position).collect()
+}
+
+fn unreadable(error: impl ToString) -> Error {
+    Error::JoinInput(error.to_string())
+}
+
+/// Lets `each_row` report a type that it cannot read.
+struct Unreadable(Error);
+
+impl From<String> for Unreadable {
+    fn from(error: String) -> Unreadable {
+        Unreadable(unreadable(error))
+    }
+}
+
+fn add_array(
+    builder: &mut KeySetBuilder,
+    array: &ArrayRef,
+    columns: Option<&[usize]>,
+    types: &[DataType],
+) -> Result<()> {
+    let arrays: Vec<&dyn Array> = match columns {
+        Some(columns) => {
+            let table = array.as_struct();
+            columns
+                .iter()
+                .map(|column| table.column(*column).as_ref())
+                .collect()
+        }
+        None => vec![array.as_ref()],
+    };
+    let columns: Vec<(DataType, &dyn Array)> = types.iter().copied().zip(arrays).collect();
+    let added = each_row(&columns, |values| {
+        let added = builder.add(values.iter().copied());
+        added.map_err(|error| Unreadable(error.into()))
+    });
+    added.map_err(|Unreadable(error)| error)
+}

@@ -1,0 +1,249 @@
+//! The steps of a query, and their binding to a table's schema.
+
+use std::fmt::Write as _;
+use std::sync::Arc;
+
+use aurora_page::Schema;
+use aurora_scan::expr::{BoundExpr, ColumnName, Expr, ExprError};
+use aurora_scan::{Aggregate, Job, Output, Plan, RowOrder, SemiJoin};
+
+use crate::error::{Error, Result, column_names, comma_separated};
+
+/// The most columns, constants and operations in one expression. More would take too long per row.
+pub const EXPR_PARTS_MAX: usize = 20_000;
+/// The default memory limit for the groups, sorted rows and join keys of one query.
+const MEMORY_BYTES: usize = 1 << 30;
+/// Rows per record batch.
+pub(super) const BATCH_ROWS: usize = 64 << 10;
+
+/// A column of a result: its name and its expression.
+pub type Named = (String, Expr);
+
+/// The steps of a query, apart from its joins.
+#[derive(Clone, Default)]
+pub(super) struct Query {
+    /// Conditions over the table's columns.
+    pub filter: Vec<Expr>,
+    /// The projection over the table's columns, if there is one and there are no groups.
+    pub columns: Option<Vec<Named>>,
+    pub groups: Option<Groups>,
+    /// Conditions over group keys and aggregates.
+    pub having: Vec<Expr>,
+    /// Columns of the result, each with whether it descends.
+    pub sort: Vec<(String, bool)>,
+    pub limit: Option<usize>,
+    pub memory: Option<usize>,
+}
+
+/// The group keys, and the result's columns as expressions over key names and aggregates.
+#[derive(Clone)]
+pub(super) struct Groups {
+    pub keys: Vec<Named>,
+    pub columns: Vec<Named>,
+}
+
+impl Groups {
+    /// Groups whose result has the keys and then the computed columns.
+    pub fn new(keys: Vec<Named>, computed: Vec<Named>) -> Groups {
+        let mut columns = plain_columns(keys.iter().map(|(name, _)| name));
+        columns.extend(computed);
+        Groups { keys, columns }
+    }
+
+    /// Reduces the result to the keys, if there are any.
+    pub fn keep_keys(&mut self) {
+        if !self.keys.is_empty() {
+            self.columns = plain_columns(self.keys.iter().map(|(name, _)| name));
+        }
+    }
+}
+
+fn plain_columns<'n>(names: impl Iterator<Item = &'n String>) -> Vec<Named> {
+    names
+        .map(|name| (name.clone(), Expr::column(name.clone())))
+        .collect()
+}
+
+/// A query that is bound to its table.
+pub(super) struct Prepared {
+    pub job: Arc<Job>,
+    pub joins: Vec<SemiJoin>,
+    pub having: Vec<BoundExpr>,
+    pub limit: Option<usize>,
+}
+
+impl Query {
+    pub fn memory_bytes(&self) -> usize {
+        self.memory.unwrap_or(MEMORY_BYTES)
+    }
+
+    /// Whether the whole input must be read before the first row of the result is known.
+    pub fn is_collected(&self) -> bool {
+        self.groups.is_some() || !self.sort.is_empty()
+    }
+
+    /// Rewrites an expression over the current columns into one over the table's columns or, after
+    /// grouping, over keys and aggregates.
+    pub fn resolve(&self, schema: &Schema, expr: &Expr) -> Result<Expr> {
+        let Some(columns) = self.projection() else {
+            return Ok(expr.clone());
+        };
+        let resolved = expr.replace(&mut |part| {
+            let name = match part {
+                Expr::Column(name) => name,
+                Expr::Aggregate(_) => return Err(ExprError::aggregate(part)),
+                _ => return Ok(None),
+            };
+            let found = match name {
+                ColumnName::Name(name) => columns.iter().find(|(of, _)| of == name),
+                ColumnName::Id(_) => None,
+            };
+            found
+                .map(|(_, expr)| Some(expr.clone()))
+                .ok_or_else(|| ExprError::UnknownColumn {
+                    name: name.to_string(),
+                    expected: names(columns),
+                })
+        });
+        let resolved = resolved.map_err(|error| Error::expression("scan", error))?;
+        check_size(&resolved)?;
+        // Report a type error at the step that caused it. For groups, `prepare` does.
+        if self.groups.is_none() {
+            let bound = resolved.bind(schema);
+            bound.map_err(|error| Error::expression(format!("scan: {expr}"), error))?;
+        }
+        Ok(resolved)
+    }
+
+    /// Rewrites a column of `aggregate` into an expression over key names and aggregates of the
+    /// table's columns.
+    pub fn resolve_aggregate(
+        &self,
+        schema: &Schema,
+        keys: &[Named],
+        (name, expr): &Named,
+    ) -> Result<Expr> {
+        let resolved = expr.replace(&mut |part| match part {
+            Expr::Aggregate(aggregate) => {
+                let of = aggregate.of.as_ref();
+                let of = of.map(|of| self.resolve(schema, of)).transpose()?;
+                let function = aggregate.function;
+                Ok(Some(Expr::Aggregate(Arc::new(Aggregate { function, of }))))
+            }
+            Expr::Column(ColumnName::Name(of)) if keys.iter().any(|(key, _)| key == of) => Ok(None),
+            Expr::Column(column) => {
+                let mut expected = "an aggregate, such as col(\"x\").sum()".to_owned();
+                if !keys.is_empty() {
+                    let _ = write!(expected, ", or a key of the groups ({})", names(keys));
+                }
+                Err(Error::invalid(
+                    name,
+                    expected,
+                    format!("the column {column}"),
+                ))
+            }
+            _ => Ok(None),
+        })?;
+        check_size(&resolved)?;
+        Ok(resolved)
+    }
+
+    /// Adds a condition on groups, split at each AND, so that a part which would fail on a group
+    /// is harmless if another part excludes that group.
+    pub fn push_having(&mut self, condition: Expr) {
+        match condition {
+            Expr::And(left, right) => {
+                self.push_having(Expr::clone(&left));
+                self.push_having(Expr::clone(&right));
+            }
+            condition => self.having.push(condition),
+        }
+    }
+
+    /// The columns that earlier steps have defined, if any has.
+    fn projection(&self) -> Option<&[Named]> {
+        match &self.groups {
+            Some(groups) => Some(groups.columns.as_slice()),
+            None => self.columns.as_deref(),
+        }
+    }
+
+    pub fn current_columns(&self, schema: &Schema) -> Vec<Named> {
+        match self.projection() {
+            Some(columns) => columns.to_vec(),
+            None => plain_columns(schema.columns().iter().map(|column| &column.name)),
+        }
+    }
+
+    pub fn set_columns(&mut self, columns: Vec<Named>) {
+        match &mut self.groups {
+            Some(groups) => groups.columns = columns,
+            None => self.columns = Some(columns),
+        }
+    }
+
+    /// The aggregates that the result's columns and the conditions on groups use.
+    pub fn aggregates(&self) -> Vec<Arc<Aggregate>> {
+        let columns = self.groups.iter().flat_map(|groups| &groups.columns);
+        Aggregate::all_in(columns.map(|(_, expr)| expr).chain(&self.having))
+    }
+
+    /// Binds the query and checks its types.
+    pub fn prepare(&self, schema: &Schema, joins: Vec<SemiJoin>) -> Result<Arc<Prepared>> {
+        let output = match &self.groups {
+            Some(groups) => Output::Computed {
+                keys: groups.keys.clone(),
+                aggregates: self.aggregates(),
+                columns: groups.columns.clone(),
+            },
+            None => Output::Rows(self.current_columns(schema)),
+        };
+        let plan = Plan {
+            filter: self.filter.clone(),
+            semi: joins.clone(),
+            output,
+        };
+        let invalid = |error: ExprError| {
+            let context = match &error {
+                ExprError::Types { expression, .. } => format!("scan: {expression}"),
+                _ => "scan".to_owned(),
+            };
+            Error::expression(context, error)
+        };
+        let bound = plan.bind(schema).map_err(invalid)?;
+        let mut having = Vec::new();
+        for condition in &self.having {
+            having.push(bound.on_groups(condition).map_err(invalid)?);
+        }
+        let mut by = Vec::new();
+        for (name, descending) in &self.sort {
+            let index = bound.output().column_index(name).ok_or_else(|| {
+                let (name, expected) = (name.clone(), column_names(bound.output()));
+                Error::expression("sort", ExprError::UnknownColumn { name, expected })
+            })?;
+            by.push((index, *descending));
+        }
+        let limit = self.limit;
+        let order = (!by.is_empty()).then_some(RowOrder { by, limit });
+        Ok(Arc::new(Prepared {
+            job: Arc::new(Job::new(bound, order, self.memory_bytes())),
+            joins,
+            having,
+            limit,
+        }))
+    }
+}
+
+fn check_size(expr: &Expr) -> Result<()> {
+    if expr.parts(EXPR_PARTS_MAX) <= EXPR_PARTS_MAX {
+        return Ok(());
+    }
+    let expected = format!(
+        "at most {EXPR_PARTS_MAX} columns, constants and operations, including those of computed columns"
+    );
+    Err(Error::invalid("expression", expected, "more"))
+}
+
+fn names(columns: &[Named]) -> String {
+    comma_separated(columns.iter().map(|(name, _)| name))
+}
