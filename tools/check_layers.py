@@ -48,7 +48,7 @@ ALLOWED: dict[str, set[str]] = {
 SHELLS = {"backup", "runtime", "session", "shuttle", "py"}
 TESTING = {"sim", "fuzz", "shuttle"}
 # Crates that must list their modules in order.
-LAYERED = {"store", "scan", "engine", "backup", "runtime", "session"}
+LAYERED = {"store", "scan", "engine", "backup", "runtime", "session", "py"}
 
 # Crates that bring randomness, a clock, threads or an executor of their own.
 BANNED_CRATES = set(

@@ -194,7 +194,9 @@ def test_the_other_side_may_be_groups_or_the_first_rows(db: au.Cluster) -> None:
     assert db.scan(orders).join(first, left_on="customer", right_on="id", how="semi").group_by("customer").agg(
         n=au.count()
     ).count() == len({0, 3})
-    with pytest.raises(ex.UnknownColumn, match='the other side: column "x" does not exist; the columns are customer, n'):
+    with pytest.raises(
+        ex.UnknownColumn, match='the other side: column "x" does not exist; the columns are customer, n'
+    ):
         db.scan(customers).join(largest, left_on="id", right_on="x", how="semi")
 
 

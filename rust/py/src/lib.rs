@@ -1,15 +1,19 @@
-//! The Python binding of aurora-engine, and nothing else: it extracts arguments, calls, and wraps results.
+//! The Python binding. It converts arguments, releases the GIL, calls `aurora_session` or the
+//! runtime, and wraps the results.
 //!
-//! - An operation is tried once with the interpreter attached; only when it must wait (a page, a durable commit) is
-//!   the interpreter given free, and Ctrl-C ends that wait.
-//! - A row's Python objects are made straight from the page's columns, without values in between.
-//! - No lock is waited for while the interpreter is attached, if its holder may want the interpreter.
-//! - Errors are the classes of `aurora_engine.exceptions`, with what they say as attributes.
-//! - A fork is refused: checked at every call, silent in destructors.
+//! - An operation is first tried with the GIL held. The GIL is released only to wait, for example
+//!   for a page or a durable commit, and Ctrl-C ends such a wait.
+//! - Row objects are built directly from the page's columns.
+//! - A thread that holds the GIL never waits for a lock whose holder may need the GIL.
+//! - Errors are the classes of `aurora_engine.exceptions`, the only module of the package that is
+//!   imported by name. Other Python objects are registered at import: see `interpreter::hooks`.
+//! - Every call fails in a forked process, where destructors do nothing.
+//!
+//! A module imports only from those listed before it.
 //!
 //! | module | contents |
 //! |---|---|
-//! | `interpreter` | the GIL, signals, the allocator |
+//! | `interpreter` | the GIL, signals, the allocator, registered Python objects |
 //! | `exceptions` | raising the classes of `aurora_engine.exceptions` |
 //! | `convert` | values, rows, schemas and errors between Rust and Python |
 //! | `expr` | expressions |
@@ -18,7 +22,8 @@
 //! | `table` | table and index handles, input rows |
 //! | `statement` | the operations of a transaction, for threads and event loops alike |
 //! | `query` | scans and queries |
-//! | `transaction` | transactions, savepoints and views for threads |
+//! | `event_loop` | the futures behind the asyncio classes |
+//! | `transaction` | transactions, savepoints, views and retries |
 //! | `cluster` | the cluster, its instances and their administration |
 //! | `aio` | the asyncio classes |
 //! | `ddl` | schema changes and statistics |
@@ -28,6 +33,7 @@ mod cluster;
 mod convert;
 mod db;
 mod ddl;
+mod event_loop;
 mod exceptions;
 mod expr;
 mod interpreter;
@@ -45,9 +51,7 @@ mod _engine {
     use pyo3::prelude::*;
 
     #[pymodule_export]
-    use super::aio::classes::{Aio, AsyncRowIterator, AsyncTransaction};
-    #[pymodule_export]
-    use super::aio::ready::Ready;
+    use super::aio::{Aio, AsyncRowIterator, AsyncTransaction};
     #[pymodule_export]
     use super::cluster::backup::{backups, copy_snapshot, explain_restore};
     #[pymodule_export]
@@ -70,6 +74,8 @@ mod _engine {
     };
     #[pymodule_export]
     use super::ddl::statistics::{analyze, statistics};
+    #[pymodule_export]
+    use super::event_loop::ready::Ready;
     #[pymodule_export]
     use super::expr::expression::{_case, Agg, Expr, coalesce, col, count, lit};
     #[pymodule_export]

@@ -50,7 +50,7 @@ pub fn moment(at: Option<&Bound<'_, PyAny>>) -> PyResult<RestoreAt> {
     let Some(at) = at else {
         return Ok(RestoreAt::Latest);
     };
-    Ok(match crate::cluster::history::target("at", at)? {
+    Ok(match crate::transaction::time_travel::target("at", at)? {
         Target::Time(time_us) => RestoreAt::Time(time_us),
         Target::Lsn(lsn) => RestoreAt::Lsn(lsn),
         Target::Snapshot(name) => RestoreAt::Snapshot(name),

@@ -12,7 +12,6 @@ use parking_lot::Mutex;
 use pyo3::prelude::*;
 use pyo3::types::{PyDict, PyList, PyType};
 
-use crate::aio::in_flight::InFlight;
 use crate::cluster::backup;
 use crate::cluster::instance::Instance;
 use crate::convert::errors::raise;
@@ -20,6 +19,7 @@ use crate::convert::from_py::datetime_us;
 use crate::convert::pytypes::types;
 use crate::convert::schema::PySchema;
 use crate::db::{Db, interruptible};
+use crate::event_loop::in_flight::InFlight;
 use crate::exceptions::{both_given, duration};
 use crate::exceptions::{describe, invalid_option, is_a};
 use crate::interpreter::signals::signalled;
@@ -143,7 +143,7 @@ impl Cluster {
             }
             (Some(parent), _) => {
                 let at = clone_at
-                    .map(|at| crate::cluster::history::target("at", at))
+                    .map(|at| crate::transaction::time_travel::target("at", at))
                     .transpose()?;
                 let parent = parent.get().db.cluster(py)?;
                 py.detach(|| parent.clone_to(options, at.as_ref()))
@@ -417,7 +417,7 @@ impl Cluster {
     }
 
     fn _find<'py>(&self, to: &Bound<'py, PyAny>) -> PyResult<(u64, Bound<'py, PyAny>)> {
-        crate::cluster::history::find(&self.db, to)
+        crate::transaction::time_travel::find(&self.db, to)
     }
 
     fn _snapshot<'py>(&self, py: Python<'py>, name: &str) -> PyResult<Bound<'py, PyDict>> {

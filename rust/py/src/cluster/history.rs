@@ -1,89 +1,17 @@
-//! Moments of a cluster: going back and forward, snapshots, how far back there is. Plain dictionaries; `aurora_engine.history` gives
-//! them their shape.
+//! Backtrack, snapshots and the backtrack window, as dictionaries that the Python package turns
+//! into records.
 
-use std::sync::Arc;
 use std::time::Duration;
 
-use aurora_page::{DataType, Lsn};
-use aurora_runtime::{Backtracked, OpenOptions, SnapshotInfo, Target};
-use pyo3::intern;
+use aurora_runtime::{Backtracked, SnapshotInfo};
 use pyo3::prelude::*;
 use pyo3::types::PyDict;
 
 use crate::convert::errors::raise;
-use crate::convert::from_py::datetime_us;
-use crate::convert::pytypes::types;
 use crate::convert::to_py::timestamp_to_py;
 use crate::db::{Db, interruptible};
-use crate::exceptions::{describe, invalid_option, is_a};
-use crate::interpreter::hooks::hooks;
-use crate::statement::commit::PyCommit;
-use crate::table::handle::PyTable;
-use crate::transaction::view::View;
-
-const TIME: DataType = DataType::Timestamp { zoned: true };
-
-/// The moment that a commit, an LSN, an aware time, a snapshot or its name stands for.
-pub fn target(option: &str, object: &Bound<'_, PyAny>) -> PyResult<Target> {
-    let py = object.py();
-    if let Ok(commit) = object.cast::<PyCommit>() {
-        return Ok(Target::Lsn(commit.get().lsn()));
-    }
-    if let Ok(name) = object.extract::<String>() {
-        return Ok(Target::Snapshot(name));
-    }
-    if object.is_instance(hooks(py)?.snapshot_class.bind(py))? {
-        let name = object.getattr(intern!(py, "name"))?;
-        return Ok(Target::Snapshot(name.extract()?));
-    }
-    if let Ok(lsn) = object.extract::<u64>() {
-        return Ok(Target::Lsn(Lsn(lsn)));
-    }
-    let types = types(py)?;
-    let is_time = object.is_instance(types.datetime.bind(py))?;
-    if is_time && !object.call_method0("utcoffset")?.is_none() {
-        return Ok(Target::Time(datetime_us(object, types, true)?));
-    }
-    let expected = if is_time {
-        "an aware datetime (with tzinfo)"
-    } else {
-        "a Commit, an LSN, an aware datetime or a snapshot"
-    };
-    Err(invalid_option(py, option, expected, &describe(object)))
-}
-
-/// The LSN and time of the commit that a moment means.
-pub fn find<'py>(db: &Db, to: &Bound<'py, PyAny>) -> PyResult<(u64, Bound<'py, PyAny>)> {
-    let py = to.py();
-    let target = target("at", to)?;
-    let cluster = db.cluster(py)?;
-    let found = py.detach(|| cluster.find(&target));
-    let (lsn, time_us) = found.map_err(|error| raise(py, error))?;
-    Ok((lsn.0, timestamp_to_py(py, time_us, TIME)?))
-}
-
-/// A view of a moment. What the cluster does not show itself, because only a snapshot keeps it or a backtrack has left it, a clone
-/// in memory does: it goes with the view, and a handle of its own reads the table there, by the definition that the given one has.
-pub fn view_of<'py>(
-    db: &Arc<Db>,
-    table: &PyTable,
-    at: &Bound<'py, PyAny>,
-) -> PyResult<(View, Option<PyTable>)> {
-    let py = at.py();
-    let (lsn, _) = find(db, at)?;
-    match View::new(py, db.clone(), None, Some(Lsn(lsn))) {
-        Err(error) if is_a(py, &error, "OutsideWindow") => {}
-        view => return Ok((view?, None)),
-    }
-    let target = target("at", at)?;
-    let parent = db.cluster(py)?;
-    let clone = py.detach(|| parent.clone_to(OpenOptions::memory(), Some(&target)));
-    let clone = Db::new(clone.map_err(|error| raise(py, error))?);
-    let branch = clone.cluster(py)?.engine().branch();
-    let (definition, class) = (table.table.clone(), table.shape.class(py));
-    let there = PyTable::new(clone.clone(), definition, class, class, branch)?;
-    Ok((View::new(py, clone, None, None)?, Some(there)))
-}
+use crate::exceptions::invalid_option;
+use crate::transaction::time_travel::{TIME, target};
 
 /// Goes to a moment.
 pub fn backtrack<'py>(

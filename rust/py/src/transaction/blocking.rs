@@ -7,9 +7,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use pyo3::IntoPyObjectExt;
 use pyo3::intern;
 use pyo3::prelude::*;
-use pyo3::sync::PyOnceLock;
 use pyo3::types::{PyDict, PyList, PyTuple};
 
+use crate::event_loop::running_loop;
 use crate::exceptions::Raise;
 use crate::expr::expression::Expr;
 use crate::interpreter::hooks::hooks;
@@ -346,7 +346,7 @@ impl Transaction {
         let (py, core) = (slf.py(), &slf.get().core);
         // By the definition that the transaction sees: rows of any moment are read with its columns.
         let table = core.table(table)?;
-        let (view, there) = crate::cluster::history::view_of(&core.db, table.get(), from_)?;
+        let (view, there) = crate::transaction::time_travel::view_of(&core.db, table.get(), from_)?;
         let bounds = bounds_of(&table, r#where)?;
 
         let args = (slf, &table, Bound::new(py, view)?, r#where, bounds);
@@ -401,22 +401,4 @@ fn bounds_of<'py>(
         range.lo.map(as_key).transpose()?,
         range.hi.map(as_key).transpose()?,
     ))
-}
-
-static RUNNING_LOOP: PyOnceLock<Py<PyAny>> = PyOnceLock::new();
-
-/// The event loop that is running in this thread.
-pub fn running_loop(py: Python<'_>) -> PyResult<Option<Bound<'_, PyAny>>> {
-    let get = RUNNING_LOOP.get_or_try_init(py, || {
-        // Without asyncio loaded there is no loop; loading it here would cost every program 50 ms.
-        py.import("_asyncio")?
-            .getattr("_get_running_loop")
-            .map(Bound::unbind)
-    })?;
-    let running = get.bind(py).call0()?;
-    Ok(if running.is_none() {
-        None
-    } else {
-        Some(running)
-    })
 }

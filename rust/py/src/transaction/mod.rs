@@ -3,4 +3,5 @@
 pub(crate) mod blocking;
 pub(crate) mod retry;
 pub(crate) mod savepoint;
+pub(crate) mod time_travel;
 pub(crate) mod view;

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use pyo3::prelude::*;
 
-use crate::aio::pending::AsyncCore;
-use crate::aio::ready::Ready;
+use crate::event_loop::pending::AsyncCore;
+use crate::event_loop::ready::Ready;
 use crate::exceptions::Raise;
 use crate::session::{Gil, OrRaise};
 use crate::statement::txn::Core;

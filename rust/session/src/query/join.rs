@@ -18,6 +18,9 @@ use crate::step::Waiter;
 /// filter of it is pushed down.
 const PUSHED_SHARE: usize = 64;
 
+/// For each key, the kind of the other side's values and the kind in which they are compared.
+type KeyKinds = Vec<(Kind, Kind)>;
+
 /// The condition of a join.
 pub struct JoinOn {
     /// Keys over the scan's current columns.
@@ -33,8 +36,7 @@ pub struct JoinOn {
 pub(super) struct Join {
     /// Keys over the table's columns.
     on: Vec<Expr>,
-    /// For each key, the kind of the other side's values and the kind in which they are compared.
-    kinds: Vec<(Kind, Kind)>,
+    kinds: KeyKinds,
     anti: bool,
     other: Other,
     /// The other side, for `explain`.
@@ -152,7 +154,7 @@ impl Scan {
     }
 
     /// Resolves the left keys, and finds the kind in which each is compared with its right key.
-    fn bind_keys(&self, on: &JoinOn, right: &[Kind]) -> Result<(Vec<Expr>, Vec<(Kind, Kind)>)> {
+    fn bind_keys(&self, on: &JoinOn, right: &[Kind]) -> Result<(Vec<Expr>, KeyKinds)> {
         if right.len() != on.left.len() {
             let expected = format!("{} columns of the other side", on.left.len());
             return Err(Error::invalid("join", expected, right.len()));

@@ -22,13 +22,13 @@ use pyo3::prelude::*;
 use pyo3::sync::PyOnceLock;
 use pyo3::types::PyTuple;
 
-use crate::aio::in_flight::InFlight;
-use crate::aio::ready::{Failed, Ready, Unseen};
 use crate::convert::errors::raise;
+use crate::event_loop::in_flight::InFlight;
+use crate::event_loop::ready::{Failed, Ready, Unseen};
+use crate::event_loop::running_loop;
 use crate::exceptions::{Raise, is_a};
 use crate::statement::ops::Operation;
 use crate::statement::txn::{AnyCall, Call, Core};
-use crate::transaction::blocking::running_loop;
 
 /// A loop and the thread that ran it.
 struct Place {

@@ -15,8 +15,8 @@ use parking_lot::Mutex;
 use pyo3::intern;
 use pyo3::prelude::*;
 
-use crate::aio::pending::Pending;
 use crate::db::Db;
+use crate::event_loop::pending::Pending;
 use crate::session::OrRaise;
 use crate::statement::txn::Core;
 

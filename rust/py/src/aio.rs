@@ -15,11 +15,11 @@ use pyo3::intern;
 use pyo3::prelude::*;
 use pyo3::types::PyDict;
 
-use crate::aio::in_flight::InFlight;
-use crate::aio::pending::{AsyncCore, require_loop};
-use crate::aio::ready::Ready;
 use crate::cluster::handle::Cluster;
 use crate::db::Db;
+use crate::event_loop::in_flight::InFlight;
+use crate::event_loop::pending::{AsyncCore, require_loop};
+use crate::event_loop::ready::Ready;
 use crate::exceptions::{Raise, is_a};
 use crate::interpreter::allocator::give_back_soon;
 use crate::interpreter::hooks::hooks;
