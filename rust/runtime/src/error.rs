@@ -293,6 +293,20 @@ impl Error {
         let detail = error.to_string();
         Error::Corrupt { detail }
     }
+
+    /// An [`Error::InvalidOption`].
+    pub(crate) fn invalid(
+        option: &'static str,
+        expected: impl ToString,
+        got: impl ToString,
+    ) -> Error {
+        let (expected, got) = (expected.to_string(), got.to_string());
+        Error::InvalidOption {
+            option,
+            expected,
+            got,
+        }
+    }
 }
 
 /// Missing nodes as a part of a sentence, if there are any.

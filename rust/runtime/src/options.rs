@@ -148,7 +148,7 @@ impl OpenOptions {
     pub fn check(&self) -> Result<(), Error> {
         self.check_place()?;
         if self.cache_bytes < CACHE_BYTES_MIN {
-            return Err(invalid(
+            return Err(Error::invalid(
                 "cache_bytes",
                 format!("at least {CACHE_BYTES_MIN}"),
                 self.cache_bytes,
@@ -157,9 +157,9 @@ impl OpenOptions {
         if let Some(page_bytes) = self.page_bytes
             && !PAGE_BYTES_ALLOWED.contains(&page_bytes)
         {
-            return Err(invalid(
+            return Err(Error::invalid(
                 "page_bytes",
-                "16384, 32768 or 65536".into(),
+                "16384, 32768 or 65536",
                 page_bytes,
             ));
         }
@@ -170,39 +170,43 @@ impl OpenOptions {
                 let accepts = format!(
                     "a multiple of page_bytes ({page_bytes}) from {least} to {SEGMENT_BYTES_DEFAULT}"
                 );
-                return Err(invalid("segment_bytes", accepts, bytes));
+                return Err(Error::invalid("segment_bytes", accepts, bytes));
             }
         }
         let segment_bytes = self.segment_bytes.unwrap_or(page_bytes);
         if !(segment_bytes..=VOLUME_BYTES_MAX).contains(&self.volume_bytes_max) {
             let accepts = format!("one segment to 128 TiB ({segment_bytes} to {VOLUME_BYTES_MAX})");
-            return Err(invalid("volume_bytes_max", accepts, self.volume_bytes_max));
+            return Err(Error::invalid(
+                "volume_bytes_max",
+                accepts,
+                self.volume_bytes_max,
+            ));
         }
         if let Some(window) = self.window
             && window > WINDOW_MAX
         {
-            return Err(invalid(
+            return Err(Error::invalid(
                 "window",
-                "0 to 72 hours".into(),
+                "0 to 72 hours",
                 format!("{window:?}"),
             ));
         }
         if self.repair_bytes_per_s == 0 {
-            return Err(invalid("repair_bytes_per_s", "at least 1".into(), 0));
+            return Err(Error::invalid("repair_bytes_per_s", "at least 1", 0));
         }
         if self.background_bytes_per_s == 0 {
-            return Err(invalid("background_bytes_per_s", "at least 1".into(), 0));
+            return Err(Error::invalid("background_bytes_per_s", "at least 1", 0));
         }
         if self.restore_bytes_per_s == Some(0) {
-            return Err(invalid("restore_bytes_per_s", "at least 1".into(), 0));
+            return Err(Error::invalid("restore_bytes_per_s", "at least 1", 0));
         }
         if self.replicas > REPLICAS_MAX {
             let accepts = format!("at most {REPLICAS_MAX}");
-            return Err(invalid("replicas", accepts, self.replicas));
+            return Err(Error::invalid("replicas", accepts, self.replicas));
         }
         if self.detection < DETECTION_MIN {
             let accepts = format!("at least {DETECTION_MIN:?}");
-            return Err(invalid(
+            return Err(Error::invalid(
                 "detection",
                 accepts,
                 format!("{:?}", self.detection),
@@ -220,7 +224,7 @@ impl OpenOptions {
     /// Refuses more than six nodes for what begins with the files of one that has everything. Others can be added to it.
     pub(crate) fn check_six(&self) -> Result<(), Error> {
         match &self.nodes {
-            Some(nodes) if nodes.len() > ALL_HOLD => Err(invalid(
+            Some(nodes) if nodes.len() > ALL_HOLD => Err(Error::invalid(
                 "nodes",
                 format!("{ALL_HOLD} for a clone or a restore (add more nodes afterwards)"),
                 nodes.len(),
@@ -233,15 +237,15 @@ impl OpenOptions {
     fn check_place(&self) -> Result<(), Error> {
         let placed = self.nodes.iter().flatten().map(|node| &node.path);
         if let Some(path) = self.path.iter().chain(placed).find(|path| has_nul(path)) {
-            let accepts = "a path without a NUL byte".into();
-            return Err(invalid("path", accepts, format!("{path:?}")));
+            let accepts = "a path without a NUL byte";
+            return Err(Error::invalid("path", accepts, format!("{path:?}")));
         }
         if self.read_only && self.takeover {
-            let accepts = "False when read_only=True (a read-only open takes no ownership)".into();
-            return Err(invalid("takeover", accepts, "True"));
+            let accepts = "False when read_only=True (a read-only open takes no ownership)";
+            return Err(Error::invalid("takeover", accepts, "True"));
         }
         match self.region.as_deref().map(str::trim) {
-            Some("") => Err(invalid("region", "a name".into(), "an empty string")),
+            Some("") => Err(Error::invalid("region", "a name", "an empty string")),
             _ => Ok(()),
         }
     }
@@ -262,13 +266,13 @@ impl OpenOptions {
             let accepts = format!(
                 "{ALL_HOLD} to {NODES_MAX} placements, at least two in each of {ZONES} zones"
             );
-            return Err(invalid("nodes", accepts, got));
+            return Err(Error::invalid("nodes", accepts, got));
         }
         for (at, node) in nodes.iter().enumerate() {
             if nodes[..at].iter().any(|other| other.path == node.path) {
-                return Err(invalid(
+                return Err(Error::invalid(
                     "nodes",
-                    "different directories".into(),
+                    "different directories",
                     format!("{} twice", node.path.display()),
                 ));
             }
@@ -279,14 +283,6 @@ impl OpenOptions {
 
 fn has_nul(path: &Path) -> bool {
     path.as_os_str().as_encoded_bytes().contains(&0)
-}
-
-fn invalid(option: &'static str, expected: String, got: impl ToString) -> Error {
-    Error::InvalidOption {
-        option,
-        expected,
-        got: got.to_string(),
-    }
 }
 
 #[cfg(test)]

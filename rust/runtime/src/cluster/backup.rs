@@ -107,10 +107,12 @@ impl Cluster {
     fn backup_options(&self) -> Result<&BackupOptions, Error> {
         self.check_open()?;
         let options = self.parts().storage.options.backup.as_ref();
-        options.ok_or_else(|| Error::InvalidOption {
-            option: "backup",
-            expected: "a cluster opened with backup=...".into(),
-            got: "a cluster without a backup".into(),
+        options.ok_or_else(|| {
+            Error::invalid(
+                "backup",
+                "a cluster opened with backup=...",
+                "a cluster without a backup",
+            )
         })
     }
 

@@ -107,11 +107,11 @@ impl Cluster {
         self.check_open()?;
         let instance = self.instance(name)?;
         if instance.id == self.writer().id {
-            return Err(Error::InvalidOption {
-                option: "name",
-                expected: "a replica".into(),
-                got: format!("{name}, which is the writer"),
-            });
+            return Err(Error::invalid(
+                "name",
+                "a replica",
+                format!("{name}, which is the writer"),
+            ));
         }
         // First: it is made anew by whoever finds it silent.
         let events = &self.parts().storage.events;

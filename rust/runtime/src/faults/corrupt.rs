@@ -42,11 +42,11 @@ impl Faults {
         };
         let mut files: Vec<PathBuf> = nodes.iter().flat_map(layers).collect();
         if files.is_empty() {
-            return Err(Error::InvalidOption {
-                option: "node",
-                expected: "a node that has pages on disk".into(),
-                got: node.to_owned(),
-            });
+            return Err(Error::invalid(
+                "node",
+                "a node that has pages on disk",
+                node,
+            ));
         }
         let path = files.swap_remove(rng.below(files.len() as u64) as usize);
         let io = |source| Error::io(&path, source);

@@ -172,17 +172,15 @@ impl Fault {
 
     fn check(&self) -> Result<(), Error> {
         match self {
-            Fault::DiskFailure { percent, .. } if *percent > 100 => Err(Error::InvalidOption {
-                option: "percent",
-                expected: "0 to 100".into(),
-                got: percent.to_string(),
-            }),
+            Fault::DiskFailure { percent, .. } if *percent > 100 => {
+                Err(Error::invalid("percent", "0 to 100", percent))
+            }
             Fault::DiskCongestion { least, most, .. } if least > most || *most > DELAY_MAX => {
-                Err(Error::InvalidOption {
-                    option: "max_ms",
-                    expected: format!("{} to {}", least.as_millis(), DELAY_MAX.as_millis()),
-                    got: most.as_millis().to_string(),
-                })
+                Err(Error::invalid(
+                    "max_ms",
+                    format!("{} to {}", least.as_millis(), DELAY_MAX.as_millis()),
+                    most.as_millis(),
+                ))
             }
             _ => Ok(()),
         }
@@ -300,11 +298,11 @@ impl Faults {
         zones.dedup();
         let nodes = names.iter().map(|(_, name)| name.name.as_str());
         let there: Vec<&str> = nodes.chain(zones).collect();
-        Err(Error::InvalidOption {
-            option: "node",
-            expected: format!("one of {}", there.join(", ")),
-            got: target.to_owned(),
-        })
+        Err(Error::invalid(
+            "node",
+            format!("one of {}", there.join(", ")),
+            target,
+        ))
     }
 
     fn replicas_of(&self, target: Option<&str>) -> Result<Vec<String>, Error> {

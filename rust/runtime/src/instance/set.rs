@@ -253,14 +253,6 @@ pub struct ReplicaSpec {
     pub region: Option<String>,
 }
 
-fn refused(option: &'static str, expected: String, got: impl ToString) -> Error {
-    Error::InvalidOption {
-        option,
-        expected,
-        got: got.to_string(),
-    }
-}
-
 /// The cache of an instance of a class, where the default class has `usual_bytes`.
 pub(crate) fn cache_bytes(class: &str, usual_bytes: u64) -> u64 {
     const QUARTERS: [u64; CLASSES.len()] = [1, 2, 4, 8, 16, 32, 64, 96, 128, 192];
@@ -280,30 +272,30 @@ impl Instances {
         let expected = format!(
             "{region} (a replica must be in its cluster's region, because it reads the cluster's storage)"
         );
-        Err(refused("region", expected, got))
+        Err(Error::invalid("region", expected, got))
     }
 
     fn check_spec(&self, spec: ReplicaSpec) -> Result<InstanceSpec, Error> {
         let tier = spec.tier.unwrap_or(TIER_DEFAULT);
         if tier > TIER_MAX {
-            return Err(refused("tier", format!("0 to {TIER_MAX}"), tier));
+            return Err(Error::invalid("tier", format!("0 to {TIER_MAX}"), tier));
         }
         let class = spec.class.unwrap_or_else(|| CLASS_DEFAULT.to_owned());
         if class_rank(&class).is_none() {
-            return Err(refused("instance_class", CLASSES.join(", "), class));
+            return Err(Error::invalid("instance_class", CLASSES.join(", "), class));
         }
         let count = self.replicas().len();
         if count >= REPLICAS_MAX {
             let expected = format!("at most {REPLICAS_MAX} replicas of one volume");
-            return Err(refused("replicas", expected, count + 1));
+            return Err(Error::invalid("replicas", expected, count + 1));
         }
         let name = spec.name.unwrap_or_else(|| self.free_name());
         if name.is_empty() || name.len() > 63 {
-            return Err(refused("name", "1 to 63 bytes".into(), name.len()));
+            return Err(Error::invalid("name", "1 to 63 bytes", name.len()));
         }
         if self.find(&name).is_ok() {
-            let expected = "a name that no other instance uses".into();
-            return Err(refused("name", expected, name));
+            let expected = "a name that no other instance uses";
+            return Err(Error::invalid("name", expected, name));
         }
         Ok(InstanceSpec { name, tier, class })
     }
@@ -402,8 +394,12 @@ impl Instances {
         let changing = self.changing.lock();
         let instance = self.find(name)?;
         if instance.id == self.writer().id {
-            let expected = "a replica (fail over first)".into();
-            return Err(refused("name", expected, format!("the writer {name}")));
+            let expected = "a replica (fail over first)";
+            return Err(Error::invalid(
+                "name",
+                expected,
+                format!("the writer {name}"),
+            ));
         }
         self.drop_replica(instance.id);
         self.remove(&instance);

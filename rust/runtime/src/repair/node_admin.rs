@@ -34,7 +34,7 @@ fn check_left(manifest: &Manifest, id: NodeId, leaving: NodeSet) -> Result<(), E
     };
     if !has_spare(manifest, id, leaving) {
         let got = manifest.node(id).map(|info| info.path.clone());
-        return Err(refused("node", expected, got.unwrap_or_default()));
+        return Err(Error::invalid("node", expected, got.unwrap_or_default()));
     }
     Ok(())
 }
@@ -50,14 +50,6 @@ fn tails_with(manifest: &Manifest, new: &NodeInfo) -> NodeSet {
     match !tails.is_empty() && of_tails < staying.len() - of_tails {
         true => tails.with(new.id),
         false => tails,
-    }
-}
-
-fn refused(option: &'static str, expected: &str, got: String) -> Error {
-    Error::InvalidOption {
-        option,
-        expected: expected.into(),
-        got,
     }
 }
 
@@ -80,7 +72,7 @@ impl Repair {
         found.map(|(id, _)| *id).ok_or_else(|| {
             let there: Vec<&str> = names.iter().map(|(_, node)| node.name.as_str()).collect();
             let expected = format!("the name or directory of a node ({})", there.join(", "));
-            refused("node", &expected, name.into())
+            Error::invalid("node", &expected, name)
         })
     }
 
@@ -161,12 +153,12 @@ impl Repair {
         zones.dedup();
         if !zones.contains(&place.az.as_str()) {
             let expected = format!("one of {}", zones.join(", "));
-            return Err(refused("az", &expected, place.az.clone()));
+            return Err(Error::invalid("az", &expected, place.az.clone()));
         }
         let id = layout::free_id(manifest).filter(|_| manifest.nodes.len() < NODES_MAX);
         let Some(id) = id else {
             let expected = format!("at most {NODES_MAX} nodes");
-            return Err(refused(
+            return Err(Error::invalid(
                 "nodes",
                 &expected,
                 format!("{} and one more", manifest.nodes.len()),
@@ -177,7 +169,7 @@ impl Repair {
             .to_str()
             .filter(|path| !path.is_empty() && !path.contains('\0'));
         let Some(path) = path else {
-            return Err(refused(
+            return Err(Error::invalid(
                 "path",
                 "a path in UTF-8",
                 format!("{:?}", place.path),
@@ -204,7 +196,7 @@ impl Repair {
             clear(site, &dir)?;
         }
         if !site.disk.list(&dir).map_err(io)?.is_empty() {
-            return Err(refused(
+            return Err(Error::invalid(
                 "path",
                 "an empty directory",
                 dir.display().to_string(),
@@ -284,7 +276,7 @@ impl Repair {
         let mut meta = self.open_meta("remove_node")?;
         let copies = meta.manifest.pgs.iter().filter(|pg| pg.holds(id)).count();
         if copies > 0 {
-            return Err(refused(
+            return Err(Error::invalid(
                 "node",
                 "a node without copies (call drain_node() first)",
                 format!("{node}, which has copies of {copies} protection groups"),
@@ -293,7 +285,7 @@ impl Repair {
         if self.storage.is_hung(id) {
             // Its log cannot be closed in the middle of a write.
             let got = format!("{node}, which is unresponsive");
-            return Err(refused(
+            return Err(Error::invalid(
                 "node",
                 "a node whose disk is responsive or gone",
                 got,

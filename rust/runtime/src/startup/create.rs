@@ -173,11 +173,10 @@ pub(crate) fn make_directories(site: &Site, options: &OpenOptions) -> Result<Vec
     let places = options.nodes.clone().unwrap_or_else(layout::default_nodes);
     let mut nodes = Vec::with_capacity(places.len());
     for (index, place) in places.into_iter().enumerate() {
-        let path = place.path.to_str().ok_or_else(|| Error::InvalidOption {
-            option: "nodes",
-            expected: "paths in UTF-8".into(),
-            got: place.path.display().to_string(),
-        })?;
+        let path = place
+            .path
+            .to_str()
+            .ok_or_else(|| Error::invalid("nodes", "paths in UTF-8", place.path.display()))?;
         let dir = site.dir.join(path);
         let make = || {
             layout::make_dir(&*site.disk, &dir)?;

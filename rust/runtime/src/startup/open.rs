@@ -58,10 +58,8 @@ pub(crate) fn open_on(options: &OpenOptions, disk: Arc<dyn Disk>) -> Result<Open
 
 /// What opening works with on a disk that is handed in.
 pub(crate) fn site_on(options: &OpenOptions, disk: Arc<dyn Disk>) -> Result<Site, Error> {
-    let dir = options.path.clone().ok_or_else(|| Error::InvalidOption {
-        option: "path",
-        expected: "the cluster's directory on the given disk".into(),
-        got: "none".into(),
+    let dir = options.path.clone().ok_or_else(|| {
+        Error::invalid("path", "the cluster's directory on the given disk", "none")
     })?;
     if !disk.exists(&dir) {
         if !options.create || options.read_only {

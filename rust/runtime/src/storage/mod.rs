@@ -1,7 +1,6 @@
 //! The volume with its manifest, disk and event log: the state that every part above shares.
 
 pub(crate) mod blob_transfer;
-pub(crate) mod covering_sets;
 pub(crate) mod fault_disk;
 pub(crate) mod fetch;
 pub(crate) mod flush;

@@ -175,11 +175,11 @@ impl Timeline {
 
     pub(crate) fn set_backtrack_window(&self, window: Duration) -> Result<(), Error> {
         if window > WINDOW_MAX {
-            return Err(Error::InvalidOption {
-                option: "window",
-                expected: "0 to 72 hours".into(),
-                got: format!("{window:?}"),
-            });
+            return Err(Error::invalid(
+                "window",
+                "0 to 72 hours",
+                format!("{window:?}"),
+            ));
         }
         let micros = window.as_micros().to_string();
         self.storage
@@ -209,9 +209,9 @@ fn check_name(name: &str) -> Result<(), Error> {
     if (1..=100).contains(&name.len()) {
         return Ok(());
     }
-    Err(Error::InvalidOption {
-        option: "name",
-        expected: "1 to 100 bytes".into(),
-        got: format!("{} bytes", name.len()),
-    })
+    Err(Error::invalid(
+        "name",
+        "1 to 100 bytes",
+        format!("{} bytes", name.len()),
+    ))
 }

@@ -24,7 +24,7 @@ use crate::options::OpenOptions;
 use crate::startup::clone_links::{self, CloneLinks};
 use crate::startup::create::{announce, begin, make_directories, make_logs, random_u64};
 use crate::startup::open::{Opened, check_empty, clear_unfinished};
-use crate::storage::covering_sets::Cover;
+use crate::storage::nodes::Cover;
 use crate::storage::site::{BYTES_IN_FLIGHT_MAX, Site, identity, node_config};
 use crate::timeline::Timeline;
 use crate::timeline::lookup::{Place, Target, history_of};
@@ -66,11 +66,11 @@ impl Timeline {
         if let Some(path) = &options.path
             && self.storage.in_memory
         {
-            return Err(Error::InvalidOption {
-                option: "path",
-                expected: "memory=True for the clone of a cluster in memory".into(),
-                got: path.display().to_string(),
-            });
+            return Err(Error::invalid(
+                "path",
+                "memory=True for the clone of a cluster in memory",
+                path.display(),
+            ));
         }
         let mut site = site(options).map_err(expects_new)?;
         check_new(&site, options)?;
@@ -91,11 +91,11 @@ impl Timeline {
         let path = options.path.as_ref();
         let path = path.and_then(|path| std::path::absolute(path).ok());
         match path.filter(|path| !self.storage.in_memory && path.starts_with(&self.storage.dir)) {
-            Some(path) => Err(Error::InvalidOption {
-                option: "path",
-                expected: format!("a directory outside {}", self.storage.dir.display()),
-                got: path.display().to_string(),
-            }),
+            Some(path) => Err(Error::invalid(
+                "path",
+                format!("a directory outside {}", self.storage.dir.display()),
+                path.display(),
+            )),
             None => Ok(()),
         }
     }
@@ -139,11 +139,11 @@ impl Timeline {
                 return CloneLinks::beside(&self.storage.disk, &home).map(Some);
             }
         }
-        Err(Error::InvalidOption {
-            option: "clone",
-            expected: "a cluster that has a complete copy of its data on one disk".into(),
-            got: "a cluster whose data is spread over several disks".into(),
-        })
+        Err(Error::invalid(
+            "clone",
+            "a cluster that has a complete copy of its data on one disk",
+            "a cluster whose data is spread over several disks",
+        ))
     }
 
     fn seed(&self, parent: &Manifest, at: Option<&Target>) -> Result<Seed, Error> {
