@@ -98,7 +98,7 @@ def test_asyncio_service(tmp_path: Path, path: tuple[str, ...]) -> None:
 @pytest.mark.parametrize("path", [(), ("bank",)])
 def test_fastapi_service(tmp_path: Path, path: tuple[str, ...]) -> None:
     out = run("fastapi_service.py", *path, cwd=tmp_path)
-    assert 'duplicate owner: table "accounts", index "by_owner"' in out
+    assert 'duplicate owner: duplicate key ("Ann") in table "accounts", index "by_owner"' in out
     assert "transfers: 200 of 400 requests, each once" in out
     assert 'rejected: table "accounts", check "solvent"' in out
     assert "money: 3000.00; jobs: 200" in out
@@ -131,7 +131,7 @@ def test_loading(tmp_path: Path, path: tuple[str, ...]) -> None:
         "new rows only: 1000",
     ):
         assert line in out
-    assert 'rejected: table "trades": row' in out
+    assert 'rejected: row 0: duplicate key ("INTC", 74' in out
 
 
 @pytest.mark.parametrize("path", [(), ("orders",)])

@@ -162,7 +162,7 @@ async def test_a_file_from_a_loop(db: au.Cluster, table: au.Table[Sale], tmp_pat
         ),
         ("*.parquet", "no files found at"),
         ("notes.txt", r"expected a file name that ends in \.parquet, \.pq, \.csv"),
-        ("empty", "expected a file, a folder of files"),
+        ("empty", "no files found at"),
     ],
 )
 def test_paths_that_are_no_source(

@@ -160,7 +160,7 @@ def test_a_part_needs_its_key(db: au.Cluster) -> None:
 
 def test_what_fails_in_a_part_is_told_to_who_reads_it(db: au.Cluster) -> None:
     scan = db.scan(db.table("items")).select(one=1 // (col("id") - ROWS // 2))
-    with scan.partitions(2) as parts, pytest.raises(ex.AuroraError, match=r"part .*division by zero"):
+    with scan.partitions(2) as parts, pytest.raises(ex.AuroraError, match=r"partition .*division by zero"):
         [part.to_arrow() for part in parts]
 
 

@@ -57,7 +57,7 @@ def test_a_backup_in_a_bucket(bucket: object, tmp_path: Path) -> None:
     assert {problem.object for problem in au.verify("s3://bank/a/prefix").problems} == {log}
     bucket.delete_object(Bucket="bank", Key=f"a/prefix/{log}")
     assert {problem.object for problem in au.verify("s3://bank/a/prefix").problems} == {log}
-    with pytest.raises(ex.NotACluster, match="s3://bank/elsewhere: expected a backup"):
+    with pytest.raises(ex.NotACluster, match="s3://bank/elsewhere is not a backup"):
         au.verify("s3://bank/elsewhere")
     with pytest.raises(ex.DiskFailed, match=r"s3://nowhere/x: .*NoSuchBucket"):
         au.verify("s3://nowhere/x")
