@@ -63,7 +63,7 @@ async def test_an_index_or_a_name_is_no_table(db: au.Cluster, call: str) -> None
         (lambda db: db.load("users", [User(3)]), ex.TypeMismatch, "table: expected a table"),
         (lambda db: db.create_index("users", "by_seen", "seen"), ex.TypeMismatch, "table: expected a table"),
         (lambda db: db.truncate(User), ex.TypeMismatch, "table: expected a table"),
-        (lambda db: db.insert_many(db.table("users"), "users.csv"), ex.TypeMismatch, "load reads files"),
+        (lambda db: db.insert_many(db.table("users"), "users.csv"), ex.TypeMismatch, "use load for files"),
         (lambda db: db.insert_many(db.table("users"), {"id": 3}), ex.TypeMismatch, "an iterable of rows"),
         (lambda db: db.add_check("users", "known", "id > 0"), ex.SchemaError, "an expression, such as"),
         (lambda db: db.failover(db.instance("instance-1")), ex.InvalidOption, "an instance name"),
