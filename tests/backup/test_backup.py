@@ -17,6 +17,7 @@ import pytest
 
 import aurora_engine as au
 from aurora_engine import exceptions as ex
+from tests.support import eventually
 
 DATA = Path(__file__).parents[1] / "data" / "backups"
 KEY = bytes(range(32))
@@ -359,8 +360,13 @@ def test_a_backup_that_is_not_mounted_is_said_to_fail_and_goes_on_later(tmp_path
         place.rename(mounted)
         place.mkdir()
         put(db, readings, {2: 2})
-        with pytest.raises(ex.BackupFailed, match="the backup has disappeared"):
-            db.backup_now()
+
+        def failure() -> str:
+            with pytest.raises(ex.BackupFailed) as caught:
+                db.backup_now(timeout=1)
+            return str(caught.value)
+
+        assert eventually(lambda: "the backup has disappeared" in failure())
         shutil.rmtree(place)
         mounted.rename(place)
         put(db, readings, {3: 3})

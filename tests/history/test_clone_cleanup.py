@@ -7,7 +7,6 @@ import os
 import subprocess
 import sys
 import threading
-import time
 from collections import Counter
 from importlib.metadata import entry_points
 from pathlib import Path
@@ -16,6 +15,7 @@ import pyarrow as pa
 import pytest
 
 import aurora_engine as au
+from tests.support import eventually
 
 CONFTEST = """
 import pytest
@@ -73,19 +73,17 @@ def test_clones_are_safe_under_xdist(tmp_path: Path) -> None:
     assert "2/2 workers" in done.stdout or "2 workers" in done.stdout
 
 
-def held() -> tuple[Counter[str], int, int]:
-    """What a process holds: open files, threads of the kernel, threads of Python."""
+def held() -> Counter[str]:
+    """The open files and the threads of this process."""
     gc.collect()
     names = Counter(str(path.readlink()) for path in Path("/proc/self/fd").iterdir() if path.is_symlink())
-    return names, len(list(Path("/proc/self/task").iterdir())), threading.active_count()
+    threads = len(list(Path("/proc/self/task").iterdir()))
+    return names + Counter({"kernel threads": threads, "Python threads": threading.active_count()})
 
 
-def settles(before: tuple[Counter[str], int, int]) -> bool:
-    """Whether a process comes to hold no more than before: what has ended may still be on its way out."""
-    ends = time.monotonic() + 20
-    while (now := held()) != before and time.monotonic() < ends:
-        threading.Event().wait(0.05)
-    return now == before
+def held_beyond(before: Counter[str]) -> Counter[str]:
+    """The process may also hold less than before: threads and files of earlier tests end at their own pace."""
+    return held() - before
 
 
 def files_below(home: Path) -> set[str]:
@@ -113,6 +111,6 @@ def test_a_thousand_clones_leave_nothing(tmp_path: Path, on_disk: bool, clones: 
         before, there = held(), files_below(tmp_path)
         for number in range(clones):
             use(db, write=number % 50 == 0)
-        assert settles(before), (before, held())
+        assert eventually(lambda: not held_beyond(before)), held_beyond(before)
         assert files_below(tmp_path) == there
         assert db.scan(table).count() == 2000

@@ -125,10 +125,9 @@ def test_who_is_paused_is_waited_for(db: au.Cluster, counters: au.Table[Counter]
     put(db, counters, 1, 1)
     assert time.monotonic() - begun >= 0.3
     assert pause.ended
-    with db.faults.pause("az1", interval=60 * SECOND):
-        begun = time.monotonic()
+    with db.faults.pause("az1", interval=200 * SECOND) as pause:
         put(db, counters, 1, 2)
-        assert time.monotonic() - begun < 10, "four others have it"
+        assert not pause.ended, "the four other nodes make the quorum"
     assert eventually(lambda: caught_up(db))
 
 

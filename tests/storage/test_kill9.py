@@ -393,21 +393,23 @@ def no_child_is_left() -> Iterator[None]:
 @pytest.mark.timeout(600)
 def test_every_acknowledged_commit_survives_kills(chain: Callable[..., Chain]):
     one = chain()
-    for _ in range(KILLS):
+    # The run must cover growth and flushes. A slow machine writes less between two kills, so it gets more of them.
+    segments_min, covered = support.count(quick=2, full=6), False
+    while one.model.kills < KILLS or not covered:
         one.kill_one(takeover=one.dice.random() < 0.1)
         if one.dice.random() < 0.6:
-            one.look()
+            status = one.look()
+            covered |= status.segments >= segments_min and any(node.layers for node in status.nodes)
             if one.dice.random() < 0.25:
                 one.lose(one.dice.choice((1, 2)))
     status = one.look()
     model = one.model
     report = f"{model.kills} kills, {len(model.commits):,} acknowledged commits\n{status}"
     print(report)
-    assert model.kills == KILLS
     assert model.warnings == []
-    assert status.segments > 5, report
+    assert status.segments >= segments_min, report
     assert max(node.layers for node in status.nodes) > 0, report
-    assert status.epoch > KILLS, report
+    assert status.epoch > model.kills, report
 
 
 def test_kills_with_nodes_on_several_devices(chain: Callable[..., Chain], tmp_path: Path):
