@@ -1,4 +1,4 @@
-//! A storage node's durable page store, and the hot log of the disk it lies on.
+//! A storage node's durable page store, and the write-ahead log (WAL) of its disk.
 //!
 //! ```text
 //!   copies accept a batch --> LogDevice::append --> PersistedToken --> acknowledgement [8]

@@ -1,5 +1,5 @@
-//! Loading into a table that has rows: the shell merges the rows that are there, as of one LSN, with those of the load, and the
-//! merged tree takes the place of the old one.
+//! Loads into a table that has rows. The runtime merges the existing rows, as of one LSN, with the
+//! new rows, and the merged tree replaces the old one.
 //!
 //! ```text
 //!   begin_load_over   from here on commits note which keys of the table they change; `base` is the state before them

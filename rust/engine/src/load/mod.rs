@@ -13,7 +13,7 @@
 //! of rows are there the shell has seen at the load's state, and `load_link` sees to it that none has gone since (`parents`).
 //!
 //! A load that ends before that leaves extents in state loading; `sweep` gives them back. Into a table that has rows: see
-//! `over`.
+//! `merge`.
 
 mod build;
 mod link;

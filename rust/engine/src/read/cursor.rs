@@ -1,4 +1,4 @@
-//! Ranges: rows in key order, a leaf at a time, forward or backward.
+//! Range cursors: rows in key order, a leaf at a time, forward or backward.
 
 use std::cmp::Ordering;
 use std::ops::{Bound, Range};

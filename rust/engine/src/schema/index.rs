@@ -1,4 +1,4 @@
-//! Indexes: trees of their own whose rows are the indexed columns and the primary key, all of it the key.
+//! Secondary indexes. An index is a tree whose key is the indexed columns and the primary key.
 //!
 //! ```text
 //!   table    id | owner | at | ...            key (id)
@@ -8,7 +8,7 @@
 //! is written and when the index is built. Only expressions that give the same for the same row can be written at all.
 //!
 //! An entry is found by its first columns; the primary key in it leads to the row. Entries are made from rows and never
-//! written by themselves: at a commit, from what the row was at the head and what it has become (`derive`).
+//! written by themselves: at a commit, from what the row was at the head and what it has become (`index::maintain`).
 
 use std::sync::Arc;
 

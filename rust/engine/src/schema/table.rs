@@ -1,4 +1,4 @@
-//! A table as the engine works with it, and the system tables.
+//! A table's in-memory definition, and the system tables.
 
 use std::sync::Arc;
 

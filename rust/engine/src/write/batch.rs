@@ -1,5 +1,5 @@
-//! Many rows by one call: all of them are locked and checked before the first is buffered, so a call that fails or is
-//! stopped has changed nothing. It keeps the locks that it took, as a savepoint that is rolled back to does.
+//! Batch writes. All rows are locked and validated before the first is buffered, so a call that
+//! fails or stops changes nothing. It keeps the locks that it took, like a rollback to a savepoint.
 //!
 //! What a single insert does for each row - asking whether the table is there, walking down the tree - is done once for
 //! the call, or once for each leaf that the rows belong to. Keys are locked in their order, so two such calls wait for each

@@ -17,7 +17,7 @@
 //!
 //! A page that is missing stops the attempt; nothing has changed then. It is fetched, stays pinned until the commit has
 //! come through, and the attempt starts again. Before that all other pages that it will need are gathered, without the lock
-//! (`ahead`): an attempt for each of them would cost the square of their number.
+//! (`read::prefetch`): an attempt for each of them would cost the square of their number.
 
 use aurora_page::{
     KeyBuf, LeafRef, Lsn, ObjectId, OverflowRef, PageError, Value, ValueRef, encode_changes,
@@ -150,10 +150,10 @@ impl<V: Volume> Engine<V> {
                 Isolation::ReadCommitted => edit.at,
                 Isolation::Snapshot | Isolation::Serializable => snapshot,
             };
+            let head_of = |edit: &Edit<'_>, name: &str| self.head_in(edit, name);
             skip_if_bug!(
                 IndexNotKept,
-                derived.apply(edit, seen, &mut noted, &|edit, name| self
-                    .head_in(edit, name))?
+                derived.apply(edit, seen, &mut noted, &head_of)?
             );
             inject_bug!(TokenNotWritten => let token = None);
             if let Some(token) = token {

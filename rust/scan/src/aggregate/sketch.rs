@@ -1,6 +1,6 @@
-//! Quantiles, and what is told of many values by a sketch of them. A sketch is the same in whatever order values come and parts are
-//! merged, so that one answer comes back from any number of nodes: registers of maxima for different values, counts by size for
-//! quantiles. (Sketches of samples, KLL and t-digest, are not.)
+//! Quantiles and sketches. A sketch does not depend on the order of values or of merges, so any
+//! number of nodes gives the same answer: HyperLogLog registers count distinct values, and counts
+//! by magnitude give quantiles. Sampling sketches (KLL, t-digest) lack that property.
 
 use datasketches::hll::{HllSketch, HllType, HllUnion};
 use sketches_ddsketch::{Config, DDSketch};

@@ -1,5 +1,4 @@
-//! What is kept for each group until its aggregates are known. Every state is the same in whatever order rows come and parts
-//! are merged.
+//! The aggregate state of each group. No state depends on the order of rows or of merges.
 
 use std::cmp::Ordering;
 

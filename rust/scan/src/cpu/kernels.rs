@@ -1,5 +1,5 @@
-//! The loops that decide a query's speed. Each is compiled twice, for every processor of its architecture and for those with
-//! AVX2, and the one that the processor has is taken when it is called. Both are the same lines, so they give the same.
+//! The hot loops of a query. Each is compiled twice from the same source, for the baseline
+//! architecture and for AVX2, and the version is chosen at run time.
 
 /// Makes each function three times: `portable`, `avx2`, and one that chooses.
 macro_rules! for_each_processor {

@@ -1,4 +1,4 @@
-//! A filter as conditions that must all be true, each in the form that can be tested fastest.
+//! Splits a filter into conjuncts, each in the form that is fastest to test.
 
 use crate::eval::number_set::NumberSet;
 use crate::eval::semi_join::BoundSemi;

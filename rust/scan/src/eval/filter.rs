@@ -1,5 +1,5 @@
-//! Which rows of a page pass: conditions on packed columns as they lie, on dictionaries once per entry, on rows where nothing
-//! else helps. And which pages need not be looked at, by their zone maps.
+//! Selects the rows of a page that pass a filter. Conditions run on packed columns directly, on
+//! dictionaries once per entry, and otherwise row by row. Zone maps skip whole pages.
 
 use aurora_page::{SealedColumn, SealedData, ValueRef, VarCell, zone_prefix};
 use memchr::memmem::Finder;

@@ -1,4 +1,4 @@
-//! Expressions on the selected rows of a page: numbers as vectors, with bounds that say when 64 bits are enough.
+//! Vectorized expressions on the selected rows of a page. Value bounds show when 64 bits suffice.
 
 use aurora_page::{DATE_DAYS, DataType, TIMESTAMP_US};
 

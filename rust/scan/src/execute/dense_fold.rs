@@ -1,4 +1,4 @@
-//! Sums and counts of few groups over a page of which nearly all rows pass.
+//! A fast path for sums and counts of few groups, on pages where nearly all rows pass the filter.
 //!
 //! The others are put into a group that does not count, so that columns are read from end to end, where picking the rows that pass
 //! would take longer than what is computed from them.

@@ -1,4 +1,4 @@
-//! Pages and rows folded into a partial result; partial results merged; the result.
+//! Folds pages and rows into partial results, merges those, and produces the final rows.
 //!
 //! A partial result is the same whatever the order of what was folded into it, so that parts of a table can be scanned by any
 //! node, in any order, on any number of threads.

@@ -1,4 +1,4 @@
-//! Pages of a table into record batches: the rows that pass a filter, with the columns that are wanted.
+//! Filters and projects the pages of a table into record batches.
 //!
 //! Columns that are wanted as they lie are copied as a whole, in runs of rows that pass; what is computed, and rows of pages
 //! older than a change of the schema, go row by row.

@@ -1,5 +1,5 @@
-//! Blobs: sealed pages of a bulk load, before and after a log record refers to them. One that no record refers to is the remains of a
-//! load: it is removed when it is older than the present epoch.
+//! Blobs hold the sealed pages of a bulk load. A blob that no log record refers to is left over
+//! from an abandoned load, and is removed once it is older than the current epoch.
 
 pub(crate) mod file;
 pub(crate) mod run;

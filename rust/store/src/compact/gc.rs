@@ -1,5 +1,5 @@
-//! Giving up what no root needs: records and images below the floor that an image at or below the floor covers, what no
-//! kept History contains, and blobs that nothing refers to.
+//! Garbage collection. It removes records and images that an image at or below the GC horizon
+//! covers, records on no retained timeline, and unreferenced blobs.
 //!
 //! Nothing is made in order to drop something: a cold page keeps its few records for ever, because an image of it would
 //! cost more. Chains that are long have images already.

@@ -1,4 +1,5 @@
-//! What a tail gives up: everything that all full copies have. It never makes pages, and once a record of a group is gone it has none of that to give.
+//! Truncates a log-only copy up to the point that all full copies have. Such a copy never builds
+//! pages, and serves none of a group once one of the group's records is gone.
 //!
 //! ```text
 //!   released(group)   the newest record of the group that may be gone here; in the state file before anything goes

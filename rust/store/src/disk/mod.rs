@@ -1,5 +1,5 @@
-//! What the store asks of a file system. The shell brings one that calls the operating system, tests and
-//! `memory=True` bring [`MemDisk`](crate::MemDisk): the same code runs above both.
+//! The file system interface of the store. The runtime implements it with system calls; tests and
+//! `memory=True` use [`MemDisk`](crate::MemDisk).
 //!
 //! Assumed of a disk: what was written before a successful `sync_data` stays; what was not may be there in part, in
 //! sectors of 512 bytes, each of which is old or new; a name is durable after `sync_dir` of its directory; a rename

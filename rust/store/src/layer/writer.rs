@@ -112,10 +112,8 @@ impl NewFile {
     /// Durable, and under its name.
     fn finish(mut self, footer: &Footer, bytes: u64, meta: Arc<Meta>) -> Result<Layer, StoreError> {
         self.write(&footer.encode_front(), 0, false)?;
-        skip_if_bug!(
-            LayerNotSynced,
-            self.file.sync_data().map_err(StoreError::io(&self.temp))?
-        );
+        let failed = StoreError::io(&self.temp);
+        skip_if_bug!(LayerNotSynced, self.file.sync_data().map_err(failed)?);
         let path = self.dir.path(self.layer);
         self.dir
             .disk

@@ -1,4 +1,4 @@
-//! The files of a log: made, attached to a generation, recycled.
+//! The files of a WAL: creation, assignment to a generation, and recycling.
 //!
 //! Generation `g` of the log is the stripes `[g * stripes_per_file, (g + 1) * stripes_per_file)`. A file is bound to a
 //! generation by the first stripe that is written to it, so that attaching a spare file changes no directory.

@@ -1,4 +1,4 @@
-//! Opening a log: find its end, heal its blocks, give back its entries.
+//! Opens a WAL: finds its end, repairs its blocks and returns its entries.
 
 use std::collections::{BTreeMap, BTreeSet};
 

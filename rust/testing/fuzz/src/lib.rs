@@ -19,7 +19,7 @@ pub mod targets;
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
-use aurora_sim::rng::Rng;
+use aurora_sim::env::rng::Rng;
 
 pub use targets::{Target, all};
 

@@ -1,6 +1,6 @@
 //! What is done to valid bytes: what a disk, a network or a wrong length in the middle of them would.
 
-use aurora_sim::rng::Rng;
+use aurora_sim::env::rng::Rng;
 
 /// Numbers at which code goes wrong.
 const ODD: [u64; 12] = [

@@ -1,8 +1,8 @@
 //! What a seed decides before anything happens.
 
-use crate::net::NetConfig;
-pub use crate::planted::Planted;
-use crate::rng::Rng;
+use crate::env::net::NetConfig;
+use crate::env::rng::Rng;
+use crate::injected_bug::InjectedBug;
 use crate::workloads::Workload;
 
 /// What is above the copies of a world.
@@ -197,7 +197,7 @@ pub struct Config {
     /// More may be lost than the volume promises to bear: it may stop, and must not lie.
     pub beyond: bool,
     /// What is built in.
-    pub planted: Option<Planted>,
+    pub bug: Option<InjectedBug>,
 }
 
 /// Storage nodes of most volumes.
@@ -236,7 +236,7 @@ impl Config {
             end_us: 600_000,
             faults_max: u64::MAX,
             beyond: false,
-            planted: None,
+            bug: None,
         }
     }
 
@@ -356,13 +356,13 @@ impl Config {
     }
 
     /// The same world with a mistake built in.
-    pub fn with(mut self, planted: Planted) -> Config {
-        self.planted = Some(planted);
+    pub fn with(mut self, bug: InjectedBug) -> Config {
+        self.bug = Some(bug);
         self
     }
 
     /// Is this mistake built in?
-    pub fn has(&self, planted: Planted) -> bool {
-        self.planted == Some(planted)
+    pub fn has(&self, bug: InjectedBug) -> bool {
+        self.bug == Some(bug)
     }
 }

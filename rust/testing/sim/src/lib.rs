@@ -1,88 +1,52 @@
-//! The other shell: a world with a seed, which runs the production state machines and breaks what surrounds them.
+//! A deterministic simulator that runs the production state machines and injects faults around them.
 //!
-//! The protocol (`aurora-proto`), the storage node (`aurora-store`) and the log (`aurora-redo`) do no I/O of their own, know
-//! no clock and draw no random numbers. The product's shell gives them threads, files and time; this one gives them one thread, a
-//! queue of events, memory disks that lose what was not synced, and one generator. The same seed gives the same run,
-//! event by event, so that every failure can be looked at again.
+//! The protocol, the page store and the engine have no I/O, clock or randomness of their own. The
+//! runtime gives them threads, files and time. The simulator gives them one thread, an event queue,
+//! in-memory disks that lose unsynced writes, and a seeded random generator. One seed always gives
+//! the same run, so every failure can be replayed.
 //!
-//! | module | part |
+//! The folders group code by topic. Most of them extend `World`, so only `env` is a strict layer.
+//!
+//! | Module | Role |
 //! |---|---|
-//! | [`config`] | what a seed decides, and the faults that can be planted |
-//! | [`world`] | the event loop; `transport` messages, `work` what goes right, `chaos` what goes wrong, `check` what must hold |
-//! | [`effort`], [`report`] | how much a world may do, and what it came to |
-//! | [`machine`], [`node`], [`accept`], `peers`, `repair` | a machine with its disk, log and nodes: the driver of copies and stores |
-//! | [`instance`], [`volume`] | the driver of recovery and writer |
-//! | `database`, `engines`, [`reads`], [`blobs`], `appended`, [`session`] | the driver of engines: what clients wait for, and clients |
-//! | `loads` | bulk loads of worlds without an engine |
-//! | [`members`], `switch` | replicas of an engine, and who becomes the writer |
-//! | `readers`, `check_readers` | which of them a reader goes to |
-//! | `clones` | volumes that begin with the layers of this one, and are deleted in any order |
-//! | `tails` | three nodes keep the end of the log only, and give up what the others have |
-//! | `travel` | the volume goes back, forward again, and to snapshots |
-//! | [`backup`] | owners of backups, an object store, and restores |
-//! | [`workloads`] | what clients do, and what must hold for them; `structure` trees and extents |
-//! | `regroup` | who holds the groups changes while the writer writes |
-//! | `managed` | heartbeats, silent disks, repairs, growth, and nodes that come, go and are made anew, as `aurora-control` decides |
-//! | [`model`], [`workload`] | what must be there |
-//! | [`planted`] | mistakes that can be built in, to see the checkers notice |
-//! | [`scale`] | what a volume of many groups on many nodes costs |
-//! | [`shrink`] | a failing world with fewer faults |
-//! | [`net`], [`disk`], [`meta`], [`queue`], [`rng`], [`trace`], [`contents`] | the surroundings |
+//! | `env` | virtual time, randomness, network, disks and the metadata store |
+//! | `config` | what a seed decides |
+//! | `injected_bug` | bugs that prove that the checkers can fail |
+//! | `world` | the event loop of one run, its messages and its trace |
+//! | `storage` | machines and storage nodes |
+//! | `writer` | recovery, the writer, rebalancing and backtrack |
+//! | `database` | engines, replicas, failover and client sessions |
+//! | `managed` | heartbeats, repair, growth and node changes, as `aurora-control` decides them |
+//! | `backup` | backup uploaders, an object store and restores |
+//! | `clones` | volumes that share layers with this one |
+//! | `workloads` | what clients do, and what must hold for them |
+//! | `faults` | crashes, corruption, partitions and slow disks |
+//! | `check` | the invariant checkers and the reference model |
+//! | `report` | the result of a run |
+//! | `shrink` | reduces a failing run to fewer faults |
+//! | `scale` | the cost of a volume with many groups and nodes |
 //!
 //! `docs/contributing/simulator.md` says what is checked, and how it is known that the checks can fail.
 
-pub mod accept;
-mod appended;
 pub mod backup;
-pub mod blobs;
-mod chaos;
-mod check;
-mod check_readers;
+pub mod check;
 mod clones;
 pub mod config;
-pub mod contents;
 pub mod database;
-pub mod disk;
-pub mod effort;
-mod engines;
+pub mod env;
 mod faults;
-pub mod instance;
-mod loads;
-pub mod machine;
+pub mod injected_bug;
 mod managed;
-pub mod members;
-pub mod messages;
-pub mod meta;
-pub mod model;
-pub mod net;
-pub mod node;
-mod peers;
-pub mod planted;
-pub mod queue;
-mod readers;
-pub mod reads;
-mod regroup;
-mod repair;
 pub mod report;
-pub mod rng;
 pub mod scale;
-pub mod scans;
-pub mod session;
 pub mod shrink;
-mod structure;
-mod switch;
-mod tails;
-pub mod trace;
-mod transport;
-mod travel;
-mod unfenced;
-pub mod volume;
-mod work;
-pub mod workload;
+pub mod storage;
 pub mod workloads;
 pub mod world;
+pub mod writer;
 
-pub use config::{Config, Kind, Planted};
+pub use config::{Config, Kind};
+pub use injected_bug::InjectedBug;
 pub use managed::Occurrence;
 pub use report::Report;
 pub use workloads::Workload;

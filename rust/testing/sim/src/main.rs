@@ -8,13 +8,13 @@ use std::time::Instant;
 
 use aurora_sim::scale::{GROUPS_OF_128_TIB, Scale, measure};
 use aurora_sim::shrink::shrink;
-use aurora_sim::{Config, Kind, Planted, Report, World};
+use aurora_sim::{Config, InjectedBug, Kind, Report, World};
 
 const USAGE: &str =
     "usage: aurora-sim [--seeds A..B] [--kind NAME] [--planted NAME | --mutations] [options]
   --seeds A..B     the worlds to run (default 0..100)
   --kind NAME      pages, ring, bank, append, ...; all (the default) takes them in turn
-  --planted NAME   with a mistake built in
+  --planted NAME   with an injected bug
   --scale          what volumes of many groups on many nodes cost, as a table
   --mutations      each mistake in turn, until it is caught, as a table
   --beyond         more is lost than the volume promises to bear
@@ -28,7 +28,7 @@ const USAGE: &str =
 struct Arguments {
     seeds: Range<u64>,
     kind: Option<Kind>,
-    planted: Option<Planted>,
+    bug: Option<InjectedBug>,
     mutations: bool,
     scale: bool,
     beyond: bool,
@@ -45,7 +45,7 @@ impl Arguments {
         let mut parsed = Arguments {
             seeds: 0..100,
             kind: None,
-            planted: None,
+            bug: None,
             mutations: false,
             scale: false,
             beyond: false,
@@ -66,7 +66,7 @@ impl Arguments {
             match argument.as_str() {
                 "--seeds" => parsed.seeds = range(&value()?)?,
                 "--kind" => parsed.kind = kind(&value()?)?,
-                "--planted" => parsed.planted = Some(planted(&value()?)?),
+                "--planted" => parsed.bug = Some(bug(&value()?)?),
                 "--scale" => parsed.scale = true,
                 "--mutations" => parsed.mutations = true,
                 "--beyond" => parsed.beyond = true,
@@ -82,14 +82,14 @@ impl Arguments {
         Ok(parsed)
     }
 
-    fn config(&self, seed: u64, planted: Option<Planted>) -> Config {
-        let only = planted.and_then(Planted::only_in);
+    fn config(&self, seed: u64, bug: Option<InjectedBug>) -> Config {
+        let only = bug.and_then(InjectedBug::only_in);
         let kind = self.kind.or(only).unwrap_or_else(|| {
             let kinds: Vec<Kind> = Kind::all().collect();
             kinds[seed as usize % kinds.len()]
         });
         let mut config = Config::of(seed, kind);
-        config.planted = planted;
+        config.bug = bug;
         config.beyond = self.beyond;
         config.faults_max = self.faults.unwrap_or(config.faults_max);
         config.end_us = self.end_us.unwrap_or(config.end_us);
@@ -120,9 +120,9 @@ fn kind(name: &str) -> Result<Option<Kind>, String> {
         .ok_or_else(|| format!("unknown kind {name}; known: {}", known.join(" ")))
 }
 
-fn planted(name: &str) -> Result<Planted, String> {
-    let found = Planted::all().find(|planted| planted.name() == name);
-    let known: Vec<String> = Planted::all().map(Planted::name).collect();
+fn bug(name: &str) -> Result<InjectedBug, String> {
+    let found = InjectedBug::all().find(|bug| bug.name() == name);
+    let known: Vec<String> = InjectedBug::all().map(InjectedBug::name).collect();
     found.ok_or_else(|| format!("unknown mistake {name}; known: {}", known.join(" ")))
 }
 
@@ -133,8 +133,8 @@ fn command(config: &Config) -> String {
         config.kind.name(),
         config.seed
     );
-    if let Some(planted) = config.planted {
-        out += &format!(" --planted {}", planted.name());
+    if let Some(bug) = config.bug {
+        out += &format!(" --planted {}", bug.name());
     }
     if config.faults_max != u64::MAX {
         out += &format!(" --faults {}", config.faults_max);
@@ -244,7 +244,7 @@ fn worlds(arguments: &Arguments, jobs: usize) -> bool {
     let (mut done, mut virtual_us, mut stopped) = (0u64, 0u64, 0u64);
     let mut failed: Vec<(Config, Report)> = Vec::new();
     let all = arguments.seeds.end.saturating_sub(arguments.seeds.start);
-    let config = |seed| arguments.config(seed, arguments.planted);
+    let config = |seed| arguments.config(seed, arguments.bug);
     run(arguments.seeds.clone(), jobs, config, |config, report| {
         done += 1;
         virtual_us += report.now_us;
@@ -281,15 +281,15 @@ fn worlds(arguments: &Arguments, jobs: usize) -> bool {
 
 /// Each mistake until it is caught, as a table.
 fn mutations(arguments: &Arguments, jobs: usize) -> bool {
-    println!("| planted | seeds until caught | by |\n|---|---|---|");
+    println!("| injected bug | seeds until caught | by |\n|---|---|---|");
     let mut all_caught = true;
-    for planted in Planted::all() {
-        if arguments.planted.is_some_and(|only| only != planted) {
+    for bug in InjectedBug::all() {
+        if arguments.bug.is_some_and(|only| only != bug) {
             continue;
         }
         let mut caught: Option<(Config, String)> = None;
         let mut tried = 0;
-        let config = |seed| arguments.config(seed, Some(planted));
+        let config = |seed| arguments.config(seed, Some(bug));
         run(arguments.seeds.clone(), jobs, config, |config, report| {
             tried += 1;
             if let Some(what) = report.failure
@@ -301,7 +301,7 @@ fn mutations(arguments: &Arguments, jobs: usize) -> bool {
             }
             caught.is_none()
         });
-        let name = planted.name();
+        let name = bug.name();
         match caught {
             Some((config, what)) => {
                 let story: String = what.chars().take(90).collect();
@@ -407,7 +407,7 @@ fn main() -> ExitCode {
         arguments.jobs
     };
     let fine = if arguments.trace {
-        let config = arguments.config(arguments.seeds.start, arguments.planted);
+        let config = arguments.config(arguments.seeds.start, arguments.bug);
         let report = World::run_traced(config.clone());
         print!("{}", report.trace);
         match &report.failure {

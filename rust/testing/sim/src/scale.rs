@@ -12,16 +12,17 @@ use aurora_control::placement::without_spare;
 use aurora_proto::{Manifest, Membership, MetaStore, NewCluster, NodeId, NodeInfo, NodeSet};
 use aurora_redo::PgId;
 
+use crate::check::model::Table;
 use crate::config::Config;
-use crate::contents::Contents;
-use crate::instance::{Instance, PATIENCE_US, Phase, Send, Step};
-use crate::machine::{CLUSTER, Machine, Out, node_dir};
-use crate::messages::{InstanceId, ToInstance, ToNode};
-use crate::meta::SimMeta;
-use crate::model::Table;
-use crate::rng::Rng;
-use crate::workload::{self, Heads};
+use crate::env::digest::Contents;
+use crate::env::meta::SimMeta;
+use crate::env::net::InstanceId;
+use crate::env::rng::Rng;
+use crate::storage::machine::{CLUSTER, Machine, Out, node_dir};
 use crate::world::ORIGIN;
+use crate::world::messages::{ToInstance, ToNode};
+use crate::writer::instance::{Instance, PATIENCE_US, Phase, Send, Step};
+use crate::writer::random_mtrs::{self, Heads};
 
 /// Commits that are counted.
 pub const COMMITS: u64 = 200;
@@ -277,7 +278,8 @@ impl<'a> Volume<'a> {
     fn commit(&mut self, costs: &mut CommitCosts, hear: NodeSet) -> Result<(), String> {
         self.time_us += 1;
         let pages = TOUCHED * SEGMENT_PAGES;
-        let draft = workload::draft(&mut self.rng, &self.table, &self.heads, pages, self.time_us);
+        let draft =
+            random_mtrs::draft(&mut self.rng, &self.table, &self.heads, pages, self.time_us);
         let before = std::mem::take(&mut self.traffic);
         let began = (self.clock)();
         let writing = self.instance.writing().ok_or("there is no writer")?;

@@ -9,11 +9,11 @@ use aurora_redo::{BlobId, PgId};
 use aurora_store::{NodeStore, SealedFile, StoreError};
 
 use super::desk::{Answer, Moment, Taken};
-use crate::config::Planted;
-use crate::instance::Instance;
-use crate::machine::Out;
-use crate::messages::InstanceId;
+use crate::env::net::InstanceId;
+use crate::injected_bug::InjectedBug;
+use crate::storage::machine::Out;
 use crate::world::World;
+use crate::writer::instance::Instance;
 
 /// Bytes at the end of a layer that tell it from another of its name.
 const FOOTER_BYTES: usize = 512;
@@ -114,7 +114,7 @@ impl World {
             return Answer::None;
         };
         let home = self.home[&node];
-        if !self.config.has(Planted::SealedWithoutFlush)
+        if !self.config.has(InjectedBug::SealedWithoutFlush)
             && let Err(error) = self.machines[home].flush()
         {
             self.route(home, None, vec![Out::Failed(error)]);

@@ -13,8 +13,8 @@ use aurora_store::{
 };
 
 use super::desk::Restored;
-use crate::machine::CLUSTER;
-use crate::model::read;
+use crate::check::model::read;
+use crate::storage::machine::CLUSTER;
 use crate::world::World;
 
 /// The origin of a restored volume.

@@ -14,7 +14,7 @@ use aurora_redo::{BlobId, History, Record};
 use aurora_store::CommitPoint;
 
 use super::objects::{Reply, Request};
-use crate::messages::InstanceId;
+use crate::env::net::InstanceId;
 
 /// What the cluster is at one moment.
 #[derive(Clone, Debug)]

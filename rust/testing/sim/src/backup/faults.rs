@@ -5,8 +5,8 @@ use aurora_page::Lsn;
 use aurora_proto::MetaStore;
 
 use super::{CLOCK, DAY_US};
-use crate::instance::Instance;
 use crate::world::World;
+use crate::writer::instance::Instance;
 
 /// Days of the backtrack window.
 const WINDOW_DAYS: u64 = 2;

@@ -18,6 +18,18 @@ use std::task::{Context, Waker};
 use aurora_control::backup as decide;
 use aurora_page::Lsn;
 use aurora_redo::History;
+use desk::{Answer, Ask, Desk};
+use manifest::{BackupManifest, manifest_number};
+use objects::{Content, ObjectStore, PATIENCE_US, Reply, Request};
+use owner::Rules;
+use restore::Target;
+
+use crate::config::Kind;
+use crate::env::net::InstanceId;
+use crate::env::rng::Rng;
+use crate::world::World;
+use crate::world::messages::Event;
+use crate::writer::instance::Instance;
 
 mod cluster;
 mod compare;
@@ -28,18 +40,6 @@ pub(crate) mod objects;
 mod owner;
 mod ranges;
 mod restore;
-
-use desk::{Answer, Ask, Desk};
-use manifest::{BackupManifest, manifest_number};
-use objects::{Content, ObjectStore, PATIENCE_US, Reply, Request};
-use owner::Rules;
-use restore::Target;
-
-use crate::config::Kind;
-use crate::instance::Instance;
-use crate::messages::{Event, InstanceId};
-use crate::rng::Rng;
-use crate::world::World;
 
 /// A day of the clock of commits and retention, in virtual microseconds.
 const DAY_US: u64 = 30_000;
@@ -206,7 +206,7 @@ impl World {
     }
 
     fn begin_owner(&mut self, id: InstanceId) {
-        let planted = self.config.planted;
+        let bug = self.config.bug;
         self.note(format_args!("the backup of {id} begins"));
         let Some(backup) = &mut self.backup else {
             return;
@@ -216,7 +216,7 @@ impl World {
             retention_days: backup.retention_days,
             delete_after_us: backup.delete_after_us,
             range_bytes: backup.range_bytes,
-            planted,
+            bug,
         };
         let desk = Rc::new(Desk::default());
         let future = Box::pin(owner::own(Rc::clone(&desk), rules, backup.rng.fork()));
@@ -224,11 +224,11 @@ impl World {
     }
 
     fn begin_restore(&mut self, target: Target) {
-        let planted = self.config.planted;
+        let bug = self.config.bug;
         let Some(backup) = &self.backup else { return };
         let delete_after_us = backup.delete_after_us;
         let desk = Rc::new(Desk::default());
-        let future = restore::restore(Rc::clone(&desk), target, delete_after_us, planted);
+        let future = restore::restore(Rc::clone(&desk), target, delete_after_us, bug);
         self.begin_task(desk, Box::pin(future), None);
     }
 

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::manifest::{BackupManifest, ObjectEntry};
-use crate::rng::Rng;
+use crate::env::rng::Rng;
 
 /// A client gives a request up after this.
 pub const PATIENCE_US: u64 = 8_000;

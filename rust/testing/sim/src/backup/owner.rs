@@ -18,9 +18,9 @@ use super::manifest::{
     manifest_name, manifest_number,
 };
 use super::objects::{Content, Reply, Request};
-use crate::config::Planted;
-use crate::messages::InstanceId;
-use crate::rng::Rng;
+use crate::env::net::InstanceId;
+use crate::env::rng::Rng;
+use crate::injected_bug::InjectedBug;
 
 /// A look while all goes well.
 const EVERY_US: u64 = 4_000;
@@ -45,7 +45,7 @@ pub struct Rules {
     /// Bytes of records in one range.
     pub range_bytes: u64,
     /// What is built in.
-    pub planted: Option<Planted>,
+    pub bug: Option<InjectedBug>,
 }
 
 /// Why a round did not end.
@@ -163,8 +163,8 @@ async fn read_manifest(desk: &Desk, number: u64) -> Result<Arc<BackupManifest>, 
 }
 
 impl Owner {
-    pub(super) fn has(&self, planted: Planted) -> bool {
-        self.rules.planted == Some(planted)
+    pub(super) fn has(&self, bug: InjectedBug) -> bool {
+        self.rules.bug == Some(bug)
     }
 
     pub(super) async fn say(&self, what: String) {
@@ -228,7 +228,7 @@ impl Owner {
             let gone = before.iter().filter(|name| !names.contains_key(*name));
             gone.cloned().collect()
         };
-        if self.has(Planted::DeletedBeforeManifest) {
+        if self.has(InjectedBug::DeletedBeforeManifest) {
             for name in gone(&next.objects) {
                 self.desk.object(Request::Delete(name)).await;
             }
@@ -460,7 +460,7 @@ impl Owner {
         let put = Request::Put {
             name: manifest_name(next.number),
             content: Content::Manifest(Arc::new(next.clone())),
-            create: !self.has(Planted::ManifestOverwritten),
+            create: !self.has(InjectedBug::ManifestOverwritten),
         };
         match self.desk.object(put).await {
             Reply::Done => {}

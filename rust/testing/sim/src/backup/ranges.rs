@@ -3,8 +3,7 @@
 
 use std::sync::Arc;
 
-use aurora_control::backup::RangeFacts;
-use aurora_control::backup::{self as decide};
+use aurora_control::backup::{self as decide, RangeFacts};
 use aurora_page::Lsn;
 use aurora_redo::BlobId;
 use aurora_store::LogRange;
@@ -13,9 +12,9 @@ use super::desk::{Answer, Ask, Moment};
 use super::manifest::{BackupManifest, LogEntry, ObjectEntry, blob_name};
 use super::objects::{Content, Reply, Request};
 use super::owner::{Failed, Owner, read};
-use crate::config::Planted;
+use crate::injected_bug::InjectedBug;
 
-/// Objects that go up after the manifest that names them: a planted mistake.
+/// Objects that go up after the manifest that names them: an injected bug.
 pub(super) type Late = Vec<(String, Arc<Vec<u8>>)>;
 
 /// Bytes before a blob in its object: no two packings of one content are equal, as where they are encrypted.
@@ -56,7 +55,7 @@ impl Owner {
             blobs,
         });
         next.log.sort_by_key(|log| (log.facts.from, log.facts.to));
-        if self.has(Planted::ManifestBeforeObjects) {
+        if self.has(InjectedBug::ManifestBeforeObjects) {
             late.push((name, bytes));
             return Ok(());
         }
@@ -95,7 +94,7 @@ impl Owner {
         bytes.extend_from_slice(&file);
         let (ours, bytes) = (ObjectEntry::of(&bytes), Arc::new(bytes));
         if self
-            .put_as(name, bytes, !self.has(Planted::BlobOverwritten))
+            .put_as(name, bytes, !self.has(InjectedBug::BlobOverwritten))
             .await?
         {
             return Ok(ours);
@@ -137,7 +136,7 @@ impl Owner {
             }
             match file {
                 Ok(file) => files.push((*file).clone()),
-                Err(Failed::Lost(_)) if self.has(Planted::LostRangeLeftOut) => {}
+                Err(Failed::Lost(_)) if self.has(InjectedBug::LostRangeLeftOut) => {}
                 Err(Failed::Lost(_)) => return self.mend(moment, next, log, late).await,
                 Err(failed) => return Err(failed),
             }

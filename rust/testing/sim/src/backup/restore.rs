@@ -13,7 +13,7 @@ use super::manifest::{BackupManifest, ObjectEntry, blob_of};
 use super::objects::{Content, Reply, Request};
 use super::owner::newest;
 use super::ranges::SALT_BYTES;
-use crate::config::Planted;
+use crate::injected_bug::InjectedBug;
 
 /// How often one object is asked for.
 const TRIES: usize = 6;
@@ -36,7 +36,7 @@ pub async fn restore(
     desk: Rc<Desk>,
     target: Target,
     delete_after_us: u64,
-    planted: Option<Planted>,
+    bug: Option<InjectedBug>,
 ) {
     let begun_us = desk.now_us.get();
     let Some(manifest) = read_newest(&desk).await else {
@@ -71,7 +71,7 @@ pub async fn restore(
     let all = named.values().chain(of_blobs);
     let mut files = BTreeMap::new();
     for name in all {
-        let accept = planted == Some(Planted::TornObjectAccepted);
+        let accept = bug == Some(InjectedBug::TornObjectAccepted);
         let entry = manifest.objects.get(name).copied();
         match fetch(&desk, name, entry, accept).await {
             Ok(bytes) => files.insert(name.clone(), bytes),

@@ -16,14 +16,13 @@ use aurora_page::Lsn;
 use aurora_proto::{Manifest, NodeId};
 use aurora_redo::History;
 use aurora_store::{MemDisk, StoreError};
+use volume::{Asleep, Seed, Site, Volume, Wrong};
 
-use crate::machine::{Machine, Out, node_dir};
-use crate::rng::Rng;
+use crate::env::rng::Rng;
+use crate::storage::machine::{Machine, Out, node_dir};
 use crate::world::World;
 
 mod volume;
-
-use volume::{Asleep, Seed, Site, Volume, Wrong};
 
 /// Clones at a time.
 const CLONES_MAX: usize = 6;

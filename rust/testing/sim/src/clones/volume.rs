@@ -13,10 +13,10 @@ use aurora_store::{
     Disk, Fork, ForkTarget, NodeConfig, NodeIdentity, NodeStore, Roots, StoreError, fork_linked,
 };
 
-use crate::machine::CLUSTER;
-use crate::model::{Table, read};
-use crate::rng::Rng;
-use crate::workload::{self, Heads};
+use crate::check::model::{Table, read};
+use crate::env::rng::Rng;
+use crate::storage::machine::CLUSTER;
+use crate::writer::random_mtrs::{self, Heads};
 
 /// The one node of a clone.
 const NODE: NodeId = NodeId(0);
@@ -195,7 +195,7 @@ impl Volume {
         let (mut heads, mut tails) = (self.heads.clone(), self.tails.clone());
         for _ in 0..rng.between(1, 6) {
             self.time_us += 1;
-            let draft = workload::draft(rng, table, &heads, pages, self.time_us);
+            let draft = random_mtrs::draft(rng, table, &heads, pages, self.time_us);
             let Ok(numbered) = self.writer.append(draft.mtr) else {
                 break;
             };

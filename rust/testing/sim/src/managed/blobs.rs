@@ -4,11 +4,12 @@ use aurora_proto::NodeId;
 use aurora_redo::PgId;
 
 use super::Occurrence;
-use crate::blobs::referred_to;
-use crate::config::Planted;
-use crate::machine::Out;
-use crate::messages::{InstanceId, ToNode};
+use crate::env::net::InstanceId;
+use crate::injected_bug::InjectedBug;
+use crate::storage::blobs::referred_to;
+use crate::storage::machine::Out;
 use crate::world::World;
+use crate::world::messages::ToNode;
 
 impl World {
     /// Brings the blobs that a copy lacks for a chunk; gives their bytes. Without one that the source cannot give, the chunk is not taken.
@@ -19,7 +20,7 @@ impl World {
         writer: InstanceId,
     ) -> u64 {
         let blobs = match chunk {
-            _ if self.config.has(Planted::GossipWithoutBlob) => return 0,
+            _ if self.config.has(InjectedBug::GossipWithoutBlob) => return 0,
             ToNode::Answer(answer) => referred_to(&answer.batch.records, &[]),
             ToNode::Hydrate { answer, exports } => referred_to(&answer.batch.records, exports),
             _ => return 0,

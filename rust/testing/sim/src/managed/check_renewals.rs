@@ -9,7 +9,7 @@ use aurora_redo::PgId;
 
 use super::streaks::Streaks;
 use super::{Occurrence, RENEW_LOOKS};
-use crate::messages::InstanceId;
+use crate::env::net::InstanceId;
 use crate::world::World;
 
 #[derive(Debug, Default)]

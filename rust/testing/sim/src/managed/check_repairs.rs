@@ -10,7 +10,7 @@ use aurora_redo::PgId;
 
 use super::Occurrence;
 use super::repairs::Repair;
-use crate::messages::InstanceId;
+use crate::env::net::InstanceId;
 use crate::world::World;
 
 /// Copies that are filled at once, as the design states it.

@@ -10,8 +10,8 @@ use aurora_control::moves::Presence;
 use aurora_proto::{NodeId, NodeInfo, NodeSet};
 
 use super::{Occurrence, REPLACE_LOOKS, SILENT_LOOKS};
-use crate::config::Planted;
-use crate::faults::Process;
+use crate::faults::transient::Process;
+use crate::injected_bug::InjectedBug;
 use crate::world::World;
 
 #[derive(Debug, Default)]
@@ -82,7 +82,7 @@ impl World {
     /// The nodes with a call that has not returned for too long. There always is a call: the background makes some in every round.
     fn overdue(&mut self, hanging: NodeSet) -> NodeSet {
         let (passed, limit) = (self.looks(1), self.looks(SILENT_LOOKS));
-        let forgets = self.config.has(Planted::HangUnnoticed);
+        let forgets = self.config.has(InjectedBug::HangUnnoticed);
         let disks = &mut self.managed.disks.calls;
         disks.retain(|id, _| hanging.contains(*id) && !forgets);
         let is_overdue = |id: &NodeId| {
@@ -108,7 +108,7 @@ impl World {
             .map(|info| info.id)
             .collect();
         let mute = lost.union(self.silent()).union(self.managed.disks.silent);
-        let away = match self.config.has(Planted::ReplacedAtOnce) {
+        let away = match self.config.has(InjectedBug::ReplacedAtOnce) {
             true => self.away_for(0),
             false => self.away_for(REPLACE_LOOKS),
         };
@@ -116,9 +116,9 @@ impl World {
             mute: mute.intersection(self.meta.nodes()),
             lost,
             away,
-            across_zones: match self.config.planted {
-                Some(Planted::ZoneNeverLeft) => false,
-                Some(Planted::ZoneLeftUnasked) => true,
+            across_zones: match self.config.bug {
+                Some(InjectedBug::ZoneNeverLeft) => false,
+                Some(InjectedBug::ZoneLeftUnasked) => true,
                 _ => self.config.across_zones,
             },
         }

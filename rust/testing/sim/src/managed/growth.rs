@@ -3,8 +3,8 @@
 use aurora_page::Lsn;
 
 use super::Occurrence;
-use crate::config::Planted;
-use crate::messages::InstanceId;
+use crate::env::net::InstanceId;
+use crate::injected_bug::InjectedBug;
 use crate::world::World;
 
 impl World {
@@ -16,7 +16,7 @@ impl World {
         );
         let writing = self.instances[&writer].written();
         let is_nearly_full = writing.is_some_and(|writing| writing.volume.is_nearly_full());
-        if is_nearly_full && !self.config.has(Planted::GrowsOnDemandOnly) {
+        if is_nearly_full && !self.config.has(InjectedBug::GrowsOnDemandOnly) {
             self.grow();
         }
         match (is_due, self.meta.latest().pgs.len() > before) {

@@ -6,11 +6,12 @@
 use aurora_control::Detector;
 
 use super::{DETECTION_LOOKS, Occurrence};
-use crate::config::{Config, Planted};
-use crate::faults::Process;
-use crate::instance::Instance;
-use crate::messages::InstanceId;
+use crate::config::Config;
+use crate::env::net::InstanceId;
+use crate::faults::transient::Process;
+use crate::injected_bug::InjectedBug;
 use crate::world::World;
+use crate::writer::instance::Instance;
 
 #[derive(Debug)]
 pub(super) struct Heartbeats {
@@ -66,7 +67,7 @@ impl World {
         let id = self.newest_instance();
         let (name, now_us) = (id.to_string(), self.queue.now_us() as i64);
         let detector = &mut self.managed.heartbeats.detector;
-        match self.config.has(Planted::SilenceUnnoticed) {
+        match self.config.has(InjectedBug::SilenceUnnoticed) {
             true => detector.heard(&name, now_us),
             false => detector.watch(&name, now_us),
         }

@@ -37,9 +37,9 @@ use aurora_proto::{NodeId, NodeSet};
 use aurora_redo::PgId;
 
 use crate::config::Config;
-use crate::messages::{Event, InstanceId};
-use crate::net::Way;
+use crate::env::net::{InstanceId, Way};
 use crate::world::World;
+use crate::world::messages::Event;
 
 /// Silence after which an instance is taken for dead.
 const DETECTION_LOOKS: u64 = 10;

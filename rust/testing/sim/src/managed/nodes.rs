@@ -6,12 +6,12 @@ use aurora_control::{Geometry, geometry};
 use aurora_proto::{Manifest, MetaStore, NodeId, NodeInfo, NodeSet};
 
 use super::{NARROW_LOOKS, Occurrence};
-use crate::config::Planted;
-use crate::instance::Instance;
-use crate::machine::Out;
-use crate::messages::InstanceId;
-use crate::regroup::Change;
+use crate::env::net::InstanceId;
+use crate::injected_bug::InjectedBug;
+use crate::storage::machine::Out;
 use crate::world::{World, node_info};
+use crate::writer::instance::Instance;
+use crate::writer::rebalance::Change;
 
 impl World {
     /// An empty node joins the cluster, in a place that was kept for it.
@@ -110,7 +110,7 @@ impl World {
 
     fn next_change(&mut self, writer: InstanceId) -> Option<Change> {
         let (mut manifest, nodes) = (self.meta.latest(), self.presence());
-        if self.config.has(Planted::DrainIgnored) {
+        if self.config.has(InjectedBug::DrainIgnored) {
             manifest = manifest.with_draining(NodeSet::EMPTY);
         }
         let writing = self.instances[&writer].written()?;

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use super::{DETECTION_LOOKS, Occurrence};
-use crate::faults::End;
-use crate::messages::InstanceId;
+use crate::env::net::InstanceId;
+use crate::faults::transient::End;
 use crate::world::World;
 
 /// From the loss of a writer until the next one has opened the volume: detection, a start, and a recovery whose messages may be lost.

@@ -7,9 +7,10 @@ use std::rc::Rc;
 use aurora_control::{Candidate, Detector, choose};
 
 use super::{DETECTION_LOOKS, Occurrence};
-use crate::config::{Config, Kind, Planted};
-use crate::session::{Client, Session};
-use crate::switch::force;
+use crate::config::{Config, Kind};
+use crate::database::failover::force;
+use crate::database::session::{Client, Session};
+use crate::injected_bug::InjectedBug;
 
 /// With this, the detection time is the product's default of a second.
 const LOOK_US: u64 = 100_000;
@@ -23,7 +24,7 @@ struct Rank {
 struct Watch {
     client: Client,
     session: Rc<Session>,
-    planted: Option<Planted>,
+    bug: Option<InjectedBug>,
     detector: Detector,
     /// By seat: who is made anew has the rank of the one before.
     ranks: Vec<Rank>,
@@ -43,7 +44,7 @@ pub(crate) async fn watch_engines(client: Client, session: Rc<Session>, config: 
         missed: BTreeMap::new(),
         client: client.clone(),
         session: session.clone(),
-        planted: config.planted,
+        bug: config.bug,
     };
     while session.alive.get() && !(client.ending() && watch.missed.is_empty()) {
         let now_us = client.hub.now_us.get();
@@ -136,8 +137,8 @@ impl Watch {
         let beating = || (0..members.count()).filter(|seat| !self.missed.contains_key(seat));
         let candidate = |seat: usize| Candidate {
             name: members.at(seat).name.clone(),
-            tier: match self.planted {
-                Some(Planted::TierIgnored) => 0,
+            tier: match self.bug {
+                Some(InjectedBug::TierIgnored) => 0,
                 _ => self.ranks[seat].tier,
             },
             class: self.ranks[seat].class,

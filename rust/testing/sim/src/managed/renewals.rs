@@ -6,11 +6,12 @@ use aurora_control::{Seen, renewals};
 use aurora_proto::{Ack, Manifest, NodeId, NodeInfo, NodeSet};
 
 use super::{Occurrence, RENEW_LOOKS};
-use crate::config::Planted;
-use crate::instance::{Instance, Writing};
-use crate::machine::Out;
-use crate::messages::{Event, InstanceId, ToInstance, ToNode};
+use crate::env::net::InstanceId;
+use crate::injected_bug::InjectedBug;
+use crate::storage::machine::Out;
 use crate::world::World;
+use crate::world::messages::{Event, ToInstance, ToNode};
+use crate::writer::instance::{Instance, Writing};
 
 /// For how long nodes have been lost.
 #[derive(Debug, Default)]
@@ -27,7 +28,7 @@ impl World {
 
     /// Takes the next step with those that have been lost for long enough.
     pub(super) fn renew_lost(&mut self, writer: Option<InstanceId>) {
-        let lost = match self.config.has(Planted::LossUnnoticed) {
+        let lost = match self.config.has(InjectedBug::LossUnnoticed) {
             true => NodeSet::EMPTY,
             false => self.presence().lost,
         };
@@ -86,13 +87,13 @@ impl World {
             return false;
         };
         let agrees = writing.writer().forget(ids);
-        if !agrees && !self.config.has(Planted::RenewedBeforeQuorum) {
+        if !agrees && !self.config.has(InjectedBug::RenewedBeforeQuorum) {
             self.count(Occurrence::RenewalWaited);
             // The writer hears nothing of what gossip brings to a quiet group.
             self.ask_all_members(writer);
             return false;
         }
-        if self.config.has(Planted::LostStillCounts) {
+        if self.config.has(InjectedBug::LostStillCounts) {
             acknowledge_again(writing, ids);
         }
         writing.scls.retain(|(_, node), _| !ids.contains(*node));
@@ -140,7 +141,7 @@ impl World {
     }
 }
 
-/// The planted fault: the last acknowledgements of lost nodes come once more, when they have been forgotten.
+/// The injected bug: the last acknowledgements of lost nodes come once more, when they have been forgotten.
 fn acknowledge_again(writing: &Writing, ids: NodeSet) {
     let epoch = writing.writer().epoch();
     for (&(pg, node), &scl) in &writing.scls {

@@ -10,10 +10,11 @@ use aurora_proto::{Ask, Gap, NodeId, NodeSet};
 use aurora_redo::PgId;
 
 use super::Occurrence;
-use crate::config::Planted;
-use crate::machine::Out;
-use crate::messages::{InstanceId, ToNode};
+use crate::env::net::InstanceId;
+use crate::injected_bug::InjectedBug;
+use crate::storage::machine::Out;
 use crate::world::World;
+use crate::world::messages::ToNode;
 
 /// What a look counts for in a back-off, at every pace: its length in worlds with a database.
 const LOOK: Duration = Duration::from_millis(200);
@@ -89,11 +90,11 @@ impl World {
         self.lose_only_source(&ready);
         let (pending, now) = (ready.clone(), self.back_off_time());
         ready.retain(|repair| repair.back_off.is_ready(now));
-        if self.config.has(Planted::FailedRepairForgotten) {
+        if self.config.has(InjectedBug::FailedRepairForgotten) {
             ready.retain(|repair| repair.back_off.failures() == 0);
         }
         self.check_back_offs(&pending, &ready);
-        let at_once = match self.config.has(Planted::RepairsOneByOne) {
+        let at_once = match self.config.has(InjectedBug::RepairsOneByOne) {
             true => 1,
             false => AT_ONCE_MAX,
         };
@@ -108,7 +109,7 @@ impl World {
             });
             ready.extend(waiting);
         }
-        if !self.config.has(Planted::DebtForgotten) {
+        if !self.config.has(InjectedBug::DebtForgotten) {
             self.managed.repairs.budget.spend(moved);
         }
         if !ready.is_empty() {
@@ -140,7 +141,7 @@ impl World {
             let asked = from.or(repair.from);
             let now = self.back_off_time();
             let next = repair.back_off.failed(asked.unwrap_or(to), &in_turn, now);
-            repair.from = match self.config.has(Planted::FailedSourceKept) {
+            repair.from = match self.config.has(InjectedBug::FailedSourceKept) {
                 true => asked,
                 false => asked.and(Some(next)),
             };
@@ -205,7 +206,7 @@ impl World {
             }
         }
         let pending = &mut self.managed.repairs.pending;
-        if !self.config.has(Planted::RepairsUnordered) {
+        if !self.config.has(InjectedBug::RepairsUnordered) {
             by_need(pending, |repair| {
                 let copies = scls.iter().filter(|((pg, _), _)| *pg == repair.pg);
                 copies

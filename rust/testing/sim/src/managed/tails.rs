@@ -15,10 +15,9 @@ use aurora_redo::PgId;
 
 use super::repairs::Repair;
 use super::{NARROW_LOOKS, Occurrence};
-use crate::config::Planted;
-use crate::machine::Out;
-use crate::messages::InstanceId;
-use crate::net::Way;
+use crate::env::net::{InstanceId, Way};
+use crate::injected_bug::InjectedBug;
+use crate::storage::machine::Out;
 use crate::world::World;
 
 /// A tail counts as having what so many full copies have.
@@ -71,7 +70,7 @@ impl World {
         if self.tails.contains(to) {
             return scl < self.passed_by(&self.meta.latest(), pg, to);
         }
-        if self.tails.is_empty() || self.config.has(Planted::LostSourceAwaited) {
+        if self.tails.is_empty() || self.config.has(InjectedBug::LostSourceAwaited) {
             return true;
         }
         let mut full = self.meta.nodes().difference(self.tails).iter();

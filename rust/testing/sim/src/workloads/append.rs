@@ -11,7 +11,7 @@ use super::graph::{History, Transaction};
 use super::{
     client, first, get, get_to_change, int, level, make_table, read_mode, rows, schema, table,
 };
-use crate::session::{Client, Fail, Hub, Session, Task};
+use crate::database::session::{Client, Fail, Hub, Session, Task};
 
 /// Lists in use at a time, and how long one gets.
 const LISTS: u64 = 5;

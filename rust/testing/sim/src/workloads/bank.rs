@@ -9,7 +9,7 @@ use super::{
     client, first, get_to_change, int, level, make_table_with, read_mode, rows, rows_by_index,
     schema, set, table,
 };
-use crate::session::{Client, Fail, Hub, Session, Task};
+use crate::database::session::{Client, Fail, Hub, Session, Task};
 
 const ACCOUNTS: i64 = 12;
 const EACH: i64 = 1000;

@@ -10,7 +10,7 @@ use aurora_engine::{EngineError, Mode};
 use aurora_page::{DataType, Value};
 
 use super::{client, first, int, make_table, rows, schema};
-use crate::session::{Client, Fail, Hub, Session, Task};
+use crate::database::session::{Client, Fail, Hub, Session, Task};
 
 const TABLES: u64 = 4;
 

@@ -11,10 +11,10 @@ use aurora_page::{DataType, Lsn, Value};
 use aurora_proto::Volume;
 
 use super::{bank, client, first, get, int, make_table, schema, table};
-use crate::config::Planted;
+use crate::database::reader_endpoint::{Connection, Endpoint};
+use crate::database::session::{Client, Fail, Hub, Session, Task};
+use crate::injected_bug::InjectedBug;
 use crate::managed::Occurrence;
-use crate::readers::{Connection, Endpoint};
-use crate::session::{Client, Fail, Hub, Session, Task};
 
 /// The row of the journal that has its length.
 const HEAD: i64 = 0;
@@ -96,7 +96,7 @@ async fn append(client: &Client, session: &Rc<Session>) -> Result<(), Fail> {
 /// Waits until the member shows what the session has seen, as Python's `Endpoint` does. False if it goes first.
 async fn catch_up(client: &Client, reader: &Session, shown: &Shown) -> bool {
     let member = reader.engine();
-    let seen = match reader.members.has(Planted::SessionForgets) {
+    let seen = match reader.members.has(InjectedBug::SessionForgets) {
         true => Lsn::NONE,
         false => shown.lsn.get(),
     };

@@ -7,7 +7,7 @@ use std::rc::Rc;
 use aurora_engine::{Isolation, Mode};
 
 use super::{client, ddl, first, load, rows};
-use crate::session::{Client, Fail, Hub, Session, Task};
+use crate::database::session::{Client, Fail, Hub, Session, Task};
 
 /// Clients whose tables come and go, and those who read, by their numbers: the first ones load.
 const MAKERS: std::ops::RangeInclusive<u32> = 6..=7;

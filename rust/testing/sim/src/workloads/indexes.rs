@@ -10,7 +10,7 @@ use aurora_engine::{EngineError, IndexSpec, Isolation, Mode, RangeSpec, Table, T
 use aurora_page::{DataType, Value};
 
 use super::{client, first, int, level, make_table_with, read_mode, rows, schema, table};
-use crate::session::{Client, Fail, Hub, Session, Task};
+use crate::database::session::{Client, Fail, Hub, Session, Task};
 
 /// Keys in use, and values that may be in only one row each.
 const KEYS: u64 = 400;

@@ -9,7 +9,7 @@ use aurora_engine::Mode;
 use aurora_page::{DataType, Value};
 
 use super::{client, first, int, make_table, read_mode, rows, schema, table};
-use crate::session::{Client, Fail, Hub, Session, Task};
+use crate::database::session::{Client, Fail, Hub, Session, Task};
 
 const ROWS: u64 = 24;
 
@@ -53,7 +53,7 @@ async fn setup(client: Client, session: Rc<Session>) -> Result<(), Fail> {
 
 /// What the seed of a version says its value is.
 fn body(id: i64, seed: i64) -> Vec<u8> {
-    let mut rng = crate::rng::Rng::new((id as u64) << 32 | seed as u64);
+    let mut rng = crate::env::rng::Rng::new((id as u64) << 32 | seed as u64);
     let len = match rng.below(4) {
         0 => rng.below(60),
         1 => rng.below(2_000),

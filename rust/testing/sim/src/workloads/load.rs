@@ -13,7 +13,7 @@ use aurora_engine::{EngineError, Load, Mode, Table};
 use aurora_page::{DataType, Value};
 
 use super::{client, first, int, make_table, rows, schema, table};
-use crate::session::{Client, Fail, Hub, Session, Task};
+use crate::database::session::{Client, Fail, Hub, Session, Task};
 
 /// Loaders; each has tables of its own.
 const LOADERS: u32 = 2;
@@ -168,7 +168,7 @@ async fn drop_table(
 
 /// What the seed of a version says its value is: some are longer than a page.
 fn body(id: i64, seed: i64) -> Vec<u8> {
-    let mut rng = crate::rng::Rng::new((id as u64) << 32 | seed as u64);
+    let mut rng = crate::env::rng::Rng::new((id as u64) << 32 | seed as u64);
     let len = match rng.below(40) {
         0 => rng.below(6_000),
         1..12 => rng.below(30),

@@ -26,7 +26,7 @@ use std::sync::Arc;
 use aurora_engine::{Isolation, LockWaiting, Mode, RangeSpec, Table, TableSpec, Txn};
 use aurora_page::{Column, DataType, KeyPart, Schema, Value};
 
-use crate::session::{Client, Fail, Hub, Session, Task};
+use crate::database::session::{Client, Fail, Hub, Session, Task};
 
 pub use graph::{Found, History, Transaction};
 

@@ -9,7 +9,7 @@ use aurora_engine::{EngineError, Mode};
 use aurora_page::{DataType, Value};
 
 use super::{client, first, get_to_change, int, level, make_table, rows, schema, set, table};
-use crate::session::{Client, Fail, Hub, Session, Task};
+use crate::database::session::{Client, Fail, Hub, Session, Task};
 
 const COUNTERS: i64 = 4;
 

@@ -11,7 +11,7 @@ use aurora_engine::{Isolation, Mode};
 use aurora_page::{DataType, Value};
 
 use super::{bank, client, first, get, int, make_table, register, schema, set, table};
-use crate::session::{Client, Fail, Hub, Session, Task};
+use crate::database::session::{Client, Fail, Hub, Session, Task};
 
 /// Clients that write and read their own rows.
 const OWNERS: i64 = 2;

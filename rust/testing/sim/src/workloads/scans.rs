@@ -13,7 +13,7 @@ use aurora_store::ScanPage;
 
 use super::load::{self, Known};
 use super::{client, rows};
-use crate::session::{Client, Fail, Hub, Session, Task};
+use crate::database::session::{Client, Fail, Hub, Session, Task};
 
 /// Clients that scan, and the number of the first.
 const SCANNERS: std::ops::RangeInclusive<u32> = 11..=12;

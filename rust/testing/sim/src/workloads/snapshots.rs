@@ -7,7 +7,7 @@ use aurora_engine::Mode;
 use aurora_page::{DataType, Value};
 
 use super::{client, first, make_table, rows, schema, set, table};
-use crate::session::{Client, Fail, Hub, Session, Task};
+use crate::database::session::{Client, Fail, Hub, Session, Task};
 
 const ROWS: i64 = 60;
 

@@ -10,7 +10,7 @@ use aurora_page::{DataType, Lsn, Value};
 use aurora_redo::History;
 
 use super::{client, first, int, make_table, read_mode, rows, schema, table};
-use crate::session::{Client, Fail, Hub, Session, Task};
+use crate::database::session::{Client, Fail, Hub, Session, Task};
 use crate::world::ORIGIN;
 
 const ROWS: u64 = 80;

@@ -1,0 +1,92 @@
+//! Checks the reader endpoint's choices. It prefers a live replica to the writer, a current replica
+//! to a lagging one, and then the fewest connections. Ties take turns.
+
+use aurora_proto::Volume;
+
+use crate::database::session::{Client, Session};
+use crate::env::net::InstanceId;
+use crate::managed::Occurrence;
+
+/// A replica that is further behind does not keep up, as the design states it.
+const LAG_US_MAX: i64 = 1_000_000;
+
+/// How a replica is, by what it shows and the times of all commits.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct Standing {
+    /// Its lag, unless it keeps up; the most there is where it has fallen out of the redo log.
+    behind_us: Option<i64>,
+    connections: usize,
+}
+
+/// What is remembered from one choice to the next.
+#[derive(Debug, Default)]
+pub(crate) struct Choices {
+    /// If the last one was among equals: of which opening, their seats, and the one that was taken.
+    tie: Option<(InstanceId, Vec<usize>, usize)>,
+}
+
+impl Choices {
+    /// The member in this seat was chosen just now.
+    pub(crate) fn check(
+        &mut self,
+        client: &Client,
+        session: &Session,
+        chosen: usize,
+    ) -> Result<(), String> {
+        let (members, last_tie) = (&session.members, self.tie.take());
+        let mut replicas: Vec<usize> = (0..members.count()).collect();
+        replicas.retain(|seat| *seat != members.writer() && !members.at(*seat).is_crashed());
+        if replicas.is_empty() && chosen == members.writer() {
+            client.count(Occurrence::ReadAtWriter);
+            return Ok(());
+        }
+        if !replicas.contains(&chosen) {
+            return Err(format!("no living replica, {:?}", members.at(chosen)));
+        }
+        // For that moment such a one counts as having what it has skipped.
+        if replicas.iter().any(|seat| members.at(*seat).is_rejoining()) {
+            return Ok(());
+        }
+        let of = |seat: usize| standing(client, session, seat);
+        for other in &replicas {
+            compare(client, of(chosen), of(*other))?;
+        }
+        if replicas.len() > 1 && replicas.iter().all(|seat| of(*seat) == of(chosen)) {
+            self.tie = Some((session.id, replicas, chosen));
+            if self.tie == last_tie {
+                return Err(format!("equals take no turns, {:?}", members.at(chosen)));
+            }
+            client.count(Occurrence::ReaderByTurn);
+        }
+        Ok(())
+    }
+}
+
+fn standing(client: &Client, session: &Session, seat: usize) -> Standing {
+    let member = session.members.at(seat);
+    let unshown = session.volume.commit_after(member.readable());
+    let durable = unshown.filter(|(last, _)| *last <= session.volume.vdl());
+    let lag_us = durable.map(|(_, time_us)| client.now_us(session) - time_us);
+    let lag_us = if member.has_missed() {
+        Some(i64::MAX)
+    } else {
+        lag_us
+    };
+    Standing {
+        behind_us: lag_us.filter(|lag_us| *lag_us > LAG_US_MAX),
+        connections: member.connections.get(),
+    }
+}
+
+fn compare(client: &Client, chosen: Standing, other: Standing) -> Result<(), String> {
+    if chosen.behind_us < other.behind_us {
+        client.count(Occurrence::ReaderByLag);
+    } else if chosen.behind_us > other.behind_us {
+        return Err(format!("one that lags, {chosen:?} before {other:?}"));
+    } else if chosen.connections > other.connections {
+        return Err(format!("a busier one, {chosen:?} before {other:?}"));
+    } else if chosen.connections < other.connections {
+        client.count(Occurrence::ReaderByConnections);
+    }
+    Ok(())
+}

@@ -1,0 +1,64 @@
+//! The reader endpoint of an opening, as `runtime::instances` has it: `control::load_balancing` says which replica a connection goes to.
+
+use std::cell::{Cell, RefCell};
+use std::rc::Rc;
+
+use aurora_control::load_balancing::{Reader, pick};
+
+use crate::check::reader_endpoint::Choices;
+use crate::database::members::Member;
+use crate::database::session::{Client, Session};
+use crate::injected_bug::InjectedBug;
+
+/// What all readers of a world share.
+#[derive(Debug, Default)]
+pub(crate) struct Endpoint {
+    turn: Cell<usize>,
+    choices: RefCell<Choices>,
+}
+
+impl Endpoint {
+    /// The seat of the member that answers next: that of the writer when no replica lives.
+    pub(crate) fn pick(&self, client: &Client, session: &Session) -> usize {
+        let (members, now_us) = (&session.members, client.now_us(session));
+        let beats =
+            |seat| !members.at(seat).is_crashed() || members.has(InjectedBug::DeadReaderTaken);
+        let seats = (0..members.count()).filter(|seat| *seat != members.writer() && beats(*seat));
+        let seats: Vec<usize> = seats.collect();
+        let reader = |seat: &usize| Reader {
+            connections: match members.has(InjectedBug::ConnectionsIgnored) {
+                true => 0,
+                false => members.at(*seat).connections.get(),
+            },
+            lag_us: match members.has(InjectedBug::LagIgnored) {
+                true => Some(0),
+                false => {
+                    (!members.at(*seat).has_missed()).then(|| members.at(*seat).lag_us(now_us))
+                }
+            },
+        };
+        let readers: Vec<Reader> = seats.iter().map(reader).collect();
+        let turn = self.turn.replace(self.turn.get() + 1);
+        let seat = pick(&readers, turn).map_or(members.writer(), |index| seats[index]);
+        if let Err(what) = self.choices.borrow_mut().check(client, session, seat) {
+            client.fail(format!("readers: {what}"));
+        }
+        seat
+    }
+}
+
+/// A view that is open at a member.
+pub(crate) struct Connection(Rc<Member>);
+
+impl Connection {
+    pub(crate) fn new(member: Rc<Member>) -> Connection {
+        member.connections.set(member.connections.get() + 1);
+        Connection(member)
+    }
+}
+
+impl Drop for Connection {
+    fn drop(&mut self) {
+        self.0.connections.set(self.0.connections.get() - 1);
+    }
+}

@@ -1,0 +1,173 @@
+//! Parts of parallel queries: pages of an extent as storage nodes scan them, over the network, from whichever copies can give them.
+//!
+//! A part is asked for some pages at a time. A copy that dies, is late or cannot give a page is passed over for another one, as in
+//! any read; answers may come twice, or from two copies. The client folds what came once all pages are there.
+
+use std::rc::Rc;
+use std::sync::Arc;
+
+use aurora_page::{Lsn, PageId};
+use aurora_proto::{NodeId, NodeSet};
+use aurora_redo::PgId;
+use aurora_store::{ScanPage, StoreError};
+
+use crate::database::reads::{ASK_AGAIN_US_MAX, NoPage, READ_US_MAX};
+use crate::database::session::{Response, Session};
+use crate::database::{Base, TaskId};
+use crate::env::net::InstanceId;
+use crate::injected_bug::InjectedBug;
+use crate::storage::machine::{Machine, Out};
+use crate::world::World;
+use crate::world::messages::{Event, ToInstance, ToNode};
+
+/// Pages in one answer: few, so that copies die in the middle of a part.
+const PAGES_MAX: usize = 4;
+
+/// A page for a scan, or why not.
+pub type Scanned = (PageId, Result<Arc<ScanPage>, NoPage>);
+
+/// A part on its way.
+#[derive(Debug)]
+pub(crate) struct Scanning {
+    pub(crate) task: TaskId,
+    pub(crate) session: Rc<Session>,
+    pub(crate) pages: Vec<PageId>,
+    pub(crate) at: Lsn,
+    pub(crate) found: Vec<(PageId, Arc<ScanPage>)>,
+    pub(crate) asked: NodeSet,
+    pub(crate) too_old: bool,
+    pub(crate) began_us: u64,
+}
+
+impl Scanning {
+    fn lacks(&self, page: PageId) -> bool {
+        self.found.iter().all(|(found, _)| *found != page)
+    }
+
+    fn missing(&self) -> impl Iterator<Item = PageId> + '_ {
+        self.pages.iter().copied().filter(|page| self.lacks(*page))
+    }
+}
+
+impl World {
+    /// Asks the next copy for pages of a part that are not there yet.
+    pub(crate) fn ask_to_scan(&mut self, ticket: u64) {
+        let now = self.queue.now_us();
+        let Some(base) = &mut self.base else { return };
+        let Some(scanning) = base.scans.get_mut(&ticket) else {
+            return;
+        };
+        if now - scanning.began_us > READ_US_MAX {
+            return self.end_scan(ticket, Response::Gone);
+        }
+        let pages: Vec<PageId> = scanning.missing().take(PAGES_MAX).collect();
+        let Some(first) = pages.first() else {
+            return self.end_scan(ticket, Response::Done);
+        };
+        let pg = PgId((first.0 / self.config.segment_pages) as u32);
+        let writer = scanning.session.volume.writer();
+        let (candidates, epoch) = (writer.readable(pg, scanning.at), writer.epoch());
+        drop(writer);
+        let node = base.router.choose(candidates.difference(scanning.asked));
+        let delay = match node {
+            Some(node) => {
+                scanning.asked.insert(node);
+                base.router.hedge_after_us(node).min(ASK_AGAIN_US_MAX)
+            }
+            None => {
+                scanning.asked = NodeSet::EMPTY;
+                ASK_AGAIN_US_MAX
+            }
+        };
+        let (from, at) = (scanning.session.id, scanning.at);
+        self.queue.after(delay, Event::AskAgain(ticket));
+        if let Some(node) = node {
+            let message = ToNode::Scan {
+                read: ticket,
+                pages,
+                at,
+                epoch,
+            };
+            self.send(from, vec![(node, message)]);
+        }
+    }
+
+    fn end_scan(&mut self, ticket: u64, response: Response) {
+        let ended = self.base.as_mut().and_then(|base| {
+            let scanning = base.scans.remove(&ticket)?;
+            let pages = scanning.found.into_iter().map(|(_, page)| page);
+            *base.hub.scanned.borrow_mut() = pages.collect();
+            Some(scanning.task)
+        });
+        if let Some(task) = ended {
+            self.on_wake(task, ticket, response);
+        }
+    }
+
+    /// A copy has given pages of a part.
+    pub(crate) fn on_scanned(&mut self, node: NodeId, ticket: u64, pages: Vec<Scanned>) {
+        let twice = self.config.has(InjectedBug::PagesFoldedTwice);
+        let now = self.queue.now_us();
+        let Some(Base { scans, router, .. }) = &mut self.base else {
+            return;
+        };
+        let Some(scanning) = scans.get_mut(&ticket) else {
+            return;
+        };
+        let (mut failed, mut too_old) = (false, false);
+        for (id, page) in pages {
+            match page {
+                Ok(page) if twice || scanning.lacks(id) => scanning.found.push((id, page)),
+                Ok(_) => {}
+                Err(no_page) => {
+                    failed = true;
+                    too_old |= no_page == NoPage::TooOld;
+                }
+            }
+        }
+        if !failed {
+            router.on_reply(node, now - scanning.began_us);
+            // It may go on with the part.
+            scanning.asked.remove(node);
+            return self.ask_to_scan(ticket);
+        }
+        router.on_error(node);
+        if too_old && scanning.too_old {
+            return self.end_scan(ticket, Response::TooOld);
+        }
+        scanning.too_old |= too_old;
+    }
+}
+
+impl Machine {
+    pub(crate) fn on_scan(
+        &mut self,
+        id: NodeId,
+        from: InstanceId,
+        (read, pages, at, epoch): (u64, Vec<PageId>, Lsn, u64),
+        outs: &mut Vec<Out>,
+    ) {
+        let Some(node) = self.alive(id) else { return };
+        let Some(store) = &node.store else { return };
+        let mut scan = |page| match store.scan_page(page, at, &node.history) {
+            Ok(page) => Ok(Arc::new(page)),
+            Err(StoreError::BelowFloor { .. }) => Err(NoPage::TooOld),
+            Err(error) => {
+                let what = format!("{id} cannot scan page {page} at {at}: {error}");
+                outs.push(Out::Note(what));
+                Err(NoPage::Other)
+            }
+        };
+        let is_installed = node.installed == epoch;
+        let pages = pages.into_iter().map(|page| match is_installed {
+            true => (page, scan(page)),
+            false => (page, Err(NoPage::Other)),
+        });
+        let pages = pages.collect();
+        outs.push(Out::Reply {
+            to: from,
+            node: id,
+            message: ToInstance::Scanned { read, pages },
+        });
+    }
+}

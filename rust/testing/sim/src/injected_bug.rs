@@ -1,0 +1,260 @@
+//! Bugs that are injected into a run, to prove that the checkers catch them.
+//!
+//! Each stands for a line of the product that could be missing or wrong. Bugs of the runtime are
+//! injected in this crate, which has its own drivers. Bugs of the core crates are `inject_bug!`
+//! lines there; see [`aurora_page::injected_bug`].
+
+use aurora_page::injected_bug::Bug;
+
+use crate::config::Kind;
+use crate::workloads::Workload;
+
+/// A bug that can be injected into a run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum InjectedBug {
+    /// Nodes acknowledge what is not yet on disk.
+    AcknowledgeBeforeSync,
+    /// A commit counts as durable with three copies.
+    QuorumOfThree,
+    /// A fence is promised and not written down.
+    FenceNotPersisted,
+    /// Old epochs are not refused.
+    FenceIgnored,
+    /// Nodes believe that everything happened: what a recovery cut off comes back by gossip.
+    HistoryIgnored,
+    /// A recovery goes on above its VDL without leaving out the window.
+    WindowNotSkipped,
+    /// A recovery is content with two copies.
+    RecoveryFromTwo,
+    /// A recovery opens without copying anything to a write quorum.
+    NoReplication,
+    /// A node that was created anew passes for the one that was lost.
+    LostCopyNotNoticed,
+    /// Some record is applied differently by one copy.
+    CopyDiverges,
+    /// The log is trimmed before the layers have it.
+    TrimBeforeFlush,
+    /// A commit is two MTRs.
+    CommitInTwoParts,
+    /// Pages are read from copies that may not have them yet.
+    ReadAnywhere,
+    /// A reference is logged when one copy has the blob.
+    ReferenceBeforeQuorum,
+    /// A copy takes a reference of the writer's whose blob it does not have.
+    ReferenceWithoutBlob,
+    /// Gossip and recoveries bring references without their blobs.
+    GossipWithoutBlob,
+    /// A replica becomes the writer before it has applied everything.
+    PromotedBehind,
+    /// Replicas get an MTR in two parts.
+    RedoInParts,
+    /// A manifest is written before what it names.
+    ManifestBeforeObjects,
+    /// Objects are deleted before the manifest that does not name them any more is written.
+    DeletedBeforeManifest,
+    /// A manifest is written over another one of its number.
+    ManifestOverwritten,
+    /// A base is the layers of a node, without what it has in memory.
+    SealedWithoutFlush,
+    /// What was read of an object counts as all of it.
+    TornObjectAccepted,
+    /// A range of log that the store has lost is left out when others are merged, and what comes of it counts as all.
+    LostRangeLeftOut,
+    /// A blob is uploaded over one that a manifest may name.
+    BlobOverwritten,
+    /// Members change before those that come have anything, and before what is durable has met the quorums of both.
+    StepUnsettled,
+    /// A copy gives its inventory, and promises nothing.
+    InventoryUnfenced,
+    /// Layers get images of what is not durable yet.
+    ImageAboveVdl,
+    /// A page is divided in two MTRs: it is cut, and then what was cut off comes to another page.
+    SplitInTwoParts,
+    /// A tail gives up what is durable, whoever of the full copies lacks it.
+    TailReleasesAll,
+    /// A tail gives records, and says what it has, as if it had given up nothing.
+    TailPassesForFull,
+    /// A page that two copies have given for a scan counts twice.
+    PagesFoldedTwice,
+    /// A machine that starts for the fourth time panics.
+    PanicAtStart,
+    /// A writer that is watched counts as heard.
+    SilenceUnnoticed,
+    /// All replicas are candidates of one tier.
+    TierIgnored,
+    /// Only the newest call to a disk is watched.
+    HangUnnoticed,
+    /// A node that is away gets no time to come back.
+    ReplacedAtOnce,
+    /// Moves are planned as if no node drained.
+    DrainIgnored,
+    /// Repairs are done in the order in which they were found.
+    RepairsUnordered,
+    /// One copy is filled at a time.
+    RepairsOneByOne,
+    /// What a round of repairs moves beyond its budget is not paid for.
+    DebtForgotten,
+    /// A repair that has failed is never tried again.
+    FailedRepairForgotten,
+    /// A repair that has failed asks the same source again.
+    FailedSourceKept,
+    /// Copies stay in their zone, though they may leave it.
+    ZoneNeverLeft,
+    /// Copies leave their zone, though nobody has allowed it.
+    ZoneLeftUnasked,
+    /// A lost node is left to the next recovery.
+    LossUnnoticed,
+    /// What a lost node has acknowledged counts for the one that is made in its place.
+    LostStillCounts,
+    /// A node is made anew before a quorum of the others has everything.
+    RenewedBeforeQuorum,
+    /// The repair of a full copy waits for a source, though only tails have what it lacks.
+    LostSourceAwaited,
+    /// A tail that passes over a stretch notes its end as given up, though that is no record of the group.
+    GivenUpBetweenRecords,
+    /// Nobody looks whether the last segment is nearly full.
+    GrowsOnDemandOnly,
+    /// A volume that has grown counts as nearly full still.
+    StaysNearlyFull,
+    /// All replicas count as keeping up.
+    LagIgnored,
+    /// All replicas count as idle.
+    ConnectionsIgnored,
+    /// Readers go to replicas that have broken down.
+    DeadReaderTaken,
+    /// A session does not wait for what it has seen.
+    SessionForgets,
+    /// A mistake in the product itself.
+    In(Bug),
+}
+
+impl InjectedBug {
+    /// Those of the shell.
+    pub const SHELL: [InjectedBug; 56] = [
+        InjectedBug::AcknowledgeBeforeSync,
+        InjectedBug::QuorumOfThree,
+        InjectedBug::FenceNotPersisted,
+        InjectedBug::FenceIgnored,
+        InjectedBug::HistoryIgnored,
+        InjectedBug::WindowNotSkipped,
+        InjectedBug::RecoveryFromTwo,
+        InjectedBug::NoReplication,
+        InjectedBug::LostCopyNotNoticed,
+        InjectedBug::CopyDiverges,
+        InjectedBug::TrimBeforeFlush,
+        InjectedBug::CommitInTwoParts,
+        InjectedBug::ReadAnywhere,
+        InjectedBug::ReferenceBeforeQuorum,
+        InjectedBug::ReferenceWithoutBlob,
+        InjectedBug::GossipWithoutBlob,
+        InjectedBug::PromotedBehind,
+        InjectedBug::RedoInParts,
+        InjectedBug::ManifestBeforeObjects,
+        InjectedBug::DeletedBeforeManifest,
+        InjectedBug::ManifestOverwritten,
+        InjectedBug::SealedWithoutFlush,
+        InjectedBug::TornObjectAccepted,
+        InjectedBug::LostRangeLeftOut,
+        InjectedBug::BlobOverwritten,
+        InjectedBug::StepUnsettled,
+        InjectedBug::InventoryUnfenced,
+        InjectedBug::ImageAboveVdl,
+        InjectedBug::SplitInTwoParts,
+        InjectedBug::TailReleasesAll,
+        InjectedBug::TailPassesForFull,
+        InjectedBug::PagesFoldedTwice,
+        InjectedBug::PanicAtStart,
+        InjectedBug::SilenceUnnoticed,
+        InjectedBug::TierIgnored,
+        InjectedBug::HangUnnoticed,
+        InjectedBug::ReplacedAtOnce,
+        InjectedBug::DrainIgnored,
+        InjectedBug::RepairsUnordered,
+        InjectedBug::RepairsOneByOne,
+        InjectedBug::DebtForgotten,
+        InjectedBug::FailedRepairForgotten,
+        InjectedBug::FailedSourceKept,
+        InjectedBug::ZoneNeverLeft,
+        InjectedBug::ZoneLeftUnasked,
+        InjectedBug::LossUnnoticed,
+        InjectedBug::LostStillCounts,
+        InjectedBug::RenewedBeforeQuorum,
+        InjectedBug::LostSourceAwaited,
+        InjectedBug::GivenUpBetweenRecords,
+        InjectedBug::GrowsOnDemandOnly,
+        InjectedBug::StaysNearlyFull,
+        InjectedBug::LagIgnored,
+        InjectedBug::ConnectionsIgnored,
+        InjectedBug::DeadReaderTaken,
+        InjectedBug::SessionForgets,
+    ];
+
+    /// All of them.
+    pub fn all() -> impl Iterator<Item = InjectedBug> {
+        let product = Bug::ALL.into_iter().map(InjectedBug::In);
+        InjectedBug::SHELL.into_iter().chain(product)
+    }
+
+    /// The only kind of world that can show it, where there is one: elsewhere nothing is backed up, cloned or scanned.
+    pub fn only_in(self) -> Option<Kind> {
+        match self {
+            InjectedBug::ManifestBeforeObjects
+            | InjectedBug::DeletedBeforeManifest
+            | InjectedBug::ManifestOverwritten
+            | InjectedBug::SealedWithoutFlush
+            | InjectedBug::TornObjectAccepted
+            | InjectedBug::BlobOverwritten
+            | InjectedBug::LostRangeLeftOut
+            | InjectedBug::In(
+                Bug::RangeCutShort
+                | Bug::RangeHoleAccepted
+                | Bug::BaseServesAny
+                | Bug::LeftCountsAsKnown
+                | Bug::AbandonedCounts
+                | Bug::RetireTakesNeeded
+                | Bug::LogGoesOnOverCollected
+                | Bug::BranchBelowFloor
+                | Bug::DeletedAtOnce,
+            ) => Some(Kind::Backup),
+            InjectedBug::TailReleasesAll | InjectedBug::TailPassesForFull => Some(Kind::Tails),
+            InjectedBug::PagesFoldedTwice | InjectedBug::In(Bug::PatchesIgnored) => {
+                Some(Kind::Database(Workload::Scans))
+            }
+            InjectedBug::In(Bug::ForkForgetsMemory | Bug::ForkWithoutBlobs) => Some(Kind::Branches),
+            InjectedBug::In(Bug::LoadsForgotten) => Some(Kind::Database(Workload::Followed)),
+            InjectedBug::TierIgnored => Some(Kind::Service),
+            InjectedBug::SilenceUnnoticed
+            | InjectedBug::HangUnnoticed
+            | InjectedBug::ReplacedAtOnce
+            | InjectedBug::DrainIgnored
+            | InjectedBug::RepairsUnordered
+            | InjectedBug::RepairsOneByOne
+            | InjectedBug::DebtForgotten
+            | InjectedBug::FailedRepairForgotten
+            | InjectedBug::FailedSourceKept => Some(Kind::Managed),
+            InjectedBug::ZoneNeverLeft
+            | InjectedBug::ZoneLeftUnasked
+            | InjectedBug::LossUnnoticed
+            | InjectedBug::LostStillCounts
+            | InjectedBug::RenewedBeforeQuorum => Some(Kind::Mending),
+            InjectedBug::LostSourceAwaited | InjectedBug::GivenUpBetweenRecords => {
+                Some(Kind::MendingTails)
+            }
+            InjectedBug::GrowsOnDemandOnly
+            | InjectedBug::StaysNearlyFull
+            | InjectedBug::LagIgnored
+            | InjectedBug::ConnectionsIgnored
+            | InjectedBug::DeadReaderTaken
+            | InjectedBug::SessionForgets => Some(Kind::Elastic),
+            _ => None,
+        }
+    }
+
+    /// Its name for a command line.
+    pub fn name(self) -> String {
+        match self {
+            InjectedBug::In(fault) => format!("{fault:?}"),
+            shell => format!("{shell:?}"),
+        }
+    }
+}

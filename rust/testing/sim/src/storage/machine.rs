@@ -1,0 +1,504 @@
+//! A simulated machine: one disk, one WAL, and the storage nodes on that disk.
+//!
+//! This is the driver of `proto::Copy`, the log device and the node stores, as `proto::copy` asks for it: receive, log
+//! and sync, trade the token for the acknowledgement, hand the fresh records to the page store.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use aurora_page::Lsn;
+use aurora_proto::{ClusterId, Manifest, NodeId, NodeSet};
+use aurora_redo::{BlobId, PgId};
+use aurora_store::{
+    Disk, LayerKind, LogConfig, LogDevice, LogEntry, LogError, MemDisk, NodeConfig, NodeIdentity,
+    NodeStore, Roots,
+};
+
+use crate::config::Config;
+use crate::env::digest::Contents;
+use crate::env::disk::LyingDisk;
+use crate::env::net::InstanceId;
+use crate::injected_bug::InjectedBug;
+use crate::storage::accept::Accepting;
+use crate::storage::blobs::reference;
+use crate::storage::late_fence::Unfenced;
+use crate::storage::node::Node;
+use crate::world::messages::{ToInstance, ToNode};
+
+/// The cluster of every world.
+pub const CLUSTER: ClusterId = ClusterId(7);
+pub(crate) const LOG_DIR: &str = "/disk/log";
+
+/// What a machine wants done.
+#[derive(Debug)]
+pub enum Out {
+    /// An answer to an instance.
+    Reply {
+        /// The instance.
+        to: InstanceId,
+        /// From this node.
+        node: NodeId,
+        /// The answer.
+        message: ToInstance,
+    },
+    /// A message to another node, on behalf of an instance.
+    Peer {
+        /// The node.
+        to: NodeId,
+        /// Who gets the answer.
+        from: InstanceId,
+        /// The message.
+        message: ToNode,
+    },
+    /// Something that must never happen.
+    Violation(String),
+    /// The disk failed: the machine stops.
+    Failed(String),
+    /// For the trace.
+    Note(String),
+}
+
+/// A machine.
+#[derive(Debug)]
+pub struct Machine {
+    /// Its disk.
+    pub disk: LyingDisk,
+    /// Its log while it runs; none if it cannot be read.
+    pub log: Option<LogDevice>,
+    /// Its nodes while it runs.
+    pub nodes: BTreeMap<NodeId, Node>,
+    /// Which nodes it has, running or not.
+    pub ids: NodeSet,
+    /// The nodes of the volume that keep the end of the log and no pages.
+    pub tails: NodeSet,
+    /// Does it run?
+    pub up: bool,
+    /// How often it has started.
+    pub boot: u64,
+    /// Accepted and not yet on disk.
+    pub(crate) pending: Vec<Accepting>,
+    /// Does a copy's SCL say more, or less, than the links of its records? Then only its state keeps it, which must be
+    /// written before it answers.
+    pub(crate) unlinked: bool,
+    /// Fences that were answered and are still to be made: an injected bug.
+    pub(crate) unfenced: Vec<Unfenced>,
+    /// Is a sync on its way?
+    pub(crate) syncing: bool,
+    /// The highest SCL that each copy has told anybody, while its promise stands [8].
+    pub told: BTreeMap<(NodeId, PgId), Lsn>,
+    /// The epoch before which copies speak of a History that was left, and the last LSN that it shares with the one after it.
+    pub(crate) parted: (u64, Lsn),
+    /// The highest epoch that each copy has answered a fence of [12].
+    pub promised: BTreeMap<(NodeId, PgId), u64>,
+    /// The blobs that its nodes have told anybody that they have.
+    pub(crate) blobs: BTreeSet<(NodeId, BlobId)>,
+    /// Its disk takes so many times as long.
+    pub slow: u64,
+    /// Until then it is busy with what it was asked for.
+    pub(crate) busy_until_us: u64,
+    /// Blocks of the log were damaged since the last start, or one is written to a wrong place. Both at a time, and nothing might be left to
+    /// heal it from.
+    pub(crate) log_is_flipped: bool,
+    pub(crate) log_is_astray: bool,
+    salt: u64,
+    pub(crate) config: Config,
+}
+
+impl Machine {
+    /// A new machine with an empty log and new directories.
+    pub fn create(
+        config: &Config,
+        ids: NodeSet,
+        salt: u64,
+        contents: &Contents,
+    ) -> Result<Machine, String> {
+        let disk = LyingDisk::new(MemDisk::faulty(), contents);
+        let mut machine = Machine {
+            disk,
+            log: None,
+            nodes: BTreeMap::new(),
+            ids,
+            tails: NodeSet::EMPTY,
+            up: true,
+            boot: 1,
+            pending: Vec::new(),
+            syncing: false,
+            unlinked: false,
+            unfenced: Vec::new(),
+            told: BTreeMap::new(),
+            parted: (0, Lsn::NONE),
+            promised: BTreeMap::new(),
+            blobs: BTreeSet::new(),
+            slow: 1,
+            busy_until_us: 0,
+            log_is_flipped: false,
+            log_is_astray: false,
+            salt,
+            config: config.clone(),
+        };
+        machine.create_log()?;
+        for id in ids {
+            machine.create_node(id, 1, None)?;
+        }
+        Ok(machine)
+    }
+
+    fn arc(&self) -> Arc<dyn Disk> {
+        Arc::new(self.disk.clone())
+    }
+
+    fn log_config(&self) -> LogConfig {
+        LogConfig {
+            file_bytes: self.config.log_file_bytes,
+            spare_files_max: 2,
+        }
+    }
+
+    fn node_config(&self) -> NodeConfig {
+        let mut config = NodeConfig::new(self.config.page_bytes, self.config.segment_pages);
+        config.cache_bytes = 64 << 10;
+        config.fan_in = 3;
+        config
+    }
+
+    fn create_log(&mut self) -> Result<(), String> {
+        let dir = Path::new(LOG_DIR);
+        if self.disk.exists(dir) {
+            self.disk.remove_dir_all(dir).map_err(|e| e.to_string())?;
+        }
+        self.salt = self.salt.wrapping_add(0x9e37_79b9_7f4a_7c15);
+        let log = LogDevice::create(self.arc(), dir, self.ids, self.salt, self.log_config());
+        self.log = Some(log.map_err(|e| e.to_string())?);
+        Ok(())
+    }
+
+    /// Makes a node's directory anew. If even the log was lost, it is made anew too.
+    /// In the place of a lost one, for the recovery of the manifest given, it is of nothing before that: the log still has what the
+    /// one before it wrote, and says where that ends.
+    pub fn create_node(
+        &mut self,
+        id: NodeId,
+        incarnation: u64,
+        anew_for: Option<&Manifest>,
+    ) -> Result<(), String> {
+        if self.log.is_none() {
+            // First: a machine that stops in between must not find them beside a log that knows nothing of them.
+            for lost in self.ids {
+                self.wipe(lost).map_err(|e| e.to_string())?;
+            }
+            self.create_log()?;
+        }
+        let dir = node_dir(id);
+        self.wipe(id).map_err(|e| e.to_string())?;
+        if let Some(log) = self.log.as_ref().filter(|_| anew_for.is_some()) {
+            let anew = LogEntry::Anew {
+                node: id,
+                incarnation,
+            };
+            log.append(&[anew]).map_err(|e| e.to_string())?;
+        }
+        let identity = NodeIdentity {
+            cluster: CLUSTER,
+            node: id,
+            incarnation,
+        };
+        let store = NodeStore::create(self.arc(), &dir, identity, self.node_config())
+            .map_err(|e| e.to_string())?;
+        self.pending
+            .retain(|accepting| !accepting.entry.nodes().contains(id));
+        self.forget(id);
+        let mut node = Node::new(id, dir, Some(store));
+        if let Some(manifest) = anew_for {
+            node.begin_anew(manifest)?;
+        }
+        self.nodes.insert(id, node);
+        Ok(())
+    }
+
+    /// Removes a node's directory. A real file system brings a removed directory back as a whole or not at all; the memory
+    /// disk knows names only, so each removal is made durable.
+    pub fn wipe(&mut self, id: NodeId) -> std::io::Result<()> {
+        self.try_remove(&node_dir(id))
+    }
+
+    /// The same of any directory, from outside of the machine.
+    pub fn remove(&self, dir: &Path) {
+        // Names that were removed before, and are not synced, would come back without their directory.
+        let sync = |sub: &str| self.disk.sync_dir(&dir.join(sub));
+        let synced = || ["", "layers", "blobs"].into_iter().try_for_each(sync);
+        let removed = self.try_remove(dir);
+        removed
+            .and_then(|()| self.disk.mem().undisturbed(synced))
+            .expect("no fault of the memory disk hits a removal");
+    }
+
+    fn try_remove(&self, dir: &Path) -> std::io::Result<()> {
+        if !self.disk.exists(dir) {
+            return Ok(());
+        }
+        let files = self.disk.mem().files(dir);
+        let parents: BTreeSet<&Path> = files.iter().filter_map(|file| file.parent()).collect();
+        // A machine that stops in the middle of it would bring parts back: its identity, and not its blobs.
+        self.disk.mem().undisturbed(|| {
+            self.disk.remove_dir_all(dir)?;
+            parents
+                .into_iter()
+                .try_for_each(|parent| self.disk.sync_dir(parent))
+        })
+    }
+
+    /// A node that was harmed has read everything again: what it says that it has binds it as before.
+    pub fn vouch(&mut self, id: NodeId) {
+        let Some(node) = self.nodes.get(&id) else {
+            return;
+        };
+        let copies = node.copies.iter();
+        self.told
+            .extend(copies.map(|(pg, copy)| ((id, *pg), copy.scl())));
+        let blobs = node.store.as_ref().and_then(|store| store.blobs().ok());
+        let blobs = blobs.unwrap_or_default().into_iter();
+        self.blobs.extend(blobs.map(|blob| (id, blob)));
+    }
+
+    /// A node's copy of a group has gone to another one; whether there was one.
+    pub fn leave(&mut self, id: NodeId, pg: PgId) -> bool {
+        self.told.remove(&(id, pg));
+        self.promised.remove(&(id, pg));
+        self.alive(id).is_some_and(|node| node.leave(pg))
+    }
+
+    /// What a node has told no longer binds it: it is lost.
+    pub fn forget(&mut self, id: NodeId) {
+        self.told.retain(|(node, _), _| *node != id);
+        self.promised.retain(|(node, _), _| *node != id);
+        self.blobs.retain(|(node, _)| *node != id);
+    }
+
+    /// The power goes. What was not synced may be lost or half there, as `seed` decides.
+    pub fn crash(&mut self, seed: u64) {
+        self.up = false;
+        self.log = None;
+        self.nodes.clear();
+        self.pending.clear();
+        self.syncing = false;
+        self.unlinked = false;
+        self.disk = self.disk.crash(seed);
+        (self.log_is_flipped, self.log_is_astray) = (false, false);
+        self.busy_until_us = 0;
+    }
+
+    /// Starts again from what is on disk. Gives what is worth a note.
+    pub fn start(&mut self) -> Result<Vec<String>, String> {
+        self.up = true;
+        self.boot += 1;
+        let panics = self.config.has(InjectedBug::PanicAtStart) && self.boot > 3;
+        assert!(!panics, "a machine starts once more");
+        let mut notes = Vec::new();
+        for id in self.ids {
+            let dir = node_dir(id);
+            let store = NodeStore::open(self.arc(), &dir, CLUSTER, id, self.node_config());
+            let store = store
+                .map_err(|e| notes.push(format!("{id} is lost: {e}")))
+                .ok();
+            self.nodes.insert(id, Node::new(id, dir, store));
+        }
+        let opened = LogDevice::open(
+            self.arc(),
+            Path::new(LOG_DIR),
+            self.ids,
+            self.salt,
+            self.log_config(),
+        );
+        match opened {
+            Ok((log, replay)) => {
+                self.log = Some(log);
+                notes.push(format!(
+                    "{} entries, healed {:?}, astray {}, cut {}",
+                    replay.entries.len(),
+                    replay.healed,
+                    replay.astray,
+                    replay.cut
+                ));
+                for node in self.nodes.values_mut() {
+                    // Without its links a copy does not know what it has: it is lost.
+                    if let Err(error) = node.restore(&replay.entries) {
+                        notes.push(format!("{} is lost: {error}", node.id));
+                        node.store = None;
+                        node.copies.clear();
+                    }
+                }
+            }
+            Err(error @ (LogError::Missing { .. } | LogError::Damaged { .. })) => {
+                notes.push(format!("the log is lost: {error}"));
+                self.nodes.values_mut().for_each(|node| node.store = None);
+            }
+            Err(error) => return Err(error.to_string()),
+        }
+        Ok(notes)
+    }
+
+    /// Checks that no copy has forgotten what it told [8]: `lacks` says whether something of the group lies between
+    /// two LSNs.
+    pub fn check_told(&self, lacks: impl Fn(PgId, Lsn, Lsn) -> bool) -> Result<(), String> {
+        for ((id, pg), told) in &self.told {
+            let Some(node) = self.nodes.get(id).filter(|node| node.store.is_some()) else {
+                continue;
+            };
+            let scl = node.copies.get(pg).map_or(Lsn::NONE, |copy| copy.scl());
+            if scl < *told && lacks(*pg, scl, *told) {
+                return Err(format!(
+                    "[8] {id} told that {pg} is complete to {told}, and has it to {scl} after a crash"
+                ));
+            }
+        }
+        Ok(())
+    }
+
+    /// Checks that no copy has forgotten what it promised [12].
+    pub fn check_promised(&self) -> Result<(), String> {
+        for ((id, pg), promised) in &self.promised {
+            let Some(node) = self.nodes.get(id).filter(|node| node.store.is_some()) else {
+                continue;
+            };
+            let copy = node.copies.get(pg).map(|copy| copy.state().epoch);
+            let have = copy.unwrap_or(node.promised);
+            if have < *promised {
+                return Err(format!(
+                    "[12] {id} promised e{promised} for {pg}, and knows of e{have} after a crash"
+                ));
+            }
+        }
+        Ok(())
+    }
+
+    /// Puts the nodes' memory into layers, and gives up the log before them.
+    pub fn flush(&mut self) -> Result<(), String> {
+        let Some(log) = &self.log else { return Ok(()) };
+        let position = log.position();
+        if self.config.has(InjectedBug::TrimBeforeFlush) {
+            return log.trim(position).map_err(|e| e.to_string());
+        }
+        for node in self.nodes.values_mut() {
+            if let Some(store) = &node.store
+                && store.is_alive()
+            {
+                store.flush(&node.states()).map_err(|e| e.to_string())?;
+            }
+        }
+        log.trim(position).map_err(|e| e.to_string())?;
+        log.prepare().map(drop).map_err(|e| e.to_string())
+    }
+
+    /// Is a flush due?
+    pub fn wants_flush(&self) -> bool {
+        let unflushed = self
+            .nodes
+            .values()
+            .filter_map(|node| node.store.as_ref())
+            .map(NodeStore::unflushed_bytes);
+        unflushed.max().unwrap_or(0) >= self.config.flush_bytes
+    }
+
+    /// Background work on layers. Damage is not its business.
+    pub fn tend_layers(&mut self, roots: &Roots) -> Result<(), String> {
+        // The store does not know yet of what is on its way to disk, and would take its blobs for remains.
+        let refers = |accepting: &Accepting| match &accepting.entry {
+            LogEntry::Batch { batch, .. } => batch.records.iter().any(|r| reference(r).is_some()),
+            _ => false,
+        };
+        if self.pending.iter().any(refers) {
+            return Ok(());
+        }
+        let tails = self.tails;
+        let full = |node: &&Node| node.alive() && !tails.contains(node.id);
+        for node in self.nodes.values().filter(full) {
+            let Some(store) = &node.store else { continue };
+            let hint = node.vdl_hint();
+            let roots = Roots {
+                vdl: roots.vdl.min(hint),
+                ..roots.clone()
+            };
+            let above = Roots {
+                vdl: Lsn::MAX,
+                ..roots.clone()
+            };
+            let of_images = match self.config.has(InjectedBug::ImageAboveVdl) {
+                true => &above,
+                false => &roots,
+            };
+            // Bare pages have no maps, and the first group has the catalogue.
+            let has_maps = self.config.kind.workload().is_some();
+            let mut groups = node.copies.keys().filter(|pg| has_maps && pg.0 > 0);
+            for result in [
+                groups.try_for_each(|pg| store.vacate(*pg, &roots).map(drop)),
+                store.compact(64 << 10, of_images).map(drop),
+                store.collect(64 << 10, &roots).map(drop),
+            ] {
+                match result {
+                    Ok(()) => {}
+                    Err(error) if error.other_copy_may_have_it() => {}
+                    Err(error) => return Err(error.to_string()),
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// An image of what is not durable: a recovery may yet decide that it never happened.
+    pub fn image_above(&self, durable: Lsn) -> Option<String> {
+        let stores = self.nodes.values().filter(|node| node.alive());
+        let stores = stores.filter_map(|node| Some((node.id, node.store.as_ref()?)));
+        let mut layers =
+            stores.flat_map(|(id, store)| store.layers().into_iter().map(move |l| (id, l)));
+        let (id, layer) = layers
+            .find(|(_, layer)| layer.kind == LayerKind::Image && *layer.lsns.end() > durable)?;
+        Some(format!(
+            "layer {} of {id} has images up to {}, above the VDL {durable}",
+            layer.layer,
+            layer.lsns.end()
+        ))
+    }
+
+    /// Which making of a node it is, if it can speak.
+    pub fn incarnation(&self, id: NodeId) -> Option<u64> {
+        let store = self.nodes.get(&id)?.store.as_ref()?;
+        store.is_alive().then(|| store.identity().incarnation)
+    }
+
+    /// Is there still to come, or to show, that a write into the node's files goes astray? A scrub reads layers that are in use, blobs, the
+    /// state and the list of layers.
+    pub fn is_armed(&self, id: NodeId) -> bool {
+        let store = self.nodes.get(&id).and_then(|node| node.store.as_ref());
+        let layers = store.map(|store| store.layers()).unwrap_or_default();
+        let names: Vec<String> = layers
+            .iter()
+            .map(|layer| format!("layer-{:016}", layer.layer))
+            .collect();
+        let in_use = |path: &Path| {
+            let name = path.file_name().and_then(|name| name.to_str());
+            name.is_some_and(|name| match name.starts_with("layer-") {
+                true => names.iter().any(|layer| layer == name),
+                false => !in_progress(path),
+            })
+        };
+        // A log is read at a start.
+        self.log_is_astray || self.disk.is_armed(&node_dir(id), in_use)
+    }
+
+    /// A node that can speak.
+    pub fn alive(&mut self, id: NodeId) -> Option<&mut Node> {
+        self.nodes.get_mut(&id).filter(|node| node.alive())
+    }
+}
+
+/// Has a file of a node not got its name yet?
+pub(crate) fn in_progress(file: &Path) -> bool {
+    let name = file.file_name().and_then(|name| name.to_str());
+    name.is_some_and(|name| name.starts_with("new-") || name.ends_with(".new"))
+}
+
+/// Where a node's directory is.
+pub fn node_dir(id: NodeId) -> PathBuf {
+    PathBuf::from(format!("/disk/node{}", id.0))
+}

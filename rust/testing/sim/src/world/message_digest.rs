@@ -1,0 +1,239 @@
+//! Hashes the contents of messages, so that two runs of one seed are compared byte for byte.
+
+use std::fmt::{self, Write};
+use std::sync::Arc;
+
+use aurora_page::{PageId, crc32c_append};
+use aurora_redo::PgBatch;
+use aurora_store::{Export, ScanPage};
+
+use crate::backup::BackupEvent;
+use crate::backup::objects::{Content, Request};
+use crate::database::reads::NoPage;
+use crate::world::messages::{ToInstance, ToNode};
+
+/// Sums of messages.
+#[derive(Debug, Default)]
+pub struct Letters {
+    crc: u32,
+    scratch: Vec<u8>,
+    /// One batch goes to all members of a group, one after the other.
+    batch: Option<(Arc<PgBatch>, u32)>,
+}
+
+impl Letters {
+    /// The checksum of a message to a node: of the bytes of records, pages and blobs, and of the text of everything else.
+    pub fn sent_to_node(&mut self, message: &ToNode) -> u32 {
+        self.crc = 0;
+        match message {
+            ToNode::Batch(batch) => return self.shared(batch),
+            ToNode::Answer(answer) => {
+                self.text(format_args!("{} {}", answer.after, answer.complete_to));
+                self.records(&answer.batch);
+            }
+            ToNode::Hydrate { answer, exports } => {
+                self.text(format_args!("{} {}", answer.after, answer.complete_to));
+                self.records(&answer.batch);
+                self.exports(exports);
+            }
+            ToNode::Replicate {
+                job,
+                batch,
+                exports,
+            } => {
+                self.text(format_args!("{job:?}"));
+                self.records(batch);
+                self.exports(exports);
+            }
+            ToNode::PutBlob { blob, epoch } => {
+                self.text(format_args!("{} {} {epoch}", blob.id, blob.pg));
+                blob.pages.iter().for_each(|page| self.bytes(page));
+            }
+            small => self.text(format_args!("{small:?}")),
+        }
+        self.crc
+    }
+
+    /// The checksum of a message to an instance.
+    pub fn sent_to_instance(&mut self, message: &ToInstance) -> u32 {
+        self.crc = 0;
+        match message {
+            ToInstance::Page {
+                read,
+                page: Ok(page),
+            } => {
+                self.bytes(&read.to_le_bytes());
+                self.bytes(page.bytes());
+            }
+            ToInstance::Scanned { read, pages } => {
+                self.bytes(&read.to_le_bytes());
+                for (id, page) in pages {
+                    self.scanned(*id, page);
+                }
+            }
+            small => self.text(format_args!("{small:?}")),
+        }
+        self.crc
+    }
+
+    /// The checksum of a request to the object store; its answers say nothing that was not in one.
+    pub fn sent_to_store(&mut self, event: &BackupEvent) -> u32 {
+        self.crc = 0;
+        match event {
+            BackupEvent::Arrive(
+                ..,
+                Request::Put {
+                    name,
+                    content: Content::File(bytes),
+                    ..
+                },
+            ) => {
+                self.bytes(name.as_bytes());
+                self.bytes(bytes);
+            }
+            BackupEvent::Arrive(.., request) => self.text(format_args!("{request:?}")),
+            BackupEvent::Tend | BackupEvent::Answer(..) => {}
+        }
+        self.crc
+    }
+
+    fn scanned(&mut self, id: PageId, page: &Result<Arc<ScanPage>, NoPage>) {
+        self.text(format_args!("{id} "));
+        match page.as_deref() {
+            Ok(ScanPage::Sealed { leaf, lsn }) => {
+                self.text(format_args!("{lsn}"));
+                self.bytes(leaf.body());
+            }
+            Ok(ScanPage::Patched(leaf)) => {
+                self.text(format_args!("{:?}{:?}", leaf.header(), leaf.kept()));
+                self.bytes(leaf.sealed().body());
+                self.bytes(leaf.patches().bytes());
+            }
+            Ok(ScanPage::Plain(page)) => self.bytes(page.bytes()),
+            Err(no_page) => self.text(format_args!("{no_page:?}")),
+        }
+    }
+
+    fn shared(&mut self, batch: &Arc<PgBatch>) -> u32 {
+        match &self.batch {
+            Some((same, crc)) if Arc::ptr_eq(same, batch) => *crc,
+            _ => {
+                self.records(batch);
+                self.batch = Some((Arc::clone(batch), self.crc));
+                self.crc
+            }
+        }
+    }
+
+    fn bytes(&mut self, bytes: &[u8]) {
+        self.crc = crc32c_append(self.crc, bytes);
+    }
+
+    fn text(&mut self, text: fmt::Arguments<'_>) {
+        // Adding to a checksum does not fail.
+        let _ = self.write_fmt(text);
+    }
+
+    fn records(&mut self, batch: &PgBatch) {
+        self.scratch.clear();
+        batch.encode_into(&mut self.scratch);
+        self.crc = crc32c_append(self.crc, &self.scratch);
+    }
+
+    fn exports(&mut self, exports: &[Export]) {
+        for export in exports {
+            self.text(format_args!(
+                "{:?} {:?} {} {:?}",
+                export.blobs, export.next, export.floor, export.floor_commit
+            ));
+            for chain in &export.chains {
+                self.bytes(&chain.page.0.to_le_bytes());
+                for image in &chain.images {
+                    self.text(format_args!("{} {:?}", image.lsn, image.origin));
+                    self.bytes(&image.sealed);
+                }
+                for record in &chain.records {
+                    self.scratch.clear();
+                    record.encode_into(&mut self.scratch);
+                    self.crc = crc32c_append(self.crc, &self.scratch);
+                }
+            }
+        }
+    }
+}
+
+impl Write for Letters {
+    fn write_str(&mut self, text: &str) -> fmt::Result {
+        self.bytes(text.as_bytes());
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::env::digest::{Contents, written};
+    use aurora_page::{Lsn, VolumeId};
+    use aurora_proto::{Ack, NodeId};
+    use aurora_redo::{PgId, Record};
+
+    use super::*;
+
+    fn batch(op: &'static [u8]) -> Arc<PgBatch> {
+        let record = Record {
+            lsn: Lsn(7),
+            origin: VolumeId(1),
+            prev_pg: Lsn(6),
+            prev_page: Lsn(5),
+            page: PageId(3),
+            cpl: None,
+            op: op.into(),
+        };
+        Arc::new(PgBatch {
+            pg: PgId(0),
+            epoch: 1,
+            vdl: Lsn(6),
+            records: vec![record],
+        })
+    }
+
+    /// The events of two worlds that differ in one byte of one row have the same names.
+    #[test]
+    fn one_byte_of_a_record_makes_another_message() {
+        let mut letters = Letters::default();
+        let [one, same, other] = [b"row 1", b"row 1", b"row 2"].map(|op| ToNode::Batch(batch(op)));
+        assert_eq!(one.name(), other.name());
+        let [one, same, other] = [one, same, other].map(|message| letters.sent_to_node(&message));
+        assert_eq!(one, same);
+        assert_ne!(one, other);
+    }
+
+    #[test]
+    fn all_that_an_answer_says_counts() {
+        let ack = |epoch, scl| {
+            ToInstance::Ack(Ack {
+                pg: PgId(0),
+                node: NodeId(1),
+                epoch,
+                scl: Lsn(scl),
+            })
+        };
+        let sums =
+            [ack(1, 7), ack(2, 7), ack(1, 8)].map(|m| Letters::default().sent_to_instance(&m));
+        assert!(sums[0] != sums[1] && sums[0] != sums[2], "{sums:?}");
+    }
+
+    #[test]
+    fn the_order_of_writes_and_their_places_count() {
+        let sum = |writes: [(u64, &[u8]); 2]| {
+            let contents = Contents::default();
+            for (offset, bytes) in writes {
+                contents.add(written(1, offset, bytes));
+            }
+            contents.sum()
+        };
+        let one = sum([(0, b"a"), (1, b"b")]);
+        assert_eq!(one, sum([(0, b"a"), (1, b"b")]));
+        assert_ne!(one, sum([(1, b"b"), (0, b"a")]));
+        assert_ne!(one, sum([(0, b"a"), (2, b"b")]));
+    }
+}

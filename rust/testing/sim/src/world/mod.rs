@@ -1,0 +1,472 @@
+//! A simulation run: machines, network, metadata store and instances, and its event loop.
+
+pub mod budget;
+pub mod message_digest;
+pub mod messages;
+pub(crate) mod routine;
+pub mod trace;
+pub(crate) mod transport;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use aurora_control::Placement;
+use aurora_page::{Lsn, PageId, VolumeId};
+use aurora_proto::{Manifest, MetaStore, NewCluster, NodeId, NodeInfo, NodeSet};
+use aurora_redo::PgId;
+
+use crate::backup::{Backup, BackupEvent};
+use crate::check::model::{Model, Table};
+use crate::clones::Clones;
+use crate::config::{Config, Kind};
+use crate::database::Base;
+use crate::database::session::Hub;
+use crate::env::meta::SimMeta;
+use crate::env::net::{InstanceId, Net};
+use crate::env::queue::Queue;
+use crate::env::rng::Rng;
+use crate::faults::transient::{End, Process};
+use crate::injected_bug::InjectedBug;
+use crate::managed::Managed;
+use crate::report::Report;
+use crate::storage::machine::{CLUSTER, Machine, node_dir};
+use crate::world::budget::Effort;
+use crate::world::messages::Event;
+use crate::world::trace::Trace;
+use crate::writer::instance::{Instance, Phase, Step};
+use crate::writer::loads::Loads;
+use crate::writer::rebalance::Regrouping;
+
+/// The origin of every record of a world.
+pub const ORIGIN: VolumeId = VolumeId(1);
+/// After the faults have ended, everything must have come to rest within this.
+const REST_US_MAX: u64 = 2_000_000;
+
+/// Everything there is.
+#[derive(Debug)]
+pub struct World {
+    pub(crate) config: Config,
+    pub(crate) chaos: Rng,
+    pub(crate) work: Rng,
+    pub(crate) queue: Queue<Event>,
+    pub(crate) trace: Trace,
+    pub(crate) net: Net,
+    pub(crate) meta: SimMeta,
+    pub(crate) machines: Vec<Machine>,
+    pub(crate) home: BTreeMap<NodeId, usize>,
+    /// The nodes that keep the end of the log and no pages.
+    pub(crate) tails: NodeSet,
+    /// For how many looks a tail has had damage.
+    pub(crate) tail_looks: BTreeMap<NodeId, u32>,
+    pub(crate) instances: BTreeMap<InstanceId, Instance>,
+    pub(crate) model: Model,
+    pub(crate) table: Table,
+    /// Nodes that may lack or have damaged what they should have: never more than an AZ and one.
+    pub(crate) harmed: NodeSet,
+    pub(crate) incarnations: BTreeMap<NodeId, u64>,
+    pub(crate) ending: bool,
+    pub(crate) report: Report,
+    pub(crate) commit_us: i64,
+    pub(crate) base: Option<Base>,
+    pub(crate) backup: Option<Backup>,
+    pub(crate) clones: Option<Clones>,
+    pub(crate) loads: Option<Loads>,
+    pub(crate) ends: BTreeMap<u64, End>,
+    pub(crate) ends_begun: u64,
+    pub(crate) paused: BTreeMap<Process, u64>,
+    pub(crate) regrouping: Option<Regrouping>,
+    pub(crate) managed: Managed,
+    /// The highest VDL that there was.
+    pub(crate) durable: Lsn,
+    effort: Effort,
+    failure: Option<String>,
+}
+
+impl World {
+    /// Runs the world of a configuration to its end.
+    pub fn run(config: Config) -> Report {
+        World::run_caught(config, Trace::default())
+    }
+
+    /// The same, and keeps what happened for a failure's report.
+    pub fn run_traced(config: Config) -> Report {
+        World::run_caught(config, Trace::kept())
+    }
+
+    /// A panic of the product is a failure of the world like any other: what had happened by then is reported as ever.
+    fn run_caught(config: Config, trace: Trace) -> Report {
+        let seed = config.seed;
+        aurora_page::injected_bug::set(match config.bug {
+            Some(InjectedBug::In(fault)) => Some(fault),
+            _ => None,
+        });
+        let report = match caught(|| World::new(config, trace)) {
+            Ok(Ok(mut world)) => {
+                if let Err(what) = caught(|| world.play()) {
+                    world.fail(what);
+                }
+                world.finish()
+            }
+            Ok(Err(what)) | Err(what) => Report {
+                failure: Some(format!("the world cannot begin: {what}")),
+                ..Report::blank(seed)
+            },
+        };
+        aurora_page::injected_bug::set(None);
+        report
+    }
+
+    fn play(&mut self) {
+        if self.is_database() {
+            self.open_session(InstanceId(1));
+            self.start_clients();
+        }
+        while self.failure.is_none() && self.report.stopped.is_none() {
+            let Some(event) = self.queue.pop() else {
+                break;
+            };
+            self.on_event(event);
+        }
+    }
+
+    fn new(config: Config, trace: Trace) -> Result<World, String> {
+        let mut rng = Rng::new(config.seed);
+        let mut machines = Vec::new();
+        let mut home = BTreeMap::new();
+        for index in 0..config.machines {
+            let ids: NodeSet = (0..config.nodes)
+                .filter(|n| usize::from(*n) % config.machines == index)
+                .map(NodeId)
+                .collect();
+            home.extend(ids.iter().map(|id| (id, index)));
+            machines.push(Machine::create(&config, ids, rng.bits(), trace.contents())?);
+        }
+        let meta = SimMeta::new(trace.contents());
+        let manifest = first_manifest(&config);
+        let tails = manifest.tails();
+        machines
+            .iter_mut()
+            .for_each(|machine| machine.tails = tails);
+        meta.cas(0, &manifest).map_err(|e| e.to_string())?;
+        let first = Instance::first(InstanceId(1), &manifest, config.bug, config.pace);
+        let mut world = World {
+            chaos: rng.fork(),
+            work: rng.fork(),
+            queue: Queue::default(),
+            trace,
+            net: Net::new(rng.fork(), config.net),
+            meta,
+            machines,
+            home,
+            tails,
+            tail_looks: BTreeMap::new(),
+            instances: BTreeMap::from([(first.id, first)]),
+            model: Model::default(),
+            table: Table::new(config.page_bytes),
+            harmed: NodeSet::EMPTY,
+            incarnations: (0..config.nodes).map(|n| (NodeId(n), 1)).collect(),
+            ending: false,
+            report: Report::blank(config.seed),
+            commit_us: 1_000_000,
+            base: None,
+            backup: None,
+            clones: None,
+            loads: None,
+            ends: BTreeMap::new(),
+            ends_begun: 0,
+            paused: BTreeMap::new(),
+            regrouping: None,
+            managed: Managed::new(&config),
+            durable: Lsn::NONE,
+            effort: Effort::default(),
+            failure: None,
+            config,
+        };
+        if let Some(workload) = world.config.kind.workload() {
+            world.base = Some(Base::new(Hub::new(rng.fork()), workload));
+        }
+        if world.config.kind == Kind::Backup {
+            world.backup = Some(Backup::new(rng.fork()));
+            world.queue.after(0, Event::Backup(BackupEvent::Tend));
+        }
+        if world.config.kind.clones() {
+            world.clones = Some(Clones::new(rng.fork()));
+        }
+        if world.config.kind.loads() {
+            world.loads = Some(Loads::new(rng.fork()));
+        }
+        if world.config.kind.is_managed() {
+            world.queue.after(0, Event::Look);
+        }
+        world.queue.after(0, Event::Tick(InstanceId(1)));
+        for machine in 0..world.machines.len() {
+            world
+                .queue
+                .after(3_000 + machine as u64, Event::Tend { machine, boot: 1 });
+        }
+        world.queue.after(world.config.chaos_us, Event::Chaos);
+        world.queue.after(5_000 * world.config.pace, Event::Check);
+        Ok(world)
+    }
+
+    fn finish(mut self) -> Report {
+        self.report.hash = self.trace.hash();
+        self.report.events = self.trace.events();
+        self.report.numbered = self.model.mtrs().count();
+        self.report.acknowledged = self.model.mtrs().filter(|mtr| mtr.acknowledged).count();
+        self.report.now_us = self.queue.now_us();
+        self.report.effort = [self.effort.events, self.effort.pages];
+        self.report.objects_deleted = self.backup.as_ref().map_or(0, Backup::deleted);
+        if let Some(base) = &self.base {
+            let hub = &base.hub;
+            self.report.clients = [hub.commits.get(), hub.in_doubt.get(), hub.reads.get()];
+            self.report.pages_scanned = hub.pages_scanned.get();
+            self.report.occurred.extend(hub.occurred.take());
+            self.report.locks = [hub.lock_waits.get(), hub.lock_fails.get()];
+        }
+        self.report.failure = self.failure;
+        self.report.trace = self.trace.tail(usize::MAX);
+        self.report
+    }
+
+    /// Notes what must never happen; the run ends with the first.
+    pub(crate) fn fail(&mut self, what: String) {
+        self.note(format_args!("VIOLATION {what}"));
+        self.failure.get_or_insert(what);
+    }
+
+    pub(crate) fn note(&mut self, what: std::fmt::Arguments<'_>) {
+        self.trace.note(self.queue.now_us(), what);
+    }
+
+    fn on_event(&mut self, event: Event) {
+        if let Some(what) = self.effort.spend(&event) {
+            return self.fail(what);
+        }
+        if matches!(event, Event::ToNode { node, .. } if self.is_given_up(node)) {
+            return;
+        }
+        if let Some(until) = self.stands_still(&event) {
+            return self.queue.after(until - self.queue.now_us(), event);
+        }
+        self.dispatch(event);
+        self.reap_sessions();
+    }
+
+    fn dispatch(&mut self, event: Event) {
+        match event {
+            Event::ToNode {
+                node,
+                from,
+                message,
+            } => self.on_node_message(node, from, message),
+            Event::ToInstance { to, node, message } => self.on_instance_message(to, node, message),
+            Event::Sync { machine, boot } => self.on_sync(machine, boot),
+            Event::Boot { machine } => self.boot(machine),
+            Event::Tick(id) => self.on_tick(id),
+            Event::Tend { machine, boot } => self.on_tend(machine, boot),
+            Event::Wake {
+                task,
+                ticket,
+                response,
+            } => self.on_wake(task, ticket, response),
+            Event::AskAgain(ticket) => self.on_ask_again(ticket),
+            Event::StoreAgain(ticket) => self.on_store_again(ticket),
+            Event::FaultEnds(number) => self.on_fault_ends(number),
+            Event::Follow(id, seat) => self.on_follow(id, seat),
+            Event::Backup(event) => {
+                self.trace.sent_to_store(&event);
+                self.on_backup(event);
+            }
+            Event::Look => self.on_look(),
+            Event::Chaos => self.on_chaos(),
+            Event::Check => self.on_check(),
+        }
+    }
+
+    pub(crate) fn on_step(&mut self, id: InstanceId, step: Step) {
+        match step {
+            Step::Nothing => {}
+            Step::Note(what) => self.note(format_args!("{what}")),
+            Step::Hole { pg, after, what } => self.on_hole(pg, after, what),
+            Step::Violation(what) => self.fail(what),
+            Step::Opened { vdl } => self.on_opened(id, vdl),
+            Step::Durable { from, to } => self.on_durable(id, from, to),
+        }
+    }
+
+    fn on_opened(&mut self, id: InstanceId, vdl: Lsn) {
+        self.report.opened += 1;
+        self.durable = vdl.max(self.durable);
+        let Some(writing) = self.instances.get_mut(&id).and_then(Instance::writing) else {
+            return;
+        };
+        let history = Arc::clone(&writing.history);
+        let pages: Vec<PageId> = match self.config.kind.workload().is_some() {
+            false => self.model.pages().collect(),
+            true => Vec::new(),
+        };
+        for page in pages {
+            writing
+                .heads
+                .insert(page, self.model.content(page, vdl, &history));
+        }
+        self.note(format_args!("{id} opens at {vdl}: {history}"));
+        self.check_nothing_lost();
+        self.check_quorum_of_opening(vdl);
+        self.open_session(id);
+    }
+
+    fn on_durable(&mut self, id: InstanceId, from: Lsn, to: Lsn) {
+        self.durable = to.max(self.durable);
+        let epoch = self.instances[&id].epoch;
+        let count = self.model.acknowledge(epoch, from, to);
+        self.note(format_args!("{id} durable to {to}, {count} commits"));
+        self.wake_durable(id, to);
+        // A late acknowledgement of a writer that was overtaken is right only if the successor found the commit [12].
+        let latest = self.meta.latest();
+        let lost = self.model.mtrs().find(|mtr| {
+            let acknowledged = mtr.epoch == epoch && mtr.last > from && mtr.last <= to;
+            acknowledged && !latest.histories().any(|h| h.contains(mtr.origin, mtr.last))
+        });
+        if let Some(mtr) = lost {
+            self.fail(format!(
+                "[12] {id} of e{epoch} acknowledges {mtr:?}, which e{} does not have",
+                latest.epoch
+            ));
+        }
+    }
+
+    fn on_tick(&mut self, id: InstanceId) {
+        if !self.instances[&id].lives() {
+            return;
+        }
+        if self.config.kind.is_managed() {
+            self.beat(id);
+        }
+        let mut sends = Vec::new();
+        let mut step = Step::Nothing;
+        match self.instances[&id].phase {
+            Phase::Start => {
+                let now = self.queue.now_us();
+                // Too few copies can be seen: whoever wants to open waits.
+                if let Some(replace) = self.recreate_lost()
+                    && let Some(instance) = self.instances.get_mut(&id)
+                {
+                    step = instance.take_epoch(&self.meta, &replace, now);
+                }
+            }
+            Phase::Writing(_) => {
+                self.regroup();
+                self.write(id, &mut sends);
+            }
+            _ => {
+                let now = self.queue.now_us();
+                if let Some(instance) = self.instances.get_mut(&id) {
+                    step = instance.tick(&self.meta, now, &mut sends);
+                }
+            }
+        }
+        self.on_step(id, step);
+        self.send(id, sends);
+        let recovering = matches!(
+            self.instances[&id].phase,
+            Phase::Fencing(..) | Phase::Copying(..)
+        );
+        let delay = if recovering {
+            4_000 * self.config.pace.min(10)
+        } else {
+            self.work.between(300, 2_000) * self.config.pace
+        };
+        self.queue.after(delay, Event::Tick(id));
+    }
+
+    /// A new instance, which will recover the volume.
+    pub(crate) fn start_instance(&mut self) -> InstanceId {
+        let id = InstanceId(self.newest_instance().0 + 1);
+        let mut instance = Instance::new(id, self.config.bug, self.config.pace);
+        instance.awaits_quorum = self.config.kind.is_managed();
+        self.instances.insert(id, instance);
+        let delay = self.chaos.between(100, 5_000) * self.config.pace;
+        self.queue.after(delay, Event::Tick(id));
+        id
+    }
+
+    pub(crate) fn newest_instance(&self) -> InstanceId {
+        self.instances
+            .keys()
+            .next_back()
+            .copied()
+            .unwrap_or_default()
+    }
+
+    /// The writer that may write: of the latest epoch, and open.
+    pub(crate) fn writer(&self) -> Option<InstanceId> {
+        let epoch = self.meta.latest().epoch;
+        let open = self
+            .instances
+            .values()
+            .find(|i| i.epoch == epoch && matches!(i.phase, Phase::Writing(_)));
+        open.map(|instance| instance.id)
+    }
+
+    pub(crate) fn rest_deadline(&self) -> u64 {
+        self.config.end_us + REST_US_MAX * self.config.pace.min(15)
+    }
+
+    /// Pages of a group.
+    pub(crate) fn pages_of(&self, pg: PgId) -> std::ops::Range<u64> {
+        let n = self.config.segment_pages;
+        u64::from(pg.0) * n..(u64::from(pg.0) + 1) * n
+    }
+}
+
+/// What a panic says, as the failure of a world.
+fn caught<T>(run: impl FnOnce() -> T) -> Result<T, String> {
+    std::panic::catch_unwind(std::panic::AssertUnwindSafe(run)).map_err(|panic| {
+        let text = panic.downcast_ref::<String>().cloned();
+        let text = text.or_else(|| panic.downcast_ref::<&str>().map(|s| (*s).to_owned()));
+        format!("panicked: {}", text.unwrap_or_default())
+    })
+}
+
+/// A node as it is first made.
+pub(crate) fn node_info(config: &Config, id: NodeId) -> NodeInfo {
+    NodeInfo {
+        id,
+        az: format!("az{}", id.0 * 3 / config.nodes + 1),
+        path: node_dir(id).display().to_string(),
+        device: u64::from(id.0) % config.machines as u64,
+        incarnation: 1,
+    }
+}
+
+fn first_manifest(config: &Config) -> Manifest {
+    // Where nodes are added, one machine of each zone is kept for that; and one more in two zones that are to have no spare node.
+    let is_kept = |n: u16| match (n / (config.nodes / 3), n % (config.nodes / 3)) {
+        (_, 0) => config.kind.is_managed(),
+        (0 | 1, 1) => config.kind.mends(),
+        _ => false,
+    };
+    let ids = (0..config.nodes).filter(|n| !is_kept(*n)).map(NodeId);
+    let mut manifest = Manifest::create(NewCluster {
+        cluster: CLUSTER,
+        origin: ORIGIN,
+        region: "sim".into(),
+        page_bytes: config.page_bytes as u32,
+        segment_pages: config.segment_pages,
+        window: config.window,
+        nodes: ids.map(|id| node_info(config, id)).collect(),
+        config: BTreeMap::new(),
+        created_us: 0,
+    });
+    if config.tails {
+        manifest = manifest.with_tails();
+    }
+    let placed = Placement::of_volume(&manifest, NodeSet::EMPTY);
+    let mut placement = placed.expect("a world has three zones");
+    let members = |pg| placement.place(PgId(pg));
+    let placed: Result<_, _> = (0..config.segments as u32).map(members).collect();
+    manifest.pgs = placed.expect("each zone has two nodes at the least");
+    manifest
+}

@@ -1,0 +1,286 @@
+//! The fault-free activity of a run: writes, compaction and node rebuilds.
+
+use std::sync::Arc;
+
+use aurora_control::{Opening, Policy, Seen, opening};
+use aurora_page::Lsn;
+use aurora_proto::{Manifest, NodeId, NodeInfo, NodeSet, Refused, Replacement};
+use aurora_store::{NodeStore, Roots};
+
+use crate::check::model::Numbered;
+use crate::env::net::InstanceId;
+use crate::storage::machine::Out;
+use crate::world::messages::{Event, ToNode};
+use crate::world::{ORIGIN, World};
+use crate::writer::instance::{Instance, Phase, Send};
+use crate::writer::random_mtrs::{self, Draft};
+
+/// What openings may do by themselves.
+const POLICY: Policy = Policy {
+    rebuild_from_read_quorum: true,
+};
+
+impl World {
+    /// What can be seen of the nodes of the manifest.
+    fn seen(&self, manifest: &Manifest) -> Vec<(NodeId, Seen)> {
+        let seen = |info: &NodeInfo| {
+            let machine = &self.machines[self.home[&info.id]];
+            match machine.incarnation(info.id) {
+                _ if !machine.up => Seen::Unknown,
+                Some(incarnation) if incarnation == info.incarnation => Seen::Living,
+                _ => Seen::Lost {
+                    device: info.device,
+                },
+            }
+        };
+        manifest
+            .nodes
+            .iter()
+            .map(|info| (info.id, seen(info)))
+            .collect()
+    }
+
+    /// What whoever opens the volume now is told, if it cannot be written: that is how it stops beyond the promise.
+    pub(crate) fn refusal(&self) -> Option<String> {
+        let manifest = self.meta.latest();
+        let of = manifest.members().len();
+        match opening(&manifest, &self.seen(&manifest), POLICY) {
+            Opening::RecreateAndHydrate { .. } => None,
+            Opening::ReadOnly { missing } => Some(format!(
+                "read-only: {} of {of} copies left, missing {missing}",
+                of - missing.len()
+            )),
+            Opening::Refuse { missing } => Some(format!(
+                "the opening is refused: {} of {of} copies left, missing {missing}",
+                of - missing.len()
+            )),
+        }
+    }
+
+    /// Asks `control` how the volume can be opened. If it can, makes the directories of lost nodes anew and says who is to be
+    /// replaced.
+    pub(crate) fn recreate_lost(&mut self) -> Option<Vec<Replacement>> {
+        let manifest = self.meta.latest();
+        let lost: NodeSet = match opening(&manifest, &self.seen(&manifest), POLICY) {
+            Opening::RecreateAndHydrate { replace, .. } => {
+                replace.iter().map(|replacement| replacement.lost).collect()
+            }
+            Opening::ReadOnly { .. } | Opening::Refuse { .. } => return None,
+        };
+        let recovering = manifest.recovering();
+        let mut replace = Vec::new();
+        for info in manifest.nodes.iter().filter(|info| lost.contains(info.id)) {
+            let machine = &mut self.machines[self.home[&info.id]];
+            if machine.alive(info.id).is_none() {
+                let incarnation = self.incarnations.entry(info.id).or_insert(1);
+                *incarnation += 1;
+                if let Err(error) = machine.create_node(info.id, *incarnation, Some(&recovering)) {
+                    let poisoned = machine.log.as_ref().and_then(|log| log.poisoned());
+                    self.note(format_args!("{} cannot be made anew: {error}", info.id));
+                    // As when a sync fails: what the log takes is not known any more before the machine starts again.
+                    if let Some(error) = poisoned {
+                        self.route(self.home[&info.id], None, vec![Out::Failed(error)]);
+                        return None;
+                    }
+                    continue;
+                }
+                self.harmed.insert(info.id);
+            }
+            let store = machine
+                .nodes
+                .get(&info.id)
+                .and_then(|node| node.store.as_ref());
+            let incarnation = store.map_or(0, |store: &NodeStore| store.identity().incarnation);
+            if incarnation > info.incarnation {
+                replace.push(Replacement {
+                    lost: info.id,
+                    with: NodeInfo {
+                        incarnation,
+                        ..info.clone()
+                    },
+                });
+            }
+        }
+        Some(replace)
+    }
+
+    /// The writer appends, sends, and reminds those who lag.
+    pub(crate) fn write(&mut self, id: InstanceId, sends: &mut Vec<Send>) {
+        let count = if self.ending || self.is_database() {
+            0
+        } else {
+            self.work.below(4)
+        };
+        for _ in 0..count {
+            self.append(id);
+        }
+        let remind = self.work.chance(250);
+        let Some(writing) = self.instances.get_mut(&id).and_then(Instance::writing) else {
+            return;
+        };
+        // A writer that knows that it was overtaken has nothing to do any more.
+        if writing.writer().fenced_by().is_some() {
+            return;
+        }
+        writing.send(sends);
+        if remind {
+            writing.remind(sends);
+        }
+    }
+
+    pub(crate) fn append(&mut self, id: InstanceId) {
+        let (segment_pages, clock_us) = (self.config.segment_pages, self.clock_us());
+        let Some(instance) = self.instances.get_mut(&id) else {
+            return;
+        };
+        let Some(writing) = instance.writing() else {
+            return;
+        };
+        let pages = writing.writer().pgs() as u64 * segment_pages;
+        self.commit_us += 1 + self.work.below(50) as i64;
+        self.commit_us = self.commit_us.max(clock_us);
+        let draft = random_mtrs::draft(
+            &mut self.work,
+            &self.table,
+            &writing.heads,
+            pages,
+            self.commit_us,
+        );
+        self.number(id, draft);
+    }
+
+    /// The writer gives an MTR its numbers, and the model gets to know of it.
+    pub(crate) fn number(&mut self, id: InstanceId, draft: Draft) {
+        let Some(instance) = self.instances.get_mut(&id) else {
+            return;
+        };
+        let epoch = instance.epoch;
+        let Some(writing) = instance.writing() else {
+            return;
+        };
+        let appended = writing.writer().append(draft.mtr);
+        match appended {
+            Ok(aurora_proto::Numbered { base, last }) => {
+                writing.appended += 1;
+                let mut lsn = base;
+                for (page, _) in &draft.changes {
+                    writing.heads.entry(*page).or_default().0 = lsn;
+                    lsn = lsn.next();
+                }
+                for (page, content) in draft.after {
+                    writing.heads.entry(page).or_default().1 = content;
+                }
+                let time_us = self.commit_us;
+                let mtr = Numbered {
+                    origin: ORIGIN,
+                    base,
+                    last,
+                    time_us,
+                    epoch,
+                    acknowledged: false,
+                };
+                self.note(format_args!(
+                    "{id} numbers {base}..{last}: {:?}",
+                    draft.changes
+                ));
+                if let Err(what) = self.model.numbered(mtr, &draft.changes) {
+                    self.fail(what);
+                }
+            }
+            Err(refused @ (Refused::BackPressure { .. } | Refused::Fenced { .. })) => {
+                self.note(format_args!("{id} {refused}"));
+                if matches!(refused, Refused::Fenced { .. })
+                    && let Some(instance) = self.instances.get_mut(&id)
+                {
+                    instance.phase = Phase::Dead;
+                }
+            }
+            Err(refused) => self.fail(format!("{id} is refused: {refused}")),
+        }
+    }
+
+    pub(crate) fn on_tend(&mut self, machine: usize, boot: u64) {
+        if !self.machines[machine].up || self.machines[machine].boot != boot {
+            return;
+        }
+        // Nodes tell each other without an instance; if a blob is asked for on the way, somebody has to be told that it came.
+        let from = self.newest_instance();
+        for ((node, pg), summary) in self.machines[machine].summaries() {
+            let peers = self
+                .meta
+                .latest()
+                .membership(pg)
+                .map_or(NodeSet::EMPTY, |members| members.nodes());
+            let others: Vec<NodeId> = peers.without(node).iter().collect();
+            if !others.is_empty() {
+                let to = *self.work.pick(&others);
+                let message = ToNode::Summary(summary);
+                self.route(machine, Some(node), vec![Out::Peer { to, from, message }]);
+            }
+        }
+        if self.work.chance(300) {
+            let manifest = self.meta.latest();
+            let histories = manifest.histories().cloned().map(Arc::new).collect();
+            let roots = Roots {
+                histories,
+                vdl: Lsn::MAX,
+                floor: manifest.collection_floor,
+            };
+            let before = self.machines[machine].disk.operations();
+            let done = self.machines[machine]
+                .flush()
+                .and_then(|()| self.machines[machine].tend_layers(&roots));
+            self.disk_takes(machine, before);
+            self.note(format_args!("m{machine} tends its layers"));
+            if let Err(error) = done {
+                self.route(machine, None, vec![Out::Failed(error)]);
+                return;
+            }
+            if let Some(what) = self.machines[machine].image_above(self.durable) {
+                return self.fail(what);
+            }
+            self.tend_tails(machine);
+        }
+        let delay = self.work.between(3_000, 9_000) * self.config.pace;
+        self.queue.after(delay, Event::Tend { machine, boot });
+    }
+
+    /// The power of a machine goes; it comes back after a while. In the embedded case the instances go with it.
+    pub(crate) fn crash(&mut self, machine: usize) {
+        let seed = self.chaos.bits();
+        self.note(format_args!("m{machine} crashes"));
+        self.machines[machine].crash(seed);
+        if self.machines.len() == 1 {
+            self.instances
+                .values_mut()
+                .for_each(|instance| instance.phase = Phase::Dead);
+            let id = self.start_instance();
+            self.note(format_args!("{id} will take over"));
+        }
+        let delay = if self.ending {
+            1_000
+        } else {
+            self.chaos.between(1_000, 60_000) * self.config.pace
+        };
+        self.queue.after(delay, Event::Boot { machine });
+    }
+
+    pub(crate) fn boot(&mut self, machine: usize) {
+        if self.machines[machine].up {
+            return;
+        }
+        self.report.boots += 1;
+        match self.machines[machine].start() {
+            Ok(notes) => notes
+                .into_iter()
+                .for_each(|what| self.note(format_args!("m{machine} starts: {what}"))),
+            Err(error) => return self.fail(format!("m{machine} cannot start: {error}")),
+        }
+        self.note_lost(machine);
+        self.check_told(machine);
+        self.count_replay(machine);
+        let boot = self.machines[machine].boot;
+        self.queue
+            .after(self.config.net.delay_us_max, Event::Tend { machine, boot });
+    }
+}

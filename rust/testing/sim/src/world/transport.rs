@@ -1,0 +1,216 @@
+//! Delivers messages and routes their replies.
+
+use aurora_proto::NodeId;
+
+use crate::env::net::{InstanceId, Way};
+use crate::storage::machine::{Machine, Out};
+use crate::world::World;
+use crate::world::messages::{Event, ToInstance, ToNode};
+use crate::writer::instance::{Send, Step};
+
+/// A read, a write or a sync of a disk that is one time slower than it should be.
+const OPERATION_US: u64 = 20;
+
+impl World {
+    pub(crate) fn on_node_message(&mut self, node: NodeId, from: InstanceId, message: ToNode) {
+        let machine = self.home[&node];
+        let is_left_to_repairs =
+            matches!(&message, ToNode::Summary(of) if self.is_filled(of.pg, node));
+        if !self.machines[machine].up || is_left_to_repairs {
+            return;
+        }
+        self.note(format_args!("{node} <- {from} {}", message.name()));
+        let before = self.machines[machine].disk.operations();
+        let outs = self.machines[machine].handle(node, from, message);
+        let late_us = self.disk_takes(machine, before);
+        self.route_late(machine, Some(node), outs, late_us);
+        self.schedule_sync(machine);
+    }
+
+    pub(crate) fn schedule_sync(&mut self, machine: usize) {
+        let Machine {
+            pending,
+            boot,
+            syncing,
+            ..
+        } = &mut self.machines[machine];
+        if !pending.is_empty() && !*syncing {
+            *syncing = true;
+            let event = Event::Sync {
+                machine,
+                boot: *boot,
+            };
+            let running = &self.machines[machine];
+            let busy_us = running.busy_until_us.saturating_sub(self.queue.now_us());
+            let delay = self.work.between(20, 400) * running.slow;
+            self.queue.after(busy_us + delay, event);
+        }
+    }
+
+    /// How long a slow disk goes on with what it was asked for since it had done so many operations, behind everything that it was asked
+    /// for earlier: reads, and what is written of layers and blobs. A disk as it should be takes no time that counts.
+    pub(crate) fn disk_takes(&mut self, machine: usize, before: u64) -> u64 {
+        let now = self.queue.now_us();
+        let running = &mut self.machines[machine];
+        let done = running.disk.operations().saturating_sub(before);
+        if running.slow == 1 || done == 0 {
+            return 0;
+        }
+        running.busy_until_us = running.busy_until_us.max(now) + done * OPERATION_US * running.slow;
+        running.busy_until_us - now
+    }
+
+    pub(crate) fn on_sync(&mut self, machine: usize, boot: u64) {
+        let running = &mut self.machines[machine];
+        if !running.up || running.boot != boot {
+            return;
+        }
+        running.syncing = false;
+        let before = running.disk.operations();
+        let outs = running.sync();
+        let late_us = self.disk_takes(machine, before);
+        self.note(format_args!("m{machine} syncs, {} answers", outs.len()));
+        self.route_late(machine, None, outs, late_us);
+        self.schedule_sync(machine);
+    }
+
+    pub(crate) fn route(&mut self, machine: usize, sender: Option<NodeId>, outs: Vec<Out>) {
+        self.route_late(machine, sender, outs, 0);
+    }
+
+    /// The same for what goes out when the disk is done.
+    fn route_late(&mut self, machine: usize, sender: Option<NodeId>, outs: Vec<Out>, late_us: u64) {
+        for out in outs {
+            match out {
+                Out::Reply { to, node, message } => {
+                    if self.net.is_isolated(to) {
+                        continue;
+                    }
+                    self.trace.sent_to_instance(&message);
+                    for delay in self.net.arrivals(node, Way::Out) {
+                        let message = message.clone();
+                        self.queue
+                            .after(late_us + delay, Event::ToInstance { to, node, message });
+                    }
+                }
+                Out::Peer { to, from, message } => {
+                    if sender.is_some_and(|node| self.net.is_cut(node)) {
+                        continue;
+                    }
+                    self.trace.sent_to_node(&message);
+                    for delay in self.net.arrivals(to, Way::In) {
+                        let message = message.clone();
+                        self.queue.after(
+                            late_us + delay,
+                            Event::ToNode {
+                                node: to,
+                                from,
+                                message,
+                            },
+                        );
+                    }
+                }
+                Out::Violation(what) => self.fail(what),
+                Out::Note(what) => self.note(format_args!("{what}")),
+                Out::Failed(what) => {
+                    self.note(format_args!("m{machine} fails: {what}"));
+                    return self.crash(machine);
+                }
+            }
+        }
+    }
+
+    /// Sends on behalf of an instance.
+    pub(crate) fn send(&mut self, from: InstanceId, sends: Vec<Send>) {
+        if self.net.is_isolated(from) {
+            return;
+        }
+        for (node, message) in sends {
+            self.trace.sent_to_node(&message);
+            for delay in self.net.arrivals(node, Way::In) {
+                let message = message.clone();
+                self.queue.after(
+                    delay,
+                    Event::ToNode {
+                        node,
+                        from,
+                        message,
+                    },
+                );
+            }
+        }
+    }
+
+    pub(crate) fn on_instance_message(
+        &mut self,
+        to: InstanceId,
+        node: NodeId,
+        message: ToInstance,
+    ) {
+        let Some(instance) = self
+            .instances
+            .get_mut(&to)
+            .filter(|instance| instance.lives())
+        else {
+            return;
+        };
+        let (step, what) = match message {
+            ToInstance::Ack(ack) => (
+                instance.on_ack(node, &ack),
+                format!("ack {} {} e{}", ack.pg, ack.scl, ack.epoch),
+            ),
+            ToInstance::Inventory(inventory) => {
+                let what = format!(
+                    "inventory {} scl {} hint {}",
+                    inventory.pg, inventory.scl, inventory.vdl_hint
+                );
+                (instance.on_inventory(inventory), what)
+            }
+            ToInstance::TailInventory {
+                inventory,
+                released,
+            } => {
+                let what = format!(
+                    "inventory {} scl {} hint {}, released to {released}",
+                    inventory.pg, inventory.scl, inventory.vdl_hint
+                );
+                instance.on_released(&inventory, released);
+                (instance.on_inventory(inventory), what)
+            }
+            ToInstance::Stale { epoch } => {
+                instance.on_stale(epoch);
+                (Step::Nothing, format!("has promised e{epoch}"))
+            }
+            ToInstance::Installed { epoch } => {
+                if epoch == instance.epoch
+                    && let Some(writing) = instance.writing()
+                {
+                    writing.uninstalled.remove(node);
+                }
+                (Step::Nothing, format!("has installed e{epoch}"))
+            }
+            ToInstance::NotInstalled => {
+                if let Some(writing) = instance.writing() {
+                    writing.uninstalled.insert(node);
+                }
+                (Step::Nothing, "has not installed".to_owned())
+            }
+            ToInstance::BlobStored { blob } => {
+                self.note(format_args!("{to} <- {node} has blob {blob}"));
+                return self.on_blob_stored(to, node, blob);
+            }
+            ToInstance::Page { read, page } => {
+                let what = page.as_ref().err().copied();
+                self.note(format_args!("{to} <- {node} read {read} {what:?}"));
+                return self.on_page(node, read, page);
+            }
+            ToInstance::Scanned { read, pages } => {
+                let count = pages.iter().filter(|(_, page)| page.is_ok()).count();
+                self.note(format_args!("{to} <- {node} part {read}: {count} pages"));
+                return self.on_scanned(node, read, pages);
+            }
+        };
+        self.note(format_args!("{to} <- {node} {what}"));
+        self.on_step(to, step);
+    }
+}

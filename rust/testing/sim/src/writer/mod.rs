@@ -1,0 +1,9 @@
+//! Drives recovery and the writer of a volume.
+
+pub(crate) mod appended;
+pub(crate) mod backtrack;
+pub mod instance;
+pub(crate) mod loads;
+pub mod random_mtrs;
+pub(crate) mod rebalance;
+pub mod volume;

@@ -1,0 +1,287 @@
+//! The volume of an instance: the production writer behind `trait Volume`, and a note of every MTR that it numbered.
+//!
+//! Both drivers use it: worlds of bare pages append to it directly, worlds of a database through an engine.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
+
+use aurora_control::growth::ahead_from;
+use aurora_page::{Geometry, Lsn, VolumeId};
+use aurora_proto::{Next, Numbered, Redo, RedoLog, Refused, Volume, Writer};
+use aurora_redo::{History, Mtr, MtrRecord, Op, PgBatch, Record};
+use parking_lot::{Mutex, MutexGuard};
+
+use crate::injected_bug::InjectedBug;
+
+/// An MTR as the volume numbered it.
+#[derive(Clone, Debug)]
+pub struct Appended {
+    /// Its LSNs.
+    pub numbered: Numbered,
+    /// Its commit time.
+    pub time_us: i64,
+    /// Its records.
+    pub records: Vec<Record>,
+}
+
+/// Bytes of MTRs that are kept for replicas: few, so that some fall behind.
+const STREAM_BYTES_MAX: usize = 48 << 10;
+
+/// What a writer and an engine above it share. One thread; the locks are what `Sync` asks for.
+#[derive(Debug)]
+pub struct SimVolume {
+    writer: Mutex<Writer>,
+    appended: Mutex<Vec<Appended>>,
+    /// The last LSN and the time of every MTR, for the checker of lags.
+    commits: Mutex<Vec<(Lsn, i64)>>,
+    /// For replicas, once there are any.
+    stream: Mutex<Option<RedoLog>>,
+    geometry: Geometry,
+    segments: AtomicU64,
+    /// Somebody has written to the end of the last segment.
+    nearly_full: AtomicBool,
+    /// Below the first LSN that its writer may give out.
+    spent: Lsn,
+    bug: Option<InjectedBug>,
+    /// MTRs that an injected bug has divided: each time there is one MTR more, and all times after it are one later.
+    divided: AtomicI64,
+    /// Batches of the first part of one, which go before the others do.
+    first: Mutex<Vec<Arc<PgBatch>>>,
+}
+
+impl SimVolume {
+    /// A volume that this writer writes.
+    pub fn new(
+        writer: Writer,
+        history: &History,
+        geometry: Geometry,
+        bug: Option<InjectedBug>,
+    ) -> Arc<SimVolume> {
+        Arc::new(SimVolume {
+            segments: AtomicU64::new(writer.pgs() as u64),
+            writer: Mutex::new(writer),
+            appended: Mutex::default(),
+            commits: Mutex::default(),
+            stream: Mutex::default(),
+            nearly_full: AtomicBool::new(false),
+            geometry,
+            spent: history.first_new_lsn().prev(),
+            bug,
+            divided: AtomicI64::new(0),
+            first: Mutex::default(),
+        })
+    }
+
+    /// The writer.
+    pub fn writer(&self) -> MutexGuard<'_, Writer> {
+        self.writer.lock()
+    }
+
+    /// What is to be sent next, if there is anything.
+    pub fn poll_send(&self) -> Option<Arc<PgBatch>> {
+        let mut first = self.first.lock();
+        match first.is_empty() {
+            true => self.writer.lock().poll_send(),
+            false => Some(first.remove(0)),
+        }
+    }
+
+    /// The volume has grown by a group.
+    pub fn grown(&self) {
+        let pgs = self.writer.lock().pgs() as u64;
+        self.segments.store(pgs, Ordering::Relaxed);
+        if self.bug != Some(InjectedBug::StaysNearlyFull) {
+            self.nearly_full.store(false, Ordering::Relaxed);
+        }
+    }
+
+    /// Whether the last segment will be full soon.
+    pub(crate) fn is_nearly_full(&self) -> bool {
+        self.nearly_full.load(Ordering::Relaxed)
+    }
+
+    /// The last LSN and the time of the first MTR that ends above an LSN.
+    pub(crate) fn commit_after(&self, lsn: Lsn) -> Option<(Lsn, i64)> {
+        let commits = self.commits.lock();
+        let next = commits.partition_point(|(last, _)| *last <= lsn);
+        commits.get(next).copied()
+    }
+
+    /// What was appended since the last call.
+    pub fn take_appended(&self) -> Vec<Appended> {
+        std::mem::take(&mut *self.appended.lock())
+    }
+
+    /// Somebody follows from now on: everything that is numbered after this will be told.
+    pub fn join_stream(&self) -> Lsn {
+        let writer = self.writer.lock();
+        let tip = writer.numbered();
+        let mut stream = self.stream.lock();
+        stream.get_or_insert_with(|| RedoLog::new(STREAM_BYTES_MAX, tip));
+        tip
+    }
+
+    /// What a follower does next.
+    pub fn next_redo(&self, applied: Lsn, vdl: Lsn, count_max: usize) -> Next {
+        match &*self.stream.lock() {
+            Some(log) => log.next(applied, vdl, count_max),
+            None => Next::Nothing,
+        }
+    }
+
+    /// The time of the oldest durable commit that the redo log has for a follower.
+    pub(crate) fn behind(&self, applied: Lsn) -> Option<i64> {
+        let vdl = self.vdl();
+        self.stream.lock().as_ref()?.behind(applied, vdl)
+    }
+
+    /// All followers have everything up to here.
+    pub fn trim_redo(&self, slowest: Lsn) {
+        if let Some(log) = &mut *self.stream.lock() {
+            log.trim(slowest);
+        }
+    }
+
+    /// An MTR for those who follow, under the lock that numbered it.
+    fn tell(&self, numbered: Numbered, origin: VolumeId, mtr: Mtr) {
+        let mut stream = self.stream.lock();
+        let Some(log) = &mut *stream else { return };
+        let mut push = |numbered, mtr| {
+            let redo = Redo::new(numbered, origin, mtr);
+            log.push(Arc::new(redo));
+        };
+        if self.bug == Some(InjectedBug::RedoInParts) && mtr.records.len() > 1 {
+            let (first, second) = halves(mtr);
+            let middle = numbered.base.offset(first.records.len() as u64 - 1);
+            let Numbered { base, last } = numbered;
+            let of_first = Numbered { base, last: middle };
+            push(of_first, first);
+            let base = middle.next();
+            return push(Numbered { base, last }, second(of_first));
+        }
+        push(numbered, mtr);
+    }
+
+    fn number(&self, mtr: Mtr) -> Result<Numbered, Refused> {
+        let time_us = mtr.time_us;
+        let copy = mtr.clone();
+        let mut writer = self.writer.lock();
+        let numbered = writer.append(mtr)?;
+        let origin = writer.origin();
+        self.tell(numbered, origin, copy.clone());
+        drop(writer);
+        self.commits.lock().push((numbered.last, time_us));
+        let from = ahead_from(&self.geometry, self.segments());
+        if copy.records.iter().any(|record| record.page >= from) {
+            self.nearly_full.store(true, Ordering::Relaxed);
+        }
+        let record = |index: usize| {
+            let lsn = numbered.base.offset(index as u64);
+            Record {
+                lsn,
+                origin,
+                prev_pg: Lsn::NONE,
+                prev_page: copy.prev_page(index, numbered.base),
+                page: copy.records[index].page,
+                cpl: (lsn == numbered.last).then_some(time_us),
+                op: copy.records[index].op.clone(),
+            }
+        };
+        let records = (0..copy.records.len()).map(record).collect();
+        self.appended.lock().push(Appended {
+            numbered,
+            time_us,
+            records,
+        });
+        Ok(numbered)
+    }
+}
+
+/// The injected bug of a commit in two parts: the first half of the records, and then the others.
+fn halves(mtr: Mtr) -> (Mtr, impl FnOnce(Numbered) -> Mtr) {
+    let at = mtr.records.len() / 2;
+    parts(mtr, at)
+}
+
+/// Where the injected bug divides an MTR: where a leaf has been cut, and what was cut off is nowhere yet.
+fn cut(mtr: &Mtr) -> Option<usize> {
+    let cuts = |record: &MtrRecord| matches!(Op::parse(&record.op), Ok(Op::LeafTruncate { .. }));
+    let after = mtr.records.iter().position(cuts)? + 1;
+    (after < mtr.records.len()).then_some(after)
+}
+
+/// The records before a place, and then the others.
+fn parts(mut mtr: Mtr, at: usize) -> (Mtr, impl FnOnce(Numbered) -> Mtr) {
+    use aurora_redo::Prev;
+    let rest = mtr.records.split_off(at);
+    let time_us = mtr.time_us;
+    let second = move |first: Numbered| {
+        let mut mtr = Mtr::new(time_us);
+        for mut record in rest {
+            record.prev = match record.prev {
+                Prev::InMtr(index) if (index as usize) < at => {
+                    Prev::Lsn(first.base.offset(u64::from(index)))
+                }
+                Prev::InMtr(index) => Prev::InMtr(index - at as u32),
+                other => other,
+            };
+            mtr.records.push(record);
+        }
+        mtr
+    };
+    (mtr, second)
+}
+
+impl Volume for SimVolume {
+    fn origin(&self) -> VolumeId {
+        self.writer.lock().origin()
+    }
+
+    fn vdl(&self) -> Lsn {
+        self.writer.lock().vdl()
+    }
+
+    fn numbered(&self) -> Lsn {
+        self.writer.lock().numbered()
+    }
+
+    fn spent(&self) -> Lsn {
+        self.numbered().max(self.spent)
+    }
+
+    fn geometry(&self) -> Geometry {
+        self.geometry
+    }
+
+    fn segments(&self) -> u64 {
+        self.segments.load(Ordering::Relaxed)
+    }
+
+    fn append(&self, mut mtr: Mtr) -> Result<Numbered, Refused> {
+        let at = match self.bug {
+            Some(InjectedBug::CommitInTwoParts) if mtr.records.len() > 1 => {
+                Some(mtr.records.len() / 2)
+            }
+            Some(InjectedBug::SplitInTwoParts) => cut(&mtr),
+            _ => None,
+        };
+        mtr.time_us += self.divided.load(Ordering::Relaxed);
+        if let Some(at) = at {
+            let (first, second) = parts(mtr, at);
+            let first = self.number(first)?;
+            while let Some(batch) = self.writer.lock().poll_send() {
+                self.first.lock().push(batch);
+            }
+            let mut second = second(first);
+            // An MTR of its own has a time of its own, or that would give it away.
+            second.time_us += 1;
+            self.divided.fetch_add(1, Ordering::Relaxed);
+            let second = self.number(second)?;
+            return Ok(Numbered {
+                base: first.base,
+                last: second.last,
+            });
+        }
+        self.number(mtr)
+    }
+}

@@ -1,0 +1,781 @@
+//! The checkers catch every injected bug, and the same runs pass without it.
+
+use aurora_page::injected_bug::Bug;
+use aurora_sim::shrink::shrink;
+use aurora_sim::{Config, InjectedBug, Kind, Workload, World};
+
+/// A world that shows a mistake.
+struct Known {
+    bug: InjectedBug,
+    kind: Kind,
+    seed: u64,
+    /// How the failure's text begins, with `#` for each number that is of this world only.
+    says: &'static str,
+}
+
+const fn known(bug: InjectedBug, kind: Kind, seed: u64, says: &'static str) -> Known {
+    Known {
+        bug,
+        kind,
+        seed,
+        says,
+    }
+}
+
+/// One world for each mistake, found by `aurora-sim --mutations --planted NAME --kind KIND`. What a seed means changes with whatever
+/// changes a history: then another is looked for, and the checker that finds it is compared with the one that did.
+const KNOWN: [Known; 103] = [
+    known(
+        InjectedBug::GivenUpBetweenRecords,
+        Kind::MendingTails,
+        1,
+        "tails: pg# is given up to #, and ends with # there",
+    ),
+    known(
+        InjectedBug::FailedRepairForgotten,
+        Kind::Managed,
+        2,
+        "[14] repairs: not tried again",
+    ),
+    known(
+        InjectedBug::FailedSourceKept,
+        Kind::Managed,
+        2,
+        "repairs: the source that failed is asked again",
+    ),
+    known(
+        InjectedBug::LostSourceAwaited,
+        Kind::MendingTails,
+        2,
+        "[14] repairs: all full copies wait for each other",
+    ),
+    known(
+        InjectedBug::ZoneNeverLeft,
+        Kind::Mending,
+        1,
+        "moves: a copy is not replaced",
+    ),
+    known(
+        InjectedBug::ZoneLeftUnasked,
+        Kind::Mending,
+        5,
+        "zones: a group lies as",
+    ),
+    known(
+        InjectedBug::LossUnnoticed,
+        Kind::Mending,
+        0,
+        "renewal: nobody makes them anew",
+    ),
+    known(
+        InjectedBug::LostStillCounts,
+        Kind::Mending,
+        1,
+        "renewal: a node counts for what it lacks",
+    ),
+    known(
+        InjectedBug::RenewedBeforeQuorum,
+        Kind::Mending,
+        0,
+        "[10] renewal: no quorum of the others",
+    ),
+    known(
+        InjectedBug::GrowsOnDemandOnly,
+        Kind::Elastic,
+        0,
+        "growth: too late",
+    ),
+    known(
+        InjectedBug::StaysNearlyFull,
+        Kind::Elastic,
+        0,
+        "growth: without need",
+    ),
+    known(
+        InjectedBug::LagIgnored,
+        Kind::Elastic,
+        0,
+        "readers: one that lags",
+    ),
+    known(
+        InjectedBug::ConnectionsIgnored,
+        Kind::Elastic,
+        0,
+        "readers: a busier one",
+    ),
+    known(
+        InjectedBug::DeadReaderTaken,
+        Kind::Elastic,
+        2,
+        "readers: no living replica",
+    ),
+    known(
+        InjectedBug::SessionForgets,
+        Kind::Elastic,
+        0,
+        "endpoints: a session goes back",
+    ),
+    known(
+        InjectedBug::SilenceUnnoticed,
+        Kind::Managed,
+        1,
+        "failover: nobody takes over from",
+    ),
+    known(
+        InjectedBug::TierIgnored,
+        Kind::Service,
+        0,
+        "promotion: the wrong replica",
+    ),
+    known(
+        InjectedBug::HangUnnoticed,
+        Kind::Managed,
+        0,
+        "silence: the disks of",
+    ),
+    known(
+        InjectedBug::ReplacedAtOnce,
+        Kind::Managed,
+        0,
+        "moves: a copy is taken without need",
+    ),
+    known(
+        InjectedBug::DrainIgnored,
+        Kind::Managed,
+        0,
+        "moves: a group is left waiting",
+    ),
+    known(
+        InjectedBug::RepairsUnordered,
+        Kind::Managed,
+        0,
+        "repairs: out of order",
+    ),
+    known(
+        InjectedBug::RepairsOneByOne,
+        Kind::Managed,
+        0,
+        "repairs: a wrong number at once",
+    ),
+    known(
+        InjectedBug::DebtForgotten,
+        Kind::Managed,
+        0,
+        "repairs: over budget",
+    ),
+    known(
+        InjectedBug::LostRangeLeftOut,
+        Kind::Backup,
+        2170,
+        "[backup] restore of manifest # to Time(#,",
+    ),
+    known(
+        InjectedBug::PagesFoldedTwice,
+        Kind::Database(Workload::Scans),
+        1,
+        "scans: table load#_# at # gives Ok(",
+    ),
+    known(
+        InjectedBug::In(Bug::PatchesIgnored),
+        Kind::Database(Workload::Scans),
+        0,
+        "scans: table load#_# at # gives Ok(",
+    ),
+    known(
+        InjectedBug::TailReleasesAll,
+        Kind::Tails,
+        0,
+        "[10] n# has given up pg# to #, of which",
+    ),
+    known(
+        InjectedBug::TailPassesForFull,
+        Kind::Tails,
+        2,
+        "n# cannot read page # at #: page",
+    ),
+    known(
+        InjectedBug::StepUnsettled,
+        Kind::Wide,
+        0,
+        "[10] pg# is to be complete to # on a write quorum of",
+    ),
+    known(
+        InjectedBug::AcknowledgeBeforeSync,
+        Kind::Pages,
+        0,
+        "[8] n# told that pg# is complete",
+    ),
+    known(
+        InjectedBug::QuorumOfThree,
+        Kind::Pages,
+        0,
+        "n# cannot read page # at #:",
+    ),
+    known(
+        InjectedBug::FenceNotPersisted,
+        Kind::Pages,
+        0,
+        "[12] n# promised e# for pg#, and",
+    ),
+    known(
+        InjectedBug::FenceIgnored,
+        Kind::Database(Workload::Ring),
+        0,
+        "[12] i# of e# acknowledges Numbered {",
+    ),
+    known(
+        InjectedBug::HistoryIgnored,
+        Kind::Pages,
+        0,
+        "[10] Numbered { origin: VolumeId(#), base: Lsn(#),",
+    ),
+    known(
+        InjectedBug::WindowNotSkipped,
+        Kind::Pages,
+        0,
+        "[3] LSNs #..# are given again: Numbered",
+    ),
+    known(
+        InjectedBug::RecoveryFromTwo,
+        Kind::Pages,
+        18,
+        "[10] i# cannot recover: pg#: nobody who",
+    ),
+    known(
+        InjectedBug::NoReplication,
+        Kind::Pages,
+        0,
+        "[10] pg# is to be complete to # on a write quorum of",
+    ),
+    known(
+        InjectedBug::LostCopyNotNoticed,
+        Kind::Database(Workload::Bank),
+        0,
+        "[14] the volume does not come to",
+    ),
+    known(
+        InjectedBug::CopyDiverges,
+        Kind::Pages,
+        0,
+        "page # at # of n#: expected",
+    ),
+    known(
+        InjectedBug::TrimBeforeFlush,
+        Kind::Pages,
+        0,
+        "[8] n# told that pg# is complete",
+    ),
+    known(
+        InjectedBug::CommitInTwoParts,
+        Kind::Database(Workload::Ring),
+        0,
+        "[6] ring: at # the ring closes",
+    ),
+    known(
+        InjectedBug::ReadAnywhere,
+        Kind::Database(Workload::Append),
+        0,
+        "append: refused: table \"aurora.tables\": expected one at",
+    ),
+    known(
+        InjectedBug::ReferenceBeforeQuorum,
+        Kind::Database(Workload::Load),
+        0,
+        "record # refers to blob #b#, which",
+    ),
+    known(
+        InjectedBug::ReferenceWithoutBlob,
+        Kind::Database(Workload::Load),
+        0,
+        "n# is complete to #, beyond the",
+    ),
+    known(
+        InjectedBug::GossipWithoutBlob,
+        Kind::Database(Workload::Load),
+        1,
+        "n# is complete to #, beyond the reference",
+    ),
+    known(
+        InjectedBug::PromotedBehind,
+        Kind::Database(Workload::Replicas),
+        0,
+        "[5] record # of page # follows",
+    ),
+    known(
+        InjectedBug::RedoInParts,
+        Kind::Database(Workload::Replicas),
+        0,
+        "bank: at # the index has [[Int(#),",
+    ),
+    known(
+        InjectedBug::ManifestBeforeObjects,
+        Kind::Backup,
+        0,
+        "[backup] restore of manifest # to Latest: log/#-#-#b",
+    ),
+    known(
+        InjectedBug::DeletedBeforeManifest,
+        Kind::Backup,
+        3,
+        "[backup] restore of manifest # to Time(#, Lsn(#),",
+    ),
+    known(
+        InjectedBug::ManifestOverwritten,
+        Kind::Backup,
+        40,
+        "[backup] restore of manifest # to Time(#, Lsn(#),",
+    ),
+    known(
+        InjectedBug::SealedWithoutFlush,
+        Kind::Backup,
+        1,
+        "[backup] restore of manifest # to Promised(History([Interval",
+    ),
+    known(
+        InjectedBug::TornObjectAccepted,
+        Kind::Backup,
+        0,
+        "[backup] restore of manifest # to Latest: page #: /restored/layers/layer-#: damaged",
+    ),
+    known(
+        InjectedBug::InventoryUnfenced,
+        Kind::Pages,
+        1,
+        "[10] pg# is to be complete to #",
+    ),
+    known(
+        InjectedBug::ImageAboveVdl,
+        Kind::Pages,
+        0,
+        "layer # of n# has images up",
+    ),
+    known(
+        InjectedBug::SplitInTwoParts,
+        Kind::Database(Workload::Indexes),
+        15,
+        "indexes: at # by_tag has # rows and the table #: it lacks",
+    ),
+    known(
+        InjectedBug::PanicAtStart,
+        Kind::Pages,
+        1,
+        "panicked: a machine starts once",
+    ),
+    known(
+        InjectedBug::In(Bug::ReadOnlyAtNumbered),
+        Kind::Database(Workload::Append),
+        10,
+        "append: [15] G1a, a read of what",
+    ),
+    known(
+        InjectedBug::In(Bug::FirstCommitterIgnored),
+        Kind::Database(Workload::Ring),
+        0,
+        "[6] ring: at # the ring closes",
+    ),
+    known(
+        InjectedBug::In(Bug::ConflictNotNoted),
+        Kind::Database(Workload::Ring),
+        0,
+        "[6] ring: at # the ring closes",
+    ),
+    known(
+        InjectedBug::In(Bug::ConflictFloorIgnored),
+        Kind::Database(Workload::Bank),
+        2,
+        "bank: at # the sum of #",
+    ),
+    known(
+        InjectedBug::In(Bug::LockNotKept),
+        Kind::Database(Workload::Ring),
+        0,
+        "[6] ring: at # the ring closes",
+    ),
+    known(
+        InjectedBug::In(Bug::ReadsNotChecked),
+        Kind::Database(Workload::Append),
+        4,
+        "append: G2: T# did not see what",
+    ),
+    known(
+        InjectedBug::In(Bug::AfterForgotten),
+        Kind::Database(Workload::Append),
+        0,
+        "append: G-single: T# did not see what was",
+    ),
+    known(
+        InjectedBug::In(Bug::TokenNotWritten),
+        Kind::Database(Workload::Register),
+        0,
+        "[10] register: counter # is #, and",
+    ),
+    known(
+        InjectedBug::In(Bug::ReadPointIgnored),
+        Kind::Database(Workload::Snapshots),
+        0,
+        "snapshots: # was collected while it was",
+    ),
+    known(
+        InjectedBug::In(Bug::FetchOverNewer),
+        Kind::Database(Workload::Large),
+        0,
+        "the engine of i# reads: page # at",
+    ),
+    known(
+        InjectedBug::In(Bug::PageNotMarked),
+        Kind::Database(Workload::Ring),
+        0,
+        "structure at #: page # of extent",
+    ),
+    known(
+        InjectedBug::In(Bug::PageNotReleased),
+        Kind::Database(Workload::Register),
+        0,
+        "structure at #: page # of extent",
+    ),
+    known(
+        InjectedBug::In(Bug::SplitLosesRow),
+        Kind::Database(Workload::Append),
+        0,
+        "append: [10] lost: T# was told that",
+    ),
+    known(
+        InjectedBug::In(Bug::ClockTrusted),
+        Kind::Database(Workload::Register),
+        0,
+        "a commit at # follows one at",
+    ),
+    known(
+        InjectedBug::In(Bug::IndexNotKept),
+        Kind::Database(Workload::Bank),
+        0,
+        "bank: at # the index has [],",
+    ),
+    known(
+        InjectedBug::In(Bug::BuildNotKept),
+        Kind::Database(Workload::Indexes),
+        0,
+        "indexes: at # by_owner has # rows and",
+    ),
+    known(
+        InjectedBug::In(Bug::UniqueIgnored),
+        Kind::Database(Workload::Indexes),
+        4,
+        "indexes: at # rows # and # both have",
+    ),
+    known(
+        InjectedBug::In(Bug::SweepTakesLoads),
+        Kind::Database(Workload::Load),
+        14,
+        "the engine of i# reads: damaged page",
+    ),
+    known(
+        InjectedBug::In(Bug::LoadsForgotten),
+        Kind::Database(Workload::Followed),
+        14,
+        "the engine of i# reads: page #",
+    ),
+    known(
+        InjectedBug::In(Bug::CarryForgotten),
+        Kind::Database(Workload::Load),
+        0,
+        "[10] load: row # of load#_# is",
+    ),
+    known(
+        InjectedBug::In(Bug::RejoinKeepsPages),
+        Kind::Database(Workload::Replicas),
+        4,
+        "[5] record # of page # follows #,",
+    ),
+    known(
+        InjectedBug::In(Bug::RedoNotNoted),
+        Kind::Database(Workload::Replicas),
+        4,
+        "[5] record # of page # follows #,",
+    ),
+    known(
+        InjectedBug::In(Bug::RetiredWrites),
+        Kind::Database(Workload::Replicas),
+        7,
+        "a failover of i#: member-# at #",
+    ),
+    known(
+        InjectedBug::In(Bug::RedoAboveVdl),
+        Kind::Database(Workload::Replicas),
+        0,
+        "[15] member-# is given #, above the",
+    ),
+    known(
+        InjectedBug::In(Bug::DropKeepsExtents),
+        Kind::Database(Workload::Ddl),
+        0,
+        "structure at #: page # of extent",
+    ),
+    known(
+        InjectedBug::In(Bug::LalIgnored),
+        Kind::Pages,
+        4,
+        "[2] Points { vdl: Lsn(#), vcl: Lsn(#),",
+    ),
+    known(
+        InjectedBug::In(Bug::SclOverGap),
+        Kind::Pages,
+        0,
+        "page # at # of n#: expected",
+    ),
+    known(
+        InjectedBug::In(Bug::CollectIgnoresFloor),
+        Kind::Pages,
+        0,
+        "n# cannot read page # at #:",
+    ),
+    known(
+        InjectedBug::In(Bug::CrcIgnored),
+        Kind::Database(Workload::Ddl),
+        29,
+        "n# cannot read page # at #: page #: page #: expected CRC-",
+    ),
+    known(
+        InjectedBug::In(Bug::LayerNotSynced),
+        Kind::Pages,
+        0,
+        "n# was synced and cannot be read",
+    ),
+    known(
+        InjectedBug::In(Bug::TornTailAccepted),
+        Kind::Database(Workload::Indexes),
+        3,
+        "n# was synced and cannot be read",
+    ),
+    known(
+        InjectedBug::In(Bug::BlobNotSynced),
+        Kind::Database(Workload::Load),
+        1,
+        "n# is complete to #, beyond the reference",
+    ),
+    known(
+        InjectedBug::In(Bug::BlobCollectedEarly),
+        Kind::Database(Workload::Load),
+        0,
+        "n# told that it has blob #c#, and",
+    ),
+    known(
+        InjectedBug::In(Bug::RangeCutShort),
+        Kind::Backup,
+        0,
+        "[backup] restore of manifest # to Promised(History([Interval {",
+    ),
+    known(
+        InjectedBug::In(Bug::RangeHoleAccepted),
+        Kind::Backup,
+        0,
+        "[backup] restore of manifest # to Snapshot(\"s#\"): page",
+    ),
+    known(
+        InjectedBug::In(Bug::AbandonedCounts),
+        Kind::Backup,
+        10,
+        "[backup] restore of manifest # to Time(#,",
+    ),
+    known(
+        InjectedBug::In(Bug::LogGoesOnOverCollected),
+        Kind::Backup,
+        6,
+        "[backup] restore of manifest # to Latest:",
+    ),
+    known(
+        InjectedBug::In(Bug::BranchBelowFloor),
+        Kind::Backup,
+        10,
+        "[backup] restore of manifest # to Snapshot(\"s#\"):",
+    ),
+    known(
+        InjectedBug::In(Bug::DeletedAtOnce),
+        Kind::Backup,
+        86,
+        "[backup] restore of manifest # to Latest: blob/# is not",
+    ),
+    known(
+        InjectedBug::In(Bug::LeftNotRecalled),
+        Kind::Branches,
+        0,
+        "[10] pg# is to be complete to # on a write quorum of",
+    ),
+    known(
+        InjectedBug::In(Bug::BranchTakesNext),
+        Kind::Branches,
+        0,
+        "[3] Numbered { origin: VolumeId(#), base: Lsn(#),",
+    ),
+    known(
+        InjectedBug::In(Bug::ForkForgetsMemory),
+        Kind::Branches,
+        3,
+        "[clone] clone # on disk at m# cannot",
+    ),
+    known(
+        InjectedBug::In(Bug::ForkWithoutBlobs),
+        Kind::Branches,
+        0,
+        "[clone] clone # in memory at m# cannot",
+    ),
+    known(
+        InjectedBug::In(Bug::RetireTakesNeeded),
+        Kind::Backup,
+        80,
+        "[backup] restore of manifest # to Snapshot(\"s#\"): # of",
+    ),
+    known(
+        InjectedBug::In(Bug::BaseServesAny),
+        Kind::Backup,
+        86,
+        "[backup] restore of manifest # to Snapshot(\"s#\"): page #: expected LSN",
+    ),
+    known(
+        InjectedBug::In(Bug::LeftCountsAsKnown),
+        Kind::Backup,
+        174,
+        "[backup] restore of manifest # to Promised(History([Interval {",
+    ),
+    known(
+        InjectedBug::BlobOverwritten,
+        Kind::Backup,
+        1,
+        "[backup] restore of manifest # to Snapshot(\"s#\"): blob/#",
+    ),
+];
+
+/// Numbers of one world do not count. Those that name an invariant or a kind of circle do.
+fn without_numbers(text: &str) -> String {
+    let mut out = String::new();
+    let mut chars = text.chars().peekable();
+    while let Some(c) = chars.next() {
+        if !c.is_ascii_digit() || out.ends_with('G') {
+            out.push(c);
+            continue;
+        }
+        let mut number = String::from(c);
+        while let Some(next) = chars.next_if(char::is_ascii_digit) {
+            number.push(next);
+        }
+        let names = out.ends_with('[') && chars.peek() == Some(&']');
+        out.push_str(if names { &number } else { "#" });
+    }
+    out
+}
+
+/// Each is found in its one world, by the checker that is known to see it.
+fn are_found(known: &[Known], is_meant: impl Fn(&InjectedBug) -> bool) {
+    let mut wrong = Vec::new();
+    for one in known.iter().filter(|one| is_meant(&one.bug)) {
+        let report = World::run(Config::of(one.seed, one.kind).with(one.bug));
+        let failure = report.failure.unwrap_or_default();
+        if !without_numbers(&failure).starts_with(one.says) {
+            let (name, kind, seed) = (one.bug.name(), one.kind.name(), one.seed);
+            let expected = one.says;
+            wrong.push(format!(
+                "{name} in {kind} {seed}: expected {expected:?}, got {failure:?}"
+            ));
+        }
+    }
+    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+}
+
+#[test]
+fn every_mistake_has_a_world_that_shows_it() {
+    for bug in InjectedBug::all() {
+        let worlds = KNOWN.iter().filter(|one| one.bug == bug).count();
+        assert_eq!(worlds, 1, "{bug:?}");
+    }
+    for one in &KNOWN {
+        let only = one.bug.only_in();
+        assert!(only.is_none_or(|kind| kind == one.kind), "{:?}", one.bug);
+    }
+}
+
+#[test]
+fn mistakes_of_the_shell_are_found() {
+    are_found(&KNOWN, |bug| !matches!(bug, InjectedBug::In(_)));
+}
+
+#[test]
+fn mistakes_of_the_product_are_found() {
+    are_found(&KNOWN, |bug| matches!(bug, InjectedBug::In(_)));
+}
+
+/// Checkers that were made for other worlds see as much in these.
+#[test]
+fn mistakes_are_found_in_clusters_that_look_after_themselves() {
+    let worlds = [
+        known(
+            InjectedBug::TailReleasesAll,
+            Kind::MendingTails,
+            0,
+            "[10] n# has given up",
+        ),
+        known(
+            InjectedBug::GossipWithoutBlob,
+            Kind::Loading,
+            0,
+            "n# cannot read page # at #: page #: blob",
+        ),
+        known(
+            InjectedBug::GossipWithoutBlob,
+            Kind::Embedded,
+            8,
+            "the tail n# is complete to #, beyond the reference",
+        ),
+        known(
+            InjectedBug::TrimBeforeFlush,
+            Kind::Embedded,
+            0,
+            "[8] n# told that",
+        ),
+    ];
+    are_found(&worlds, |_| true);
+}
+
+/// The story of such a world was empty, and the smaller world that was shown for it had never been run: a panic lost what had happened before
+/// it, so the bounds of the first attempt were no faults and no time.
+#[test]
+fn a_world_that_panics_is_made_smaller_and_runs_again() {
+    let config = Config::of(1, Kind::Pages).with(InjectedBug::PanicAtStart);
+    let report = World::run_traced(config.clone());
+    let panicked = Some("panicked: a machine starts once more");
+    assert_eq!(report.failure.as_deref(), panicked);
+    assert!(report.faults > 0 && report.now_us > 0 && report.events > 0);
+    assert_eq!(report.trace.lines().count() as u64, report.events);
+    assert!(report.trace.contains("VIOLATION panicked"));
+    let (small, shrunk, tries) = shrink(&config, report.clone());
+    assert!(tries > 0);
+    let (faults, end_us) = (small.faults_max, small.end_us);
+    assert!(faults <= report.faults, "{faults} of {}", report.faults);
+    assert!(
+        faults < report.faults || end_us < config.end_us,
+        "{faults} {end_us}"
+    );
+    let again = World::run(small);
+    assert_eq!(again.failure.as_deref(), panicked);
+    assert_eq!((again.hash, again.faults), (shrunk.hash, shrunk.faults));
+}
+
+/// A smaller world that fails in another way is another world.
+#[test]
+fn only_a_failure_of_the_same_kind_is_the_same() {
+    let kind = |text: &str| {
+        let mut report = World::run(Config {
+            end_us: 1,
+            ..Config::of(0, Kind::Pages)
+        });
+        report.failure = Some(text.to_owned());
+        report.kind_of_failure().unwrap_or_default()
+    };
+    assert_eq!(kind("[8] n4 told that pg0 is complete to 9"), "[8]");
+    assert_eq!(kind("append: G2: T3 did not see"), "append: G2:");
+    assert_ne!(kind("append: G1a: T3"), kind("append: G2: T3"));
+    assert_eq!(
+        kind("panicked: a machine starts once more"),
+        "panicked: a machine starts once"
+    );
+    assert_eq!(kind("bank: at 50 the sum"), kind("bank: at 70 the index"));
+}
