@@ -100,7 +100,8 @@ def test_fastapi_service(tmp_path: Path, path: tuple[str, ...]) -> None:
     out = run("fastapi_service.py", *path, cwd=tmp_path)
     assert 'duplicate owner: duplicate key ("Ann") in table "accounts", index "by_owner"' in out
     assert "transfers: 200 of 400 requests, each once" in out
-    assert 'rejected: table "accounts", check "solvent"' in out
+    assert "rejected: key (" in out
+    assert ') in table "accounts" violates check "solvent"' in out
     assert "money: 3000.00; jobs: 200" in out
 
 

@@ -209,7 +209,7 @@ def test_what_cannot_be_meant_is_refused(db: au.Cluster) -> None:
         (lambda: db.scan(rows).select(x=au.when(col("id") > 1).then(5)), "otherwise"),
         (lambda: db.scan(rows).select(x=col("day").dt.truncate("1h")), "a span of days"),
         (lambda: db.scan(rows).select(x=col("at").dt.truncate("1x")), "a span such as"),
-        (lambda: db.scan(rows).select(x=col("day") + dt.timedelta(hours=1)), "whole days"),
+        (lambda: db.scan(rows).select(x=col("day") + dt.timedelta(hours=1)), "whole number of days"),
         (lambda: db.scan(rows).select(x=au.lit(dt.timedelta(1))), "duration"),
         (lambda: db.scan(rows).select(x=col("word").str.extract("(a)", 2)), "one of 1 groups"),
         (lambda: db.scan(rows).select(x=10 // col("id")).to_dicts(), "10 // id"),
