@@ -155,7 +155,7 @@ asan: ## The Rust tests under AddressSanitizer (needs a nightly toolchain)
 
 ##@ Measure it
 .PHONY: bench
-bench: $(VENV)/.engine $(VENV)/.peers $(VENV)/.probe ## Ours beside the peers as one table and bench-report.json; ONLY=commit for one group
+bench: $(VENV)/.engine $(VENV)/.peers $(VENV)/.probe ## Compare with other engines; a full run rewrites the published figures; ONLY=commit for one group
 	$(PY) -m benches.run $(if $(ONLY),--only $(ONLY)) $(BENCH_ARGS)
 
 .PHONY: bench-suite

@@ -7,6 +7,7 @@ import json
 import os
 import random
 import shutil
+import socket
 import signal
 import subprocess
 import sys
@@ -132,9 +133,12 @@ def test_places_that_are_none_say_what_is_wrong(s3: str, tmp_path: Path, monkeyp
         assert any(event.what == "backup failed" for event in db.events())
     for name in ("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"):
         monkeypatch.delenv(name)
-    monkeypatch.setenv("AWS_METADATA_ENDPOINT", "http://127.0.0.1:9")
-    with pytest.raises(ex.BackupFailed, match="credentials are missing, wrong"):
-        au.restore(f"s3://backups/x?endpoint={s3}", memory=True)
+    # Without keys the client asks a metadata service. This port is the test's own, and refuses connections.
+    with socket.socket() as closed:
+        closed.bind(("127.0.0.1", 0))
+        monkeypatch.setenv("AWS_METADATA_ENDPOINT", f"http://127.0.0.1:{closed.getsockname()[1]}")
+        with pytest.raises(ex.BackupFailed, match="credentials are missing, wrong"):
+            au.restore(f"s3://backups/x?endpoint={s3}", memory=True)
 
 
 def test_options_are_checked(tmp_path: Path) -> None:
