@@ -145,7 +145,15 @@ pub enum ValueError {
         /// Values of the row.
         got: usize,
     },
-    /// A value of another type, or outside the range of its type, or null where null is not allowed.
+    /// A null in a column that is not nullable.
+    #[error("column {column:?}: expected {expected}, got null")]
+    Null {
+        /// The column's name.
+        column: String,
+        /// What it takes.
+        expected: String,
+    },
+    /// A value of another type, or outside the range of its type.
     #[error("column {column:?}: expected {expected}, got {got}")]
     Mismatch {
         /// The column's name.
@@ -345,10 +353,15 @@ impl Column {
             return Ok(());
         }
         let or_null = if self.nullable { " or null" } else { "" };
-        Err(ValueError::Mismatch {
-            column: self.name.clone(),
-            expected: format!("{}{or_null}", takes(self.data_type)),
-            got: describe(value),
+        let column = self.name.clone();
+        let expected = format!("{}{or_null}", takes(self.data_type));
+        Err(match value {
+            ValueRef::Null => ValueError::Null { column, expected },
+            value => ValueError::Mismatch {
+                column,
+                expected,
+                got: describe(value),
+            },
         })
     }
 }

@@ -4,6 +4,7 @@ use aurora_engine::{EngineError, LockName, WaitsFor};
 use aurora_page::{DataType, EvolveError, KEY_BYTES_MAX, KeyError, Lsn, ValueError};
 use aurora_proto::Refused;
 use aurora_runtime::Error;
+use aurora_scan::FromArrowError;
 use pyo3::exceptions::PyKeyboardInterrupt;
 use pyo3::prelude::*;
 
@@ -235,9 +236,31 @@ fn raise_value(py: Python<'_>, message: &str, error: &ValueError) -> PyErr {
         classes {
             ValueError::Count { expected, got } =>
                 TypeMismatch { expected: format!("{expected} values"), got: got.to_string() },
-            ValueError::Mismatch { column, expected, got } if got == "null" =>
-                NullViolation { column, expected, got },
+            ValueError::Null { column, expected } => NullViolation { column, expected, got: "null" },
             ValueError::Mismatch { column, expected, got } => ValueOutOfRange { column, expected, got },
+        }
+    }
+}
+
+/// The exception for Arrow data that does not fit a table.
+pub fn raise_rows(py: Python<'_>, table: &str, error: &FromArrowError) -> PyErr {
+    use FromArrowError as E;
+    let message = format!("table {table:?}: {error}");
+    exception_table! {
+        (py, message, error)
+        special {
+            E::Key { row, source } => {
+                let error = with_detail(py, raise_key(py, &message, source), "", "row", row);
+                in_table(py, error, table, None)
+            },
+        }
+        classes {
+            E::UnknownColumn { got, .. } => UnknownColumn { table, column: got },
+            E::RepeatedColumn { column } => SchemaError { table, column },
+            E::MissingColumn { column } => NullViolation { table, column, got: "no such column" },
+            E::Type { column, expected, got } => TypeMismatch { table, column, expected, got },
+            E::Null { row, column, expected } => NullViolation { table, row, column, expected, got: "null" },
+            E::Value { row, column, expected, got } => ValueOutOfRange { table, row, column, expected, got },
         }
     }
 }

@@ -12,9 +12,9 @@ use pyo3::intern;
 use pyo3::prelude::*;
 use pyo3_arrow::PyRecordBatchReader;
 
-use crate::convert::errors::{raise, raise_engine, raise_key};
+use crate::convert::errors::{raise, raise_engine, raise_rows};
 use crate::db::Db;
-use crate::exceptions::{Raise, at_row, in_table, invalid_option, with_detail};
+use crate::exceptions::{Raise, at_row, in_table, invalid_option};
 use crate::interpreter::hooks::hooks;
 use crate::interpreter::signals::signalled;
 use crate::table::arguments::wrong_type;
@@ -334,52 +334,5 @@ fn raise_failure(py: Python<'_>, table: &str, failure: Failure) -> PyErr {
         Failure::Python(error) => error,
         Failure::Stream(error) => raise_stream(py, &error),
         Failure::Rows(error) => raise_rows(py, table, &error),
-    }
-}
-
-/// Arrow data that does not fit the table.
-pub fn raise_rows(py: Python<'_>, table: &str, error: &FromArrowError) -> PyErr {
-    let message = format!("table {table:?}: {error}");
-    let new = |class| Raise::new(py, class, message.clone()).with("table", table);
-    match error {
-        FromArrowError::UnknownColumn { got, .. } => new("UnknownColumn").with("column", got).err(),
-        FromArrowError::RepeatedColumn { column } => {
-            new("SchemaError").with("column", column).err()
-        }
-        FromArrowError::MissingColumn { column } => new("NullViolation")
-            .with("column", column)
-            .with("got", "no such column")
-            .err(),
-        FromArrowError::Type {
-            column,
-            expected,
-            got,
-        } => new("TypeMismatch")
-            .with("column", column)
-            .with("expected", expected)
-            .with("got", got)
-            .err(),
-        FromArrowError::Value {
-            row,
-            column,
-            expected,
-            got,
-        } => {
-            let class = if got == "null" {
-                "NullViolation"
-            } else {
-                "ValueOutOfRange"
-            };
-            new(class)
-                .with("row", row)
-                .with("column", column)
-                .with("expected", expected)
-                .with("got", got)
-                .err()
-        }
-        FromArrowError::Key { row, source } => {
-            let error = with_detail(py, raise_key(py, &message, source), "", "row", row);
-            in_table(py, error, table, None)
-        }
     }
 }

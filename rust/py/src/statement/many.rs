@@ -5,9 +5,9 @@ use pyo3::intern;
 use pyo3::prelude::*;
 use pyo3::types::{PyDict, PyString};
 
-use crate::convert::errors::raise_engine;
+use crate::convert::errors::{raise_engine, raise_rows};
 use crate::exceptions::{Raise, at_row, describe, in_table};
-use crate::statement::load::{raise_rows, raise_stream, stream};
+use crate::statement::load::{raise_stream, stream};
 use crate::statement::ops::Write;
 use crate::table::arrow_rows::LeftOut;
 use crate::table::handle::PyTable;

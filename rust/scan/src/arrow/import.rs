@@ -46,7 +46,17 @@ pub enum FromArrowError {
         /// The batch's.
         got: String,
     },
-    /// A value that the table's column does not take.
+    /// A null in a column that is not nullable.
+    #[error("row {row}, column {column:?}: expected {expected}, got null")]
+    Null {
+        /// The row.
+        row: u64,
+        /// The name.
+        column: String,
+        /// What the column takes.
+        expected: String,
+    },
+    /// Any other value that the table's column does not take.
     #[error("row {row}, column {column:?}: expected {expected}, got {got}")]
     Value {
         /// The row.
@@ -217,14 +227,21 @@ impl<'a> BatchRows<'a> {
 
     #[cold]
     fn refused(&self, row: usize, column: &Column, error: ValueError) -> FromArrowError {
+        let (row, column) = (self.first_row + row as u64, column.name.clone());
         let (expected, got) = match error {
+            ValueError::Null { expected, .. } => {
+                return FromArrowError::Null {
+                    row,
+                    column,
+                    expected,
+                };
+            }
             ValueError::Mismatch { expected, got, .. } => (expected, got),
             ValueError::Count { expected, got } => (expected.to_string(), got.to_string()),
         };
-        let row = self.first_row + row as u64;
         FromArrowError::Value {
             row,
-            column: column.name.clone(),
+            column,
             expected,
             got,
         }
