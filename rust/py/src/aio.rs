@@ -25,15 +25,15 @@ use crate::interpreter::allocator::give_back_soon;
 use crate::interpreter::hooks::hooks;
 use crate::session::{Gil, OrRaise};
 use crate::statement::commit::PyCommit;
-use crate::statement::lookup::{GetBy, IndexGet, LockBy};
+use crate::statement::lookup::{Get, GetForUpdate};
 use crate::statement::many::WriteMany;
-use crate::statement::ops::{Delete, Get, GetMany, Insert, Operation, Update, Upsert, listed};
+use crate::statement::ops::{Delete, GetMany, Insert, Operation, Update, Upsert, listed};
 use crate::statement::range::{NextRow, RangeArgs, RowIterator};
 use crate::statement::txn::{AnyCall, Call, Core};
 use crate::statement::waiting::{LockTimeout, isolation_name, locking, options};
 use crate::table::arguments;
+use crate::table::definition::readable;
 use crate::table::handle::PyTable;
-use crate::table::index::{PyIndex, table_of};
 use crate::transaction::blocking::Transaction;
 use crate::transaction::savepoint::{self, AsyncSavepoint};
 
@@ -133,13 +133,7 @@ impl Aio {
         key: &Bound<'py, PyAny>,
         columns: Option<&Bound<'py, PyAny>>,
     ) -> PyResult<Bound<'py, PyAny>> {
-        if let Ok(index) = table.cast::<PyIndex>() {
-            let handle = crate::table::definition::readable(&self.db, &index.get().handle(py))?;
-            let get = IndexGet::new(&handle, index.get(), key, columns)?;
-            return self.read(py, get, get_again(table, key, columns));
-        }
-        let handle = crate::table::definition::readable(&self.db, table_of(table)?)?;
-        let get = Get::new(&handle, key, columns)?;
+        let get = Get::new(table, key, columns, |table| readable(&self.db, table))?;
         match get.quick(py, &self.db.cluster(py)?.engine())? {
             Some(row) => Ready::with(py, row),
             None => self.read(py, get, get_again(table, key, columns)),
@@ -156,7 +150,7 @@ impl Aio {
         columns: Option<&Bound<'py, PyAny>>,
     ) -> PyResult<Bound<'py, PyAny>> {
         let keys = listed(keys)?;
-        let handle = crate::table::definition::readable(&self.db, table)?;
+        let handle = readable(&self.db, table)?;
         let get = GetMany::new(&handle, &keys, columns)?;
         let (table, keys) = (table.clone().unbind(), keys.unbind());
         let columns = columns.map(|columns| columns.clone().unbind());
@@ -304,10 +298,10 @@ impl AsyncTransaction {
         nowait: bool,
         skip_locked: bool,
     ) -> PyResult<Bound<'py, PyAny>> {
-        let core = &self.0.core;
+        let get = || Get::new(table, key, columns, |table| self.0.core.table(table));
         match locking(py, for_update, nowait, skip_locked)? {
-            None => self.run(py, || GetBy::new(core, table, key, columns)),
-            Some(waiting) => self.run(py, || LockBy::new(core, table, key, columns, waiting)),
+            None => self.run(py, get),
+            Some(waiting) => self.run(py, || Ok(GetForUpdate(get()?, waiting))),
         }
     }
 

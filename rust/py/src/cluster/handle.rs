@@ -28,14 +28,15 @@ use crate::query::scan::Scan;
 use crate::session::unknown_table;
 use crate::session::{Gil, OrRaise};
 use crate::statement::commit::PyCommit;
-use crate::statement::lookup::IndexGet;
-use crate::statement::ops::{Get, GetMany, Operation, listed};
+use crate::statement::lookup::Get;
+use crate::statement::ops::{GetMany, Operation, listed};
 use crate::statement::range::RangeArgs;
 use crate::statement::txn::Core;
 use crate::statement::waiting::{LockTimeout, options};
 use crate::table::arguments;
+use crate::table::definition::readable;
 use crate::table::handle::PyTable;
-use crate::table::index::{PyIndex, table_of};
+use crate::table::index::PyIndex;
 use crate::table::spec::Extras;
 use crate::transaction::blocking::Transaction;
 use crate::transaction::view::View;
@@ -283,21 +284,10 @@ impl Cluster {
         key: &Bound<'py, PyAny>,
         columns: Option<&Bound<'py, PyAny>>,
     ) -> PyResult<Bound<'py, PyAny>> {
-        if let Ok(index) = table.cast::<PyIndex>() {
-            let of = index.get().handle(py);
-            return self.read(py, || {
-                let handle = crate::table::definition::readable(&self.db, &of)?;
-                IndexGet::new(&handle, index.get(), key, columns)
-            });
+        let get = || Get::new(table, key, columns, |table| readable(&self.db, table));
+        if table.is_instance_of::<PyIndex>() {
+            return self.read(py, get);
         }
-        let of = table_of(table)?;
-        let get = || {
-            Get::new(
-                &crate::table::definition::readable(&self.db, of)?,
-                key,
-                columns,
-            )
-        };
         match get()?.quick(py, &self.db.cluster(py)?.engine())? {
             Some(row) => Ok(row),
             None => self.read(py, get),
@@ -315,7 +305,7 @@ impl Cluster {
     ) -> PyResult<Bound<'py, PyList>> {
         let keys = listed(keys)?;
         let rows = self.read(py, || {
-            let table = crate::table::definition::readable(&self.db, table)?;
+            let table = readable(&self.db, table)?;
             GetMany::new(&table, &keys, columns)
         })?;
         Ok(rows.cast_into()?)

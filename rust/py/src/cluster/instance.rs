@@ -10,14 +10,13 @@ use pyo3::types::{PyDict, PyList};
 use crate::cluster::handle::{lsn_of, moment_of, within_window};
 use crate::db::{Db, interruptible};
 use crate::exceptions::{both_given, duration};
-use crate::statement::lookup::IndexGet;
-use crate::statement::ops::{Get, GetMany};
+use crate::statement::lookup::Get;
+use crate::statement::ops::GetMany;
 use crate::statement::txn::Core;
 use crate::statement::waiting::{LockTimeout, options};
 use crate::table::arguments;
 use crate::table::definition::readable_on;
 use crate::table::handle::PyTable;
-use crate::table::index::{PyIndex, table_of};
 use crate::transaction::blocking::Transaction;
 use crate::transaction::view::View;
 
@@ -145,13 +144,9 @@ impl Instance {
         columns: Option<&Bound<'py, PyAny>>,
     ) -> PyResult<Bound<'py, PyAny>> {
         self.db.cluster(py)?;
-        if let Ok(index) = table.cast::<PyIndex>() {
-            let handle = readable_on(&self.db, &self.instance, &index.get().handle(py))?;
-            let get = IndexGet::new(&handle, index.get(), key, columns)?;
-            return self.once(py)?.run(py, get);
-        }
-        let table = &readable_on(&self.db, &self.instance, table_of(table)?)?;
-        let get = Get::new(table, key, columns)?;
+        let get = Get::new(table, key, columns, |table| {
+            readable_on(&self.db, &self.instance, table)
+        })?;
         match get.quick(py, &self.instance)? {
             Some(row) => Ok(row),
             None => self.once(py)?.run(py, get),

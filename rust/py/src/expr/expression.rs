@@ -817,15 +817,7 @@ fn duration(object: &Bound<'_, PyAny>) -> PyResult<Literal> {
     let us = us.and_then(|us| us.checked_add(part("microseconds").ok()?));
     us.map(Literal::Duration).ok_or_else(|| {
         let expected = "a timedelta of less than 292,000 years";
-        let got = describe(object);
-        refuse(
-            object.py(),
-            "ValueOutOfRange",
-            ("expression", None),
-            None,
-            expected,
-            &got,
-        )
+        refuse_literal(object, "ValueOutOfRange", expected)
     })
 }
 
@@ -846,28 +838,19 @@ fn exact(object: &Bound<'_, PyAny>) -> PyResult<Literal> {
             Some(Literal::Exact { unscaled, scale })
         });
     found.ok_or_else(|| {
-        let (expected, got) = ("a finite number of at most 38 digits", describe(object));
-        refuse(
-            object.py(),
-            "ValueOutOfRange",
-            ("expression", None),
-            None,
-            expected,
-            &got,
-        )
+        let expected = "a finite number of at most 38 digits";
+        refuse_literal(object, "ValueOutOfRange", expected)
     })
 }
 
 fn not_a_literal(object: &Bound<'_, PyAny>) -> PyErr {
     let expected =
         "a column, an int, float, Decimal or str, or another value that a column can store";
-    let got = describe(object);
-    refuse(
-        object.py(),
-        "TypeMismatch",
-        ("expression", None),
-        None,
-        expected,
-        &got,
-    )
+    refuse_literal(object, "TypeMismatch", expected)
+}
+
+/// The exception for an object that cannot be a literal.
+fn refuse_literal(object: &Bound<'_, PyAny>, class: &'static str, expected: &str) -> PyErr {
+    let (py, got) = (object.py(), describe(object));
+    refuse(py, class, ("expression", None), None, expected, &got)
 }

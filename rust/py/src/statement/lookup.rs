@@ -1,41 +1,80 @@
 //! Lookups of one row by primary key or by a unique index.
 
 use aurora_engine::{LockWaiting, Txn};
+use aurora_page::KeyBuf;
 use aurora_session::{Engine, IndexLookup, LongValues};
 use pyo3::prelude::*;
 
-use crate::session::Tried;
-use crate::statement::ops::{Get, GetForUpdate, Operation, found};
-use crate::statement::txn::Core;
+use crate::session::{Halt, Tried};
+use crate::statement::ops::{Operation, found, key_of, start_row};
 use crate::table::handle::{Part, PyTable};
 use crate::table::index::{PyIndex, table_of};
 
-/// The row with these values in a unique index, or `None`.
-pub struct IndexGet {
+/// The row with a primary key or with the values of a unique index, or `None`.
+pub struct Get {
     table: Py<PyTable>,
-    lookup: IndexLookup,
+    by: By,
     part: Part,
     long: LongValues,
 }
 
-impl IndexGet {
-    /// `table` is the handle at the read point.
-    pub fn new(
-        table: &Bound<'_, PyTable>,
-        index: &PyIndex,
+enum By {
+    Key(KeyBuf),
+    Index(IndexLookup),
+}
+
+impl Get {
+    /// `of` is a table or an index. `at_read_point` returns the table's handle at the read point.
+    #[inline]
+    pub fn new<'py>(
+        of: &Bound<'py, PyAny>,
         key: &Bound<'_, PyAny>,
         columns: Option<&Bound<'_, PyAny>>,
-    ) -> PyResult<IndexGet> {
-        Ok(IndexGet {
-            part: table.get().part(columns)?,
-            table: table.clone().unbind(),
-            lookup: index.lookup(key)?,
+        at_read_point: impl FnOnce(&Bound<'py, PyTable>) -> PyResult<Bound<'py, PyTable>>,
+    ) -> PyResult<Get> {
+        let (by, part, table) = if let Ok(index) = of.cast::<PyIndex>() {
+            let table = at_read_point(&index.get().handle(of.py()))?;
+            let part = table.get().part(columns)?;
+            (By::Index(index.get().lookup(key)?), part, table)
+        } else {
+            let table = at_read_point(table_of(of)?)?;
+            let key = key_of(&table, key)?;
+            (By::Key(key), table.get().part(columns)?, table)
+        };
+        Ok(Get {
+            table: table.unbind(),
+            by,
+            part,
             long: LongValues::default(),
         })
     }
+
+    /// The row as it is durable now, without a transaction; `None` if that takes an index, or more than what is in memory.
+    #[inline]
+    pub fn quick<'py>(
+        &self,
+        py: Python<'py>,
+        engine: &Engine,
+    ) -> PyResult<Option<Bound<'py, PyAny>>> {
+        let By::Key(key) = &self.by else {
+            return Ok(None);
+        };
+        let table = self.table.get();
+        let row = match engine.get_readable(&table.table, key) {
+            Ok(Some(row)) => row,
+            Ok(None) => return Ok(Some(py.None().into_bound(py))),
+            Err(_) => return Ok(None),
+        };
+        let shape = self.part.as_deref().unwrap_or(&table.shape);
+        match start_row(py, table, shape, &row) {
+            Ok((made, outside)) if outside.is_empty() => shape.finish(made).map(Some),
+            Ok(_) | Err(Halt::Stop(_)) => Ok(None),
+            Err(Halt::Python(error)) => Err(error),
+        }
+    }
 }
 
-impl Operation for IndexGet {
+impl Operation for Get {
     fn attempt<'py>(
         &mut self,
         py: Python<'py>,
@@ -43,72 +82,18 @@ impl Operation for IndexGet {
         txn: &mut Txn,
     ) -> Tried<Bound<'py, PyAny>> {
         let (table, part) = (self.table.get(), self.part.as_deref());
-        let row = self.lookup.get(engine, txn, &table.table)?;
+        let row = match &self.by {
+            By::Key(key) => engine.get(txn, &table.table, key)?,
+            By::Index(lookup) => lookup.get(engine, txn, &table.table)?,
+        };
         found(py, engine, txn, table, part, row, &mut self.long)
     }
 }
 
-/// A lookup of one row, by its key or by a unique index.
-pub enum GetBy {
-    Key(Get),
-    Index(IndexGet),
-}
+/// A lookup that also locks the row.
+pub struct GetForUpdate(pub Get, pub LockWaiting);
 
-impl GetBy {
-    /// `of` is a table or an index.
-    pub fn new(
-        core: &Core,
-        of: &Bound<'_, PyAny>,
-        key: &Bound<'_, PyAny>,
-        columns: Option<&Bound<'_, PyAny>>,
-    ) -> PyResult<GetBy> {
-        if let Ok(index) = of.cast::<PyIndex>() {
-            let table = core.table(&index.get().handle(of.py()))?;
-            let get = IndexGet::new(&table, index.get(), key, columns)?;
-            return Ok(GetBy::Index(get));
-        }
-        let table = core.table(table_of(of)?)?;
-        Ok(GetBy::Key(Get::new(&table, key, columns)?))
-    }
-}
-
-impl Operation for GetBy {
-    fn attempt<'py>(
-        &mut self,
-        py: Python<'py>,
-        engine: &Engine,
-        txn: &mut Txn,
-    ) -> Tried<Bound<'py, PyAny>> {
-        match self {
-            GetBy::Key(get) => get.attempt(py, engine, txn),
-            GetBy::Index(get) => get.attempt(py, engine, txn),
-        }
-    }
-}
-
-/// A lookup that locks the row, by its key or by a unique index.
-pub enum LockBy {
-    Key(GetForUpdate),
-    Index(IndexGet, LockWaiting),
-}
-
-impl LockBy {
-    /// `of` is a table or an index.
-    pub fn new(
-        core: &Core,
-        of: &Bound<'_, PyAny>,
-        key: &Bound<'_, PyAny>,
-        columns: Option<&Bound<'_, PyAny>>,
-        waiting: LockWaiting,
-    ) -> PyResult<LockBy> {
-        Ok(match GetBy::new(core, of, key, columns)? {
-            GetBy::Key(get) => LockBy::Key(GetForUpdate { get, waiting }),
-            GetBy::Index(get) => LockBy::Index(get, waiting),
-        })
-    }
-}
-
-impl Operation for LockBy {
+impl Operation for GetForUpdate {
     const WRITES: bool = true;
 
     fn attempt<'py>(
@@ -117,13 +102,12 @@ impl Operation for LockBy {
         engine: &Engine,
         txn: &mut Txn,
     ) -> Tried<Bound<'py, PyAny>> {
-        match self {
-            LockBy::Key(get) => get.attempt(py, engine, txn),
-            LockBy::Index(get, waiting) => {
-                let (table, part) = (get.table.get(), get.part.as_deref());
-                let row = get.lookup.lock(engine, txn, &table.table, *waiting)?;
-                found(py, engine, txn, table, part, row, &mut get.long)
-            }
-        }
+        let GetForUpdate(get, waiting) = self;
+        let (table, part) = (get.table.get(), get.part.as_deref());
+        let row = match &mut get.by {
+            By::Key(key) => engine.get_for_update(txn, &table.table, key, *waiting)?,
+            By::Index(lookup) => lookup.lock(engine, txn, &table.table, *waiting)?,
+        };
+        found(py, engine, txn, table, part, row, &mut get.long)
     }
 }

@@ -2,7 +2,7 @@
 //!
 //! Row objects are made straight from the page.
 
-use aurora_engine::{LockWaiting, RowView, Stop, Txn};
+use aurora_engine::{RowView, Stop, Txn};
 use aurora_page::{DataType, KeyBuf, Lsn, OverflowRef, ValueRef};
 use aurora_session::{Engine, LongValues, Statement};
 use pyo3::IntoPyObjectExt;
@@ -33,70 +33,13 @@ pub trait Operation: Send + 'static {
 }
 
 /// The encoded key of a value or a tuple of values.
-fn key_of(table: &Bound<'_, PyTable>, key: &Bound<'_, PyAny>) -> PyResult<KeyBuf> {
+pub fn key_of(table: &Bound<'_, PyTable>, key: &Bound<'_, PyAny>) -> PyResult<KeyBuf> {
     let key = table.get().key(key);
     key.map_err(|error| of_table(table, error, None))
 }
 
 fn of_table(table: &Bound<'_, PyTable>, error: PyErr, key: Option<&str>) -> PyErr {
     in_table(table.py(), error, &table.get().table.name, key)
-}
-
-/// The row of a key, or `None`.
-pub struct Get {
-    table: Py<PyTable>,
-    key: KeyBuf,
-    part: Part,
-    long: LongValues,
-}
-
-impl Get {
-    pub fn new(
-        table: &Bound<'_, PyTable>,
-        key: &Bound<'_, PyAny>,
-        columns: Option<&Bound<'_, PyAny>>,
-    ) -> PyResult<Get> {
-        Ok(Get {
-            key: key_of(table, key)?,
-            part: table.get().part(columns)?,
-            table: table.clone().unbind(),
-            long: LongValues::default(),
-        })
-    }
-
-    /// The row as it is durable now, without a transaction; `None` if that takes more than what is in memory.
-    #[inline]
-    pub fn quick<'py>(
-        &self,
-        py: Python<'py>,
-        engine: &Engine,
-    ) -> PyResult<Option<Bound<'py, PyAny>>> {
-        let table = self.table.get();
-        let row = match engine.get_readable(&table.table, &self.key) {
-            Ok(Some(row)) => row,
-            Ok(None) => return Ok(Some(py.None().into_bound(py))),
-            Err(_) => return Ok(None),
-        };
-        let shape = self.part.as_deref().unwrap_or(&table.shape);
-        match start_row(py, table, shape, &row) {
-            Ok((made, outside)) if outside.is_empty() => shape.finish(made).map(Some),
-            Ok(_) | Err(Halt::Stop(_)) => Ok(None),
-            Err(Halt::Python(error)) => Err(error),
-        }
-    }
-}
-
-impl Operation for Get {
-    fn attempt<'py>(
-        &mut self,
-        py: Python<'py>,
-        engine: &Engine,
-        txn: &mut Txn,
-    ) -> Tried<Bound<'py, PyAny>> {
-        let (table, part) = (self.table.get(), self.part.as_deref());
-        let row = engine.get(txn, &table.table, &self.key)?;
-        found(py, engine, txn, table, part, row, &mut self.long)
-    }
 }
 
 /// A row that was looked up, as Python's, or `None`; of the columns that `part` has, if it is given.
@@ -115,27 +58,6 @@ pub fn found<'py>(
             make_row(py, engine, txn.snapshot(), table, shape, &row, long)
         }
         None => Ok(py.None().into_bound(py)),
-    }
-}
-
-/// The row of a key, locked, or `None`.
-pub struct GetForUpdate {
-    pub get: Get,
-    pub waiting: LockWaiting,
-}
-
-impl Operation for GetForUpdate {
-    const WRITES: bool = true;
-
-    fn attempt<'py>(
-        &mut self,
-        py: Python<'py>,
-        engine: &Engine,
-        txn: &mut Txn,
-    ) -> Tried<Bound<'py, PyAny>> {
-        let (table, part) = (self.get.table.get(), self.get.part.as_deref());
-        let row = engine.get_for_update(txn, &table.table, &self.get.key, self.waiting)?;
-        found(py, engine, txn, table, part, row, &mut self.get.long)
     }
 }
 
@@ -326,7 +248,7 @@ type Started<'py> = (Bound<'py, PyAny>, SmallVec<[(usize, OverflowRef); 2]>);
 
 /// The row object of a stored row, made straight from the page's columns.
 #[inline]
-fn start_row<'py>(
+pub fn start_row<'py>(
     py: Python<'py>,
     table: &PyTable,
     shape: &RowShape,

@@ -17,7 +17,7 @@ use crate::query::options::parse_mode;
 use crate::query::scan::Scan;
 use crate::session::{Gil, OrRaise};
 use crate::statement::commit::PyCommit;
-use crate::statement::lookup::{GetBy, LockBy};
+use crate::statement::lookup::{Get, GetForUpdate};
 use crate::statement::many::WriteMany;
 use crate::statement::ops::{Delete, GetMany, Insert, Operation, Update, Upsert};
 use crate::statement::range::{RangeArgs, RowIterator};
@@ -118,12 +118,11 @@ impl Transaction {
         nowait: bool,
         skip_locked: bool,
     ) -> PyResult<Bound<'py, PyAny>> {
-        match locking(py, for_update, nowait, skip_locked)? {
-            None => self.run(py, GetBy::new(&self.core, table, key, columns)?),
-            Some(waiting) => {
-                let get = LockBy::new(&self.core, table, key, columns, waiting)?;
-                self.run(py, get)
-            }
+        let locking = locking(py, for_update, nowait, skip_locked)?;
+        let get = Get::new(table, key, columns, |table| self.core.table(table))?;
+        match locking {
+            None => self.run(py, get),
+            Some(waiting) => self.run(py, GetForUpdate(get, waiting)),
         }
     }
 

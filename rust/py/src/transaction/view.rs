@@ -12,7 +12,7 @@ use crate::db::Db;
 use crate::query::options::parse_mode;
 use crate::query::scan::Scan;
 use crate::session::unknown_table;
-use crate::statement::lookup::GetBy;
+use crate::statement::lookup::Get;
 use crate::statement::ops::GetMany;
 use crate::statement::range::{RangeArgs, RowIterator};
 use crate::statement::txn::Core;
@@ -92,8 +92,8 @@ impl View {
         key: &Bound<'py, PyAny>,
         columns: Option<&Bound<'py, PyAny>>,
     ) -> PyResult<Bound<'py, PyAny>> {
-        self.core
-            .run(py, GetBy::new(&self.core, table, key, columns)?)
+        let get = Get::new(table, key, columns, |table| self.core.table(table))?;
+        self.core.run(py, get)
     }
 
     /// The rows with the given keys.
