@@ -33,7 +33,7 @@ pub mod retention;
 
 pub use covering_sets::covers;
 pub use degraded_quorum::{Geometry, geometry};
-pub use placement::{Move, Placement, PlacementError, rebalance, rebalance_volume};
+pub use placement::{Move, Placement, PlacementError, rebalance};
 pub use promotion::{CLASSES, Candidate, Detector, TIER_MAX, choose, class_rank};
 pub use repair::{Opening, Policy, Seen, by_need, opening, renewals};
 pub use retention::{Roots, collection_floor, forget_before_us};

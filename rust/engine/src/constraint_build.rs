@@ -299,10 +299,7 @@ impl<V: Volume> Engine<V> {
             }),
             Rule::NotNull { place, column } => {
                 let checked = column.check(row.value(usize::from(*place))?);
-                checked.map_err(|source| {
-                    let table = table.name.clone();
-                    EngineError::Value { table, source }.into()
-                })
+                checked.map_err(|source| table.value_error(source).into())
             }
             Rule::Reference {
                 columns,

@@ -38,7 +38,6 @@ mod row_batch;
 mod schema;
 mod sealed;
 mod shape;
-mod source;
 mod types;
 mod value;
 mod varint;
@@ -48,10 +47,9 @@ pub use crc::{crc32c, crc32c_append};
 pub use error::{PageError, RowError, RowTooWide};
 pub use evolve::{ColumnMap, EvolveError, MapError, decode_value, encode_value, widen, widens};
 pub use extent::{
-    EXTENT_PAGES_MAX, ExtentEntry, ExtentMut, ExtentRef, ExtentState, Geometry,
-    extents_per_map_page, format_extent_map,
+    EXTENT_PAGES_MAX, ExtentEntry, ExtentMut, ExtentRef, ExtentState, Geometry, format_extent_map,
 };
-pub use header::{FORMAT_VERSION, HEADER_BYTES, MAGIC};
+pub use header::{HEADER_BYTES, MAGIC};
 pub use ids::{Lsn, ObjectId, PageId, VolumeId};
 pub use inner::{InnerMut, InnerRef, format_inner};
 pub use key::{
@@ -70,15 +68,11 @@ pub use row::{
     encode_row_into, read_changes, read_row, row_heap_bytes,
 };
 pub use row_batch::RowBatch;
-pub use schema::{
-    COLUMN_NAME_BYTES_MAX, COLUMNS_MAX, Column, KeyPart, Schema, SchemaError, ValueError,
-};
+pub use schema::{Column, KeyPart, Schema, SchemaError, ValueError};
 pub use sealed::{
-    Compression, PackedArray, PatchedLeaf, SEALED_FORMAT_VERSION, SEALED_HEADER_BYTES,
-    SealedColumn, SealedData, SealedHeader, SealedRef, canonical, seal, seal_with, sealed_header,
-    unseal,
+    Compression, PackedArray, PatchedLeaf, SEALED_HEADER_BYTES, SealedColumn, SealedData,
+    SealedHeader, SealedRef, canonical, seal, seal_with, sealed_header, unseal,
 };
-pub use source::PageSource;
 pub use types::{
     DATE_DAYS, DECIMAL_PRECISION_MAX, DataType, TIME_US_END, TIMESTAMP_US, decimal_max,
 };

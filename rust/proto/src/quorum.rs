@@ -264,16 +264,6 @@ impl Quorum {
         !self.satisfied(lost.complement())
     }
 
-    /// Every node that can matter to it.
-    pub fn nodes(&self) -> NodeSet {
-        match self {
-            Quorum::AtLeast { of, .. } => *of,
-            Quorum::All(parts) | Quorum::Any(parts) => parts
-                .iter()
-                .fold(NodeSet::EMPTY, |set, part| set.union(part.nodes())),
-        }
-    }
-
     /// The highest LSN that a satisfying set of nodes has reached, when `at(n)` is how far node n has come: with
     /// SCLs, the PGCL. By monotony it is the k-th highest of a group, the least over `All`, the greatest over `Any`.
     pub fn reached(&self, at: &impl Fn(NodeId) -> Lsn) -> Lsn {

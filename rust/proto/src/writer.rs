@@ -524,11 +524,6 @@ impl Writer {
         self.bytes_in_flight
     }
 
-    /// Is there anything to send?
-    pub fn has_pending(&self) -> bool {
-        !self.dirty.is_empty()
-    }
-
     /// The epoch that ended this writer, if one has.
     pub fn fenced_by(&self) -> Option<u64> {
         self.fenced_by

@@ -221,9 +221,7 @@ impl From<StoreError> for Error {
                 expected: expected.into(),
                 got: got.into(),
             },
-            other => Error::Corrupt {
-                detail: other.to_string(),
-            },
+            other => Error::corrupt(other),
         }
     }
 }
@@ -245,9 +243,7 @@ impl From<LogError> for Error {
             other @ LogError::Poisoned { .. } => Error::LogFailed {
                 detail: other.to_string(),
             },
-            other => Error::Corrupt {
-                detail: other.to_string(),
-            },
+            other => Error::corrupt(other),
         }
     }
 }
@@ -264,9 +260,9 @@ impl From<MetaError> for Error {
             },
             MetaError::Store(source) => match source.downcast::<io::Error>() {
                 Ok(source) => Error::io(Path::new("the manifest"), *source),
-                Err(source) => Error::Corrupt { detail: source.to_string() },
+                Err(source) => Error::corrupt(source),
             },
-            other => Error::Corrupt { detail: other.to_string() },
+            other => Error::corrupt(other),
         }
     }
 }
@@ -292,6 +288,15 @@ impl Error {
     pub(crate) fn corrupt(error: impl ToString) -> Error {
         let detail = error.to_string();
         Error::Corrupt { detail }
+    }
+
+    /// An [`Error::OutsideWindow`] for an LSN that is not in `first..=last`.
+    pub(crate) fn lsn_outside(lsn: Lsn, first: Lsn, last: Lsn) -> Error {
+        Error::OutsideWindow {
+            what: "LSN",
+            expected: format!("{first} to {last}"),
+            got: lsn.to_string(),
+        }
     }
 
     /// An [`Error::InvalidOption`].

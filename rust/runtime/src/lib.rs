@@ -105,7 +105,7 @@ pub use io::os_disk::OsDisk;
 pub use load::bulk::BulkLoad;
 pub use load::{Ingest, LoadOptions, LoadPhase, Loaded, OnConflict};
 pub use meta::layout::NodePlacement;
-pub use options::{OpenOptions, REPLICAS_MAX, WINDOW_MAX};
+pub use options::{OpenOptions, REPLICAS_MAX};
 pub use query::ordered::{OrderedError, OrderedScan, Walk};
 pub use query::pushdown::{Estimate, NotChosen, PqMode, Returns};
 pub use query::spill::{RowSort, RowsInOrder, Scanned, Spill, SpilledGroups, spill_share};

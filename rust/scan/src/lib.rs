@@ -42,10 +42,7 @@ mod view;
 
 pub use arrow::export::{AppendError, BatchBuilder, ReadOverflow, ToArrowError};
 pub use arrow::import::{BatchRows, EncodedRow, FromArrowError, each_row};
-pub use arrow::schema::{
-    ArrowSchemaError, TIMESTAMP_ZONE, from_arrow_field, from_arrow_schema, to_arrow_field,
-    to_arrow_schema, to_arrow_type,
-};
+pub use arrow::schema::{ArrowSchemaError, from_arrow_field, from_arrow_schema, to_arrow_schema};
 pub use cpu::prefetch::prefetch_value;
 pub use error::{ReadLong, ScanError};
 pub use eval::semi_join::{KeySet, KeySetBuilder, SemiJoin, join_key};

@@ -288,11 +288,6 @@ impl BoundPlan {
         columns
             .filter(|columns| !self.groups && columns.iter().zip(self.output.columns()).all(same))
     }
-
-    /// The conditions, which all must be true.
-    pub fn filter(&self) -> &[BoundExpr] {
-        &self.filter
-    }
 }
 
 #[cfg(test)]

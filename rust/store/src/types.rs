@@ -150,10 +150,6 @@ pub struct LayerInfo {
     pub kind: LayerKind,
     /// Bytes of its file.
     pub bytes: u64,
-    /// Records or images in it.
-    pub entries: u64,
-    /// Its pages.
-    pub pages: RangeInclusive<PageId>,
     /// Its LSNs.
     pub lsns: RangeInclusive<Lsn>,
 }

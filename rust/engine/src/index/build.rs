@@ -55,13 +55,6 @@ pub struct BuildProgress {
     pub done: bool,
 }
 
-impl IndexBuild {
-    /// The table, as it was when the build began.
-    pub fn table(&self) -> &Arc<Table> {
-        &self.table
-    }
-}
-
 impl<V: Volume> Engine<V> {
     /// Begins to build an index.
     pub fn begin_index(&self, table: &Table, spec: &IndexSpec, now_us: i64) -> Attempt<IndexBuild> {

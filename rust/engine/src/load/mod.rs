@@ -92,11 +92,6 @@ impl Load {
         self.seen
     }
 
-    /// Rows so far.
-    pub fn rows(&self) -> u64 {
-        self.rows
-    }
-
     /// Adds an encoded row if it is in order and goes into the open leaf as it is, as most do: that needs no engine, and no part
     /// becomes due by it. Otherwise nothing is done, and the row is for [`Engine::load_push_encoded`].
     #[must_use]
@@ -277,10 +272,7 @@ impl<V: Volume> Engine<V> {
         table
             .schema
             .check_row(row)
-            .map_err(|source| EngineError::Value {
-                table: named(),
-                source,
-            })?;
+            .map_err(|source| table.value_error(source))?;
         if !table.checks.is_empty() {
             check_values(&table, row.to_vec(), |column, _| Ok(row[column].clone()))?;
         }
@@ -452,16 +444,7 @@ impl<V: Volume> Engine<V> {
 impl Edit<'_> {
     /// Marks a page of a load as used.
     fn mark_used(&mut self, page: PageId) -> Attempt<()> {
-        let Some(extent) = self.geometry.extent_of(page) else {
-            return Err(EngineError::corrupt(
-                page,
-                self.at,
-                "a page of an extent",
-                "a page outside every extent",
-            )
-            .into());
-        };
-        let bit = page.0 - self.geometry.page_range(extent).start;
+        let (extent, bit) = self.place_of(page)?;
         let (map, index) = self.geometry.map_place(extent);
         self.change(
             map,

@@ -277,11 +277,6 @@ impl Cursor {
         &self.point
     }
 
-    /// The table.
-    pub fn table(&self) -> &Arc<Table> {
-        &self.table
-    }
-
     /// Whether the rows come from the end to the beginning.
     pub fn is_reverse(&self) -> bool {
         self.reverse
@@ -300,11 +295,6 @@ impl Cursor {
     /// Whether the transaction has changed rows of the range.
     pub fn has_own_changes(&self) -> bool {
         !self.own.is_empty()
-    }
-
-    /// Most rows that are still to come.
-    pub fn rows_left(&self) -> usize {
-        self.left
     }
 
     /// The next rows; `None` at the end. A stop loses no place.

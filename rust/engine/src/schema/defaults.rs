@@ -58,10 +58,7 @@ impl Definition {
         if !value.is_null() {
             column
                 .check(value.as_ref())
-                .map_err(|source| EngineError::Value {
-                    table: table.name.clone(),
-                    source,
-                })?;
+                .map_err(|source| table.value_error(source))?;
         }
         self.defaults.retain(|default| default.column != column.id);
         self.defaults.push(DefaultDef {

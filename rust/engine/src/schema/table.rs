@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use aurora_page::{
     Column, DataType, Geometry, KeyBound, KeyBuf, KeyPart, Lsn, ObjectId, PageId, Schema,
-    SchemaError, Value, decode_bound, decode_key, encode_key, encode_key_values,
+    SchemaError, Value, ValueError, decode_bound, decode_key, encode_key, encode_key_values,
 };
 use aurora_scan::expr::{format_date, format_time, format_timestamp, format_uuid};
 
@@ -209,6 +209,12 @@ impl Table {
             table: self.name.clone(),
             source,
         })
+    }
+
+    /// The error for a value that does not fit its column.
+    pub(crate) fn value_error(&self, source: ValueError) -> EngineError {
+        let table = self.name.clone();
+        EngineError::Value { table, source }
     }
 
     /// A key for a message.

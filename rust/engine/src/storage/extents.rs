@@ -136,19 +136,19 @@ impl Edit<'_> {
         )))
     }
 
+    /// The extent of a page, and the page's position in it.
+    pub(crate) fn place_of(&self, page: PageId) -> Attempt<(u64, u64)> {
+        let Some(extent) = self.geometry.extent_of(page) else {
+            let (expected, got) = ("a page of an extent", "a page outside every extent");
+            return Err(EngineError::corrupt(page, self.at, expected, got).into());
+        };
+        Ok((extent, page.0 - self.geometry.page_range(extent).start))
+    }
+
     /// Gives a page back, and its extent with the last one.
     pub fn release(&mut self, page: PageId) -> Attempt<()> {
         inject_bug!(PageNotReleased => return Ok(()));
-        let Some(extent) = self.geometry.extent_of(page) else {
-            return Err(EngineError::corrupt(
-                page,
-                self.at,
-                "a page of an extent",
-                "a page outside every extent",
-            )
-            .into());
-        };
-        let bit = page.0 - self.geometry.page_range(extent).start;
+        let (extent, bit) = self.place_of(page)?;
         let (map, index) = self.geometry.map_place(extent);
         self.change(
             map,

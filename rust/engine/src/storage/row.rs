@@ -102,11 +102,6 @@ impl RowView {
         self.for_each(|_, value| values.push(value.to_owned()))?;
         Ok(values)
     }
-
-    /// Whether the reading transaction has changed the row, so that it lies in no page.
-    pub fn is_own(&self) -> bool {
-        matches!(self.0, Inner::Own(_))
-    }
 }
 
 fn check_column(column: usize, count: usize, page: &Page) -> Attempt<()> {

@@ -219,11 +219,6 @@ impl Txn {
         self.writes.bytes
     }
 
-    /// Whether it has been committed.
-    pub fn is_closed(&self) -> bool {
-        self.closed
-    }
-
     /// The newest change that it has read: an answer made from it rests on this being durable.
     pub fn newest_read(&self) -> Lsn {
         self.point.newest()

@@ -70,11 +70,6 @@ struct Progress {
 }
 
 impl NewRows {
-    /// The table that the rows are for.
-    pub fn table(&self) -> &Arc<Table> {
-        &self.table
-    }
-
     /// How many rows there are.
     pub fn len(&self) -> usize {
         self.rows.len()
@@ -83,11 +78,6 @@ impl NewRows {
     /// Whether there are none.
     pub fn is_empty(&self) -> bool {
         self.rows.is_empty()
-    }
-
-    /// Bytes of keys and rows.
-    pub fn bytes(&self) -> u64 {
-        self.bytes
     }
 
     /// The place of the row that is to blame for an error with which these rows have just been refused, if one is.
@@ -129,10 +119,7 @@ impl NewRows {
     pub fn push_values(&mut self, values: &[ValueRef<'_>]) -> Result<(), EngineError> {
         let table = &self.table;
         let checked = table.schema.check_values(values.iter().copied());
-        checked.map_err(|source| EngineError::Value {
-            table: table.name.clone(),
-            source,
-        })?;
+        checked.map_err(|source| table.value_error(source))?;
         let mut bytes = 0;
         for (column, value) in values.iter().enumerate() {
             crate::write::check_length(table, column, *value)?;

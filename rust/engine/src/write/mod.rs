@@ -141,14 +141,10 @@ impl<V: Volume> Engine<V> {
     }
 
     fn check_row(&self, table: &Table, row: &[Value]) -> Attempt<KeyBuf> {
-        let named = || table.name.clone();
         table
             .schema
             .check_row(row)
-            .map_err(|source| EngineError::Value {
-                table: named(),
-                source,
-            })?;
+            .map_err(|source| table.value_error(source))?;
         (0..row.len()).try_for_each(|column| check_length(table, column, row[column].as_ref()))?;
         Ok(table.key_of(row)?)
     }
@@ -269,10 +265,7 @@ pub(crate) fn check_changes(table: &Table, changes: &[(u16, Value)]) -> Attempt<
         }
         column
             .check(value.as_ref())
-            .map_err(|source| EngineError::Value {
-                table: table.name.clone(),
-                source,
-            })?;
+            .map_err(|source| table.value_error(source))?;
         check_length(table, usize::from(*index), value.as_ref())?;
     }
     Ok(())

@@ -27,7 +27,7 @@ mod unpack;
 mod view;
 
 pub use canonical::canonical;
-pub use frame::{Compression, SEALED_FORMAT_VERSION, SEALED_HEADER_BYTES, SealedHeader};
+pub use frame::{Compression, SEALED_HEADER_BYTES, SealedHeader};
 pub use patched::PatchedLeaf;
 pub use view::{PackedArray, SealedColumn, SealedData, SealedRef};
 

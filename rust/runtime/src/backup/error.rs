@@ -20,11 +20,9 @@ impl From<BackupError> for Error {
                 got,
             },
             BackupError::UnknownSnapshot { name } => Error::UnknownSnapshot { name },
-            BackupError::LsnOutsideWindow { lsn, window } => Error::OutsideWindow {
-                what: "LSN",
-                expected: format!("{} to {}", window.start(), window.end()),
-                got: lsn.to_string(),
-            },
+            BackupError::LsnOutsideWindow { lsn, window } => {
+                Error::lsn_outside(lsn, *window.start(), *window.end())
+            }
             BackupError::TimeOutsideWindow { time_us, window_us } => Error::OutsideWindow {
                 what: "time",
                 expected: format!("{} to {}", utc(*window_us.start()), utc(*window_us.end())),
@@ -47,9 +45,7 @@ impl From<BackupError> for Error {
             BackupError::Store(error) => error.into(),
             BackupError::Cluster(error) => match error.downcast::<Error>() {
                 Ok(error) => *error,
-                Err(other) => Error::Corrupt {
-                    detail: other.to_string(),
-                },
+                Err(other) => Error::corrupt(other),
             },
         }
     }

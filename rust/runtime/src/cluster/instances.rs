@@ -106,11 +106,7 @@ impl Cluster {
         let vdl = self.vdl();
         if lsn > vdl {
             // It was durable, and a backtrack has left it.
-            return Err(Error::OutsideWindow {
-                what: "LSN",
-                expected: format!("{} to {vdl}", self.floor()),
-                got: lsn.to_string(),
-            });
+            return Err(Error::lsn_outside(lsn, self.floor(), vdl));
         }
         instance.wait_shown(lsn, limit, interrupt)
     }

@@ -332,12 +332,7 @@ impl Cluster {
         let (vdl, numbered) = (self.vdl(), self.parts().volume.numbered());
         self.parts().timeline.check_kept(at)?;
         if at > numbered {
-            let expected = format!("{} to {vdl}", self.floor());
-            return Err(Error::OutsideWindow {
-                what: "LSN",
-                expected,
-                got: at.to_string(),
-            });
+            return Err(Error::lsn_outside(at, self.floor(), vdl));
         }
         let txn = self.run_on(instance, interrupt, |engine| {
             engine.begin(Mode::ReadOnly { at: Some(at) })
@@ -352,12 +347,7 @@ impl Cluster {
         if at >= floor {
             return Ok(());
         }
-        let expected = format!("{floor} to {}", self.vdl());
-        Err(Error::OutsideWindow {
-            what: "LSN",
-            expected,
-            got: at.to_string(),
-        })
+        Err(Error::lsn_outside(at, floor, self.vdl()))
     }
 
     /// The lowest LSN that can still be read.

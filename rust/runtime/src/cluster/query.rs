@@ -33,19 +33,6 @@ impl Cluster {
         self.parts().query.scan(source, job, at, caller)
     }
 
-    /// Extents of a table at a read point: how large a scan would be.
-    ///
-    /// # Errors
-    /// As [`Cluster::run`].
-    pub fn extents(
-        &self,
-        table: &Arc<Table>,
-        at: Lsn,
-        interrupt: &dyn Fn() -> bool,
-    ) -> Result<u64, Error> {
-        self.parts().query.extents(table, at, interrupt)
-    }
-
     /// Fetches a value that lies in overflow pages.
     ///
     /// # Errors

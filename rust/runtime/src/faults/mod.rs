@@ -307,11 +307,7 @@ impl Faults {
 
     fn replicas_of(&self, target: Option<&str>) -> Result<Vec<String>, Error> {
         let replicas = self.instances.replicas();
-        let refused = |expected: &str, got: String| Error::InvalidOption {
-            option: "to",
-            expected: expected.into(),
-            got,
-        };
+        let refused = |expected: &str, got: String| Error::invalid("to", expected, got);
         let Some(name) = target else {
             if replicas.is_empty() {
                 return Err(refused(

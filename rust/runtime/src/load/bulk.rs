@@ -155,23 +155,7 @@ impl BulkLoad {
         self.hand_over(interrupt)
     }
 
-    /// Adds a row that is encoded already, with its key; keys ascend.
-    ///
-    /// # Errors
-    /// As [`BulkLoad::push`].
-    pub fn push_encoded(
-        &mut self,
-        key: &KeyBuf,
-        row: &[u8],
-        interrupt: &dyn Fn() -> bool,
-    ) -> Result<(), Error> {
-        let number = self.pushed;
-        self.pushed += 1;
-        self.push_encoded_row(key, row, Some(number), interrupt)?;
-        self.end_if_refused(interrupt)
-    }
-
-    /// The same with the row's number among those of the load; a row that is in the table has none. A bad row is only noted.
+    /// As [`BulkLoad::push_row`], for a row that is already encoded.
     pub(crate) fn push_encoded_row(
         &mut self,
         key: &KeyBuf,
@@ -274,11 +258,6 @@ impl BulkLoad {
         if let Some(load) = &mut self.load {
             load.note_overlap(key);
         }
-    }
-
-    /// Rows so far.
-    pub fn rows(&self) -> u64 {
-        self.load.as_ref().map_or(0, Load::rows)
     }
 
     /// Blobs that were given to the copies, all of each, and are not referred to yet.

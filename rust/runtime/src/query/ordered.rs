@@ -340,10 +340,7 @@ impl Work {
         if page.kind() != PageKind::Leaf || page.object() != self.table {
             return Err(self.wrong(page.id(), page.kind(), page.object()).into());
         }
-        let corrupt = |error: aurora_page::PageError| Error::Corrupt {
-            detail: error.to_string(),
-        };
-        let leaf = LeafRef::new(page).map_err(corrupt)?;
+        let leaf = LeafRef::new(page).map_err(Error::corrupt)?;
         work(&PageView::Leaf(&leaf))
     }
 

@@ -20,7 +20,6 @@ use crate::node::Node;
 use crate::options::OpenOptions;
 use crate::startup::create::create;
 use crate::startup::recover;
-use crate::storage::fault_disk::FaultDisk;
 use crate::storage::site::{OpenLog, Site, salt};
 use crate::storage::stale_copy;
 use crate::volume::log_device::Device;
@@ -67,15 +66,7 @@ pub(crate) fn site_on(options: &OpenOptions, disk: Arc<dyn Disk>) -> Result<Site
         }
         layout::make_dir(&*disk, &dir).map_err(|source| Error::io(&dir, source))?;
     }
-    let (disk, disk_faults) = FaultDisk::over(disk);
-    Ok(Site {
-        disk,
-        disk_faults,
-        dir,
-        lock: None,
-        lazy_restore: None,
-        deferred_sync: None,
-    })
+    Ok(Site::new(disk, dir, None))
 }
 
 fn open_site(mut site: Site, options: &OpenOptions) -> Result<Opened, Error> {
@@ -100,15 +91,7 @@ pub(crate) fn prepare_site(options: &OpenOptions) -> Result<Site, Error> {
         let dir = PathBuf::from(MEMORY_DIR);
         disk.create_dir_all(&dir)
             .map_err(|source| Error::io(&dir, source))?;
-        let (disk, disk_faults) = FaultDisk::over(disk);
-        return Ok(Site {
-            disk,
-            disk_faults,
-            dir,
-            lock: None,
-            lazy_restore: None,
-            deferred_sync: None,
-        });
+        return Ok(Site::new(disk, dir, None));
     };
     let disk: Arc<dyn Disk> = Arc::new(OsDisk);
     if path.exists() && !path.is_dir() {
@@ -130,15 +113,7 @@ pub(crate) fn prepare_site(options: &OpenOptions) -> Result<Site, Error> {
         true => DirectoryLock::share(&dir)?,
         false => Some(DirectoryLock::take(&dir, options.takeover)?),
     };
-    let (disk, disk_faults) = FaultDisk::over(disk);
-    Ok(Site {
-        disk,
-        disk_faults,
-        dir,
-        lock,
-        lazy_restore: None,
-        deferred_sync: None,
-    })
+    Ok(Site::new(disk, dir, lock))
 }
 
 fn not_a_cluster(path: &Path, got: &str) -> Error {
@@ -367,11 +342,7 @@ fn check_against(manifest: &Manifest, options: &OpenOptions) -> Result<(), Error
     let fixed = |option: &'static str, expected: String, got: Option<String>| match got {
         Some(got) if got != expected => {
             let expected = format!("{expected} (fixed when the cluster was created)");
-            Err(Error::InvalidOption {
-                option,
-                expected,
-                got,
-            })
+            Err(Error::invalid(option, expected, got))
         }
         _ => Ok(()),
     };

@@ -146,17 +146,7 @@ fn open_node(
     let dir = layout::node_dir(&site.dir, info);
     match NodeIdentity::read(&*site.disk, &dir) {
         Ok(found) if found == identity(manifest, info) => {}
-        Err(aurora_store::StoreError::NewerFormat {
-            path,
-            expected,
-            got,
-        }) => {
-            return Err(Error::NewerFormat {
-                path,
-                expected: expected.into(),
-                got: got.into(),
-            });
-        }
+        Err(error @ StoreError::NewerFormat { .. }) => return Err(error.into()),
         Ok(_) | Err(_) => return Ok(None),
     }
     let opened = NodeStore::open(
@@ -168,17 +158,7 @@ fn open_node(
     );
     let store = match opened {
         Ok(store) => store,
-        Err(aurora_store::StoreError::NewerFormat {
-            path,
-            expected,
-            got,
-        }) => {
-            return Err(Error::NewerFormat {
-                path,
-                expected: expected.into(),
-                got: got.into(),
-            });
-        }
+        Err(error @ StoreError::NewerFormat { .. }) => return Err(error.into()),
         // Nothing is lost: it comes when the object store answers.
         Err(error) if error.is_away() => return Err(error.into()),
         Err(_) => return Ok(None),
@@ -534,9 +514,7 @@ fn refused(manifest: &Manifest, living: NodeSet, error: RecoveryError) -> Error 
                 &format!("{error}, but a missing full copy may have them"),
             )
         }
-        other => Error::Corrupt {
-            detail: other.to_string(),
-        },
+        other => Error::corrupt(other),
     }
 }
 

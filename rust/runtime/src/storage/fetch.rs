@@ -111,12 +111,7 @@ impl Fetcher {
             _ => None,
         });
         if let Some(floor) = below {
-            let expected = format!("{floor} to {}", volume.vdl());
-            return Error::OutsideWindow {
-                what: "LSN",
-                expected,
-                got: at.to_string(),
-            };
+            return Error::lsn_outside(at, floor, volume.vdl());
         }
         let tried: Vec<String> = failures
             .iter()

@@ -193,8 +193,6 @@ pub(crate) fn edit_error(error: EditError) -> Error {
             expected: format!("{floor} or later"),
             got: at.to_string(),
         },
-        other => Error::Corrupt {
-            detail: other.to_string(),
-        },
+        other => Error::corrupt(other),
     }
 }

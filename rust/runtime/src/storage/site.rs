@@ -12,7 +12,7 @@ use crate::meta::deferred_sync::DeferredSyncDisk;
 use crate::meta::layout::{self, LogPlace};
 use crate::options::OpenOptions;
 use crate::storage::Storage;
-use crate::storage::fault_disk::DiskFaults;
+use crate::storage::fault_disk::{DiskFaults, FaultDisk};
 
 /// Bytes of records above the VDL: a slow disk holds commits back before memory runs out.
 pub(crate) const BYTES_IN_FLIGHT_MAX: u64 = 64 << 20;
@@ -39,6 +39,19 @@ pub(crate) struct Site {
 }
 
 impl Site {
+    /// Wraps the disk so that faults can be injected into it.
+    pub(crate) fn new(disk: Arc<dyn Disk>, dir: PathBuf, lock: Option<DirectoryLock>) -> Site {
+        let (disk, disk_faults) = FaultDisk::over(disk);
+        Site {
+            disk,
+            disk_faults,
+            dir,
+            lock,
+            lazy_restore: None,
+            deferred_sync: None,
+        }
+    }
+
     /// From here on everything is synced at once, before the first manifest: a mark must say by now what is being made.
     pub(crate) fn sync_at_once(&mut self, options: &OpenOptions) {
         if options.path.is_none() {

@@ -41,9 +41,7 @@ pub(crate) fn run_interruptible<T: Send>(
                 ends.store(true, Ordering::Release);
             }
         }
-        let died = |_| Error::Corrupt {
-            detail: format!("thread {NAME} panicked"),
-        };
+        let died = |_| Error::corrupt(format!("thread {NAME} panicked"));
         thread.join().map_err(died).and_then(|done| done)
     })
 }

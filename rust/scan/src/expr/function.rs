@@ -164,11 +164,6 @@ impl Function {
         Function::ALL.into_iter().find(|f| *f as u8 == code)
     }
 
-    /// The function of this name.
-    pub fn from_name(name: &str) -> Option<Function> {
-        Function::ALL.into_iter().find(|f| f.name() == name)
-    }
-
     /// Its name.
     pub fn name(self) -> &'static str {
         match self {

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use aurora_engine::{LockWaiting, RowView, Stop, Table, Txn};
+use aurora_engine::{RowView, Stop, Table, Txn};
 use aurora_page::{KeyBuf, Value};
 
 use crate::database::Database;
@@ -14,7 +14,6 @@ use crate::step::{Engine, Tried};
 pub struct Get {
     table: Arc<Table>,
     key: KeyBuf,
-    locking: Option<LockWaiting>,
     long: LongValues,
 }
 
@@ -24,15 +23,8 @@ impl Get {
         Get {
             table,
             key,
-            locking: None,
             long: LongValues::default(),
         }
-    }
-
-    /// Also locks the row.
-    pub fn for_update(mut self, waiting: LockWaiting) -> Get {
-        self.locking = Some(waiting);
-        self
     }
 }
 
@@ -40,14 +32,11 @@ impl Statement for Get {
     type Output = Option<Vec<Value>>;
 
     fn writes(&self) -> bool {
-        self.locking.is_some()
+        false
     }
 
     fn attempt(&mut self, _: &Database, engine: &Engine, txn: &mut Txn) -> Tried<Self::Output> {
-        let row = match self.locking {
-            Some(waiting) => engine.get_for_update(txn, &self.table, &self.key, waiting)?,
-            None => engine.get(txn, &self.table, &self.key)?,
-        };
+        let row = engine.get(txn, &self.table, &self.key)?;
         let values = |row| self.long.row(engine, txn.snapshot(), &self.table, &row);
         Ok(row.map(values).transpose()?)
     }

@@ -196,11 +196,6 @@ pub fn blob_path(dir: &Path, id: BlobId) -> PathBuf {
     dir.join(BLOBS).join(format!("blob-{:032x}", id.0))
 }
 
-/// The numbers of the layers that the footer of a layer file says it replaces.
-pub fn replaced_by(file: &dyn DiskFile, path: &Path) -> Result<Vec<u64>, StoreError> {
-    Ok(crate::layer::footer::Footer::read(file, path)?.replaced)
-}
-
 /// Records of one stretch of LSNs as the bytes of a delta layer.
 #[derive(Clone, Debug, Default)]
 pub struct LogRange {

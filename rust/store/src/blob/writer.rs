@@ -224,11 +224,6 @@ impl PersistedBlob {
         PersistedBlob { node, blob }
     }
 
-    /// The node that holds it.
-    pub fn node(&self) -> NodeId {
-        self.node
-    }
-
     /// The blob.
     pub fn blob(&self) -> BlobId {
         self.blob

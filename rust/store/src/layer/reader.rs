@@ -102,8 +102,6 @@ impl Layer {
             layer: self.layer,
             kind: self.footer.kind,
             bytes: self.bytes,
-            entries: self.footer.entries,
-            pages: self.footer.first_page..=self.footer.last_page,
             lsns: self.footer.first_lsn..=self.footer.last_lsn,
         }
     }

@@ -381,11 +381,6 @@ impl LogDevice {
         (points.end.stripe - points.trimmed.stripe + 1) * self.shape.stripe_bytes() as u64
     }
 
-    /// Bytes of all files of the log.
-    pub fn file_bytes(&self) -> u64 {
-        self.files.bytes()
-    }
-
     /// Where it lies.
     pub fn dir(&self) -> &Path {
         &self.dir

@@ -275,12 +275,6 @@ impl LogFiles {
         }
         Ok(())
     }
-
-    /// Bytes of all files, live and spare.
-    pub(super) fn bytes(&self) -> u64 {
-        let state = self.state.lock();
-        (state.live.len() + state.free.len()) as u64 * self.file_bytes
-    }
 }
 
 #[cfg(test)]

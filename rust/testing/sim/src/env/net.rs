@@ -55,12 +55,6 @@ impl Net {
         }
     }
 
-    /// Cuts a node off, or lets it back in.
-    pub fn cut(&mut self, node: NodeId, off: bool) {
-        self.cut_way(node, Way::In, off);
-        self.cut_way(node, Way::Out, off);
-    }
-
     /// Cuts one direction of a node's links, or mends it.
     pub fn cut_way(&mut self, node: NodeId, way: Way, off: bool) {
         let set = match way {

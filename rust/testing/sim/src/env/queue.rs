@@ -66,11 +66,6 @@ impl<E> Queue<E> {
         Some(entry.event)
     }
 
-    /// Events that are still to come.
-    pub fn len(&self) -> usize {
-        self.heap.len()
-    }
-
     /// These events do not happen after all.
     pub fn cancel(&mut self, is_meant: impl Fn(&E) -> bool) {
         self.heap.retain(|Reverse(entry)| !is_meant(&entry.event));
