@@ -75,6 +75,24 @@ impl AnyCall for InThread {
     }
 }
 
+/// A commit that could not be submitted at once.
+struct SlowCommit;
+
+impl AnyCall for SlowCommit {
+    fn poll<'py>(&mut self, _: Python<'py>, _: &Core) -> PyResult<Progress<Bound<'py, PyAny>>> {
+        Ok(Progress::Blocked)
+    }
+
+    fn resume<'py>(
+        &mut self,
+        py: Python<'py>,
+        core: &Core,
+    ) -> PyResult<Progress<Bound<'py, PyAny>>> {
+        core.commit(py)?;
+        Ok(Progress::Done(py.None().into_bound(py)))
+    }
+}
+
 /// The asynchronous side of a cluster.
 #[pyclass(module = "aurora_engine._engine", subclass, frozen)]
 pub struct Aio {
@@ -213,7 +231,10 @@ impl AsyncTransaction {
         self.0.run(py, make)
     }
 
-    fn finish<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyAny>> {
+    /// Commits. Returns the future of the commit, or `None` if it is already durable.
+    ///
+    /// `watched` asks for a future that [`AsyncCore::watch_commit`] accepts, which costs more than a plain one.
+    fn finish<'py>(&self, py: Python<'py>, watched: bool) -> PyResult<Option<Bound<'py, PyAny>>> {
         self.0.check_loop(py)?;
         let core = &self.0.core;
         if self.0.is_busy() {
@@ -232,17 +253,26 @@ impl AsyncTransaction {
             error.set_cause(py, Some(unseen));
             return Err(error);
         }
-        let Some(submitted) = core.try_submit().or_raise(py)? else {
-            let core = core.clone();
-            return later(py, move |py| core.commit(py).map(|()| py.None()));
+        let slow = |waits| self.0.enqueue(py, SlowCommit, Some(waits)).map(Some);
+        let submitted = match core.try_submit().or_raise(py)? {
+            Progress::Done(submitted) => submitted,
+            Progress::Durable(held) => return slow(Progress::Durable(held)),
+            Progress::Lock(_) | Progress::Blocked => return slow(Progress::Blocked),
         };
         give_back_soon();
         if core.db.cluster(py)?.is_told(submitted.durable_at()) {
             core.acknowledge(submitted, Ok(())).or_raise(py)?;
-            return Ready::nothing(py);
+            return Ok(None);
         }
         let event_loop = self.0.event_loop(py)?;
-        self.0.in_flight.wait(&event_loop, core, submitted)
+        let future = match watched {
+            true => self.0.new_future(&event_loop)?,
+            false => event_loop.call_method0(intern!(py, "create_future"))?,
+        };
+        self.0
+            .in_flight
+            .wait(&event_loop, &future, core, submitted)?;
+        Ok(Some(future))
     }
 }
 
@@ -278,11 +308,11 @@ impl AsyncTransaction {
             self.0.roll_back(py)?;
             return Ready::nothing(py);
         }
-        if self.0.core.is_open() {
-            self.finish(py)
-        } else {
-            Ready::nothing(py)
-        }
+        let commit = match self.0.unseen_commit(py)? {
+            None if self.0.core.is_open() => self.finish(py, false)?,
+            commit => commit,
+        };
+        commit.map_or_else(|| Ready::nothing(py), Ok)
     }
 
     /// Returns the row of a key, or None. `for_update=True` also locks the row.
@@ -513,7 +543,14 @@ impl AsyncTransaction {
 
     /// Commits now, instead of at the end of the async with statement.
     fn commit<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyAny>> {
-        self.finish(py)
+        if self.0.unseen_commit(py)?.is_some() {
+            return Err(aurora_session::Error::Ended).or_raise(py);
+        }
+        let Some(future) = self.finish(py, true)? else {
+            return Ready::nothing(py);
+        };
+        self.0.watch_commit(&future)?;
+        Ok(future)
     }
 
     /// The commit, once it is durable.

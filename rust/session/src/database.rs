@@ -118,8 +118,8 @@ impl Database {
         let cluster = self.cluster()?;
         waiter.block(|interrupt| match wait {
             Wait::Lock(wait) => cluster.wait_lock(&wait, lock_timeout, interrupt),
-            Wait::Failure(error) => {
-                cluster.settle(&cluster.engine(), Stop::Failed(*error), interrupt)
+            Wait::Failure(held) => {
+                cluster.settle(&cluster.engine(), Stop::Failed(*held.error), interrupt)
             }
             Wait::Storage {
                 instance,

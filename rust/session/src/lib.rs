@@ -81,7 +81,7 @@ pub use statement::long_values::LongValues;
 pub use statement::read::{Get, GetMany};
 pub use statement::write::{Changes, Delete, Insert, Update, Upsert};
 pub use statement::write_many::WriteMany;
-pub use step::{Engine, Halt, Progress, Thread, Tried, Waiter};
+pub use step::{Engine, Halt, HeldError, Progress, Thread, Tried, Waiter};
 pub use table::defaults::Defaults;
 pub use table::handle::TableHandle;
 pub use transaction::commit::Submitted;

@@ -3,6 +3,8 @@
 use std::sync::Arc;
 
 use aurora_engine::{EngineError, LockWait, Stop};
+use aurora_page::Lsn;
+use aurora_proto::Volume;
 use aurora_runtime::{Cluster, EmbeddedVolume, Instance};
 use parking_lot::{Mutex, MutexGuard};
 
@@ -35,15 +37,42 @@ impl From<Error> for Halt {
 /// The result of one attempt at a step. A halted step has changed nothing and can be tried again.
 pub type Tried<T> = Result<T, Halt>;
 
-/// How far a statement got without blocking.
+/// How far a statement or a submit got without blocking.
 #[derive(Debug)]
 pub enum Progress<T> {
     /// It finished.
     Done(T),
     /// It waits for a row lock. Register the wait with `Cluster::notify_lock`, then poll again.
     Lock(LockWait),
+    /// It failed because of a commit that is not durable yet. Register [`HeldError::durable_at`] with
+    /// `Cluster::notify_durable`, then report [`HeldError::release`].
+    Durable(HeldError),
     /// It waits for storage or for another thread. Continue it in a thread that may block.
     Blocked,
+}
+
+/// An error that another commit caused. A crash could still undo that commit, so the error is
+/// reported only once the commit is durable [15].
+#[derive(Clone, Debug)]
+pub struct HeldError {
+    pub(crate) error: Box<EngineError>,
+    lsn: Lsn,
+}
+
+impl HeldError {
+    /// The LSN that must be durable before the error is reported.
+    pub fn durable_at(&self) -> Lsn {
+        self.lsn
+    }
+
+    /// The error to report, given the outcome that `Cluster::notify_durable` delivered. A blocking call reports the same.
+    pub fn release(self, cluster: &Cluster, outcome: Result<(), aurora_runtime::Error>) -> Error {
+        match outcome {
+            // The outcome is the committer's, who also gets an error if the writer crashed after the commit became durable.
+            Err(failure) if !cluster.is_there(self.lsn) => failure.into(),
+            _ => (*self.error).into(),
+        }
+    }
 }
 
 /// How a caller blocks. The Python binding releases the GIL and checks for signals here.
@@ -82,9 +111,8 @@ impl Waiter for Thread {
 pub(crate) enum Wait {
     /// A row lock.
     Lock(LockWait),
-    /// The step failed because of another commit, which is not durable yet. A crash could still
-    /// undo that commit, so the error is reported only after the wait [15].
-    Failure(Box<EngineError>),
+    /// The commit that made the step fail.
+    Failure(HeldError),
     /// A page, a segment, an LSN, relief from back-pressure or a new writer.
     Storage {
         instance: Arc<Instance>,
@@ -108,7 +136,9 @@ impl Wait {
             Halt::Stop(Stop::WaitLock(wait)) => return Ok(Wait::Lock(wait)),
             Halt::Stop(Stop::Failed(error)) => match error {
                 _ if !cluster.is_there(error.rests_on()) => {
-                    return Ok(Wait::Failure(Box::new(error)));
+                    let lsn = error.rests_on().min(instance.volume().numbered());
+                    let error = Box::new(error);
+                    return Ok(Wait::Failure(HeldError { error, lsn }));
                 }
                 // The runtime knows whether these pass.
                 EngineError::Volume(_) | EngineError::WriterMoved { .. } => Stop::Failed(error),

@@ -6,7 +6,8 @@ use aurora_engine::{EngineError, Isolation};
 use aurora_page::Value;
 use aurora_runtime::Fault;
 use aurora_session::{
-    Call, Error, Insert, Options, Phase, Progress, Statement, Submitted, Thread, Transaction,
+    Call, Error, HeldError, Insert, Options, Phase, Progress, Statement, Submitted, Thread,
+    Transaction,
 };
 
 use crate::common::{Bank, engine_error, row};
@@ -78,7 +79,9 @@ fn a_locked_row_times_out_a_thread_and_is_reported_to_an_event_loop() {
     holder.rollback(Thread);
     let polled = txn.poll(&mut call, &mut update);
     assert!(matches!(polled, Ok(Progress::Done(()))));
-    let submitted = txn.try_submit().unwrap().unwrap();
+    let Ok(Progress::Done(submitted)) = txn.try_submit() else {
+        panic!("the commit was not submitted")
+    };
     assert!(txn.committed().is_none());
     txn.wait_committed(Thread, submitted).unwrap();
     assert_eq!(bank.balance(1), Some(2));
@@ -93,6 +96,15 @@ fn submit_while_paused(bank: &Bank, statement: impl Statement) -> Submitted {
     txn.submit(Thread).unwrap()
 }
 
+/// Ends the faults, and returns a held error once its cause is durable.
+fn released(bank: &Bank, held: HeldError) -> EngineError {
+    let cluster = bank.cluster();
+    assert!(cluster.vdl() < held.durable_at());
+    cluster.end_faults();
+    let outcome = cluster.wait_told(held.durable_at(), &|| false);
+    engine_error(Err::<(), _>(held.release(cluster, outcome)))
+}
+
 /// Polls a statement that fails because of `cause`, and returns its error.
 fn error_after(
     bank: &Bank,
@@ -100,11 +112,10 @@ fn error_after(
     cause: &Submitted,
     mut statement: impl Statement,
 ) -> EngineError {
-    let mut call = Call::default();
-    let polled = txn.poll(&mut call, &mut statement);
-    assert!(matches!(polled, Ok(Progress::Blocked)));
-    bank.cluster().end_faults();
-    let error = engine_error(txn.resume(Thread, &mut call, &mut statement));
+    let Ok(Progress::Durable(held)) = txn.poll(&mut Call::default(), &mut statement) else {
+        panic!("the error was not held")
+    };
+    let error = released(bank, held);
     assert!(bank.cluster().vdl() >= error.rests_on());
     assert!(error.rests_on() <= cause.durable_at());
     error
@@ -137,10 +148,11 @@ fn a_serialization_failure_is_reported_only_once_its_cause_is_durable() {
     bank.balance_in(&txn, 1);
     txn.execute(Thread, bank.set(2, 0)).unwrap();
     let _cause = submit_while_paused(&bank, bank.set(1, 0));
-    assert!(txn.try_submit().unwrap().is_none());
+    let Ok(Progress::Durable(held)) = txn.try_submit() else {
+        panic!("the error was not held")
+    };
     assert!(!txn.is_open());
-    bank.cluster().end_faults();
-    let error = engine_error(txn.commit(Thread));
+    let error = released(&bank, held);
     assert!(matches!(error, EngineError::SerializationFailure { .. }));
     assert!(bank.cluster().vdl() >= error.rests_on());
 }

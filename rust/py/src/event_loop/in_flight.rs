@@ -9,8 +9,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use aurora_engine::LockWait;
+use aurora_page::Lsn;
 use aurora_runtime::Error;
-use aurora_session::Submitted;
+use aurora_session::{HeldError, Submitted};
 use parking_lot::Mutex;
 use pyo3::intern;
 use pyo3::prelude::*;
@@ -40,6 +41,8 @@ enum What {
     },
     /// An operation whose lock has not come.
     Lock(Py<Pending>),
+    /// An operation that failed because of a commit that is not durable yet.
+    Failure(Py<Pending>, HeldError),
 }
 
 /// What all event loops of one cluster wait for.
@@ -95,26 +98,49 @@ impl InFlight {
         Ok(home)
     }
 
-    /// A future that is resolved when the commit is durable.
-    pub fn wait<'py>(
+    /// Resolves `future` when the commit is durable.
+    pub fn wait(
         self: &Arc<Self>,
-        event_loop: &Bound<'py, PyAny>,
+        event_loop: &Bound<'_, PyAny>,
+        future: &Bound<'_, PyAny>,
         core: &Arc<Core>,
         submitted: Submitted,
-    ) -> PyResult<Bound<'py, PyAny>> {
-        let py = event_loop.py();
-        let home = self.home(event_loop)?;
-        let future = event_loop.call_method0(intern!(py, "create_future"))?;
-        let id = self.new_id();
+    ) -> PyResult<()> {
         let after = submitted.durable_at();
         let what = What::Commit {
             submitted,
             core: core.clone(),
             future: future.clone().unbind(),
         };
+        self.wait_durable(event_loop, after, what)
+    }
+
+    /// Fails the operation when the commit that caused its error is durable.
+    pub fn wait_cause(
+        self: &Arc<Self>,
+        event_loop: &Bound<'_, PyAny>,
+        pending: &Bound<'_, Pending>,
+        held: HeldError,
+    ) -> PyResult<()> {
+        let lsn = held.durable_at();
+        self.wait_durable(
+            event_loop,
+            lsn,
+            What::Failure(pending.clone().unbind(), held),
+        )
+    }
+
+    fn wait_durable(
+        self: &Arc<Self>,
+        event_loop: &Bound<'_, PyAny>,
+        lsn: Lsn,
+        what: What,
+    ) -> PyResult<()> {
+        let (home, id) = (self.home(event_loop)?, self.new_id());
+        let cluster = self.db.cluster(event_loop.py())?;
         self.waiting.lock().insert(id, Waiting { what, home });
-        self.db.cluster(py)?.notify_durable(after, id);
-        Ok(future)
+        cluster.notify_durable(lsn, id);
+        Ok(())
     }
 
     /// An id for something to wait for.
@@ -192,6 +218,7 @@ impl InFlight {
 fn resolve(py: Python<'_>, waiting: Waiting, outcome: Result<(), Error>) -> PyResult<()> {
     let (submitted, core, future) = match waiting.what {
         What::Lock(pending) => return Pending::wake(pending.bind(py), outcome),
+        What::Failure(pending, held) => return pending.get().fail(py, held, outcome),
         What::Commit {
             submitted,
             core,

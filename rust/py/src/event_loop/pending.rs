@@ -3,8 +3,8 @@
 //! - What waits for a row's lock waits without a thread: hundreds of tasks may wait for one row, and a thread pool full of
 //!   them would leave no thread to whoever is to give the lock back. The wake-up comes through the volume's completions, as a
 //!   durable commit's does; then the operation is tried again.
-//! - An operation that waits for a page, or for the commit that caused its error to become durable, continues in the
-//!   loop's thread pool until it is done or meets a lock.
+//! - An error waits in the same way until the commit that caused it is durable.
+//! - An operation that waits for a page continues in the loop's thread pool until it is done or meets one of those waits.
 //! - The operations of one transaction are done one after the other, in the order in which they were called.
 
 use std::collections::VecDeque;
@@ -14,19 +14,21 @@ use std::thread::{self, ThreadId};
 use std::time::Instant;
 
 use aurora_engine::LockWait;
-use aurora_session::Progress;
+use aurora_session::{HeldError, Progress};
 use parking_lot::Mutex;
 use pyo3::exceptions::PyRuntimeError;
 use pyo3::intern;
 use pyo3::prelude::*;
 use pyo3::sync::PyOnceLock;
-use pyo3::types::PyTuple;
+use pyo3::types::{PyDict, PyTuple};
 
 use crate::convert::errors::raise;
 use crate::event_loop::in_flight::InFlight;
 use crate::event_loop::ready::{Failed, Ready, Unseen};
 use crate::event_loop::running_loop;
 use crate::exceptions::{Raise, is_a};
+use crate::interpreter::hooks::hooks;
+use crate::session::raise_session;
 use crate::statement::ops::Operation;
 use crate::statement::txn::{AnyCall, Call, Core};
 
@@ -59,8 +61,11 @@ pub struct AsyncCore {
     line: Mutex<VecDeque<Py<Pending>>>,
     /// Where the transaction was begun, if a loop was running there.
     home: OnceLock<Option<Place>>,
-    /// Errors that nobody has awaited yet.
+    /// Immediate errors that nobody has awaited yet.
     unseen: Arc<Unseen>,
+    /// Futures whose outcome nobody has retrieved: each failed operation with its error, and a commit with `None`.
+    /// A future removes itself, because its traceback may then refer to the transaction.
+    unseen_futures: PyOnceLock<Py<PyDict>>,
     /// Savepoints whose blocks are open, the innermost last.
     blocks: Mutex<Vec<usize>>,
 }
@@ -73,6 +78,7 @@ impl AsyncCore {
             line: Mutex::default(),
             home: OnceLock::new(),
             unseen: Arc::default(),
+            unseen_futures: PyOnceLock::new(),
             blocks: Mutex::default(),
         })
     }
@@ -133,7 +139,43 @@ impl AsyncCore {
 
     /// The error of an operation that nobody knows of, as it was not awaited.
     pub fn unseen(&self, py: Python<'_>) -> Option<PyErr> {
-        self.unseen.first(py)
+        self.unseen.first(py).or_else(|| {
+            let mut futures = self.unseen_futures.get(py)?.bind(py).iter();
+            let (_, error) = futures.find(|(_, error)| !error.is_none())?;
+            Some(PyErr::from_value(error))
+        })
+    }
+
+    /// The future of a commit whose outcome nobody has retrieved or given up on.
+    pub fn unseen_commit<'py>(&self, py: Python<'py>) -> PyResult<Option<Bound<'py, PyAny>>> {
+        let futures = self.unseen_futures.get(py);
+        let commit = futures.and_then(|all| all.bind(py).iter().find(|(_, error)| error.is_none()));
+        let Some((future, _)) = commit else {
+            return Ok(None);
+        };
+        if future.call_method0(intern!(py, "cancelled"))?.is_truthy()? {
+            self.unseen_futures(py).del_item(future)?;
+            return Ok(None);
+        }
+        Ok(Some(future))
+    }
+
+    /// Records a future of [`AsyncCore::new_future`] as that of the commit.
+    pub fn watch_commit(&self, future: &Bound<'_, PyAny>) -> PyResult<()> {
+        let py = future.py();
+        self.unseen_futures(py).set_item(future, py.None())
+    }
+
+    /// A future that tells the transaction when its outcome is retrieved.
+    pub fn new_future<'py>(&self, event_loop: &Bound<'py, PyAny>) -> PyResult<Bound<'py, PyAny>> {
+        let py = event_loop.py();
+        let class = hooks(py)?.operation_future.bind(py);
+        class.call1((event_loop, self.unseen_futures(py)))
+    }
+
+    fn unseen_futures<'py>(&self, py: Python<'py>) -> &Bound<'py, PyDict> {
+        let new = || PyDict::new(py).unbind();
+        self.unseen_futures.get_or_init(py, new).bind(py)
     }
 
     /// The block of a savepoint begins: its number.
@@ -199,8 +241,18 @@ impl AsyncCore {
                 waits => Some(waits),
             }
         };
+        self.enqueue(py, call, first)
+    }
+
+    /// Puts a call in the line and returns its future. `first` is the result of its first try, if it had one.
+    pub fn enqueue<'py>(
+        self: &Arc<Self>,
+        py: Python<'py>,
+        call: impl AnyCall + 'static,
+        first: Option<Progress<Bound<'py, PyAny>>>,
+    ) -> PyResult<Bound<'py, PyAny>> {
         let event_loop = self.event_loop(py)?;
-        let future = event_loop.call_method0(intern!(py, "create_future"))?;
+        let future = self.new_future(&event_loop)?;
         let pending = Pending {
             txn: self.clone(),
             call: Mutex::new(Some(Box::new(call))),
@@ -294,11 +346,30 @@ impl Pending {
 impl Pending {
     /// Does what the operation waits for.
     fn go_on(slf: &Bound<'_, Self>, waits: Progress<Bound<'_, PyAny>>) -> PyResult<()> {
-        match waits {
-            Progress::Done(value) => slf.get().resolve(slf.py(), Ok(value)),
+        let (py, this) = (slf.py(), slf.get());
+        let waiting = match waits {
+            Progress::Done(value) => return this.resolve(py, Ok(value)),
             Progress::Lock(wait) => Pending::await_lock(slf, wait),
+            Progress::Durable(held) => {
+                this.txn
+                    .in_flight
+                    .wait_cause(this.event_loop.bind(py), slf, held)
+            }
             Progress::Blocked => Pending::go_to_pool(slf),
-        }
+        };
+        // Nothing would end a wait that could not begin, as after a close.
+        waiting.or_else(|error| this.resolve(py, Err(error)))
+    }
+
+    /// The commit that caused the operation's error is durable, or the wait for it has failed.
+    pub fn fail(
+        &self,
+        py: Python<'_>,
+        held: HeldError,
+        outcome: Result<(), aurora_runtime::Error>,
+    ) -> PyResult<()> {
+        let error = held.release(self.txn.core.db.cluster_any(py)?, outcome);
+        self.resolve(py, Err(raise_session(py, error)))
     }
 
     /// The lock has come, or it is the operation's turn.
@@ -414,9 +485,15 @@ impl Pending {
             Ok(value) => self
                 .future
                 .call_method1(py, intern!(py, "set_result"), (value,))?,
-            Err(error) => self
-                .future
-                .call_method1(py, intern!(py, "set_exception"), (error,))?,
+            Err(error) => {
+                let (error, unseen) = (error.into_value(py), self.txn.unseen_futures(py));
+                // A commit is there already.
+                if !unseen.contains(&self.future)? {
+                    unseen.set_item(&self.future, &error)?;
+                }
+                self.future
+                    .call_method1(py, intern!(py, "set_exception"), (error,))?
+            }
         };
         Ok(())
     }
@@ -433,9 +510,14 @@ impl Expired {
     }
 }
 
-/// What the pool says of an operation that has come upon a lock.
+/// What an operation that comes back from the pool waits for on the loop.
 #[pyclass(module = "aurora_engine._engine", frozen)]
-struct LockWanted(LockWait);
+struct Wanted(Want);
+
+enum Want {
+    Lock(LockWait),
+    Durable(HeldError),
+}
 
 /// An operation in the loop's thread pool.
 #[pyclass(module = "aurora_engine._engine", frozen)]
@@ -452,8 +534,10 @@ impl PoolJob {
         };
         let outcome = call.resume(py, &this.txn.core);
         *this.call.lock() = Some(call);
+        let wanted = |want| Py::new(py, Wanted(want)).map(Py::into_any);
         match outcome? {
-            Progress::Lock(wait) => Ok(Bound::new(py, LockWanted(wait))?.into_any().unbind()),
+            Progress::Lock(wait) => wanted(Want::Lock(wait)),
+            Progress::Durable(held) => wanted(Want::Durable(held)),
             Progress::Done(value) => Ok(value.unbind()),
             Progress::Blocked => Err(PyRuntimeError::new_err(
                 "the operation did not finish in the thread pool",
@@ -472,14 +556,15 @@ impl PoolDone {
         let pending = self.0.bind(py);
         match running.call_method0(intern!(py, "result")) {
             Err(error) => pending.get().resolve(py, Err(error)),
-            Ok(value) => match value.cast::<LockWanted>() {
-                Ok(wanted) if pending.get().is_done(py)? => {
+            Ok(value) => match value.cast::<Wanted>().map(|wanted| &wanted.get().0) {
+                Ok(Want::Lock(wait)) if pending.get().is_done(py)? => {
                     // Cancelled meanwhile: its place in the queue is of no use.
                     let cluster = pending.get().txn.core.db.cluster(py)?;
-                    cluster.forget_lock(&wanted.get().0);
+                    cluster.forget_lock(wait);
                     Ok(())
                 }
-                Ok(wanted) => Pending::await_lock(pending, wanted.get().0),
+                Ok(Want::Lock(wait)) => Pending::go_on(pending, Progress::Lock(*wait)),
+                Ok(Want::Durable(held)) => Pending::go_on(pending, Progress::Durable(held.clone())),
                 Err(_) => pending.get().resolve(py, Ok(value)),
             },
         }

@@ -22,6 +22,7 @@ pub struct Hooks {
     pub plain_stream: Py<PyAny>,
     pub progress_bar: Py<PyAny>,
     pub restoration: Py<PyAny>,
+    pub operation_future: Py<PyAny>,
     pub async_scan: Py<PyAny>,
     pub async_restore_rows: Py<PyAny>,
     pub to_numpy: Py<PyAny>,

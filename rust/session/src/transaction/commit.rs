@@ -5,7 +5,7 @@ use aurora_page::Lsn;
 
 use crate::database::Commit;
 use crate::error::{Error, Result};
-use crate::step::{Engine, Tried, Wait, Waiter};
+use crate::step::{Engine, Progress, Tried, Wait, Waiter};
 use crate::transaction::{State, Transaction};
 
 /// A commit that has its LSN and may not be durable yet.
@@ -38,27 +38,23 @@ impl Transaction {
             }
             std::mem::replace(&mut *state, State::Ended)
         };
-        if let State::Failed(error) = &ended {
-            self.db.wait(waiter, Wait::Failure(error.clone()), None)?;
-        }
         let txn = ended.open(&self.db)?;
         self.db.step(waiter, |engine| self.submit_at(engine, txn))
     }
 
-    /// As [`Transaction::submit`], without blocking. After `None`, call `submit` or `commit` in a thread.
-    pub fn try_submit(&self) -> Result<Option<Submitted>> {
+    /// As [`Transaction::submit`], without blocking. It never returns `Lock`.
+    ///
+    /// After `Blocked` the transaction is still open: call `submit` or `commit` in a thread.
+    pub fn try_submit(&self) -> Result<Progress<Submitted>> {
         self.db.cluster()?;
         let Some(mut state) = self.state.try_lock() else {
-            return Ok(None);
+            return Ok(Progress::Blocked);
         };
         let txn = state.open(&self.db)?;
         let outcome = match self.db.attempt(None, |engine| self.submit_at(engine, txn)) {
-            Ok(Ok(submitted)) => Ok(Some(submitted)),
-            Ok(Err(Wait::Failure(error))) => {
-                *state = State::Failed(error);
-                return Ok(None);
-            }
-            Ok(Err(Wait::Lock(_) | Wait::Storage { .. })) => return Ok(None),
+            Ok(Ok(submitted)) => Ok(Progress::Done(submitted)),
+            Ok(Err(Wait::Failure(held))) => Ok(Progress::Durable(held)),
+            Ok(Err(Wait::Lock(_) | Wait::Storage { .. })) => return Ok(Progress::Blocked),
             Err(error) => Err(error),
         };
         *state = State::Ended;

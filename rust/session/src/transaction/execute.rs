@@ -12,8 +12,6 @@ use crate::transaction::{State, Transaction};
 pub struct Call {
     /// At READ COMMITTED the snapshot advances once per statement, not once per attempt.
     begun: bool,
-    /// An error that is reported once the commit that caused it is durable.
-    failure: Option<Box<EngineError>>,
 }
 
 impl Transaction {
@@ -40,7 +38,7 @@ impl Transaction {
     ) -> Result<Progress<S::Output>> {
         self.db.cluster()?;
         self.admit(statement)?;
-        let (Some(mut state), None) = (self.state.try_lock(), &call.failure) else {
+        let Some(mut state) = self.state.try_lock() else {
             return Ok(Progress::Blocked);
         };
         let txn = state.open(&self.db)?;
@@ -48,10 +46,7 @@ impl Transaction {
         Ok(match self.db.attempt(self.pinned(), step)? {
             Ok(done) => Progress::Done(done),
             Err(Wait::Lock(wait)) => Progress::Lock(wait),
-            Err(Wait::Failure(error)) => {
-                call.failure = Some(error);
-                Progress::Blocked
-            }
+            Err(Wait::Failure(held)) => Progress::Durable(held),
             // `resume` tries again before it waits: by then another caller may have served the stop.
             Err(Wait::Storage { .. }) => Progress::Blocked,
         })
@@ -59,7 +54,7 @@ impl Transaction {
 
     /// Continues a statement for which [`Transaction::poll`] returned [`Progress::Blocked`].
     ///
-    /// It blocks for everything but row locks, so that lock waits cannot exhaust a thread pool.
+    /// It does not block for row locks or for other commits, so that those waits cannot exhaust a thread pool.
     /// It never returns `Blocked`.
     pub fn resume<S: Statement>(
         &self,
@@ -67,9 +62,6 @@ impl Transaction {
         call: &mut Call,
         statement: &mut S,
     ) -> Result<Progress<S::Output>> {
-        if let Some(error) = call.failure.take() {
-            self.db.wait(waiter, Wait::Failure(error), None)?;
-        }
         let mut state = waiter.lock(&self.state);
         let txn = state.open(&self.db)?;
         loop {
@@ -77,6 +69,7 @@ impl Transaction {
             match self.db.attempt(self.pinned(), step)? {
                 Ok(done) => return Ok(Progress::Done(done)),
                 Err(Wait::Lock(wait)) => return Ok(Progress::Lock(wait)),
+                Err(Wait::Failure(held)) => return Ok(Progress::Durable(held)),
                 Err(wait) => self.db.wait(waiter, wait, None)?,
             }
         }

@@ -13,7 +13,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use aurora_engine::{Attempt, EngineError, Isolation, Mode, Txn};
+use aurora_engine::{Attempt, Isolation, Mode, Txn};
 use aurora_page::Lsn;
 use aurora_runtime::{Cluster, Connection, Instance, LOCK_TIMEOUT_DEFAULT, PqMode};
 use parking_lot::Mutex;
@@ -48,8 +48,6 @@ impl Default for Options {
 enum State {
     New,
     Open(Box<ForkSafe<Txn>>),
-    /// Ended by a failed `try_submit`. `submit` reports the error once the commit that caused it is durable.
-    Failed(Box<EngineError>),
     Ended,
 }
 
@@ -196,7 +194,7 @@ impl Transaction {
             None => Phase::Busy,
             Some(State::New) => Phase::New,
             Some(State::Open(txn)) => Phase::Open(txn.snapshot()),
-            Some(State::Failed(_) | State::Ended) => Phase::Ended,
+            Some(State::Ended) => Phase::Ended,
         }
     }
 
@@ -253,7 +251,7 @@ impl State {
         match self {
             State::Open(txn) => Ok(txn.get_mut()),
             State::New => db.cluster().and(Err(Error::NotBegun)),
-            State::Failed(_) | State::Ended => db.cluster().and(Err(Error::Ended)),
+            State::Ended => db.cluster().and(Err(Error::Ended)),
         }
     }
 }

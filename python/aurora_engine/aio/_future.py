@@ -1,0 +1,34 @@
+"""The future of an operation or a commit that has to wait."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Generator
+from typing import Any
+
+
+class OperationFuture(asyncio.Future[Any]):
+    """A future that removes itself from its transaction's ``unseen`` when its outcome is retrieved."""
+
+    def __init__(self, loop: asyncio.AbstractEventLoop, unseen: dict[OperationFuture, BaseException | None]) -> None:
+        super().__init__(loop=loop)
+        self._unseen = unseen
+
+    def result(self) -> Any:
+        self._mark_seen()
+        return super().result()
+
+    def exception(self) -> BaseException | None:
+        self._mark_seen()
+        return super().exception()
+
+    def __await__(self) -> Generator[Any, None, Any]:
+        # Awaiting a finished future bypasses `result`. A task that has to wait calls it when it wakes.
+        self._mark_seen()
+        return super().__await__()
+
+    __iter__ = __await__
+
+    def _mark_seen(self) -> None:
+        if self.done():
+            self._unseen.pop(self, None)
