@@ -9,12 +9,15 @@
 //! ```
 
 use std::ops::Range;
+use std::path::Path;
 
 use aurora_page::crc32c;
 use ring::aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
 use ring::digest::{self, SHA256};
 use ring::hkdf::{self, HKDF_SHA256};
 use ring::rand::{SecureRandom, SystemRandom};
+
+use crate::error::Error;
 
 /// The format of packed objects and manifests.
 pub(crate) const FORMAT: u16 = 1;
@@ -96,16 +99,21 @@ impl Key {
     }
 }
 
-fn random<const N: usize>() -> [u8; N] {
+fn random<const N: usize>() -> Result<[u8; N], Error> {
     let mut bytes = [0; N];
-    let filled = SystemRandom::new().fill(&mut bytes);
-    filled.expect("the system gives random bytes");
-    bytes
+    let failed = |_| {
+        Error::io(
+            Path::new("getrandom(2)"),
+            std::io::Error::other("the system gave no random bytes"),
+        )
+    };
+    SystemRandom::new().fill(&mut bytes).map_err(failed)?;
+    Ok(bytes)
 }
 
 /// A random id for a writer, a manifest or a log range.
-pub(crate) fn random_id() -> u64 {
-    u64::from_le_bytes(random())
+pub(crate) fn random_id() -> Result<u64, Error> {
+    random().map(u64::from_le_bytes)
 }
 
 fn nonce(chunk: u32) -> Nonce {
@@ -138,7 +146,9 @@ pub(crate) struct Packer {
 impl Packer {
     /// Begins an object of this name; the first bytes of it.
     pub(crate) fn new(name: &str, key: Option<&Key>) -> (Packer, Vec<u8>) {
-        let salt = key.map_or([0; 32], |_| random());
+        let salt = key.map_or([0; 32], |_| {
+            random().expect("the system gives random bytes")
+        });
         let mut head = Vec::with_capacity(HEAD_BYTES);
         head.extend_from_slice(MAGIC);
         head.extend_from_slice(&FORMAT.to_le_bytes());

@@ -121,7 +121,7 @@ impl Copy<'_> {
         let (lsn, time_us) = (plan.lsn.0, plan.time_us);
         Ok(BackupManifest {
             number: 1,
-            nonce: format!("{:016x}", random_id()),
+            nonce: format!("{:016x}", random_id()?),
             epoch: source.epoch,
             // Nothing is known of what was committed after it.
             written_us: time_us,

@@ -108,7 +108,7 @@ impl Uploader<'_> {
         level: u8,
     ) -> Result<(), StepError> {
         let blobs = self.put_blobs(next, nodes, &range.blobs)?;
-        let name = format!("log/{:020}-{:020}-{:016x}", from.0, to.0, random_id());
+        let name = format!("log/{:020}-{:020}-{:016x}", from.0, to.0, random_id()?);
         self.put(next, &name, &range.bytes)?;
         next.log.push(LogEntry {
             object: name,

@@ -249,7 +249,7 @@ impl<'a> Uploader<'a> {
     /// The cluster knows of a writer before the backup does, so that no crash leaves it with a backup that it takes for another's.
     fn register(&mut self) -> Result<(), StepError> {
         if !self.registered {
-            let id = random_id();
+            let id = random_id()?;
             self.source
                 .edit_manifest(&|manifest| lineage::with_writer(manifest, &self.known, id))?;
             self.registered = true;
@@ -500,7 +500,7 @@ impl<'a> Uploader<'a> {
         self.check_ranges(&next)?;
         let lost_whole = self.whole.number != 0 && self.has_lost_whole()?;
         next.number = self.known.number + 1;
-        next.nonce = format!("{:016x}", random_id());
+        next.nonce = format!("{:016x}", random_id()?);
         next.written_us = written_us;
         let whole =
             self.whole.number == 0 || next.number - self.whole.number > CHANGES_MAX || lost_whole;
