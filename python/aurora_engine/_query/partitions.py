@@ -15,12 +15,14 @@ import socket
 import tempfile
 import threading
 from collections.abc import Iterator, Sequence
-from multiprocessing import AuthenticationError
-from multiprocessing.connection import Client, Connection, Listener
 from pathlib import Path
-from typing import Any, Self
+from typing import TYPE_CHECKING, Any, Self
 
 from aurora_engine.exceptions import AuroraError, ClusterClosed
+
+# Importing the package must not load `multiprocessing`.
+if TYPE_CHECKING:
+    from multiprocessing.connection import Connection
 
 _BATCH, _END, _FAILED = b"B", b"E", b"F"
 _KEY_BYTES = 32
@@ -52,6 +54,9 @@ class Partition:
         return pa.RecordBatchReader.from_batches(schema, received)
 
     def _received(self) -> Iterator[Any]:
+        from multiprocessing import AuthenticationError  # noqa: PLC0415
+        from multiprocessing.connection import Client  # noqa: PLC0415
+
         import pyarrow as pa  # noqa: PLC0415
 
         gone = f"partition {self.number} is unavailable: its Partitions object was closed, or its process has exited"
@@ -100,6 +105,8 @@ class Partitions(Sequence[Partition]):
     """
 
     def __init__(self, scans: list[Any]) -> None:
+        from multiprocessing.connection import Listener  # noqa: PLC0415
+
         self._scans = scans
         self._dir = tempfile.TemporaryDirectory(prefix="aurora-parts-")
         self._key = secrets.token_bytes(_KEY_BYTES)
@@ -140,6 +147,8 @@ class Partitions(Sequence[Partition]):
         self._dir.cleanup()
 
     def _serve(self) -> None:
+        from multiprocessing import AuthenticationError  # noqa: PLC0415
+
         while not self._closed.is_set():
             # A caller with the wrong key, or one that is gone by now, is no reason to stop.
             with contextlib.suppress(OSError, EOFError, AuthenticationError):
