@@ -260,3 +260,15 @@ def test_what_makes_no_sense_is_refused(db: au.Cluster) -> None:
         scan.join(other, left_on=["id", "day"], right_on="id", how="semi")
     with pytest.raises(ex.InvalidOption, match="join before limit"):
         scan.limit(3).join(other, on="id", how="semi")
+
+
+def test_bad_arguments_do_not_take_a_one_shot_stream(db: au.Cluster) -> None:
+    class Stream:
+        def __arrow_c_stream__(self, requested_schema: object = None) -> object:
+            taken.append(self)
+            return pa.table({"id": [1]}).__arrow_c_stream__()
+
+    taken: list[Stream] = []
+    with pytest.raises(ex.InvalidOption, match="same number of key columns"):
+        db.scan(db.table("orders")).join(Stream(), left_on=["id", "customer"], right_on="id", how="semi")
+    assert not taken

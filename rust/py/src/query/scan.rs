@@ -186,6 +186,7 @@ impl Scan {
         right_on: Option<&Bound<'_, PyAny>>,
     ) -> PyResult<Scan> {
         let on = join_on(py, how, [on, left_on, right_on])?;
+        self.scan.check_join(&on).or_raise(py)?;
         if let Ok(other) = other.cast::<Scan>() {
             let (scan, other) = (self.scan.clone(), other.get());
             let joined = scan.join(Gil(py), &other.scan, &on).or_raise(py)?;

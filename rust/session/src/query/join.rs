@@ -143,7 +143,8 @@ impl Scan {
         self.checked()
     }
 
-    fn check_join(&self, on: &JoinOn) -> Result<()> {
+    /// Checks what does not depend on the other side. Call it before taking a stream that can be read only once.
+    pub fn check_join(&self, on: &JoinOn) -> Result<()> {
         self.check_ungrouped("join")?;
         if on.left.is_empty() || on.left.len() != on.right.len() {
             let expected = "the same number of key columns on both sides, at least one";
