@@ -35,7 +35,7 @@ use crate::table::arguments;
 use crate::table::definition::readable;
 use crate::table::handle::PyTable;
 use crate::transaction::blocking::Transaction;
-use crate::transaction::savepoint::{self, AsyncSavepoint};
+use crate::transaction::savepoint::AsyncSavepoint;
 
 type Job = Box<dyn FnOnce(Python<'_>) -> PyResult<Py<PyAny>> + Send>;
 
@@ -507,7 +507,7 @@ impl AsyncTransaction {
         #[pyo3(from_py_with = arguments::savepoint)] name: String,
     ) -> PyResult<Bound<'py, PyAny>> {
         self.check_idle(py)?;
-        savepoint::rollback_to(py, &self.0.core, &name)?;
+        self.0.core.rollback_to_named(Gil(py), &name).or_raise(py)?;
         Ready::nothing(py)
     }
 
@@ -518,7 +518,7 @@ impl AsyncTransaction {
         #[pyo3(from_py_with = arguments::savepoint)] name: String,
     ) -> PyResult<Bound<'py, PyAny>> {
         self.check_idle(py)?;
-        savepoint::release(py, &self.0.core, &name)?;
+        self.0.core.release_named(Gil(py), &name).or_raise(py)?;
         Ready::nothing(py)
     }
 

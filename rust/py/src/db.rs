@@ -3,14 +3,14 @@
 use std::ops::Deref;
 use std::sync::Arc;
 
-use aurora_engine::{Attempt, Commit};
+use aurora_engine::Commit;
 use aurora_page::Lsn;
 use aurora_runtime::{Cluster, Error};
 pub use aurora_session::Engine;
-use aurora_session::{Database, Waiter};
+use aurora_session::{Database, Halt, Waiter};
 use pyo3::prelude::*;
 
-use crate::session::{Gil, OrRaise, Tried};
+use crate::session::{Gil, OrRaise};
 
 /// An open cluster.
 pub struct Db {
@@ -50,12 +50,11 @@ impl Db {
     }
 
     /// Runs a step to its end at the writer.
-    pub fn run<T>(&self, py: Python<'_>, step: impl FnMut(&Engine) -> Tried<T>) -> PyResult<T> {
-        self.session.step(Gil(py), step).or_raise(py)
-    }
-
-    /// The same for a step that makes no Python objects.
-    pub fn call<T>(&self, py: Python<'_>, step: impl FnMut(&Engine) -> Attempt<T>) -> PyResult<T> {
+    pub fn run<T, H: Into<Halt>>(
+        &self,
+        py: Python<'_>,
+        step: impl FnMut(&Engine) -> Result<T, H>,
+    ) -> PyResult<T> {
         self.session.step(Gil(py), step).or_raise(py)
     }
 

@@ -23,13 +23,11 @@ const PAUSE_MAX: Duration = Duration::from_secs(1);
 pub enum Failure {
     /// Nothing was changed, and another attempt may succeed.
     Retryable,
-    /// A lock wait timed out. It is not retried: the caller has set how long to wait.
-    LockTimeout,
     /// The transaction's own token was already committed.
     TokenUsed,
     /// The commit with this LSN may or may not be durable.
     CommitUnknown(Lsn),
-    /// Any other error.
+    /// Any other error. That includes a lock timeout, because the caller has set how long to wait.
     Other,
 }
 
@@ -48,7 +46,7 @@ impl Failure {
                     error = source;
                 }
                 match error {
-                    EngineError::LockTimeout { .. } => Failure::LockTimeout,
+                    EngineError::LockTimeout { .. } => Failure::Other,
                     EngineError::TokenUsed { token: used, .. } if Some(&**used) == token => {
                         Failure::TokenUsed
                     }

@@ -80,7 +80,7 @@ fn the_token_resolves_an_unknown_outcome() {
 #[test]
 fn other_failures_are_not_retried() {
     let unknown = Failure::CommitUnknown(Lsn(5));
-    for failure in [Failure::LockTimeout, Failure::Other, unknown] {
+    for failure in [Failure::Other, unknown] {
         let mut retry = Retry::new(9, false);
         retry.failed(failure);
         assert_eq!(retry.next(), Next::Fail);

@@ -6,8 +6,8 @@ use aurora_engine::{EngineError, Isolation};
 use aurora_page::Value;
 use aurora_runtime::Fault;
 use aurora_session::{
-    Call, Error, HeldError, Insert, Options, Phase, Progress, Statement, Submitted, Thread,
-    Transaction,
+    Call, Error, Failure, HeldError, Insert, Options, Phase, Progress, Statement, Submitted,
+    Thread, Transaction,
 };
 
 use crate::common::{Bank, engine_error, row};
@@ -53,7 +53,12 @@ fn a_rollback_to_a_savepoint_keeps_earlier_changes() {
     let txn = bank.begin();
     txn.execute(Thread, bank.set(1, 1)).unwrap();
     let savepoint = txn.savepoint(Thread, Some("s".into())).unwrap();
-    assert_eq!(txn.savepoint_named(Thread, "s").unwrap(), savepoint);
+    txn.savepoint(Thread, Some("t".into())).unwrap();
+    txn.execute(Thread, bank.set(1, 5)).unwrap();
+    txn.rollback_to_named(Thread, "t").unwrap();
+    assert_eq!(bank.balance_in(&txn, 1), Some(1));
+    txn.release_named(Thread, "t").unwrap();
+    assert!(txn.rollback_to_named(Thread, "t").is_err());
     txn.execute(Thread, bank.set(2, 2)).unwrap();
     txn.leave_savepoint(Thread, savepoint, true).unwrap();
     assert!(txn.rollback_to(Thread, savepoint).is_err());
@@ -70,7 +75,12 @@ fn a_locked_row_times_out_a_thread_and_is_reported_to_an_event_loop() {
         lock_timeout: Some(Duration::from_millis(1)),
         ..Options::default()
     });
-    let timeout = engine_error(txn.execute(Thread, bank.set(1, 2)));
+    let timeout = txn.execute(Thread, bank.set(1, 2));
+    assert_eq!(
+        Failure::of(timeout.as_ref().unwrap_err(), None),
+        Failure::Other
+    );
+    let timeout = engine_error(timeout);
     assert!(matches!(timeout, EngineError::LockTimeout { .. }));
 
     let (mut call, mut update) = (Call::default(), bank.set(1, 2));

@@ -95,7 +95,6 @@ impl Cluster {
         tails: Option<bool>,
         repair_across_zones: bool,
     ) -> PyResult<Cluster> {
-        aurora_session::watch_forks();
         let mut options = match &path {
             Some(path) => OpenOptions::at(path),
             None => OpenOptions::memory(),
@@ -208,7 +207,7 @@ impl Cluster {
         let spec = extras.spec(py, name, schema)?;
         let cluster = self.writable(py)?;
         let (now_us, branch) = (cluster.now_us(), cluster.engine().branch());
-        let (table, commit) = self.db.call(py, |engine| {
+        let (table, commit) = self.db.run(py, |engine| {
             engine.create_table_with(name, &spec, exist_ok, now_us)
         })?;
         self.db.confirm(py, commit)?;
@@ -242,7 +241,7 @@ impl Cluster {
     /// Drops a table and frees its space.
     fn drop_table(&self, py: Python<'_>, name: &str) -> PyResult<()> {
         let now_us = self.writable(py)?.now_us();
-        match self.db.call(py, |engine| engine.drop_table(name, now_us))? {
+        match self.db.run(py, |engine| engine.drop_table(name, now_us))? {
             None => Err(unknown_table(py, name)),
             commit => self.db.confirm(py, commit),
         }
@@ -250,9 +249,7 @@ impl Cluster {
 
     /// The names of the tables.
     fn tables(&self, py: Python<'_>) -> PyResult<Vec<String>> {
-        let tables = self
-            .db
-            .call(py, |engine| engine.tables(engine.readable()))?;
+        let tables = self.db.run(py, |engine| engine.tables(engine.readable()))?;
         Ok(tables.iter().map(|table| table.name.clone()).collect())
     }
 
@@ -710,7 +707,7 @@ impl Cluster {
             let mut op = operation()?;
             let mut txn = self
                 .db
-                .call(py, |engine| engine.begin(Mode::ReadOnly { at: None }))?;
+                .run(py, |engine| engine.begin(Mode::ReadOnly { at: None }))?;
             match self.db.run(py, |engine| op.attempt(py, engine, &mut txn)) {
                 Err(error) if is_a(py, &error, "HistoryChanged") => {}
                 read => return read,

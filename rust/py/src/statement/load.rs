@@ -290,7 +290,7 @@ fn encode_some(
         let mut values = row_values(table, &object?).map_err(at)?;
         if table.table.auto.is_some() {
             let now_us = table.db.cluster(py)?.now_us();
-            table.db.call(py, |engine| {
+            table.db.run(py, |engine| {
                 engine.number_row(&table.table, &mut values, now_us)
             })?;
         }

@@ -25,7 +25,7 @@ use crate::statement::txn::Core;
 use crate::statement::waiting::{isolation_name, locking};
 use crate::table::arguments;
 use crate::table::handle::PyTable;
-use crate::transaction::savepoint::{self, Savepoint};
+use crate::transaction::savepoint::Savepoint;
 
 /// A transaction. Leaving its `with` statement commits it, or rolls it back on an error.
 #[pyclass(module = "aurora_engine._engine", frozen)]
@@ -261,7 +261,7 @@ impl Transaction {
         #[pyo3(from_py_with = arguments::savepoint)] name: String,
     ) -> PyResult<()> {
         self.check_loop(py)?;
-        savepoint::rollback_to(py, &self.core, &name)
+        self.core.rollback_to_named(Gil(py), &name).or_raise(py)
     }
 
     /// Removes the newest savepoint of this name and all later ones. The changes stay.
@@ -271,7 +271,7 @@ impl Transaction {
         #[pyo3(from_py_with = arguments::savepoint)] name: String,
     ) -> PyResult<()> {
         self.check_loop(py)?;
-        savepoint::release(py, &self.core, &name)
+        self.core.release_named(Gil(py), &name).or_raise(py)
     }
 
     /// The transaction's id in lock errors, or None before it is entered.

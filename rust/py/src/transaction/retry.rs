@@ -90,9 +90,7 @@ impl Retry {
     /// Classifies an exception by its class, because the user's function may raise any of them itself.
     fn failure(&self, error: &Bound<'_, PyAny>) -> PyResult<Failure> {
         let is = |name| error.is_instance(&class(error.py(), name)?);
-        Ok(if is("LockTimeout")? {
-            Failure::LockTimeout
-        } else if is("Retryable")? {
+        Ok(if is("Retryable")? && !is("LockTimeout")? {
             Failure::Retryable
         } else if is("TokenUsed")? && error.getattr("token")?.eq(&self.token)? {
             Failure::TokenUsed

@@ -50,18 +50,6 @@ impl Place {
     }
 }
 
-/// Undoes the changes since the newest savepoint of this name.
-pub fn rollback_to(py: Python<'_>, core: &Core, name: &str) -> PyResult<()> {
-    let savepoint = core.savepoint_named(Gil(py), name).or_raise(py)?;
-    core.rollback_to(Gil(py), savepoint).or_raise(py)
-}
-
-/// Removes the newest savepoint of this name and all later ones.
-pub fn release(py: Python<'_>, core: &Core, name: &str) -> PyResult<()> {
-    let savepoint = core.savepoint_named(Gil(py), name).or_raise(py)?;
-    core.release(Gil(py), savepoint).or_raise(py)
-}
-
 /// A savepoint of a transaction: `with tx.savepoint()`.
 #[pyclass(module = "aurora_engine._engine", frozen)]
 pub struct Savepoint(Place);

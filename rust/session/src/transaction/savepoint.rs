@@ -12,11 +12,6 @@ impl Transaction {
         self.edit(waiter, |txn| txn.savepoint(name))
     }
 
-    /// The newest savepoint of this name.
-    pub fn savepoint_named(&self, waiter: impl Waiter, name: &str) -> Result<Savepoint> {
-        self.edit(waiter, |txn| txn.savepoint_named(name))
-    }
-
     /// Undoes the changes since a savepoint. The savepoint stays.
     pub fn rollback_to(&self, waiter: impl Waiter, savepoint: Savepoint) -> Result<()> {
         self.edit(waiter, |txn| txn.rollback_to(savepoint))
@@ -25,6 +20,16 @@ impl Transaction {
     /// Removes a savepoint and all later ones. The changes stay.
     pub fn release(&self, waiter: impl Waiter, savepoint: Savepoint) -> Result<()> {
         self.edit(waiter, |txn| txn.release(savepoint))
+    }
+
+    /// As [`Transaction::rollback_to`], for the newest savepoint of this name.
+    pub fn rollback_to_named(&self, waiter: impl Waiter, name: &str) -> Result<()> {
+        self.edit(waiter, |txn| txn.rollback_to(txn.savepoint_named(name)?))
+    }
+
+    /// As [`Transaction::release`], for the newest savepoint of this name.
+    pub fn release_named(&self, waiter: impl Waiter, name: &str) -> Result<()> {
+        self.edit(waiter, |txn| txn.release(txn.savepoint_named(name)?))
     }
 
     /// Ends the scope of a savepoint: undoes its changes if the scope failed, then releases it.
