@@ -304,6 +304,8 @@ impl Recovery {
             jobs: Vec::new(),
             anew: self.anew,
         };
+        // This visits every group, so it must stay outside the loop.
+        let full_nodes = self.manifest.full();
         for (index, fence) in self.pgs.iter().enumerate() {
             let pg = PgId(index as u32);
             let holdings: Vec<Holding> = fence
@@ -311,9 +313,7 @@ impl Recovery {
                 .iter()
                 .map(|inv| self.holding(pg, inv, vdl))
                 .collect();
-            let full = self.manifest.pgs[index]
-                .nodes()
-                .intersection(self.manifest.full());
+            let full = self.manifest.pgs[index].nodes().intersection(full_nodes);
             if !full.is_subset(fence.counted)
                 && let Some(upto) = given_up_unseen(&holdings)
             {
@@ -333,7 +333,7 @@ impl Recovery {
             let floor = self.manifest.collection_floor;
             for target in targets.filter(|target| target.scl < tail) {
                 if target.is_tail() {
-                    let shared = self.shared_by_full(index, &holdings, tail);
+                    let shared = self.shared_by_full(full, &holdings, tail);
                     let jobs = jobs_for_tail(pg, target, &holdings, (shared, tail, floor));
                     plan.jobs.extend(jobs);
                 } else {
@@ -365,9 +365,8 @@ impl Recovery {
 
     /// Up to where every full copy of a group has everything, once those that answered are filled. Where one has not answered, tails know: what
     /// they have given up it has.
-    fn shared_by_full(&self, index: usize, holdings: &[Holding], tail: Lsn) -> Lsn {
-        let full = self.manifest.full().difference(self.anew);
-        let members = self.manifest.pgs[index].nodes().intersection(full);
+    fn shared_by_full(&self, full: NodeSet, holdings: &[Holding], tail: Lsn) -> Lsn {
+        let members = full.difference(self.anew);
         let filled = |id: NodeId| holdings.iter().any(|h| h.node == id).then_some(tail);
         let tails = holdings
             .iter()
