@@ -2,8 +2,13 @@
 
 use std::process::Command;
 
-/// Orders of each scenario.
-const ORDERS: &str = "400";
+/// The number of interleavings of each scenario.
+fn orders() -> &'static str {
+    match std::env::var("AURORA_TEST_TIER").as_deref() {
+        Ok("quick") => "50",
+        _ => "400",
+    }
+}
 
 fn run(program: &str, arguments: &[&str]) {
     let ended = Command::new(program).args(arguments).output();
@@ -20,7 +25,7 @@ fn run(program: &str, arguments: &[&str]) {
 fn the_engine_holds_in_every_order() {
     run(
         env!("CARGO_BIN_EXE_shuttle-engine"),
-        &["--iterations", ORDERS],
+        &["--iterations", orders()],
     );
 }
 
@@ -28,7 +33,7 @@ fn the_engine_holds_in_every_order() {
 fn the_runtime_holds_in_every_order() {
     run(
         env!("CARGO_BIN_EXE_shuttle-runtime"),
-        &["--iterations", ORDERS],
+        &["--iterations", orders()],
     );
 }
 

@@ -239,7 +239,7 @@ const KNOWN: [Known; 103] = [
         InjectedBug::RecoveryFromTwo,
         Kind::Pages,
         18,
-        "[10] i# cannot recover: pg#: nobody who",
+        "[10] i# cannot recover: pg#: the records after LSN # up to LSN # are on none of the copies",
     ),
     known(
         InjectedBug::NoReplication,
@@ -275,7 +275,7 @@ const KNOWN: [Known; 103] = [
         InjectedBug::ReadAnywhere,
         Kind::Database(Workload::Append),
         0,
-        "append: refused: table \"aurora.tables\": expected one at",
+        "append: refused: table \"aurora.tables\" does not exist at",
     ),
     known(
         InjectedBug::ReferenceBeforeQuorum,
@@ -335,7 +335,7 @@ const KNOWN: [Known; 103] = [
         InjectedBug::TornObjectAccepted,
         Kind::Backup,
         0,
-        "[backup] restore of manifest # to Latest: page #: /restored/layers/layer-#: damaged",
+        "[backup] restore of manifest # to Latest: page #: /restored/layers/layer-#: corrupt",
     ),
     known(
         InjectedBug::InventoryUnfenced,
@@ -419,7 +419,7 @@ const KNOWN: [Known; 103] = [
         InjectedBug::In(Bug::FetchOverNewer),
         Kind::Database(Workload::Large),
         0,
-        "the engine of i# reads: page # at",
+        "the engine of i# reads: page # is corrupt at",
     ),
     known(
         InjectedBug::In(Bug::PageNotMarked),
@@ -467,7 +467,7 @@ const KNOWN: [Known; 103] = [
         InjectedBug::In(Bug::SweepTakesLoads),
         Kind::Database(Workload::Load),
         14,
-        "the engine of i# reads: damaged page",
+        "the engine of i# reads: corrupt page",
     ),
     known(
         InjectedBug::In(Bug::LoadsForgotten),
@@ -533,7 +533,7 @@ const KNOWN: [Known; 103] = [
         InjectedBug::In(Bug::CrcIgnored),
         Kind::Database(Workload::Ddl),
         29,
-        "n# cannot read page # at #: page #: page #: expected CRC-",
+        "n# cannot read page # at #: page #: page #: checksum mismatch: expected CRC-",
     ),
     known(
         InjectedBug::In(Bug::LayerNotSynced),
