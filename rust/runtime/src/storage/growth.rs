@@ -63,8 +63,7 @@ impl Storage {
         }
         let mut meta = self.meta.lock();
         let lacks_room = self.volume.is_nearly_full() && meta.manifest.released().is_empty();
-        if meta.manifest.state == VolumeState::Open && lacks_room {
-            self.add_one(&mut meta)?;
+        if meta.manifest.state == VolumeState::Open && lacks_room && self.add_one(&mut meta)? {
             self.growth.ahead.fetch_add(1, Ordering::Relaxed);
         }
         Ok(())
@@ -75,15 +74,19 @@ impl Storage {
         if self.is_closed() {
             return Err(Error::Closed);
         }
-        // The last one may have gone to another: then there is nothing to be added, and the step finds out.
-        if self.volume.segments() > seen || self.has_just_grown() || !self.volume.can_grow() {
+        // If another thread has added the segment, the step finds it when it tries again.
+        if self.volume.segments() > seen || self.has_just_grown() {
             return Ok(());
         }
-        self.add_one(&mut meta)
+        self.add_one(&mut meta).map(drop)
     }
 
-    /// One compare-and-swap of the manifest [4].
-    fn add_one(&self, meta: &mut Meta) -> Result<(), Error> {
+    /// Adds a segment with one compare-and-swap of the manifest [4]. Returns false if the volume has its maximum size.
+    fn add_one(&self, meta: &mut Meta) -> Result<bool, Error> {
+        // Only a check under the manifest's lock counts: another thread may have added the last segment meanwhile.
+        if !self.volume.can_grow() {
+            return Ok(false);
+        }
         let members = placement::of_next(&meta.manifest, self.volume.gone())?;
         let next = meta
             .manifest
@@ -92,7 +95,7 @@ impl Storage {
         meta.advance(next)?;
         self.volume.add_segment(members);
         *self.growth.grown.lock() = Some(Instant::now());
-        Ok(())
+        Ok(true)
     }
 
     /// Whether another thread added a segment a moment ago that nobody uses yet. Who asked for one at the same time is served by
@@ -125,6 +128,21 @@ mod tests {
         );
         assert_eq!(segments_max(5 << 20, 2 << 20), 2);
         assert_eq!(segments_max(1, 2 << 20), 1, "it is there already");
+    }
+
+    /// `grow_ahead` checks the size before it waits for the lock, and another thread may add the last segment meanwhile.
+    #[test]
+    fn no_segment_is_added_beyond_the_maximum_size() {
+        let cluster = Cluster::open(OpenOptions {
+            segment_bytes: Some(4 << 20),
+            volume_bytes_max: 8 << 20,
+            ..OpenOptions::memory()
+        })
+        .unwrap();
+        let storage = &cluster.parts().storage;
+        let add = || storage.add_one(&mut storage.meta.lock()).unwrap();
+        assert_eq!([add(), add()], [true, false]);
+        assert_eq!(cluster.status().segments, 2);
     }
 
     /// The lock was held for which everybody waits who finds no room: the handler of a signal that wrote something waited for itself.
