@@ -37,8 +37,8 @@ CASES ?= 5000
 # How many cases the random tests run: "quick" or "full". The tests read it too, and default to "full" without make.
 export AURORA_TEST_TIER ?= quick
 ifeq ($(AURORA_TEST_TIER),quick)
-export PROPTEST_CASES ?= 24
-export PROPTEST_RNG_SEED ?= 1
+# Not exported: `make test-full` starts in this tier, and would hand the small counts to its steps.
+PROPTEST := PROPTEST_CASES=$(or $(PROPTEST_CASES),24) PROPTEST_RNG_SEED=$(or $(PROPTEST_RNG_SEED),1)
 SEEDS ?= 30
 SEEDS_BEYOND ?= 10
 else
@@ -91,7 +91,7 @@ build: $(VENV)/.dev ## Debug build of the workspace and its tests
 
 .PHONY: test-rust
 test-rust: $(VENV)/.dev ## Rust tests; CRATE=store for one crate, TEST_ARGS=name for some tests
-	cargo test --locked $(if $(CRATE),-p aurora-$(CRATE),--workspace) --no-fail-fast -- --test-threads=4 $(TEST_ARGS)
+	$(PROPTEST) cargo test --locked $(if $(CRATE),-p aurora-$(CRATE),--workspace) --no-fail-fast -- --test-threads=4 $(TEST_ARGS)
 
 .PHONY: test-python
 test-python: debug-engine ## Python tests, examples and docs; PYTEST_ARGS="tests/query -k name"
