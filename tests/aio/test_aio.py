@@ -365,7 +365,7 @@ async def test_a_cancelled_load_leaves_nothing(db: au.Cluster, accounts: au.Tabl
 
 
 async def test_run_refuses_what_is_not_awaitable(db: au.Cluster, accounts: au.Table[Account]) -> None:
-    with pytest.raises(ex.AsyncMisuse, match="expected an async function"):
+    with pytest.raises(ex.AsyncMisuse, match="the function is not async"):
         await db.aio.run(lambda tx: None)  # type: ignore[arg-type,return-value]
 
 

@@ -101,8 +101,8 @@ def test_a_row_class_without_key_makes_no_table() -> None:
     ("columns", "key", "message"),
     [
         ({"id": int, "name": str | None}, "id", r'column "name" \(text \| None\), got column "name" \(text\)'),
-        ({"id": int}, "id", r'expected no further column, got column "name" \(text\)'),
-        ({"id": int, "name": str, "more": int}, "id", r'expected column "more" \(int64\), got no further column'),
+        ({"id": int}, "id", r'the stored table has column "name" \(text\), which'),
+        ({"id": int, "name": str, "more": int}, "id", r'the given schema has column "more" \(int64\), which'),
         ({"id": int, "name": str}, au.desc("id"), r"expected the key \(id descending\), got \(id\)"),
         ({"id": int, "name": str}, ("id", "name"), r"expected the key \(id, name\), got \(id\)"),
     ],

@@ -341,7 +341,7 @@ def test_run_refuses_a_function_that_has_done_nothing_yet(db: au.Cluster) -> Non
         yield
 
     for fn in (later, lazy):
-        with pytest.raises(ex.AsyncMisuse, match="does its work when called"):
+        with pytest.raises(ex.AsyncMisuse, match="its work is not done; pass a plain function"):
             db.run(fn, token="once")
         assert db.committed("once") is None
     assert db.run(lambda _tx: 5, token="once") == 5

@@ -228,8 +228,8 @@ class RowType(type):
     ) -> RowType:
         """Creates a row class. ``key`` names the primary key. A class without a key can only be a base class."""
         if extra:
-            expected = "the arguments key, indexes and constraints"
-            raise SchemaError(f"row class {name}: expected {expected}, got {', '.join(sorted(extra))}")
+            unknown = ", ".join(sorted(extra))
+            raise SchemaError(f"row class {name}: unknown argument {unknown}; use key, indexes or constraints")
         own = _own_columns(namespace)
         defaults = {column: namespace.pop(column) for column in own if column in namespace}
         for column, default in defaults.items():

@@ -21,6 +21,16 @@ def invalid_option(option: str, expected: str, got: object) -> InvalidOption:
     return InvalidOption(f"option {option}: expected {expected}, got {said}", option=option, expected=expected, got=got)
 
 
+def check_path_or_memory(operation: str, path: object, *, memory: bool) -> None:
+    """Raises unless exactly one of ``path`` and ``memory`` says where a new cluster goes."""
+    if memory == (path is not None):
+        fault = "a path and memory=True cannot be combined" if memory else "no location was given"
+        raise InvalidOption(
+            f"{operation}: {fault}; pass either a path or memory=True",
+            option="path", expected="a path or memory=True", got="both" if memory else "neither",
+        )  # fmt: skip
+
+
 def check_name(option: str, name: object) -> None:
     """Raises unless the value is an instance name or ``None``."""
     if not isinstance(name, str | None):

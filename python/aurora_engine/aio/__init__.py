@@ -46,7 +46,7 @@ def _begun(work: Awaitable[T]) -> Awaitable[T]:
     """Give what a function has returned, if that can be awaited: one that was not async has done its work already."""
     if inspect.isawaitable(work):
         return work
-    raise AsyncMisuse(f"run: expected an async function, got one that returns {work!r:.60}")
+    raise AsyncMisuse(f"run: the function is not async (it returned {work!r:.60}); use async def, or db.run")
 
 
 class Aio(_engine.Aio, Generic[C]):

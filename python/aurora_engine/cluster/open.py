@@ -9,7 +9,15 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any, Literal
 
-from aurora_engine._util.arguments import MIB, REPLICAS_MAX, TIB, check_flag, check_size, invalid_option
+from aurora_engine._util.arguments import (
+    MIB,
+    REPLICAS_MAX,
+    TIB,
+    check_flag,
+    check_path_or_memory,
+    check_size,
+    invalid_option,
+)
 from aurora_engine.backup import BYTES_PER_S, RETENTION_DAYS, place_of, rest_of
 from aurora_engine.backup import Key as BackupKey
 from aurora_engine.cluster import Cluster
@@ -116,11 +124,7 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
         RestoreIncomplete: A restore is unfinished, and data that is needed to open the cluster cannot be fetched.
         QuorumLost, ReadOnlyCluster, DiskFull, Corrupt: The storage is not usable. The message has the details.
     """
-    if memory == (path is not None):
-        raise InvalidOption(
-            "open: expected a path or memory=True, got " + ("both" if memory else "neither"),
-            option="path", expected="a path or memory=True", got="both" if memory else "neither",
-        )  # fmt: skip
+    check_path_or_memory("open", path, memory=memory)
     directory = None if path is None else os.fsdecode(path)
     if directory == "":
         raise invalid_option("path", "a directory", "an empty string")

@@ -10,7 +10,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 from aurora_engine._engine import Commit
-from aurora_engine._util.arguments import MIB
+from aurora_engine._util.arguments import MIB, check_path_or_memory
 from aurora_engine._util.progress import byte_progress
 from aurora_engine.backup import (
     BYTES_PER_S,
@@ -115,12 +115,7 @@ def restore(
         OutsideWindow, UnknownSnapshot: The point in time is not in the backup.
         NotACluster: The directory is not empty.
     """
-    if memory == (path is not None):
-        got = "both" if memory else "neither"
-        raise InvalidOption(
-            f"restore: expected a path or memory=True, got {got}",
-            option="path", expected="a path or memory=True", got=got,
-        )  # fmt: skip
+    check_path_or_memory("restore", path, memory=memory)
     if at is not None and token is not None:
         raise InvalidOption(
             "restore: at and token cannot be combined; pass only one",

@@ -231,9 +231,13 @@ def _difference(wanted: _engine.Schema, there: _engine.Schema) -> str:
     """The first thing in which two schemas differ, as expected and got."""
     for index in range(max(len(wanted.columns), len(there.columns))):
         expected, got = (
-            f'column "{part[0]}" ({part[1]}{" | None" if part[2] else ""})' if part else "no further column"
+            f'column "{part[0]}" ({part[1]}{" | None" if part[2] else ""})' if part else None
             for part in (next(iter(schema.columns[index : index + 1]), None) for schema in (wanted, there))
         )
+        if expected is None:
+            return f"the stored table has {got}, which the given schema lacks"
+        if got is None:
+            return f"the given schema has {expected}, which the stored table lacks"
         if expected != got:
             return f"expected {expected}, got {got}"
     expected, got = (

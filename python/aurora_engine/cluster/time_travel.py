@@ -8,7 +8,7 @@ import os
 from typing import Any, Self
 
 from aurora_engine import _engine
-from aurora_engine._util.arguments import MIB, invalid_option
+from aurora_engine._util.arguments import MIB, check_path_or_memory, invalid_option
 from aurora_engine.backup import status_of
 from aurora_engine.backup.digest import digests
 from aurora_engine.cluster.tables import table_name
@@ -111,8 +111,7 @@ class TimeTravel(_engine.Cluster):
             DiskFailed: The directory is on a different file system.
             QuorumLost: In some protection group, no reachable copy has all the data for that point in time.
         """
-        if memory == (path is not None):
-            raise invalid_option("path", "a path or memory=True", "both" if memory else "neither")
+        check_path_or_memory("clone", path, memory=memory)
         return type(self)(
             None if path is None else os.fsdecode(path),
             cache_bytes=cache_bytes,

@@ -192,12 +192,13 @@ class Writing(_engine.Cluster):
 
 
 def check_done(result: T) -> T:
-    """Refuses what has not run yet: a commit beside it, and its token, would say that the work is done."""
+    """Rejects work that has not run yet. The commit and its token would claim that it is done."""
+    remedy = "pass a plain function, or use db.aio.run for an async one"
     if inspect.iscoroutine(result) or inspect.isgenerator(result):
         kind = "a coroutine" if inspect.iscoroutine(result) else "a generator"
         result.close()
-        raise AsyncMisuse(f"run: expected a function that does its work when called, got one that returns {kind}")
+        raise AsyncMisuse(f"run: the function returned {kind}, so its work is not done; {remedy}")
     if inspect.isawaitable(result) or inspect.isasyncgen(result):
         name = type(result).__name__
-        raise AsyncMisuse(f"run: expected a function that does its work when called, got one that returns {name}")
+        raise AsyncMisuse(f"run: the function returned {name}, so its work is not done; {remedy}")
     return result

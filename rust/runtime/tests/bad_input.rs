@@ -59,13 +59,13 @@ fn a_place_that_is_no_cluster_is_named_and_left_alone() {
         create: false,
         ..small(&dir)
     };
-    not_a_cluster(missing.clone(), "nothing");
+    not_a_cluster(missing.clone(), "does not exist");
     not_a_cluster(
         OpenOptions {
             read_only: true,
             ..small(&dir)
         },
-        "nothing",
+        "does not exist",
     );
     assert!(!dir.0.exists());
     fs::create_dir_all(&dir.0).unwrap();

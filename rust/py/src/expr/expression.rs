@@ -450,7 +450,7 @@ impl Expr {
     }
 
     fn __bool__(&self, py: Python<'_>) -> PyResult<bool> {
-        let message = "an expression has no truth value: use &, | and ~ instead of and, or and not";
+        let message = "an expression has no truth value: use &, | and ~ instead of and, or and not, and put each comparison in parentheses";
         Err(Raise::new(py, "TypeMismatch", message).err())
     }
 

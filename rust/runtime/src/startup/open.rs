@@ -62,7 +62,7 @@ pub(crate) fn site_on(options: &OpenOptions, disk: Arc<dyn Disk>) -> Result<Site
     })?;
     if !disk.exists(&dir) {
         if !options.create || options.read_only {
-            return Err(not_a_cluster(&dir, "nothing"));
+            return Err(not_a_cluster(&dir, "a path that does not exist"));
         }
         layout::make_dir(&*disk, &dir).map_err(|source| Error::io(&dir, source))?;
     }
@@ -99,7 +99,7 @@ pub(crate) fn prepare_site(options: &OpenOptions) -> Result<Site, Error> {
     }
     if !path.exists() {
         if !options.create || options.read_only {
-            return Err(not_a_cluster(path, "nothing"));
+            return Err(not_a_cluster(path, "a path that does not exist"));
         }
         layout::make_dir(&*disk, path).map_err(|source| Error::io(path, source))?;
     }
