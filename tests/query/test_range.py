@@ -94,7 +94,7 @@ def test_a_range_is_what_filtering_a_list_gives(
 @pytest.mark.parametrize(
     ("where", "error", "message"),
     [
-        (5, ex.TypeMismatch, r'where: expected a condition, as col\("n"\) > 3, got int 5'),
+        (5, ex.TypeMismatch, r'where: expected a condition, such as col\("n"\) > 3, got int 5'),
         (True, ex.TypeMismatch, "where: expected a condition"),
         (col("place") + 1, ex.TypeMismatch, "where="),
         (col("nowhere") > 1, ex.UnknownColumn, "nowhere"),
