@@ -153,7 +153,8 @@ def test_a_data_frame_makes_a_table(frame: Any) -> None:
     ],
 )
 def test_options_that_cannot_be(options: dict[str, Any], option: str) -> None:
-    with pytest.raises(ex.InvalidOption, match=r"expected .*, got") as caught:
+    words = "pass either a path or memory=True" if option == "path" else r"expected .*, got"
+    with pytest.raises(ex.InvalidOption, match=words) as caught:
         au.open(**{"memory": True, **options})
     assert caught.value.option == option
     assert caught.value.expected
