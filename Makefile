@@ -9,6 +9,7 @@ MAKEFLAGS += --no-builtin-rules --no-print-directory
 
 VENV := .venv
 PY := $(VENV)/bin/python
+PIP_INSTALL := $(PY) -m pip install --quiet --disable-pip-version-check --no-compile
 export CARGO_TARGET_DIR := $(CURDIR)/target
 export VIRTUAL_ENV := $(CURDIR)/$(VENV)
 # One interpreter for every build of pyo3, so that cargo and maturin do not undo each other's work.
@@ -63,10 +64,11 @@ help: ## Show this list
 		/^[a-z-]+:.*## / { printf "  make %-13s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 .PHONY: setup
-setup: $(VENV)/.engine ## Make .venv, install the locked tools, build the engine into it (release)
+setup: $(VENV)/.dev $(VENV)/.engine ## Make .venv, install the locked tools, build the engine into it (release)
 
 .PHONY: demo
 demo: $(VENV)/.engine ## Load TPC-H data, commit from threads, lose an AZ, kill -9, reopen, verify
+	$(PIP_INSTALL) -c requirements/dev.txt polars pyarrow tpchgen-cli
 	$(PY) examples/demo.py $(DEMO_ARGS)
 
 ##@ Check it
@@ -131,7 +133,7 @@ fuzz: ## INPUTS=n wrong inputs for every decoder that reads disk or network; SEE
 	cargo run --locked --release -p aurora-fuzz -- --inputs $(INPUTS) $(if $(SEED),--seed $(SEED))
 
 .PHONY: soak
-soak: $(VENV)/.engine ## MINUTES=n of workloads with checkers on a real disk, under db.faults and kill -9; SEED=n
+soak: setup ## MINUTES=n of workloads with checkers on a real disk, under db.faults and kill -9; SEED=n
 	$(PY) -m tests.soak --minutes $(MINUTES) $(if $(SEED),--seed $(SEED))
 
 .PHONY: lint
@@ -155,11 +157,11 @@ asan: ## The Rust tests under AddressSanitizer (needs a nightly toolchain)
 
 ##@ Measure it
 .PHONY: bench
-bench: $(VENV)/.engine $(VENV)/.peers $(VENV)/.probe ## Compare with other engines; a full run rewrites the published figures; ONLY=commit for one group
+bench: setup $(VENV)/.peers $(VENV)/.probe ## Compare with other engines; a full run rewrites the published figures; ONLY=commit for one group
 	$(PY) -m benches.run $(if $(ONLY),--only $(ONLY)) $(BENCH_ARGS)
 
 .PHONY: bench-suite
-bench-suite: $(VENV)/.engine ## The pytest-benchmark suites, for comparing releases (--benchmark-compare)
+bench-suite: setup ## The pytest-benchmark suites, for comparing releases (--benchmark-compare)
 	$(PY) -m pytest benches --benchmark-only --benchmark-autosave $(PYTEST_ARGS)
 
 ##@ Work on it
@@ -197,11 +199,12 @@ $(PY):
 	"$(PYTHON)" -m venv $(VENV)
 
 $(VENV)/.dev: requirements/dev.txt | $(PY)
-	$(PY) -m pip install --quiet --disable-pip-version-check --no-compile -r requirements/dev.txt
+	$(PIP_INSTALL) -r requirements/dev.txt
 	@touch $@
 
 # The package is installed in place: a .pth file names python/, and the extension module is copied there.
-$(VENV)/.package: $(VENV)/.dev pyproject.toml
+$(VENV)/.package: requirements/dev.txt pyproject.toml | $(PY)
+	$(PIP_INSTALL) -c requirements/dev.txt maturin tqdm
 	site=$$($(PY) -c 'import site; print(site.getsitepackages()[0])'); \
 		$(VENV)/bin/maturin pep517 write-dist-info --metadata-directory "$$site" -i $(PY) >/dev/null; \
 		echo "$(CURDIR)/python" > "$$site/aurora_engine.pth"
@@ -214,13 +217,13 @@ $(VENV)/.engine: $(VENV)/.package $(RUST_SOURCES)
 	@touch $@
 
 .PHONY: debug-engine
-debug-engine: $(VENV)/.package
+debug-engine: $(VENV)/.dev $(VENV)/.package
 	cargo build --locked $(AS_IN_TESTS) --lib
 	install target/debug/lib_engine.so $(EXTENSION)
 	@rm -f $(VENV)/.engine
 
 $(VENV)/.peers: benches/peers/requirements.txt | $(PY)
-	$(PY) -m pip install --quiet --disable-pip-version-check -r benches/peers/requirements.txt
+	$(PIP_INSTALL) -r benches/peers/requirements.txt
 	@touch $@
 
 $(VENV)/.probe: $(PROBE_SOURCES) $(VENV)/.dev
@@ -228,9 +231,9 @@ $(VENV)/.probe: $(PROBE_SOURCES) $(VENV)/.dev
 	@touch $@
 
 $(VENV)/.docs: requirements/docs.txt | $(PY)
-	$(PY) -m pip install --quiet --disable-pip-version-check -r requirements/docs.txt
+	$(PIP_INSTALL) -r requirements/docs.txt
 	@touch $@
 
 $(VENV)/.lock: | $(PY)
-	$(PY) -m pip install --quiet --disable-pip-version-check uv
+	$(PIP_INSTALL) uv
 	@touch $@
