@@ -153,7 +153,8 @@ def test_a_data_frame_makes_a_table(frame: Any) -> None:
     ],
 )
 def test_options_that_cannot_be(options: dict[str, Any], option: str) -> None:
-    words = "pass either a path or memory=True" if option == "path" else r"expected .*, got"
+    has_one_location = options.get("memory", True) != ("path" in options)
+    words = r"expected .*, got" if has_one_location else "pass either a path or memory=True"
     with pytest.raises(ex.InvalidOption, match=words) as caught:
         au.open(**{"memory": True, **options})
     assert caught.value.option == option
