@@ -11,6 +11,7 @@ from pathlib import Path
 import hypothesis
 import pytest
 
+from tests.s3 import S3, MetadataService, isolate_from_aws, moto_server
 from tests.support import QUICK
 
 hypothesis.settings.register_profile("quick", max_examples=32, deadline=None, print_blob=True, derandomize=True)
@@ -37,6 +38,28 @@ def keys_are_heard(request: pytest.FixtureRequest) -> Iterator[None]:
     yield
     if pressed:
         gc.enable()
+
+
+@pytest.fixture(scope="session", autouse=True)
+def metadata_service() -> Iterator[MetadataService]:
+    """Keeps all tests and their subprocesses away from the machine's AWS account and its metadata service."""
+    with MetadataService() as service, pytest.MonkeyPatch.context() as patch:
+        isolate_from_aws(patch, service)
+        yield service
+
+
+@pytest.fixture(scope="session")
+def moto() -> Iterator[int]:
+    """The port of an S3 server on loopback."""
+    with moto_server() as port:
+        yield port
+
+
+@pytest.fixture
+def s3(moto: int) -> Iterator[S3]:
+    """An empty bucket behind a proxy that can inject faults."""
+    with S3(moto) as store:
+        yield store
 
 
 @pytest.fixture

@@ -4,20 +4,19 @@ from __future__ import annotations
 
 import datetime as dt
 import json
-import os
 import random
 import shutil
 import signal
 import socket
 import subprocess
 import sys
-from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
 import aurora_engine as au
 from aurora_engine import exceptions as ex
+from tests.s3 import S3
 from tests.support import eventually
 
 DATA = Path(__file__).parents[1] / "data" / "backups"
@@ -39,28 +38,6 @@ def put(db: au.Cluster, table: au.Table[Reading], rows: dict[int, int]) -> au.Co
 
 def content(db: au.Cluster) -> dict[int, int]:
     return {row.id: row.value for row in db.scan(db.table("readings", Reading))}
-
-
-@pytest.fixture(scope="module")
-def s3() -> Iterator[str]:
-    """The address of a bucket on an S3 server of this process."""
-    import boto3  # type: ignore[import-untyped]
-    from moto.server import ThreadedMotoServer
-
-    server = ThreadedMotoServer(ip_address="127.0.0.1", port=0, verbose=False)
-    server.start()
-    host, port = server.get_host_and_port()
-    keys = {"AWS_ACCESS_KEY_ID": "key", "AWS_SECRET_ACCESS_KEY": "secret", "AWS_REGION": "us-east-1"}
-    before = {name: os.environ.get(name) for name in keys}
-    os.environ.update(keys)
-    try:
-        client = boto3.client("s3", endpoint_url=f"http://{host}:{port}", region_name="us-east-1")
-        client.create_bucket(Bucket="backups")
-        yield f"http://{host}:{port}"
-    finally:
-        for name, value in before.items():
-            os.environ.pop(name) if value is None else os.environ.update({name: value})
-        server.stop()
 
 
 def test_everything_is_deleted_and_comes_back(tmp_path: Path) -> None:
@@ -100,8 +77,8 @@ def test_everything_is_deleted_and_comes_back(tmp_path: Path) -> None:
         assert content(db) == {1: 2, 2: 1, 3: 3, 4: 4}
 
 
-def test_a_bucket(s3: str, tmp_path: Path) -> None:
-    url = f"s3://backups/a/b?endpoint={s3}"
+def test_a_bucket(s3: S3, tmp_path: Path) -> None:
+    url = s3.url("a/b")
     with au.open(tmp_path / "db", backup=url, backup_key=lambda: KEY) as db:
         table = db.create_table("readings", Reading)
         db.load(table, [Reading(n, n) for n in range(2_000)])
@@ -114,17 +91,17 @@ def test_a_bucket(s3: str, tmp_path: Path) -> None:
         assert content(restored) == {n: 2 if n == 1 else n for n in range(2_000)}
 
 
-def test_places_that_are_none_say_what_is_wrong(s3: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_places_that_are_none_say_what_is_wrong(s3: S3, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     for url, words in (
         (str(tmp_path / "nothing"), "no such bucket or directory"),
-        (f"s3://missing/x?endpoint={s3}", "no such bucket or directory"),
-        (f"s3://backups/nothing?endpoint={s3}", "no backup found"),
+        (f"s3://missing/x?endpoint={s3.endpoint}", "no such bucket or directory"),
+        (s3.url("nothing"), "no backup found"),
     ):
         with pytest.raises(ex.BackupFailed, match=words):
             au.restore(url, memory=True)
         with pytest.raises(ex.BackupFailed, match=words):
             au.backups(url)
-    with au.open(memory=True, backup=f"s3://missing/x?endpoint={s3}") as db:
+    with au.open(memory=True, backup=f"s3://missing/x?endpoint={s3.endpoint}") as db:
         table = db.create_table("readings", Reading)
         put(db, table, {1: 1})
         with pytest.raises(ex.BackupFailed, match="no such bucket"):
@@ -138,7 +115,7 @@ def test_places_that_are_none_say_what_is_wrong(s3: str, tmp_path: Path, monkeyp
         closed.bind(("127.0.0.1", 0))
         monkeypatch.setenv("AWS_METADATA_ENDPOINT", f"http://127.0.0.1:{closed.getsockname()[1]}")
         with pytest.raises(ex.BackupFailed, match="credentials are missing, wrong"):
-            au.restore(f"s3://backups/x?endpoint={s3}", memory=True)
+            au.restore(s3.url(), memory=True)
 
 
 def test_options_are_checked(tmp_path: Path) -> None:

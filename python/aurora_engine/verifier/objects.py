@@ -8,8 +8,9 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any, Protocol
 
-from aurora_engine.exceptions import DiskFailed, InvalidOption, MissingExtra
+from aurora_engine.exceptions import DiskFailed, InvalidOption
 from aurora_engine.verifier.damage import damaged
+from aurora_engine.verifier.s3 import key_prefixes, s3_client
 
 Key = bytes | Callable[[], bytes] | None
 """The key of a backup, or what gives it."""
@@ -55,20 +56,20 @@ class LocalStore:
 
 
 class S3Store:
-    """Objects below a prefix of a bucket: ``s3://bucket/prefix?endpoint=…&region=…``.
-
-    Credentials come the usual ways of boto3, and so do region and endpoint where the URL does not say them.
-    """
+    """Objects below a prefix of a bucket: ``s3://bucket/prefix?endpoint=…&region=…``."""
 
     def __init__(self, url: str) -> None:
         place, _, query = url.removeprefix("s3://").partition("?")
         bucket, _, prefix = place.partition("/")
         self.url, self._bucket = url, bucket
-        self._prefix = f"{prefix.strip('/')}/" if prefix.strip("/") else ""
         settings = dict(pair.partition("=")[::2] for pair in query.split("&") if pair)
         if not bucket or settings.keys() - {"endpoint", "region"}:
             raise _not_a_url(url, "s3://bucket/prefix, optionally with the query parameters endpoint and region")
-        self._client = _client(settings)
+        self._client = s3_client(settings.get("endpoint"), settings.get("region"))
+        candidates = key_prefixes(prefix)
+        self._prefix = candidates[0]
+        if len(candidates) > 1:
+            self._prefix = next(filter(self._holds_backup, candidates), self._prefix)
 
     def names(self) -> dict[str, int]:
         """All objects and their lengths."""
@@ -86,6 +87,16 @@ class S3Store:
         except Exception as error:
             raise self._failed(error) from error
 
+    def _holds_backup(self, prefix: str) -> bool:
+        try:
+            self._client.head_object(Bucket=self._bucket, Key=f"{prefix}format")
+        except Exception as error:
+            # A policy may allow only one of the prefixes. If it allows none, the listing says so.
+            if isinstance(error, self._client.exceptions.ClientError) and _status(error) in (403, 404):
+                return False
+            raise self._failed(error) from error
+        return True
+
     def _told(self, ask: Callable[[], Any]) -> Any:
         try:
             return ask()
@@ -96,17 +107,8 @@ class S3Store:
         return DiskFailed(f"{self.url}: {error}", path=self.url)
 
 
-def _client(settings: dict[str, str]) -> Any:
-    try:
-        import boto3  # noqa: PLC0415 - an optional library
-        from botocore.exceptions import BotoCoreError  # noqa: PLC0415
-    except ImportError as error:
-        expected = "boto3: pip install 'aurora-engine[verify]'"
-        raise MissingExtra(f"reading s3:// needs the library {expected}", expected=expected) from error
-    try:
-        return boto3.client("s3", endpoint_url=settings.get("endpoint"), region_name=settings.get("region"))
-    except (BotoCoreError, ValueError) as error:
-        raise DiskFailed(f"s3: {error}", path=None) from error
+def _status(error: Any) -> int:
+    return int(error.response["ResponseMetadata"]["HTTPStatusCode"])
 
 
 def open_store(url: str) -> Store:

@@ -29,6 +29,7 @@ mod sync;
 mod task;
 mod upload;
 
+pub use self::object_store::s3::CredentialKind;
 pub use self::object_store::{ObjectPlace, Pieces, PlaceError, PlaceFault};
 pub use error::Error;
 pub use format::manifest::TableProof;

@@ -8,8 +8,10 @@ use aurora_control::backup::{RETENTION_DAYS_MAX, RETENTION_DAYS_MIN};
 
 use crate::error::Error;
 use crate::format::pack::{self, Key};
-use crate::object_store::address::{address, directory};
-use crate::object_store::{ObjectPlace, remote};
+use crate::object_store::address::{Address, address, directory};
+use crate::object_store::probe::probe;
+use crate::object_store::s3::{CredentialKind, credential_kind};
+use crate::object_store::{ObjectPlace, PlaceError, PlaceFault, Retries, connect};
 
 /// What the upload of a base may use, unless the caller says otherwise.
 const BYTES_PER_S_DEFAULT: u64 = 64 << 20;
@@ -104,11 +106,48 @@ impl BackupOptions {
         }
     }
 
-    /// Opens the object store. `create` creates a missing directory.
+    /// The credentials that a connection would use now, or `None` if it needs none. Makes no request.
+    pub fn credentials(&self) -> Option<CredentialKind> {
+        match (&self.place, address(&self.url)) {
+            (None, Ok(Address::Bucket(_))) => credential_kind(),
+            _ => None,
+        }
+    }
+
+    /// Tests, for at most three seconds, whether the location can hold a backup.
+    ///
+    /// # Errors
+    /// [`PlaceFault::Unsupported`] if it never can. Any other fault may pass.
+    pub fn probe(&self) -> Result<(), PlaceError> {
+        if self.place.is_some() {
+            return Ok(());
+        }
+        let invalid = |error: Error| PlaceError::unsupported(error.to_string());
+        probe(address(&self.url).map_err(invalid)?)
+    }
+
+    /// Fails if [`BackupOptions::probe`] finds that the location can never hold a backup.
+    pub fn check_store(&self) -> Result<(), Error> {
+        match self.probe() {
+            Err(error) if error.what == PlaceFault::Unsupported => Err(self.failed(error)),
+            _ => Ok(()),
+        }
+    }
+
+    /// Opens the object store for a caller that retries by itself. `create` creates a missing directory.
     pub(crate) fn place(&self, create: bool) -> Result<Arc<dyn ObjectPlace>, Error> {
+        self.connect(create, Retries::Brief)
+    }
+
+    /// As [`BackupOptions::place`], but each request waits out a short outage.
+    pub(crate) fn patient_place(&self, create: bool) -> Result<Arc<dyn ObjectPlace>, Error> {
+        self.connect(create, Retries::Patient)
+    }
+
+    fn connect(&self, create: bool, retries: Retries) -> Result<Arc<dyn ObjectPlace>, Error> {
         match &self.place {
             Some(place) => Ok(place.clone()),
-            None => remote::connect(&self.url, create),
+            None => connect(&address(&self.url)?, create, retries).map_err(|e| self.failed(e)),
         }
     }
 

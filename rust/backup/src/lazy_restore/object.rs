@@ -105,7 +105,7 @@ impl Source {
         }
         match &*place {
             Some(place) => Ok(place.clone()),
-            None => Ok(place.insert(self.options.place(false)?).clone()),
+            None => Ok(place.insert(self.options.patient_place(false)?).clone()),
         }
     }
 

@@ -8,11 +8,17 @@ use crate::error::Error;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Address {
     Directory(PathBuf),
-    Bucket {
-        bucket: String,
-        prefix: String,
-        settings: Vec<(String, String)>,
-    },
+    Bucket(BucketAddress),
+}
+
+/// The parts of an `s3://` URL.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct BucketAddress {
+    pub(crate) bucket: String,
+    /// As typed, without empty segments. Percent signs are ordinary characters.
+    pub(crate) prefix: String,
+    pub(crate) endpoint: Option<String>,
+    pub(crate) region: Option<String>,
 }
 
 /// Reads `s3://bucket/prefix?endpoint=…&region=…`, `file:///directory` or a directory.
@@ -28,19 +34,20 @@ pub(crate) fn address(url: &str) -> Result<Address, Error> {
         if bucket.is_empty() {
             return Err(invalid(url));
         }
-        let mut settings = Vec::new();
-        for pair in query.split('&').filter(|pair| !pair.is_empty()) {
-            let (key, value) = pair.split_once('=').ok_or_else(|| invalid(url))?;
-            if !["endpoint", "region"].contains(&key) {
-                return Err(invalid(url));
-            }
-            settings.push((key.into(), value.into()));
-        }
-        return Ok(Address::Bucket {
+        let segments: Vec<&str> = prefix.split('/').filter(|part| !part.is_empty()).collect();
+        let mut found = BucketAddress {
             bucket: bucket.into(),
-            prefix: prefix.trim_matches('/').into(),
-            settings,
-        });
+            prefix: segments.join("/"),
+            ..BucketAddress::default()
+        };
+        for pair in query.split('&').filter(|pair| !pair.is_empty()) {
+            match pair.split_once('=') {
+                Some(("endpoint", value)) => found.endpoint = Some(value.into()),
+                Some(("region", value)) => found.region = Some(value.into()),
+                _ => return Err(invalid(url)),
+            }
+        }
+        return Ok(Address::Bucket(found));
     }
     let path = url.strip_prefix("file://").unwrap_or(url);
     if path.is_empty() || path.contains("://") || path.contains('\0') {
@@ -71,13 +78,14 @@ mod tests {
             address("file:///a").expect("a directory"),
             Address::Directory("/a".into())
         );
-        let bucket = Address::Bucket {
+        let bucket = Address::Bucket(BucketAddress {
             bucket: "b".into(),
             prefix: "p/q".into(),
-            settings: vec![("endpoint".into(), "http://127.0.0.1:1".into())],
-        };
+            endpoint: Some("http://127.0.0.1:1".into()),
+            region: None,
+        });
         assert_eq!(
-            address("s3://b/p/q/?endpoint=http://127.0.0.1:1").expect("a bucket"),
+            address("s3://b/p//q/?endpoint=http://127.0.0.1:1").expect("a bucket"),
             bucket
         );
         for bad in ["", "s3://", "gs://b", "s3://b?secret=1", "s3://b?x"] {

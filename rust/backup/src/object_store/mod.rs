@@ -4,11 +4,39 @@
 //! objects or corrupts them.
 
 pub(crate) mod address;
-pub(crate) mod remote;
+mod directory;
+pub(crate) mod probe;
+mod runner;
+pub(crate) mod s3;
 mod temp_uploads;
+mod transfer;
 
 use std::fmt;
 use std::ops::Range;
+use std::sync::Arc;
+
+use address::Address;
+
+/// How long a request to a bucket is repeated while it fails for a reason that may pass.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Retries {
+    /// Twice, for a caller that reports the failure and tries again by itself.
+    Brief,
+    /// Through an outage of two minutes, for a caller whose work a failure would discard.
+    Patient,
+}
+
+/// Opens the object store at an address, without a request. `create` creates a missing directory.
+pub(crate) fn connect(
+    address: &Address,
+    create: bool,
+    retries: Retries,
+) -> Result<Arc<dyn ObjectPlace>, PlaceError> {
+    Ok(match address {
+        Address::Directory(path) => Arc::new(directory::Directory::open(path, create)?),
+        Address::Bucket(address) => Arc::new(s3::Bucket::open(address, retries)?),
+    })
+}
 
 /// Why an object could not be read or written.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -35,6 +63,8 @@ pub enum PlaceFault {
     Full,
     /// Whoever asked is closing.
     Stopped,
+    /// The store, or the way it is configured, cannot hold a backup. Waiting does not help.
+    Unsupported,
     /// Anything else: it may work later.
     Unreachable,
 }
@@ -50,6 +80,7 @@ impl fmt::Display for PlaceFault {
             }
             PlaceFault::Full => "no space left",
             PlaceFault::Stopped => "stopped",
+            PlaceFault::Unsupported => "the object store cannot be used",
             PlaceFault::Unreachable => "the object store request failed",
         })
     }
@@ -62,6 +93,10 @@ impl PlaceError {
             what,
             detail: detail.into(),
         }
+    }
+
+    pub(crate) fn unsupported(detail: impl Into<String>) -> PlaceError {
+        PlaceError::new(PlaceFault::Unsupported, detail)
     }
 }
 
@@ -87,6 +122,10 @@ pub trait ObjectPlace: Send + Sync + fmt::Debug {
     /// Removes what uploads have left whose process was killed, where the store has no rules that do so. None of the caller's is under way.
     fn clear_unfinished(&self) -> Result<(), PlaceError> {
         Ok(())
+    }
+    /// Whether the store was found to lack atomic create-only writes, so that they are emulated.
+    fn lacks_conditional_puts(&self) -> bool {
+        false
     }
     /// Ends what is under way and refuses what comes: whoever asked is closing.
     fn stop(&self) {}

@@ -196,7 +196,7 @@ fn layer_number(name: &str) -> Option<(u64, bool)> {
 impl Catalog {
     /// Reads what a backup says of itself.
     pub(crate) fn open(options: &BackupOptions) -> Result<Catalog, Error> {
-        let place = options.place(false)?;
+        let place = options.patient_place(false)?;
         Catalog::read(options, place).map_err(|failed| failed.of(options))
     }
 

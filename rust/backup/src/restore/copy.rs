@@ -27,7 +27,7 @@ pub fn copy_snapshot(
     watch: &dyn Fn(RestoreProgress) -> bool,
 ) -> Result<RestorePlan, Error> {
     to.check()?;
-    let (source, target) = (from.place(false)?, to.place(true)?);
+    let (source, target) = (from.patient_place(false)?, to.patient_place(true)?);
     let (from, to) = (from.bound_to(&source), to.bound_to(&target));
     watched(&[&source, &target], watch, |task| {
         let catalog = Catalog::open(&from)?;
@@ -77,7 +77,12 @@ impl Copy<'_> {
         let name = manifest_name(manifest.number);
         let (object, _) = pack(&name, self.to.key(), &json)?;
         self.task.settle()?;
-        self.place.put(&name, object, true).map_err(at(&name))?;
+        if let Err(error) = self.place.put(&name, object.clone(), true) {
+            // A retry collides with an earlier attempt whose answer was lost.
+            if error.what != PlaceFault::Exists || self.place.get(&name) != Ok(object) {
+                return Err(at(&name)(error));
+            }
+        }
         // What earlier copies have left that were killed. This one is a backup, whether that goes or not.
         let _ = self.place.clear_unfinished();
         Ok(())

@@ -73,7 +73,7 @@ fn with_catalog<T: Send>(
     watch: &dyn Fn(RestoreProgress) -> bool,
     work: impl FnOnce(Catalog, &Task) -> Result<T, Error> + Send,
 ) -> Result<T, Error> {
-    let place = from.place(false)?;
+    let place = from.patient_place(false)?;
     let from = from.bound_to(&place);
     watched(&[&place], watch, |task| work(Catalog::open(&from)?, task))
 }

@@ -6,6 +6,7 @@
 //! ```
 
 mod base;
+mod expiry;
 mod gc;
 pub(crate) mod lineage;
 pub(crate) mod progress;

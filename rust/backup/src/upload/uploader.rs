@@ -4,19 +4,20 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use aurora_control::backup::{self as decide, Era, PendingDeletions};
+use aurora_control::backup::{self as decide, Era};
 use aurora_page::Lsn;
 use aurora_proto::Manifest;
 use aurora_redo::History;
 use aurora_store::CommitPoint;
 
 use super::base::BaseJob;
+use super::expiry::Expiry;
 use super::lineage;
 use super::progress::{MetadataVersion, State};
 use super::source::BackupSource;
 use crate::format::manifest::{
-    BackupManifest, CHANGES_MAX, EraEntry, FORMAT_NAME, MANIFESTS, Restorable, SnapshotEntry,
-    VolumeFacts, is_object_name, manifest_name, manifest_number,
+    BackupManifest, CHANGES_MAX, EraEntry, FORMAT_NAME, Restorable, SnapshotEntry, VolumeFacts,
+    is_object_name, manifest_name,
 };
 use crate::format::pack::{pack, random_id};
 use crate::object_store::{ObjectPlace, PlaceFault};
@@ -80,10 +81,9 @@ pub(super) struct Uploader<'a> {
     registered: bool,
     /// The newest commit up to an LSN of a History, as the last range said.
     pub(super) newest: Option<Newest>,
-    /// Objects that no manifest names any more.
-    pending_deletes: PendingDeletions,
-    /// When this owner began: what waits is counted from then.
-    begun: Instant,
+    expiry: Expiry,
+    /// An event has said that the store lacks conditional puts.
+    told_unfenced: bool,
 }
 
 /// The newest commit of a History up to an LSN.
@@ -204,8 +204,8 @@ impl<'a> Uploader<'a> {
             swept: false,
             registered: false,
             newest: None,
-            pending_deletes: PendingDeletions::default(),
-            begun: Instant::now(),
+            expiry: Expiry::new(options.delete_after),
+            told_unfenced: false,
         };
         uploader.reload(&cluster)?;
         Ok(uploader)
@@ -309,8 +309,7 @@ impl<'a> Uploader<'a> {
         let gone = before
             .into_iter()
             .filter(|name| !self.known.objects.contains_key(name));
-        self.pending_deletes
-            .left(self.waited_us(), gone.collect::<Vec<_>>());
+        self.expiry.dropped(gone);
         let caught_up = match complete && !waits {
             true => begun,
             false => self.caught_up(begun),
@@ -319,34 +318,34 @@ impl<'a> Uploader<'a> {
         if !complete {
             self.source.state().wake();
         }
-        // Last: a store from which nothing may be deleted takes backups all the same.
         if let Some(before) = forgotten {
-            self.forget_manifests(before)?;
+            self.expiry.forget_manifests(before);
         }
-        self.delete_pending()?;
+        self.expire();
+        self.tell_unfenced();
         self.sweep()
     }
 
-    /// Time since this owner began.
-    fn waited_us(&self) -> u64 {
-        micros(self.begun.elapsed())
+    fn expire(&mut self) {
+        let is_needed = |name: &str| {
+            let mut of_base = self.base.iter().flat_map(BaseJob::objects);
+            self.known.objects.contains_key(name) || of_base.any(|needed| needed == name)
+        };
+        if let Some(error) = self.expiry.run(&*self.place, is_needed) {
+            let detail =
+                format!("expired objects stay in the store until it allows deletes: {error}");
+            self.source
+                .event("backup cannot delete", &self.options.url, Some(detail));
+        }
     }
 
-    fn delete_pending(&mut self) -> Result<(), StepError> {
-        let delete_after_us = micros(self.options.delete_after);
-        while let Some(name) = self.pending_deletes.due(self.waited_us(), delete_after_us) {
-            // One that has come to be needed again meanwhile stays.
-            let wanted = self
-                .base
-                .iter()
-                .flat_map(BaseJob::objects)
-                .any(|needed| needed == name);
-            if !wanted && !self.known.objects.contains_key(name) {
-                self.place.delete(name).map_err(at(name))?;
-            }
-            self.pending_deletes.done();
+    fn tell_unfenced(&mut self) {
+        if !self.told_unfenced && self.place.lacks_conditional_puts() {
+            self.told_unfenced = true;
+            let detail = "the store has no conditional puts, so two clusters that write here at the same moment may not notice each other";
+            self.source
+                .event("backup not fenced", &self.options.url, Some(detail.into()));
         }
-        Ok(())
     }
 
     fn caught_up(&self, begun: Instant) -> Instant {
@@ -549,16 +548,6 @@ impl<'a> Uploader<'a> {
         Ok(true)
     }
 
-    /// Manifests before the last one that is whole are read by nobody who begins now. One that is whole is left for whoever has begun.
-    fn forget_manifests(&self, before: u64) -> Result<(), StepError> {
-        for name in self.place.list(MANIFESTS).map_err(at("manifests"))? {
-            if manifest_number(&name).is_some_and(|number| number < before) {
-                self.place.delete(&name).map_err(at(&name))?;
-            }
-        }
-        Ok(())
-    }
-
     /// Has what uploads that did not end have left removed, once after each base. Nothing else that lies there is touched.
     fn sweep(&mut self) -> Result<(), StepError> {
         if self.swept || self.base.is_some() || self.known.bases.is_empty() {
@@ -567,7 +556,7 @@ impl<'a> Uploader<'a> {
         for prefix in ["base", "log", "blob"] {
             let mut found = self.place.list(prefix).map_err(at(prefix))?;
             found.retain(|name| is_object_name(name) && !self.known.objects.contains_key(name));
-            self.pending_deletes.found(self.waited_us(), found);
+            self.expiry.found(found);
         }
         // Nobody but this thread uploads now: no base is on its way.
         let unfinished = "unfinished uploads";
@@ -611,10 +600,6 @@ impl<'a> Uploader<'a> {
                 .collect();
         });
     }
-}
-
-fn micros(time: Duration) -> u64 {
-    u64::try_from(time.as_micros()).unwrap_or(u64::MAX)
 }
 
 fn facts(manifest: &Manifest) -> VolumeFacts {

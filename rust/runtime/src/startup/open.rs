@@ -46,6 +46,9 @@ pub(crate) struct Opened {
 /// Opens the cluster that the options name, making it if there is none and they allow it.
 pub(crate) fn open(options: &OpenOptions) -> Result<Opened, Error> {
     options.check()?;
+    if let Some(backup) = options.backup.as_ref().filter(|_| !options.read_only) {
+        backup.check_store()?;
+    }
     open_site(prepare_site(options)?, options)
 }
 

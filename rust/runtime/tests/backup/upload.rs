@@ -141,8 +141,7 @@ fn a_store_that_refuses_delays_and_touches_no_commit() {
     }
 }
 
-/// A base that was there counted as lost when something else in its round failed afterwards. Where nothing may be deleted, that is every
-/// round once there is something to delete: base followed base without end.
+/// A failed delete is an event. It neither fails the backup nor causes another base.
 #[test]
 fn a_store_that_keeps_everything_gets_a_base_once() {
     let (dir, objects) = (TempDir::new(), Arc::new(Objects::default()));
@@ -153,7 +152,8 @@ fn a_store_that_keeps_everything_gets_a_base_once() {
     let cluster = backed_up(&dir, &objects);
     let table = accounts(&cluster);
     wait(&cluster);
-    until(|| cluster.backup_status().unwrap().state == "failing");
+    let told = |what: &str| cluster.events().iter().any(|event| event.what == what);
+    until(|| told("backup cannot delete"));
     put(&cluster, &table, &[(1, 0)]).unwrap();
     cluster.backup_base(LIMIT, &never).unwrap();
     let bases = objects.names("base");
@@ -162,6 +162,7 @@ fn a_store_that_keeps_everything_gets_a_base_once() {
         wait(&cluster);
     }
     assert_eq!(objects.names("base"), bases);
+    assert!(!told("backup failed"));
 }
 
 fn until(done: impl Fn() -> bool) {

@@ -1,0 +1,185 @@
+//! [`ObjectPlace`] for a local directory.
+
+use std::future::Future;
+use std::io;
+use std::ops::Range;
+use std::path::PathBuf;
+
+use object_store::local::LocalFileSystem;
+use object_store::path::Path;
+use object_store::{ObjectStore, ObjectStoreExt, PutMode};
+use rustix::io::Errno;
+use tokio::task::spawn_blocking;
+
+use super::runner::Runner;
+use super::transfer::{self, Parts, causes, check_length, if_found};
+use super::{ObjectPlace, Pieces, PlaceError, PlaceFault, temp_uploads};
+
+/// A directory whose files are the objects.
+#[derive(Debug)]
+pub(super) struct Directory {
+    store: LocalFileSystem,
+    path: PathBuf,
+    runner: Runner,
+}
+
+impl Directory {
+    /// Opens a directory. `create` creates it if it is missing.
+    pub(super) fn open(path: &std::path::Path, create: bool) -> Result<Directory, PlaceError> {
+        let missing =
+            |error: &dyn std::error::Error| PlaceError::new(PlaceFault::NoPlace, error.to_string());
+        if create {
+            std::fs::create_dir_all(path).map_err(|error| missing(&error))?;
+        }
+        let store = LocalFileSystem::new_with_prefix(path).map_err(|error| missing(&error))?;
+        Ok(Directory {
+            store: store.with_fsync(true),
+            path: path.canonicalize().map_err(|error| missing(&error))?,
+            runner: Runner::new()?,
+        })
+    }
+
+    fn run<T>(
+        &self,
+        request: impl Future<Output = object_store::Result<T>>,
+    ) -> Result<T, PlaceError> {
+        self.runner.run(request)?.map_err(|error| fault_of(&error))
+    }
+}
+
+impl ObjectPlace for Directory {
+    fn put(&self, name: &str, bytes: Vec<u8>, create_only: bool) -> Result<(), PlaceError> {
+        let mode = match create_only {
+            true => PutMode::Create,
+            false => PutMode::Overwrite,
+        };
+        let path = Path::from(name);
+        let put = self.store.put_opts(&path, bytes.into(), mode.into());
+        match self.runner.run(put)? {
+            Ok(_) => Ok(()),
+            Err(error) if create_only && is_refused_link(&error) => {
+                Err(PlaceError::unsupported(format!(
+                    "the file system does not support hard links ({error}); use a directory on another file system, or an s3:// URL"
+                )))
+            }
+            Err(error) => Err(fault_of(&error)),
+        }
+    }
+
+    fn put_pieces(&self, name: &str, pieces: &mut Pieces<'_>) -> Result<(), PlaceError> {
+        let mut parts = Parts::new(pieces);
+        if let Some(bytes) = parts.take_small()? {
+            return self.put(name, bytes, false);
+        }
+        let mut upload = self.run(self.store.put_multipart(&Path::from(name)))?;
+        let mut all = || {
+            while let Some(part) = parts.take()? {
+                self.run(upload.put_part(part.into()))?;
+            }
+            self.run(upload.complete()).map(drop)
+        };
+        all().inspect_err(|_| self.runner.clean_up(upload.abort()))
+    }
+
+    fn get(&self, name: &str) -> Result<Vec<u8>, PlaceError> {
+        let bytes = async { self.store.get(&Path::from(name)).await?.bytes().await };
+        self.run(bytes).map(Vec::from)
+    }
+
+    fn get_range(&self, name: &str, range: Range<u64>) -> Result<Vec<u8>, PlaceError> {
+        if range.is_empty() {
+            return Ok(Vec::new());
+        }
+        let bytes = self.run(self.store.get_range(&Path::from(name), range.clone()))?;
+        check_length(name, bytes.into(), range.end - range.start)
+    }
+
+    fn size(&self, name: &str) -> Result<Option<u64>, PlaceError> {
+        let found = self.run(self.store.head(&Path::from(name)));
+        if_found(found.map(|meta| meta.size))
+    }
+
+    fn list(&self, prefix: &str) -> Result<Vec<String>, PlaceError> {
+        self.run(transfer::list(&self.store, &Path::ROOT, prefix))
+    }
+
+    fn delete(&self, name: &str) -> Result<(), PlaceError> {
+        if_found(self.run(self.store.delete(&Path::from(name)))).map(drop)
+    }
+
+    fn clear_unfinished(&self) -> Result<(), PlaceError> {
+        let directory = self.path.clone();
+        self.run(async {
+            let cleared = spawn_blocking(move || temp_uploads::clear(&directory)).await?;
+            cleared.map_err(|error| object_store::Error::Generic {
+                store: "directory",
+                source: error.into(),
+            })
+        })
+    }
+
+    fn stop(&self) {
+        self.runner.stop();
+    }
+}
+
+fn io_cause(error: &object_store::Error) -> Option<&io::Error> {
+    causes(error).find_map(|cause| cause.downcast_ref())
+}
+
+/// Whether a create-only write failed because the file system has no link(2), which publishes it.
+fn is_refused_link(error: &object_store::Error) -> bool {
+    let errno = io_cause(error).and_then(Errno::from_io_error);
+    // EPERM has other meanings in the other steps, and only the message names the step.
+    matches!(errno, Some(Errno::PERM | Errno::OPNOTSUPP | Errno::NOSYS))
+        && error.to_string().contains("Unable to rename file")
+}
+
+fn fault_of(error: &object_store::Error) -> PlaceError {
+    let what = match (error, io_cause(error)) {
+        (object_store::Error::NotFound { .. }, _) => PlaceFault::NotFound,
+        (object_store::Error::AlreadyExists { .. }, _) => PlaceFault::Exists,
+        (_, Some(cause)) if cause.kind() == io::ErrorKind::PermissionDenied => PlaceFault::Denied,
+        (_, Some(cause)) if aurora_store::is_full(cause) => PlaceFault::Full,
+        _ => PlaceFault::Unreachable,
+    };
+    PlaceError::new(what, error.to_string())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::object_store::transfer::PART_BYTES;
+
+    #[test]
+    fn a_directory_is_a_place() {
+        let dir = std::env::temp_dir().join(format!("aurora-place-{}", std::process::id()));
+        assert!(Directory::open(&dir, false).is_err(), "there is none yet");
+        let place = Directory::open(&dir, true).expect("a place");
+        place.put("a/b", b"hello".to_vec(), true).expect("new");
+        let again = place.put("a/b", b"other".to_vec(), true);
+        assert_eq!(again.map_err(|e| e.what), Err(PlaceFault::Exists));
+        let large = vec![7; PART_BYTES * 2 + 5];
+        let mut pieces = large.chunks(1 << 20).map(<[u8]>::to_vec);
+        place
+            .put_pieces("a/large", &mut || Ok(pieces.next()))
+            .expect("written");
+        assert_eq!(place.get("a/large").expect("there"), large);
+        assert_eq!(place.get_range("a/b", 1..3).expect("there"), b"el");
+        assert_eq!(place.size("a/b"), Ok(Some(5)));
+        assert_eq!(place.size("a/c"), Ok(None));
+        assert_eq!(place.list("a").expect("names"), ["a/b", "a/large"]);
+        place.delete("a/b").expect("gone");
+        place.delete("a/b").expect("gone already");
+        assert_eq!(
+            place.get("a/b").map_err(|e| e.what),
+            Err(PlaceFault::NotFound)
+        );
+        place.stop();
+        assert_eq!(
+            place.get("a/large").map_err(|e| e.what),
+            Err(PlaceFault::Stopped)
+        );
+        std::fs::remove_dir_all(&dir).expect("removed");
+    }
+}

@@ -1,0 +1,71 @@
+//! Runs the asynchronous requests of the `object_store` crate from blocking code.
+
+use std::future::Future;
+use std::time::Duration;
+
+use tokio::runtime::{Builder, Runtime};
+use tokio::sync::watch;
+use tokio::time::timeout;
+
+use super::{PlaceError, PlaceFault};
+
+/// How long the cleanup of a stopped request may take. A close waits for it.
+const CLEANUP_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// The executor of one object store, and the signal that cancels its requests.
+#[derive(Debug)]
+pub(super) struct Runner {
+    /// `None` only during the drop.
+    runtime: Option<Runtime>,
+    stopped: watch::Sender<bool>,
+}
+
+impl Runner {
+    pub(super) fn new() -> Result<Runner, PlaceError> {
+        let runtime = Builder::new_current_thread().enable_all().build();
+        let runtime =
+            runtime.map_err(|error| PlaceError::new(PlaceFault::Unreachable, error.to_string()))?;
+        Ok(Runner {
+            runtime: Some(runtime),
+            stopped: watch::Sender::new(false),
+        })
+    }
+
+    /// Runs a request until it ends or [`Runner::stop`] cancels it.
+    pub(super) fn run<T>(&self, request: impl Future<Output = T>) -> Result<T, PlaceError> {
+        let mut stopped = self.stopped.subscribe();
+        self.runtime().block_on(async {
+            tokio::select! {
+                biased;
+                _ = stopped.wait_for(|stopped| *stopped) => {
+                    Err(PlaceError::new(PlaceFault::Stopped, "the cluster is closing"))
+                }
+                answer = request => Ok(answer),
+            }
+        })
+    }
+
+    /// Runs a request briefly, even after a stop, and ignores its result.
+    pub(super) fn clean_up(&self, request: impl Future) {
+        let limited = async { timeout(CLEANUP_TIMEOUT, request).await };
+        let _ = self.runtime().block_on(limited);
+    }
+
+    /// Cancels the running requests and all later ones.
+    pub(super) fn stop(&self) {
+        self.stopped.send_replace(true);
+    }
+
+    fn runtime(&self) -> &Runtime {
+        self.runtime.as_ref().expect("it is not dropped yet")
+    }
+}
+
+impl Drop for Runner {
+    fn drop(&mut self) {
+        if let Some(runtime) = self.runtime.take() {
+            // A plain drop waits for every file system and DNS call, which never ends on a dead mount.
+            runtime.shutdown_background();
+        }
+    }
+}

@@ -1,0 +1,141 @@
+//! Classifies a failed S3 request.
+
+use std::time::Duration;
+
+use object_store::client::HttpError;
+
+use super::credentials::CredentialKind;
+use crate::object_store::transfer::causes;
+use crate::object_store::{PlaceError, PlaceFault};
+
+// The `object_store` crate keeps the type of these errors private, so only their messages tell them apart.
+const STATUS: &str = "Server returned non-2xx status code: ";
+const ERROR_IN_BODY: &str = "Server returned error response: ";
+const REDIRECT: &str = "Received redirect without LOCATION";
+
+/// Error codes of status 400 that reject the credentials.
+const BAD_CREDENTIALS: [&str; 3] = ["ExpiredToken", "InvalidToken", "TokenRefreshRequired"];
+/// Error codes of status 400 for a request that may succeed when it is repeated.
+const BAD_TRANSFER: [&str; 4] = [
+    "RequestTimeout",
+    "IncompleteBody",
+    "BadDigest",
+    "XAmzContentSHA256Mismatch",
+];
+
+/// What went wrong with one attempt, as far as it decides about the next.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Cause {
+    /// There was no complete answer.
+    Network,
+    /// The store is overloaded or has an internal error.
+    Busy,
+    /// The store may have rejected the credentials.
+    Credentials,
+    /// The store requires a checksum.
+    Checksum,
+    /// Another attempt would fail in the same way.
+    Final,
+}
+
+/// A failed attempt.
+#[derive(Debug)]
+pub(super) struct Failure {
+    pub(super) cause: Cause,
+    pub(super) error: PlaceError,
+}
+
+impl Failure {
+    pub(super) fn timed_out(limit: Duration) -> Failure {
+        let detail = format!("the upload did not end within {} s", limit.as_secs());
+        Failure {
+            cause: Cause::Network,
+            error: PlaceError::new(PlaceFault::Unreachable, detail),
+        }
+    }
+
+    /// This failure of a request for credentials, as the failure of the request that needed them.
+    pub(super) fn of_credentials(self, kind: CredentialKind) -> Failure {
+        let detail = format!("cannot fetch {kind}: {}", self.error.detail);
+        Failure {
+            cause: match self.cause {
+                Cause::Network | Cause::Busy => Cause::Network,
+                _ => Cause::Final,
+            },
+            error: PlaceError::new(PlaceFault::Denied, detail),
+        }
+    }
+}
+
+impl From<PlaceError> for Failure {
+    fn from(error: PlaceError) -> Failure {
+        let cause = Cause::Final;
+        Failure { cause, error }
+    }
+}
+
+impl From<Failure> for PlaceError {
+    fn from(failure: Failure) -> PlaceError {
+        failure.error
+    }
+}
+
+impl From<object_store::Error> for Failure {
+    fn from(error: object_store::Error) -> Failure {
+        let mut detail = error.to_string();
+        let root = causes(&error).last().map(ToString::to_string);
+        let root = root.unwrap_or_default();
+        let (cause, what) = if let Some(answer) = root.strip_prefix(STATUS) {
+            of_answer(answer)
+        } else if root.starts_with(ERROR_IN_BODY) {
+            (Cause::Busy, PlaceFault::Unreachable)
+        } else if root.starts_with(REDIRECT) {
+            detail = "the bucket is in another region; add ?region= to the URL, or set AWS_REGION"
+                .into();
+            (Cause::Final, PlaceFault::Unsupported)
+        } else if causes(&error).any(<dyn std::error::Error>::is::<HttpError>) {
+            // Only the innermost error says "connection refused" or "invalid certificate".
+            if !detail.contains(&root) {
+                detail = format!("{detail}: {root}");
+            }
+            (Cause::Network, PlaceFault::Unreachable)
+        } else if let object_store::Error::NotImplemented { .. } = error {
+            (Cause::Final, PlaceFault::Unsupported)
+        } else {
+            (Cause::Final, PlaceFault::Unreachable)
+        };
+        let error = PlaceError::new(what, detail);
+        Failure { cause, error }
+    }
+}
+
+/// Classifies an answer such as `503 Service Unavailable: <Error><Code>SlowDown</Code>...`.
+fn of_answer(answer: &str) -> (Cause, PlaceFault) {
+    let element = |name: &str| {
+        let (_, rest) = answer.split_once(&format!("<{name}>"))?;
+        rest.split('<').next()
+    };
+    let status: Option<u16> = answer.get(..3).and_then(|digits| digits.parse().ok());
+    let code = element("Code").unwrap_or_default();
+    let words = format!("{code} {}", element("Message").unwrap_or_default()).to_lowercase();
+    let mentions = |terms: &[&str]| terms.iter().any(|term| words.contains(term));
+    match status.unwrap_or_default() {
+        _ if code == "NoSuchBucket" => (Cause::Final, PlaceFault::NoPlace),
+        404 => (Cause::Final, PlaceFault::NotFound),
+        409 if code == "ConditionalRequestConflict" => (Cause::Busy, PlaceFault::Exists),
+        304 | 409 | 412 => (Cause::Final, PlaceFault::Exists),
+        401 | 403 => (Cause::Credentials, PlaceFault::Denied),
+        405 | 501 => (Cause::Final, PlaceFault::Unsupported),
+        507 => (Cause::Final, PlaceFault::Full),
+        408 | 429 | 500.. => (Cause::Busy, PlaceFault::Unreachable),
+        400 if BAD_CREDENTIALS.contains(&code) => (Cause::Credentials, PlaceFault::Denied),
+        400 if BAD_TRANSFER.contains(&code) => (Cause::Busy, PlaceFault::Unreachable),
+        // The answer to a HEAD has no body, so an expired token looks like this.
+        400 if code.is_empty() => (Cause::Credentials, PlaceFault::Unreachable),
+        400 if mentions(&["throttl"]) => (Cause::Busy, PlaceFault::Unreachable),
+        400 if mentions(&["quota"]) => (Cause::Final, PlaceFault::Full),
+        400 if mentions(&["md5", "checksum"]) => (Cause::Checksum, PlaceFault::Unsupported),
+        400 => (Cause::Final, PlaceFault::Unsupported),
+        _ => (Cause::Final, PlaceFault::Unreachable),
+    }
+}
