@@ -49,6 +49,7 @@ nav:
       - reference/options.md
       - reference/types.md
       - reference/expressions.md
+      - reference/s3.md
       - reference/errors.md
       - reference/status-events-metrics.md
       - reference/cli-and-verify.md

@@ -175,7 +175,7 @@ class S3(Server):
         session = boto3.Session("key", "secret", region_name="us-east-1")
         return session.client("s3", endpoint_url=f"http://127.0.0.1:{self._moto}")
 
-    def keys(self) -> list[str]:
+    def listing(self) -> list[str]:
         """The keys of all objects in the bucket."""
         pages = self.client.get_paginator("list_objects_v2").paginate(Bucket=self.bucket)
         return [item["Key"] for page in pages for item in page.get("Contents", ())]

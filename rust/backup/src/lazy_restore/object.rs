@@ -103,10 +103,13 @@ impl Source {
         if self.stopped.load(Ordering::Acquire) {
             return Err(StepError::Other(Error::Closed));
         }
-        match &*place {
-            Some(place) => Ok(place.clone()),
-            None => Ok(place.insert(self.options.patient_place(false)?).clone()),
+        if let Some(place) = &*place {
+            return Ok(place.clone());
         }
+        let connected = self.options.patient_place(false)?;
+        // A failed read discards nothing here, so the reader is told and may retry.
+        connected.report_network_errors();
+        Ok(place.insert(connected).clone())
     }
 
     /// Ends what is under way and refuses what comes.

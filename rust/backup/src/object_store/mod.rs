@@ -127,6 +127,8 @@ pub trait ObjectPlace: Send + Sync + fmt::Debug {
     fn lacks_conditional_puts(&self) -> bool {
         false
     }
+    /// From now on, a store that cannot be reached fails a request soon. An overloaded one is still waited for.
+    fn report_network_errors(&self) {}
     /// Ends what is under way and refuses what comes: whoever asked is closing.
     fn stop(&self) {}
 }

@@ -147,7 +147,7 @@ fn endpoint(address: &BucketAddress, env: &Environment) -> Option<String> {
 
 /// Returns the scheme. The client panics on a URL that it cannot parse.
 fn check_url(what: &str, url: &str) -> Result<String, PlaceError> {
-    let is_plain = |c: char| c.is_ascii_alphanumeric() || "-._~:/[]@%+".contains(c);
+    let is_plain = |c: char| c.is_ascii_graphic() && !"\"#<>?\\^`{|}".contains(c);
     let parsed = reqwest::Url::parse(url).ok();
     let scheme = parsed.map(|parsed| parsed.scheme().to_owned());
     match scheme.as_deref() {

@@ -260,6 +260,10 @@ impl ObjectPlace for Bucket {
         *self.conditional_puts.lock() == ConditionalPuts::Lacking
     }
 
+    fn report_network_errors(&self) {
+        self.session.report_network_errors();
+    }
+
     fn stop(&self) {
         self.session.runner.stop();
     }

@@ -33,6 +33,7 @@ pub(super) struct Session {
     retries: Retries,
     /// Whether the store has ever answered. Until then, a network error suggests a wrong endpoint.
     answered: AtomicBool,
+    reports_network_errors: AtomicBool,
     pub(super) runner: Runner,
 }
 
@@ -48,6 +49,7 @@ impl Session {
             credentials,
             retries,
             answered: AtomicBool::new(false),
+            reports_network_errors: AtomicBool::new(false),
             runner: Runner::new()?,
         })
     }
@@ -102,6 +104,17 @@ impl Session {
         answer
     }
 
+    /// Stops waiting out network errors.
+    pub(super) fn report_network_errors(&self) {
+        self.reports_network_errors.store(true, Ordering::Relaxed);
+    }
+
+    fn waits_out(&self, cause: Cause) -> bool {
+        let waits_for_network = self.answered.load(Ordering::Relaxed)
+            && !self.reports_network_errors.load(Ordering::Relaxed);
+        self.retries == Retries::Patient && (cause == Cause::Busy || waits_for_network)
+    }
+
     fn retry<T>(&self, mut attempt: impl FnMut() -> Result<T, Failure>) -> Result<T, Failure> {
         let begun = Instant::now();
         let (mut failures, mut failing_since) = (0, None);
@@ -121,7 +134,7 @@ impl Session {
                 Cause::Network | Cause::Busy => failures += 1,
                 _ => return Err(failure),
             }
-            if self.retries == Retries::Patient && self.answered.load(Ordering::Relaxed) {
+            if self.waits_out(failure.cause) {
                 if failing_since.get_or_insert_with(Instant::now).elapsed() >= PATIENT_FOR {
                     let detail = &mut failure.error.detail;
                     *detail = format!("gave up after {} s: {detail}", PATIENT_FOR.as_secs());
