@@ -34,6 +34,7 @@ impl Supervisor {
             let listened_us = now_us - last_us - pause_us.max(0);
             self.repair
                 .check_nodes(Duration::from_micros(listened_us.unsigned_abs()));
+            self.volume.watch_outage();
             self.volume.meter.sample(self.volume.meter.age());
             last_us = now_us;
             self.crash_if_due();

@@ -62,6 +62,9 @@ impl Timeline {
         let ends = || self.storage.is_closed() || late();
         match self.volume.wait(self.volume.numbered(), &ends) {
             Ok(()) => Ok(branching),
+            Err(Error::Interrupted) if late() && self.volume.lacks_quorum() => {
+                Err(self.volume.quorum_lost())
+            }
             Err(Error::Interrupted) if late() => {
                 let what = format!("commits in flight did not become durable within {DRAIN_MAX:?}");
                 let source = std::io::Error::new(std::io::ErrorKind::TimedOut, what);

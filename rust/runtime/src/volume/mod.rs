@@ -26,6 +26,7 @@ pub(crate) mod flush;
 mod leader;
 pub(crate) mod log_device;
 pub(crate) mod members;
+mod outage;
 pub(crate) mod redo_stream;
 mod wait;
 mod write;
@@ -44,7 +45,7 @@ use crate::io::dir_lock::DirectoryLock;
 use crate::io::unlink_watch::UnlinkWatch;
 use crate::node::Node;
 use crate::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, Ordering};
-use crate::sync::{Mutex, RwLock, planted};
+use crate::sync::{Instant, Mutex, RwLock, planted};
 use crate::telemetry::metrics::Meter;
 use crate::util::waiters::{Parker, Waiters};
 use crate::volume::change_clock::ChangeClock;
@@ -112,6 +113,8 @@ pub struct EmbeddedVolume {
     pub(crate) out: RwLock<NodeSet>,
     /// Of the group of which the fewest members take part: how many do, of how many that count. A leaf among the locks.
     pub(crate) fewest: RwLock<(usize, usize)>,
+    /// When the write quorum was first found unreachable, while it is. A leaf among the locks.
+    outage_since: Mutex<Option<Instant>>,
     pub(crate) devices: RwLock<Arc<[Arc<Device>]>>,
     /// Held by the one thread that sends, with what it goes by.
     lead: Mutex<CommitDelay>,
@@ -168,6 +171,7 @@ impl EmbeddedVolume {
             tails: RwLock::default(),
             out: RwLock::new(out),
             fewest: RwLock::new((0, 0)),
+            outage_since: Mutex::new(None),
             devices: RwLock::new(devices.into()),
             lead: Mutex::default(),
             polled: AtomicU64::new(since.0),

@@ -40,7 +40,7 @@ impl EmbeddedVolume {
     /// Waits until `lsn` is durable; the calling thread may lead the group commit meanwhile.
     ///
     /// # Errors
-    /// The failure of the volume, or [`Error::Interrupted`]; the commit's fate is then unknown until the cluster is opened again.
+    /// The failure of the volume, a long outage of the write quorum, or [`Error::Interrupted`]; the commit's fate is then unknown.
     pub(crate) fn wait(&self, lsn: Lsn, interrupt: &dyn Fn() -> bool) -> Result<(), Error> {
         self.wait_for(lsn, interrupt, false)
     }
@@ -105,6 +105,9 @@ impl EmbeddedVolume {
             self.waiters.unregister(&parker);
             if !woken && interrupt() {
                 return Err(Error::Interrupted);
+            }
+            if !woken && self.known() < lsn {
+                self.check_outage()?;
             }
         }
     }
