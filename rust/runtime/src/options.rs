@@ -117,7 +117,7 @@ impl OpenOptions {
             tails: None,
             window: None,
             nodes: None,
-            background_bytes_per_s: 256 << 20,
+            background_bytes_per_s: 64 << 20,
             repair_bytes_per_s: 2 << 30,
             replicas: 0,
             detection: DETECTION_DEFAULT,
