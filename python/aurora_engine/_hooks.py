@@ -10,6 +10,7 @@ from aurora_engine._schema.constraints import Check, ForeignKey
 from aurora_engine._schema.defaults import makers
 from aurora_engine._schema.rows import part_class, row_class
 from aurora_engine._schema.types import stored_type
+from aurora_engine._util.deep_json import load_deep_json
 from aurora_engine._util.progress import late_bar
 from aurora_engine.aio._future import OperationFuture
 from aurora_engine.aio.reads import restore_in, scan_in
@@ -33,5 +34,6 @@ _engine.register_hooks(
         "async_restore_rows": restore_in,
         "to_numpy": to_numpy,
         "partitions": Partitions,
+        "load_deep_json": load_deep_json,
     }
 )

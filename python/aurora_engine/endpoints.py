@@ -290,8 +290,8 @@ class Endpoints(Mapping[str, Endpoint]):
         for option, names in (("static", static), ("exclude", exclude)):
             if isinstance(names, str):
                 raise invalid_option(option, "a list of instances", f"the string {names!r}")
-        members = None if static is None else tuple(static)
-        excluded = tuple(exclude)
+        members = None if static is None else tuple(_engine.bounded("static", static))
+        excluded = tuple(_engine.bounded("exclude", exclude))
         with self._changing:
             if not isinstance(name, str) or not name or (name in self._rules and not exist_ok):
                 raise invalid_option("name", "an unused endpoint name", repr(name))

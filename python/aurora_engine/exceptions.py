@@ -15,7 +15,11 @@ from __future__ import annotations
 
 import datetime as dt
 import inspect
+import re
 from typing import Any
+
+_MESSAGE_CHARS_MAX = 4000
+_LONG_WORD = re.compile(r"\S{300,}")
 
 
 class AuroraError(Exception):
@@ -24,7 +28,7 @@ class AuroraError(Exception):
     details: dict[str, Any]
 
     def __init__(self, message: str, **details: Any) -> None:
-        super().__init__(message)
+        super().__init__(_shortened(message))
         self.details = details
         for name in _attributes(type(self)):
             setattr(self, name, details.get(name))
@@ -36,6 +40,18 @@ class AuroraError(Exception):
 
     def __reduce__(self) -> tuple[Any, ...]:
         return _rebuild, (type(self), self.message, self.details)
+
+
+def _shortened(message: str) -> str:
+    """Shortens a message that quotes a huge name or value. The error's attributes stay complete."""
+    if not isinstance(message, str) or len(message) <= _MESSAGE_CHARS_MAX:
+        return message
+    message = _LONG_WORD.sub(lambda word: _ends(word[0], 60), message)
+    return message if len(message) <= _MESSAGE_CHARS_MAX else _ends(message, _MESSAGE_CHARS_MAX // 4)
+
+
+def _ends(text: str, chars: int) -> str:
+    return f"{text[:chars]}[{len(text) - 2 * chars} more characters]{text[-chars:]}"
 
 
 def _attributes(cls: type) -> list[str]:

@@ -383,7 +383,7 @@ class Schedule:
         count: int | None,
     ) -> None:
         self._faults = faults
-        self._steps = tuple(steps)
+        self._steps = tuple(_engine.bounded("steps", steps))
         if not self._steps or not all(isinstance(step, Spec) for step in self._steps):
             raise _refused("steps", "faults such as faults.NodeDown()", steps)
         for step in self._steps:

@@ -55,7 +55,7 @@ def refused(db: au.Cluster, items: au.Table[Item], data: Any, column: str, row: 
     return got
 
 
-@pytest.mark.parametrize("text", ["{x", "", "NaN", "[" * 100_000, "[" * 200 + "]" * 200, "1 2"])
+@pytest.mark.parametrize("text", ["{x", "", "NaN", "[" * 100_000, "[" * 1001 + "]" * 1001, "1 2"])
 def test_what_is_not_json_is_refused(db: au.Cluster, items: au.Table[Item], text: str) -> None:
     refused(db, items, pa.table({"id": [7, 8], "doc": ["[1]", text]}), "doc", 1)
     with db.transaction() as tx:

@@ -21,6 +21,7 @@ from aurora_engine._query.load_sources import LoadSource
 from aurora_engine._schema.keys import IndexColumn
 from aurora_engine._schema.rows import AnyRow, ArrowRows, Row, RowInput
 from aurora_engine._schema.statistics import TableStatistics
+from aurora_engine._util.replay import replayable
 from aurora_engine._util.retry import RETRIES, check_retries
 from aurora_engine.aio.reads import AsyncScan, AsyncView, in_thread
 from aurora_engine.backup import RestorePlan
@@ -133,8 +134,8 @@ class Aio(_engine.Aio, Generic[C]):
             # A stream may be read once only, so a conflict is raised and not tried again.
             async with self.transaction() as tx:
                 return await write(tx, rows)
-        again = rows if isinstance(rows, (list, tuple)) or not hasattr(rows, "__iter__") else list(rows)
-        return await self.run(lambda tx: write(tx, again))
+        with replayable(rows) as again:
+            return await self.run(lambda tx: write(tx, again))
 
     async def load(
         self,

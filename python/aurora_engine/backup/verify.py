@@ -9,6 +9,7 @@ from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 from typing import TYPE_CHECKING, Any
 
+from aurora_engine._engine import bounded
 from aurora_engine.exceptions import MissingExtra
 
 if TYPE_CHECKING:
@@ -63,8 +64,9 @@ def verify(
     except ModuleNotFoundError as error:
         expected = f"{error.name}: pip install 'aurora-engine[verify]'"
         raise MissingExtra(f"missing library {expected}", expected=expected) from error
+    names = None if tables is None else bounded("tables", tables)
     with _told(progress) as told:
-        return Verification(os.fspath(url), key, at, tables, told).run()
+        return Verification(os.fspath(url), key, at, names, told).run()
 
 
 @contextmanager

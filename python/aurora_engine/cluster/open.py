@@ -9,6 +9,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any, Literal
 
+from aurora_engine._engine import bounded
 from aurora_engine._util.arguments import (
     MIB,
     REPLICAS_MAX,
@@ -204,7 +205,7 @@ def _check_drill(every: object, backup: object) -> None:
 def _placements(nodes: Any) -> list[tuple[str, str]]:
     """The nodes as pairs of zone and directory."""
     placed = []
-    for node in nodes:
+    for node in bounded("nodes", nodes):
         pair = node if isinstance(node, (tuple, list)) else ()
         if len(pair) != 2 or not isinstance(pair[0], str) or not isinstance(pair[1], (str, os.PathLike)):
             raise invalid_option("nodes", '(zone, directory) pairs such as ("az1", "/disk1")', repr(node))

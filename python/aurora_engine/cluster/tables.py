@@ -134,8 +134,8 @@ class Tables(_engine.Cluster):
         try:
             rules = extras(
                 f"table {name}",
-                (*getattr(row, "__indexes__", ()), *indexes),
-                (*getattr(row, "__constraints__", ()), *constraints),
+                (*getattr(row, "__indexes__", ()), *_engine.bounded("indexes", indexes)),
+                (*getattr(row, "__constraints__", ()), *_engine.bounded("constraints", constraints)),
                 getattr(row, "__auto__", None),
                 defaults.values(cls),
             )

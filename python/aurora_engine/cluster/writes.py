@@ -14,6 +14,7 @@ from aurora_engine._query.load_sources import LoadSource, source_of
 from aurora_engine._schema.rows import AnyRow, ArrowRows, RowInput
 from aurora_engine._util.arguments import MIB, check_size, invalid_option
 from aurora_engine._util.progress import progress
+from aurora_engine._util.replay import replayable
 from aurora_engine._util.retry import RETRIES, check_retries
 from aurora_engine.exceptions import AsyncMisuse, AuroraError, LoadOrder
 
@@ -51,9 +52,8 @@ class Writing(_engine.Cluster):
             # A stream may be read once only, so a conflict is raised and not tried again.
             with self.transaction() as tx:
                 return write(tx, rows)
-        # What is no iterable of rows goes as it is, to be refused.
-        again = rows if isinstance(rows, (list, tuple, str, dict)) or not hasattr(rows, "__iter__") else list(rows)
-        return self.run(lambda tx: write(tx, again))
+        with replayable(rows) as again:
+            return self.run(lambda tx: write(tx, again))
 
     @overload
     def run(

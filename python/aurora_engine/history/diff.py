@@ -305,12 +305,20 @@ def _other_columns(table: str, expected: str, got: str) -> SchemaMismatch:
 
 def _is_same(a: Any, b: Any) -> bool:
     """Whether two values are stored alike: a NaN is itself, and in JSON neither ``1`` nor ``1.0`` is ``True``."""
-    if type(a) is not type(b):
-        return False
-    if isinstance(a, float):
-        return repr(a) == repr(b)
-    if isinstance(a, dict):
-        return a.keys() == b.keys() and all(_is_same(value, b[key]) for key, value in a.items())
-    if isinstance(a, (list, tuple)):
-        return len(a) == len(b) and all(map(_is_same, a, b))
-    return bool(a == b)
+    # No recursion: JSON may be nested as deeply as Python's stack allows.
+    pairs = [(a, b)]
+    while pairs:
+        a, b = pairs.pop()
+        if type(a) is not type(b):
+            return False
+        if isinstance(a, dict):
+            if a.keys() != b.keys():
+                return False
+            pairs += ((value, b[key]) for key, value in a.items())
+        elif isinstance(a, (list, tuple)):
+            if len(a) != len(b):
+                return False
+            pairs += zip(a, b, strict=True)
+        elif repr(a) != repr(b) if isinstance(a, float) else a != b:
+            return False
+    return True

@@ -225,7 +225,7 @@ pub enum EngineError {
     },
     /// A schema whose rows are too wide for a page.
     #[error(
-        "rows of table {table:?} are too wide: two rows of these {columns} columns do not fit in a page of {page_bytes} bytes; use fewer columns or larger pages"
+        "rows of table {table:?} are too wide: two rows of these {columns} columns do not fit in a page of {page_bytes} bytes; use fewer columns, or a cluster with a larger page_bytes (at most 65536)"
     )]
     SchemaTooWide {
         /// Its name.

@@ -16,6 +16,7 @@ use pyo3::prelude::*;
 use pyo3::types::PyDict;
 
 use crate::cluster::handle::Cluster;
+use crate::convert::iterable::bounded;
 use crate::db::Db;
 use crate::event_loop::in_flight::InFlight;
 use crate::event_loop::pending::{AsyncCore, require_loop};
@@ -27,7 +28,7 @@ use crate::session::{Gil, OrRaise};
 use crate::statement::commit::PyCommit;
 use crate::statement::lookup::{Get, GetForUpdate};
 use crate::statement::many::WriteMany;
-use crate::statement::ops::{Delete, GetMany, Insert, Operation, Update, Upsert, listed};
+use crate::statement::ops::{Delete, GetMany, Insert, Operation, Update, Upsert};
 use crate::statement::range::{NextRow, RangeArgs, RowIterator};
 use crate::statement::txn::{AnyCall, Call, Core};
 use crate::statement::waiting::{LockTimeout, isolation_name, locking, options};
@@ -167,7 +168,7 @@ impl Aio {
         keys: &Bound<'py, PyAny>,
         columns: Option<&Bound<'py, PyAny>>,
     ) -> PyResult<Bound<'py, PyAny>> {
-        let keys = listed(keys)?;
+        let keys = bounded("keys", keys)?;
         let handle = readable(&self.db, table)?;
         let get = GetMany::new(&handle, &keys, columns)?;
         let (table, keys) = (table.clone().unbind(), keys.unbind());

@@ -10,6 +10,7 @@ pub use aurora_session::Engine;
 use aurora_session::{Database, Halt, Waiter};
 use pyo3::prelude::*;
 
+use crate::interpreter::exit::protect_thread;
 use crate::session::{Gil, OrRaise};
 
 /// An open cluster.
@@ -36,6 +37,7 @@ impl Db {
     /// The cluster, unless this is a fork or it is closed.
     #[inline]
     pub fn cluster(&self, py: Python<'_>) -> PyResult<&Cluster> {
+        protect_thread();
         self.session.cluster().or_raise(py)
     }
 

@@ -4,7 +4,10 @@ use std::time::Duration;
 
 use pyo3::prelude::*;
 use pyo3::sync::PyOnceLock;
-use pyo3::types::PyDict;
+use pyo3::types::{PyDict, PySlice};
+
+use crate::interpreter::exit::protect_thread;
+use crate::interpreter::size::{bytes_of, length_of};
 
 static EXCEPTIONS: PyOnceLock<Py<PyModule>> = PyOnceLock::new();
 
@@ -49,6 +52,7 @@ impl<'py> Raise<'py> {
 
 /// The exception class of this name.
 pub fn class<'py>(py: Python<'py>, name: &str) -> PyResult<Bound<'py, PyAny>> {
+    protect_thread();
     let module = EXCEPTIONS.get_or_try_init(py, || {
         py.import("aurora_engine.exceptions").map(Bound::unbind)
     })?;
@@ -170,11 +174,19 @@ pub fn duration(py: Python<'_>, option: &str, seconds: f64) -> PyResult<Duration
 /// Describes a Python object in a message: its type, and its value if that is short.
 pub fn describe(value: &Bound<'_, PyAny>) -> String {
     const SHORT: usize = 60;
+    // `repr` takes several times the size of its object.
+    const REPR_BYTES_MAX: usize = 1 << 20;
     let kind = value
         .get_type()
         .name()
         .map_or_else(|_| "object".to_owned(), |name| name.to_string());
-    match value.repr() {
+    let repr = match length_of(value) {
+        _ if bytes_of(value, REPR_BYTES_MAX) <= REPR_BYTES_MAX => value.repr(),
+        Some(_) => (value.get_item(PySlice::new(value.py(), 0, SHORT as isize, 1)))
+            .and_then(|start| start.repr()),
+        None => return kind,
+    };
+    match repr {
         Ok(repr) if value.is_none() => repr.to_string(),
         Ok(repr) => match repr.to_str() {
             // `Decimal('1.5')` says it already.

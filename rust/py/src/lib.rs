@@ -13,7 +13,7 @@
 //!
 //! | module | contents |
 //! |---|---|
-//! | `interpreter` | the GIL, signals, the allocator, registered Python objects |
+//! | `interpreter` | the GIL, signals, exit, the allocator, registered Python objects |
 //! | `exceptions` | raising the classes of `aurora_engine.exceptions` |
 //! | `convert` | values, rows, schemas and errors between Rust and Python |
 //! | `expr` | expressions |
@@ -60,6 +60,8 @@ mod _engine {
     use super::cluster::handle::Cluster;
     #[pymodule_export]
     use super::cluster::instance::Instance;
+    #[pymodule_export]
+    use super::convert::iterable::bounded;
     #[pymodule_export]
     use super::convert::schema::PySchema;
     #[pymodule_export]
@@ -108,6 +110,7 @@ mod _engine {
     #[pymodule_init]
     fn init(module: &Bound<'_, PyModule>) -> PyResult<()> {
         crate::interpreter::allocator::configure();
+        crate::interpreter::exit::watch(module)?;
         aurora_session::watch_forks();
         module.add("__version__", env!("CARGO_PKG_VERSION"))
     }

@@ -10,6 +10,7 @@ use pyo3::prelude::*;
 use crate::convert::errors::{commit_unknown, raise};
 use crate::exceptions::{Raise, in_table, misused_option};
 use crate::expr::expression::{raise_eval, raise_expr, raise_null};
+use crate::interpreter::exit::protect_thread;
 use crate::interpreter::lock::lock;
 use crate::interpreter::signals::{check_interrupted, signalled};
 
@@ -22,6 +23,7 @@ impl Waiter for Gil<'_> {
         self,
         call: impl FnOnce(&dyn Fn() -> bool) -> Result<T, aurora_runtime::Error> + Send,
     ) -> Result<T, Error> {
+        protect_thread();
         let pending = Mutex::new(None);
         let result = self.0.detach(|| call(&|| signalled(&pending)));
         result.map_err(|error| pending.into_inner().map_or(error.into(), from_python))

@@ -2,27 +2,61 @@
 
 use std::fmt;
 
-use serde::de::{Deserialize, Deserializer, MapAccess, SeqAccess, Visitor};
+use serde::de::{Deserialize, Deserializer, IgnoredAny, MapAccess, SeqAccess, Visitor};
 
 /// Characters of a text that an error shows.
 const SHOWN: usize = 40;
+/// The deepest nesting of arrays and objects: at least what Python's `json` writes by default.
+const LEVELS_MAX: usize = 1000;
 
 /// Makes sure that a text is one JSON document, as RFC 8259 has it: no NaN, no infinity, nothing after it. What readers
-/// cannot hold is refused too: more than 127 levels, numbers beyond a float, halves of surrogate pairs.
+/// cannot hold is refused too: more than [`LEVELS_MAX`] levels, numbers beyond a float, halves of surrogate pairs.
 ///
 /// # Errors
 /// The beginning of the text, and what is wrong with it.
 pub(crate) fn check_json(text: &str) -> Result<(), String> {
-    match serde_json::from_str::<Anything>(text) {
-        Ok(Anything) => Ok(()),
-        Err(error) => {
-            let shown: String = text.chars().take(SHOWN).collect();
-            Err(format!("{shown:?}: {error}"))
+    // This pass is the fast one, but it recurses, and serde_json ends it after 127 levels.
+    let Err(error) = serde_json::from_str::<Anything>(text) else {
+        return Ok(());
+    };
+    let checked = match serde_json::from_str::<IgnoredAny>(text) {
+        Ok(IgnoredAny) => check_tokens(text),
+        Err(later) if (later.line(), later.column()) > (error.line(), error.column()) => {
+            Err(later.to_string())
         }
-    }
+        Err(_) => Err(error.to_string()),
+    };
+    checked.map_err(|fault| {
+        let shown: String = text.chars().take(SHOWN).collect();
+        format!("{shown:?}: {fault}")
+    })
 }
 
-/// Any document. [`serde::de::IgnoredAny`] would do but for depth, which serde_json does not limit for it.
+/// Checks the depth and the scalars of a document whose grammar is right, without recursion.
+fn check_tokens(text: &str) -> Result<(), String> {
+    let (mut at, mut levels) = (0, 0);
+    while let Some(byte) = text.as_bytes().get(at) {
+        match byte {
+            b'[' | b'{' if levels == LEVELS_MAX => {
+                return Err(format!("nested more than {LEVELS_MAX} levels deep"));
+            }
+            b'[' | b'{' => levels += 1,
+            b']' | b'}' => levels -= 1,
+            b',' | b':' | b' ' | b'\t' | b'\n' | b'\r' => {}
+            _ => {
+                let mut scalars = serde_json::Deserializer::from_str(&text[at..]).into_iter();
+                let _: Option<Anything> = (scalars.next().transpose())
+                    .map_err(|error| format!("{error} of the value at byte {at}"))?;
+                at += scalars.byte_offset();
+                continue;
+            }
+        }
+        at += 1;
+    }
+    Ok(())
+}
+
+/// Any document. Unlike [`IgnoredAny`], it has serde_json check numbers and escapes.
 struct Anything;
 
 impl<'de> Deserialize<'de> for Anything {
@@ -89,6 +123,8 @@ mod tests {
             "\"\\u00e9\\ud83d\\ude00\"",
             " {\"a\": [1, {\"b\": null}], \"a\": 2}\n",
             &nested(127),
+            &nested(1000),
+            &nested(200).replace("[]", "[1,{\"a]\":-2e3},null, \"\\\"[\",true]"),
         ] {
             assert_eq!(check_json(good), Ok(()), "{good}");
         }
@@ -105,7 +141,9 @@ mod tests {
             "\"\\ud800\"",
             "\"a\nb\"",
             "\u{feff}1",
-            &nested(128),
+            &nested(1001),
+            &nested(200).replace("[]", "[1e999]"),
+            &nested(200).replace("[]", "[1,]"),
             &"[".repeat(100_000),
         ] {
             assert!(check_json(bad).is_err(), "{bad:.20}");

@@ -16,6 +16,7 @@
 //!
 //! | Module | Role |
 //! |---|---|
+//! | `stack` | recursion on small thread stacks |
 //! | `decimal` | decimals as text and as unscaled integers |
 //! | `json` | JSON validation |
 //! | `cpu` | vectorized loops and prefetch hints |
@@ -38,10 +39,11 @@ mod execute;
 pub mod expr;
 mod json;
 mod plan;
+mod stack;
 mod view;
 
 pub use arrow::export::{AppendError, BatchBuilder, ReadOverflow, ToArrowError};
-pub use arrow::import::{BatchRows, EncodedRow, FromArrowError, each_row};
+pub use arrow::import::{BatchRows, EncodedRow, FromArrowError, VALUE_BYTES_MAX, each_row};
 pub use arrow::schema::{ArrowSchemaError, from_arrow_field, from_arrow_schema, to_arrow_schema};
 pub use cpu::prefetch::prefetch_value;
 pub use error::{ReadLong, ScanError};

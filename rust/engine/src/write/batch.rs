@@ -175,19 +175,27 @@ impl NewRows {
     }
 
     fn add(&mut self, key: KeyBuf, row: Row) -> Result<(), EngineError> {
-        let (bytes_max, count_max) = self.limits;
         self.bytes += (key.len() + row.weight()) as u64;
-        let count = self.rows.len() as u64 + 1;
+        self.check_size(self.rows.len() as u64 + 1, self.bytes)?;
+        self.rows.push(NewRow { key, row });
+        self.progress.txn = None;
+        Ok(())
+    }
+
+    /// Checks that `count` rows of `bytes` in total fit in a transaction.
+    ///
+    /// # Errors
+    /// [`EngineError::TransactionTooLarge`].
+    pub fn check_size(&self, count: u64, bytes: u64) -> Result<(), EngineError> {
+        let (bytes_max, count_max) = self.limits;
         let too_large =
             |what, limit, got| Err(EngineError::TransactionTooLarge { what, limit, got });
-        if self.bytes > bytes_max {
-            return too_large("bytes", bytes_max, self.bytes);
+        if bytes > bytes_max {
+            return too_large("bytes", bytes_max, bytes);
         }
         if count > count_max {
             return too_large("changes", count_max, count);
         }
-        self.rows.push(NewRow { key, row });
-        self.progress.txn = None;
         Ok(())
     }
 

@@ -16,6 +16,7 @@ use crate::convert::errors::raise;
 use crate::convert::to_py::timestamp_to_py;
 use crate::db::{Db, interruptible};
 use crate::exceptions::duration;
+use crate::interpreter::attach::attached;
 use crate::interpreter::signals::signalled;
 
 const TIME: DataType = DataType::Timestamp { zoned: true };
@@ -124,7 +125,7 @@ fn watched<T: Send>(
     let watch = |progress: RestoreProgress| {
         let told = |report: &Py<PyAny>| {
             let done = (progress.bytes, progress.bytes_in_all);
-            Python::attach(|py| report.call1(py, done).map(drop))
+            attached(|py| report.call1(py, done).map(drop))
         };
         let told = report.as_ref().map_or(Ok(()), told);
         told.map_err(|error| *pending.lock() = Some(error)).is_err() || signalled(&pending)

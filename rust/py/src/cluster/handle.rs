@@ -16,6 +16,7 @@ use crate::cluster::backup;
 use crate::cluster::instance::Instance;
 use crate::convert::errors::raise;
 use crate::convert::from_py::datetime_us;
+use crate::convert::iterable::bounded;
 use crate::convert::pytypes::types;
 use crate::convert::schema::PySchema;
 use crate::db::{Db, interruptible};
@@ -29,7 +30,7 @@ use crate::session::unknown_table;
 use crate::session::{Gil, OrRaise};
 use crate::statement::commit::PyCommit;
 use crate::statement::lookup::Get;
-use crate::statement::ops::{GetMany, Operation, listed};
+use crate::statement::ops::{GetMany, Operation};
 use crate::statement::range::RangeArgs;
 use crate::statement::txn::Core;
 use crate::statement::waiting::{LockTimeout, options};
@@ -300,7 +301,7 @@ impl Cluster {
         keys: &Bound<'py, PyAny>,
         columns: Option<&Bound<'py, PyAny>>,
     ) -> PyResult<Bound<'py, PyList>> {
-        let keys = listed(keys)?;
+        let keys = bounded("keys", keys)?;
         let rows = self.read(py, || {
             let table = readable(&self.db, table)?;
             GetMany::new(&table, &keys, columns)

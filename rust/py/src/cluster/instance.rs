@@ -10,6 +10,7 @@ use pyo3::types::{PyDict, PyList};
 use crate::cluster::handle::{lsn_of, moment_of, within_window};
 use crate::db::{Db, interruptible};
 use crate::exceptions::{both_given, duration};
+use crate::interpreter::attach::attached;
 use crate::statement::lookup::Get;
 use crate::statement::ops::GetMany;
 use crate::statement::txn::Core;
@@ -185,7 +186,7 @@ impl Instance {
 /// A Python function as the policy that chooses among candidates. Whatever it raises, the built-in rule decides.
 pub fn policy(choose: Py<PyAny>) -> Choose {
     Arc::new(move |candidates| {
-        Python::attach(|py| {
+        attached(|py| {
             let list = PyList::empty(py);
             for candidate in candidates {
                 let out = PyDict::new(py);

@@ -4,7 +4,7 @@ use aurora_engine::{EngineError, LockName, WaitsFor};
 use aurora_page::{DataType, EvolveError, KEY_BYTES_MAX, KeyError, Lsn, ValueError};
 use aurora_proto::Refused;
 use aurora_runtime::Error;
-use aurora_scan::FromArrowError;
+use aurora_scan::{FromArrowError, VALUE_BYTES_MAX};
 use pyo3::exceptions::PyKeyboardInterrupt;
 use pyo3::prelude::*;
 
@@ -256,6 +256,8 @@ pub fn raise_rows(py: Python<'_>, table: &str, error: &FromArrowError) -> PyErr 
         }
         classes {
             E::UnknownColumn { got, .. } => UnknownColumn { table, column: got },
+            E::TooLarge { row, column, got } =>
+                RowTooLarge { table, row, column, limit: VALUE_BYTES_MAX, got: got.to_string() },
             E::RepeatedColumn { column } => SchemaError { table, column },
             E::MissingColumn { column } => NullViolation { table, column, got: "no such column" },
             E::Type { column, expected, got } => TypeMismatch { table, column, expected, got },

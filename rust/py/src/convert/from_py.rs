@@ -1,8 +1,11 @@
 //! Python objects as values of columns, checked: each refusal names the column, what it takes and what it got.
 
-use aurora_page::{Column, DataType, KeyBuf, TIMESTAMP_US, Value, ValueRef, encode_part};
+use aurora_page::{
+    Column, DataType, KEY_BYTES_MAX, KeyBuf, TIMESTAMP_US, Value, ValueRef, encode_part,
+};
+use aurora_scan::VALUE_BYTES_MAX;
 use aurora_scan::decimal::{DecimalError, parse_decimal};
-use pyo3::exceptions::PyValueError;
+use pyo3::exceptions::{PyRecursionError, PyValueError};
 use pyo3::ffi;
 use pyo3::intern;
 use pyo3::prelude::*;
@@ -11,6 +14,9 @@ use pyo3::types::{PyBool, PyByteArray, PyBytes, PyFloat, PyInt, PyMemoryView, Py
 use crate::convert::pytypes::{PyTypes, types};
 use crate::convert::to_py::EPOCH_ORDINAL;
 use crate::exceptions::{Raise, describe};
+use crate::interpreter::size::length_of;
+
+const _: () = assert!(VALUE_BYTES_MAX as u64 == aurora_engine::VALUE_BYTES_MAX);
 
 /// The value of an object in a column.
 pub fn to_value(column: &Column, object: &Bound<'_, PyAny>) -> PyResult<Value> {
@@ -36,7 +42,39 @@ pub fn is_null(object: &Bound<'_, PyAny>) -> bool {
     object.is_none() || object.get_type().name().is_ok_and(is_missing)
 }
 
+/// The length of a string or of bytes that are too long to store. Such an object is refused before it is copied.
+fn excess_length(column: &Column, object: &Bound<'_, PyAny>) -> Option<usize> {
+    column.data_type.fixed_width().is_none().then_some(())?;
+    length_of(object).filter(|length| *length > VALUE_BYTES_MAX)
+}
+
+fn too_large(
+    py: Python<'_>,
+    class: &'static str,
+    column: &Column,
+    limit: usize,
+    got: usize,
+) -> PyErr {
+    let name = &column.name;
+    let message =
+        format!("column {name:?}: value too large: expected at most {limit} bytes, got {got}");
+    Raise::new(py, class, message)
+        .with("column", name)
+        .with("limit", limit)
+        .with("got", got.to_string())
+        .err()
+}
+
 fn of_type(column: &Column, object: &Bound<'_, PyAny>) -> PyResult<Value> {
+    if let Some(got) = excess_length(column, object) {
+        return Err(too_large(
+            object.py(),
+            "RowTooLarge",
+            column,
+            VALUE_BYTES_MAX,
+            got,
+        ));
+    }
     match column.data_type {
         DataType::Int8 | DataType::Int16 | DataType::Int32 | DataType::Int64 => {
             int(column, object).map(Value::Int)
@@ -99,6 +137,15 @@ pub fn push_key_part(
     descending: bool,
     object: &Bound<'_, PyAny>,
 ) -> PyResult<()> {
+    if let Some(got) = excess_length(column, object) {
+        return Err(too_large(
+            object.py(),
+            "KeyTooLong",
+            column,
+            KEY_BYTES_MAX,
+            got,
+        ));
+    }
     let mut push = |value: ValueRef<'_>| {
         encode_part(out, column.data_type, value, column.nullable, descending)
     };
@@ -293,7 +340,15 @@ fn uuid(column: &Column, object: &Bound<'_, PyAny>) -> PyResult<[u8; 16]> {
 fn json(column: &Column, object: &Bound<'_, PyAny>) -> PyResult<String> {
     let py = object.py();
     match types(py)?.json_dumps.bind(py).call1((object,)) {
-        Ok(text) => Ok(text.cast::<PyString>()?.to_str()?.to_owned()),
+        Ok(text) => match excess_length(column, &text) {
+            Some(got) => Err(too_large(py, "RowTooLarge", column, VALUE_BYTES_MAX, got)),
+            None => Ok(text.cast::<PyString>()?.to_str()?.to_owned()),
+        },
+        Err(error) if error.is_instance_of::<PyRecursionError>(py) => Err(out_of_range(
+            column,
+            object,
+            "JSON that is nested less deeply than Python's recursion limit",
+        )),
         // NaN, an infinity, or an object that is within itself.
         Err(error) if error.is_instance_of::<PyValueError>(py) => Err(out_of_range(
             column,

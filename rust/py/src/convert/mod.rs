@@ -2,6 +2,7 @@
 
 pub(crate) mod errors;
 pub(crate) mod from_py;
+pub(crate) mod iterable;
 pub(crate) mod pytypes;
 pub(crate) mod row_shape;
 pub(crate) mod schema;

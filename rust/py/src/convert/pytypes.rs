@@ -5,6 +5,8 @@ use pyo3::prelude::*;
 use pyo3::sync::PyOnceLock;
 use pyo3::types::{PyDateTime, PyDict, PyTzInfo};
 
+use crate::interpreter::exit::protect_thread;
+
 /// Classes and functions of the standard library, and one of the package.
 pub struct PyTypes {
     pub decimal: Py<PyAny>,
@@ -24,6 +26,7 @@ static TYPES: PyOnceLock<PyTypes> = PyOnceLock::new();
 
 /// The types, looked up at the first use.
 pub fn types(py: Python<'_>) -> PyResult<&'static PyTypes> {
+    protect_thread();
     TYPES.get_or_try_init(py, || PyTypes::load(py))
 }
 

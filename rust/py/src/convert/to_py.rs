@@ -2,7 +2,7 @@
 
 use aurora_page::{DataType, ValueRef};
 use aurora_scan::decimal::format_decimal;
-use pyo3::exceptions::PyValueError;
+use pyo3::exceptions::{PyRecursionError, PyValueError};
 use pyo3::ffi;
 use pyo3::intern;
 use pyo3::prelude::*;
@@ -10,6 +10,7 @@ use pyo3::sync::PyOnceLock;
 use pyo3::types::{IntoPyDict, PyBool, PyBytes, PyFloat, PyString};
 
 use crate::convert::pytypes::types;
+use crate::interpreter::hooks::hooks;
 
 /// Days from 0001-01-01 (ordinal 1) to 1970-01-01.
 pub const EPOCH_ORDINAL: i32 = 719_163;
@@ -41,7 +42,7 @@ pub fn to_py<'py>(
         ValueRef::Time(v) => time_to_py(py, v)?,
         ValueRef::Timestamp(v) => timestamp_to_py(py, v, data_type)?,
         ValueRef::Uuid(v) => uuid_to_py(py, v)?,
-        ValueRef::Json(v) => types(py)?.json_loads.bind(py).call1((v,))?,
+        ValueRef::Json(v) => json_to_py(&PyString::new(py, v))?,
         ValueRef::Overflow(v) => {
             return Err(PyValueError::new_err(format!(
                 "a value of {} bytes was not fetched",
@@ -49,6 +50,17 @@ pub fn to_py<'py>(
             )));
         }
     })
+}
+
+/// The value of a stored JSON document, however deeply it is nested.
+pub fn json_to_py<'py>(text: &Bound<'py, PyString>) -> PyResult<Bound<'py, PyAny>> {
+    let py = text.py();
+    match types(py)?.json_loads.bind(py).call1((text,)) {
+        Err(error) if error.is_instance_of::<PyRecursionError>(py) => {
+            hooks(py)?.load_deep_json.bind(py).call1((text,))
+        }
+        value => value,
+    }
 }
 
 fn int_to_py(py: Python<'_>, v: i64) -> PyResult<Bound<'_, PyAny>> {

@@ -9,8 +9,8 @@ use std::sync::Arc;
 use aurora_page::{Column, DataType, Schema};
 use aurora_scan::decimal::parse_decimal;
 use aurora_scan::expr::{
-    Arithmetic, BoundExpr, Comparison, DEPTH_MAX, EvalError, Expr as Tree, ExprError, Function,
-    Literal, POW10_MAX,
+    Arithmetic, BoundExpr, COMPUTED_BYTES_MAX, Comparison, DEPTH_MAX, EvalError, Expr as Tree,
+    ExprError, Function, Literal, POW10_MAX,
 };
 use aurora_scan::{Aggregate, AggregateFunction, Interpolation, Share};
 use pyo3::basic::CompareOp;
@@ -19,12 +19,14 @@ use pyo3::prelude::*;
 use pyo3::types::{PyBool, PyBytes, PyFloat, PyInt, PyString};
 
 use crate::convert::from_py::datetime_us;
+use crate::convert::iterable::bounded;
 use crate::convert::pytypes::types;
 use crate::convert::schema::parse_type;
 use crate::convert::to_py::EPOCH_ORDINAL;
 use crate::exceptions::{Raise, describe, invalid_option, misused_option};
 use crate::expr::functions::{TextFunctions, TimeFunctions};
 use crate::interpreter::hooks::hooks;
+use crate::interpreter::size::length_of;
 
 /// An expression over the columns of a row.
 #[pyclass(module = "aurora_engine._engine", frozen, subclass)]
@@ -251,7 +253,7 @@ impl Expr {
                 &describe(values),
             ));
         }
-        let list: Vec<Literal> = values
+        let list: Vec<Literal> = bounded("is_in", values)?
             .try_iter()?
             .map(|value| literal(&value?))
             .collect::<PyResult<_>>()?;
@@ -760,6 +762,9 @@ pub fn literal(object: &Bound<'_, PyAny>) -> PyResult<Literal> {
     if object.is_none() {
         return Ok(Literal::Null);
     }
+    if let Some(bytes) = length_of(object) {
+        check_constant(py, bytes)?;
+    }
     if let Ok(text) = object.cast::<PyString>() {
         return Ok(Literal::Text(text.to_str()?.to_owned()));
     }
@@ -807,6 +812,16 @@ pub fn literal(object: &Bound<'_, PyAny>) -> PyResult<Literal> {
         Ok(index) => exact(&index),
         Err(_) => Err(not_a_literal(object)),
     }
+}
+
+/// Refuses a string or bytes constant that is too long, before it is copied.
+pub fn check_constant(py: Python<'_>, bytes: usize) -> PyResult<()> {
+    if bytes <= COMPUTED_BYTES_MAX {
+        return Ok(());
+    }
+    let expected = format!("a constant of at most {COMPUTED_BYTES_MAX} bytes");
+    let (place, got) = (("expression", None), format!("{bytes} bytes"));
+    Err(refuse(py, "ValueOutOfRange", place, None, &expected, &got))
 }
 
 /// A `timedelta`, whose ends are beyond those of 64 bits.

@@ -3,7 +3,7 @@
 use aurora_scan::expr::{Expr as Tree, Function, Rewrite};
 use pyo3::prelude::*;
 
-use crate::expr::expression::Expr;
+use crate::expr::expression::{Expr, check_constant};
 
 /// String functions: `col("name").str.starts_with("A")`.
 #[pyclass(module = "aurora_engine._engine", frozen)]
@@ -91,6 +91,7 @@ impl TextFunctions {
     /// A capture group of a regular expression. Group 0 is the whole match.
     #[pyo3(signature = (pattern, group_index=1))]
     fn extract(&self, py: Python<'_>, pattern: &str, group_index: i64) -> PyResult<Expr> {
+        check_constant(py, pattern.len())?;
         let arguments = vec![Tree::text(pattern), Tree::int(group_index)];
         self.0.get().call_of(py, Function::Extract, arguments)
     }
@@ -128,6 +129,7 @@ impl TextFunctions {
 
 impl TextFunctions {
     fn strip(&self, py: Python<'_>, function: Function, chars: Option<&str>) -> PyResult<Expr> {
+        check_constant(py, chars.map_or(0, str::len))?;
         let chars = chars.into_iter().map(Tree::text).collect();
         self.0.get().call_of(py, function, chars)
     }
@@ -139,6 +141,7 @@ impl TextFunctions {
         (pattern, value): (&str, &str),
         literal: bool,
     ) -> PyResult<Expr> {
+        check_constant(py, pattern.len().max(value.len()))?;
         let arguments = match literal {
             true => Rewrite::literally(pattern, value),
             false => (pattern.to_owned(), value.to_owned()),

@@ -2,6 +2,8 @@
 
 use pyo3::{Python, ffi};
 
+use crate::interpreter::exit::{park_if_finalized, protect_thread};
+
 /// Lets go of what was taken, also when the call panics.
 struct Held(ffi::PyGILState_STATE);
 
@@ -17,13 +19,10 @@ impl Drop for Held {
 /// `Python::attach` asks its own counter, which says "attached" in a thread that is within a method of ours. But that method may
 /// have called pyarrow, which lets go of the interpreter without that counter and then asks us for the next batch.
 pub fn attached<T>(call: impl FnOnce(Python<'_>) -> T) -> T {
-    // SAFETY: the interpreter runs as long as anybody has a stream of ours; the state is given back by `Held`, in this thread.
+    protect_thread();
+    park_if_finalized();
+    // SAFETY: the interpreter runs, or this thread is the one that finalizes it; the state is given back by `Held`, in this thread.
     let _held = Held(unsafe { ffi::PyGILState_Ensure() });
-    Python::attach(call)
-}
-
-/// False once the interpreter has begun to shut down: what is dropped then must not attach.
-pub fn is_running() -> bool {
-    // SAFETY: it may be asked at any time and by any thread.
-    unsafe { ffi::Py_IsInitialized() != 0 }
+    // SAFETY: the thread is attached. `Python::attach` would refuse the thread that finalizes the interpreter.
+    unsafe { Python::attach_unchecked(call) }
 }

@@ -8,6 +8,8 @@ use pyo3::prelude::*;
 use pyo3::sync::PyOnceLock;
 use pyo3::types::PyDict;
 
+use crate::interpreter::exit::protect_thread;
+
 /// The registered objects, each under its name in `aurora_engine._hooks`.
 #[derive(FromPyObject)]
 #[pyo3(from_item_all)]
@@ -27,6 +29,7 @@ pub struct Hooks {
     pub async_restore_rows: Py<PyAny>,
     pub to_numpy: Py<PyAny>,
     pub partitions: Py<PyAny>,
+    pub load_deep_json: Py<PyAny>,
 }
 
 static HOOKS: PyOnceLock<Hooks> = PyOnceLock::new();
@@ -41,6 +44,7 @@ pub fn register_hooks(hooks: &Bound<'_, PyDict>) -> PyResult<()> {
 
 /// The registered objects.
 pub fn hooks(py: Python<'_>) -> PyResult<&'static Hooks> {
+    protect_thread();
     HOOKS
         .get(py)
         .ok_or_else(|| PyImportError::new_err("aurora_engine has not finished importing"))

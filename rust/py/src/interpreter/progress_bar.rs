@@ -6,7 +6,8 @@ use parking_lot::Mutex;
 use pyo3::exceptions::{PyException, PyKeyboardInterrupt};
 use pyo3::prelude::*;
 
-use crate::interpreter::attach::{attached, is_running};
+use crate::interpreter::attach::attached;
+use crate::interpreter::exit::is_running;
 use crate::interpreter::hooks::hooks;
 use crate::interpreter::signals::defer;
 

@@ -10,6 +10,7 @@ use pyo3::exceptions::asyncio::CancelledError;
 use pyo3::prelude::*;
 
 use crate::interpreter::attach::attached;
+use crate::interpreter::exit::is_running;
 
 /// Asking takes the interpreter, for which one waits 5 ms beside a thread that computes; work may ask after every page.
 const ASK_EVERY: Duration = Duration::from_millis(40);
@@ -75,7 +76,7 @@ pub fn signalled(pending: &Mutex<Option<PyErr>>) -> bool {
         attached(|_| *pending.lock() = Some(raised));
         return true;
     }
-    if ASKED.get().is_some_and(|asked| asked.elapsed() < ASK_EVERY) {
+    if ASKED.get().is_some_and(|asked| asked.elapsed() < ASK_EVERY) || !is_running() {
         return false;
     }
     let raised = attached(|py| {

@@ -5,6 +5,7 @@ use aurora_session::JoinOn;
 use pyo3::prelude::*;
 use pyo3::types::PyString;
 
+use crate::convert::iterable::bounded;
 use crate::exceptions::{describe, invalid_option, misused_option};
 use crate::expr::expression::Expr;
 
@@ -60,7 +61,9 @@ fn keys_of(object: &Bound<'_, PyAny>) -> PyResult<Vec<Tree>> {
     }
     let expected = "names of columns, or expressions";
     let invalid = |of: &Bound<'_, PyAny>| invalid_option(of.py(), "join", expected, &describe(of));
-    let items = object.try_iter().map_err(|_| invalid(object))?;
+    let items = bounded("join", object)?
+        .try_iter()
+        .map_err(|_| invalid(object))?;
     items
         .map(|item| {
             let item = item?;

@@ -15,6 +15,7 @@ use pyo3_arrow::PyRecordBatchReader;
 use crate::convert::errors::{raise, raise_engine, raise_rows};
 use crate::db::Db;
 use crate::exceptions::{Raise, at_row, in_table, invalid_option};
+use crate::interpreter::attach::attached;
 use crate::interpreter::hooks::hooks;
 use crate::interpreter::signals::signalled;
 use crate::table::arguments::wrong_type;
@@ -27,6 +28,8 @@ const REPORT_EVERY: Duration = Duration::from_millis(100);
 
 /// Rows between two looks at the clock, and rows that are made of Python objects at one time.
 const ROWS_UNTOLD: usize = 4096;
+/// Fewer rows are made of Python objects at one time once they have this many bytes.
+const ENCODED_BYTES_MAX: usize = 8 << 20;
 
 enum Failure {
     Cluster(Error),
@@ -99,7 +102,7 @@ pub fn load(
             reported: Instant::now(),
             interrupt: &interrupt,
         };
-        while let Some(part) = Python::attach(|py| Part::next(py, table, &parts))? {
+        while let Some(part) = attached(|py| Part::next(py, table, &parts))? {
             job.take(part)?;
         }
         job.tell_now()?;
@@ -210,7 +213,7 @@ impl Job<'_> {
             let mut some = some.collect::<Result<Vec<_>, _>>()?;
             if left_out.has_defaults() {
                 let mut numbered = some.iter_mut().zip(self.load.rows()..);
-                Python::attach(|py| numbered.try_for_each(|(row, n)| left_out.fill(py, row, n)))
+                attached(|py| numbered.try_for_each(|(row, n)| left_out.fill(py, row, n)))
                     .map_err(Failure::Python)?;
             }
             for mut values in some {
@@ -233,7 +236,7 @@ impl Job<'_> {
         loop {
             rows.clear();
             let (table, first) = (self.table, self.load.rows());
-            Python::attach(|py| encode_some(py, table, objects, first, &mut rows))
+            attached(|py| encode_some(py, table, objects, first, &mut rows))
                 .map_err(Failure::Python)?;
             if rows.is_empty() {
                 return Ok(());
@@ -266,7 +269,7 @@ fn call_report(report: &Py<PyAny>, phase: LoadPhase, rows: u64, bytes: u64) -> P
         LoadPhase::Reading => "read",
         LoadPhase::Writing => "write",
     };
-    Python::attach(|py| report.call1(py, (phase, rows, bytes)).map(drop))
+    attached(|py| report.call1(py, (phase, rows, bytes)).map(drop))
 }
 
 /// Some more of an iterator's rows, encoded.
@@ -282,6 +285,7 @@ fn encode_some(
         raise_engine(py, &aurora_engine::EngineError::Value { table, source })
     };
     let schema = &table.table.schema;
+    let mut bytes = 0;
     for object in objects.bind(py).try_iter()?.take(ROWS_UNTOLD) {
         let at = |error| {
             let error = at_row(py, error, first + rows.len() as u64);
@@ -299,7 +303,12 @@ fn encode_some(
             .map_err(|error| at(named(error)))?;
         let key = table.table.key_of(&values);
         let key = key.map_err(|error| at(raise_engine(py, &error)))?;
-        rows.push((key, aurora_page::encode_row(schema, &values)));
+        let row = aurora_page::encode_row(schema, &values);
+        bytes += row.len();
+        rows.push((key, row));
+        if bytes > ENCODED_BYTES_MAX {
+            break;
+        }
     }
     Ok(())
 }

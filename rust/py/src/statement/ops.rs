@@ -7,12 +7,11 @@ use aurora_page::{DataType, KeyBuf, Lsn, OverflowRef, ValueRef};
 use aurora_session::{Engine, LongValues, Statement};
 use pyo3::IntoPyObjectExt;
 use pyo3::prelude::*;
-use pyo3::types::{PyBytes, PyDict, PyIterator, PyList, PyString};
+use pyo3::types::{PyBytes, PyDict, PyList, PyString};
 use smallvec::SmallVec;
 
-use crate::convert::pytypes::types;
 use crate::convert::row_shape::RowShape;
-use crate::convert::to_py::to_py;
+use crate::convert::to_py::{json_to_py, to_py};
 use crate::exceptions::in_table;
 use crate::session::{Halt, Tried};
 use crate::table::handle::{Part, PyTable};
@@ -58,17 +57,6 @@ pub fn found<'py>(
             make_row(py, engine, txn.snapshot(), table, shape, &row, long)
         }
         None => Ok(py.None().into_bound(py)),
-    }
-}
-
-/// Keys that can be gone through again: what an iterator gives, it gives once.
-pub fn listed<'py>(keys: &Bound<'py, PyAny>) -> PyResult<Bound<'py, PyAny>> {
-    match keys.cast::<PyIterator>() {
-        Ok(given) => {
-            let given: Vec<Bound<'py, PyAny>> = given.try_iter()?.collect::<PyResult<_>>()?;
-            Ok(PyList::new(keys.py(), given)?.into_any())
-        }
-        Err(_) => Ok(keys.clone()),
     }
 }
 
@@ -314,10 +302,7 @@ fn long_value<'py>(
 ) -> PyResult<Bound<'py, PyAny>> {
     match data_type {
         DataType::Bytes => Ok(PyBytes::new(py, bytes).into_any()),
-        DataType::Json => types(py)?
-            .json_loads
-            .bind(py)
-            .call1((PyBytes::new(py, bytes),)),
+        DataType::Json => json_to_py(&PyString::from_bytes(py, bytes)?),
         _ => Ok(PyString::from_bytes(py, bytes)?.into_any()),
     }
 }

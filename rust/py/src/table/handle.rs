@@ -11,6 +11,7 @@ use pyo3::prelude::*;
 use pyo3::types::{PyDict, PyList, PyString, PyTuple, PyType};
 
 use crate::convert::from_py::{is_null, push_key_part, to_value};
+use crate::convert::iterable::bounded;
 use crate::convert::row_shape::RowShape;
 use crate::convert::schema::PySchema;
 use crate::db::Db;
@@ -347,7 +348,7 @@ impl PyTable {
 
     /// The encoded keys of an iterable of keys.
     pub fn keys(&self, objects: &Bound<'_, PyAny>) -> PyResult<Vec<KeyBuf>> {
-        let iterator = match objects.try_iter() {
+        let iterator = match bounded("keys", objects)?.try_iter() {
             // A text is an iterable of its characters, and nobody's list of keys.
             Ok(iterator) if !objects.is_instance_of::<PyString>() => iterator,
             _ => return Err(self.no_keys(objects)),

@@ -109,6 +109,16 @@ pub(crate) fn source<'a>(data_type: DataType, array: &'a dyn Array) -> Option<So
     })
 }
 
+/// As [`source`], for an array that holds stored values. JSON is not checked again: whatever was stored must be readable.
+pub(crate) fn stored_source<'a>(data_type: DataType, array: &'a dyn Array) -> Option<Source<'a>> {
+    let texts = (data_type == DataType::Json).then(|| strings(array, ValueRef::Json));
+    let nulls = array.nulls();
+    match texts.flatten() {
+        Some(read) => Some(Source { nulls, read }),
+        None => source(data_type, array),
+    }
+}
+
 /// Reads a primitive array through a conversion.
 fn primitive<'a, T, F>(array: &'a dyn Array, convert: F) -> Read<'a>
 where

@@ -8,7 +8,10 @@ use arrow_array::RecordBatch;
 use aurora_page::{Column, KeyBuf, KeyError, RowBatch, Schema, Value, ValueError, ValueRef};
 use thiserror::Error;
 
-use crate::arrow::column_reader::{Source, source};
+use crate::arrow::column_reader::{Source, source, stored_source};
+
+/// The longest value that a table stores. A longer one is refused before it is copied.
+pub const VALUE_BYTES_MAX: usize = 64 << 20;
 
 /// Rows that are encoded column by column: they stay in the processor's first cache meanwhile.
 const ROWS_AT_ONCE: usize = 128;
@@ -67,6 +70,18 @@ pub enum FromArrowError {
         expected: String,
         /// The value.
         got: String,
+    },
+    /// A value of more than [`VALUE_BYTES_MAX`].
+    #[error(
+        "row {row}, column {column:?}: value too large: expected at most {VALUE_BYTES_MAX} bytes, got {got}"
+    )]
+    TooLarge {
+        /// The row.
+        row: u64,
+        /// The name.
+        column: String,
+        /// Its length in bytes.
+        got: usize,
     },
     /// A row whose key cannot be encoded.
     #[error("row {row}: {source}")]
@@ -200,6 +215,15 @@ impl<'a> BatchRows<'a> {
             if let Err(error) = column.check(value) {
                 return Err(self.refused(row, column, error));
             }
+            let got = match value {
+                ValueRef::Text(text) | ValueRef::Json(text) => text.len(),
+                ValueRef::Bytes(bytes) => bytes.len(),
+                _ => 0,
+            };
+            if got > VALUE_BYTES_MAX {
+                let (row, column) = (self.first_row + row as u64, column.name.clone());
+                return Err(FromArrowError::TooLarge { row, column, got });
+            }
             values.push(value);
         }
         Ok(())
@@ -248,7 +272,7 @@ impl<'a> BatchRows<'a> {
     }
 }
 
-/// Reads arrays of one length as values of these types, row by row.
+/// Reads arrays of one length as values of these types, row by row. JSON is not validated.
 ///
 /// # Errors
 /// The type of an array that holds no values of its type, or what a row has instead of one; as a text.
@@ -257,7 +281,7 @@ pub fn each_row<E: From<String>>(
     mut with: impl FnMut(&[ValueRef<'_>]) -> Result<(), E>,
 ) -> Result<(), E> {
     let sources = columns.iter().map(|(data_type, array)| {
-        source(*data_type, *array).ok_or_else(|| {
+        stored_source(*data_type, *array).ok_or_else(|| {
             format!(
                 "expected Arrow values for {data_type}, got {}",
                 array.data_type()

@@ -18,6 +18,7 @@ use rustc_hash::FxHashMap;
 use crate::cpu::kernels;
 use crate::eval::vector::{Rows, Values, Vector};
 use crate::expr::{Datum, Kernel, Kind, Node, Typed, array_of, datum_at};
+use crate::stack::recurse;
 
 /// What the outermost kernels of some expressions gave for rows of a page.
 #[derive(Default)]
@@ -73,7 +74,8 @@ impl Rows<'_, '_> {
     /// The values of an expression, as far as they can be known.
     fn array(&self, typed: &Typed) -> ArrayRef {
         if let Node::Kernel(kernel, arguments) = &typed.node {
-            let arguments: Vec<ArrayRef> = arguments.iter().map(|of| self.array(of)).collect();
+            let array = |of| recurse(|| self.array(of));
+            let arguments: Vec<ArrayRef> = arguments.iter().map(array).collect();
             return kernel.on_columns(&arguments);
         }
         let positions = self.positions.iter().map(|at| usize::from(*at));

@@ -3,6 +3,7 @@
 use crate::eval::number_set::NumberSet;
 use crate::eval::semi_join::BoundSemi;
 use crate::expr::{Comparison, Datum, Kernel, Kind, Node, Pattern, Typed, pow10};
+use crate::stack::recurse;
 
 /// One condition of a filter.
 #[derive(Clone, Debug)]
@@ -89,8 +90,10 @@ fn merged(tests: Vec<Test>) -> Vec<Test> {
 
 fn flatten(condition: Typed, out: &mut Vec<Test>) {
     if let Node::And(left, right) = condition.node {
-        flatten(*left, out);
-        flatten(*right, out);
+        recurse(|| {
+            flatten(*left, out);
+            flatten(*right, out);
+        });
         return;
     }
     if let Some(test) = range(&condition)
@@ -120,30 +123,32 @@ pub(crate) fn columns_of(typed: &Typed, out: &mut Vec<usize>) {
 
 /// Whether there may be rows for which it has no value.
 fn can_fail(typed: &Typed) -> bool {
-    match &typed.node {
-        Node::Column(_) | Node::Literal(_) => false,
-        Node::Negate(_)
-        | Node::Arithmetic(..)
-        | Node::Cast(_, Some(_))
-        | Node::Round(..)
-        | Node::Truncate(..) => true,
-        // Without a type it only makes two sides of one kind.
-        Node::Cast(of, None)
-        | Node::Not(of)
-        | Node::IsNull(of)
-        | Node::Rewrite(of, _)
-        | Node::In { value: of, .. } => can_fail(of),
-        Node::Compare(_, left, right) | Node::And(left, right) | Node::Or(left, right) => {
-            can_fail(left) || can_fail(right)
+    recurse(|| {
+        match &typed.node {
+            Node::Column(_) | Node::Literal(_) => false,
+            Node::Negate(_)
+            | Node::Arithmetic(..)
+            | Node::Cast(_, Some(_))
+            | Node::Round(..)
+            | Node::Truncate(..) => true,
+            // Without a type it only makes two sides of one kind.
+            Node::Cast(of, None)
+            | Node::Not(of)
+            | Node::IsNull(of)
+            | Node::Rewrite(of, _)
+            | Node::In { value: of, .. } => can_fail(of),
+            Node::Compare(_, left, right) | Node::And(left, right) | Node::Or(left, right) => {
+                can_fail(left) || can_fail(right)
+            }
+            Node::Case(branches, otherwise) => {
+                let mut of = branches.iter().flat_map(|(when, then)| [when, then]);
+                of.any(can_fail) || otherwise.as_deref().is_some_and(can_fail)
+            }
+            Node::Coalesce(of) => of.iter().any(can_fail),
+            Node::Kernel(kernel, of) => kernel.can_fail() || of.iter().any(can_fail),
+            Node::Call(function, of) => function.can_fail() || of.iter().any(can_fail),
         }
-        Node::Case(branches, otherwise) => {
-            let mut of = branches.iter().flat_map(|(when, then)| [when, then]);
-            of.any(can_fail) || otherwise.as_deref().is_some_and(can_fail)
-        }
-        Node::Coalesce(of) => of.iter().any(can_fail),
-        Node::Kernel(kernel, of) => kernel.can_fail() || of.iter().any(can_fail),
-        Node::Call(function, of) => function.can_fail() || of.iter().any(can_fail),
-    }
+    })
 }
 
 /// A comparison of a column of numbers with a constant, as a range of the column's own numbers.

@@ -6,6 +6,7 @@ use crate::cpu::kernels;
 use crate::error::{ReadLong, ScanError};
 use crate::eval::row::on_row;
 use crate::expr::{Arithmetic, Comparison, Datum, EvalError, Every, Kind, Node, Typed, pow10};
+use crate::stack::recurse;
 use crate::view::{PageView, number_zone};
 
 /// Values of the selected rows, in their order.
@@ -100,6 +101,10 @@ impl<'a, 'p> Rows<'a, 'p> {
         if let Some((_, vector)) = self.known.iter().find(|(known, _)| *known == typed) {
             return Ok(Some(vector.clone()));
         }
+        recurse(|| self.fast_node(typed))
+    }
+
+    fn fast_node(&self, typed: &Typed) -> Result<Option<Vector>, ScanError> {
         match &typed.node {
             Node::Column(column) => Ok(self.column(*column)),
             Node::Literal(Datum::Exact(v)) => Ok(Some(Vector {

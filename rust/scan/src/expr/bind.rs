@@ -14,6 +14,7 @@ use super::kernel::Kernel;
 use super::number::POW10_MAX;
 use super::prepare::{self, counted};
 use super::{Arithmetic, ColumnName, Comparison, DEPTH_MAX, Expr, Literal, cast};
+use crate::stack::recurse;
 
 impl Expr {
     /// The expression over rows of a schema.
@@ -107,6 +108,10 @@ struct Binder<'s> {
 
 impl Binder<'_> {
     fn bind(&mut self, expr: &Expr) -> Result<Typed, ExprError> {
+        recurse(|| self.bind_node(expr))
+    }
+
+    fn bind_node(&mut self, expr: &Expr) -> Result<Typed, ExprError> {
         match expr {
             Expr::Column(name) => self.column(name),
             Expr::Literal(literal) => {

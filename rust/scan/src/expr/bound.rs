@@ -9,14 +9,28 @@ use super::function::Function;
 use super::kernel::Kernel;
 use super::text::Rewrite;
 use super::{Arithmetic, Comparison, Expr};
+use crate::stack::recurse;
 
 /// A node with its kind. Operands are of the kinds that the operation needs; only the scales of exact numbers differ.
-#[derive(Clone, PartialEq, Debug)]
+#[derive(Debug)]
 pub struct Typed {
     /// What its values are.
     pub kind: Kind,
     /// What it does.
     pub node: Node,
+}
+
+impl Clone for Typed {
+    fn clone(&self) -> Typed {
+        let (kind, node) = (self.kind, recurse(|| self.node.clone()));
+        Typed { kind, node }
+    }
+}
+
+impl PartialEq for Typed {
+    fn eq(&self, other: &Typed) -> bool {
+        self.kind == other.kind && recurse(|| self.node == other.node)
+    }
 }
 
 /// See [`Expr`]: the same operations on bound operands.
@@ -72,6 +86,7 @@ pub enum Node {
 impl Typed {
     /// Calls `visit` for each node directly below this one.
     pub(crate) fn each_below<'t>(&'t self, visit: &mut dyn FnMut(&'t Typed)) {
+        let mut visit = |below: &'t Typed| recurse(|| visit(below));
         match &self.node {
             Node::Column(_) | Node::Literal(_) => {}
             Node::Not(of)

@@ -24,6 +24,7 @@ use thiserror::Error;
 use super::function::Function;
 use super::number::POW10_MAX;
 use super::{Arithmetic, ColumnName, Comparison, DEPTH_MAX, Expr, Literal};
+use crate::stack::recurse;
 
 /// First byte of an encoded expression.
 pub const EXPR_FORMAT: u8 = 1;
@@ -67,6 +68,10 @@ impl Expr {
     }
 
     fn put(&self, out: &mut Vec<u8>) {
+        recurse(|| self.put_node(out));
+    }
+
+    fn put_node(&self, out: &mut Vec<u8>) {
         let one = |out: &mut Vec<u8>, tag: u8, of: &Expr| {
             out.push(tag);
             of.put(out);
@@ -204,7 +209,10 @@ impl Reader<'_> {
         if depth > DEPTH_MAX {
             return Err(self.wrong("at most 200 levels", "more".into()));
         }
-        let below = depth + 1;
+        recurse(|| self.node(depth + 1))
+    }
+
+    fn node(&mut self, below: usize) -> Result<Expr, CodecError> {
         Ok(match self.u8("an expression")? {
             1 => Expr::Column(ColumnName::Name(self.text()?)),
             2 => Expr::Column(ColumnName::Id(u16::from_le_bytes(self.array("an id")?))),

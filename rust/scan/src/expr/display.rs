@@ -6,12 +6,19 @@ use super::calendar::{DAY_US, format_date, format_time, format_timestamp};
 use super::cast::format_uuid;
 use super::{Arithmetic, ColumnName, Comparison, Expr, Literal};
 use crate::decimal::format_decimal;
+use crate::stack::recurse;
 
 /// Items of an IN list that are shown.
 const ITEMS_SHOWN: usize = 8;
 
 impl Display for Expr {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        recurse(|| self.show(f))
+    }
+}
+
+impl Expr {
+    fn show(&self, f: &mut Formatter<'_>) -> fmt::Result {
         match self {
             Expr::Column(name) => name.fmt(f),
             Expr::Literal(literal) => literal.fmt(f),

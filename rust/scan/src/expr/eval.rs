@@ -12,6 +12,7 @@ use super::datum::{Datum, Kind};
 use super::error::EvalError;
 use super::kernel::Kernel;
 use super::number::{exact, float, pow10_float, round_half_even};
+use crate::stack::recurse;
 
 /// Gives the value of a column by its index.
 pub type Row<'f, 'r> = dyn Fn(usize) -> ValueRef<'r> + 'f;
@@ -103,7 +104,20 @@ impl Typed {
     }
 
     /// The same where kernels have run on the row's page.
+    #[inline]
     pub(crate) fn evaluate_with<'r>(
+        &self,
+        row: &Row<'_, 'r>,
+        known: &Known<'_>,
+    ) -> Result<Datum<'r>, EvalError> {
+        match self.node {
+            // Leaves do not recurse, and most nodes are leaves.
+            Node::Column(_) | Node::Literal(_) => self.evaluate_node(row, known),
+            _ => recurse(|| self.evaluate_node(row, known)),
+        }
+    }
+
+    fn evaluate_node<'r>(
         &self,
         row: &Row<'_, 'r>,
         known: &Known<'_>,
@@ -183,7 +197,7 @@ impl Typed {
                 other => return null_or_wrong("date or timestamp", &other),
             }),
             Node::Rewrite(of, rewrite) => match of.evaluate_with(row, known)? {
-                Datum::Text(text) => Ok(rewrite.apply(text).map_or(Datum::Null, Datum::Text)),
+                Datum::Text(text) => Ok(rewrite.apply(text)?.map_or(Datum::Null, Datum::Text)),
                 other => null_or_wrong("text", &other),
             },
             Node::Call(function, of) => call(of, row, known, |values| {
@@ -217,6 +231,10 @@ impl Typed {
         row: &Row<'_, '_>,
         known: &Known<'_>,
     ) -> Result<Option<bool>, EvalError> {
+        recurse(|| self.test_node(row, known))
+    }
+
+    fn test_node(&self, row: &Row<'_, '_>, known: &Known<'_>) -> Result<Option<bool>, EvalError> {
         match &self.node {
             Node::Not(of) => Ok(of.test_with(row, known)?.map(|v| !v)),
             // That there is a value can be told without fetching it.

@@ -18,7 +18,10 @@ use super::datum::Datum;
 use super::error::EvalError;
 use super::function::Function;
 use super::pattern::{Pattern, search};
-use super::{calendar, cast_kernel};
+use super::{calendar, cast_kernel, text};
+
+/// The most bytes that are concatenated for all rows of a page at once. Beyond it, each row computes its own value.
+const CONCAT_BYTES_MAX: usize = 16 << 20;
 
 /// What is computed on arrays; null where an argument is.
 #[derive(Clone, PartialEq, Debug)]
@@ -94,6 +97,9 @@ impl Kernel {
         arguments: &[Typed],
         values: &[Datum<'_>],
     ) -> Result<Datum<'static>, EvalError> {
+        if let (Kernel::Concat, [Datum::Text(left), Datum::Text(right)]) = (self, values) {
+            return text::concat(left, right).map(|text| Datum::Text(text.into()));
+        }
         let array = |(of, value): (&Typed, &Datum<'_>)| array_of(of.kind, once(value.borrowed()));
         let arrays: SmallVec<[ArrayRef; 2]> = arguments.iter().zip(values).map(array).collect();
         datum_at(&*self.on_columns(&arrays), 0).ok_or_else(|| match (self, values) {
@@ -117,7 +123,13 @@ impl Kernel {
             Kernel::Search(function) => {
                 Arc::new(search(*function, of.as_string(), arguments[1].as_string())?)
             }
-            Kernel::Concat => concat_elements_dyn(of, &arguments[1])?,
+            Kernel::Concat => {
+                let bytes = |of: &ArrayRef| of.as_string::<i64>().value_data().len();
+                if arguments.iter().map(bytes).sum::<usize>() > CONCAT_BYTES_MAX {
+                    return Ok(Arc::new(NullArray::new(of.len())));
+                }
+                concat_elements_dyn(of, &arguments[1])?
+            }
             Kernel::LengthBytes => arrow_string::length::length(of)?,
             Kernel::Slice(offset, length) => {
                 Arc::new(substring_by_char(of.as_string::<i64>(), *offset, *length)?)

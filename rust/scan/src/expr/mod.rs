@@ -45,6 +45,8 @@ use std::sync::Arc;
 
 use aurora_page::{DataType, Schema};
 
+use crate::stack::recurse;
+
 pub use aggregate::{Aggregate, AggregateFunction, Interpolation, Share};
 pub(crate) use array::{array_of, datum_at};
 pub use bound::{BoundExpr, Node, Typed};
@@ -61,7 +63,7 @@ pub use kernel::Kernel;
 pub use number::{POW10_MAX, pow10, round_half_even};
 pub(crate) use number::{nearest_float, pow10_float};
 pub use pattern::Pattern;
-pub use text::Rewrite;
+pub use text::{COMPUTED_BYTES_MAX, Rewrite};
 
 /// Deepest nesting of an expression: its evaluation recurses.
 pub const DEPTH_MAX: usize = 200;
@@ -230,6 +232,7 @@ impl Expr {
 
     /// Calls `visit` for each expression directly below this one.
     fn each_below<'e>(&'e self, visit: &mut dyn FnMut(&'e Expr)) {
+        let mut visit = |below: &'e Expr| recurse(|| visit(below));
         match self {
             Expr::Column(_) | Expr::Literal(_) => {}
             Expr::Not(of)
@@ -342,6 +345,13 @@ impl Expr {
         if let Some(other) = map(self)? {
             return Ok(other);
         }
+        recurse(|| self.replace_below(map))
+    }
+
+    fn replace_below<E>(
+        &self,
+        map: &mut impl FnMut(&Expr) -> Result<Option<Expr>, E>,
+    ) -> Result<Expr, E> {
         let mut one = |of: &Arc<Expr>| of.replace(map).map(Arc::new);
         Ok(match self {
             Expr::Column(_) | Expr::Literal(_) => self.clone(),

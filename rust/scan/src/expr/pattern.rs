@@ -14,11 +14,14 @@ use memchr::memmem::Finder;
 use regex::{Regex, RegexBuilder};
 
 use super::function::Function;
+use crate::stack::with_large_stack;
 
 /// Bytes that a regular expression may take once it is compiled: `\\w{1000}{1000}` is refused, and does not eat the memory.
 const REGEX_BYTES_MAX: usize = 4 << 20;
 /// The same for a pattern of LIKE, which only grows with its length.
 const LIKE_BYTES_MAX: usize = 64 << 20;
+/// The longest pattern that is compiled. Parsing takes about a hundred times its length, before the limits above apply.
+const SOURCE_BYTES_MAX: usize = 4 << 20;
 
 /// The characters that do not stand for themselves in a pattern of LIKE.
 const SPECIAL: [char; 3] = ['%', '_', '\\'];
@@ -58,6 +61,7 @@ impl Pattern {
         let search = match function {
             Function::Matches => Search::Regex(compiled(wanted)?),
             Function::Like | Function::Ilike if needs_regex(wanted) => {
+                check_source(wanted)?;
                 Search::Regex(compiled_within(&regex_of(wanted), LIKE_BYTES_MAX)?)
             }
             _ => Search::Kernel(LargeStringArray::new_scalar(wanted)),
@@ -93,6 +97,11 @@ pub(super) fn search(
     texts: &LargeStringArray,
     patterns: &LargeStringArray,
 ) -> Result<BooleanArray, ArrowError> {
+    if matches!(function, Function::Like | Function::Ilike) {
+        let mut compiled = patterns.iter().flatten().filter(|like| needs_regex(like));
+        let checked = compiled.try_for_each(check_source);
+        checked.map_err(ArrowError::InvalidArgumentError)?;
+    }
     by_kernel(
         function,
         &folded(function, texts),
@@ -133,12 +142,20 @@ fn needles(function: Function, source: &str) -> Vec<Finder<'static>> {
         .collect()
 }
 
+fn check_source(pattern: &str) -> Result<(), String> {
+    match pattern.len() <= SOURCE_BYTES_MAX {
+        true => Ok(()),
+        false => Err(format!("a pattern of more than {SOURCE_BYTES_MAX} bytes")),
+    }
+}
+
 pub(super) fn compiled(regex: &str) -> Result<Regex, String> {
+    check_source(regex)?;
     compiled_within(regex, REGEX_BYTES_MAX)
 }
 
 fn compiled_within(regex: &str, bytes_max: usize) -> Result<Regex, String> {
-    let compiled = RegexBuilder::new(regex).size_limit(bytes_max).build();
+    let compiled = with_large_stack(|| RegexBuilder::new(regex).size_limit(bytes_max).build());
     compiled.map_err(|error| match error {
         regex::Error::CompiledTooBig(bytes) => {
             format!("a pattern that compiles to more than {bytes} bytes")

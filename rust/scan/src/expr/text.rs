@@ -4,9 +4,28 @@ use std::borrow::Cow;
 use std::sync::Arc;
 
 use regex::Regex;
+use regex_automata::util::interpolate;
 
+use super::error::EvalError;
 use super::function::Function;
 use super::pattern::compiled;
+
+/// The longest string that an expression may compute or have as a constant: two of the longest stored values.
+pub const COMPUTED_BYTES_MAX: usize = 128 << 20;
+
+fn check_computed(bytes: usize) -> Result<(), EvalError> {
+    if bytes <= COMPUTED_BYTES_MAX {
+        return Ok(());
+    }
+    let expected = format!("a result of at most {COMPUTED_BYTES_MAX} bytes");
+    Err(EvalError::out_of_range(expected, "a longer one"))
+}
+
+/// Two strings joined.
+pub(super) fn concat(left: &str, right: &str) -> Result<String, EvalError> {
+    check_computed(left.len() + right.len())?;
+    Ok([left, right].concat())
+}
 
 /// So many characters from one on; a negative one is counted from the end, and what lies before the text is left out.
 pub(super) fn slice(text: &str, offset: i128, length: Option<i128>) -> &str {
@@ -59,9 +78,54 @@ struct Prepared {
 #[derive(PartialEq, Debug)]
 enum Becomes {
     /// The text with something else in the place of the first find, or of all.
-    Replaced { by: String, all: bool },
+    Replaced { by: Replacement, all: bool },
     /// What a group of the first find has.
     Group(usize),
+}
+
+/// What replaces a match.
+#[derive(PartialEq, Debug)]
+struct Replacement {
+    template: String,
+    /// The length of the template without its references to groups.
+    literal_bytes: usize,
+    /// The group of each reference.
+    groups: Vec<usize>,
+}
+
+impl Replacement {
+    fn new(regex: &Regex, template: &str) -> Replacement {
+        let (mut groups, mut literal) = (Vec::new(), String::new());
+        let group_named = |name: &str| regex.capture_names().position(|of| of == Some(name));
+        let refer = |group, _: &mut String| groups.push(group);
+        interpolate::string(template, refer, group_named, &mut literal);
+        Replacement {
+            template: template.to_owned(),
+            literal_bytes: literal.len(),
+            groups,
+        }
+    }
+
+    /// Refuses a result that would be too long, before any of it is allocated.
+    fn check_length(&self, regex: &Regex, text: &str, all: bool) -> Result<(), EvalError> {
+        let matches_max = if all { text.len() + 1 } else { 1 };
+        // Matches do not overlap, so each reference copies the text once at most.
+        let copied_max = text.len().saturating_mul(self.groups.len() + 1);
+        let literal_max = matches_max.saturating_mul(self.literal_bytes);
+        if copied_max.saturating_add(literal_max) <= COMPUTED_BYTES_MAX {
+            return Ok(());
+        }
+        let (mut bytes, mut read) = (0, 0);
+        for groups in regex.captures_iter(text).take(matches_max) {
+            let copied = self.groups.iter().filter_map(|group| groups.get(*group));
+            let found = groups.get_match();
+            bytes += found.start() - read + self.literal_bytes;
+            bytes += copied.map(|group| group.len()).sum::<usize>();
+            read = found.end();
+            check_computed(bytes)?;
+        }
+        check_computed(bytes + text.len() - read)
+    }
 }
 
 impl PartialEq for Rewrite {
@@ -76,9 +140,10 @@ impl Rewrite {
     /// # Errors
     /// What is wrong with the expression.
     pub(super) fn replace(regex: &str, by: &str, all: bool) -> Result<Rewrite, String> {
-        let by = by.to_owned();
+        let regex = compiled(regex)?;
+        let by = Replacement::new(&regex, by);
         Ok(Rewrite(Arc::new(Prepared {
-            regex: compiled(regex)?,
+            regex,
             becomes: Becomes::Replaced { by, all },
         })))
     }
@@ -104,21 +169,25 @@ impl Rewrite {
     }
 
     /// `None` if the group has found nothing.
-    pub(super) fn apply<'t>(&self, text: Cow<'t, str>) -> Option<Cow<'t, str>> {
+    pub(super) fn apply<'t>(&self, text: Cow<'t, str>) -> Result<Option<Cow<'t, str>>, EvalError> {
         let Prepared { regex, becomes } = &*self.0;
         let made = match becomes {
             Becomes::Replaced { by, all } => {
+                by.check_length(regex, &text, *all)?;
                 let limit = usize::from(!all);
-                match regex.replacen(&text, limit, by.as_str()) {
+                match regex.replacen(&text, limit, by.template.as_str()) {
                     Cow::Borrowed(_) => None,
                     Cow::Owned(made) => Some(made),
                 }
             }
             Becomes::Group(group) => {
-                let found = regex.captures(&text)?.get(*group)?;
+                let Some(found) = regex.captures(&text).and_then(|groups| groups.get(*group))
+                else {
+                    return Ok(None);
+                };
                 Some(found.as_str().to_owned())
             }
         };
-        Some(made.map_or(text, Cow::Owned))
+        Ok(Some(made.map_or(text, Cow::Owned)))
     }
 }

@@ -5,7 +5,6 @@ use std::sync::Arc;
 
 use aurora_engine::{Attempt, LeafWalk, RangeSpec};
 use aurora_runtime::{Estimate, NotChosen, PqMode, Returns};
-use aurora_scan::expr::Expr;
 use aurora_scan::{BatchBuilder, Job};
 
 use crate::error::{Error, Result};
@@ -37,9 +36,8 @@ impl Scan {
         }
         let why = self.setting()?.1.unwrap_or(NotChosen::RowObjects);
         self.txn.database().parallel_query().count_not_chosen(&why);
-        let conditions = self.query.filter.iter().cloned();
-        let condition = conditions.reduce(|all, one| Expr::And(all.into(), one.into()));
-        let filter = condition.map(|condition| Filter::bind(self.schema(), &condition));
+        let conditions = &self.query.filter;
+        let filter = (!conditions.is_empty()).then(|| Filter::bind_all(self.schema(), conditions));
         let mut range = self.range_for(&self.prepare()?.job);
         range.limit = self.query.limit;
         let (table, order) = (self.table.table.clone(), self.order.clone());
@@ -53,8 +51,16 @@ impl Scan {
 
     /// Runs the query within the current statement.
     pub(super) fn answer(&self, waiter: impl Waiter) -> Result<Answer> {
-        let prepared = self.prepare_to_run(waiter)?;
-        self.start(waiter, &prepared, self.choose(waiter, &prepared)?)
+        self.answer_prepared(waiter, &self.prepare_to_run(waiter)?)
+    }
+
+    /// As [`Scan::answer`], once the other sides of the joins have been read.
+    pub(super) fn answer_prepared(
+        &self,
+        waiter: impl Waiter,
+        prepared: &Arc<Prepared>,
+    ) -> Result<Answer> {
+        self.start(waiter, prepared, self.choose(waiter, prepared)?)
     }
 
     /// The mode of the scan, or else of its transaction or cluster, and the reason if that mode or

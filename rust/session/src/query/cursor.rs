@@ -15,20 +15,30 @@ use crate::query::scan::Order;
 use crate::statement::long_values::LongValues;
 use crate::step::{Engine, Tried, Waiter};
 
-/// A condition that is bound to the columns of a table.
-pub struct Filter(BoundExpr);
+/// Conditions that are bound to the columns of a table.
+pub struct Filter(Vec<BoundExpr>);
 
 impl Filter {
     /// Binds a condition and checks its type.
     pub fn bind(schema: &Schema, condition: &Expr) -> Result<Filter> {
-        let bound = condition.bind(schema).and_then(|bound| {
-            bound.expect_condition()?;
-            Ok(Filter(bound))
-        });
-        bound.map_err(|error| Error::expression(format!("where={condition}"), error))
+        Filter::bind_all(schema, std::slice::from_ref(condition))
     }
 
-    /// Whether the condition is true for a row. Null counts as false.
+    /// Binds conditions that must all be true. They stay a list: joined by AND, many would nest too deeply.
+    pub(super) fn bind_all(schema: &Schema, conditions: &[Expr]) -> Result<Filter> {
+        let bind = |condition: &Expr| {
+            let bound = condition.bind(schema);
+            let bound = bound.and_then(|bound| bound.expect_condition().map(|()| bound));
+            bound.map_err(|error| Error::expression(format!("where={condition}"), error))
+        };
+        conditions
+            .iter()
+            .map(bind)
+            .collect::<Result<_>>()
+            .map(Filter)
+    }
+
+    /// Whether every condition is true for a row. Null counts as false.
     fn test(
         &self,
         engine: &Engine,
@@ -37,13 +47,17 @@ impl Filter {
         row: &RowView,
         long: &mut LongValues,
     ) -> Tried<bool> {
-        match long.evaluate(engine, at, table, row, &self.0, |row| self.0.test(row))? {
-            Ok(met) => Ok(met == Some(true)),
-            Err(source) => {
-                let context = format!("where={}", self.0.expr());
-                Err(Error::Evaluation { context, source }.into())
+        for condition in &self.0 {
+            match long.evaluate(engine, at, table, row, condition, |row| condition.test(row))? {
+                Ok(Some(true)) => {}
+                Ok(_) => return Ok(false),
+                Err(source) => {
+                    let context = format!("where={}", condition.expr());
+                    return Err(Error::Evaluation { context, source }.into());
+                }
             }
         }
+        Ok(true)
     }
 }
 

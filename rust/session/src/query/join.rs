@@ -1,5 +1,8 @@
 //! Semi and anti joins. The other side becomes a set of keys that is pushed down with the filter.
+//!
+//! The other side may have joins of its own, to any depth, and joins may share it. So nothing here recurses.
 
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
 use arrow_array::cast::AsArray;
@@ -74,7 +77,7 @@ impl Scan {
         let output = other.output()?;
         let kind = |column: &usize| Kind::of(output.columns()[*column].data_type);
         let (left, kinds) = self.bind_keys(on, &columns.iter().map(kind).collect::<Vec<_>>())?;
-        self.joins.push(Join {
+        let join = Join {
             on: left,
             kinds,
             anti: on.anti,
@@ -84,8 +87,8 @@ impl Scan {
                 other.table_name()
             ),
             other: Other::Scan(Arc::new(other), columns),
-        });
-        self.checked()
+        };
+        self.with_join(join)
     }
 
     /// As [`Scan::join`], with Arrow data as the other side. The data is read now.
@@ -93,7 +96,7 @@ impl Scan {
     /// `field` describes the arrays: a struct is a table, and any other type is a single key
     /// column. `name` describes the data in `explain`.
     pub fn join_arrow(
-        mut self,
+        self,
         waiter: impl Waiter,
         (field, name): (FieldRef, &str),
         arrays: impl Iterator<Item = Result<ArrayRef, ArrowError>> + Send,
@@ -133,14 +136,71 @@ impl Scan {
             }
             Ok(builder.finish(memory / PUSHED_SHARE))
         })?;
-        self.joins.push(Join {
+        self.with_join(Join {
             on: left,
             kinds,
             anti: on.anti,
             other: Other::Keys(Arc::new(keys)),
             name: format!("{} of {name}", comma_separated(&on.right)),
-        });
-        self.checked()
+        })
+    }
+
+    fn with_join(mut self, join: Join) -> Result<Scan> {
+        let query = self.query.without_conditions();
+        query.prepare(self.schema(), vec![join.unread()])?;
+        self.joins.push(Arc::new(join));
+        Ok(self)
+    }
+
+    /// The joins of this scan and of their other sides, each once and after those that it depends
+    /// on, with the scan that has it.
+    fn all_joins(&self) -> Vec<(&Scan, &Arc<Join>)> {
+        let (mut all, mut seen) = (Vec::new(), HashSet::new());
+        let mut path = vec![(self, 0)];
+        while let Some((scan, next)) = path.pop() {
+            let Some(join) = scan.joins.get(next) else {
+                continue;
+            };
+            if !seen.contains(&Arc::as_ptr(join)) {
+                let is_seen = |join: &Arc<Join>| seen.contains(&Arc::as_ptr(join));
+                if let Other::Scan(other, _) = &join.other
+                    && !other.joins.iter().all(is_seen)
+                {
+                    path.extend([(scan, next), (&**other, 0)]);
+                    continue;
+                }
+                seen.insert(Arc::as_ptr(join));
+                all.push((scan, join));
+            }
+            path.push((scan, next + 1));
+        }
+        all
+    }
+
+    /// Reads the other sides of the joins, innermost first.
+    pub(super) fn read_joins(&self, waiter: impl Waiter) -> Result<Vec<SemiJoin>> {
+        let all = self.all_joins();
+        // The keys of a join are freed after their last use.
+        let mut uses: HashMap<*const Join, usize> = HashMap::new();
+        let inner = all.iter().flat_map(|(_, join)| join.inner());
+        for join in inner.chain(&self.joins) {
+            *uses.entry(Arc::as_ptr(join)).or_default() += 1;
+        }
+        let mut read: HashMap<*const Join, SemiJoin> = HashMap::new();
+        for (scan, join) in all {
+            waiter.check_interrupt()?;
+            let mut inner = Vec::new();
+            for used in join.inner().iter().map(Arc::as_ptr) {
+                inner.push(read[&used].clone());
+                if *uses.entry(used).and_modify(|left| *left -= 1).or_default() == 0 {
+                    read.remove(&used);
+                }
+            }
+            let keys = join.read(waiter, inner, scan.query.memory_bytes())?;
+            read.insert(Arc::as_ptr(join), keys);
+        }
+        let own = self.joins.iter().map(Arc::as_ptr);
+        Ok(own.map(|join| read[&join].clone()).collect())
     }
 
     /// Checks what does not depend on the other side. Call it before taking a stream that can be read only once.
@@ -212,13 +272,32 @@ impl Scan {
 
     /// This scan and the other sides of its joins, in the transaction of `target`.
     fn at_snapshot_of(&self, waiter: impl Waiter, target: &Scan) -> Result<Scan> {
-        let mut scan = self.clone();
         if Arc::ptr_eq(&self.txn, &target.txn) {
-            return Ok(scan);
+            return Ok(self.clone());
         }
+        let mut moved = HashMap::new();
+        for (_, join) in self.all_joins() {
+            if let Other::Scan(other, columns) = &join.other {
+                let other = Arc::new(other.moved_to(waiter, target, &moved)?);
+                let mut new = Join::clone(join);
+                new.other = Other::Scan(other, columns.clone());
+                moved.insert(Arc::as_ptr(join), Arc::new(new));
+            }
+        }
+        self.moved_to(waiter, target, &moved)
+    }
+
+    /// This scan in the transaction of `target`. `moved` has its joins with scans, which are there already.
+    fn moved_to(
+        &self,
+        waiter: impl Waiter,
+        target: &Scan,
+        moved: &HashMap<*const Join, Arc<Join>>,
+    ) -> Result<Scan> {
+        let mut scan = self.clone();
         for join in &mut scan.joins {
-            if let Other::Scan(other, _) = &mut join.other {
-                *other = Arc::new(other.at_snapshot_of(waiter, target)?);
+            if let Some(new) = moved.get(&Arc::as_ptr(join)) {
+                *join = new.clone();
             }
         }
         if let Some(table) = target.txn.replacement(waiter, &self.table)? {
@@ -229,7 +308,28 @@ impl Scan {
     }
 }
 
+impl Drop for Scan {
+    fn drop(&mut self) {
+        let mut joins = std::mem::take(&mut self.joins);
+        while let Some(join) = joins.pop() {
+            if let Some(Other::Scan(other, _)) = Arc::into_inner(join).map(|join| join.other)
+                && let Some(mut other) = Arc::into_inner(other)
+            {
+                joins.append(&mut other.joins);
+            }
+        }
+    }
+}
+
 impl Join {
+    /// The joins of the other side.
+    fn inner(&self) -> &[Arc<Join>] {
+        match &self.other {
+            Other::Keys(_) => &[],
+            Other::Scan(other, _) => &other.joins,
+        }
+    }
+
     /// The join with an empty set in place of a scan that has not been read, for type checking.
     pub fn unread(&self) -> SemiJoin {
         let kinds = self.kinds.iter().map(|(_, kind)| *kind);
@@ -239,12 +339,13 @@ impl Join {
         })
     }
 
-    /// Reads the other side.
-    pub fn read(&self, waiter: impl Waiter, memory: usize) -> Result<SemiJoin> {
+    /// Reads the other side, given the keys of its own joins.
+    fn read(&self, waiter: impl Waiter, inner: Vec<SemiJoin>, memory: usize) -> Result<SemiJoin> {
         let Other::Scan(scan, columns) = &self.other else {
             return Ok(self.unread());
         };
-        let mut answer = scan.answer(waiter)?;
+        let mut answer =
+            scan.answer_prepared(waiter, &scan.query.prepare(scan.schema(), inner)?)?;
         let mut builder = KeySetBuilder::new(self.kinds.clone(), memory);
         while let Some(rows) = answer.next_rows(waiter)? {
             block(waiter, |_| {

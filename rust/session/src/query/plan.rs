@@ -77,6 +77,18 @@ impl Query {
         self.memory.unwrap_or(MEMORY_BYTES)
     }
 
+    /// The same query without its conditions on rows and groups.
+    pub fn without_conditions(&self) -> Query {
+        Query {
+            filter: Vec::new(),
+            having: Vec::new(),
+            columns: self.columns.clone(),
+            groups: self.groups.clone(),
+            sort: self.sort.clone(),
+            ..*self
+        }
+    }
+
     /// Whether the whole input must be read before the first row of the result is known.
     pub fn is_collected(&self) -> bool {
         self.groups.is_some() || !self.sort.is_empty()
@@ -151,12 +163,12 @@ impl Query {
     /// Adds a condition on groups, split at each AND, so that a part which would fail on a group
     /// is harmless if another part excludes that group.
     pub fn push_having(&mut self, condition: Expr) {
-        match condition {
-            Expr::And(left, right) => {
-                self.push_having(Expr::clone(&left));
-                self.push_having(Expr::clone(&right));
+        let mut pending = vec![&condition];
+        while let Some(part) = pending.pop() {
+            match part {
+                Expr::And(left, right) => pending.extend([&**right, &**left]),
+                part => self.having.push(part.clone()),
             }
-            condition => self.having.push(condition),
         }
     }
 

@@ -46,7 +46,7 @@ pub struct Scan {
     pub(super) order: Order,
     pub(super) range: RangeSpec,
     pub(super) query: Query,
-    pub(super) joins: Vec<Join>,
+    pub(super) joins: Vec<Arc<Join>>,
     pub(super) mode: Option<PqMode>,
     pub(super) progress: Option<ProgressFactory>,
     /// Whether a join may move the scan to the other side's snapshot.
@@ -71,8 +71,9 @@ impl Scan {
     }
 
     /// Overrides the parallel query mode of the transaction and the cluster.
-    pub fn parallel_query(self, mode: Option<PqMode>) -> Scan {
-        Scan { mode, ..self }
+    pub fn parallel_query(mut self, mode: Option<PqMode>) -> Scan {
+        self.mode = mode;
+        self
     }
 
     /// Limits the memory for groups, sorted rows and join keys.
@@ -131,6 +132,7 @@ impl Scan {
     /// Keeps the rows for which a condition is true or, after [`Scan::aggregate`], the groups.
     pub fn filter<'e>(mut self, conditions: impl IntoIterator<Item = &'e Expr>) -> Result<Scan> {
         self.check_no_limit("filter")?;
+        let checked = self.query.having.len();
         for condition in conditions {
             let resolved = self.query.resolve(self.schema(), condition)?;
             if self.query.groups.is_some() {
@@ -143,7 +145,12 @@ impl Scan {
                 .map_err(|error| Error::expression(format!("filter: {condition}"), error))?;
             self.query.filter.push(resolved);
         }
-        self.checked()
+        if self.query.groups.is_some() {
+            let mut added = self.query.without_conditions();
+            added.having = self.query.having[checked..].to_vec();
+            added.prepare(self.schema(), Vec::new())?;
+        }
+        Ok(self)
     }
 
     /// Replaces the columns of the result.
@@ -243,20 +250,20 @@ impl Scan {
 
     /// Binds the query without reading the other sides of its joins.
     pub(super) fn prepare(&self) -> Result<Arc<Prepared>> {
-        let joins = self.joins.iter().map(Join::unread).collect();
+        let joins = self.joins.iter().map(|join| join.unread()).collect();
         self.query.prepare(self.schema(), joins)
     }
 
     /// Reads the other sides of the joins and binds the query.
     pub(super) fn prepare_to_run(&self, waiter: impl Waiter) -> Result<Arc<Prepared>> {
-        let memory = self.query.memory_bytes();
-        let joins = self.joins.iter().map(|join| join.read(waiter, memory));
-        self.query
-            .prepare(self.schema(), joins.collect::<Result<_>>()?)
+        self.query.prepare(self.schema(), self.read_joins(waiter)?)
     }
 
-    pub(super) fn checked(self) -> Result<Scan> {
-        self.prepare()?;
+    /// Checks the result's columns and order. Conditions and joins were checked when they were
+    /// added: to bind them again at each step would take quadratic time.
+    fn checked(self) -> Result<Scan> {
+        let query = self.query.without_conditions();
+        query.prepare(self.schema(), Vec::new())?;
         Ok(self)
     }
 

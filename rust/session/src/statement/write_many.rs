@@ -17,6 +17,8 @@ pub struct WriteMany {
     rows: NewRows,
     /// Rows that still wait for auto-increment.
     unnumbered: VecDeque<Vec<Value>>,
+    /// The bytes of their strings, bytes and JSON.
+    unnumbered_bytes: usize,
     upsert: bool,
     /// Set by the first attempt.
     count: Option<usize>,
@@ -29,6 +31,7 @@ impl WriteMany {
             rows: engine.new_rows(&table),
             table,
             unnumbered: VecDeque::new(),
+            unnumbered_bytes: 0,
             upsert,
             count: None,
         }
@@ -39,6 +42,15 @@ impl WriteMany {
         if self.table.auto.is_none() {
             return self.rows.push(row);
         }
+        // Checked now, because the caller's rows may never end.
+        let length = |value: &Value| match value {
+            Value::Text(text) | Value::Json(text) => text.len(),
+            Value::Bytes(bytes) => bytes.len(),
+            _ => 0,
+        };
+        self.unnumbered_bytes += row.iter().map(length).sum::<usize>();
+        let count = self.unnumbered.len() + 1;
+        (self.rows).check_size(count as u64, self.unnumbered_bytes as u64)?;
         self.unnumbered.push_back(row);
         Ok(())
     }
