@@ -48,6 +48,7 @@ nav:
       - reference/limits.md
       - reference/options.md
       - reference/types.md
+      - reference/files.md
       - reference/expressions.md
       - reference/s3.md
       - reference/errors.md

@@ -36,6 +36,7 @@ ALLOWED: dict[str, set[str]] = {
     "control": {"page", "redo", "proto"},
     "store": {"page", "redo", "proto", "control"},
     "scan": {"page"},
+    "files": {"page", "scan"},
     "engine": {"page", "redo", "proto", "control", "scan"},
     "backup": {"page", "redo", "proto", "control", "store"},
     "runtime": _BELOW_SHELL | {"backup"},
@@ -43,12 +44,12 @@ ALLOWED: dict[str, set[str]] = {
     "fuzz": _BELOW_SHELL | {"sim"},
     "shuttle": _BELOW_SHELL | {"runtime"},
     "session": _BELOW_SHELL | {"runtime"},
-    "py": _BELOW_SHELL | {"runtime", "session"},
+    "py": _BELOW_SHELL | {"files", "runtime", "session"},
 }
-SHELLS = {"backup", "runtime", "session", "shuttle", "py"}
+SHELLS = {"backup", "files", "runtime", "session", "shuttle", "py"}
 TESTING = {"sim", "fuzz", "shuttle"}
 # Crates that must list their modules in order.
-LAYERED = {"store", "scan", "engine", "backup", "runtime", "session", "py"}
+LAYERED = {"store", "scan", "files", "engine", "backup", "runtime", "session", "py"}
 
 # Crates that bring randomness, a clock, threads or an executor of their own.
 BANNED_CRATES = set(

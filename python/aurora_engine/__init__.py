@@ -39,6 +39,7 @@ from aurora_engine._engine import (
     count,
     lit,
 )
+from aurora_engine._files.options import FileOptions
 from aurora_engine._query.expressions import when
 from aurora_engine._query.isolation import Isolation
 from aurora_engine._query.partitions import Partition, Partitions
@@ -109,6 +110,7 @@ __all__ = [
     "Event",
     "Expr",
     "Failover",
+    "FileOptions",
     "Float32",
     "Float64",
     "ForeignKey",

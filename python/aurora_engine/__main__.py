@@ -2,6 +2,7 @@
 
 ``verify URL`` verifies a backup or a closed cluster, and reports the result in its exit status. ``status DIR`` shows a
 cluster's status, even while another process has it open. ``--watch`` refreshes it continuously.
+``load DIR TABLE FILE...`` loads files into a table, and creates it if ``--key`` is given.
 """
 
 from __future__ import annotations
@@ -15,6 +16,8 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
+from aurora_engine._files.options import FileOptions
+from aurora_engine._schema.types import annotation_of
 from aurora_engine.backup.verify import verify
 from aurora_engine.cluster.open import open as open_cluster
 from aurora_engine.exceptions import AuroraError, MissingExtra
@@ -65,6 +68,22 @@ def _status(options: argparse.Namespace) -> int:
     return 0
 
 
+def _load(options: argparse.Namespace) -> int:
+    given = {name: value for name, value in vars(options).items() if value is not None}
+    described: Any = {name: given[name] for name in FileOptions.__annotations__ if name in given}
+    if "columns" in described:
+        described["columns"] = {name: column or None for name, column in described["columns"]}
+    if not options.key and not Path(options.directory).expanduser().is_dir():
+        raise NotADirectoryError(f"{options.directory} is not a directory; pass --key to create a cluster and a table")
+    with open_cluster(options.directory) as db:
+        rows = db.load(
+            options.table, options.files, key=tuple(options.key) if options.key else None, types=dict(options.types),
+            on_conflict=options.on_conflict, show_progress=False if options.quiet else None, **described,
+        )  # fmt: skip
+    print(f"Loaded {rows:,} {'row' if rows == 1 else 'rows'} into {options.table}.")  # noqa: T201 - a command talks
+    return 0
+
+
 def _watch(options: argparse.Namespace) -> int:
     try:
         from rich.console import Console  # noqa: PLC0415 - an extra
@@ -108,7 +127,55 @@ def _parser() -> argparse.ArgumentParser:
     command.add_argument("--events", type=int, default=10, help="the number of recent events to list")
     command.add_argument("--json", action="store_true", help="print everything as JSON")
     command.set_defaults(run=_status)
+    _add_load_arguments(commands.add_parser("load", help="load CSV, JSON Lines or Parquet files into a table"))
     return parser
+
+
+def _add_load_arguments(command: argparse.ArgumentParser) -> None:
+    add, either = command.add_argument, argparse.BooleanOptionalAction
+    add("directory", help="the cluster's directory; with --key, a new cluster is created if there is none")
+    add("table", help="the table's name")
+    add("files", nargs="+", help="files, folders or patterns")
+    add("--key", action="extend", type=_names, metavar="NAMES", help="create the table with these key columns")
+    add("--type", dest="types", action="append", default=[], type=_typed, metavar="NAME=TYPE", help="such as zip=text")
+    add("--on-conflict", choices=["error", "replace", "skip"], default="error", help="what to do if a key exists")
+    add("--quiet", action="store_true", help="do not show a progress bar")
+    add("--format", choices=["csv", "jsonl", "parquet"], help="the format, whatever the file's name")
+    add("--recursive", action=either, help="whether subfolders are read")
+    add("--column", dest="columns", action="append", type=_pair, metavar="NAME=COLUMN", help="NAME= leaves it out")
+    add("--encoding", help="such as cp1252")
+    add("--delimiter", type=lambda text: text.replace("\\t", "\t"), help="the character between fields; \\t is a tab")
+    add("--quote", help="the character around fields, or '' for none")
+    add("--skip-rows", type=int, metavar="N", help="the number of lines above the header")
+    add("--header", type=_names, metavar="NAMES", help="the columns of a file that has no header")
+    add("--no-header", dest="header", action="store_const", const=False, help="columns are in the table's order")
+    add("--skip-blank-rows", action=either, help="whether rows of delimiters and spaces are skipped")
+    add("--trim-spaces", action=either, help="whether spaces around unquoted text are removed")
+    add("--decimal", metavar="MARK", help="the decimal mark: a point or a comma")
+    add("--date-format", metavar="FORMAT", help="DMY, MDY or a pattern such as %%d/%%m/%%y")
+    for word in ("null", "true", "false"):
+        add(f"--{word}-values", action="extend", nargs="+", metavar="TEXT", help=f"the spellings of {word}")
+    command.set_defaults(run=_load)
+
+
+def _names(text: str) -> list[str]:
+    return text.split(",")
+
+
+def _pair(text: str) -> tuple[str, str]:
+    name, equals, value = text.rpartition("=")
+    if not equals:
+        raise argparse.ArgumentTypeError(f"expected NAME=VALUE, got {text!r}")
+    return name, value
+
+
+def _typed(text: str) -> tuple[str, Any]:
+    name, kind = _pair(text)
+    try:
+        return name, annotation_of(kind.replace(", ", ",").replace(",", ", "), nullable=False)
+    except KeyError:
+        expected = "a stored type such as text, int64, float64, date or decimal(12,2)"
+        raise argparse.ArgumentTypeError(f"expected {expected}, got {kind!r}") from None
 
 
 def _moment(text: str) -> int | dt.datetime | str:

@@ -33,8 +33,10 @@ __all__ = [
     "AsyncTransaction",
     "Batches",
     "Cancellable",
+    "Cells",
     "Cluster",
     "Commit",
+    "CsvSplitter",
     "Expr",
     "Faults",
     "GroupBy",
@@ -48,8 +50,10 @@ __all__ = [
     "Schema",
     "Table",
     "TextFunctions",
+    "TextStyle",
     "TimeFunctions",
     "Transaction",
+    "TypeGuess",
     "View",
     "__version__",
     "_case",
@@ -57,6 +61,7 @@ __all__ = [
     "add_column",
     "add_reference",
     "analyze",
+    "arrow_columns",
     "backups",
     "bounded",
     "check_owner",
@@ -193,6 +198,80 @@ class Batches:
         """The schema as an Arrow PyCapsule."""
     def __arrow_c_stream__(self, requested_schema: Any = None) -> Any:
         """The batches as an Arrow PyCapsule stream."""
+
+@final
+class TextStyle:
+    """How a column of a text file spells its values. ``None`` stands for unsettled, or for the usual spellings."""
+
+    def __new__(
+        cls,
+        decimal: str | None,
+        dates: str | None,
+        nulls: Sequence[str] | None,
+        trues: Sequence[str] | None,
+        falses: Sequence[str] | None,
+        trims: bool,
+    ) -> Self: ...
+
+@final
+class Cells:
+    """A block of rows whose fields are still text."""
+
+    def __new__(cls, fields: Sequence[str | None], lines: Sequence[int]) -> Self:
+        """Takes the fields in row order, and the line of each row."""
+    @property
+    def rows(self) -> int: ...
+    @property
+    def columns(self) -> int: ...
+    def push_constant(self, value: str | None) -> None:
+        """Appends a column that has the same value in every row."""
+    def line(self, row: int, column: int) -> int: ...
+    def text(self, row: int, column: int) -> str: ...
+    def first_filled(self, column: int) -> int | None:
+        """Returns the first row in which the column is not blank."""
+    def convention(self, column: int, of_dates: bool) -> str | None:
+        """Returns the date order or decimal mark of the first field that can be read in only one way."""
+    def convert(
+        self, columns: Sequence[tuple[int, str, str, bool, TextStyle]]
+    ) -> tuple[Batches | None, tuple[str, int, int] | None]:
+        """Converts ``(position, name, stored type, nullable, style)`` columns.
+
+        Returns the batch, or else the fault, the row and the index in ``columns`` of the first bad field.
+        """
+
+@final
+class CsvSplitter:
+    """Splits CSV of one dialect into cells."""
+
+    def __new__(
+        cls,
+        delimiter: int,
+        quote: int | None,
+        *,
+        skips_spaces: bool = False,
+        skips_blank_rows: bool = False,
+        doubts_quotes: bool = False,
+    ) -> Self: ...
+    def split(
+        self, data: bytes, line: int, width: int | None, is_last: bool
+    ) -> tuple[Cells, int, int, tuple[str, int, int | None, int | None] | None]:
+        """Splits off the complete rows of ``width`` fields, or only the first record if there is no width.
+
+        Returns the rows, the bytes consumed, the line reached, and the flaw, line, field and width of a bad record.
+        """
+
+@final
+class TypeGuess:
+    """Infers a column's type from its fields."""
+
+    def __new__(cls, style: TextStyle, decimals: Sequence[str]) -> Self: ...
+    def observe(self, cells: Cells, column: int) -> None: ...
+    @property
+    def stored_type(self) -> str | None:
+        """The type that holds every field so far, or ``None`` if all were empty."""
+
+def arrow_columns(schema: Any) -> list[tuple[str, str | None, str]]:
+    """Returns each field's name, its stored type if it has one, and its Arrow type or ``"Nested"``."""
 
 @disjoint_base
 class Expr:

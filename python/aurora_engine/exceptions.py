@@ -479,11 +479,13 @@ class MissingExtra(UsageError, ImportError):
 class StreamFailed(UsageError):
     """The Arrow stream or file could not be read to its end, or contains an invalid value. Nothing was loaded.
 
-    For a file, ``path`` is its name, and ``row`` and ``column`` locate the bad field. ``row`` counts from 0 across all
-    files of the load.
+    For a file, ``path`` is its name, and ``line`` and ``column`` locate the bad field. ``line`` counts from 1, as in an
+    editor. ``row`` counts from 0 across all files of the load. ``option`` names the option of ``load`` that may help.
     """
 
     path: str | None
+    line: int | None
+    option: str | None
     row: int | None
     column: str | None
     expected: str | None

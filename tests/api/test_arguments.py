@@ -60,7 +60,7 @@ async def test_an_index_or_a_name_is_no_table(db: au.Cluster, call: str) -> None
         (lambda db: db.run(lambda tx: tx.savepoint(1)), ex.TypeMismatch, "savepoint: expected a str"),
         (lambda db: db.run(lambda tx: tx.rollback_to(1)), ex.TypeMismatch, "savepoint: expected a str"),
         (lambda db: db.get_many("users", [1]), ex.TypeMismatch, "table: expected a table"),
-        (lambda db: db.load("users", [User(3)]), ex.TypeMismatch, "table: expected a table"),
+        (lambda db: db.load(User, [User(3)]), ex.TypeMismatch, "table: expected a table"),
         (lambda db: db.create_index("users", "by_seen", "seen"), ex.TypeMismatch, "table: expected a table"),
         (lambda db: db.truncate(User), ex.TypeMismatch, "table: expected a table"),
         (lambda db: db.insert_many(db.table("users"), "users.csv"), ex.TypeMismatch, "use load for files"),

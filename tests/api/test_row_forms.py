@@ -16,7 +16,7 @@ import pydantic
 import pytest
 
 import aurora_engine as au
-from aurora_engine import col, sources
+from aurora_engine import col
 from aurora_engine import exceptions as ex
 
 WAYS = ["load", "insert_many", "upsert_many"]
@@ -132,11 +132,7 @@ def test_a_bool_of_numpy_is_one(db: au.Cluster) -> None:
         db.insert_many(readings, [(2, None, 1)])
 
 
-@pytest.mark.parametrize("reader", [sources._Pyarrow, sources._Polars])
-def test_a_field_too_large_for_its_float_is_refused(
-    db: au.Cluster, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, reader: Any
-) -> None:
-    monkeypatch.setattr(sources, "_reader", lambda: reader)
+def test_a_field_too_large_for_its_float_is_refused(db: au.Cluster, tmp_path: Path) -> None:
     readings, path = db.create_table("readings", Reading), tmp_path / "readings.csv"
     path.write_text("id,value\n1,0.1\n2,1e50\n")
     with pytest.raises(ex.ValueOutOfRange) as refused:

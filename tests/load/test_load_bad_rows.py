@@ -12,7 +12,7 @@ import pyarrow as pa
 import pytest
 
 import aurora_engine as au
-from aurora_engine import col, sources
+from aurora_engine import col
 from aurora_engine import exceptions as ex
 
 
@@ -197,17 +197,12 @@ def write(path: Path, start: int, flags: list[str]) -> Path:
     return path
 
 
-@pytest.mark.parametrize("library", ["pyarrow", "polars"])
 @pytest.mark.parametrize("name", ["b.csv", "b.csv.gz"])
-def test_the_bad_field_of_a_file_is_named(
-    db: au.Cluster, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, library: str, name: str
-) -> None:
+def test_the_bad_field_of_a_file_is_named(db: au.Cluster, tmp_path: Path, name: str) -> None:
     flags = db.create_table("flags", Flag)
-    if library == "polars":
-        monkeypatch.setattr(sources, "_reader", lambda: sources._Polars)
     first = write(tmp_path / "a.csv", 0, ["true"] * 100)
     second = write(tmp_path / name, 100, ["true"] * 30_000 + ["maybe", "false", "perhaps"])
-    with pytest.raises(ex.StreamFailed, match=r'row 30100, column "flag": expected bool, got .maybe.') as caught:
+    with pytest.raises(ex.StreamFailed, match=r'line 30002, column "flag": expected bool, got .maybe.') as caught:
         db.load(flags, [first, second])
     error = caught.value
     assert (error.path, error.row, error.column) == (str(second), 30_100, "flag")
@@ -219,7 +214,7 @@ def test_a_row_of_a_file_with_too_many_fields_is_named(db: au.Cluster, tmp_path:
     flags = db.create_table("flags", Flag)
     path = tmp_path / "a.csv"
     path.write_text("id,flag\n1,true\n2,true,5\n")
-    with pytest.raises(ex.StreamFailed, match="row 1: Expected 2 columns, got 3") as caught:
+    with pytest.raises(ex.StreamFailed, match="line 3: expected 2 fields, got 3") as caught:
         db.load(flags, path)
     assert (caught.value.path, caught.value.row, caught.value.column) == (str(path), 1, None)
 
@@ -233,7 +228,7 @@ def test_a_moment_without_a_zone_is_named(db: au.Cluster, tmp_path: Path) -> Non
     moments = db.create_table("moments", Moment)
     path = tmp_path / "a.csv"
     path.write_text("id,at\n1,2020-01-01T10:00:00Z\n2,2020-01-01T10:00:00\n")
-    with pytest.raises(ex.StreamFailed, match=r'row 1, column "at": .*expected a zone offset') as caught:
+    with pytest.raises(ex.StreamFailed, match=r'line 3, column "at": .*expected a zone offset') as caught:
         db.load(moments, path)
     assert (caught.value.path, caught.value.row, caught.value.column) == (str(path), 1, "at")
 

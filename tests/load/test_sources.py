@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import datetime as dt
 import gzip
+import importlib.util
 import io
 import sys
 import uuid
@@ -21,7 +22,6 @@ import pytest
 
 import aurora_engine as au
 from aurora_engine import exceptions as ex
-from aurora_engine import sources
 
 
 class Sale(au.Row, key="id"):
@@ -59,16 +59,6 @@ def db() -> Iterator[au.Cluster]:
 @pytest.fixture
 def table(db: au.Cluster) -> au.Table[Sale]:
     return db.create_table("sales", Sale)
-
-
-@pytest.fixture(params=["pyarrow", "polars"])
-def library(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> str:
-    """Files are read by this library, as if the other were not installed."""
-    wanted: str = request.param
-    monkeypatch.setattr(
-        sources.importlib.util, "find_spec", lambda name: object() if name == wanted else None, raising=True
-    )
-    return wanted
 
 
 def frame(rows: list[Sale]) -> pa.Table:
@@ -177,8 +167,8 @@ def test_paths_that_are_no_source(
 def test_the_extra_is_named_where_no_library_is_installed(
     db: au.Cluster, table: au.Table[Sale], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    path = write_csv(tmp_path / "a.csv", 1)
-    monkeypatch.setattr(sources.importlib.util, "find_spec", lambda _name: None)
+    path = write_parquet(tmp_path / "a.parquet", 1)
+    monkeypatch.setattr(importlib.util, "find_spec", lambda _name: None)
     with pytest.raises(ex.MissingExtra, match=r'pip install "aurora-engine\[files\]"') as caught:
         db.load(table, path)
     assert isinstance(caught.value, ImportError)

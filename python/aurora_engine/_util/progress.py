@@ -27,6 +27,14 @@ class Totals:
     """Returns the number of bytes read so far."""
 
 
+def is_shown(shown: bool | None) -> bool:
+    """Returns whether to draw a bar. ``None`` draws it only if stderr is a terminal."""
+    # A service or a windowed program may have no stderr, or a closed one, or an object that can only write.
+    if sys.stderr is None or getattr(sys.stderr, "closed", False):
+        return False
+    return bool(getattr(sys.stderr, "isatty", bool)()) if shown is None else shown
+
+
 @contextmanager
 def progress(title: str, source: Totals, *, shown: bool | None) -> Iterator[Report]:
     """Yields a callback that updates a progress bar.
@@ -34,7 +42,7 @@ def progress(title: str, source: Totals, *, shown: bool | None) -> Iterator[Repo
     The bar counts rows if their total is known, and otherwise bytes of the input files. ``shown=None`` shows it only if
     stderr is a terminal.
     """
-    if shown is False or (shown is None and not sys.stderr.isatty()):
+    if not is_shown(shown):
         yield lambda _phase, _rows, _bytes: None
         return
     bar = _Bar(title, source)
@@ -54,7 +62,7 @@ def row_progress(title: str, *, shown: bool | None) -> Iterator[Callable[[int], 
 @contextmanager
 def byte_progress(title: str, *, shown: bool | None) -> Iterator[Callable[[int, int], None]]:
     """Yields a callback that receives the completed and total bytes. The bar appears after a second."""
-    if shown is False or (shown is None and not sys.stderr.isatty()):
+    if not is_shown(shown):
         yield lambda _done, _total: None
         return
     bar = LateBar(title, LATE_AFTER, time.monotonic, "B")
@@ -105,7 +113,7 @@ def late_bar(title: str, shown: bool | None, *, clock: Callable[[], float] = tim
 
     ``shown=None`` shows it after a second, and only if stderr is a terminal.
     """
-    if shown is False or (shown is None and not sys.stderr.isatty()):
+    if not is_shown(shown):
         return None
     return LateBar(title, 0.0 if shown else LATE_AFTER, clock)
 

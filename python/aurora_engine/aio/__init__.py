@@ -11,14 +11,15 @@ import datetime as dt
 import inspect
 import os
 import threading
-from collections.abc import AsyncIterator, Awaitable, Callable, Iterable
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Mapping
 from contextlib import asynccontextmanager
-from typing import TYPE_CHECKING, Any, Generic, Literal, TypeVar, overload
+from typing import TYPE_CHECKING, Any, Generic, Literal, TypeVar, Unpack, overload
 
 from aurora_engine import _engine
+from aurora_engine._files.options import FileOptions
 from aurora_engine._query.isolation import LOCK_TIMEOUT_S, Isolation, LockTimeout
 from aurora_engine._query.load_sources import LoadSource
-from aurora_engine._schema.keys import IndexColumn
+from aurora_engine._schema.keys import IndexColumn, Key
 from aurora_engine._schema.rows import AnyRow, ArrowRows, Row, RowInput
 from aurora_engine._schema.statistics import TableStatistics
 from aurora_engine._util.replay import replayable
@@ -139,29 +140,36 @@ class Aio(_engine.Aio, Generic[C]):
 
     async def load(
         self,
-        table: _engine.Table[Any],
+        table: _engine.Table[Any] | str,
         source: LoadSource,
         *,
+        key: Key | None = None,
+        types: Mapping[str, Any] | None = None,
         on_conflict: Literal["error", "replace", "skip"] = "error",
         sort: bool | None = None,
         memory_bytes: int = 64 << 20,
         show_progress: bool | None = None,
+        **options: Unpack[FileOptions],
     ) -> int:
         """Runs ``Cluster.load`` in a worker thread.
 
         If the task is cancelled, the load stops soon and changes nothing, unless it had already stored all its rows.
         """
         ended = threading.Event()
+        load: Callable[..., int] = self.cluster.load
         try:
             return await asyncio.to_thread(
-                self.cluster.load,
+                load,
                 table,
                 source,
+                key=key,
+                types=types,
                 on_conflict=on_conflict,
                 sort=sort,
                 memory_bytes=memory_bytes,
                 show_progress=show_progress,
                 is_cancelled=ended.is_set,
+                **options,
             )
         finally:
             ended.set()

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import datetime as dt
 import os
-import sys
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 from typing import TYPE_CHECKING, Any
 
 from aurora_engine._engine import bounded
+from aurora_engine._util.progress import is_shown
 from aurora_engine.exceptions import MissingExtra
 
 if TYPE_CHECKING:
@@ -73,7 +73,7 @@ def verify(
 def _told(progress: bool | Told | None) -> Iterator[Told]:
     if callable(progress):
         yield progress
-    elif progress or (progress is None and sys.stderr.isatty()):
+    elif is_shown(progress):
         bar = _Bar()
         try:
             yield bar

@@ -33,7 +33,7 @@ _MAKING = threading.Lock()
 """Guards attributes that are created on first use and shared by all threads."""
 
 
-class Cluster(Tables, Definitions, Indexing, Writing, TimeTravel, BackupControl):
+class Cluster(Writing, Tables, Definitions, Indexing, TimeTravel, BackupControl):
     """An open cluster. It is a context manager, and any number of threads and event loops can share it."""
 
     _aio: Aio[Self] | None = None

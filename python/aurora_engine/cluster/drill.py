@@ -12,7 +12,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from aurora_engine._query.load_sources import StrPath
+from aurora_engine._files.paths import StrPath
 from aurora_engine.backup import DrillReport, Key, RestorePlan, TableDigest, TableProof, key_of
 from aurora_engine.backup.digest import digest_of
 from aurora_engine.cluster import Cluster

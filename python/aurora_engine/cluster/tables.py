@@ -2,14 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import Any, Literal, Protocol, TypeVar, overload
 
 from aurora_engine import _engine
+from aurora_engine._query.load_sources import arrow_schema_of
 from aurora_engine._schema import defaults
 from aurora_engine._schema.constraints import Constraint, IndexOn, extras
 from aurora_engine._schema.keys import Key, desc, key_parts
-from aurora_engine._schema.rows import Model, Row, RowType, is_model, model_schema, row_class
+from aurora_engine._schema.rows import ArrowRows, Model, Row, RowType, is_model, model_schema, row_class
 from aurora_engine._util.arguments import invalid_option
 from aurora_engine.exceptions import InvalidValue, SchemaError, SchemaMismatch
 
@@ -32,7 +33,17 @@ class HasArrowSchema(Protocol):
         """The Arrow schema."""
 
 
-AnySchema = type[Row] | type[Model] | ArrowSchema | HasArrowSchema
+class HasDtype(Protocol):
+    """A NumPy structured array."""
+
+    @property
+    def dtype(self) -> Any:
+        """The names and types of the fields."""
+
+
+Columnar = ArrowSchema | HasArrowSchema | ArrowRows | HasDtype | Mapping[str, Any]
+"""An Arrow schema, or data whose columns have types."""
+AnySchema = type[Row] | type[Model] | Columnar
 """Any object that can describe a table."""
 
 RowKind = Literal["dict", "tuple"]
@@ -91,7 +102,7 @@ class Tables(_engine.Cluster):
     def create_table(
         self,
         name: str,
-        row: ArrowSchema | HasArrowSchema,
+        row: Columnar,
         *,
         key: Key,
         exist_ok: bool = False,
@@ -113,8 +124,9 @@ class Tables(_engine.Cluster):
 
         Args:
             name: The table's name, unique within the cluster.
-            row: A ``Row`` class, a pydantic model, an object with ``__arrow_c_schema__``, or an object such as a data
-                frame whose ``schema`` has that method. Constant defaults of a class are stored with a new table.
+            row: A ``Row`` class, a pydantic model, an object with ``__arrow_c_schema__``, an object whose ``schema``
+                has that method, a pandas frame, a NumPy structured array or a dict of arrays. Its rows are not loaded.
+                Constant defaults of a class are stored with a new table.
             key: The primary key columns. Required for a model or an Arrow schema.
             rows: ``"dict"`` or ``"tuple"`` to read rows as that type. By default reads return instances of the row
                 class, which is generated for an Arrow schema. Writes accept all of these.
@@ -256,14 +268,15 @@ def _schema_and_class(name: str, row: Any, key: Key | None) -> tuple[_engine.Sch
         if key is None:
             raise SchemaError(f'table "{name}": {row.__name__} has no primary key; pass key=')
         return model_schema(row, key), row
-    arrow = row if hasattr(row, "__arrow_c_schema__") else getattr(row, "schema", None)
-    if not hasattr(arrow, "__arrow_c_schema__"):
+    parts = [] if key is None else key_parts(key, f'table "{name}"')
+    arrow = arrow_schema_of(row, [column for column, _ in parts])
+    if arrow is None:
         got = row.__name__ if isinstance(row, type) else type(row).__name__
         expected = "a Row class, a pydantic model or an Arrow schema"
         raise SchemaError(f'table "{name}": expected {expected}, got {got}', expected=expected, got=got)
     if key is None:
         raise SchemaError(f'table "{name}": an Arrow schema has no primary key; pass key=')
-    return _engine.Schema.from_arrow(arrow, key_parts(key, f'table "{name}"')), None
+    return _engine.Schema.from_arrow(arrow, parts), None
 
 
 def _row_kind(rows: Any) -> type[Any] | None:

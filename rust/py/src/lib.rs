@@ -20,6 +20,7 @@
 //! | `session` | how the session crate blocks and fails under Python |
 //! | `db` | the open cluster that all classes share |
 //! | `table` | table and index handles, input rows |
+//! | `files` | splitting and converting the text of files |
 //! | `statement` | the operations of a transaction, for threads and event loops alike |
 //! | `query` | scans and queries |
 //! | `event_loop` | the futures behind the asyncio classes |
@@ -36,6 +37,7 @@ mod ddl;
 mod event_loop;
 mod exceptions;
 mod expr;
+mod files;
 mod interpreter;
 mod query;
 mod session;
@@ -82,6 +84,8 @@ mod _engine {
     use super::expr::expression::{_case, Agg, Expr, coalesce, col, count, lit};
     #[pymodule_export]
     use super::expr::functions::{TextFunctions, TimeFunctions};
+    #[pymodule_export]
+    use super::files::{Cells, CsvSplitter, TextStyle, TypeGuess, arrow_columns};
     #[pymodule_export]
     use super::interpreter::hooks::register_hooks;
     #[pymodule_export]

@@ -26,6 +26,15 @@ pub struct Batches {
     batches: Vec<RecordBatch>,
 }
 
+impl From<RecordBatch> for Batches {
+    fn from(batch: RecordBatch) -> Batches {
+        Batches {
+            schema: batch.schema(),
+            batches: vec![batch],
+        }
+    }
+}
+
 #[pymethods]
 impl Batches {
     fn __arrow_c_schema__<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyCapsule>> {

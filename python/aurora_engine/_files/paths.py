@@ -1,0 +1,100 @@
+"""Finds the files that paths, folders and patterns stand for."""
+
+from __future__ import annotations
+
+import glob
+import os
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from urllib.parse import unquote
+
+from aurora_engine._files.decoding import DECOMPRESSORS
+from aurora_engine._files.options import FileOptions, Format
+from aurora_engine.exceptions import InvalidOption
+
+StrPath = str | os.PathLike[str]
+"""A path, or a pattern with ``*``, ``?`` or ``[...]``."""
+
+_FORMATS: dict[str, Format] = {
+    ".parquet": "parquet",
+    ".pq": "parquet",
+    ".csv": "csv",
+    ".tsv": "csv",
+    ".jsonl": "jsonl",
+    ".ndjson": "jsonl",
+    ".json": "jsonl",
+}
+_HIVE_NULL = "__HIVE_DEFAULT_PARTITION__"
+
+
+@dataclass(frozen=True)
+class File:
+    """A file to load."""
+
+    path: Path
+    format: Format
+
+    @property
+    def partitions(self) -> dict[str, str | None]:
+        """The values in Hive partition folders, such as ``year=2024``, by name."""
+        pairs = (folder.partition("=") for folder in self.path.parent.parts)
+        return {
+            unquote(name): None if value == _HIVE_NULL else unquote(value)
+            for name, equals, value in pairs
+            if name and equals
+        }
+
+
+def find_files(sources: Sequence[StrPath], options: FileOptions) -> list[File]:
+    """Returns the files of each source in turn, in the order of their names."""
+    return [File(path, _format(path, options)) for source in sources for path in _matching(Path(source), options)]
+
+
+def _matching(source: Path, options: FileOptions) -> list[Path]:
+    names = [str(source)] if source.exists() else glob.glob(str(source), recursive=True)  # noqa: PTH207 - may be absolute
+    matches = map(Path, sorted(names))
+    # A pattern with ** matches a folder and also the files in it.
+    found = dict.fromkeys(
+        path for match in matches for path in (_in_folder(match, options) if match.is_dir() else [match])
+    )
+    if not found:
+        expected = "a file, a folder of files, or a pattern that matches files"
+        raise InvalidOption(f"load: no files found at {source}", option="source", expected=expected, got=str(source))
+    return list(found)
+
+
+def _in_folder(folder: Path, options: FileOptions, above: tuple[Path, ...] = ()) -> Iterator[Path]:
+    real = folder.resolve()
+    if real in above:
+        return  # a symbolic link to an enclosing folder
+    for path in sorted(folder.iterdir()):
+        if not path.is_dir():
+            if _is_data(path, options):
+                yield path
+        # Writers keep unfinished output and metadata in folders such as _temporary.
+        elif options.get("recursive", True) and ("=" in path.name or not path.name.startswith(("_", "."))):
+            yield from _in_folder(path, options, (*above, real))
+
+
+def _is_data(path: Path, options: FileOptions) -> bool:
+    suffix = _suffix(path)
+    if suffix not in _FORMATS or path.name.startswith("._"):
+        return False
+    # A .json file beside other files is more often their description than more rows.
+    return _FORMATS[suffix] == options["format"] if "format" in options else suffix != ".json"
+
+
+def _suffix(path: Path) -> str:
+    return (path.with_suffix("") if path.suffix.lower() in DECOMPRESSORS else path).suffix.lower()
+
+
+def _format(path: Path, options: FileOptions) -> Format:
+    if not path.is_file():
+        # Detection reads a file more than once.
+        expected = "a regular file"
+    elif found := options.get("format") or _FORMATS.get(_suffix(path)):
+        return found
+    else:
+        expected = f"a file name that ends in {', '.join(_FORMATS)}, or format="
+    raise InvalidOption(f"load: expected {expected}, got {path}", option="source", expected=expected, got=str(path))
