@@ -183,6 +183,8 @@ def test_the_format_can_be_given(load):
         (CLEAN.replace("note", "buyer"), 1, "buyer", "columns"),
         (CLEAN.replace("Jörg Weiß", "Al").replace("Inès", "Ирина").encode("cp1251"), 3, None, "encoding"),
         (CLEAN.replace("Inès", "Michał Dąb").encode("cp1250"), 3, None, "encoding"),
+        (CLEAN.replace("Inès", "Jiří").encode("cp1250"), 3, None, "encoding"),
+        (CLEAN.replace("Jörg Weiß", "Al").replace("Inès", "王").encode("gbk"), 3, None, "encoding"),
         (CLEAN.encode() + "4,Zoé,1,2023-01-01,,\n".encode("cp1252"), 5, None, "encoding"),
         ("\n", 1, None, None),
     ],
@@ -215,6 +217,11 @@ def test_text_is_kept_as_it_is(column):
     assert column(str, "NA", '"NA"', "", null_values=["NA"]) == [None, None, ""]
     assert column(str, '""', null_values=[""]) == [None]
     assert column(bytes, "abc", "") == [b"abc", None]
+
+
+def test_western_text_is_not_taken_for_another_code_page(load):
+    text = "Conceição – “5 €” à 20°C, più, où, 1ère, cœur, ¿Señor?, Ærø, ääni, «à», 3 m³"  # noqa: RUF001
+    assert load(f"id;text\n1;{text}\n".encode("cp1252"), Note) == [Note(1, text)]
 
 
 def test_bytes_that_are_no_text_reach_a_column_of_bytes(load):

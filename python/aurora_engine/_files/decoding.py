@@ -34,6 +34,8 @@ _NOT_WESTERN = re.compile(
     | [^\x00-\x7f]{4}
     | [ÂÃ][^\x00-\x7fÀ-ÿ] | â€
     | [£³¼¾ªº][a-zà-ÿ] | [a-z][£¡¿„‘] | [a-ln-z]³ | [Œœ][^uiUI]
+    | ø[áí] | [ìùÈ][a-zà-ÿ] | \bè[a-qs-z] | ñ[cks]
+    | (?<![A-Za-zÀ-ÿ]) [^\x00-\x7f\xa0«„“‘¡¿] [À-ÿ] (?![A-Za-zÀ-ÿ])
     """,  # noqa: RUF001 - the characters are meant
     re.VERBOSE,
 )
