@@ -1368,6 +1368,8 @@ class Cluster:
         restore_rest: tuple[str, bytes | None] | None = None,
         restore_bytes_per_s: int | None = None,
         tails: bool | None = None,
+        shared_wal: bool | None = None,
+        salvage: bool = False,
         repair_across_zones: bool = False,
     ) -> Self: ...
     def close(self) -> None:

@@ -219,7 +219,8 @@ def test_nodes_on_another_disk_have_a_log_of_their_own(tmp_path: Path) -> None:
             want = tables_of(db, "t")
         report = au.verify(tmp_path / "c")
         expect(report, want)
-        assert {Path(checked.name).parent.name for checked in report.objects if checked.kind == "log"} == {"log"}
+        wals = {Path(checked.name).parent.name for checked in report.objects if checked.kind == "log"}
+        assert wals == {"log", "zone1", "zone2", "zone3"}
         assert sum(checked.name.startswith(str(other)) for checked in report.objects) > 3
         expect(au.verify(other / "node3"), want)
     finally:
@@ -347,13 +348,13 @@ def test_a_block_of_the_log_that_differs_is_named(grown: dict[str, Any], tmp_pat
         table = db.create_table("t", pa.schema([("id", pa.int64()), ("x", pa.string())]), key="id")
         for number in range(20):
             db.insert_many(table, [{"id": number, "x": "y" * 3000}])
-    log = sorted((tmp_path / "c" / "log").glob("log-*"))[0]
+    log = sorted((tmp_path / "c" / "az2" / "log").glob("log-*"))[0]
     data = log.read_bytes()
-    at = data.index(b"y" * 100, 7 * 4096)
+    at = data.index(b"y" * 100, 3 * 4096)
     flip(log, at)
     report = au.verify(tmp_path / "c")
     (problem,) = report.problems
-    assert (problem.object, problem.offset) == (f"log/{log.name}", at)
+    assert (problem.object, problem.offset) == (f"az2/log/{log.name}", at)
     assert report.tables["t"].rows == 20, "the other blocks of the stripe have it"
 
 

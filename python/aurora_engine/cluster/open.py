@@ -40,6 +40,8 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
     create: bool = True,
     read_only: bool = False,
     takeover: bool = False,
+    salvage: bool = False,
+    wal: Literal["zone", "shared"] | None = None,
     region: str | None = None,
     cache_bytes: int | None = None,
     scan_cache_bytes: int | None = None,
@@ -74,6 +76,12 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
         create: Create the cluster if the directory is missing or empty. If false, raise ``NotACluster`` instead.
         read_only: Do not take ownership of the volume, and reject writes.
         takeover: Terminate the process that has the directory open, wait for it to exit, then open the cluster.
+        salvage: Open a cluster that has lost too many nodes or WAL files to be sure of its newest commits. It opens
+            with what is left, and a ``salvaged`` event says what was lost. Damaged files are kept. Add
+            ``read_only=True`` to look first. The option has no effect on a cluster that opens without it.
+        wal: ``"zone"`` (the default) gives each zone its own WAL, so that no single file can lose a commit.
+            ``"shared"`` keeps one WAL for all nodes on the cluster directory's disk: commits are faster, but damage to
+            that WAL loses the newest ones. A writable open converts the cluster, and the choice is remembered.
         region: The region of a new cluster, or the expected region of an existing one.
         cache_bytes: The size of the buffer pool. Defaults to 256 MiB.
         scan_cache_bytes: The size of the storage nodes' scan cache, in addition to ``cache_bytes``. By default the scan
@@ -143,6 +151,9 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
     ):  # fmt: skip
         check_size(option, size)
     check_flag("tails", False if tails is None else tails)
+    check_flag("salvage", salvage)
+    if wal not in (None, "zone", "shared"):
+        raise invalid_option("wal", '"zone" or "shared"', repr(wal))
     check_flag("repair_across_zones", repair_across_zones)
     if window is not None and not isinstance(window, dt.timedelta):
         raise invalid_option("window", "a datetime.timedelta", window)
@@ -158,6 +169,8 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
         create=create,
         read_only=read_only,
         takeover=takeover,
+        salvage=salvage,
+        shared_wal=None if wal is None else wal == "shared",
         region=region,
         cache_bytes=cache_bytes,
         scan_cache_bytes=scan_cache_bytes,

@@ -4,7 +4,8 @@
 
     <cluster>/owner.lock                  who has it open: an OS lock
     <cluster>/manifest-<version>          one of seven places
-    <cluster>/log/                        the hot log of all nodes on this device
+    <cluster>/az1/log/ … az3/log/         the WAL of each zone's nodes on this device
+    <cluster>/log/                        or one WAL that all of them share
     <cluster>/az1/node1/ … az3/node6/     a storage node each; there may be more than six
     <node>/log/                           the hot log of a node on a device of its own
 """
@@ -22,7 +23,7 @@ from aurora_engine.exceptions import AlreadyOpen, Damaged, NotACluster, RestoreI
 from aurora_engine.verifier.checked import Checks, Told
 from aurora_engine.verifier.contents import Contents
 from aurora_engine.verifier.damage import Problem, within
-from aurora_engine.verifier.hotlog import HotLog, name_below, read_log
+from aurora_engine.verifier.hotlog import FILE_BYTES, ZONE_FILE_BYTES, HotLog, name_below, read_log
 from aurora_engine.verifier.manifest import PREFIX, Manifest, Node
 from aurora_engine.verifier.node import NodeDirectory
 
@@ -113,23 +114,31 @@ class Directory:
 
     def _read_logs(self, wanted: set[int]) -> dict[int, HotLog]:
         logs: dict[int, HotLog] = {}
-        salt = self.manifest.cluster & (1 << 64) - 1
-        for path, blocks in self.manifest.logs.items():
-            nodes = {*blocks, *self.manifest.also.get(path, [])}
+        # The zones' WALs are on one device and have the same records.
+        devices = [({path: blocks}, FILE_BYTES) for path, blocks in self.manifest.logs.items()]
+        for wals, file_bytes in [*devices, (self.manifest.zone_logs, ZONE_FILE_BYTES)]:
+            nodes = {node for path, blocks in wals.items() for node in (*blocks, *self.manifest.also.get(path, []))}
             if not wanted.isdisjoint(nodes):
-                log = self._read_log(self.home / path, blocks, salt)
-                logs |= dict.fromkeys(nodes, log)
+                read = {path: self._read_log(self.home / path, blocks, file_bytes) for path, blocks in wals.items()}
+                logs |= dict.fromkeys(nodes, self._longest(read))
         return logs
 
-    def _read_log(self, path: Path, nodes: list[int], salt: int) -> HotLog:
-        log, problems = HotLog(), []
+    def _longest(self, wals: dict[str, HotLog]) -> HotLog:
+        """The WAL that has the most. A crash leaves the others at most one write behind it."""
+        longest = max(wals.values(), key=lambda log: log.groups)
+        for path, log in wals.items():
+            if log.groups + 1 < longest.groups and not log.problems:
+                expected = f"{longest.groups} writes, as in another zone's WAL"
+                self._checks.problems.append(Problem(path, None, expected, f"{log.groups}"))
+        return longest
+
+    def _read_log(self, path: Path, nodes: list[int], file_bytes: int) -> HotLog:
         try:
-            log = read_log(path, nodes, salt, self.home)
-            problems = log.problems
+            log = read_log(path, nodes, self.manifest.cluster & (1 << 64) - 1, self.home, file_bytes)
         except Damaged as error:
-            problems = [Problem.of(error)]
+            log = HotLog(problems=[Problem.of(error)])
         by_file: dict[str, list[Problem]] = {}
-        for problem in problems:
+        for problem in log.problems:
             by_file.setdefault(problem.object, []).append(problem)
         for file in sorted(path.glob("log-*")):
             name = name_below(self.home, file)

@@ -2,7 +2,7 @@
 
 ::
 
-    file       16 MiB of stripes; zero-filled when made, recycled when trimmed
+    file       16 MiB of stripes, a third of that in a zone's WAL; zero-filled when made, recycled when trimmed
     stripe     block of node 0 | block of node 1 | …           4 KiB each; the same fragments in every block
     block      header, 40 | fragment | fragment | … | zeros
     header     magic "AUlb" | CRC-32C u32 of the rest | format u16 | slot u8 | slots u8 | node u16 | zero u16
@@ -32,7 +32,10 @@ from aurora_engine.verifier.damage import Problem, damaged, within
 from aurora_engine.verifier.records import Batch, read_batch
 
 BLOCK_BYTES: Final = 4096
-_FILE_BYTES: Final = 16 << 20
+FILE_BYTES: Final = 16 << 20
+ZONE_FILE_BYTES: Final = FILE_BYTES // 3
+#: Format version 1 grew this file from 1 MiB on. All others have their full length from the start.
+_GROWING: Final = "log-00000000"
 _HEADER: Final = struct.Struct("<4sIHBBHHQQQ")
 _FRAGMENT: Final = struct.Struct("<IIHHIQ")
 _LAST: Final = 1
@@ -67,6 +70,7 @@ class HotLog:
 
     entries: list[Entry] = field(default_factory=list)
     problems: list[Problem] = field(default_factory=list)
+    groups: int = 0
 
     def batches_of(self, node: int) -> list[Batch]:
         """The batches for a node; when it was made anew, what came before was for the copy that was lost."""
@@ -79,16 +83,16 @@ class HotLog:
         return found
 
 
-def read_log(directory: Path, nodes: list[int], salt: int, name_of: Path) -> HotLog:
+def read_log(directory: Path, nodes: list[int], salt: int, name_of: Path, file_bytes: int = FILE_BYTES) -> HotLog:
     """Reads the log in a directory; objects are named relative to ``name_of``."""
-    return _Scan(nodes, salt, name_of).read(directory)
+    return _Scan(nodes, salt, name_of, file_bytes).read(directory)
 
 
 class _Scan:
-    def __init__(self, nodes: list[int], salt: int, name_of: Path) -> None:
+    def __init__(self, nodes: list[int], salt: int, name_of: Path, file_bytes: int) -> None:
         self._nodes, self._name_of = sorted(nodes), name_of
         self._stripe_bytes = BLOCK_BYTES * len(nodes)
-        self._stripes_per_file = max(_FILE_BYTES // self._stripe_bytes, 1)
+        self._stripes_per_file = max(file_bytes // self._stripe_bytes, 1)
         self._salted = crc32c(salt.to_bytes(8, "little"))
         self._log = HotLog()
 
@@ -118,6 +122,7 @@ class _Scan:
             last = chain[-1][0] if chain else stripes[first]
             raise damaged(f"group {group}", f"group {highest} after it", last.offset, self._name(last.file))
         self._compare_blocks([stripe for stripe, _ in chain[:-1]])
+        self._log.groups = group - 1
         return self._log
 
     def _stripes(self, directory: Path) -> tuple[list[_Stripe], int, int]:
@@ -126,6 +131,9 @@ class _Scan:
         trim = (1, 0)
         for file in sorted(directory.glob("log-*")):
             data = file.read_bytes()
+            length = 1 << 20 if file.name == _GROWING else self._stripes_per_file * self._stripe_bytes
+            if len(data) < length:
+                self._log.problems.append(Problem(self._name(file), len(data), f"{length} bytes", f"{len(data)}"))
             for index in range(min(len(data) // self._stripe_bytes, self._stripes_per_file)):
                 offset = index * self._stripe_bytes
                 stripe = data[offset : offset + self._stripe_bytes]

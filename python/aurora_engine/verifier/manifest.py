@@ -14,7 +14,8 @@
 
 Format 2 has places that are out, format 3 the setting ``tails``: ids of nodes that keep no pages. Format 4 is that of a
 volume with the setting ``spread``, whose nodes have some groups each. The setting ``log:<directory>`` lists the nodes
-whose blocks a hot log has, ``also:<directory>`` others whose log it is too.
+whose blocks a hot log has, ``also:<directory>`` others whose log it is too. Format 5 has
+``zone-log:<directory>`` in the place of ``log:log``: one WAL for each zone, all with the same records.
 
 It lies in seven places, the cluster's directory and those of the first two nodes of each zone, as ``manifest-`` and 20
 digits. A version counts when four of the seven have it.
@@ -35,7 +36,7 @@ from aurora_engine.verifier.postcard import Postcard
 
 PREFIX: Final = "manifest-"
 _HEADER: Final = struct.Struct("<8sIIII")
-_FORMAT: Final = 4
+_FORMAT: Final = 5
 #: Nodes in a place that is held, moving, out.
 _NODES_OF_PLACE: Final = (1, 2, 1)
 
@@ -80,6 +81,7 @@ class Manifest:
     nodes: list[Node]
     members: list[frozenset[int]]
     logs: dict[str, list[int]]
+    zone_logs: dict[str, list[int]]
     also: dict[str, list[int]]
     tails: frozenset[int]
     is_spread: bool
@@ -113,17 +115,17 @@ class Manifest:
         settings = dict(body.many(lambda: (body.text(), body.text())))
         body.zigzag()  # when it was created
         body.end()
-        logs, also = (
+        logs, zone_logs, also = (
             {
                 key.removeprefix(kind): [int(node) for node in value.split(",")]
                 for key, value in settings.items()
                 if key.startswith(kind)
             }
-            for kind in ("log:", "also:")
+            for kind in ("log:", "zone-log:", "also:")
         )
         tails = frozenset(map(int, settings.get("tails", "").split()))
         is_spread = "spread" in settings
-        return cls(cluster, version, eras, snapshots, geometry, nodes, members, logs, also, tails, is_spread)
+        return cls(cluster, version, eras, snapshots, geometry, nodes, members, logs, zone_logs, also, tails, is_spread)
 
     @property
     def history(self) -> History:

@@ -27,6 +27,8 @@ pub struct Policy {
     /// Rebuild even when only a read quorum lives, an AZ and one more being lost. Until the copies have been made, one
     /// more loss loses data, so a cluster may prefer to stay read-only and wait for its disks.
     pub rebuild_from_read_quorum: bool,
+    /// Open with fewer copies than a read quorum, though acknowledged commits may be missing.
+    pub accept_loss: bool,
 }
 
 /// How a cluster can be opened.
@@ -69,7 +71,7 @@ pub fn opening(manifest: &Manifest, seen: &[(NodeId, Seen)], policy: Policy) -> 
     // Tails know what was acknowledged, and have no pages.
     let full = living.difference(manifest.tails());
     let has_pages = |pg: &Membership| !pg.nodes().intersection(full).is_empty();
-    if !every(&|pg| has_pages(pg) && pg.read_quorum().satisfied(living)) {
+    if !every(&|pg| has_pages(pg) && (policy.accept_loss || pg.read_quorum().satisfied(living))) {
         return Opening::Refuse { missing };
     }
     let replace: Vec<Replacement> = manifest
@@ -285,6 +287,7 @@ mod tests {
         );
         let rebuild = Policy {
             rebuild_from_read_quorum: true,
+            accept_loss: false,
         };
         assert_eq!(
             recreated(&opening(&m, &lost(&[0, 1, 2]), rebuild)),
@@ -314,6 +317,7 @@ mod tests {
         seen[3].1 = Seen::Unknown;
         let rebuild = Policy {
             rebuild_from_read_quorum: true,
+            accept_loss: false,
         };
         assert_eq!(
             opening(&m, &seen, rebuild),

@@ -123,6 +123,8 @@ pub enum Bug {
     LayerNotSynced,
     /// Store: of a torn write at the log's end, what can be read counts.
     TornTailAccepted,
+    /// Store: an opening takes the shortest WAL of a disk for the whole log.
+    ShortestWalWins,
     /// Store: a copy answers for a blob before it is on disk.
     BlobNotSynced,
     /// Store: blobs that nothing refers to are removed while their load goes on.
@@ -155,7 +157,7 @@ pub enum Bug {
 
 impl Bug {
     /// All of them.
-    pub const ALL: [Bug; 47] = [
+    pub const ALL: [Bug; 48] = [
         Bug::ReadOnlyAtNumbered,
         Bug::FirstCommitterIgnored,
         Bug::ConflictNotNoted,
@@ -189,6 +191,7 @@ impl Bug {
         Bug::CrcIgnored,
         Bug::LayerNotSynced,
         Bug::TornTailAccepted,
+        Bug::ShortestWalWins,
         Bug::BlobNotSynced,
         Bug::BlobCollectedEarly,
         Bug::RangeCutShort,

@@ -23,11 +23,13 @@ pub enum FeatureLevel {
     LogOnlyCopies = 3,
     /// Protection groups are spread over more than six nodes. Older code would take a node without a group for one that lost it.
     SpreadGroups = 4,
+    /// A disk has a WAL for each zone. Older code would not find them.
+    ZoneWals = 5,
 }
 
 impl FeatureLevel {
     /// The highest level that this release opens.
-    pub const SUPPORTED: FeatureLevel = FeatureLevel::SpreadGroups;
+    pub const SUPPORTED: FeatureLevel = FeatureLevel::ZoneWals;
 
     /// The level as the manifest's header stores it.
     pub const fn number(self) -> u32 {
@@ -36,9 +38,20 @@ impl FeatureLevel {
 }
 
 impl Manifest {
+    /// Precedes the directory of a zone's WAL in the settings.
+    pub const ZONE_WAL_KEY: &str = "zone-log:";
+
+    /// Whether the nodes on the cluster directory's disk have a WAL for each zone.
+    pub fn has_zone_wals(&self) -> bool {
+        let mut keys = self.config.keys();
+        keys.any(|key| key.starts_with(Manifest::ZONE_WAL_KEY))
+    }
+
     /// The lowest level that covers every feature that the volume uses.
     pub fn feature_level(&self) -> FeatureLevel {
-        if self.is_spread() {
+        if self.has_zone_wals() {
+            FeatureLevel::ZoneWals
+        } else if self.is_spread() {
             FeatureLevel::SpreadGroups
         } else if !self.tails().is_empty() {
             FeatureLevel::LogOnlyCopies

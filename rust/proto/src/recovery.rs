@@ -148,6 +148,7 @@ pub struct Recovery {
     pgs: Vec<PgFence>,
     /// Up to where tails have given up the records of a group.
     released: BTreeMap<(PgId, NodeId), Lsn>,
+    accepts_loss: bool,
 }
 
 impl Recovery {
@@ -181,7 +182,14 @@ impl Recovery {
             pgs: manifest.pgs.iter().map(|_| fence()).collect(),
             manifest: manifest.clone(),
             released: BTreeMap::new(),
+            accepts_loss: false,
         })
+    }
+
+    /// Lets [`Recovery::plan`] go on with fewer answers than a read quorum. Acknowledged commits may then be missing, and the driver must
+    /// know by other means that the old writer is gone.
+    pub fn accept_loss(&mut self) {
+        self.accepts_loss = true;
     }
 
     /// Up to where a tail has given up the records of a group: whoever lacks one of those gets it from others. To be told of every tail
@@ -269,7 +277,8 @@ impl Recovery {
         for (index, (members, fence)) in self.manifest.pgs.iter().zip(&self.pgs).enumerate() {
             let knows = resumed.is_none() || !fence.counted.intersection(knowing).is_empty();
             let has_pages = !fence.counted.difference(tails).is_empty();
-            if !members.write_quorum().blocked(fence.counted) || !knows || !has_pages {
+            let is_quorum = self.accepts_loss || members.write_quorum().blocked(fence.counted);
+            if !is_quorum || !knows || !has_pages {
                 let missing = members.nodes().difference(fence.counted);
                 return Err(RecoveryError::NotEnough {
                     pg: PgId(index as u32),

@@ -105,6 +105,7 @@ pub use io::os_disk::OsDisk;
 pub use load::bulk::BulkLoad;
 pub use load::{Ingest, LoadOptions, LoadPhase, Loaded, OnConflict};
 pub use meta::layout::NodePlacement;
+pub use meta::wal_layout::WalMode;
 pub use options::{OpenOptions, REPLICAS_MAX};
 pub use query::ordered::{OrderedError, OrderedScan, Walk};
 pub use query::pushdown::{Estimate, NotChosen, PqMode, Returns};

@@ -10,6 +10,7 @@ use aurora_control::placement::{COPIES_PER_ZONE, ZONES};
 use crate::error::Error;
 use crate::meta::layout::NodePlacement;
 use crate::meta::placement::ALL_HOLD;
+use crate::meta::wal_layout::WalMode;
 
 /// The longest window, as in Aurora [UG].
 pub const WINDOW_MAX: Duration = Duration::from_secs(72 * 3600);
@@ -53,6 +54,10 @@ pub struct OpenOptions {
     pub read_only: bool,
     /// End the process that holds the directory and take its place.
     pub takeover: bool,
+    /// Open what is left of a cluster that has lost too much, though the newest commits may be missing.
+    pub salvage: bool,
+    /// How nodes share WALs. A writable opening converts the cluster. `None` keeps the last choice; the default is one for each zone.
+    pub wal: Option<WalMode>,
     /// The one region the cluster lives in; fixed when it is made.
     pub region: Option<String>,
     /// Budget of the buffer pool, in bytes.
@@ -108,6 +113,8 @@ impl OpenOptions {
             create: true,
             read_only: false,
             takeover: false,
+            salvage: false,
+            wal: None,
             region: None,
             cache_bytes: 64 << 20,
             scan_cache_bytes: None,

@@ -321,6 +321,11 @@ fn a_takeover_ends_the_owner_and_has_its_commits() {
 fn a_log_that_is_gone_is_missed_and_not_replaced() {
     let dir = TempDir::new();
     filled(&dir);
+    let shared = OpenOptions {
+        wal: Some(aurora_runtime::WalMode::Shared),
+        ..small(&dir)
+    };
+    Cluster::open(shared).unwrap().close().unwrap();
     let (log, away) = (dir.0.join("log"), dir.0.join("log-away"));
     fs::rename(&log, &away).unwrap();
     for _ in 0..2 {

@@ -49,6 +49,26 @@ pub enum LogError {
         /// What is there.
         got: String,
     },
+    /// A file is shorter than it was made, so records may be missing from its end.
+    #[error("{path}: the WAL file is truncated: expected {expected} bytes, got {got}")]
+    Truncated {
+        /// The file.
+        path: PathBuf,
+        /// The length it was made with.
+        expected: u64,
+        /// Its length now.
+        got: u64,
+    },
+    /// The WAL ends before a write that it is known to have had.
+    #[error("{path}: the WAL ends early: expected {expected} writes, got {got}")]
+    Short {
+        /// The WAL's directory.
+        path: PathBuf,
+        /// The appends that another WAL or the manifest proves.
+        expected: u64,
+        /// The appends that it has.
+        got: u64,
+    },
     /// The log belongs to other nodes.
     #[error("{path}: the WAL belongs to other nodes: expected {expected:?}, got {got:?}")]
     Slots {

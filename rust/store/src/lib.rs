@@ -16,7 +16,7 @@
 //! | `types` | arguments and results of a node store |
 //! | `disk` | the file system interface, and an in-memory file system with fault injection |
 //! | `atomic_file` | small files that are read and replaced as a whole |
-//! | `wal` | one WAL for all nodes of a disk: one write and one fsync for six copies |
+//! | `wal` | the WALs of a disk, one for each zone: append, replay, repair, conversion |
 //! | `meta` | a node's identity, state and layer list |
 //! | `layer` | the memory layer, and immutable files of records or page images |
 //! | `blob` | the pages of bulk loads, in files of their own |
@@ -52,7 +52,7 @@ pub use blob::run::BlobRun;
 pub use blob::writer::{BlobLayout, BlobPart, BlobWriter, PersistedBlob};
 pub use compact::flush::{Flush, Frozen, flush_together};
 pub use disk::mem_disk::MemDisk;
-pub use disk::{Disk, DiskFile, OpenMode};
+pub use disk::{Disk, DiskFile, DurableWrite, OpenMode, one_by_one};
 pub use error::{LogError, NotHere, StoreError, is_full};
 pub use fork::{Fork, fork_linked};
 pub use layer::shared_images::SharedImages;
@@ -64,4 +64,7 @@ pub use types::{
     ScrubReport,
 };
 pub use wal::token::PersistedToken;
-pub use wal::{Appended, LogConfig, LogDevice, LogEntry, Position, Replay, Ticket};
+pub use wal::{
+    Appended, FoundWals, KnownEnd, LogConfig, LogDevice, LogEntry, Position, Replay, Ticket,
+    WalLayout, WalPlace, WalSet,
+};

@@ -27,3 +27,4 @@ mod scan_page;
 mod trim_mark_in_torn_stripe;
 mod two_damages_in_one_layer;
 mod vacant;
+mod wal_set;

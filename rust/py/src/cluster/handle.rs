@@ -7,7 +7,9 @@ use std::time::Duration;
 
 use aurora_engine::Mode;
 use aurora_page::Lsn;
-use aurora_runtime::{EndpointRule, Error, NodePlacement, OpenOptions, ReplicaSpec, RestorePlan};
+use aurora_runtime::{
+    EndpointRule, Error, NodePlacement, OpenOptions, ReplicaSpec, RestorePlan, WalMode,
+};
 use parking_lot::Mutex;
 use pyo3::prelude::*;
 use pyo3::types::{PyDict, PyList, PyType};
@@ -63,7 +65,7 @@ impl Cluster {
         page_bytes=None, segment_bytes=None, window_s=None, nodes=None, background_bytes_per_s=None, repair_bytes_per_s=None, replicas=0, detection_s=None,
         conflict_bytes=None, volume_bytes_max=None, clone_of=None, clone_at=None, backup=None, restore_from=None,
         restore_at=None, restore_report=None, restore_at_once=false, restore_rest=None, restore_bytes_per_s=None,
-        tails=None, repair_across_zones=false
+        tails=None, repair_across_zones=false, shared_wal=None, salvage=false
     ))]
     fn new(
         py: Python<'_>,
@@ -95,6 +97,8 @@ impl Cluster {
         restore_bytes_per_s: Option<u64>,
         tails: Option<bool>,
         repair_across_zones: bool,
+        shared_wal: Option<bool>,
+        salvage: bool,
     ) -> PyResult<Cluster> {
         let mut options = match &path {
             Some(path) => OpenOptions::at(path),
@@ -107,6 +111,11 @@ impl Cluster {
         options.page_bytes = page_bytes;
         options.segment_bytes = segment_bytes;
         options.tails = tails;
+        options.salvage = salvage;
+        options.wal = shared_wal.map(|is_shared| match is_shared {
+            true => WalMode::Shared,
+            false => WalMode::PerZone,
+        });
         options.repair_across_zones = repair_across_zones;
         options.window = window_s
             .map(|seconds| duration(py, "window", seconds))

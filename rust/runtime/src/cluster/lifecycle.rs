@@ -29,6 +29,7 @@ use crate::startup::clone_links::{self, CloneLinks};
 use crate::startup::open;
 use crate::storage::fetch::Fetcher;
 use crate::storage::growth::{Growth, segments_max};
+use crate::storage::site::Finding;
 use crate::storage::{Background, Storage};
 use crate::telemetry::events::Events;
 use crate::timeline::Timeline;
@@ -126,6 +127,9 @@ impl Cluster {
                 .storage
                 .events
                 .keep_in(parts.storage.disk.clone(), &parts.storage.dir, writes);
+        }
+        for Finding { what, who, detail } in site.findings {
+            parts.storage.events.note(what, &who, Some(detail), None);
         }
         if unread.is_some() {
             let writer = parts.instances.writer();

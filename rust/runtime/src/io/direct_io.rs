@@ -27,22 +27,34 @@ pub(crate) struct Direct {
     buffer: Mutex<Vec<u8>>,
 }
 
+/// Whether a write is whole blocks, and small enough to gain by the direct way.
+pub(crate) fn is_direct(bytes: &[u8], offset: u64) -> bool {
+    let whole = bytes.len().is_multiple_of(ALIGN) && offset.is_multiple_of(ALIGN as u64);
+    whole && (1..=BYTES_MAX).contains(&bytes.len())
+}
+
+/// `len` bytes of a buffer, at an address that a direct write accepts.
+pub(crate) fn aligned(buffer: &mut Vec<u8>, len: usize) -> &mut [u8] {
+    if buffer.len() < len + ALIGN {
+        buffer.resize(len + ALIGN, 0);
+    }
+    let start = buffer.as_ptr().align_offset(ALIGN);
+    &mut buffer[start..start + len]
+}
+
 impl Direct {
+    /// The direct opening of `file`, unless the file system refuses one.
+    pub(crate) fn of(&self, file: &File) -> Option<&File> {
+        self.file.get_or_init(|| reopen(file).ok()).as_ref()
+    }
+
     /// Writes and makes durable; false when nothing was written because this way cannot be taken.
     pub(crate) fn write(&self, file: &File, bytes: &[u8], offset: u64) -> io::Result<bool> {
-        let whole = bytes.len().is_multiple_of(ALIGN) && offset.is_multiple_of(ALIGN as u64);
-        if !whole || bytes.is_empty() || bytes.len() > BYTES_MAX {
-            return Ok(false);
-        }
-        let Some(direct) = self.file.get_or_init(|| reopen(file).ok()) else {
+        let Some(direct) = is_direct(bytes, offset).then(|| self.of(file)).flatten() else {
             return Ok(false);
         };
         let mut buffer = self.buffer.lock();
-        if buffer.len() < bytes.len() + ALIGN {
-            buffer.resize(bytes.len() + ALIGN, 0);
-        }
-        let start = buffer.as_ptr().align_offset(ALIGN);
-        let aligned = &mut buffer[start..start + bytes.len()];
+        let aligned = aligned(&mut buffer, bytes.len());
         aligned.copy_from_slice(bytes);
         match direct.write_all_at(aligned, offset) {
             Ok(()) => Ok(true),

@@ -1,5 +1,6 @@
 //! Files and disks: the OS disk and its wrappers, I/O throttling, the directory lock.
 
+pub(crate) mod aio;
 pub(crate) mod dir_lock;
 pub(crate) mod direct_io;
 pub(crate) mod external_sort;

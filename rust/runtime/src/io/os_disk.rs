@@ -4,6 +4,7 @@ use std::fs::{self, File, OpenOptions};
 use std::io;
 use std::num::NonZero;
 use std::ops::Range;
+use std::os::fd::{AsFd, BorrowedFd};
 use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -164,6 +165,10 @@ impl DiskFile for OsFile {
             // Advice that is refused costs memory only.
             let _ = fadvise(&self.file, bytes.start, Some(len), Advice::DontNeed);
         }
+    }
+
+    fn direct(&self) -> Option<BorrowedFd<'_>> {
+        self.direct.of(&self.file).map(File::as_fd)
     }
 
     fn write_durable_at(&self, buf: &[u8], offset: u64) -> io::Result<()> {

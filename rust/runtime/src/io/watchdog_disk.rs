@@ -10,6 +10,7 @@ use std::borrow::Borrow;
 use std::cell::Cell;
 use std::io;
 use std::ops::Range;
+use std::os::fd::BorrowedFd;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -215,6 +216,11 @@ impl DiskFile for WatchedFile {
             file.evict(bytes);
             Ok(())
         });
+    }
+
+    fn direct(&self) -> Option<BorrowedFd<'_>> {
+        let is_watched = self.watchdogs.of(&self.path).is_some();
+        self.inner.direct().filter(|_| !is_watched)
     }
 
     fn write_durable_at(&self, buf: &[u8], offset: u64) -> io::Result<()> {

@@ -32,8 +32,8 @@ pub(crate) fn check(manifest: &Manifest, vdl: Lsn) -> Result<(), Error> {
     match closed {
         Some(closed) if vdl < closed => Err(Error::Corrupt {
             detail: format!(
-                "this directory is a stale copy: it ends at LSN {vdl}, but the cluster was closed at LSN \
-                 {closed}; open the directory that was used last"
+                "this directory is damaged or a stale copy: it ends at LSN {vdl}, but the cluster was closed at LSN \
+                 {closed}; open the directory that was used last, or pass salvage=True to open what is left"
             ),
         }),
         _ => Ok(()),

@@ -6,6 +6,7 @@
 
 use std::collections::BTreeSet;
 use std::io;
+use std::os::fd::BorrowedFd;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -134,6 +135,10 @@ impl DiskFile for DeferredSyncFile {
             true => self.inner.write_back(),
             false => Ok(()),
         }
+    }
+
+    fn direct(&self) -> Option<BorrowedFd<'_>> {
+        self.inner.direct()
     }
 
     fn write_durable_at(&self, buf: &[u8], offset: u64) -> io::Result<()> {

@@ -219,6 +219,15 @@ impl DirMetaStore {
         }
     }
 
+    /// The places that exist and lack an intact copy of this version.
+    pub(crate) fn places_without(&self, manifest: &Manifest) -> Vec<PathBuf> {
+        let lacks = |place: &&PathBuf| {
+            let mut held = versions_in(&self.disk, place).into_iter().flatten();
+            self.disk.exists(place) && !held.any(|held| held == *manifest)
+        };
+        self.places.iter().filter(lacks).cloned().collect()
+    }
+
     /// How many places must hold a version: four of seven.
     fn needed(&self) -> usize {
         self.places.len() / 2 + 1

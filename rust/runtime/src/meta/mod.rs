@@ -7,3 +7,4 @@ pub(crate) mod layout;
 pub(crate) mod manifest_store;
 pub(crate) mod path_overlap;
 pub(crate) mod placement;
+pub(crate) mod wal_layout;

@@ -56,6 +56,8 @@ pub(crate) struct Node {
     loss: OnceLock<Loss>,
     /// Its log takes nothing more: it is read, and acknowledges nothing.
     silent: AtomicBool,
+    /// Its zone's WAL needs a repair: it receives records, and its acknowledgements do not count.
+    wal_faulty: AtomicBool,
     /// A copy is complete further than its records prove, and no state says so yet.
     pub(crate) owes_state: AtomicBool,
     /// Blobs to which it was offered references, and that it has not. Their batches did not reach it.
@@ -84,6 +86,7 @@ impl Node {
             look: Mutex::default(),
             loss: OnceLock::new(),
             silent: AtomicBool::new(false),
+            wal_faulty: AtomicBool::new(false),
             owes_state: AtomicBool::new(false),
             lacking: Mutex::default(),
             gate: Arc::default(),
@@ -101,7 +104,17 @@ impl Node {
 
     /// True while the node takes part in commits: it is there, so is its log, and neither a hung disk nor an injected fault keeps it away.
     pub(crate) fn acknowledges(&self) -> bool {
-        self.has_log() && !self.gate.is_closed()
+        self.counts() && !self.gate.is_closed()
+    }
+
+    /// True while what the node acknowledges counts for a quorum.
+    pub(crate) fn counts(&self) -> bool {
+        self.has_log() && !self.wal_faulty.load(Ordering::Acquire)
+    }
+
+    /// Notes whether its WAL needs a repair; true if that is news.
+    pub(crate) fn set_wal_faulty(&self, is_faulty: bool) -> bool {
+        self.wal_faulty.swap(is_faulty, Ordering::AcqRel) != is_faulty
     }
 
     /// True while the node and its log are there, whether anything reaches it or not.

@@ -11,6 +11,7 @@ pub(crate) mod node_rebuild;
 pub(crate) mod rebalance;
 pub(crate) mod scheduler;
 pub(crate) mod verify;
+mod wal;
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -26,6 +27,7 @@ use crate::repair::hung_nodes::HungNodes;
 use crate::repair::node_rebuild::Rebuilds;
 use crate::repair::rebalance::Rebalancer;
 use crate::repair::scheduler::RepairTask;
+use crate::repair::wal::WalFaults;
 use crate::storage::Storage;
 use crate::volume::EmbeddedVolume;
 
@@ -37,6 +39,7 @@ pub(crate) struct Repair {
     /// Changed only under the maintenance lock.
     jobs: Mutex<VecDeque<RepairTask>>,
     pub(crate) rebuilds: Rebuilds,
+    wal_faults: WalFaults,
     hung_nodes: HungNodes,
     rebalancer: Rebalancer,
     pub(crate) repaired_records: AtomicU64,
@@ -52,6 +55,7 @@ impl Repair {
             faults,
             jobs: Mutex::new(jobs.into_iter().map(RepairTask::new).collect()),
             rebuilds: Rebuilds::default(),
+            wal_faults: WalFaults::default(),
             hung_nodes: HungNodes::default(),
             rebalancer: Rebalancer::default(),
             repaired_records: AtomicU64::new(0),

@@ -8,7 +8,7 @@
 //! A crash before the CAS of the first leaves a directory that the manifest does not know: adding it again clears it.
 
 use std::io::ErrorKind::NotFound;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use aurora_control::placement::has_spare;
@@ -17,13 +17,15 @@ use aurora_store::{LogEntry, NodeIdentity, NodeStore};
 use parking_lot::MutexGuard;
 
 use crate::error::Error;
-use crate::meta::layout::{self, LOG_DIR, NodePlacement};
+use crate::meta::layout::{self, NodePlacement};
 use crate::meta::manifest_store::Meta;
 use crate::meta::path_overlap::{check_no_overlap, is_in_other_home};
+use crate::meta::wal_layout;
 use crate::node::Node;
 use crate::options::NODES_MAX;
 use crate::repair::Repair;
-use crate::storage::site::{Site, identity, make_log, node_config};
+use crate::repair::node_rebuild::failure;
+use crate::storage::site::{Site, identity, node_config};
 use crate::volume::log_device::Device;
 
 /// Each zone keeps as many nodes that are not to go as it has copies of a group: two, or one of each kind.
@@ -85,22 +87,26 @@ impl Repair {
         let site = self.storage.site();
         let info = self.new_info(&site, &meta.manifest, place)?;
         let dir = layout::node_dir(&site.dir, &info);
-        let device = self.log_for(&dir, info.device)?;
+        let joins = self.wal_to_join(&meta.manifest, &info)?;
         let nodes = meta.manifest.nodes.iter().chain([&info]).cloned().collect();
         let tails = tails_with(&meta.manifest, &info);
         let next = meta.manifest.with_nodes(nodes).spread();
         let next = next.with_tail_nodes(tails);
-        let next = layout::with_log(next, &info, device.is_some());
+        let next = wal_layout::with_node(next, &info, joins.as_deref());
         let identity = identity(&next, &info);
         let store = NodeStore::create(site.disk.clone(), &dir, identity, node_config(&next))?;
-        let (device, is_new) = match device {
-            Some(device) => (device, false),
-            None => {
-                let own = NodeSet::one(info.id);
-                let log = make_log(&site, &next, &dir.join(LOG_DIR), own)?;
-                (Arc::new(Device::new(log, own)), true)
+        let is_new = joins.is_none();
+        let device = match is_new {
+            true => {
+                let mut all = wal_layout::devices(&site.dir, &next).into_iter();
+                let own = all.find(|wals| wals.all_nodes().contains(info.id));
+                own.map(|wals| site.create_device(&next, wals))
+                    .transpose()?
             }
+            false => self.volume.devices().iter().find(|d| d.is_home).cloned(),
         };
+        let device = device
+            .ok_or_else(|| failure(&dir, "the WAL of its disk is not open; reopen the cluster"))?;
         if is_new {
             // With a second log each has a thread, also the one that whoever led has written until now.
             run(&device)?;
@@ -121,6 +127,9 @@ impl Repair {
         let (id, path) = (info.id, info.path.clone());
         let node = Node::new(info.clone(), dir, info.device, store, []);
         *self.volume.tails.write() = tails;
+        if let Some(wal) = joins {
+            device.add(id, &site.dir.join(wal));
+        }
         self.volume.add_member(Arc::new(node), &device);
         let detail = format!("to {}", info.az);
         self.storage
@@ -129,16 +138,13 @@ impl Repair {
         Ok(id)
     }
 
-    /// The log that a node on a device shares; none if it is to have its own.
-    fn log_for(&self, dir: &Path, device: u64) -> Result<Option<Arc<Device>>, Error> {
-        let io = |source| Error::io(dir, source);
-        if self.storage.disk.device_of(&self.storage.dir).map_err(io)? != device {
-            return Ok(None);
-        }
-        let shared = self.storage.dir.join(LOG_DIR);
-        let devices = self.volume.devices();
-        let mut devices = devices.iter();
-        Ok(devices.find(|device| device.log().dir() == shared).cloned())
+    /// The WAL that a new node shares; none if it is to have its own.
+    fn wal_to_join(&self, manifest: &Manifest, info: &NodeInfo) -> Result<Option<PathBuf>, Error> {
+        let home = &self.storage.dir;
+        let device = self.storage.disk.device_of(home);
+        let is_at_home = device.map_err(|source| Error::io(home, source))? == info.device;
+        let is_open = self.volume.devices().iter().any(|device| device.is_home);
+        Ok(wal_layout::to_join(manifest, &info.az).filter(|_| is_at_home && is_open))
     }
 
     /// A node that the manifest does not know yet, in an empty directory.
@@ -155,7 +161,7 @@ impl Repair {
             let expected = format!("one of {}", zones.join(", "));
             return Err(Error::invalid("az", &expected, place.az.clone()));
         }
-        let id = layout::free_id(manifest).filter(|_| manifest.nodes.len() < NODES_MAX);
+        let id = wal_layout::free_id(manifest).filter(|_| manifest.nodes.len() < NODES_MAX);
         let Some(id) = id else {
             let expected = format!("at most {NODES_MAX} nodes");
             return Err(Error::invalid(
@@ -178,7 +184,9 @@ impl Repair {
         let dir = site.dir.join(path);
         let io = |source| Error::io(&dir, source);
         let members = manifest.nodes.iter().map(|info| Path::new(&info.path));
-        check_no_overlap("path", &site.dir, &place.path, members)?;
+        let wals = wal_layout::home(&site.dir, manifest).map_or(Vec::new(), |home| home.places);
+        let taken = members.chain(wals.iter().map(|wal| wal.dir.as_path()));
+        check_no_overlap("path", &site.dir, &place.path, taken)?;
         layout::make_dir(&*site.disk, &dir).map_err(io)?;
         // What an attempt has left that did not come to its end. A member is known by its identity: a directory may have any number
         // of names.
@@ -225,7 +233,7 @@ impl Repair {
         for past in &mut next.abandoned {
             past.complete.retain(|(node, _)| *node != id);
         }
-        let next = layout::without_log(next, &info);
+        let next = wal_layout::without_node(next, &info);
         let places = layout::places(&site.dir, &next.nodes);
         meta.advance_to(next, places)?;
         self.volume.remove_member(id);

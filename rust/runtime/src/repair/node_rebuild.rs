@@ -22,7 +22,7 @@ use aurora_proto::{
     Copy, Job, Manifest, NodeId, NodeInfo, NodeSet, Replacement, Volume, VolumeState,
 };
 use aurora_redo::PgId;
-use aurora_store::{LogEntry, NodeIdentity};
+use aurora_store::{LogEntry, NodeIdentity, WalSet};
 use parking_lot::Mutex;
 
 use crate::error::Error;
@@ -31,7 +31,7 @@ use crate::node::Node;
 use crate::repair::Repair;
 use crate::repair::empty_node::{create_empty_node, probe_node, set_aside_already};
 use crate::repair::scheduler::RepairTask;
-use crate::storage::site::{Site, identity, make_log};
+use crate::storage::site::{Site, identity};
 use crate::volume::log_device::{Device, device_of};
 
 /// A node that could not be made anew waits this long, twice as long each time, up to [`BACK_OFF_MAX`]; and so does one that is lost
@@ -165,6 +165,7 @@ impl Repair {
     /// Takes the next step with every node that is lost or being filled; `now` also with those that are to wait a while. The caller
     /// does the background's work, so no branch begins meanwhile.
     pub(crate) fn rebuild_lost(&self, now: bool) {
+        self.repair_wals(now);
         let lost = self.volume.gone();
         self.note_losses(lost);
         if self.volume.failure().is_some() {
@@ -360,22 +361,15 @@ impl Repair {
             let above = |copy: Copy| copy.with_tickets_above(tickets);
             *copies = std::mem::take(copies).into_iter().map(above).collect();
         });
-        self.begin_log(site, manifest, info, &dir, device)?;
+        self.begin_log(info, &dir, device)?;
         Ok(Arc::new(node))
     }
 
-    fn begin_log(
-        &self,
-        site: &Site,
-        manifest: &Manifest,
-        info: &NodeInfo,
-        dir: &Path,
-        device: &Device,
-    ) -> Result<(), Error> {
+    fn begin_log(&self, info: &NodeInfo, dir: &Path, device: &Device) -> Result<(), Error> {
         let path = device.log().dir().to_path_buf();
         if path.starts_with(dir) {
             // The log went with its node.
-            return device.renew(make_log(site, manifest, &path, device.log().nodes())?);
+            return device.renew(WalSet::create(device.log().layout().clone())?);
         }
         let _io = device.io_unless_stalled()?;
         if device.has_held() {
@@ -512,7 +506,7 @@ fn check_log(dir: &Path, device: &Device) -> Result<(), Error> {
         // It is made anew with its node.
         return Ok(());
     }
-    match log.poisoned() {
+    match log.failure() {
         Some(reason) => Err(failure(
             dir,
             &format!("the WAL that it shares with other nodes has failed: {reason}"),

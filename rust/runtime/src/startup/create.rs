@@ -1,5 +1,6 @@
 //! Making a cluster: empty nodes, their log, and the first manifest.
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -13,11 +14,12 @@ use rustix::rand::{GetRandomFlags, getrandom};
 use crate::error::Error;
 use crate::meta::manifest_store::{DirMetaStore, WINDOW_KEY};
 use crate::meta::path_overlap::check_no_overlap;
+use crate::meta::wal_layout::{self, WalMode};
 use crate::meta::{create_cleanup, layout, placement};
 use crate::node::Node;
 use crate::options::{OpenOptions, SEGMENT_BYTES_DEFAULT};
 use crate::startup::open::Opened;
-use crate::storage::site::{BYTES_IN_FLIGHT_MAX, Site, identity, make_log, node_config};
+use crate::storage::site::{BYTES_IN_FLIGHT_MAX, Site, identity, node_config};
 use crate::storage::stale_copy;
 use crate::util::clock::wall_us;
 use crate::volume::log_device::Device;
@@ -72,13 +74,29 @@ pub(crate) fn create(mut site: Site, options: &OpenOptions) -> Result<Opened, Er
 
 /// Empty logs of all nodes.
 pub(crate) fn make_logs(site: &Site, manifest: &Manifest) -> Result<Vec<Arc<Device>>, Error> {
-    layout::logs(&site.dir, manifest)
-        .into_iter()
-        .map(|place| {
-            let log = make_log(site, manifest, &place.path, place.blocks)?;
-            Ok(Arc::new(Device::new(log, place.nodes)))
-        })
-        .collect()
+    let create = |wals| Ok(site.create_device(manifest, wals)?);
+    let devices = wal_layout::devices(&site.dir, manifest);
+    devices.into_iter().map(create).collect()
+}
+
+/// Gives the nodes of a new cluster their WALs. `chosen` is the user's mode, if any.
+pub(crate) fn assign_wals(
+    site: &Site,
+    options: &OpenOptions,
+    manifest: &mut Manifest,
+    chosen: Option<WalMode>,
+) -> Result<(), Error> {
+    let home = site.disk.device_of(&site.dir);
+    let home = home.map_err(|source| Error::io(&site.dir, source))?;
+    // A cluster in memory has no file to lose.
+    let default = match options.path {
+        Some(_) => WalMode::PerZone,
+        None => WalMode::Shared,
+    };
+    wal_layout::assign(manifest, home, chosen.unwrap_or(default));
+    wal_layout::choose_mode(manifest, chosen);
+    stale_copy::note_new(manifest, &site.dir);
+    Ok(())
 }
 
 /// Writes the first manifest: from then on there is a cluster, and not what a crash left of its making.
@@ -143,7 +161,7 @@ fn not_empty(path: PathBuf) -> Error {
 fn first_manifest(site: &Site, options: &OpenOptions) -> Result<Manifest, Error> {
     let page_bytes = options.page_bytes.unwrap_or(PAGE_BYTES_DEFAULT);
     let nodes = make_directories(site, options)?;
-    let mut config = layout::assign_logs(&site.disk, &site.dir, &nodes)?;
+    let mut config = BTreeMap::new();
     if let Some(window) = options.window {
         config.insert(WINDOW_KEY.into(), window.as_micros().to_string());
     }
@@ -161,7 +179,7 @@ fn first_manifest(site: &Site, options: &OpenOptions) -> Result<Manifest, Error>
         config,
         created_us: wall_us(),
     });
-    stale_copy::note_new(&mut manifest, &site.dir);
+    assign_wals(site, options, &mut manifest, options.wal)?;
     let manifest = match options.tails {
         Some(true) => manifest.with_tails(),
         _ => manifest,

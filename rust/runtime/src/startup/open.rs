@@ -7,20 +7,20 @@ use aurora_backup::{LazyRestore, remove_restore_plan};
 use aurora_proto::{
     Job, Manifest, ManifestError, MetaError, MetaStore, NodeInfo, NodeSet, WriterStart,
 };
-use aurora_store::{Disk, LogConfig, LogDevice, LogError, MemDisk};
+use aurora_store::{Disk, MemDisk};
 
 use crate::error::Error;
 use crate::io::dir_lock::DirectoryLock;
 use crate::io::os_disk::OsDisk;
 use crate::io::readonly_disk::ReadOnlyDisk;
 use crate::meta::create_cleanup;
-use crate::meta::layout::{self, LogPlace};
+use crate::meta::layout;
 use crate::meta::manifest_store::DirMetaStore;
 use crate::node::Node;
 use crate::options::OpenOptions;
 use crate::startup::create::create;
-use crate::startup::recover;
-use crate::storage::site::{OpenLog, Site, salt};
+use crate::startup::{loss, recover};
+use crate::storage::site::Site;
 use crate::storage::stale_copy;
 use crate::volume::log_device::Device;
 
@@ -210,19 +210,20 @@ pub(crate) fn clear_unfinished(site: &Site) -> Result<(), Error> {
 /// Opens a cluster that exists, with whatever of it is left.
 fn open_existing(mut site: Site, known: Manifest, options: &OpenOptions) -> Result<Opened, Error> {
     check_against(&known, options)?;
-    refuse_copy(&site, &known, options.read_only)?;
-    let (meta, manifest) = newest(&site, known, options.read_only)?;
+    let (meta, manifest) = match options.salvage {
+        true => salvage_manifest(&site, known, options.read_only)?,
+        false => {
+            refuse_copy(&site, &known, options.read_only)?;
+            newest(&site, known, options.read_only)?
+        }
+    };
     if !options.read_only {
         create_cleanup::unmark(&*site.disk, &site.dir)
             .map_err(|source| Error::io(&site.dir, source))?;
         crate::io::external_sort::clear(&*site.disk, &site.dir)?;
     }
     resume_restore(&mut site, &manifest, options)?;
-    let mut logs = Vec::new();
-    for place in layout::logs(&site.dir, &manifest) {
-        logs.push(open_log(&site, &manifest, place)?);
-    }
-    recover::recover(site, meta, manifest, logs, options.read_only)
+    recover::recover(site, meta, manifest, options)
 }
 
 /// Keeps a copy of the cluster's directory away from the nodes that it shares with the original. Writes nothing.
@@ -268,6 +269,28 @@ fn newest(
     }
 }
 
+/// The newest manifest that is left, even if too few of its places are. A writer creates the missing places inside the cluster's directory.
+fn salvage_manifest(
+    site: &Site,
+    known: Manifest,
+    read_only: bool,
+) -> Result<(DirMetaStore, Manifest), Error> {
+    match refuse_copy(site, &known, read_only).and_then(|()| newest(site, known.clone(), read_only))
+    {
+        Err(Error::QuorumLost { .. }) => {}
+        outcome => return outcome,
+    }
+    let places = layout::places(&site.dir, &known.nodes);
+    if read_only {
+        return Ok((DirMetaStore::new(site.disk.clone(), places), known));
+    }
+    for place in places.iter().filter(|place| place.starts_with(&site.dir)) {
+        layout::make_dir(&*site.disk, place).map_err(|source| Error::io(place, source))?;
+    }
+    refuse_copy(site, &known, read_only)?;
+    newest(site, known, read_only)
+}
+
 /// Resumes an unfinished lazy restore.
 fn resume_restore(
     site: &mut Site,
@@ -304,39 +327,7 @@ fn too_few_places(site: &Site, known: &Manifest, error: MetaError) -> Error {
     if living.len() == known.nodes.len() {
         error.into()
     } else {
-        recover::too_few(known, living)
-    }
-}
-
-/// A log with what its nodes had accepted; `None` where it is gone or beyond reading, and its nodes with it.
-fn open_log(site: &Site, manifest: &Manifest, place: LogPlace) -> Result<OpenLog, Error> {
-    let opened = LogDevice::open(
-        site.disk.clone(),
-        &place.path,
-        place.blocks,
-        salt(manifest),
-        LogConfig::default(),
-    );
-    match opened {
-        Ok((log, replay)) => Ok(OpenLog {
-            place,
-            log: Some(log),
-            entries: replay.entries,
-        }),
-        Err(error @ LogError::NewerFormat { .. }) => Err(error.into()),
-        // The log of a device goes with its nodes, as long as there are others; the only log may not.
-        Err(_) if place.nodes.len() < manifest.nodes.len() => Ok(OpenLog {
-            place,
-            log: None,
-            entries: Vec::new(),
-        }),
-        Err(LogError::Missing { path }) => Err(Error::Corrupt {
-            detail: format!(
-                "the WAL {} is missing, and it holds the only copy of the latest commits; bring it back",
-                path.display()
-            ),
-        }),
-        Err(error) => Err(error.into()),
+        loss::too_few(known, living)
     }
 }
 

@@ -8,8 +8,8 @@ use std::sync::Arc;
 use aurora_backup::record_writer_end;
 use aurora_control::{Opening, Policy, opening};
 use aurora_proto::{
-    Copy, Inventory, Job, Manifest, Membership, MetaStore, NodeInfo, NodeSet, Plan, Recovery,
-    RecoveryError, Refuse, Replacement,
+    Copy, Inventory, Job, Manifest, MetaStore, NodeInfo, NodeSet, Plan, Recovery, RecoveryError,
+    Refuse, Replacement,
 };
 use aurora_redo::History;
 use aurora_store::{LogEntry, NodeIdentity, NodeStore, StoreError, Ticket};
@@ -20,51 +20,88 @@ use crate::meta::placement::groups_of;
 use crate::meta::{clean_shutdown, layout};
 use crate::node::Node;
 use crate::node::copy_replay::restore_copies;
+use crate::options::OpenOptions;
 use crate::repair::empty_node::{create_empty_node, probe_node};
 use crate::repair::hydrate::{by_pages, hydrate};
+use crate::startup::loss::{
+    Consent, is_read_quorum, note_salvage, refused, too_few, too_much_lost,
+};
 use crate::startup::open::Opened;
-use crate::storage::site::{BYTES_IN_FLIGHT_MAX, OpenLog, Site, identity, make_log, node_config};
+use crate::startup::wals::{self, OpenWals};
+use crate::storage::site::{BYTES_IN_FLIGHT_MAX, Site, identity, node_config};
 use crate::storage::stale_copy;
 use crate::volume::log_device::{Device, device_of};
 
-/// Six directories of one machine are rebuilt as soon as a read quorum is there: waiting would not bring them back.
-const REBUILD: Policy = Policy {
-    rebuild_from_read_quorum: true,
-};
-
 /// Brings the cluster of a manifest to work again, or opens it for reading where too few copies are left to write.
 pub(crate) fn recover(
-    site: Site,
+    mut site: Site,
     meta: DirMetaStore,
     manifest: Manifest,
-    logs: Vec<OpenLog>,
-    read_only: bool,
+    options: &OpenOptions,
 ) -> Result<Opened, Error> {
-    let found = survey(&site, &manifest, &logs)?;
-    if read_only {
-        let reason = "it was opened with read_only=True".into();
-        return open_for_reading(site, meta, manifest, found, logs, reason);
+    let mut logs = wals::open_all(&mut site, &manifest)?;
+    let mut found = survey(&site, &manifest, &logs)?;
+    let accept_loss = !is_read_quorum(&manifest, ids(&found));
+    if accept_loss {
+        let loss = too_much_lost(&site, &manifest, &logs, ids(&found));
+        if !options.salvage {
+            return Err(loss);
+        }
+        drop(found);
+        wals::salvage(&mut logs);
+        found = survey(&site, &manifest, &logs)?;
+        note_salvage(&mut site, &loss);
     }
+    let consent = Consent {
+        too_few_copies: accept_loss,
+        fewer_commits: options.salvage,
+    };
+    if options.read_only {
+        let reason = "it was opened with read_only=True".into();
+        return open_for_reading(site, (meta, manifest), found, logs, reason, consent);
+    }
+    // Six directories of one machine are rebuilt as soon as a read quorum is there: waiting would not bring them back.
+    let policy = Policy {
+        rebuild_from_read_quorum: true,
+        accept_loss,
+    };
     // Decided before anything is changed: a cluster that cannot open is left as it was found.
     let seen: Vec<_> = manifest
         .nodes
         .iter()
         .map(|info| (info.id, probe_node(&site, info, &found)))
         .collect();
-    let replace = match opening(&manifest, &seen, REBUILD) {
+    let replace = match opening(&manifest, &seen, policy) {
         Opening::RecreateAndHydrate { replace, .. } => replace,
         Opening::ReadOnly { .. } => {
             let reason = too_few(&manifest, ids(&found)).to_string();
-            return open_for_reading(site, meta, manifest, found, logs, reason);
+            return open_for_reading(site, (meta, manifest), found, logs, reason, consent);
         }
         Opening::Refuse { .. } => return Err(too_few(&manifest, ids(&found))),
     };
     check_pages(&manifest, &found)?;
     let mut recovering = manifest.recovering();
-    stale_copy::note_recovering(&mut recovering, &site.dir, &logs);
+    for place in meta.places_without(&manifest) {
+        site.note(
+            "manifest repaired",
+            &place,
+            "its copy of the manifest was missing or damaged",
+        );
+    }
+    wals::prepare(&mut site, &mut recovering, &mut logs, options.wal)?;
     meta.cas(manifest.version, &recovering)?;
+    wals::remove_unused(&site, &recovering);
     let (nodes, replace, mut failed) = all_nodes(&site, &recovering, found, replace);
-    let devices = make_devices(&site, &recovering, logs, &replace)?;
+    let dir_of = |made: &Replacement| layout::node_dir(&site.dir, &made.with);
+    let dirs: Vec<PathBuf> = replace.iter().map(dir_of).collect();
+    for dir in &dirs {
+        site.note(
+            "node lost",
+            dir,
+            "its files were missing or damaged when the cluster was opened",
+        );
+    }
+    let devices = wals::make_devices(&mut site, &recovering, logs, &dirs)?;
     nodes
         .iter()
         .filter(|node| device_of(&devices, node.id()).is_none())
@@ -72,12 +109,20 @@ pub(crate) fn recover(
     let rebuilt: NodeSet = replace.iter().map(|made| made.with.id).collect();
     let refused = |error| refused(&recovering, ids(&nodes).difference(rebuilt), error);
     let mut recovery = Recovery::new(&recovering, &replace).map_err(refused)?;
-    for inventory in fence(&recovering, &nodes, &devices, &replace, &mut failed)? {
-        recovery.on_inventory(inventory).map_err(refused)?;
+    if accept_loss {
+        recovery.accept_loss();
+    }
+    let inventories = fence(&recovering, &nodes, &devices, &replace, &mut failed)?;
+    let unlogged = mark_faulty_wals(&nodes, &devices);
+    for inventory in inventories {
+        if !unlogged.contains(inventory.node) {
+            recovery.on_inventory(inventory).map_err(refused)?;
+        }
     }
     tell_released(&mut recovery, &recovering, &nodes);
     let planned = recovery.plan();
     let mut plan = planned.map_err(|error| failed.take().unwrap_or_else(|| refused(error)))?;
+    consent.check_closed(&mut site, &recovering, plan.vdl())?;
     if !plan.can_open() {
         if let Some(error) = failed {
             return Err(error);
@@ -97,7 +142,6 @@ pub(crate) fn recover(
             borrowed: None,
         });
     }
-    clean_shutdown::check(&recovering, plan.vdl())?;
     let jobs = replicate(&recovering, &nodes, &devices, &mut plan)?;
     let mut opened = plan.opened().map_err(Error::corrupt)?;
     clean_shutdown::forget(&mut opened);
@@ -120,20 +164,24 @@ pub(crate) fn recover(
 }
 
 /// The nodes whose directories are there and theirs, each with its copies.
-fn survey(site: &Site, manifest: &Manifest, logs: &[OpenLog]) -> Result<Vec<Arc<Node>>, Error> {
+fn survey(site: &Site, manifest: &Manifest, logs: &[OpenWals]) -> Result<Vec<Arc<Node>>, Error> {
     let mut nodes = Vec::new();
     for info in &manifest.nodes {
-        let Some(log) = logs.iter().find(|log| log.place.nodes.contains(info.id)) else {
-            continue;
-        };
-        if log.log.is_none() {
-            continue;
-        }
-        if let Some(node) = open_node(site, manifest, info, &log.entries)? {
-            nodes.push(Arc::new(node));
+        if let Some(entries) = wals::entries_of(logs, info.id) {
+            nodes.extend(open_node(site, manifest, info, entries)?.map(Arc::new));
         }
     }
     Ok(nodes)
+}
+
+/// Takes the nodes whose WAL could not be repaired out of the quorums, and returns them.
+fn mark_faulty_wals(nodes: &[Arc<Node>], devices: &[Arc<Device>]) -> NodeSet {
+    let faulty = devices.iter().map(|device| device.nodes_without_wal());
+    let faulty = faulty.fold(NodeSet::EMPTY, NodeSet::union);
+    for node in nodes {
+        node.set_wal_faulty(faulty.contains(node.id()));
+    }
+    faulty
 }
 
 /// A node as its directory has it; `None` when the directory is gone, damaged, or of another node or making of it: a lost copy.
@@ -207,37 +255,6 @@ fn all_nodes(
     }
     nodes.sort_by_key(|node| node.id());
     (nodes, made, failed)
-}
-
-fn make_devices(
-    site: &Site,
-    manifest: &Manifest,
-    logs: Vec<OpenLog>,
-    replace: &[Replacement],
-) -> Result<Vec<Arc<Device>>, Error> {
-    let rebuilt: Vec<PathBuf> = replace
-        .iter()
-        .map(|r| layout::node_dir(&site.dir, &r.with))
-        .collect();
-    let mut devices = Vec::new();
-    for OpenLog { place, log, .. } in logs {
-        let path = &place.path;
-        let others = place.nodes.len() < manifest.nodes.len();
-        // A log within a directory that was set aside or is gone went with it.
-        let log = match log.filter(|_| rebuilt.iter().all(|dir| !path.starts_with(dir))) {
-            Some(log) => log,
-            None if path.parent().is_some_and(|node| site.disk.exists(node)) => {
-                match make_log(site, manifest, path, place.blocks) {
-                    Ok(log) => log,
-                    Err(_) if others => continue,
-                    Err(error) => return Err(error.into()),
-                }
-            }
-            None => continue,
-        };
-        devices.push(Arc::new(Device::new(log, place.nodes)));
-    }
-    Ok(devices)
 }
 
 /// Fences every copy, and gives the inventories that came in answer: one append for each device. `failed` gets what kept a node from
@@ -444,8 +461,15 @@ fn install(manifest: &Manifest, nodes: &[Arc<Node>], devices: &[Arc<Device>]) ->
 }
 
 /// What a recovery would find at these nodes, without their promises.
-fn foresee(recovering: &Manifest, nodes: &[Arc<Node>]) -> Result<Plan, RecoveryError> {
+fn foresee(
+    recovering: &Manifest,
+    nodes: &[Arc<Node>],
+    accept_loss: bool,
+) -> Result<Plan, RecoveryError> {
     let mut recovery = Recovery::new(recovering, &[])?;
+    if accept_loss {
+        recovery.accept_loss();
+    }
     for node in nodes {
         let survey = |copy: &Copy| copy.survey(recovering.epoch);
         let inventories: Vec<_> = node.with_copies(|copies| copies.iter().map(survey).collect());
@@ -464,7 +488,7 @@ fn check_pages(manifest: &Manifest, found: &[Arc<Node>]) -> Result<(), Error> {
     if !lacks_full || !manifest.resumed().is_none() {
         return Ok(());
     }
-    match foresee(&manifest.recovering(), found) {
+    match foresee(&manifest.recovering(), found, false) {
         Err(hole @ RecoveryError::Hole { .. }) => Err(refused(manifest, ids(found), hole)),
         _ => Ok(()),
     }
@@ -472,22 +496,18 @@ fn check_pages(manifest: &Manifest, found: &[Arc<Node>]) -> Result<(), Error> {
 
 /// Opens what is there for reading: nothing is fenced or written, and another owner may open the cluster afterwards.
 fn open_for_reading(
-    site: Site,
-    meta: DirMetaStore,
-    manifest: Manifest,
+    mut site: Site,
+    (meta, manifest): (DirMetaStore, Manifest),
     nodes: Vec<Arc<Node>>,
-    logs: Vec<OpenLog>,
+    logs: Vec<OpenWals>,
     reason: String,
+    consent: Consent,
 ) -> Result<Opened, Error> {
-    let recovering = manifest.recovering();
-    let plan =
-        foresee(&recovering, &nodes).map_err(|error| refused(&manifest, ids(&nodes), error))?;
+    let plan = foresee(&manifest.recovering(), &nodes, consent.too_few_copies)
+        .map_err(|error| refused(&manifest, ids(&nodes), error))?;
+    consent.check_closed(&mut site, &manifest, plan.vdl())?;
     let writer = plan.writer_start(&manifest, BYTES_IN_FLIGHT_MAX);
-    let devices = logs
-        .into_iter()
-        .filter_map(|OpenLog { place, log, .. }| Some((log?, place.nodes)))
-        .map(|(log, nodes)| Arc::new(Device::new(log, nodes)))
-        .collect();
+    let devices = wals::devices_as_found(logs);
     Ok(Opened {
         site,
         meta,
@@ -499,64 +519,4 @@ fn open_for_reading(
         read_only: Some(reason),
         borrowed: None,
     })
-}
-
-fn refused(manifest: &Manifest, living: NodeSet, error: RecoveryError) -> Error {
-    let tails = manifest.tails();
-    let lacks_full =
-        |pg: &Membership| !tails.is_empty() && !pg.nodes().difference(tails).is_subset(living);
-    match error {
-        RecoveryError::NotEnough { .. } => too_few(manifest, living),
-        RecoveryError::Hole { pg, .. } if manifest.membership(pg).is_some_and(lacks_full) => {
-            no_full_copy(
-                manifest,
-                living,
-                &format!("{error}, but a missing full copy may have them"),
-            )
-        }
-        other => Error::corrupt(other),
-    }
-}
-
-/// The error that names the missing nodes, when these are there.
-pub(crate) fn too_few(manifest: &Manifest, living: NodeSet) -> Error {
-    let missing = |info: &&NodeInfo| !living.contains(info.id);
-    if !living.is_empty() && living.is_subset(manifest.tails()) {
-        let why = "only log-only nodes (tails) are left, and they store no pages";
-        return no_full_copy(manifest, living, why);
-    }
-    // Of the group that has the fewest.
-    let left = |pg: &Membership| (pg.nodes().intersection(living).len(), pg.places.len());
-    let (have, of) = manifest.pgs.iter().map(left).min().unwrap_or_default();
-    Error::QuorumLost {
-        have,
-        of,
-        need: of / 2 + 1,
-        missing: manifest
-            .nodes
-            .iter()
-            .filter(missing)
-            .map(|info| info.path.clone())
-            .collect(),
-        hint:
-            "bring the directories back (mount their disks or restore them) and reopen the cluster"
-                .into(),
-    }
-}
-
-/// The same where none of these has all pages.
-fn no_full_copy(manifest: &Manifest, living: NodeSet, why: &str) -> Error {
-    let tails = manifest.tails();
-    let full = manifest
-        .nodes
-        .iter()
-        .filter(|info| !tails.contains(info.id));
-    let missing = full.clone().filter(|info| !living.contains(info.id));
-    Error::QuorumLost {
-        have: 0,
-        of: full.count(),
-        need: 1,
-        missing: missing.map(|info| info.path.clone()).collect(),
-        hint: format!("{why}; bring a missing node back and reopen the cluster"),
-    }
 }

@@ -5,6 +5,7 @@
 
 use std::io;
 use std::ops::Range;
+use std::os::fd::BorrowedFd;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -160,6 +161,11 @@ impl DiskFile for FaultFile {
     fn write_back(&self) -> io::Result<()> {
         self.faults.check(&self.path, false)?;
         self.inner.write_back()
+    }
+
+    fn direct(&self) -> Option<BorrowedFd<'_>> {
+        let is_on = self.faults.on.load(Ordering::Relaxed);
+        self.inner.direct().filter(|_| !is_on)
     }
 
     fn write_durable_at(&self, buf: &[u8], offset: u64) -> io::Result<()> {

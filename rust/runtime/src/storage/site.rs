@@ -4,25 +4,27 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use aurora_backup::{Destination, LazyRestore, NodeDir};
-use aurora_proto::{Manifest, NodeInfo, NodeSet};
-use aurora_store::{Disk, LogConfig, LogDevice, LogEntry, LogError, NodeConfig, NodeIdentity};
+use aurora_proto::{Manifest, NodeInfo};
+use aurora_store::{Disk, LogError, NodeConfig, NodeIdentity, WalLayout, WalSet};
 
+use crate::io::aio::write_together;
 use crate::io::dir_lock::DirectoryLock;
 use crate::meta::deferred_sync::DeferredSyncDisk;
-use crate::meta::layout::{self, LogPlace};
+use crate::meta::layout;
+use crate::meta::wal_layout::DeviceWals;
 use crate::options::OpenOptions;
 use crate::storage::Storage;
 use crate::storage::fault_disk::{DiskFaults, FaultDisk};
+use crate::volume::log_device::Device;
 
 /// Bytes of records above the VDL: a slow disk holds commits back before memory runs out.
 pub(crate) const BYTES_IN_FLIGHT_MAX: u64 = 64 << 20;
 
-/// A hot log as it was found.
-pub(crate) struct OpenLog {
-    pub(crate) place: LogPlace,
-    /// `None` where it is gone, and what was only in it.
-    pub(crate) log: Option<LogDevice>,
-    pub(crate) entries: Vec<LogEntry>,
+/// Something that an opening found or did, which becomes an event.
+pub(crate) struct Finding {
+    pub(crate) what: &'static str,
+    pub(crate) who: String,
+    pub(crate) detail: String,
 }
 
 /// What opening works with.
@@ -36,6 +38,7 @@ pub(crate) struct Site {
     pub(crate) lazy_restore: Option<Arc<LazyRestore>>,
     /// What keeps the syncs back while a cluster is made here; `disk` is this one then.
     pub(crate) deferred_sync: Option<Arc<DeferredSyncDisk>>,
+    pub(crate) findings: Vec<Finding>,
 }
 
 impl Site {
@@ -49,6 +52,7 @@ impl Site {
             lock,
             lazy_restore: None,
             deferred_sync: None,
+            findings: Vec::new(),
         }
     }
 
@@ -60,6 +64,33 @@ impl Site {
         let deferred_sync = Arc::new(DeferredSyncDisk::over(self.disk.clone()));
         self.disk = deferred_sync.clone();
         self.deferred_sync = Some(deferred_sync);
+    }
+
+    /// Notes an event about a file or directory.
+    pub(crate) fn note(&mut self, what: &'static str, path: &Path, detail: impl ToString) {
+        let (who, detail) = (name_in(&self.dir, path), detail.to_string());
+        self.findings.push(Finding { what, who, detail });
+    }
+
+    /// How to reach the WALs at these places.
+    pub(crate) fn wal_layout(&self, manifest: &Manifest, wals: &DeviceWals) -> WalLayout {
+        WalLayout {
+            disk: self.disk.clone(),
+            places: wals.places.clone(),
+            // Blocks of another cluster do not pass the checksums.
+            salt: manifest.cluster.0 as u64,
+            submit: write_together,
+        }
+    }
+
+    /// Makes the empty WALs of a device.
+    pub(crate) fn create_device(
+        &self,
+        manifest: &Manifest,
+        wals: DeviceWals,
+    ) -> Result<Arc<Device>, LogError> {
+        let set = WalSet::create(self.wal_layout(manifest, &wals))?;
+        Ok(Arc::new(Device::new(set, wals.nodes, wals.is_home)))
     }
 
     /// The directories that a restore of this cluster writes to.
@@ -93,20 +124,13 @@ pub(crate) fn identity(manifest: &Manifest, info: &NodeInfo) -> NodeIdentity {
     }
 }
 
-/// The seed of the log's checksums: blocks of another cluster do not pass.
-pub(crate) fn salt(manifest: &Manifest) -> u64 {
-    manifest.cluster.0 as u64
-}
-
-/// An empty log with blocks of these names.
-pub(crate) fn make_log(
-    site: &Site,
-    manifest: &Manifest,
-    path: &Path,
-    blocks: NodeSet,
-) -> Result<LogDevice, LogError> {
-    let (disk, config) = (site.disk.clone(), LogConfig::default());
-    LogDevice::create(disk, path, blocks, salt(manifest), config)
+/// A path as events name it: relative to the cluster's directory, if it is inside.
+pub(crate) fn name_in(dir: &Path, path: &Path) -> String {
+    let inside = path
+        .strip_prefix(dir)
+        .ok()
+        .filter(|rest| *rest != Path::new(""));
+    inside.unwrap_or(path).display().to_string()
 }
 
 impl Storage {
@@ -119,6 +143,7 @@ impl Storage {
             lock: None,
             lazy_restore: None,
             deferred_sync: None,
+            findings: Vec::new(),
         }
     }
 }

@@ -12,14 +12,14 @@ use std::fmt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use aurora_proto::{Manifest, NodeInfo, NodeSet};
-use aurora_store::{LogConfig, LogDevice, LogEntry};
+use aurora_proto::{Manifest, NodeInfo, NodeSet, VolumeState};
+use aurora_store::{KnownEnd, LogEntry, WalSet};
 
 use crate::error::Error;
 use crate::io::readonly_disk::ReadOnlyDisk;
-use crate::meta::layout::{self, LOG_DIR};
+use crate::meta::{layout, wal_layout};
 use crate::storage::Storage;
-use crate::storage::site::{OpenLog, Site, salt};
+use crate::storage::site::Site;
 use crate::volume::log_device::Device;
 
 const HOME_KEY: &str = "home";
@@ -54,23 +54,22 @@ fn encode(mark: Mark, dir: &Path) -> String {
     format!("{} {} {}", mark.epoch, mark.groups, dir.display())
 }
 
-fn shared_log<'a>(dir: &Path, devices: &'a [Arc<Device>]) -> Option<&'a Arc<Device>> {
-    let path = dir.join(LOG_DIR);
-    devices.iter().find(|device| device.log().dir() == path)
+fn shared_log(devices: &[Arc<Device>]) -> Option<&Arc<Device>> {
+    devices.iter().find(|device| device.is_home)
 }
 
-/// Notes a shared log that is empty.
+/// What the manifest knows about the end of the log on the cluster directory's device.
+pub(crate) fn known_end(manifest: &Manifest) -> KnownEnd {
+    read(manifest).map_or_else(KnownEnd::default, |(mark, _)| KnownEnd {
+        groups: mark.groups,
+        is_final: manifest.state == VolumeState::Closed,
+    })
+}
+
+/// Notes a shared log that is empty. For one that replaces a lost log, this must be on record before it is used.
 pub(crate) fn note_new(manifest: &mut Manifest, dir: &Path) {
     let mark = encode(Mark::default(), dir);
     manifest.config.insert(HOME_KEY.into(), mark);
-}
-
-/// A shared log that is lost begins anew, which must be on record before it is made.
-pub(crate) fn note_recovering(manifest: &mut Manifest, dir: &Path, logs: &[OpenLog]) {
-    let is_lost = |log: &OpenLog| log.log.is_none() && log.place.path == dir.join(LOG_DIR);
-    if logs.iter().any(is_lost) {
-        note_new(manifest, dir);
-    }
 }
 
 /// Notes that the shared log has the fence of this opening, if one of its nodes has answered that.
@@ -80,7 +79,7 @@ pub(crate) fn note_opened(
     devices: &[Arc<Device>],
     fenced: NodeSet,
 ) {
-    if let Some(device) = shared_log(dir, devices)
+    if let Some(device) = shared_log(devices)
         && !device.nodes().intersection(fenced).is_empty()
     {
         let (epoch, groups) = (manifest.epoch, device.log().position().groups());
@@ -93,7 +92,7 @@ impl Storage {
     /// The mark of the shared log, if that has grown since the manifest's.
     fn grown_mark(&self, manifest: &Manifest) -> Option<String> {
         let (noted, _) = read(manifest)?;
-        let log = shared_log(&self.dir, &self.volume.devices())?.log();
+        let log = shared_log(&self.volume.devices())?.log();
         let groups = log.position().groups();
         (groups > noted.groups).then(|| encode(Mark { groups, ..noted }, &self.dir))
     }
@@ -130,35 +129,25 @@ fn resolved(dir: &Path, info: &NodeInfo) -> PathBuf {
 /// Whether the home can be copied or put back without all of the nodes: some lie outside it or on other devices.
 pub(crate) fn is_spread(dir: &Path, manifest: &Manifest) -> bool {
     let is_outside = |info| !resolved(dir, info).starts_with(dir);
-    manifest.nodes.iter().any(is_outside) || layout::logs(dir, manifest).len() > 1
+    manifest.nodes.iter().any(is_outside) || wal_layout::devices(dir, manifest).len() > 1
 }
 
 /// How far the shared log in a directory has come; `None` where none can be read. One whose entries name no epoch is of the noted one.
 fn survey(site: &Site, dir: &Path, manifest: &Manifest, noted: Mark) -> Option<Mark> {
-    let path = dir.join(LOG_DIR);
-    let mut logs = layout::logs(dir, manifest).into_iter();
-    let blocks = logs.find(|place| place.path == path)?.blocks;
-    let disk = Arc::new(ReadOnlyDisk(site.disk.clone()));
-    let opened = LogDevice::open(disk, &path, blocks, salt(manifest), LogConfig::default());
-    let (log, replay) = opened.ok()?;
-    let epochs = replay.entries.iter().filter_map(|entry| match entry {
-        LogEntry::Fence { epoch, .. } | LogEntry::Install { epoch, .. } => Some(*epoch),
-        LogEntry::Batch { batch, .. } => Some(batch.epoch),
-        LogEntry::Anew { .. } => None,
-    });
-    Some(Mark {
+    let mut layout = site.wal_layout(manifest, &wal_layout::home(dir, manifest)?);
+    layout.disk = Arc::new(ReadOnlyDisk(layout.disk));
+    let found = WalSet::open(layout, KnownEnd::default()).ok()?;
+    let epochs = found.entries.iter().filter_map(LogEntry::epoch);
+    found.is_complete.then(|| Mark {
         epoch: epochs.max().unwrap_or(noted.epoch),
-        groups: log.position().groups(),
+        groups: found.set.position().groups(),
     })
 }
 
 /// Whether the shared log is of one zone's nodes only. Whatever it has lost, the other zones have [10].
 fn serves_one_zone(dir: &Path, manifest: &Manifest) -> bool {
-    let (path, logs) = (dir.join(LOG_DIR), layout::logs(dir, manifest));
-    let shares = |info: &&NodeInfo| {
-        logs.iter()
-            .any(|log| log.path == path && log.nodes.contains(info.id))
-    };
+    let at_home = wal_layout::home(dir, manifest).map_or(NodeSet::EMPTY, |home| home.all_nodes());
+    let shares = |info: &&NodeInfo| at_home.contains(info.id);
     let mut zones = manifest.nodes.iter().filter(shares).map(|info| &info.az);
     zones
         .next()

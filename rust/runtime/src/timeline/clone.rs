@@ -19,10 +19,13 @@ use aurora_store::{Fork, ForkTarget, NodeStore, StoreError, fork_linked};
 use crate::error::Error;
 use crate::meta::layout;
 use crate::meta::manifest_store::{DirMetaStore, WINDOW_KEY};
+use crate::meta::wal_layout;
 use crate::node::Node;
 use crate::options::OpenOptions;
 use crate::startup::clone_links::{self, CloneLinks};
-use crate::startup::create::{announce, begin, make_directories, make_logs, random_u64};
+use crate::startup::create::{
+    announce, assign_wals, begin, make_directories, make_logs, random_u64,
+};
 use crate::startup::open::{Opened, check_empty, clear_unfinished};
 use crate::storage::nodes::Cover;
 use crate::storage::site::{BYTES_IN_FLIGHT_MAX, Site, identity, node_config};
@@ -215,7 +218,7 @@ pub(crate) fn clone_manifest(
     seed: &Seed,
 ) -> Result<Manifest, Error> {
     let nodes = make_directories(site, options)?;
-    let mut config: BTreeMap<_, _> = layout::assign_logs(&site.disk, &site.dir, &nodes)?;
+    let mut config = BTreeMap::new();
     if let Some(window) = parent.config.get(WINDOW_KEY) {
         config.insert(WINDOW_KEY.into(), window.clone());
     }
@@ -234,7 +237,8 @@ pub(crate) fn clone_manifest(
         config,
         created_us: parent.created_us,
     });
-    crate::storage::stale_copy::note_new(&mut manifest, &site.dir);
+    let wal = options.wal.or(wal_layout::chosen_mode(parent));
+    assign_wals(site, options, &mut manifest, wal)?;
     // Blobs that a clone begins with are of earlier epochs than its own.
     manifest.epoch = parent.epoch + 1;
     // The parent may be a clone of a moment below the floor of its own nodes.

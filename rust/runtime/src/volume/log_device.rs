@@ -1,14 +1,15 @@
-//! A WAL device: the log that the nodes on one disk share, and its thread's queue if there are several.
+//! A WAL device: the WALs of the nodes on one disk, and its thread's queue if there are several.
 
 use std::collections::VecDeque;
 use std::io;
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
 use aurora_page::Lsn;
 use aurora_proto::{Fresh, NodeId, NodeSet};
 use aurora_redo::PgBatch;
-use aurora_store::{Appended, LogDevice, LogEntry, LogError};
+use aurora_store::{Appended, LogEntry, LogError, WalSet};
 
 use crate::error::Error;
 use crate::node::Node;
@@ -38,9 +39,11 @@ pub(crate) struct Offered {
 /// One log device.
 pub(crate) struct Device {
     /// Another one after that of a node on a disk of its own was made anew.
-    log: RwLock<Arc<LogDevice>>,
-    /// Whose log it is. More may come.
-    nodes: RwLock<NodeSet>,
+    log: RwLock<Arc<WalSet>>,
+    /// The nodes of each WAL. More may come.
+    nodes: RwLock<Vec<NodeSet>>,
+    /// Whether it is the cluster directory's device.
+    pub(crate) is_home: bool,
     /// Held from the append to the end of the ingest: a position read under it has everything before it in the page stores.
     pub(crate) io: Mutex<()>,
     /// The cluster was closed: the log may have another owner by now.
@@ -58,11 +61,12 @@ pub(crate) struct Device {
 }
 
 impl Device {
-    /// The log of some nodes. Its blocks have the names of six of them at the most, and all of them have everything.
-    pub(crate) fn new(log: LogDevice, nodes: NodeSet) -> Device {
+    /// The WALs of a disk, with the nodes of each.
+    pub(crate) fn new(log: WalSet, nodes: Vec<NodeSet>, is_home: bool) -> Device {
         Device {
             log: RwLock::new(Arc::new(log)),
             nodes: RwLock::new(nodes),
+            is_home,
             io: Mutex::new(()),
             closed: AtomicBool::new(false),
             full: AtomicBool::new(false),
@@ -109,26 +113,41 @@ impl Device {
 
     /// The nodes whose log it is.
     pub(crate) fn nodes(&self) -> NodeSet {
-        *self.nodes.read()
+        let nodes = self.nodes.read();
+        nodes.iter().copied().fold(NodeSet::EMPTY, NodeSet::union)
     }
 
-    /// A node was added that shares the log.
-    pub(crate) fn add(&self, node: NodeId) {
-        self.nodes.write().insert(node);
+    /// The nodes whose WAL needs a repair.
+    pub(crate) fn nodes_without_wal(&self) -> NodeSet {
+        let faulty = self.log().faults().into_iter();
+        faulty.fold(NodeSet::EMPTY, |set, (index, _)| {
+            set.union(self.nodes.read()[index])
+        })
+    }
+
+    /// A node was added that shares the WAL in `dir`.
+    pub(crate) fn add(&self, node: NodeId, dir: &Path) {
+        let (log, mut nodes) = (self.log(), self.nodes.write());
+        let wals = log.layout().places.iter().zip(nodes.iter_mut());
+        for (_, nodes) in wals.filter(|(place, _)| place.dir == dir) {
+            nodes.insert(node);
+        }
     }
 
     /// One of several that share the log is none any more.
     pub(crate) fn remove(&self, node: NodeId) {
-        self.nodes.write().remove(node);
+        for nodes in self.nodes.write().iter_mut() {
+            nodes.remove(node);
+        }
     }
 
     /// The log as it is now.
-    pub(crate) fn log(&self) -> Arc<LogDevice> {
+    pub(crate) fn log(&self) -> Arc<WalSet> {
         self.log.read().clone()
     }
 
     /// Another log in the place of one that was lost with its node: nothing that was meant for that one is written to it.
-    pub(crate) fn renew(&self, log: LogDevice) -> Result<(), Error> {
+    pub(crate) fn renew(&self, log: WalSet) -> Result<(), Error> {
         let _io = self.io_unless_stalled()?;
         self.queue.lock().clear();
         drop(self.take_held());

@@ -166,6 +166,24 @@ impl EmbeddedVolume {
         }
     }
 
+    /// Takes the nodes of faulty WALs out of the quorums, and puts those of repaired WALs back. They go on receiving records meanwhile,
+    /// which the device's other WALs hold for them.
+    pub(crate) fn update_wal_faults(&self, device: &Device) {
+        let (of_device, faulty) = (device.nodes(), device.nodes_without_wal());
+        let nodes = self.nodes();
+        let here = nodes.iter().filter(|node| of_device.contains(node.id()));
+        let changed = here.filter(|node| node.set_wal_faulty(faulty.contains(node.id())));
+        if changed.count() == 0 {
+            return;
+        }
+        self.update_lost();
+        if !faulty.is_empty() && self.is_blocked_without(self.gone().union(faulty)) {
+            let faults = device.log().faults().into_iter().map(|(_, why)| why);
+            let detail = faults.collect::<Vec<_>>().join("; ");
+            self.fail(Failure::LogFailed { detail });
+        }
+    }
+
     /// A node is gone: it is not counted any more, and when too few are left, the volume takes no more commits.
     pub(crate) fn lose(&self, node: &Node, why: &str) {
         if node.lose(why) && self.update_lost() {
@@ -278,9 +296,7 @@ impl EmbeddedVolume {
             *members = members.iter().chain([&node.info]).cloned().collect();
         }
         let mut devices = self.devices.write();
-        if devices.iter().any(|known| Arc::ptr_eq(known, device)) {
-            device.add(node.id());
-        } else {
+        if !devices.iter().any(|known| Arc::ptr_eq(known, device)) {
             *devices = devices.iter().chain([device]).cloned().collect();
         }
         drop(devices);
@@ -328,7 +344,7 @@ impl EmbeddedVolume {
 
 /// The first acknowledgements of a writer: what every copy has, so that reads find their copies.
 pub(crate) fn first_acks(writer: &mut Writer, nodes: &[Arc<Node>]) {
-    for node in nodes.iter().filter(|node| node.has_log()) {
+    for node in nodes.iter().filter(|node| node.counts()) {
         for ack in node.with_copies(|copies| {
             copies
                 .iter()

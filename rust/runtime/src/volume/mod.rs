@@ -6,7 +6,7 @@
 //!                                             writes and syncs each log device once, hands the store's tokens to the copies, and
 //!                                             their acknowledgements to the writer; the VDL moves; everybody it covers wakes
 //! ```
-//! With one log device the leader writes it itself: a commit then costs one write and one sync, and no thread hop. With several,
+//! With one log device the leader writes it itself: a commit then costs one batch of durable writes, and no thread hop. With several,
 //! each has a thread, and the commit waits for the quorum and not for the slowest [9].
 //!
 //! | module | is about |

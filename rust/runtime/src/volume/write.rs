@@ -61,6 +61,9 @@ impl EmbeddedVolume {
             node.ingest(batch, fresh);
         }
         drop(io);
+        if !device.nodes_without_wal().is_empty() {
+            self.update_wal_faults(device);
+        }
         self.recovered();
         // Once more: what was removed during the write may have let a second owner in.
         let complete = self.unlinks.none();
@@ -190,7 +193,7 @@ impl EmbeddedVolume {
             return;
         }
         // Under the lock: what a lost node or a dropped copy has said must not count for the one that is made in its place.
-        let holds = |(node, ack): &&(&Node, Ack)| node.has_log() && node.has_upto(ack.pg, ack.scl);
+        let holds = |(node, ack): &&(&Node, Ack)| node.counts() && node.has_upto(ack.pg, ack.scl);
         for (_, ack) in acks.iter().filter(holds) {
             writer.on_ack(ack.node, ack);
         }

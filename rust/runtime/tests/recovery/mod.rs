@@ -7,3 +7,4 @@ mod read_only;
 mod rebuilt_copies;
 mod reopen;
 mod stale_copy;
+mod zone_wals;

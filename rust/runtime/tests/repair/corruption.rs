@@ -221,11 +221,21 @@ fn files_damaged_while_running() {
     }
 }
 
+/// The same as [`filled`] with one WAL, so that no other zone's WAL makes up for damage.
+fn filled_with_one_wal(dir: &TempDir) -> (Cluster, Arc<Table>) {
+    let options = aurora_runtime::OpenOptions {
+        wal: Some(aurora_runtime::WalMode::Shared),
+        ..small(dir)
+    };
+    Cluster::open(options).unwrap().close().unwrap();
+    filled(dir)
+}
+
 /// The hot log holds each entry once per node: damage in the blocks of five of them is mended from the sixth.
 #[test]
 fn blocks_of_the_log_are_mended_from_those_of_other_nodes() {
     let dir = TempDir::new();
-    let (cluster, table) = filled(&dir);
+    let (cluster, table) = filled_with_one_wal(&dir);
     for id in 0..40 {
         put(&cluster, &table, &[(7000 + id, id)]).unwrap();
     }
@@ -249,7 +259,7 @@ fn blocks_of_the_log_are_mended_from_those_of_other_nodes() {
 #[test]
 fn a_stripe_of_the_log_damaged_in_every_block_is_an_error() {
     let dir = TempDir::new();
-    let (cluster, table) = filled(&dir);
+    let (cluster, table) = filled_with_one_wal(&dir);
     for part in 0..10 {
         put(
             &cluster,
@@ -264,7 +274,7 @@ fn a_stripe_of_the_log_damaged_in_every_block_is_an_error() {
     let stripe = 6 * 4096;
     let used = bytes
         .chunks(stripe)
-        .rposition(|stripe| stripe.iter().any(|byte| *byte != 0))
+        .rposition(|stripe| stripe[0] != 0)
         .unwrap();
     bytes[(used - 6) * stripe..(used - 5) * stripe].fill(0x5a);
     fs::write(log, bytes).unwrap();

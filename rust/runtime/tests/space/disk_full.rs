@@ -6,10 +6,10 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use aurora_runtime::{Cluster, Error, NodeState, OpenOptions};
-use aurora_store::{Disk, MemDisk, OpenMode};
+use aurora_store::MemDisk;
 use common::{
-    LOG_FILE_BYTES, TempDir, accounts, balance, bulky, eventually, has_bulk, never, node_dir, put,
-    put_bulk, small, states,
+    TempDir, accounts, balance, bulky, eventually, has_bulk, never, node_dir, put, put_bulk, small,
+    states,
 };
 
 fn open(disk: &MemDisk) -> Cluster {
@@ -28,13 +28,13 @@ fn a_log_that_cannot_grow_says_so_and_goes_on_when_there_is_room() {
     let large = bulky(&cluster);
     put(&cluster, &table, &[(1, 1)]).unwrap();
     eventually("the log has all of its files", || {
-        let files = disk.files("/cluster/log".as_ref());
-        let is_whole = |path: &PathBuf| {
-            let file = disk.open(path, OpenMode::Read);
-            file.and_then(|file| file.len())
-                .is_ok_and(|len| len > LOG_FILE_BYTES)
-        };
-        files.len() >= 2 && files.iter().all(is_whole)
+        // A spare is made once the first file is filled.
+        let is_named = |path: &&PathBuf| path.to_string_lossy().contains("/log/log-");
+        disk.files("/cluster".as_ref())
+            .iter()
+            .filter(is_named)
+            .count()
+            >= 6
     });
     disk.set_capacity(Some(disk.used_bytes()));
     // What is there of the log is filled up; then it would have to grow.

@@ -15,7 +15,9 @@ fn a_removed_log_acknowledges_nothing() {
     let cluster = Cluster::open(small(&dir)).unwrap();
     let table = accounts(&cluster);
     put(&cluster, &table, &[(1, 1)]).unwrap();
-    common::remove_dir(dir.0.join("log"));
+    for wal in ["az1/log", "az3/log"] {
+        common::remove_dir(dir.0.join(wal));
+    }
     match put(&cluster, &table, &[(2, 2)]) {
         Err(Error::LogFailed { .. }) => {}
         other => panic!("expected LogFailed, got {other:?}"),

@@ -9,6 +9,7 @@ pub(crate) mod mem_disk;
 pub(crate) mod mem_file;
 
 use std::ops::Range;
+use std::os::fd::BorrowedFd;
 use std::path::Path;
 use std::sync::Arc;
 use std::{fmt, io};
@@ -64,6 +65,11 @@ pub trait DiskFile: Send + Sync + fmt::Debug {
         self.write_all_at(buf, offset)?;
         self.sync_data()
     }
+    /// A descriptor whose writes bypass the page cache and are durable when they complete, for a [`Submit`] that sends several writes at
+    /// once. A wrapper passes it on only while it has nothing to add to a write.
+    fn direct(&self) -> Option<BorrowedFd<'_>> {
+        None
+    }
     /// Has the disk take what was written so far, so that no later sync, of whichever file, finds much to do. Nothing is durable by it,
     /// and a disk may have a shorter way than a sync. After a failure the file must not be trusted again.
     fn write_back(&self) -> io::Result<()> {
@@ -93,6 +99,32 @@ pub trait DiskFile: Send + Sync + fmt::Debug {
         }
         Ok(())
     }
+}
+
+/// The arguments of one [`DiskFile::write_durable_at`].
+#[derive(Clone, Copy, Debug)]
+pub struct DurableWrite<'a> {
+    /// The file.
+    pub file: &'a dyn DiskFile,
+    /// The bytes to write.
+    pub bytes: &'a [u8],
+    /// Their position in the file.
+    pub offset: u64,
+}
+
+impl DurableWrite<'_> {
+    /// Writes and syncs.
+    pub fn run(&self) -> io::Result<()> {
+        self.file.write_durable_at(self.bytes, self.offset)
+    }
+}
+
+/// Performs writes to different files, in any order or at once, and waits for all. Returns their results in order.
+pub type Submit = fn(&[DurableWrite<'_>]) -> Vec<io::Result<()>>;
+
+/// The [`Submit`] that works on every disk.
+pub fn one_by_one(writes: &[DurableWrite<'_>]) -> Vec<io::Result<()>> {
+    writes.iter().map(DurableWrite::run).collect()
 }
 
 /// What a disk above another one, or a file above another one, leaves to it: `forward!(inner: list, exists);` in its

@@ -185,6 +185,14 @@ pub(super) fn read_fragment(block: &[u8], place: Place) -> Option<(Fragment, &[u
     ))
 }
 
+/// A fragment is good if any block of the stripe has it.
+pub(super) fn any_copy<'b>(
+    mut blocks: impl Iterator<Item = &'b [u8]>,
+    place: Place,
+) -> Option<(Fragment, &'b [u8])> {
+    blocks.find_map(|b| read_fragment(b, place))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -1,4 +1,4 @@
-//! Appending to the log: the commit path.
+//! One WAL: its shape, its tail, and its trim mark.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -6,13 +6,12 @@ use std::sync::Arc;
 use aurora_proto::NodeSet;
 use parking_lot::Mutex;
 
-use super::block::{self, BLOCK_BYTES, FRAGMENT_HEADER_BYTES, Fragment, HEADER_BYTES, Place};
+use super::Position;
+use super::block::{self, BLOCK_BYTES, HEADER_BYTES};
 use super::files::LogFiles;
 use super::replay::{self, Replay};
-use super::{LogEntry, Position};
 use crate::disk::Disk;
 use crate::error::LogError;
-use crate::wal::token::PersistedToken;
 
 /// Sizes of a log.
 #[derive(Clone, Copy, Debug)]
@@ -38,6 +37,7 @@ pub(super) struct Shape {
     pub(super) nodes: NodeSet,
     pub(super) salt: u64,
     pub(super) stripes_per_file: u64,
+    spare_files_max: usize,
 }
 
 impl Shape {
@@ -47,7 +47,12 @@ impl Shape {
             nodes,
             salt,
             stripes_per_file: (config.file_bytes / stripe_bytes).max(1),
+            spare_files_max: config.spare_files_max,
         }
+    }
+
+    pub(super) fn files(&self, disk: Arc<dyn Disk>, dir: &Path) -> LogFiles {
+        LogFiles::new(disk, dir, self.file_bytes(), self.spare_files_max)
     }
 
     pub(super) fn stripe_bytes(&self) -> usize {
@@ -95,7 +100,7 @@ impl Tail {
         }
     }
 
-    fn position(&self) -> Position {
+    pub(super) fn position(&self) -> Position {
         Position {
             group: self.group,
             stripe: self.stripe,
@@ -103,36 +108,24 @@ impl Tail {
     }
 }
 
-/// What an append gave.
-#[derive(Debug)]
-pub struct Appended {
-    /// One token per ticket, in the order of entries and tickets.
-    pub tokens: Vec<PersistedToken>,
-    /// The end of the log after it.
-    pub end: Position,
-}
-
-/// Buffers beyond this are given back after a large append.
-const BUFFER_KEPT_BYTES: usize = 1 << 20;
-
-/// The log of the nodes on one disk.
+/// One WAL, which some nodes of one disk share.
 ///
 /// One append at a time; `used_bytes`, `position`, `trim` and `prepare` never wait for one.
 #[derive(Debug)]
 pub struct LogDevice {
-    dir: PathBuf,
-    shape: Shape,
-    files: LogFiles,
-    tail: Mutex<Tail>,
-    points: Mutex<Points>,
+    pub(super) dir: PathBuf,
+    pub(super) shape: Shape,
+    pub(super) files: LogFiles,
+    pub(super) tail: Mutex<Tail>,
+    pub(super) points: Mutex<Points>,
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Points {
-    end: Position,
-    trimmed: Position,
+pub(super) struct Points {
+    pub(super) end: Position,
+    pub(super) trimmed: Position,
     /// The newest trim mark that is on disk: only what is before it may be overwritten or removed.
-    trimmed_durable: Position,
+    pub(super) trimmed_durable: Position,
 }
 
 impl LogDevice {
@@ -144,23 +137,33 @@ impl LogDevice {
         salt: u64,
         config: LogConfig,
     ) -> Result<LogDevice, LogError> {
-        assert!(!nodes.is_empty(), "a log belongs to at least one node");
-        let shape = Shape::new(nodes, salt, config);
+        LogDevice::create_at(disk, dir, Shape::new(nodes, salt, config), Position::START)
+    }
+
+    /// Makes an empty log that counts everything before `start` as trimmed.
+    pub(super) fn create_at(
+        disk: Arc<dyn Disk>,
+        dir: &Path,
+        shape: Shape,
+        start: Position,
+    ) -> Result<LogDevice, LogError> {
+        assert!(!shape.nodes.is_empty(), "a log has at least one node");
+        let missing = dir.ancestors().take_while(|path| !disk.exists(path));
+        let parents: Vec<&Path> = dir
+            .ancestors()
+            .skip(1)
+            .take(missing.count().max(1))
+            .collect();
         disk.create_dir_all(dir).map_err(LogError::io(dir))?;
-        let files = LogFiles::new(
-            disk.clone(),
-            dir,
-            shape.file_bytes(),
-            config.spare_files_max,
-        );
+        let files = shape.files(disk.clone(), dir);
         files.begin()?;
-        if let Some(parent) = dir.parent() {
+        for parent in parents {
             disk.sync_dir(parent).map_err(LogError::io(parent))?;
         }
         let mut buf = Vec::new();
-        block::push_stripe(&mut buf, nodes, salt, 0, Position::START);
-        let tail = Tail::new(buf, 0, HEADER_BYTES, Position::START.group);
-        Ok(LogDevice::with(dir, shape, files, tail, Position::START))
+        block::push_stripe(&mut buf, shape.nodes, shape.salt, start.stripe, start);
+        let tail = Tail::new(buf, start.stripe, HEADER_BYTES, start.group);
+        Ok(LogDevice::with(dir, shape, files, tail, start))
     }
 
     /// Opens a log and gives back what nodes had accepted since the last trim. A torn tail is cut, damaged blocks are
@@ -172,8 +175,15 @@ impl LogDevice {
         salt: u64,
         config: LogConfig,
     ) -> Result<(LogDevice, Replay), LogError> {
-        let shape = Shape::new(nodes, salt, config);
-        let files = LogFiles::new(disk, dir, shape.file_bytes(), config.spare_files_max);
+        LogDevice::open_as(disk, dir, Shape::new(nodes, salt, config))
+    }
+
+    pub(super) fn open_as(
+        disk: Arc<dyn Disk>,
+        dir: &Path,
+        shape: Shape,
+    ) -> Result<(LogDevice, Replay), LogError> {
+        let files = shape.files(disk, dir);
         let (tail, trimmed, replay) = replay::replay(&files, &shape)?;
         Ok((LogDevice::with(dir, shape, files, tail, trimmed), replay))
     }
@@ -190,153 +200,6 @@ impl LogDevice {
             files,
             tail: Mutex::new(tail),
             points: Mutex::new(points),
-        }
-    }
-
-    /// Writes the entries to the blocks of all nodes and syncs once: when it returns, they are on disk [8].
-    ///
-    /// A failed write or sync poisons the device for ever. [`LogError::Full`] is the exception: it is noticed before
-    /// anything is written.
-    pub fn append(&self, entries: &[LogEntry]) -> Result<Appended, LogError> {
-        let mut tail = self.tail.lock();
-        let tail = &mut *tail;
-        if let Some(reason) = &tail.poison {
-            return Err(LogError::Poisoned {
-                path: self.dir.clone(),
-                reason: reason.clone(),
-            });
-        }
-        if entries.is_empty() {
-            return Ok(Appended {
-                tokens: Vec::new(),
-                end: tail.position(),
-            });
-        }
-        tail.body.clear();
-        for entry in entries {
-            entry.encode_into(&mut tail.body, &mut tail.scratch);
-        }
-        let last = last_stripe(tail.stripe, tail.at, tail.body.len());
-        if self.shape.generation(tail.stripe) != self.shape.generation(last) {
-            self.release()?;
-        }
-        for generation in self.shape.generation(tail.stripe)..=self.shape.generation(last) {
-            let file = self.files.attach(generation)?;
-            let behind = match generation == self.shape.generation(last) {
-                true => self.shape.offset(last) + self.shape.stripe_bytes() as u64,
-                false => self.shape.file_bytes(),
-            };
-            self.files.fill(&file, behind)?;
-        }
-        let trimmed = self.points.lock().trimmed;
-        let (was, first) = (tail.stripe, self.lay_out(tail, trimmed));
-        if let Err(error) = self.write(first, &tail.buf) {
-            tail.poison = Some(error.to_string());
-            return Err(LogError::Poisoned {
-                path: self.dir.clone(),
-                reason: error.to_string(),
-            });
-        }
-        self.keep_last_stripe(tail);
-        {
-            let mut points = self.points.lock();
-            points.end = tail.position();
-            if tail.stripe > was {
-                points.trimmed_durable = trimmed;
-            }
-        }
-        let mut tokens = Vec::with_capacity(entries.len() * self.shape.nodes.len());
-        entries.iter().for_each(|entry| entry.redeem(&mut tokens));
-        Ok(Appended {
-            tokens,
-            end: tail.position(),
-        })
-    }
-
-    /// Cuts the group in `tail.body` into fragments behind what the tail holds; gives the first stripe to write.
-    fn lay_out(&self, tail: &mut Tail, trimmed: Position) -> u64 {
-        let stripe_bytes = self.shape.stripe_bytes();
-        let mut first = tail.stripe;
-        let mut rest = &tail.body[..];
-        let mut index = 0;
-        while !rest.is_empty() {
-            let len = block::room(tail.at, rest.len());
-            if len == 0 {
-                if index == 0 {
-                    // The tail was full: it stays as it is on disk.
-                    tail.buf.clear();
-                    first += 1;
-                }
-                tail.stripe += 1;
-                tail.at = HEADER_BYTES;
-                block::push_stripe(
-                    &mut tail.buf,
-                    self.shape.nodes,
-                    self.shape.salt,
-                    tail.stripe,
-                    trimmed,
-                );
-                continue;
-            }
-            let (body, behind) = rest.split_at(len);
-            let start = tail.buf.len() - stripe_bytes;
-            let place = Place {
-                salt: self.shape.salt,
-                stripe: tail.stripe,
-                at: tail.at,
-            };
-            let fragment = Fragment {
-                group: tail.group,
-                index,
-                last: behind.is_empty(),
-                len,
-            };
-            block::put_fragment(&mut tail.buf[start..], place, fragment, body);
-            tail.at += FRAGMENT_HEADER_BYTES + len;
-            index += 1;
-            rest = behind;
-        }
-        tail.group += 1;
-        first
-    }
-
-    /// One write and one sync for each file that the stripes lie in: one, but for a group that crosses into the next.
-    fn write(&self, first: u64, stripes: &[u8]) -> Result<(), LogError> {
-        let mut stripe = first;
-        let mut rest = stripes;
-        while !rest.is_empty() {
-            let generation = self.shape.generation(stripe);
-            let in_file = (generation + 1) * self.shape.stripes_per_file - stripe;
-            let len = rest.len().min(in_file as usize * self.shape.stripe_bytes());
-            let target = self.files.attach(generation)?;
-            target
-                .file
-                .write_durable_at(&rest[..len], self.shape.offset(stripe))
-                .map_err(LogError::io(&target.path))?;
-            // Bytes in a file without a name are gone with this process: that is not on disk [8].
-            if !target
-                .file
-                .is_linked()
-                .map_err(LogError::io(&target.path))?
-            {
-                let path = target.path.clone();
-                return Err(LogError::Missing { path });
-            }
-            rest = &rest[len..];
-            stripe += in_file;
-        }
-        Ok(())
-    }
-
-    fn keep_last_stripe(&self, tail: &mut Tail) {
-        let stripe_bytes = self.shape.stripe_bytes();
-        let start = tail.buf.len() - stripe_bytes;
-        tail.buf.copy_within(start.., 0);
-        tail.buf.truncate(stripe_bytes);
-        if tail.buf.capacity() > BUFFER_KEPT_BYTES {
-            tail.buf.shrink_to(BUFFER_KEPT_BYTES);
-            tail.body = Vec::new();
-            tail.scratch = Vec::new();
         }
     }
 
@@ -367,7 +230,7 @@ impl LogDevice {
     }
 
     /// Recycles files that a replay would not look at.
-    fn release(&self) -> Result<(), LogError> {
+    pub(super) fn release(&self) -> Result<(), LogError> {
         let durable = self.points.lock().trimmed_durable;
         self.files.release(self.shape.generation(durable.stripe))
     }
@@ -391,23 +254,13 @@ impl LogDevice {
         self.shape.nodes
     }
 
+    /// Fails if a file was removed, moved or truncated since the log was opened.
+    pub(super) fn check(&self) -> Result<(), LogError> {
+        self.files.check(self.shape.stripe_bytes() as u64)
+    }
+
     /// Why the device takes nothing more, if it does not. Waits for an append in progress.
     pub fn poisoned(&self) -> Option<String> {
         self.tail.lock().poison.clone()
     }
-}
-
-/// The stripe in which a group of `len` bytes ends when it begins behind `at` in `stripe`.
-fn last_stripe(mut stripe: u64, mut at: usize, mut len: usize) -> u64 {
-    while len > 0 {
-        let room = block::room(at, len);
-        if room == 0 {
-            stripe += 1;
-            at = HEADER_BYTES;
-        } else {
-            len -= room;
-            at += FRAGMENT_HEADER_BYTES + room;
-        }
-    }
-    stripe
 }

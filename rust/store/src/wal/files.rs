@@ -2,6 +2,9 @@
 //!
 //! Generation `g` of the log is the stripes `[g * stripes_per_file, (g + 1) * stripes_per_file)`. A file is bound to a
 //! generation by the first stripe that is written to it, so that attaching a spare file changes no directory.
+//!
+//! A file has its full length before it gets its name, so a shorter one is damaged. The first file of a WAL starts sparse, with a marker
+//! in its last bytes. Zeros fill it in the background and overwrite the marker last.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -18,6 +21,10 @@ const TEMP: &str = "new-";
 /// The first file of a new log begins with so many zeros: whoever makes a cluster waits for them. The others come in the background, so
 /// many at a time, or before an append that would go beyond them.
 const FILL_BYTES: u64 = 1 << 20;
+/// Ends a file that is not completely zero-filled.
+const UNFILLED: &[u8; 8] = b"unfilled";
+/// Format version 1 gave its first file this name and grew it as it filled it. No other file may be short.
+const GROWING: &str = "log-00000000";
 
 #[derive(Clone, Debug)]
 pub(super) struct LogFile {
@@ -43,6 +50,11 @@ impl LogFile {
     fn filled(&self) -> u64 {
         self.filled.bytes.load(Ordering::Acquire)
     }
+
+    /// Keeps the zeros that are still to come away from the bytes before `end`, which are in use.
+    pub(super) fn used_upto(&self, end: u64) {
+        self.filled.bytes.fetch_max(end, Ordering::AcqRel);
+    }
 }
 
 #[derive(Debug)]
@@ -60,7 +72,7 @@ pub(super) struct LogFiles {
 struct State {
     live: Vec<(u64, LogFile)>,
     free: Vec<LogFile>,
-    next_name: u64,
+    last_name: u64,
 }
 
 impl LogFiles {
@@ -98,10 +110,10 @@ impl LogFiles {
                     .disk
                     .open(&path, OpenMode::ReadWrite)
                     .map_err(LogError::io(&path))?;
-                let filled = file.len().map_err(LogError::io(&path))?;
+                let filled = filled_bytes(&*file).map_err(LogError::io(&path))?;
                 files.push(LogFile::new(path, file, filled));
                 let mut state = self.state.lock();
-                state.next_name = state.next_name.max(number + 1);
+                state.last_name = state.last_name.max(number);
             }
         }
         if files.is_empty() {
@@ -116,6 +128,44 @@ impl LogFiles {
         let mut state = self.state.lock();
         state.live = live;
         state.free = free;
+    }
+
+    /// Fails if a file is shorter than it was made.
+    pub(super) fn check_length(&self, file: &LogFile, stripe_bytes: u64) -> Result<(), LogError> {
+        let io = || LogError::io(&file.path);
+        let len = file.file.len().map_err(io())?;
+        if len >= self.file_bytes {
+            return Ok(());
+        }
+        if file.path.ends_with(GROWING) && len >= FILL_BYTES {
+            // A stripe is written only where the file has room for all of it.
+            let mut partial = vec![0; (len % stripe_bytes) as usize];
+            let offset = len - len % stripe_bytes;
+            file.file
+                .read_exact_at(&mut partial, offset)
+                .map_err(io())?;
+            if partial.iter().all(|byte| *byte == 0) {
+                return Ok(());
+            }
+        }
+        Err(LogError::Truncated {
+            path: file.path.clone(),
+            expected: self.file_bytes,
+            got: len,
+        })
+    }
+
+    /// Fails if a file was removed, moved or truncated since it was opened.
+    pub(super) fn check(&self, stripe_bytes: u64) -> Result<(), LogError> {
+        let state = self.state.lock();
+        let live = state.live.iter().map(|(_, file)| file);
+        live.chain(&state.free).try_for_each(|file| {
+            if !self.disk.exists(&file.path) {
+                let path = file.path.clone();
+                return Err(LogError::Missing { path });
+            }
+            self.check_length(file, stripe_bytes)
+        })
     }
 
     /// Makes the first file of a new log.
@@ -178,8 +228,8 @@ impl LogFiles {
     fn make(&self, bytes: u64, step_bytes: u64) -> Result<LogFile, LogError> {
         let number = {
             let mut state = self.state.lock();
-            state.next_name += 1;
-            state.next_name - 1
+            state.last_name += 1;
+            state.last_name
         };
         let temp = self.dir.join(format!("{TEMP}{number:08}"));
         let path = self.dir.join(format!("{NAME}{number:08}"));
@@ -214,6 +264,9 @@ impl LogFiles {
         step_bytes: u64,
     ) -> io::Result<Arc<dyn DiskFile>> {
         let file = self.disk.open(path, OpenMode::Create)?;
+        if bytes < self.file_bytes {
+            file.write_all_at(UNFILLED, self.file_bytes - UNFILLED.len() as u64)?;
+        }
         // Commits go on beside this, and each waits for what the disk has got at once.
         for at in (0..bytes).step_by(step_bytes as usize) {
             file.allocate(at..bytes.min(at + step_bytes))?;
@@ -244,7 +297,7 @@ impl LogFiles {
         Ok(file)
     }
 
-    fn attached(&self, generation: u64) -> Option<LogFile> {
+    pub(super) fn attached(&self, generation: u64) -> Option<LogFile> {
         let state = self.state.lock();
         state
             .live
@@ -275,6 +328,52 @@ impl LogFiles {
         }
         Ok(())
     }
+}
+
+/// The names of the WAL files in a directory, which need not exist.
+fn names_in(disk: &dyn Disk, dir: &Path) -> Result<Vec<String>, LogError> {
+    if !disk.exists(dir) {
+        return Ok(Vec::new());
+    }
+    let is_ours = |name: &String| {
+        let number = name.strip_prefix(NAME).or(name.strip_prefix(TEMP));
+        number.is_some_and(|number| number.parse::<u64>().is_ok())
+    };
+    let names = disk.list(dir).map_err(LogError::io(dir))?;
+    Ok(names.into_iter().filter(is_ours).collect())
+}
+
+/// Durably removes the WAL files of a directory, so that none can reappear beside those of a new WAL.
+pub(super) fn remove_all(disk: &dyn Disk, dir: &Path) -> Result<(), LogError> {
+    let names = names_in(disk, dir)?;
+    for path in names.iter().map(|name| dir.join(name)) {
+        disk.remove_file(&path).map_err(LogError::io(&path))?;
+    }
+    match names.is_empty() {
+        true => Ok(()),
+        false => disk.sync_dir(dir).map_err(LogError::io(dir)),
+    }
+}
+
+/// Gives the WAL files of a directory second names in a new subdirectory.
+pub(super) fn link_all(disk: &dyn Disk, dir: &Path, kept: &Path) -> Result<(), LogError> {
+    for name in names_in(disk, dir)? {
+        disk.create_dir_all(kept)
+            .and_then(|()| disk.link(&dir.join(&name), &kept.join(&name)))
+            .and_then(|()| disk.sync_dir(kept))
+            .map_err(LogError::io(kept))?;
+    }
+    Ok(())
+}
+
+/// How far a file that was found on disk is known to be filled.
+fn filled_bytes(file: &dyn DiskFile) -> io::Result<u64> {
+    let len = file.len()?;
+    let mut end = [0; UNFILLED.len()];
+    if let Some(offset) = len.checked_sub(end.len() as u64) {
+        file.read_exact_at(&mut end, offset)?;
+    }
+    Ok(if end == *UNFILLED { 0 } else { len })
 }
 
 #[cfg(test)]

@@ -100,6 +100,15 @@ impl LogEntry {
         }
     }
 
+    /// The epoch in which it was written, if it says.
+    pub fn epoch(&self) -> Option<u64> {
+        match self {
+            LogEntry::Fence { epoch, .. } | LogEntry::Install { epoch, .. } => Some(*epoch),
+            LogEntry::Batch { batch, .. } => Some(batch.epoch),
+            LogEntry::Anew { .. } => None,
+        }
+    }
+
     fn tickets(&self) -> &[Ticket] {
         match self {
             LogEntry::Batch { tickets, .. }

@@ -18,19 +18,28 @@
 //! Checksums are seeded by the log's salt, the stripe's number, which never comes again, and the place in the block: the
 //! remains of a recycled file and blocks of another log do not pass. A block that the disk wrote to a wrong place of the log says where it
 //! belongs: opening the log takes it from there.
+//!
+//! A disk has one such WAL for each zone, so that no file holds the only copy of a commit: see [`WalSet`].
 
 pub(crate) mod misdirected;
 pub(crate) mod token;
 
+mod append;
 mod block;
+mod copy;
 mod device;
 mod files;
 mod frame;
+mod recovery;
 mod replay;
+mod set;
 
-pub use device::{Appended, LogConfig, LogDevice};
+pub use append::Appended;
+pub use device::{LogConfig, LogDevice};
 pub use frame::{LogEntry, Ticket};
+pub use recovery::{FoundWals, KnownEnd};
 pub use replay::Replay;
+pub use set::{WalLayout, WalPlace, WalSet};
 
 /// A place in the log, between two groups.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

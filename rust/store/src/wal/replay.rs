@@ -34,54 +34,97 @@ struct Seen {
     generation: Option<u64>,
 }
 
+/// The files of a WAL, sorted by what their headers say.
+struct Sorted {
+    trimmed: Position,
+    /// By generation, from that of the trim mark on.
+    kept: BTreeMap<u64, LogFile>,
+    free: Vec<LogFile>,
+    astray: Astray,
+}
+
+impl Sorted {
+    fn new(files: Vec<LogFile>, shape: &Shape) -> Result<Sorted, LogError> {
+        let mut trimmed = Position::START;
+        let mut live = BTreeMap::new();
+        let mut free = Vec::new();
+        let mut astray = Astray::default();
+        for file in files {
+            let seen = look(file, shape, &mut trimmed, &mut astray)?;
+            match seen.generation {
+                Some(generation) => drop(live.insert(generation, seen.file)),
+                None => free.push(seen.file),
+            }
+        }
+        let start = shape.generation(trimmed.stripe);
+        let mut kept = live.split_off(&start);
+        free.splice(0..0, live.into_values());
+        astray.claim(shape, start, &mut kept, &mut free);
+        Ok(Sorted {
+            trimmed,
+            kept,
+            free,
+            astray,
+        })
+    }
+
+    /// Reads the generations in order.
+    fn read(&self, scan: &mut Scan<'_>) -> Result<(), LogError> {
+        let expected = scan.shape.generation(self.trimmed.stripe)..;
+        for (expected, (generation, file)) in expected.zip(&self.kept) {
+            if *generation != expected {
+                return Err(LogError::Damaged {
+                    path: file.path.clone(),
+                    offset: 0,
+                    expected: format!("generation {expected}, whose file is missing"),
+                    got: format!("generation {generation}"),
+                });
+            }
+            scan.file(expected, file)?;
+        }
+        Ok(())
+    }
+}
+
 pub(super) fn replay(
     files: &LogFiles,
     shape: &Shape,
 ) -> Result<(Tail, Position, Replay), LogError> {
-    let mut trimmed = Position::START;
-    let mut live = BTreeMap::new();
-    let mut free = Vec::new();
-    let mut astray = Astray::default();
-    for file in files.open_all()? {
-        let seen = look(file, shape, &mut trimmed, &mut astray)?;
-        match seen.generation {
-            Some(generation) => drop(live.insert(generation, seen.file)),
-            None => free.push(seen.file),
-        }
-    }
-    let start = shape.generation(trimmed.stripe);
-    let mut kept = live.split_off(&start);
-    free.splice(0..0, live.into_values());
-    astray.claim(shape, start, &mut kept, &mut free);
-    let mut scan = Scan::new(shape, trimmed, &astray);
-    let newest = kept.keys().next_back().copied();
-    for generation in start..=newest.unwrap_or(start) {
-        match kept.get(&generation) {
-            Some(file) => scan.file(generation, file)?,
-            None if newest.is_none() => {}
-            None => {
-                let path = kept
-                    .values()
-                    .next()
-                    .map_or_else(Default::default, |f| f.path.clone());
-                let expected = format!("a file of generation {generation} in the same directory");
-                return Err(LogError::Damaged {
-                    path,
-                    offset: 0,
-                    expected,
-                    got: "none".into(),
-                });
-            }
-        }
-    }
-    let (tail, replay) = scan.finish(&kept)?;
-    astray.clear(shape, trimmed, &kept)?;
+    let all = files.open_all()?;
+    let stripe_bytes = shape.stripe_bytes() as u64;
+    // After the headers, which may show a newer format, whose files may have other lengths.
+    let sorted = Sorted::new(all.clone(), shape)?;
+    all.iter()
+        .try_for_each(|file| files.check_length(file, stripe_bytes))?;
+    let mut scan = Scan::new(shape, sorted.trimmed, &sorted.astray);
+    sorted.read(&mut scan)?;
+    let (tail, replay) = scan.finish(&sorted.kept)?;
+    sorted.astray.clear(shape, sorted.trimmed, &sorted.kept)?;
     // Files behind the end hold nothing any more.
     let end = shape.generation(tail.stripe);
-    let (used, behind): (Vec<_>, Vec<_>) = kept.into_iter().partition(|(g, _)| *g <= end);
+    let (used, behind): (Vec<_>, Vec<_>) = sorted.kept.into_iter().partition(|(g, _)| *g <= end);
+    for (generation, file) in &used {
+        file.used_upto(match *generation == end {
+            true => shape.offset(tail.stripe) + stripe_bytes,
+            false => shape.file_bytes(),
+        });
+    }
+    let mut free = sorted.free;
     free.extend(behind.into_iter().map(|(_, file)| file));
     files.set(used, free);
-    Ok((tail, trimmed, replay))
+    Ok((tail, sorted.trimmed, replay))
+}
+
+/// The entries of a damaged WAL up to the first damage, and the number of groups up to there. Changes no record.
+pub(super) fn readable_part(
+    files: &LogFiles,
+    shape: &Shape,
+) -> Result<(Vec<LogEntry>, u64), LogError> {
+    let sorted = Sorted::new(files.open_all()?, shape)?;
+    let mut scan = Scan::new(shape, sorted.trimmed, &sorted.astray);
+    // The scan keeps what it has read before an error.
+    let _ = sorted.read(&mut scan);
+    Ok((scan.replay.entries, scan.group - 1))
 }
 
 /// Finds a file's generation, the newest trim mark and blocks that do not belong where they are, and checks that the log is ours to
@@ -254,8 +297,8 @@ impl<'a> Scan<'a> {
             header.is_some() || astray.lies_in(&file.path, shape.offset(stripe), shape);
         let mut ours = false;
         loop {
-            let in_place = any_copy(here(), place);
-            let found = in_place.or_else(|| any_copy(astray.blocks_of(stripe), place));
+            let in_place = block::any_copy(here(), place);
+            let found = in_place.or_else(|| block::any_copy(astray.blocks_of(stripe), place));
             let Some((fragment, body)) = found else { break };
             if in_place.is_none() {
                 self.rescued.insert(stripe);
@@ -449,12 +492,4 @@ impl<'a> Scan<'a> {
         }
         Ok(())
     }
-}
-
-/// A fragment is good if any block of the stripe has it.
-fn any_copy<'b>(
-    mut blocks: impl Iterator<Item = &'b [u8]>,
-    place: Place,
-) -> Option<(Fragment, &'b [u8])> {
-    blocks.find_map(|b| block::read_fragment(b, place))
 }

@@ -40,6 +40,8 @@ pub enum Kind {
     Embedded,
     /// The database of `Loading` above nodes like those.
     EmbeddedLoading,
+    /// Bare pages on one machine, which converts its shared WAL to one for each zone, and then has them damaged one at a time.
+    ZoneWals,
 }
 
 impl Kind {
@@ -62,6 +64,7 @@ impl Kind {
             Kind::Loading,
             Kind::Embedded,
             Kind::EmbeddedLoading,
+            Kind::ZoneWals,
         ])
     }
 
@@ -70,7 +73,7 @@ impl Kind {
         match self {
             Kind::Pages | Kind::Backup | Kind::Wide | Kind::Managed => None,
             Kind::Branches | Kind::Tails | Kind::WideTails | Kind::Mending => None,
-            Kind::MendingTails | Kind::Embedded => None,
+            Kind::MendingTails | Kind::Embedded | Kind::ZoneWals => None,
             Kind::Database(workload) => Some(workload),
             Kind::Together | Kind::Service => Some(Workload::Replicas),
             Kind::Elastic => Some(Workload::Endpoints),
@@ -142,6 +145,7 @@ impl Kind {
             Kind::Loading => "loading".to_owned(),
             Kind::Embedded => "embedded".to_owned(),
             Kind::EmbeddedLoading => "embeddedloading".to_owned(),
+            Kind::ZoneWals => "zonewals".to_owned(),
             Kind::Database(workload) => format!("{workload:?}").to_lowercase(),
         }
     }
@@ -271,6 +275,12 @@ impl Config {
     pub fn of(seed: u64, kind: Kind) -> Config {
         match kind {
             Kind::Pages => Config::draw(seed),
+            Kind::ZoneWals => Config {
+                kind,
+                machines: 1,
+                chaos_us: 20_000,
+                ..Config::draw(seed)
+            },
             Kind::Tails => Config {
                 kind,
                 tails: true,

@@ -9,7 +9,10 @@ use aurora_proto::{
     ClusterId, Copy, Manifest, NewCluster, NodeId, NodeInfo, NodeSet, Volume, Writer, WriterStart,
 };
 use aurora_redo::{Mtr, Op, PgId, Prev};
-use aurora_store::{Disk, LogConfig, LogDevice, MemDisk, NodeConfig, NodeIdentity, NodeStore};
+use aurora_store::{
+    Disk, LogConfig, MemDisk, NodeConfig, NodeIdentity, NodeStore, WalLayout, WalPlace, WalSet,
+    one_by_one,
+};
 
 use crate::node::Node;
 use crate::sync::Mutex;
@@ -91,8 +94,19 @@ pub(crate) fn volume_on(disk: Arc<dyn Disk>, devices: u16) -> Arc<EmbeddedVolume
         let own = (0..NODES).filter(|id| id % devices == number).map(NodeId);
         let dir = format!("log{number}");
         let own: NodeSet = own.collect();
-        let log = LogDevice::create(disk.clone(), Path::new(&dir), own, SALT, LOG).expect("a log");
-        Arc::new(Device::new(log, own))
+        let place = WalPlace {
+            dir: dir.into(),
+            blocks: own,
+            config: LOG,
+        };
+        let layout = WalLayout {
+            disk: disk.clone(),
+            places: vec![place],
+            salt: SALT,
+            submit: one_by_one,
+        };
+        let log = WalSet::create(layout).expect("a log");
+        Arc::new(Device::new(log, vec![own], devices == 1))
     };
     let volume = EmbeddedVolume::new(
         Writer::new(WriterStart::of_new(&manifest, 1 << 20)),

@@ -2,12 +2,14 @@
 //! everything else recovers.
 
 pub(crate) mod transient;
+mod wals;
 
 use aurora_control::{Roots, collection_floor};
 use aurora_page::Lsn;
 use aurora_proto::{MetaStore, NodeId, NodeSet};
 use aurora_store::{Disk, OpenMode};
 
+use crate::config::Kind;
 use crate::managed::Occurrence;
 use crate::storage::machine::{in_progress, node_dir};
 use crate::world::World;
@@ -33,6 +35,7 @@ impl World {
             _ if self.is_database() && self.chaos.chance(450) => self.lasting_fault(),
             _ if self.backup.is_some() && self.chaos.chance(400) => self.backup_fault(),
             _ if self.config.kind.travels() && self.chaos.chance(400) => self.travel_fault(),
+            60..82 if self.config.kind == Kind::ZoneWals => self.damage_wal(),
             0..20 => self.crash_some_machine(),
             20..30 => self.doom(),
             30..45 => self.cut_off(),

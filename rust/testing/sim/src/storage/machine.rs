@@ -11,8 +11,7 @@ use aurora_page::Lsn;
 use aurora_proto::{ClusterId, Manifest, NodeId, NodeSet};
 use aurora_redo::{BlobId, PgId};
 use aurora_store::{
-    Disk, LayerKind, LogConfig, LogDevice, LogEntry, LogError, MemDisk, NodeConfig, NodeIdentity,
-    NodeStore, Roots,
+    Disk, LayerKind, LogEntry, MemDisk, NodeConfig, NodeIdentity, NodeStore, Roots, WalSet,
 };
 
 use crate::config::Config;
@@ -65,7 +64,7 @@ pub struct Machine {
     /// Its disk.
     pub disk: LyingDisk,
     /// Its log while it runs; none if it cannot be read.
-    pub log: Option<LogDevice>,
+    pub log: Option<WalSet>,
     /// Its nodes while it runs.
     pub nodes: BTreeMap<NodeId, Node>,
     /// Which nodes it has, running or not.
@@ -101,7 +100,9 @@ pub struct Machine {
     /// heal it from.
     pub(crate) log_is_flipped: bool,
     pub(crate) log_is_astray: bool,
-    salt: u64,
+    /// One of its zones' WALs was damaged, and no start has repaired it yet.
+    pub(crate) wal_is_damaged: bool,
+    pub(crate) salt: u64,
     pub(crate) config: Config,
 }
 
@@ -134,6 +135,7 @@ impl Machine {
             busy_until_us: 0,
             log_is_flipped: false,
             log_is_astray: false,
+            wal_is_damaged: false,
             salt,
             config: config.clone(),
         };
@@ -144,15 +146,8 @@ impl Machine {
         Ok(machine)
     }
 
-    fn arc(&self) -> Arc<dyn Disk> {
+    pub(crate) fn arc(&self) -> Arc<dyn Disk> {
         Arc::new(self.disk.clone())
-    }
-
-    fn log_config(&self) -> LogConfig {
-        LogConfig {
-            file_bytes: self.config.log_file_bytes,
-            spare_files_max: 2,
-        }
     }
 
     fn node_config(&self) -> NodeConfig {
@@ -168,7 +163,7 @@ impl Machine {
             self.disk.remove_dir_all(dir).map_err(|e| e.to_string())?;
         }
         self.salt = self.salt.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let log = LogDevice::create(self.arc(), dir, self.ids, self.salt, self.log_config());
+        let log = WalSet::create(self.wal_layout(self.has_zone_wals()));
         self.log = Some(log.map_err(|e| e.to_string())?);
         Ok(())
     }
@@ -303,37 +298,18 @@ impl Machine {
                 .ok();
             self.nodes.insert(id, Node::new(id, dir, store));
         }
-        let opened = LogDevice::open(
-            self.arc(),
-            Path::new(LOG_DIR),
-            self.ids,
-            self.salt,
-            self.log_config(),
-        );
-        match opened {
-            Ok((log, replay)) => {
-                self.log = Some(log);
-                notes.push(format!(
-                    "{} entries, healed {:?}, astray {}, cut {}",
-                    replay.entries.len(),
-                    replay.healed,
-                    replay.astray,
-                    replay.cut
-                ));
-                for node in self.nodes.values_mut() {
-                    // Without its links a copy does not know what it has: it is lost.
-                    if let Err(error) = node.restore(&replay.entries) {
-                        notes.push(format!("{} is lost: {error}", node.id));
-                        node.store = None;
-                        node.copies.clear();
-                    }
-                }
+        let Some(entries) = self.open_wals(&mut notes)? else {
+            notes.push("the log is lost".to_owned());
+            self.nodes.values_mut().for_each(|node| node.store = None);
+            return Ok(notes);
+        };
+        for node in self.nodes.values_mut() {
+            // Without its links a copy does not know what it has: it is lost.
+            if let Err(error) = node.restore(&entries) {
+                notes.push(format!("{} is lost: {error}", node.id));
+                node.store = None;
+                node.copies.clear();
             }
-            Err(error @ (LogError::Missing { .. } | LogError::Damaged { .. })) => {
-                notes.push(format!("the log is lost: {error}"));
-                self.nodes.values_mut().for_each(|node| node.store = None);
-            }
-            Err(error) => return Err(error.to_string()),
         }
         Ok(notes)
     }

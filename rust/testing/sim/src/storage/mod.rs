@@ -8,3 +8,4 @@ pub mod machine;
 pub mod node;
 pub(crate) mod repair;
 pub(crate) mod tails;
+pub(crate) mod wals;

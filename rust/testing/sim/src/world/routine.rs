@@ -8,6 +8,7 @@ use aurora_proto::{Manifest, NodeId, NodeInfo, NodeSet, Refused, Replacement};
 use aurora_store::{NodeStore, Roots};
 
 use crate::check::model::Numbered;
+use crate::config::Kind;
 use crate::env::net::InstanceId;
 use crate::storage::machine::Out;
 use crate::world::messages::{Event, ToNode};
@@ -18,6 +19,7 @@ use crate::writer::random_mtrs::{self, Draft};
 /// What openings may do by themselves.
 const POLICY: Policy = Policy {
     rebuild_from_read_quorum: true,
+    accept_loss: false,
 };
 
 impl World {
@@ -75,7 +77,7 @@ impl World {
                 let incarnation = self.incarnations.entry(info.id).or_insert(1);
                 *incarnation += 1;
                 if let Err(error) = machine.create_node(info.id, *incarnation, Some(&recovering)) {
-                    let poisoned = machine.log.as_ref().and_then(|log| log.poisoned());
+                    let poisoned = machine.log.as_ref().and_then(|log| log.failure());
                     self.note(format_args!("{} cannot be made anew: {error}", info.id));
                     // As when a sync fails: what the log takes is not known any more before the machine starts again.
                     if let Some(error) = poisoned {
@@ -275,6 +277,9 @@ impl World {
                 .into_iter()
                 .for_each(|what| self.note(format_args!("m{machine} starts: {what}"))),
             Err(error) => return self.fail(format!("m{machine} cannot start: {error}")),
+        }
+        if self.config.kind == Kind::ZoneWals && !self.tend_wals(machine) {
+            return;
         }
         self.note_lost(machine);
         self.check_told(machine);

@@ -1,0 +1,244 @@
+//! Which nodes share which WAL. The manifest's settings record it, because device numbers change when disks are mounted again.
+//!
+//! ```text
+//!   zone-log:az1/log = 0,1        the WAL of one zone's nodes on the cluster directory's device
+//!   log:log = 0,1,2,3,4,5         the one WAL of that device, with `wal="shared"` or nodes of only one zone
+//!   log:<node>/log = 3            the WAL of a node on another device
+//!   also:<directory> = 6,7        further nodes of a WAL, which have no block of their own in its stripes
+//! ```
+
+use std::collections::BTreeMap;
+use std::path::{Component, Path, PathBuf};
+
+use aurora_control::placement::{COPIES_PER_ZONE, ZONES};
+use aurora_proto::{Manifest, NodeId, NodeInfo, NodeSet};
+use aurora_store::{LogConfig, WalPlace};
+
+use crate::meta::layout::LOG_DIR;
+
+const ZONE_KEY: &str = Manifest::ZONE_WAL_KEY;
+const LOG_KEY: &str = "log:";
+const ALSO_KEY: &str = "also:";
+/// Set while the user wants one shared WAL, so that a later opening does not convert it.
+const SHARED_KEY: &str = "shared_wal";
+
+/// How the nodes on the cluster directory's device share WALs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum WalMode {
+    /// One WAL for each zone: no single file holds the only copy of a commit.
+    PerZone,
+    /// One WAL for all: commits are faster, and damage to that WAL loses the newest ones.
+    Shared,
+}
+
+/// The WALs of one device.
+pub(crate) struct DeviceWals {
+    pub(crate) places: Vec<WalPlace>,
+    /// The nodes of each WAL. Its blocks may also have the names of nodes that were removed.
+    pub(crate) nodes: Vec<NodeSet>,
+    /// Whether it is the cluster directory's device.
+    pub(crate) is_home: bool,
+}
+
+impl DeviceWals {
+    pub(crate) fn all_nodes(&self) -> NodeSet {
+        self.nodes
+            .iter()
+            .copied()
+            .fold(NodeSet::EMPTY, NodeSet::union)
+    }
+}
+
+/// The WALs of a cluster, by device.
+pub(crate) fn devices(dir: &Path, manifest: &Manifest) -> Vec<DeviceWals> {
+    let members: NodeSet = manifest.nodes.iter().map(|info| info.id).collect();
+    let mut devices: Vec<DeviceWals> = Vec::new();
+    for (key, list) in &manifest.config {
+        let Some(path) = path_in(key) else { continue };
+        let also = manifest.config.get(&format!("{ALSO_KEY}{path}"));
+        let blocks = parse(list);
+        let nodes = blocks.union(also.map(|list| parse(list)).unwrap_or_default());
+        let nodes = nodes.intersection(members);
+        if nodes.is_empty() {
+            continue;
+        }
+        let is_zone = key.starts_with(ZONE_KEY);
+        let mut config = LogConfig::default();
+        // Together they take the space of one shared WAL.
+        config.file_bytes /= if is_zone { ZONES as u64 } else { 1 };
+        let place = WalPlace {
+            dir: dir.join(path),
+            blocks,
+            config,
+        };
+        match devices.iter_mut().find(|device| is_zone && device.is_home) {
+            Some(home) => {
+                home.places.push(place);
+                home.nodes.push(nodes);
+            }
+            None => devices.push(DeviceWals {
+                places: vec![place],
+                nodes: vec![nodes],
+                is_home: is_zone || path == LOG_DIR,
+            }),
+        }
+    }
+    devices
+}
+
+/// The WALs of the cluster directory's device, if any node is there.
+pub(crate) fn home(dir: &Path, manifest: &Manifest) -> Option<DeviceWals> {
+    devices(dir, manifest).into_iter().find(|wals| wals.is_home)
+}
+
+/// The mode that the user chose last, if that is not the default.
+pub(crate) fn chosen_mode(manifest: &Manifest) -> Option<WalMode> {
+    let is_shared = manifest.config.contains_key(SHARED_KEY);
+    is_shared.then_some(WalMode::Shared)
+}
+
+/// Records the user's choice for later openings.
+pub(crate) fn choose_mode(manifest: &mut Manifest, mode: Option<WalMode>) {
+    match mode {
+        Some(WalMode::Shared) => drop(manifest.config.insert(SHARED_KEY.into(), "1".into())),
+        Some(WalMode::PerZone) => drop(manifest.config.remove(SHARED_KEY)),
+        None => {}
+    }
+}
+
+/// Gives every node of a new cluster its WAL. `home_device` is the cluster directory's.
+pub(crate) fn assign(manifest: &mut Manifest, home_device: u64, mode: WalMode) {
+    let (at_home, elsewhere): (Vec<_>, Vec<_>) = manifest
+        .nodes
+        .iter()
+        .partition(|node| node.device == home_device);
+    let mut settings = home_settings(&at_home, &manifest.nodes, mode);
+    for node in elsewhere {
+        settings.insert(own_key(node), node.id.0.to_string());
+    }
+    manifest.config.extend(settings);
+}
+
+/// The same manifest with the WALs of the cluster directory's device laid out for `mode`.
+pub(crate) fn with_mode(manifest: &Manifest, mode: WalMode) -> Manifest {
+    let mut next = manifest.clone();
+    let Some(home) = home(Path::new(""), manifest) else {
+        return next;
+    };
+    let is_home = |key: &&String| key.starts_with(ZONE_KEY) || path_in(key) == Some(LOG_DIR);
+    for key in manifest.config.keys().filter(is_home) {
+        next.config.remove(key);
+        next.config
+            .remove(&format!("{ALSO_KEY}{}", path_in(key).unwrap_or_default()));
+    }
+    let ids = home.all_nodes().into_iter();
+    let at_home: Vec<&NodeInfo> = ids.filter_map(|id| manifest.node(id)).collect();
+    next.config
+        .extend(home_settings(&at_home, &manifest.nodes, mode));
+    next
+}
+
+fn home_settings(
+    at_home: &[&NodeInfo],
+    all: &[NodeInfo],
+    mode: WalMode,
+) -> BTreeMap<String, String> {
+    let mut zones: BTreeMap<&str, Vec<&NodeInfo>> = BTreeMap::new();
+    for node in at_home {
+        zones.entry(&node.az).or_default().push(node);
+    }
+    let mut settings = BTreeMap::new();
+    // Every block of a stripe has everything, so more blocks than copies would only be more to write.
+    let mut add = |key: &str, path: &str, nodes: &[&NodeInfo], blocks_max: usize| {
+        let (named, also) = nodes.split_at(nodes.len().min(blocks_max));
+        for (key, nodes) in [(key, named), (ALSO_KEY, also)] {
+            if !nodes.is_empty() {
+                let ids = nodes.iter().map(|node| node.id).collect();
+                settings.insert(format!("{key}{path}"), format_ids(ids));
+            }
+        }
+    };
+    if mode == WalMode::Shared || zones.len() < 2 {
+        add(LOG_KEY, LOG_DIR, at_home, ZONES * COPIES_PER_ZONE);
+    } else {
+        for (number, nodes) in (1..).zip(zones.values()) {
+            let path = beside_nodes(nodes[0], all);
+            let path = path.unwrap_or_else(|| Path::new(LOG_DIR).join(format!("zone{number}")));
+            add(ZONE_KEY, &path.to_string_lossy(), nodes, COPIES_PER_ZONE);
+        }
+    }
+    settings
+}
+
+/// `az1/log` for `az1/node1`, if that directory belongs to the node's zone alone. The WAL is then lost and moved with its zone.
+fn beside_nodes(node: &NodeInfo, all: &[NodeInfo]) -> Option<PathBuf> {
+    let parts: Vec<Component<'_>> = Path::new(&node.path).components().collect();
+    let [Component::Normal(zone), Component::Normal(_)] = parts[..] else {
+        return None;
+    };
+    let wal = Path::new(zone).join(LOG_DIR);
+    let is_in_the_way = |other: &NodeInfo| {
+        let path = Path::new(&other.path);
+        path.starts_with(&wal) || other.az != node.az && path.starts_with(zone)
+    };
+    (!all.iter().any(is_in_the_way)).then_some(wal)
+}
+
+/// The directory, as the settings name it, of the WAL that a new node of zone `az` on the cluster directory's device joins.
+pub(crate) fn to_join(manifest: &Manifest, az: &str) -> Option<PathBuf> {
+    let home = home(Path::new(""), manifest)?;
+    let is_of_zone = |id| manifest.node(id).is_some_and(|node| node.az == az);
+    let fits = |nodes: &NodeSet| !manifest.has_zone_wals() || nodes.iter().any(is_of_zone);
+    let index = home.nodes.iter().position(fits)?;
+    Some(home.places[index].dir.clone())
+}
+
+/// An id that no node has, and no WAL names.
+pub(crate) fn free_id(manifest: &Manifest) -> Option<NodeId> {
+    let is_wal = |key: &String| path_in(key).is_some() || key.starts_with(ALSO_KEY);
+    let lists = manifest.config.iter().filter(|(key, _)| is_wal(key));
+    let named: NodeSet = lists.flat_map(|(_, list)| parse(list)).collect();
+    let free = |id: &NodeId| !named.contains(*id) && manifest.node(*id).is_none();
+    (0..NodeId::LIMIT).map(NodeId).find(free)
+}
+
+/// Records the WAL of a new node: the one that it joins, or else its own.
+pub(crate) fn with_node(mut manifest: Manifest, info: &NodeInfo, joins: Option<&Path>) -> Manifest {
+    let key = joins.map_or_else(
+        || own_key(info),
+        |path| format!("{ALSO_KEY}{}", path.display()),
+    );
+    let list = manifest.config.entry(key).or_default();
+    *list = format_ids(parse(list).with(info.id));
+    manifest
+}
+
+/// Forgets a node, and its WAL if that is its own. A shared WAL keeps the names of its blocks.
+pub(crate) fn without_node(mut manifest: Manifest, info: &NodeInfo) -> Manifest {
+    manifest.config.remove(&own_key(info));
+    manifest.config.retain(|key, list| {
+        if key.starts_with(ALSO_KEY) {
+            *list = format_ids(parse(list).without(info.id));
+        }
+        !key.starts_with(ALSO_KEY) || !list.is_empty()
+    });
+    manifest
+}
+
+fn own_key(info: &NodeInfo) -> String {
+    format!("{LOG_KEY}{}", Path::new(&info.path).join(LOG_DIR).display())
+}
+
+fn path_in(key: &str) -> Option<&str> {
+    key.strip_prefix(ZONE_KEY).or(key.strip_prefix(LOG_KEY))
+}
+
+fn parse(list: &str) -> NodeSet {
+    let ids = list.split(',').filter_map(|id| id.parse().ok());
+    ids.map(NodeId).collect()
+}
+
+fn format_ids(nodes: NodeSet) -> String {
+    let ids: Vec<String> = nodes.iter().map(|id| id.0.to_string()).collect();
+    ids.join(",")
+}

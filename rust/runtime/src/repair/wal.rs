@@ -1,0 +1,82 @@
+//! Repairs the WAL of a zone while the cluster is open, by copying another zone's.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::sync::atomic::Ordering;
+use std::time::{Duration, Instant};
+
+use aurora_proto::Copy;
+use parking_lot::Mutex;
+
+use crate::error::Error;
+use crate::repair::Repair;
+use crate::storage::site::name_in;
+use crate::volume::log_device::Device;
+
+/// Commits wait during an attempt, so a WAL that keeps failing is left alone for this long.
+const RETRY_AFTER: Duration = Duration::from_secs(5);
+
+/// For each faulty WAL, when the fault was found and when a repair failed last.
+#[derive(Default)]
+pub(crate) struct WalFaults(Mutex<BTreeMap<PathBuf, (Instant, Option<Instant>)>>);
+
+impl Repair {
+    /// Looks for faulty WALs, and repairs those that have been so for `rebuild_after`: a directory that was moved may come back, and
+    /// one that is being removed must not reappear. With `now` nothing waits. The caller does the background's work.
+    pub(crate) fn repair_wals(&self, now: bool) {
+        let devices = self.volume.devices();
+        let Some(device) = devices.iter().find(|d| d.log().layout().places.len() > 1) else {
+            return;
+        };
+        if self.storage.read_only.is_some() || self.volume.check_owner().is_err() {
+            return;
+        }
+        let wals = device.log();
+        wals.check();
+        for (index, reason) in wals.faults() {
+            self.volume.update_wal_faults(device);
+            let dir = &wals.layout().places[index].dir;
+            let (events, who) = (&self.storage.events, name_in(&self.storage.dir, dir));
+            let mut known = self.wal_faults.0.lock();
+            let (since, failed) = known.entry(dir.clone()).or_insert_with(|| {
+                events.note("WAL damaged", &who, Some(reason), None);
+                // Records in layers need no WAL, whatever fails next.
+                self.storage
+                    .background
+                    .flush_soon
+                    .store(true, Ordering::Relaxed);
+                (Instant::now(), None)
+            });
+            let is_due = since.elapsed() >= self.storage.options.rebuild_after
+                && failed.is_none_or(|at| at.elapsed() >= RETRY_AFTER);
+            if !now && !is_due {
+                continue;
+            }
+            match self.repair_wal(device, index) {
+                Ok(()) => {
+                    events.note("WAL repaired", &who, None, Some(since.elapsed()));
+                    known.remove(dir);
+                }
+                Err(error) => {
+                    *failed = Some(Instant::now());
+                    events.note_rarely("WAL repair failed", &who, error.to_string());
+                }
+            }
+        }
+    }
+
+    fn repair_wal(&self, device: &Device, index: usize) -> Result<(), Error> {
+        let faulty = device.nodes_without_wal();
+        let io = device.io_unless_stalled()?;
+        device.log().repair(index)?;
+        drop(io);
+        self.volume.update_wal_faults(device);
+        for node in faulty.iter().filter_map(|id| self.volume.node(id)) {
+            let acks: Vec<_> = node.with_copies(|copies| copies.iter().map(Copy::ack).collect());
+            for ack in acks {
+                self.volume.acknowledge_one(&node, ack);
+            }
+        }
+        Ok(())
+    }
+}

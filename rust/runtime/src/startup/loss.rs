@@ -1,0 +1,149 @@
+//! What an opening says when too much is lost, and what `salvage=True` lets it accept.
+
+use aurora_page::Lsn;
+use aurora_proto::{Manifest, Membership, NodeInfo, NodeSet, RecoveryError};
+use aurora_store::NodeIdentity;
+
+use crate::error::Error;
+use crate::meta::{clean_shutdown, layout};
+use crate::startup::wals::{self, OpenWals};
+use crate::storage::site::Site;
+
+/// The last resort, as errors name it.
+const SALVAGE: &str =
+    "or pass salvage=True to open what is left, which may lack the newest commits";
+
+/// The losses that the user has accepted.
+#[derive(Clone, Copy)]
+pub(crate) struct Consent {
+    /// The copies that are left are no read quorum.
+    pub(crate) too_few_copies: bool,
+    /// The cluster may end before the LSN at which it was closed.
+    pub(crate) fewer_commits: bool,
+}
+
+impl Consent {
+    /// Refuses to open with less than there was at the close, unless the user has accepted that.
+    pub(crate) fn check_closed(
+        self,
+        site: &mut Site,
+        manifest: &Manifest,
+        vdl: Lsn,
+    ) -> Result<(), Error> {
+        match clean_shutdown::check(manifest, vdl) {
+            Err(loss) if self.fewer_commits => {
+                note_salvage(site, &loss);
+                Ok(())
+            }
+            checked => checked,
+        }
+    }
+}
+
+/// Notes that the cluster opens in spite of this error.
+pub(crate) fn note_salvage(site: &mut Site, loss: &Error) {
+    let (home, text) = (site.dir.clone(), loss.to_string());
+    let fault = text
+        .rsplit_once("; ")
+        .map_or(&*text, |(fault, _remedy)| fault);
+    site.note("salvaged", &home, fault);
+}
+
+/// Whether these nodes are certain to have every acknowledged commit.
+pub(crate) fn is_read_quorum(manifest: &Manifest, nodes: NodeSet) -> bool {
+    let mut groups = manifest.pgs.iter();
+    groups.all(|pg| pg.read_quorum().satisfied(nodes))
+}
+
+/// The error for `living` nodes that are no read quorum. It names the WALs if they are to blame.
+pub(crate) fn too_much_lost(
+    site: &Site,
+    manifest: &Manifest,
+    logs: &[OpenWals],
+    living: NodeSet,
+) -> Error {
+    let is_there = |info: &&NodeInfo| {
+        let has_wal = wals::entries_of(logs, info.id).is_some();
+        !has_wal && NodeIdentity::read(&*site.disk, &layout::node_dir(&site.dir, info)).is_ok()
+    };
+    let unlogged: NodeSet = manifest
+        .nodes
+        .iter()
+        .filter(is_there)
+        .map(|n| n.id)
+        .collect();
+    if !is_read_quorum(manifest, living.union(unlogged)) {
+        return too_few(manifest, living.union(unlogged));
+    }
+    let detail = format!(
+        "too much of the WAL is lost to be sure of the newest commits ({}); put its files back or restore a backup, {SALVAGE}",
+        wals::losses(logs).join("; ")
+    );
+    let mut error = too_few(manifest, living);
+    match &mut error {
+        // Nodes on other disks may still come back.
+        Error::QuorumLost { hint, .. } if logs.len() > 1 => *hint = detail,
+        _ => error = Error::Corrupt { detail },
+    }
+    error
+}
+
+pub(crate) fn refused(manifest: &Manifest, living: NodeSet, error: RecoveryError) -> Error {
+    let tails = manifest.tails();
+    let lacks_full =
+        |pg: &Membership| !tails.is_empty() && !pg.nodes().difference(tails).is_subset(living);
+    match error {
+        RecoveryError::NotEnough { .. } => too_few(manifest, living),
+        RecoveryError::Hole { pg, .. } if manifest.membership(pg).is_some_and(lacks_full) => {
+            no_full_copy(
+                manifest,
+                living,
+                &format!("{error}, but a missing full copy may have them"),
+            )
+        }
+        other => Error::corrupt(other),
+    }
+}
+
+/// The error that names the missing nodes, when these are there.
+pub(crate) fn too_few(manifest: &Manifest, living: NodeSet) -> Error {
+    let missing = |info: &&NodeInfo| !living.contains(info.id);
+    if !living.is_empty() && living.is_subset(manifest.tails()) {
+        let why = "only log-only nodes (tails) are left, and they store no pages";
+        return no_full_copy(manifest, living, why);
+    }
+    // Of the group that has the fewest.
+    let left = |pg: &Membership| (pg.nodes().intersection(living).len(), pg.places.len());
+    let (have, of) = manifest.pgs.iter().map(left).min().unwrap_or_default();
+    Error::QuorumLost {
+        have,
+        of,
+        need: of / 2 + 1,
+        missing: manifest
+            .nodes
+            .iter()
+            .filter(missing)
+            .map(|info| info.path.clone())
+            .collect(),
+        hint: format!(
+            "bring the directories back (mount their disks or restore them) and reopen the cluster, {SALVAGE}"
+        ),
+    }
+}
+
+/// The same where none of these has all pages.
+fn no_full_copy(manifest: &Manifest, living: NodeSet, why: &str) -> Error {
+    let tails = manifest.tails();
+    let full = manifest
+        .nodes
+        .iter()
+        .filter(|info| !tails.contains(info.id));
+    let missing = full.clone().filter(|info| !living.contains(info.id));
+    Error::QuorumLost {
+        have: 0,
+        of: full.count(),
+        need: 1,
+        missing: missing.map(|info| info.path.clone()).collect(),
+        hint: format!("{why}; bring a missing node back and reopen the cluster"),
+    }
+}

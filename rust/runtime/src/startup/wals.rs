@@ -1,0 +1,198 @@
+//! The WALs at an opening: replay, salvage, conversion to another layout, and repair.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use aurora_proto::{Manifest, NodeId};
+use aurora_store::{FoundWals, KnownEnd, LogEntry, WalSet};
+
+use crate::error::Error;
+use crate::meta::wal_layout::{self, DeviceWals, WalMode};
+use crate::storage::site::Site;
+use crate::storage::stale_copy;
+use crate::volume::log_device::Device;
+
+/// The WALs of a device as they were found.
+pub(crate) struct OpenWals {
+    wals: DeviceWals,
+    found: FoundWals,
+    /// The user has accepted that `found.entries` may end early.
+    is_salvaged: bool,
+}
+
+/// Opens and replays the WALs of every device.
+pub(crate) fn open_all(site: &mut Site, manifest: &Manifest) -> Result<Vec<OpenWals>, Error> {
+    let mut all = Vec::new();
+    for wals in wal_layout::devices(&site.dir, manifest) {
+        let known = match wals.is_home {
+            true => stale_copy::known_end(manifest),
+            false => KnownEnd::default(),
+        };
+        let found = WalSet::open(site.wal_layout(manifest, &wals), known)?;
+        for (index, reason) in found.set.faults() {
+            site.note("WAL damaged", &wals.places[index].dir, reason);
+        }
+        let healed = wals.places.iter().zip(&found.healed_blocks);
+        for (place, blocks) in healed.filter(|(_, blocks)| **blocks > 0) {
+            let detail = format!("damaged blocks, replaced by other nodes' blocks: {blocks}");
+            site.note("WAL repaired", &place.dir, detail);
+        }
+        all.push(OpenWals {
+            wals,
+            found,
+            is_salvaged: false,
+        });
+    }
+    Ok(all)
+}
+
+/// What the WALs hold for a node; `None` if they may have lost something that it acknowledged.
+pub(crate) fn entries_of(all: &[OpenWals], node: NodeId) -> Option<&[LogEntry]> {
+    all.iter().find_map(|open| {
+        let index = open.wals.nodes.iter().position(|of| of.contains(node))?;
+        let is_usable = open.is_salvaged || open.found.is_complete || open.found.is_sound[index];
+        is_usable.then_some(&open.found.entries[..])
+    })
+}
+
+/// What is wrong with the WALs that cannot be trusted, for an error or an event.
+pub(crate) fn losses(all: &[OpenWals]) -> Vec<String> {
+    let incomplete = all.iter().filter(|open| !open.found.is_complete);
+    let faults = incomplete.flat_map(|open| open.found.set.faults());
+    faults.map(|(_, reason)| reason).collect()
+}
+
+/// Takes whatever can be read of the WALs that cannot be trusted. Changes nothing on disk.
+pub(crate) fn salvage(all: &mut [OpenWals]) {
+    for open in all.iter_mut().filter(|open| !open.found.is_complete) {
+        open.found.entries = open.found.set.layout().readable_entries();
+        open.is_salvaged = true;
+    }
+}
+
+/// Does what must be on disk before the manifest `recovering` is stored, and records it there: new WALs in the place of salvaged ones,
+/// and the copies for a change of layout. That one compare-and-swap then switches the cluster over.
+pub(crate) fn prepare(
+    site: &mut Site,
+    recovering: &mut Manifest,
+    all: &mut [OpenWals],
+    chosen: Option<WalMode>,
+) -> Result<(), Error> {
+    wal_layout::choose_mode(recovering, chosen);
+    for open in all {
+        let layout = open.found.set.layout();
+        let has_place = |dir: &PathBuf| dir.parent().is_some_and(|above| site.disk.exists(above));
+        let is_mounted = open.wals.is_home || has_place(&layout.places[0].dir);
+        if open.is_salvaged && is_mounted {
+            open.found.set = layout.clone().salvage(&open.found.entries)?;
+        }
+        if open.wals.is_home {
+            if open.is_salvaged || open.is_lost() {
+                stale_copy::note_new(recovering, &site.dir);
+            }
+            convert(site, recovering, open);
+        }
+    }
+    Ok(())
+}
+
+fn convert(site: &mut Site, recovering: &mut Manifest, open: &mut OpenWals) {
+    let mode = wal_layout::chosen_mode(recovering).unwrap_or(WalMode::PerZone);
+    let next = wal_layout::with_mode(recovering, mode);
+    let is_whole = open.found.is_complete || open.is_salvaged;
+    let is_due = is_whole && next.has_zone_wals() != recovering.has_zone_wals();
+    let Some(wals) = wal_layout::home(&site.dir, &next).filter(|_| is_due) else {
+        return;
+    };
+    let (home, layout) = (site.dir.clone(), site.wal_layout(&next, &wals));
+    match open.found.set.convert(layout) {
+        Ok(set) => {
+            let detail = match mode {
+                WalMode::PerZone => "to one WAL for each zone",
+                WalMode::Shared => "to one shared WAL",
+            };
+            site.note("WAL converted", &home, detail);
+            open.found.is_sound = vec![true; wals.places.len()];
+            (open.found.set, open.wals, *recovering) = (set, wals, next);
+        }
+        // A full disk must not keep the cluster closed. The next opening tries again.
+        Err(error) => site.note("WAL conversion failed", &home, error),
+    }
+}
+
+/// Removes the WALs of the layout that the stored manifest does not use: the old ones after a conversion, or the copies of one that
+/// was interrupted.
+pub(crate) fn remove_unused(site: &Site, manifest: &Manifest) {
+    let other = match manifest.has_zone_wals() {
+        true => wal_layout::with_mode(manifest, WalMode::Shared),
+        false => wal_layout::with_mode(manifest, WalMode::PerZone),
+    };
+    if other.has_zone_wals() != manifest.has_zone_wals()
+        && let Some(wals) = wal_layout::home(&site.dir, &other)
+    {
+        // Nothing reads them, and the next opening tries again.
+        let _ = site.wal_layout(manifest, &wals).remove();
+    }
+}
+
+/// Repairs faulty WALs and creates lost ones. `rebuilt` are the directories of the nodes that were just replaced by empty ones.
+pub(crate) fn make_devices(
+    site: &mut Site,
+    manifest: &Manifest,
+    all: Vec<OpenWals>,
+    rebuilt: &[PathBuf],
+) -> Result<Vec<Arc<Device>>, Error> {
+    let mut devices = Vec::new();
+    let has_others = all.len() > 1;
+    for open in all {
+        let dir = open.found.set.dir();
+        // A WAL inside a node's directory was set aside with it.
+        let made = if open.is_lost() || rebuilt.iter().any(|node| dir.starts_with(node)) {
+            if !open.wals.is_home && !dir.parent().is_some_and(|node| site.disk.exists(node)) {
+                continue;
+            }
+            site.create_device(manifest, open.wals).map_err(Error::from)
+        } else {
+            open.repair(site).map(|()| open.into_device())
+        };
+        match made {
+            Ok(device) => devices.push(device),
+            Err(_) if has_others => {}
+            Err(error) => return Err(error),
+        }
+    }
+    Ok(devices)
+}
+
+/// The devices of an opening that writes nothing.
+pub(crate) fn devices_as_found(all: Vec<OpenWals>) -> Vec<Arc<Device>> {
+    all.into_iter().map(OpenWals::into_device).collect()
+}
+
+impl OpenWals {
+    fn is_lost(&self) -> bool {
+        self.found.set.faults().len() == self.wals.places.len()
+    }
+
+    /// Repairs the WALs that do not count before those that do, so that a crash in between leaves no fewer that count.
+    fn repair(&self, site: &mut Site) -> Result<(), Error> {
+        let set = &self.found.set;
+        let mut faulty: Vec<usize> = set.faults().iter().map(|(index, _)| *index).collect();
+        faulty.sort_by_key(|index| self.found.is_sound[*index]);
+        let mut failed = None;
+        for index in faulty {
+            let dir = &self.wals.places[index].dir;
+            match set.repair(index) {
+                Ok(()) => site.note("WAL repaired", dir, "copied from another zone's WAL"),
+                Err(error) => site.note("WAL repair failed", dir, failed.insert(error)),
+            }
+        }
+        let fatal = failed.filter(|_| set.failure().is_some());
+        fatal.map_or(Ok(()), |error| Err(error.into()))
+    }
+
+    fn into_device(self) -> Arc<Device> {
+        let DeviceWals { nodes, is_home, .. } = self.wals;
+        Arc::new(Device::new(self.found.set, nodes, is_home))
+    }
+}

@@ -1,0 +1,111 @@
+//! One WAL for each zone: the conversion of a cluster, and what a faulty WAL does to the quorum.
+
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use aurora_runtime::{Cluster, Error, NodeState, OpenOptions, WalMode};
+use aurora_store::{Disk, MemDisk};
+
+use crate::common::{accounts, balance, eventually, put};
+
+const COMMITS: i64 = 40;
+
+fn open(disk: &MemDisk, wal: Option<WalMode>) -> Result<Cluster, Error> {
+    let options = OpenOptions {
+        wal,
+        rebuild_after: Duration::MAX,
+        ..OpenOptions::at("/c")
+    };
+    Cluster::open_on(options, Arc::new(disk.clone()))
+}
+
+/// A disk that lost its power after the last commit.
+fn written(wal: WalMode) -> MemDisk {
+    let disk = MemDisk::faulty();
+    let cluster = open(&disk, Some(wal)).unwrap();
+    let table = accounts(&cluster);
+    for key in 0..COMMITS {
+        put(&cluster, &table, &[(key, key)]).unwrap();
+    }
+    disk.crash(0)
+}
+
+fn assert_whole(cluster: &Cluster) {
+    let table = accounts(cluster);
+    for key in 0..COMMITS {
+        assert_eq!(balance(cluster, &table, key).unwrap(), Some(key));
+    }
+}
+
+fn has_wal(disk: &MemDisk, dir: &str) -> bool {
+    !disk.files(Path::new(dir)).is_empty()
+}
+
+#[test]
+fn a_crash_at_any_step_of_a_conversion_loses_nothing() {
+    let original = written(WalMode::Shared);
+    for step in 0.. {
+        let disk = original.crash(0);
+        disk.stop_after(step);
+        let opened = open(&disk, Some(WalMode::PerZone));
+        let (is_done, left) = (opened.is_ok(), disk.crash(step));
+        // Every other time the user changes their mind.
+        let wal = [WalMode::PerZone, WalMode::Shared][step as usize % 2];
+        assert_whole(&open(&left, Some(wal)).unwrap());
+        assert_eq!(has_wal(&left, "/c/log"), wal == WalMode::Shared, "{step}");
+        assert_eq!(
+            has_wal(&left, "/c/az2/log"),
+            wal == WalMode::PerZone,
+            "{step}"
+        );
+        if is_done {
+            return assert!(step > 30, "{step}");
+        }
+    }
+}
+
+#[test]
+fn a_disk_without_room_for_the_new_wals_keeps_the_old_one() {
+    let disk = written(WalMode::Shared);
+    disk.set_capacity(Some(disk.used_bytes() + (7 << 20)));
+    let cluster = open(&disk, Some(WalMode::PerZone)).unwrap();
+    assert_whole(&cluster);
+    assert!(
+        cluster
+            .events()
+            .iter()
+            .any(|event| event.what == "WAL conversion failed")
+    );
+    assert!(has_wal(&disk, "/c/log") && !has_wal(&disk, "/c/az1/log"));
+}
+
+#[test]
+fn the_nodes_of_a_missing_wal_count_in_no_quorum() {
+    let disk = written(WalMode::PerZone);
+    let cluster = open(&disk, None).unwrap();
+    let table = accounts(&cluster);
+    disk.remove_dir_all(Path::new("/c/az1/log")).unwrap();
+    put(&cluster, &table, &[(COMMITS, 0)]).unwrap();
+    let nodes = cluster.status().nodes;
+    let repairing = nodes
+        .iter()
+        .filter(|node| node.state == NodeState::Repairing);
+    assert_eq!(
+        repairing.map(|node| &*node.az).collect::<Vec<_>>(),
+        ["az1"; 2]
+    );
+    // Five nodes are left, and three of them have a WAL.
+    disk.remove_dir_all(Path::new("/c/az2/node3")).unwrap();
+    eventually("the node is found lost", || {
+        cluster.status().nodes[2].state == NodeState::Lost
+    });
+    let refused = put(&cluster, &table, &[(COMMITS, 1)]);
+    assert!(
+        matches!(refused, Err(Error::QuorumLost { .. })),
+        "{refused:?}"
+    );
+    cluster.repair_now().unwrap();
+    put(&cluster, &table, &[(COMMITS, 2)]).unwrap();
+    assert_whole(&open(&disk.crash(0), None).unwrap());
+}

@@ -1,0 +1,283 @@
+//! The commit path: appends one group to one WAL, or to several at once.
+//!
+//! ```text
+//!   reserve    every WAL gets zero-filled room; a full disk refuses here, before anything is written
+//!   lay out    the group is cut into fragments behind each tail
+//!   write      one write for each WAL, submitted together; a group that crosses into the next file takes another round
+//! ```
+
+use std::ops::Range;
+
+use parking_lot::MutexGuard;
+use smallvec::SmallVec;
+
+use super::block::{self, FRAGMENT_HEADER_BYTES, Fragment, HEADER_BYTES, Place};
+use super::device::{LogDevice, Tail};
+use super::files::LogFile;
+use super::token::PersistedToken;
+use super::{LogEntry, Position};
+use crate::disk::{DurableWrite, Submit, one_by_one};
+use crate::error::LogError;
+
+/// Buffers beyond this are given back after a large append.
+const BUFFER_KEPT_BYTES: usize = 1 << 20;
+
+/// A value for each WAL of a disk.
+pub(super) type PerWal<T> = SmallVec<[T; 3]>;
+
+/// What an append gave.
+#[derive(Debug)]
+pub struct Appended {
+    /// One token per ticket, in the order of entries and tickets.
+    pub tokens: Vec<PersistedToken>,
+    /// The end of the log after it.
+    pub end: Position,
+}
+
+impl Appended {
+    /// Redeems the tickets of entries that are on disk.
+    pub(super) fn new(entries: &[LogEntry], end: Position) -> Appended {
+        let mut tokens = Vec::with_capacity(entries.iter().map(|e| e.nodes().len()).sum());
+        entries.iter().for_each(|entry| entry.redeem(&mut tokens));
+        Appended { tokens, end }
+    }
+}
+
+/// The part of some consecutive stripes that lies in one file.
+pub(super) struct Piece {
+    file: LogFile,
+    bytes: Range<usize>,
+    offset: u64,
+}
+
+impl Piece {
+    pub(super) fn write<'a>(&'a self, stripes: &'a [u8]) -> DurableWrite<'a> {
+        DurableWrite {
+            file: &*self.file.file,
+            bytes: &stripes[self.bytes.clone()],
+            offset: self.offset,
+        }
+    }
+
+    /// Whether the write with this result is durable.
+    pub(super) fn check(&self, written: std::io::Result<()>) -> Result<(), LogError> {
+        let LogFile { path, file, .. } = &self.file;
+        // Bytes in a file without a name are gone with this process: that is not on disk [8].
+        match written.and_then(|()| file.is_linked()) {
+            Ok(true) => Ok(()),
+            Ok(false) => Err(LogError::Missing { path: path.clone() }),
+            Err(source) => Err(LogError::io(path)(source)),
+        }
+    }
+}
+
+/// One WAL's part in an append.
+struct Part<'a> {
+    log: &'a LogDevice,
+    tail: MutexGuard<'a, Tail>,
+    /// The trim mark, if the group starts a stripe, whose header makes the mark durable.
+    mark: Option<Position>,
+    pieces: SmallVec<[Piece; 1]>,
+    outcome: Result<(), LogError>,
+}
+
+/// Appends the entries as one group to each WAL, and returns the end of each or the reason why it failed.
+///
+/// # Errors
+/// [`LogError::Full`] if any WAL has no room. Then none has taken the group.
+pub(super) fn append_to_all(
+    logs: &[&LogDevice],
+    entries: &[LogEntry],
+    submit: Submit,
+) -> Result<PerWal<Result<Position, LogError>>, LogError> {
+    let mut parts: PerWal<Part<'_>> = logs.iter().map(|log| Part::new(log)).collect();
+    if let Some(first) = parts.first_mut().filter(|_| !entries.is_empty()) {
+        let mut group = std::mem::take(&mut first.tail.body);
+        group.clear();
+        for entry in entries {
+            entry.encode_into(&mut group, &mut first.tail.scratch);
+        }
+        for part in parts.iter_mut().filter(|part| part.outcome.is_ok()) {
+            match part.reserve(group.len()) {
+                Err(full @ LogError::Full { .. }) => return Err(full),
+                outcome => part.outcome = outcome,
+            }
+        }
+        for part in parts.iter_mut().filter(|part| part.outcome.is_ok()) {
+            part.stage(&group);
+        }
+        parts[0].tail.body = group;
+        write(&mut parts, submit);
+    }
+    Ok(parts.into_iter().map(Part::finish).collect())
+}
+
+/// Writes the pieces of each WAL in order: a file must have its first stripe before the next file has one.
+fn write(parts: &mut [Part<'_>], submit: Submit) {
+    let rounds = parts.iter().map(|part| part.pieces.len()).max();
+    for round in 0..rounds.unwrap_or(0) {
+        let is_due = |part: &Part<'_>| part.outcome.is_ok() && round < part.pieces.len();
+        let due = parts.iter().filter(|part| is_due(part));
+        let writes: PerWal<_> = due
+            .map(|part| part.pieces[round].write(&part.tail.buf))
+            .collect();
+        let results = submit(&writes);
+        drop(writes);
+        for (part, written) in parts.iter_mut().filter(|part| is_due(part)).zip(results) {
+            if let Err(error) = part.pieces[round].check(written) {
+                part.poison(&error);
+            }
+        }
+    }
+}
+
+impl<'a> Part<'a> {
+    fn new(log: &'a LogDevice) -> Part<'a> {
+        let tail = log.tail.lock();
+        let poisoned = tail.poison.clone().map(|reason| log.poison_error(reason));
+        Part {
+            log,
+            tail,
+            mark: None,
+            pieces: SmallVec::new(),
+            outcome: poisoned.map_or(Ok(()), Err),
+        }
+    }
+
+    /// Finds the files for a group of `len` bytes.
+    fn reserve(&mut self, len: usize) -> Result<(), LogError> {
+        let (shape, tail) = (&self.log.shape, &self.tail);
+        let first = tail.stripe + u64::from(block::room(tail.at, len) == 0);
+        let last = last_stripe(tail.stripe, tail.at, len);
+        if shape.generation(tail.stripe) != shape.generation(last) {
+            self.log.release()?;
+        }
+        self.pieces = self.log.pieces(first..last + 1)?;
+        Ok(())
+    }
+
+    fn stage(&mut self, group: &[u8]) {
+        let (was, trimmed) = (self.tail.stripe, self.log.points.lock().trimmed);
+        self.log.lay_out(&mut self.tail, group, trimmed);
+        self.mark = (self.tail.stripe > was).then_some(trimmed);
+    }
+
+    fn poison(&mut self, error: &LogError) {
+        self.tail.poison = Some(error.to_string());
+        self.outcome = Err(self.log.poison_error(error.to_string()));
+    }
+
+    /// Publishes the new end, and keeps only the last stripe in memory.
+    fn finish(mut self) -> Result<Position, LogError> {
+        self.outcome?;
+        let tail = &mut *self.tail;
+        tail.buf
+            .drain(..tail.buf.len() - self.log.shape.stripe_bytes());
+        if tail.buf.capacity() > BUFFER_KEPT_BYTES {
+            tail.buf.shrink_to(BUFFER_KEPT_BYTES);
+            (tail.body, tail.scratch) = (Vec::new(), Vec::new());
+        }
+        let mut points = self.log.points.lock();
+        points.end = tail.position();
+        points.trimmed_durable = self.mark.unwrap_or(points.trimmed_durable);
+        Ok(points.end)
+    }
+}
+
+impl LogDevice {
+    /// Writes the entries to the blocks of all nodes and syncs once: when it returns, they are on disk [8].
+    ///
+    /// A failed write or sync poisons the device for ever. [`LogError::Full`] is the exception: it is noticed before
+    /// anything is written.
+    pub fn append(&self, entries: &[LogEntry]) -> Result<Appended, LogError> {
+        let end = append_to_all(&[self], entries, one_by_one)?.remove(0)?;
+        Ok(Appended::new(entries, end))
+    }
+
+    fn poison_error(&self, reason: String) -> LogError {
+        let path = self.dir.clone();
+        LogError::Poisoned { path, reason }
+    }
+
+    /// Attaches and zero-fills the files of some stripes.
+    pub(super) fn pieces(&self, stripes: Range<u64>) -> Result<SmallVec<[Piece; 1]>, LogError> {
+        let at = |stripe: u64| (stripe - stripes.start) as usize * self.shape.stripe_bytes();
+        let mut pieces = SmallVec::new();
+        let mut stripe = stripes.start;
+        while stripe < stripes.end {
+            let generation = self.shape.generation(stripe);
+            let end = stripes
+                .end
+                .min((generation + 1) * self.shape.stripes_per_file);
+            let (bytes, offset) = (at(stripe)..at(end), self.shape.offset(stripe));
+            let file = self.files.attach(generation)?;
+            self.files.fill(&file, offset + bytes.len() as u64)?;
+            pieces.push(Piece {
+                file,
+                bytes,
+                offset,
+            });
+            stripe = end;
+        }
+        Ok(pieces)
+    }
+
+    /// Cuts a group into fragments behind what the tail holds.
+    fn lay_out(&self, tail: &mut Tail, group: &[u8], trimmed: Position) {
+        let stripe_bytes = self.shape.stripe_bytes();
+        let mut rest = group;
+        let mut index = 0;
+        while !rest.is_empty() {
+            let len = block::room(tail.at, rest.len());
+            if len == 0 {
+                if index == 0 {
+                    // The tail was full: it stays as it is on disk.
+                    tail.buf.clear();
+                }
+                tail.stripe += 1;
+                tail.at = HEADER_BYTES;
+                block::push_stripe(
+                    &mut tail.buf,
+                    self.shape.nodes,
+                    self.shape.salt,
+                    tail.stripe,
+                    trimmed,
+                );
+                continue;
+            }
+            let (body, behind) = rest.split_at(len);
+            let start = tail.buf.len() - stripe_bytes;
+            let place = Place {
+                salt: self.shape.salt,
+                stripe: tail.stripe,
+                at: tail.at,
+            };
+            let fragment = Fragment {
+                group: tail.group,
+                index,
+                last: behind.is_empty(),
+                len,
+            };
+            block::put_fragment(&mut tail.buf[start..], place, fragment, body);
+            tail.at += FRAGMENT_HEADER_BYTES + len;
+            index += 1;
+            rest = behind;
+        }
+        tail.group += 1;
+    }
+}
+
+/// The stripe in which a group of `len` bytes ends when it begins behind `at` in `stripe`.
+fn last_stripe(mut stripe: u64, mut at: usize, mut len: usize) -> u64 {
+    while len > 0 {
+        let room = block::room(at, len);
+        if room == 0 {
+            stripe += 1;
+            at = HEADER_BYTES;
+        } else {
+            len -= room;
+            at += FRAGMENT_HEADER_BYTES + room;
+        }
+    }
+    stripe
+}

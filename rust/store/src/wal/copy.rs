@@ -1,0 +1,72 @@
+//! Copies records from one WAL to another, stripe by stripe.
+//!
+//! Where a fragment lies depends only on the groups before it, not on the number of blocks in a stripe. So WALs that took the same groups
+//! have the same fragments at the same places, whichever nodes they serve, and one [`Position`](super::Position) is valid in all.
+
+use super::block::{self, BLOCK_BYTES, FRAGMENT_HEADER_BYTES, HEADER_BYTES, Place};
+use super::device::LogDevice;
+use crate::error::LogError;
+
+/// Stripes in one write.
+const STRIPES_AT_ONCE: u64 = 64;
+
+impl LogDevice {
+    /// Whether this WAL ends with the same bytes that `source` has at that place. A group that was never acknowledged may differ.
+    pub(super) fn is_prefix_of(&self, source: &LogDevice) -> bool {
+        let tail = self.tail.lock();
+        let mut theirs = Vec::new();
+        let used = HEADER_BYTES..tail.at;
+        let read = self.read_from(source, tail.stripe, &mut theirs);
+        used.is_empty() || read.is_ok() && theirs[used.clone()] == tail.buf[used]
+    }
+
+    /// Writes the stripes of `source` from this WAL's tail on. The caller then reopens this WAL, which checks the result.
+    pub(super) fn copy_from(&self, source: &LogDevice) -> Result<(), LogError> {
+        let (from, end) = (self.position().stripe, source.position());
+        if end.groups() == 0 {
+            return Ok(());
+        }
+        let mut stripes = Vec::new();
+        for first in (from..=end.stripe).step_by(STRIPES_AT_ONCE as usize) {
+            let range = first..(first + STRIPES_AT_ONCE).min(end.stripe + 1);
+            stripes.clear();
+            for stripe in range.clone() {
+                self.read_from(source, stripe, &mut stripes)?;
+            }
+            for piece in self.pieces(range)? {
+                piece.check(piece.write(&stripes).run())?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Appends a stripe in this WAL's shape to `out`, with the intact fragments that `source` has there.
+    fn read_from(
+        &self,
+        source: &LogDevice,
+        stripe: u64,
+        out: &mut Vec<u8>,
+    ) -> Result<(), LogError> {
+        let missing = || LogError::Missing {
+            path: source.dir.clone(),
+        };
+        let file = source.files.attached(source.shape.generation(stripe));
+        let file = file.ok_or_else(missing)?;
+        let mut read = vec![0; source.shape.stripe_bytes()];
+        file.file
+            .read_exact_at(&mut read, source.shape.offset(stripe))
+            .map_err(LogError::io(&file.path))?;
+        let (start, salt, trimmed) = (out.len(), self.shape.salt, self.points.lock().trimmed);
+        block::push_stripe(out, self.shape.nodes, salt, stripe, trimmed);
+        let mut place = Place {
+            salt,
+            stripe,
+            at: HEADER_BYTES,
+        };
+        while let Some((fragment, body)) = block::any_copy(read.chunks_exact(BLOCK_BYTES), place) {
+            block::put_fragment(&mut out[start..], place, fragment, body);
+            place.at += FRAGMENT_HEADER_BYTES + fragment.len;
+        }
+        Ok(())
+    }
+}

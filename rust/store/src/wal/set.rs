@@ -1,0 +1,278 @@
+//! The WALs of one disk, one for each zone, used as one.
+//!
+//! Every healthy WAL takes every group, and an append waits for all of them. Each therefore has the whole log of the disk, and a damaged
+//! one is repaired by copying another. An append needs half of the WALs and an opening needs more than half, so an opening always finds
+//! one that has every acknowledged group.
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use aurora_proto::NodeSet;
+use parking_lot::{Mutex, RwLock};
+
+use super::append::{Appended, PerWal, append_to_all};
+use super::device::{LogConfig, LogDevice, Shape};
+use super::{LogEntry, Position};
+use crate::disk::{Disk, Submit};
+use crate::error::LogError;
+
+/// The place and shape of one WAL.
+#[derive(Clone, Debug)]
+pub struct WalPlace {
+    /// Its directory.
+    pub dir: PathBuf,
+    /// The nodes that have a block in each stripe.
+    pub blocks: NodeSet,
+    /// Its sizes.
+    pub config: LogConfig,
+}
+
+/// The WALs of a disk, and how to reach them.
+#[derive(Clone, Debug)]
+pub struct WalLayout {
+    /// The disk.
+    pub disk: Arc<dyn Disk>,
+    /// One or more WALs. A WAL's index is its position here.
+    pub places: Vec<WalPlace>,
+    /// Any number that the WALs of other clusters are unlikely to have.
+    pub salt: u64,
+    /// Performs the writes of an append.
+    pub submit: Submit,
+}
+
+impl WalLayout {
+    pub(super) fn shape(&self, index: usize) -> Shape {
+        let place = &self.places[index];
+        Shape::new(place.blocks, self.salt, place.config)
+    }
+
+    /// Replaces whatever is at a place with an empty WAL.
+    pub(super) fn create(&self, index: usize, start: Position) -> Result<LogDevice, LogError> {
+        let dir = &self.places[index].dir;
+        super::files::remove_all(&*self.disk, dir)?;
+        LogDevice::create_at(self.disk.clone(), dir, self.shape(index), start)
+    }
+
+    /// Removes the files of all WALs, and their directories unless something else is in them.
+    pub fn remove(&self) -> Result<(), LogError> {
+        self.places.iter().try_for_each(|WalPlace { dir, .. }| {
+            super::files::remove_all(&*self.disk, dir)?;
+            if self.disk.list(dir).is_ok_and(|names| names.is_empty()) {
+                self.disk.remove_dir_all(dir).map_err(LogError::io(dir))?;
+            }
+            Ok(())
+        })
+    }
+}
+
+/// One WAL of a set.
+#[derive(Clone, Debug)]
+pub(super) enum Member {
+    /// It has every group, and takes the next.
+    Healthy(Arc<LogDevice>),
+    /// It lacks at most the last group, as a crash may leave it.
+    Behind(Arc<LogDevice>),
+    /// It has failed for this reason.
+    Failed(String),
+}
+
+/// The WALs of one disk.
+///
+/// One append or repair at a time; `used_bytes`, `position`, `trim` and `prepare` never wait for one.
+#[derive(Debug)]
+pub struct WalSet {
+    pub(super) layout: WalLayout,
+    pub(super) members: RwLock<Vec<Member>>,
+    end: Mutex<Position>,
+    /// Held for a whole append or repair.
+    writing: Mutex<()>,
+}
+
+impl WalSet {
+    /// Makes empty WALs.
+    pub fn create(layout: WalLayout) -> Result<WalSet, LogError> {
+        let create = |index| {
+            Ok(Member::Healthy(
+                layout.create(index, Position::START)?.into(),
+            ))
+        };
+        let members: Result<_, LogError> = (0..layout.places.len()).map(create).collect();
+        Ok(WalSet::new(layout, members?, Position::START))
+    }
+
+    pub(super) fn new(layout: WalLayout, members: Vec<Member>, end: Position) -> WalSet {
+        WalSet {
+            layout,
+            members: RwLock::new(members),
+            end: Mutex::new(end),
+            writing: Mutex::new(()),
+        }
+    }
+
+    pub(super) fn healthy(&self) -> PerWal<(usize, Arc<LogDevice>)> {
+        let members = self.members.read();
+        let healthy = |(index, member): (usize, &Member)| match member {
+            Member::Healthy(log) => Some((index, log.clone())),
+            Member::Behind(_) | Member::Failed(_) => None,
+        };
+        members.iter().enumerate().filter_map(healthy).collect()
+    }
+
+    fn fail(&self, index: usize, error: &LogError) {
+        self.members.write()[index] = Member::Failed(error.to_string());
+    }
+
+    /// Writes the entries to every healthy WAL: when it returns, they are on disk [8]. A WAL that fails is left out until it is
+    /// repaired, and the caller must not count its nodes' acknowledgements: see [`WalSet::faults`].
+    ///
+    /// # Errors
+    /// [`LogError::Full`] before anything is written; a WAL's error when fewer than half are left.
+    pub fn append(&self, entries: &[LogEntry]) -> Result<Appended, LogError> {
+        let _writing = self.writing.lock();
+        if let Some(reason) = self.failure() {
+            let path = self.dir().to_path_buf();
+            return Err(LogError::Poisoned { path, reason });
+        }
+        let healthy = self.healthy();
+        let logs: PerWal<&LogDevice> = healthy.iter().map(|(_, log)| &**log).collect();
+        let outcomes = append_to_all(&logs, entries, self.layout.submit)?;
+        let mut failed = None;
+        for ((index, _), outcome) in healthy.iter().zip(outcomes) {
+            match outcome {
+                Ok(end) => *self.end.lock() = end,
+                Err(error) => self.fail(*index, failed.insert(error)),
+            }
+        }
+        match failed.filter(|_| self.failure().is_some()) {
+            Some(error) => Err(error),
+            None => Ok(Appended::new(entries, self.position())),
+        }
+    }
+
+    /// Why the set takes no appends, if too few WALs are healthy.
+    pub fn failure(&self) -> Option<String> {
+        let faults = self.faults();
+        let too_many = faults.len() * 2 > self.layout.places.len();
+        let reasons = faults.into_iter().map(|(_, reason)| reason);
+        too_many.then(|| reasons.collect::<Vec<_>>().join("; "))
+    }
+
+    /// The WALs that need a repair, each with the reason.
+    pub fn faults(&self) -> Vec<(usize, String)> {
+        let fault = |(index, member): (usize, &Member)| match member {
+            Member::Healthy(_) => None,
+            Member::Behind(log) => {
+                let dir = log.dir().display();
+                Some((index, format!("{dir}: the WAL lacks the last write")))
+            }
+            Member::Failed(reason) => Some((index, reason.clone())),
+        };
+        let members = self.members.read();
+        members.iter().enumerate().filter_map(fault).collect()
+    }
+
+    /// Looks for files that were removed or truncated, which an append does not always notice.
+    pub fn check(&self) {
+        for (index, log) in self.healthy() {
+            if let Err(error) = log.check() {
+                self.fail(index, &error);
+            }
+        }
+    }
+
+    /// Makes a faulty WAL a copy of a healthy one. Appends wait meanwhile.
+    pub fn repair(&self, index: usize) -> Result<(), LogError> {
+        let _writing = self.writing.lock();
+        let member = self.members.read()[index].clone();
+        let behind = match member {
+            Member::Healthy(_) => return Ok(()),
+            Member::Behind(log) => Some(log),
+            Member::Failed(_) => None,
+        };
+        let log = self.copy_to(&self.layout, index, behind)?;
+        self.members.write()[index] = Member::Healthy(log);
+        Ok(())
+    }
+
+    /// Copies the log into WALs at other places, and syncs them. The caller then records the new layout durably, and only after that
+    /// removes the old one. A crash before the record leaves the old WALs in charge, and the next attempt replaces the partial copies.
+    pub fn convert(&self, layout: WalLayout) -> Result<WalSet, LogError> {
+        let _writing = self.writing.lock();
+        let copy = |index| self.copy_to(&layout, index, None).map(Member::Healthy);
+        let members: Result<_, LogError> = (0..layout.places.len()).map(copy).collect();
+        Ok(WalSet::new(layout, members?, self.position()))
+    }
+
+    /// Completes the WAL `behind`, or makes a new one, from the first healthy WAL that gives a whole copy.
+    fn copy_to(
+        &self,
+        layout: &WalLayout,
+        index: usize,
+        behind: Option<Arc<LogDevice>>,
+    ) -> Result<Arc<LogDevice>, LogError> {
+        let dir = &layout.places[index].dir;
+        let copy = |source: &LogDevice| {
+            let trimmed = source.points.lock().trimmed;
+            match &behind {
+                Some(log) => log.copy_from(source)?,
+                None => layout.create(index, trimmed)?.copy_from(source)?,
+            }
+            let (log, _) = LogDevice::open_as(layout.disk.clone(), dir, layout.shape(index))?;
+            check_end(&log, source.position().groups())?;
+            Ok(Arc::new(log))
+        };
+        let mut copied = Err(LogError::Missing { path: dir.clone() });
+        for (_, source) in self.healthy() {
+            copied = copied.or_else(|_| copy(&source));
+        }
+        copied
+    }
+
+    /// Makes the next files ahead of need. The shell calls it in the background, again as long as it says true.
+    pub fn prepare(&self) -> Result<bool, LogError> {
+        let steps: PerWal<_> = self.healthy().iter().map(|(_, l)| l.prepare()).collect();
+        steps
+            .into_iter()
+            .try_fold(false, |any, step| Ok(step? || any))
+    }
+
+    /// Gives up what is before `position`: see [`LogDevice::trim`]. All nodes of the disk must have it in layers.
+    pub fn trim(&self, position: Position) -> Result<(), LogError> {
+        let healthy = self.healthy();
+        let trimmed: PerWal<_> = healthy.iter().map(|(_, l)| l.trim(position)).collect();
+        trimmed.into_iter().collect()
+    }
+
+    /// The end of the log: everything appended so far is before it.
+    pub fn position(&self) -> Position {
+        *self.end.lock()
+    }
+
+    /// Bytes between the trim position and the end, over all WALs: what opening would have to read.
+    pub fn used_bytes(&self) -> u64 {
+        self.healthy().iter().map(|(_, log)| log.used_bytes()).sum()
+    }
+
+    /// Where the WALs are.
+    pub fn layout(&self) -> &WalLayout {
+        &self.layout
+    }
+
+    /// The directory of the first WAL, which stands for the set in messages.
+    pub fn dir(&self) -> &Path {
+        &self.layout.places[0].dir
+    }
+}
+
+/// Fails if a WAL has fewer groups than it must have.
+pub(super) fn check_end(log: &LogDevice, expected: u64) -> Result<(), LogError> {
+    let (path, got) = (log.dir().to_path_buf(), log.position().groups());
+    match got >= expected {
+        true => Ok(()),
+        false => Err(LogError::Short {
+            path,
+            expected,
+            got,
+        }),
+    }
+}

@@ -1,0 +1,67 @@
+//! Damages one zone's WAL, its newest records above all, and cuts the power during repairs and conversions.
+
+use std::io;
+use std::path::Path;
+
+use aurora_store::{Disk, MemDisk, OpenMode};
+
+use crate::world::World;
+
+/// Bytes of a stripe with two blocks.
+const STRIPE_BYTES: u64 = 8 << 10;
+
+impl World {
+    /// Stops the machine and damages one file of one WAL. The other two WALs must make up for it.
+    pub(super) fn damage_wal(&mut self) {
+        let machine = &self.machines[0];
+        let is_sound = |wals: &aurora_store::WalSet| wals.faults().is_empty();
+        let bears = machine.has_zone_wals() && !machine.wal_is_damaged;
+        if !bears || !machine.log.as_ref().is_some_and(is_sound) {
+            return;
+        }
+        let place = self.chaos.pick(&machine.wal_layout(true).places).clone();
+        self.crash(0);
+        self.machines[0].wal_is_damaged = true;
+        let disk = self.machines[0].disk.mem().clone();
+        let file = self.chaos.pick(&disk.files(&place.dir)).clone();
+        let done = self
+            .damage_file(&disk, &file)
+            .expect("a crashed disk has no faults");
+        self.note(format_args!("{} {done}", file.display()));
+    }
+
+    fn damage_file(&mut self, disk: &MemDisk, path: &Path) -> io::Result<&'static str> {
+        let file = disk.open(path, OpenMode::ReadWrite)?;
+        let mut bytes = vec![0; file.len()? as usize];
+        file.read_exact_at(&mut bytes, 0)?;
+        let used = bytes.iter().rposition(|byte| *byte != 0).unwrap_or(0) as u64;
+        let newest = used.saturating_sub(self.chaos.below(3 * STRIPE_BYTES));
+        let done = match self.chaos.below(5) {
+            0 => disk.remove_file(path).map(|()| "is removed"),
+            1 => file.set_len(newest).map(|()| "is truncated"),
+            2 => file
+                .write_all_at(&vec![0xa5; (used - newest) as usize], newest)
+                .map(|()| "has its newest records overwritten"),
+            _ => file
+                .write_all_at(&vec![0; bytes.len() - newest as usize], newest)
+                .map(|()| "has its end zeroed"),
+        };
+        file.sync_data()?;
+        disk.sync_dir(path.parent().unwrap_or(path))?;
+        done
+    }
+
+    /// Lets a machine that has just started repair or convert its WALs. False if the power fails meanwhile.
+    pub(crate) fn tend_wals(&mut self, machine: usize) -> bool {
+        if !self.ending && self.chaos.chance(500) {
+            let changes = self.chaos.below(40);
+            self.machines[machine].disk.mem().stop_after(changes);
+        }
+        match self.machines[machine].tend_wals() {
+            Ok(()) => self.machines[machine].wal_is_damaged = false,
+            Err(_) if self.machines[machine].disk.mem().has_stopped() => self.crash(machine),
+            Err(error) => self.fail(format!("m{machine} cannot repair its WALs: {error}")),
+        }
+        self.machines[machine].up
+    }
+}
