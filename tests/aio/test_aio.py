@@ -15,6 +15,7 @@ import pytest
 import aurora_engine as au
 from aurora_engine import col
 from aurora_engine import exceptions as ex
+from tests.support import PATIENCE_S
 
 
 class Account(au.Row, key="id"):
@@ -81,7 +82,7 @@ async def test_a_thousand_commits_are_in_flight_at_once(db: au.Cluster, accounts
 async def test_operations_of_one_transaction_may_be_gathered(db: au.Cluster, accounts: au.Table[Account]) -> None:
     async with db.aio.transaction() as tx:
         rows = await asyncio.gather(*(tx.get(accounts, number) for number in range(10)))
-        await asyncio.wait_for(tx.delete(accounts, 1), timeout=5)
+        await asyncio.wait_for(tx.delete(accounts, 1), timeout=PATIENCE_S)
     assert [row.id for row in rows if row] == list(range(10))
 
 
@@ -347,7 +348,7 @@ async def test_a_cancelled_load_leaves_nothing(db: au.Cluster, accounts: au.Tabl
         try:
             yield Account(300, "first")
             loop.call_soon_threadsafe(given.set)
-            go_on.wait(30)
+            go_on.wait(PATIENCE_S)
             yield Account(301, "second")
         finally:
             ended.set()

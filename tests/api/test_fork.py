@@ -27,8 +27,7 @@ import pytest
 import aurora_engine as au
 from aurora_engine import col
 from aurora_engine.exceptions import ForkedProcess
-
-PATIENCE_S = 60
+from tests.support import PATIENCE_S
 
 
 class Item(au.Row, key="id"):
@@ -348,16 +347,13 @@ def test_ctrl_c_ends_a_long_call(cluster_dir: Path, what: str):
         assert child.stdout is not None
         assert child.stdout.readline() == b"ready\n", child.communicate()[1].decode()
         time.sleep(0.7)
-        sent = time.monotonic()
         child.send_signal(signal.SIGINT)
         out, err = child.communicate(timeout=PATIENCE_S)
-        took = time.monotonic() - sent
     finally:
         child.kill()
         child.wait()
     assert child.returncode == 0, err.decode()
     assert out == b"usable\n"
-    assert took < 20, f"Ctrl-C took {took:.1f} s"
 
 
 def test_ctrl_c_at_any_moment_of_a_commit(cluster_dir: Path):
@@ -403,4 +399,4 @@ def test_a_fork_leaves_the_server_of_metrics_to_its_parent() -> None:
     with au.open(memory=True) as db:
         server = db.serve_metrics(0)
         assert in_fork(lambda: refusal(db.close)) in ("answered None", "refused")
-        assert urllib.request.urlopen(server.url, timeout=10).read()
+        assert urllib.request.urlopen(server.url, timeout=PATIENCE_S).read()

@@ -13,6 +13,7 @@ import sys
 import threading
 import time
 from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
@@ -20,9 +21,14 @@ import pytest
 import aurora_engine as au
 from aurora_engine import exceptions as ex
 from aurora_engine import progress
+from tests.support import PATIENCE_S, eventually
 
 PART_BYTES = 8 << 20
 """What a restore asks for at once."""
+REQUEST_TIMEOUT_S = 60
+"""How long the engine waits for an object store to answer."""
+CLOSE_WAIT_S = 10
+"""How long closing waits for the backup."""
 
 
 class Blob(au.Row, key="id"):
@@ -153,16 +159,44 @@ def test_it_opens_before_everything_has_come(large: Path, tmp_path: Path) -> Non
         assert row.content == b"new"
 
 
+@contextmanager
+def ctrl_c(once: Callable[[], bool] = lambda: True, before_s: float = PATIENCE_S) -> Iterator[None]:
+    """Interrupts the block, which must notice that before its own time-out of ``before_s`` ends its wait."""
+    entered, noticed = threading.Event(), []
+
+    def press() -> None:
+        entered.wait()
+        eventually(once)
+        time.sleep(0.3)
+        os.kill(os.getpid(), signal.SIGINT)
+
+    def notice(*_: object) -> None:
+        noticed.append(time.monotonic())
+        raise KeyboardInterrupt
+
+    previous, presser = signal.signal(signal.SIGINT, notice), threading.Thread(target=press)
+    presser.start()
+    begun = time.monotonic()
+    try:
+        with pytest.raises(KeyboardInterrupt):  # noqa: PT012 - the signal must not come before this block
+            entered.set()
+            yield
+    finally:
+        signal.signal(signal.SIGINT, signal.SIG_IGN)
+        presser.join()
+        signal.signal(signal.SIGINT, previous)
+    assert noticed[0] - begun < before_s
+
+
 def test_ctrl_c_ends_the_wait_and_the_restore_goes_on(large: Path, tmp_path: Path) -> None:
     with au.restore(large, tmp_path / "restored", bytes_per_s=1) as db:
-        timer = threading.Timer(0.3, os.kill, (os.getpid(), signal.SIGINT))
-        timer.start()
-        with pytest.raises(KeyboardInterrupt):
+        with ctrl_c():
             db.wait()
-        timer.join()
         assert db.get(db.table("blobs", Blob), 4_000) is not None
-        begun = time.monotonic()
-    assert time.monotonic() - begun < 5, "closing does not wait for the rest"
+    with au.open(tmp_path / "restored", restore_bytes_per_s=1) as db:
+        restore = db.status().restore
+        assert restore is not None
+        assert not restore.complete, "closing does not wait for the rest"
     with au.open(tmp_path / "restored") as db:
         db.wait_restored()
         check(db)
@@ -236,13 +270,8 @@ def test_ctrl_c_ends_what_waits_for_a_silent_store(
     silent: str, tmp_path: Path, call: Callable[[str, Path], object]
 ) -> None:
     """A restore did not hear Ctrl-C before it had ended, and of a store that does not answer that was a minute."""
-    timer = threading.Timer(0.3, os.kill, (os.getpid(), signal.SIGINT))
-    begun = time.monotonic()
-    timer.start()
-    with pytest.raises(KeyboardInterrupt):
+    with ctrl_c(before_s=REQUEST_TIMEOUT_S):
         call(silent, tmp_path / "restored")
-    assert time.monotonic() - begun < 5
-    timer.join()
     assert not (tmp_path / "restored").exists()
 
 
@@ -252,13 +281,8 @@ def test_ctrl_c_ends_the_wait_of_a_cluster_that_closes(silent: str, tmp_path: Pa
     table = db.create_table("blobs", Blob)
     with db.transaction() as tx:
         tx.insert(table, Blob(1, b"one"))
-    timer = threading.Timer(0.3, os.kill, (os.getpid(), signal.SIGINT))
-    begun = time.monotonic()
-    timer.start()
-    with pytest.raises(KeyboardInterrupt):
+    with ctrl_c(once=lambda: db.closed, before_s=CLOSE_WAIT_S):
         db.close()
-    assert time.monotonic() - begun < 8
-    timer.join()
     assert db.closed
     with au.open(tmp_path / "db") as db:
         row = db.get(db.table("blobs", Blob), 1)

@@ -9,6 +9,7 @@ import pytest
 
 import aurora_engine as au
 from aurora_engine import exceptions as ex
+from tests.support import PATIENCE_S
 
 STEPS = 60
 
@@ -72,7 +73,7 @@ class Walk:
     def replicas(self) -> None:
         table = self.db.table("readings", Reading)
         for name in self.db.instances[1:]:
-            with self.db.instance(name).view(after=self.db.vdl, timeout=30) as view:
+            with self.db.instance(name).view(after=self.db.vdl, timeout=PATIENCE_S) as view:
                 assert content(view, table) == self.model, name
 
     def failover(self) -> None:

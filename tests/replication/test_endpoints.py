@@ -14,6 +14,7 @@ import pytest
 
 import aurora_engine as au
 from aurora_engine import exceptions as ex
+from tests.support import PATIENCE_S
 
 
 class Reading(au.Row, key="id"):
@@ -163,7 +164,7 @@ def test_who_reads_its_writes_is_not_sent_to_a_replica_that_stands_still(db: au.
         for value in range(6):
             with db.transaction() as tx:
                 tx.upsert(readings, Reading(1, value))
-            assert endpoint.get(readings, 1, after=tx.committed, timeout=30) == Reading(1, value)
+            assert endpoint.get(readings, 1, after=tx.committed, timeout=PATIENCE_S) == Reading(1, value)
             with endpoint.view(at=tx.committed) as view:
                 assert view.get(readings, 1) == Reading(1, value)
             with endpoint.transaction(timeout=0) as reading:
@@ -171,7 +172,7 @@ def test_who_reads_its_writes_is_not_sent_to_a_replica_that_stands_still(db: au.
     db._instance("quick")._pause(True)
     with db.transaction() as tx:
         tx.delete(readings, 1)
-    assert db.reader.get(readings, 1, after=tx.committed, timeout=30) is None
+    assert db.reader.get(readings, 1, after=tx.committed, timeout=PATIENCE_S) is None
     with pytest.raises(ex.ReplicaLag):
         db.endpoints["pair"].view(after=tx.committed, timeout=dt.timedelta(milliseconds=50))
     with pytest.raises(ex.ReplicaLag):
@@ -194,7 +195,7 @@ def test_a_wait_at_a_replica_that_stands_still_ends_when_another_has_the_commit(
         return slow
 
     monkeypatch.setattr(au.Endpoint, "pick", pick)
-    assert db.reader.get(readings, 1, after=tx.committed, timeout=30) == Reading(1, 1)
+    assert db.reader.get(readings, 1, after=tx.committed, timeout=PATIENCE_S) == Reading(1, 1)
 
 
 @pytest.mark.parametrize("timeout", [-1, math.nan, "1", True, dt.timedelta(seconds=-1)])

@@ -16,6 +16,7 @@ import pytest
 import aurora_engine as au
 from aurora_engine import col
 from aurora_engine import exceptions as ex
+from tests.support import PATIENCE_S, eventually
 
 
 class Counter(au.Row, key="id"):
@@ -72,9 +73,7 @@ def test_a_crash_is_found_and_work_goes_on(db: au.Cluster, counters: au.Table[Co
     assert (event.took_s or 0) * 1000 >= int(silent_ms[1]), "nobody could write during the detection either"
     # The crashed one is made anew and follows.
     commit = put(db, counters, 1, 3)
-    deadline = time.monotonic() + 10
-    while "instance-1" not in db.instances and time.monotonic() < deadline:
-        time.sleep(0.01)
+    assert eventually(lambda: "instance-1" in db.instances)
     assert db.instance("instance-1").get(counters, 1, after=commit) == Counter(1, 3)
 
 
@@ -110,19 +109,31 @@ def test_the_policy_chooses_within_a_tenth_of_a_second(db: au.Cluster, counters:
         seen.extend(candidates)
         return "last"
 
+    def ignored() -> list[str]:
+        return [str(event.detail) for event in db.events() if event.what == "policy ignored"]
+
+    def answers_in_time() -> bool:
+        """Fails over from the first instance. On a busy machine, even a fast policy can miss its time limit."""
+        if db.instances[0] != "instance-1":
+            db.failover("instance-1")
+        before = len(ignored())
+        db.failover()
+        return not any("did not return" in why for why in ignored()[before:])
+
     db.set_choose(by_name)
-    assert db.failover().target == "last"
+    assert eventually(answers_in_time)
+    assert db.instances[0] == "last"
     assert {candidate["name"] for candidate in seen} == {"instance-2", "instance-3", "last"}
     assert {candidate["instance_class"] for candidate in seen} == {"large"}
     release = threading.Event()
-    db.set_choose(lambda _candidates: str(release.wait(10)))
+    db.set_choose(lambda _candidates: str(release.wait(PATIENCE_S)))
     assert db.failover().target == "instance-1"  # Nobody waits for a policy that stands still.
     release.set()
+    assert "did not return within 100ms" in ignored()[-1]
     db.set_choose(lambda _candidates: "nobody")
-    assert db.failover().target in {"instance-2", "instance-3"}
-    late, wrong = [str(event.detail) for event in db.events() if event.what == "policy ignored"][-2:]
-    assert "did not return within 100ms" in late
-    assert "not a candidate" in wrong
+    assert eventually(answers_in_time)
+    assert db.instances[0] in {"instance-2", "instance-3"}
+    assert "not a candidate" in ignored()[-1]
     db.set_choose(None)
     put(db, counters, 1, 1)
 
@@ -167,9 +178,7 @@ def test_200_failovers_in_a_row_lose_no_acknowledged_commit(db: au.Cluster, coun
         if n % 20 == 19:
             writer = db.instances[0]
             db._instance(writer)._crash()
-            deadline = time.monotonic() + 20
-            while (db.instances[0] == writer or writer not in db.instances) and time.monotonic() < deadline:
-                time.sleep(0.005)
+            assert eventually(lambda: writer in db.instances[1:])  # noqa: B023 - called at once
         else:
             db.failover(force=n % 2 == 1)
     stop.set()

@@ -35,16 +35,15 @@ from aurora_engine import col
 from aurora_engine import exceptions as ex
 from aurora_engine.isolation import Isolation
 from aurora_engine.status import Event
-from tests import support
+from tests.support import PATIENCE_S, count, eventually
 
 SEED = int(os.environ.get("AURORA_FAILOVERS_SEED", "20267"))
-FAILOVERS = int(os.environ.get("AURORA_FAILOVERS", support.count(quick=40, full=200)))
+FAILOVERS = int(os.environ.get("AURORA_FAILOVERS", count(quick=40, full=200)))
 WRITERS, READERS, REPLICAS = 4, 2, 3
 SHARED = 0
 """The id of the counter that all threads add to; a thread's own is its number, from 1."""
 JOURNALS = 1_000_000
 """Ids of a thread's journal begin at its number times this."""
-PATIENCE_S = 60
 """What takes longer hangs."""
 KINDS = ("planned", "planned to", "forced", "forced to", "silence", "crash", "crash of a commit")
 
@@ -91,9 +90,7 @@ class Load:
     def wait_for_all(self) -> None:
         """Waits until each thread has committed once more."""
         before = self.counts()
-        wait_for(
-            lambda: self.problems != [] or all(map(operator.lt, before, self.counts())), "each thread commits again"
-        )
+        assert eventually(lambda: self.problems != [] or all(map(operator.lt, before, self.counts())))
 
     def end(self) -> None:
         self.stop.set()
@@ -173,18 +170,11 @@ def fail_over(db: au.Cluster, dice: random.Random, kind: str) -> None:
         db.faults.crash_writer()
     else:
         db.faults.crash_writer(during_commit=dice.choice(["lost", "kept"]))
-    wait_for(lambda: newest_failover(db) != begun and len(set(db.instances)) == REPLICAS + 1, kind)
+    assert eventually(lambda: newest_failover(db) != begun and len(set(db.instances)) == REPLICAS + 1), kind
 
 
 def newest_failover(db: au.Cluster) -> Event | None:
     return next((event for event in reversed(db.events()) if event.what == "failover"), None)
-
-
-def wait_for(holds: Callable[[], bool], what: str) -> None:
-    deadline = time.monotonic() + PATIENCE_S
-    while not holds():
-        assert time.monotonic() < deadline, f"it does not come about: {what}"
-        time.sleep(0.002)
 
 
 def check(view: au.View, tallies: au.Table[Tally], journal: au.Table[Entry], told: list[list[int]]) -> None:
@@ -285,7 +275,7 @@ def test_failovers_that_overlap_come_to_an_end(tmp_path: Path) -> None:
             for thread in threads:
                 thread.join(PATIENCE_S)
                 assert not thread.is_alive(), "it hangs"
-            wait_for(lambda: len(set(db.instances)) == REPLICAS + 1, "all instances are there again")
+            assert eventually(lambda: len(set(db.instances)) == REPLICAS + 1), "all instances are there again"
             load.wait_for_all()
         finally:
             load.end()

@@ -14,6 +14,7 @@ import pytest
 
 import aurora_engine as au
 from aurora_engine import exceptions as ex
+from tests.support import PATIENCE_S, eventually
 
 
 class Reading(au.Row, key="id"):
@@ -42,7 +43,7 @@ def put(db: au.Cluster, table: au.Table[Reading], key: int, value: int) -> au.Co
 def test_a_view_after_a_commit_reads_it(db: au.Cluster, readings: au.Table[Reading]) -> None:
     for value in range(100):
         commit = put(db, readings, value % 3, value)
-        with db.reader.view(after=commit, timeout=10) as view:
+        with db.reader.view(after=commit, timeout=PATIENCE_S) as view:
             assert view.get(readings, value % 3) == Reading(value % 3, value)
             assert view.lsn >= commit.lsn
     assert all(status.cache.hits > 0 for status in db.status().instances)
@@ -332,10 +333,7 @@ def test_a_replica_is_warm_again_after_a_restart(tmp_path: Path) -> None:
         pages = db.status().instances[1].cache.bytes
         assert pages > 100_000
     with au.open(tmp_path / "c", replicas=1) as db:
-        deadline = time.monotonic() + 30
-        while db.status().instances[1].cache.bytes < pages:
-            assert time.monotonic() < deadline, db.status()
-            time.sleep(0.01)
+        assert eventually(lambda: db.status().instances[1].cache.bytes >= pages), db.status()
         before = db.status().instances[1].cache.misses
         readings = db.table("readings", Reading)
         with db.instance("instance-2").view(after=db.vdl) as view:
@@ -353,7 +351,4 @@ def test_a_writer_that_was_replaced_by_force_gets_its_pages_back() -> None:
     with au.open(memory=True, replicas=1) as db:
         db.insert_many(db.create_table("readings", Reading), [Reading(n, n) for n in range(20_000)])
         db.failover(force=True)
-        deadline = time.monotonic() + 30
-        while db.status().instances[1].cache.bytes < 20_000 * 16:
-            assert time.monotonic() < deadline, db.status()
-            time.sleep(0.01)
+        assert eventually(lambda: db.status().instances[1].cache.bytes >= 20_000 * 16), db.status()

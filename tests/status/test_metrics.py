@@ -8,6 +8,7 @@ import urllib.request
 import pytest
 
 import aurora_engine as au
+from tests.support import PATIENCE_S
 
 
 class Reading(au.Row, key="id"):
@@ -77,11 +78,11 @@ def test_the_endpoint_serves_them_as_text() -> None:
     pytest.importorskip("prometheus_client")
     db = au.open(memory=True, replicas=1)
     with db.serve_metrics(0) as server:
-        text = urllib.request.urlopen(server.url, timeout=10).read().decode()
+        text = urllib.request.urlopen(server.url, timeout=PATIENCE_S).read().decode()
         assert 'AuroraReplicaLag{DBInstanceIdentifier="instance-2"}' in text
         assert "# TYPE aurora_engine_vdl gauge" in text
         assert "127.0.0.1" in repr(server)
         db.close()
         # It went on with empty answers, which look healthy, and kept its port.
         with pytest.raises(urllib.error.URLError):
-            urllib.request.urlopen(server.url, timeout=10)
+            urllib.request.urlopen(server.url, timeout=PATIENCE_S)

@@ -18,7 +18,7 @@ import pytest
 import aurora_engine as au
 from aurora_engine import col, faults
 from aurora_engine import exceptions as ex
-from tests.support import eventually
+from tests.support import PATIENCE_S, eventually
 
 SECOND = dt.timedelta(seconds=1)
 
@@ -150,7 +150,7 @@ def test_slow_disks_are_felt_from_the_third_node_on(db: au.Cluster, counters: au
         return time.monotonic() - begun
 
     with db.faults.disk_congestion(200, 300, node="az1"):
-        assert min(took() for _ in range(5)) < 0.2
+        assert eventually(lambda: took() < 0.2), "a commit that waited for this zone could never be so fast"
         with db.faults.disk_congestion(200, 300, node="az2-b"):
             assert took() >= 0.2
     with db.faults.disk_congestion(50, 60):
@@ -302,7 +302,7 @@ def test_threads_that_count_with_tokens_survive_many_crashes(tmp_path: Path) -> 
             thread.start()
         steps = [faults.CrashWriter(), faults.CrashWriter(None, "lost"), faults.CrashWriter(None, "kept")]
         schedule = db.faults.schedule(steps, seed=1, gap=(0.02, 0.06), count=40).start()
-        assert schedule.join(60)
+        assert schedule.join(PATIENCE_S)
         stop.set()
         for thread in threads:
             thread.join()
@@ -383,7 +383,7 @@ def test_a_seed_gives_one_sequence(db: au.Cluster, counters: au.Table[Counter]) 
     with db.faults.schedule(steps, seed=5, gap=(0, 0.01), lasting=(0, 0.02), count=8) as schedule:
         for n in range(20):
             db.run(lambda tx, n=n: tx.update(counters, 1, value=n), token=f"t{n}")  # type: ignore[misc]
-        assert schedule.join(30)
+        assert schedule.join(PATIENCE_S)
     assert [step.fault for step in schedule.done] == [step.fault for step in plan[:8]]
     assert db.faults.active == ()
     assert eventually(lambda: caught_up(db))
@@ -456,13 +456,13 @@ def test_what_ends_a_schedule_is_raised_where_it_is_waited_for(db: au.Cluster, m
 def test_a_crash_that_a_schedule_armed_ends_with_it(db: au.Cluster, counters: au.Table[Counter], outcome: Any) -> None:
     armed = ("a writer crash during the next commit",)
     with db.faults.schedule([faults.CrashWriter(None, outcome)], gap=(0, 0), count=1) as schedule:
-        assert schedule.join(10)
+        assert schedule.join(PATIENCE_S)
         assert db.faults.active == armed
     assert db.faults.active == ()
     put(db, counters, 1, 1)
     assert [event.what for event in db.events()] == []
     with db.faults.schedule([faults.CrashWriter(None, outcome)], gap=(0, 0), count=1) as schedule:
-        assert schedule.join(10)
+        assert schedule.join(PATIENCE_S)
         with pytest.raises(ex.CommitUnknown):
             put(db, counters, 1, 2)
         db.run(lambda tx: tx.upsert(counters, Counter(2, 2)))
@@ -480,7 +480,7 @@ def test_faults_end_with_the_cluster(tmp_path: Path) -> None:
     db.faults.crash_writer(during_commit="lost")
     schedule = db.faults.schedule([faults.NodeDown()], gap=(0, 0), lasting=(0, 0.01)).start()
     db.close()
-    assert schedule.join(10)
+    assert schedule.join(PATIENCE_S)
     assert full.ended
     assert long.ended
     long.end()

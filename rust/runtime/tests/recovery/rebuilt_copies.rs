@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 
 use aurora_runtime::{Cluster, NodeState, OpenOptions};
 use aurora_store::{Disk, MemDisk};
-use common::{accounts, balance, put};
+use common::{WITHIN, accounts, balance, put};
 
 #[test]
 fn what_was_rebuilt_stands_alone_after_the_next_opening() {
@@ -55,9 +55,7 @@ fn what_was_rebuilt_stands_alone_after_the_next_opening() {
     };
     let (flushed, begun) = (bytes(&cluster), Instant::now());
     let mut id = 200;
-    while (cluster.floor().is_none() || bytes(&cluster) * 2 > flushed)
-        && begun.elapsed() < Duration::from_secs(20)
-    {
+    while (cluster.floor().is_none() || bytes(&cluster) * 2 > flushed) && begun.elapsed() < WITHIN {
         put(&cluster, &table, &[(id, id)]).unwrap();
         id += 1;
         std::thread::sleep(Duration::from_millis(5));

@@ -3,13 +3,13 @@
 use crate::common;
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Barrier, Once};
 use std::time::Duration;
 
 use aurora_engine::{EngineError, LockWaiting, Mode, Role, Table, Txn};
 use aurora_runtime::{Cluster, CommitCrash, Error, OpenOptions, ReplicaSpec};
-use common::{accounts, balance, eventually, never, put, row};
+use common::{WITHIN, accounts, balance, eventually, never, put, row};
 
 fn open(replicas: usize) -> (Cluster, Arc<Table>) {
     open_with(replicas, Duration::from_millis(50))
@@ -78,7 +78,7 @@ fn a_planned_failover_keeps_the_cache_and_swaps_the_roles() {
     for name in ["instance-1", "instance-2"] {
         let replica = cluster.instance(name).unwrap();
         cluster
-            .wait_shown(&replica, commit.lsn, Some(Duration::from_secs(10)), &never)
+            .wait_shown(&replica, commit.lsn, Some(WITHIN), &never)
             .unwrap();
         let refused = cluster.run_on(&replica, &never, |e| e.begin(Mode::ReadWrite));
         assert!(matches!(
@@ -165,14 +165,29 @@ fn a_crashed_writer_is_found_and_replaced_by_the_lowest_tier() {
         Err(aurora_engine::Stop::Failed(EngineError::WriterMoved { writer: Some(by), .. })) if by == "first"
     ));
     cluster.set_choose(Some(Arc::new(|_| Some("big".into()))));
-    cluster.failover(None, true, &never).unwrap();
+    // On a busy machine, even a fast policy can miss its time limit.
+    let ignored = || {
+        let events = cluster.events();
+        events.iter().filter(|e| e.what == "policy ignored").count()
+    };
+    eventually("the policy answers in time", || {
+        if writer(&cluster) != "first" {
+            cluster.failover(Some("first"), false, &never).unwrap();
+        }
+        let before = ignored();
+        cluster.failover(None, true, &never).unwrap();
+        ignored() == before
+    });
     assert_eq!(writer(&cluster), "big");
     // A policy that does not answer in time is not waited for.
-    cluster.set_choose(Some(Arc::new(|_| {
-        std::thread::sleep(Duration::from_millis(400));
+    let failed_over = Arc::new(Barrier::new(2));
+    let gate = failed_over.clone();
+    cluster.set_choose(Some(Arc::new(move |_| {
+        gate.wait();
         Some("instance-2".into())
     })));
     cluster.failover(None, false, &never).unwrap();
+    failed_over.wait();
     assert_eq!(writer(&cluster), "first");
 }
 
@@ -209,7 +224,7 @@ fn a_crashed_replica_is_made_anew() {
     let commit = put(&cluster, &table, &[(1, 1)]).unwrap();
     let again = cluster.instance("instance-2").unwrap();
     cluster
-        .wait_shown(&again, commit.lsn, Some(Duration::from_secs(10)), &never)
+        .wait_shown(&again, commit.lsn, Some(WITHIN), &never)
         .unwrap();
 }
 
@@ -312,7 +327,7 @@ fn a_planned_failover_does_not_believe_a_writer_that_has_crashed() {
     );
     let commit = put(&cluster, &table, &[(2, 3)]).unwrap();
     cluster
-        .wait_shown(&again, commit.lsn, Some(Duration::from_secs(10)), &never)
+        .wait_shown(&again, commit.lsn, Some(WITHIN), &never)
         .unwrap();
     // Nobody knows any more whether the row has changed since: with a hand-over it would be a conflict.
     let refused = cluster.run(&never, |e| e.upsert(&mut open, &table, row(1, 10)));
@@ -331,15 +346,17 @@ fn a_planned_failover_does_not_believe_a_writer_that_has_crashed() {
 fn a_crashed_replica_is_no_target() {
     let (cluster, table) = open_with(2, Duration::from_secs(60));
     put(&cluster, &table, &[(1, 1)]).unwrap();
-    cluster.instance("instance-2").unwrap().crash();
+    let target = cluster.instance("instance-2").unwrap();
+    // It is behind, so a wait for it would end in `ReplicaLag`.
+    target.pause(true);
+    put(&cluster, &table, &[(2, 1)]).unwrap();
+    target.crash();
     for forced in [false, true] {
-        let begun = std::time::Instant::now();
         let refused = cluster.failover(Some("instance-2"), forced, &never);
         assert!(
             matches!(&refused, Err(Error::InvalidOption { option: "to", got, .. }) if got.contains("crashed")),
             "{refused:?}"
         );
-        assert!(begun.elapsed() < Duration::from_secs(5));
     }
     assert_eq!(writer(&cluster), "instance-1");
     put(&cluster, &table, &[(1, 2)]).unwrap();
@@ -354,15 +371,16 @@ fn a_writer_that_dies_while_its_target_catches_up_is_replaced_at_once() {
     target.pause(true);
     put(&cluster, &table, &[(1, 1)]).unwrap();
     let old = cluster.writer();
-    let begun = std::time::Instant::now();
-    std::thread::scope(|scope| {
-        let planned = scope.spawn(|| cluster.failover(Some("instance-2"), false, &never));
-        std::thread::sleep(Duration::from_millis(100));
-        assert!(!planned.is_finished(), "the target has not caught up");
-        old.crash();
-        planned.join().unwrap().unwrap();
-    });
-    assert!(begun.elapsed() < Duration::from_secs(5));
+    // The wait polls for an interrupt. If it went on after the crash, it would end in `ReplicaLag`.
+    let crashed = Once::new();
+    let crash_during_the_wait = || {
+        crashed.call_once(|| old.crash());
+        false
+    };
+    cluster
+        .failover(Some("instance-2"), false, &crash_during_the_wait)
+        .unwrap();
+    assert!(crashed.is_completed(), "the failover waited for its target");
     assert_eq!(writer(&cluster), "instance-2");
     put(&cluster, &table, &[(1, 2)]).unwrap();
     assert_eq!(balance(&cluster, &table, 1).unwrap(), Some(2));

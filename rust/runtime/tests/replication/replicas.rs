@@ -9,7 +9,7 @@ use std::time::Duration;
 use aurora_engine::{EngineError, Mode, Table};
 use aurora_page::Value;
 use aurora_runtime::{Cluster, Error, Instance, OpenOptions, REPLICAS_MAX, ReplicaSpec};
-use common::{TempDir, accounts, eventually, never, put, small};
+use common::{TempDir, WITHIN, accounts, eventually, never, put, small};
 
 fn balance_on(cluster: &Cluster, instance: &Instance, table: &Arc<Table>, id: i64) -> Option<i64> {
     let txn = cluster
@@ -44,7 +44,7 @@ fn a_replica_shows_a_commit_to_who_waits_for_it() {
         let commit = put(&cluster, &table, &[(round % 7, round)]).unwrap();
         for replica in &cluster.instances()[1..] {
             cluster
-                .wait_shown(replica, commit.lsn, Some(Duration::from_secs(10)), &never)
+                .wait_shown(replica, commit.lsn, Some(WITHIN), &never)
                 .unwrap();
             assert_eq!(
                 balance_on(&cluster, replica, &table, round % 7),

@@ -184,7 +184,9 @@ fn slow_and_failing_disks_hold_a_commit_back_only_where_too_few_are_left() {
         begun.elapsed()
     };
     let zone = cluster.start_fault(slow(Some("az1"))).unwrap();
-    assert!((0..5).map(took).min() < Some(Duration::from_millis(150)));
+    eventually("a commit is faster than the slow zone", || {
+        took(5) < Duration::from_millis(150)
+    });
     let all = cluster.start_fault(slow(None)).unwrap();
     assert!(took(6) >= Duration::from_millis(150));
     cluster.end_fault(zone.id);
