@@ -24,7 +24,7 @@ from typing import TYPE_CHECKING, Any, Literal, SupportsIndex, TypeVar
 from aurora_engine import _engine
 from aurora_engine._schema.rows import Row
 from aurora_engine._util.arguments import invalid_option, seconds_of
-from aurora_engine.exceptions import InstanceGone, ReplicaLag, UnknownEndpoint, UnknownInstance
+from aurora_engine.exceptions import InstanceGone, InvalidOption, ReplicaLag, UnknownEndpoint, UnknownInstance
 
 if TYPE_CHECKING:
     import datetime as dt
@@ -297,9 +297,12 @@ class Endpoints(Mapping[str, Endpoint]):
                 raise invalid_option("name", "an unused endpoint name", repr(name))
             if name not in self._rules and len(self._rules) >= ENDPOINTS_MAX:
                 raise invalid_option("endpoints", f"at most {ENDPOINTS_MAX}", str(ENDPOINTS_MAX + 1))
-            if (members is not None and excluded) or members == ():
-                got = "both" if members else "an empty list"
-                raise invalid_option("static", "a list of instances in either static= or exclude=", got)
+            expected = "a list of instances in either static= or exclude="
+            if members is not None and excluded:
+                message = "static and exclude cannot be combined; pass only one"
+                raise InvalidOption(message, option="static", expected=expected, got="both")
+            if members == ():
+                raise invalid_option("static", expected, "an empty list")
             for member in (members or ()) + excluded:
                 self._cluster._instance(member)
             self._keep({**self._rules, name: Rule(kind, members, excluded)})

@@ -15,6 +15,7 @@ from rich.progress_bar import ProgressBar
 from rich.table import Column, Table
 from rich.text import Text
 
+from aurora_engine._util.text import plural
 from aurora_engine.status import size, standard_event, standard_state
 from aurora_engine.status.server import fetch_status
 
@@ -61,7 +62,8 @@ def _head(view: dict[str, Any]) -> Text:
     place = f"cluster {view['cluster'][:8]} in {view['path']} (process {view['pid']}): "
     volume = (
         f"\nvdl {points['vdl']:,}  allocated {points['allocated']:,}  epoch {view['epoch']}"
-        f"  {view['segments']:,} segments of {size(view['segment_bytes'])}  {size(view['log_bytes'])} in the WAL"
+        f"  {plural(view['segments'], 'segment')} of {size(view['segment_bytes'])}"
+        f"  {size(view['log_bytes'])} in the WAL"
     )
     return Text.assemble((place, "bold"), state, volume, f"\n{_copies(view)}")
 
@@ -130,8 +132,9 @@ def _background(view: dict[str, Any], before: dict[str, Any] | None, since_s: fl
     rates = [f"{text} {size((now[name] - was[name]) / since_s)}/s" for name, text in names.items()]
     text = (
         f"background: {', '.join(rates)} of {size(now['budget_bytes_per_s'])}/s;"
-        f" {now['repairs_pending']:,} repairs pending at {size(now['repair_bytes_per_s'])}/s,"
-        f" {now['repaired_records']:,} records caught up, {now.get('mended_parts', 0):,} corrupt parts repaired"
+        f" {plural(now['repairs_pending'], 'repair')} pending at {size(now['repair_bytes_per_s'])}/s,"
+        f" {plural(now['repaired_records'], 'record')} caught up,"
+        f" {plural(now.get('mended_parts', 0), 'corrupt part')} repaired"
     )
     return Text.assemble(text, ("" if now["last_error"] is None else f"\nlast error: {now['last_error']}", "red"))
 

@@ -24,6 +24,7 @@ import pytest
 
 import aurora_engine as au
 from aurora_engine import exceptions as ex
+from tests.support import PATIENCE_S
 
 
 class Item(au.Row, key="id"):
@@ -199,7 +200,7 @@ def test_directories_that_are_no_cluster(tmp_path: Path) -> None:
     (tmp_path / "full").mkdir()
     (tmp_path / "full" / "letter.txt").write_text("dear")
     for name in ("file", "full"):
-        with pytest.raises(ex.NotACluster, match="expected a cluster directory created by") as caught:
+        with pytest.raises(ex.NotACluster, match=r"cannot use .*: it is .*; pass a cluster directory") as caught:
             au.open(tmp_path / name)
         assert Path(caught.value.path).name == name
     with pytest.raises(ex.NotACluster):
@@ -244,7 +245,7 @@ def test_a_takeover_ends_the_owner(cluster_dir: Path) -> None:
         assert owner.stdout.readline() == "open\n"
         with au.open(cluster_dir, takeover=True) as db:
             fill(db)
-            assert owner.wait(10) == -signal.SIGKILL
+            assert owner.wait(PATIENCE_S) == -signal.SIGKILL
 
 
 def test_read_only_reads_and_refuses_writes(cluster_dir: Path) -> None:
@@ -330,8 +331,8 @@ def test_a_fork_is_refused_clearly_and_leaves_the_parent_alone(cluster_dir: Path
                 warnings.simplefilter("ignore", DeprecationWarning)
                 child = context.Process(target=_in_child, args=(work, results))
                 child.start()
-            answer = results.get(timeout=30)
-            child.join(30)
+            answer = results.get(timeout=PATIENCE_S)
+            child.join(PATIENCE_S)
             assert child.exitcode == 0
             if work is works[-1]:
                 assert answer == "None"
@@ -373,7 +374,7 @@ def test_a_signal_handler_runs_during_a_long_call() -> None:
         try:
             timer = threading.Timer(0.05, os.kill, (os.getpid(), signal.SIGUSR1))
             timer.start()
-            end = time.monotonic() + 10
+            end = time.monotonic() + PATIENCE_S
             while not seen and time.monotonic() < end:
                 db.scan(items).count()
         finally:

@@ -127,8 +127,13 @@ def test_places_that_are_none_say_what_is_wrong(s3: str, tmp_path: Path, monkeyp
     with au.open(memory=True, backup=f"s3://missing/x?endpoint={s3}") as db:
         table = db.create_table("readings", Reading)
         put(db, table, {1: 1})
-        with pytest.raises(ex.BackupFailed, match="no such bucket"):
-            db.backup_now(timeout=0.5)
+
+        def failure() -> str:
+            with pytest.raises(ex.BackupFailed) as caught:
+                db.backup_now(timeout=0.5)
+            return str(caught.value)
+
+        assert eventually(lambda: "no such bucket" in failure())
         put(db, table, {1: 2})
         assert any(event.what == "backup failed" for event in db.events())
     for name in ("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"):
@@ -154,7 +159,7 @@ def test_options_are_checked(tmp_path: Path) -> None:
         au.open(memory=True, backup="gs://bucket/x")
     with au.open(memory=True) as db:
         assert db.status().backup is None
-        with pytest.raises(ex.InvalidOption, match="a cluster without a backup"):
+        with pytest.raises(ex.InvalidOption, match="the cluster has no backup; open it with backup="):
             db.backup_now()
 
 
@@ -172,7 +177,7 @@ def test_what_cannot_be_restored_says_why(tmp_path: Path) -> None:
         au.restore(place, memory=True, at="never")
     with pytest.raises(ex.OutsideWindow):
         au.restore(place, memory=True, at=dt.datetime.now(dt.UTC) + dt.timedelta(days=1))
-    with pytest.raises(ex.BackupFailed, match="expected no key"):
+    with pytest.raises(ex.BackupFailed, match="is not encrypted; leave out"):
         au.restore(place, memory=True, key=KEY)
     with pytest.raises(ex.InvalidOption):
         au.restore(place)

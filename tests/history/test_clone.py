@@ -86,7 +86,7 @@ def test_on_disk(tmp_path: Path) -> None:
     (home.parent / "notes").mkdir()
     (home.parent / "notes" / "todo").touch()
     # The directory of a cluster was asked for, which would be refused too.
-    with pytest.raises(ex.NotACluster, match=r"expected a new or empty directory, got .* todo"):
+    with pytest.raises(ex.NotACluster, match=r"with 1 other file \(todo.*; pass a new or empty directory"):
         db.clone(home.parent / "notes")
     shutil.rmtree(third)
     with pytest.raises(ex.InvalidOption):

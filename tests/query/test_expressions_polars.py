@@ -211,7 +211,7 @@ def test_what_cannot_be_meant_is_refused(db: au.Cluster) -> None:
         (lambda: db.scan(rows).select(x=col("at").dt.truncate("1x")), "a span such as"),
         (lambda: db.scan(rows).select(x=col("day") + dt.timedelta(hours=1)), "whole number of days"),
         (lambda: db.scan(rows).select(x=au.lit(dt.timedelta(1))), "duration"),
-        (lambda: db.scan(rows).select(x=col("word").str.extract("(a)", 2)), "a pattern with 1 groups"),
+        (lambda: db.scan(rows).select(x=col("word").str.extract("(a)", 2)), "a group from 0 to 1, got 2"),
         (lambda: db.scan(rows).select(x=10 // col("id")).to_dicts(), "10 // id"),
         (lambda: db.scan(rows).filter(col("number").pow(-1) > 0).to_dicts(), "non-negative"),
     ]

@@ -225,9 +225,9 @@ def test_one_moment(db: au.Cluster) -> None:
             assert [r["id"] for r in own.join(cluster.scan(t), left_on="n", right_on="id", how="semi").to_dicts()] == [
                 1, 2, 3, 4,
             ]  # fmt: skip
-            with pytest.raises(ex.InvalidOption, match="same snapshot"):
+            with pytest.raises(ex.InvalidOption, match="different snapshots"):
                 before.scan(t).join(own, on="id", how="semi")
-        with cluster.view() as later, pytest.raises(ex.InvalidOption, match=r"same snapshot.*got one of LSN"):
+        with cluster.view() as later, pytest.raises(ex.InvalidOption, match="the scans read different snapshots"):
             later.scan(t).join(before.scan(t), on="id", how="semi")
         before.close()
         with pytest.raises(ex.InvalidOption, match="another cluster"):
@@ -252,9 +252,9 @@ def test_what_makes_no_sense_is_refused(db: au.Cluster) -> None:
         scan.join(pa.table({"a": [1]}), on="id", how="semi")
     with pytest.raises(ex.InvalidOption, match="Arrow data"):
         scan.join([1, 2], on="id", how="semi")  # type: ignore[arg-type]
-    with pytest.raises(ex.InvalidOption, match="neither"):
+    with pytest.raises(ex.InvalidOption, match="no key given"):
         scan.join(other, how="semi")
-    with pytest.raises(ex.InvalidOption, match="both"):
+    with pytest.raises(ex.InvalidOption, match="the keys are given twice"):
         scan.join(other, on="id", left_on="id", how="semi")
     with pytest.raises(ex.InvalidOption, match="2 and 1"):
         scan.join(other, left_on=["id", "day"], right_on="id", how="semi")

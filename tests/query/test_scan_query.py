@@ -231,7 +231,7 @@ def test_columns_descend_one_by_one(db: au.Cluster, orders: au.Table[Order], mod
     expected = sorted(((order(n).status, n) for n in range(ROWS)), key=lambda row: (row[0], -row[1]))
     for scan in (query.sort("status", au.desc("id")), query.sort("status", "id", descending=[False, True])):
         assert [(row["status"], row["id"]) for row in scan.to_dicts()] == expected
-    with pytest.raises(ex.InvalidOption, match="one for each of 2 columns, got 1"):
+    with pytest.raises(ex.InvalidOption, match=r"as many flags as columns \(2\), got 1"):
         query.sort("status", "id", descending=[True])
     with pytest.raises(ex.InvalidOption, match="names of columns"):
         query.sort(3)  # type: ignore[arg-type]
@@ -327,7 +327,7 @@ def test_counters_and_instance_classes(db: au.Cluster, orders: au.Table[Order]) 
             '"total" does not exist; the columns are id',
         ),
         (lambda s: s.agg(n="id"), ex.InvalidOption, "an aggregate"),
-        (lambda s: s.agg(n=col("status").sum()), ex.TypeMismatch, "values to take the sum of, got text"),
+        (lambda s: s.agg(n=col("status").sum()), ex.TypeMismatch, "expected a number, got text"),
         (lambda s: s.limit(5).filter(col("id") > 1), ex.InvalidOption, "filter before limit"),
         (lambda s: s.agg(n=au.count()).join(s, on="n", how="semi"), ex.InvalidOption, "join before agg"),
         (lambda s: s.agg(n=au.count()).sort("id"), ex.UnknownColumn, '"id" does not exist; the columns are n'),

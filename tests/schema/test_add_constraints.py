@@ -69,7 +69,7 @@ def test_a_check_holds_for_all_rows_from_then_on(db: au.Cluster, accounts: au.Ta
         with pytest.raises(ex.CheckViolation, match="solvent"):
             tx.update(accounts, 7, balance=-7)
         tx.update(accounts, 7, balance=0)
-    with pytest.raises(ex.SchemaError, match="a unique name, got a duplicate"):
+    with pytest.raises(ex.SchemaError, match="the name is already in use"):
         db.add_check("accounts", "solvent", col("balance") >= 0)
     with pytest.raises(ex.SchemaError, match="condition"):
         db.add_check("accounts", "other", col("balance") + 1)

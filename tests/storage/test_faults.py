@@ -332,7 +332,7 @@ def test_a_replica_that_hears_nothing_stays_behind(tmp_path: Path) -> None:
             db.faults.replica_failure("nobody")
         with pytest.raises(ex.InvalidOption, match="expected a replica, got instance-1, which is the writer"):
             db.faults.replica_failure("instance-1")
-    with opened(tmp_path / "c") as db, pytest.raises(ex.InvalidOption, match="a cluster with replicas"):
+    with opened(tmp_path / "c") as db, pytest.raises(ex.InvalidOption, match="the cluster has no replicas"):
         db.faults.replica_failure()
 
 

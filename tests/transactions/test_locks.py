@@ -14,6 +14,7 @@ import pytest
 import aurora_engine as au
 from aurora_engine import col
 from aurora_engine import exceptions as ex
+from tests.support import eventually
 
 
 class Account(au.Row, key="id"):
@@ -69,13 +70,6 @@ class Threads:
             raise self._errors[0]
 
 
-def until(condition: Callable[[], bool]) -> None:
-    """Waits for what another thread does; the test's own timeout ends it."""
-    pause = threading.Event()
-    while not condition():
-        pause.wait(0.001)
-
-
 def stands_in_line(tx: au.Transaction) -> Callable[[], bool]:
     """Whether a transaction is inside an operation, which here means that it waits for a lock."""
     return lambda: "in use by another thread" in repr(tx)
@@ -99,7 +93,7 @@ def test_waiting_transactions_get_the_lock_in_their_order(db: au.Cluster, accoun
                     tx.update(accounts, 1, balance=number + 1)
 
             threads.start(work)
-            until(stands_in_line(waiting))
+            assert eventually(stands_in_line(waiting))
     threads.join()
     assert order == [0, 1, 2, 3, 4]
 
@@ -145,12 +139,12 @@ def test_nowait_and_skip_locked(db: au.Cluster, accounts: au.Table[Account]) -> 
 
 def test_what_locks_cannot_be_asked_for(db: au.Cluster, accounts: au.Table[Account]) -> None:
     with db.transaction() as tx:
-        with pytest.raises(ex.InvalidOption, match="for_update: expected nowait or skip_locked, got both"):
+        with pytest.raises(ex.InvalidOption, match="for_update: pass either nowait or skip_locked, not both"):
             tx.get(accounts, 1, for_update=True, nowait=True, skip_locked=True)
         for options in ({"nowait": True}, {"skip_locked": True}):
-            with pytest.raises(ex.InvalidOption, match="expected for_update=True, got"):
+            with pytest.raises(ex.InvalidOption, match="also pass for_update=True"):
                 tx.get(accounts, 1, **options)
-            with pytest.raises(ex.InvalidOption, match="expected for_update=True, got"):
+            with pytest.raises(ex.InvalidOption, match="also pass for_update=True"):
                 tx.range(accounts, **options)
     for wrong in (-1, "soon", float("nan"), dt.timedelta(seconds=-1)):
         with pytest.raises(ex.InvalidOption, match="lock_timeout: expected seconds, a timedelta, or None"):
@@ -203,7 +197,7 @@ def test_a_deadlock_names_its_circle(db: au.Cluster, accounts: au.Table[Account]
 
         threads.start(work)
         locked.wait(timeout=60)
-        until(stands_in_line(first))
+        assert eventually(stands_in_line(first))
         with pytest.raises(ex.Deadlock) as caught:
             second.update(accounts, 1, balance=0)
         a, b = first.id, second.id
@@ -437,7 +431,7 @@ def test_closing_the_cluster_ends_every_wait(db: au.Cluster, accounts: au.Table[
 
     registered = threading.Event()
     threads.start(block)
-    until(stands_in_line(waiting))
+    assert eventually(stands_in_line(waiting))
     threads.start(lambda: asyncio.run(wait()))
     registered.wait(timeout=60)
     db.close()
@@ -630,7 +624,7 @@ def test_at_read_committed_a_unique_value_is_waited_for_and_then_a_duplicate() -
                     tx.upsert(coded, Coded(3, None))
 
             threads.start(work)
-            until(stands_in_line(second))
+            assert eventually(stands_in_line(second))
             getattr(first, ending)()
             threads.join()
             if ending == "commit":
@@ -656,7 +650,7 @@ def test_two_that_wait_for_each_other_for_unique_values_are_a_deadlock() -> None
                 first.insert(coded, Coded(3, "two"))
 
             threads.start(work)
-            until(stands_in_line(first))
+            assert eventually(stands_in_line(first))
             with pytest.raises(ex.Deadlock, match=r'coded\.by_code.*"two"|coded\.by_code.*"one"'):
                 second.insert(coded, Coded(4, "one"))
             second.rollback()
@@ -700,6 +694,6 @@ def test_a_cascade_leaves_a_row_that_has_another_parent_by_then(db: au.Cluster) 
     with db.transaction() as tx:
         tx.update(children, 10, parent=2)
         threads.start(work)
-        until(stands_in_line(deleting))
+        assert eventually(stands_in_line(deleting))
     threads.join()
     assert [(row.id, row.parent) for row in db.scan(children)] == [(10, 2)]

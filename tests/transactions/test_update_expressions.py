@@ -111,7 +111,7 @@ def test_what_an_expression_is_not() -> None:
         bool(col("a"))
     with pytest.raises(
         ex.TypeMismatch,
-        match="expected a column, an int, float, Decimal or str, or another value that a column can store, got object",
+        match="expected a column, an int, float, Decimal or str, or another value that a column can store, got <object",
     ):
         col("a") + object()  # type: ignore[operator]
     with pytest.raises(ex.TypeMismatch):

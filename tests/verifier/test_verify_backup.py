@@ -266,7 +266,7 @@ def test_encrypted_backups(made: tuple[Path, Path, dict[str, object]], tmp_path:
     report = au.verify(home, lambda: KEY)
     assert report.ok, report
     assert len(report.rows("accounts")) == 39
-    with pytest.raises(ex.InvalidOption, match="option key: expected the backup's 32-byte"):
+    with pytest.raises(ex.InvalidOption, match="option key: the backup is encrypted; pass the backup's 32-byte"):
         au.verify(home)
     with pytest.raises(ex.InvalidOption, match="got a different key"):
         au.verify(home, bytes(32))

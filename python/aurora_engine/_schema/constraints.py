@@ -27,6 +27,7 @@ from typing import Any, Literal, cast
 
 from aurora_engine._engine import Expr, Table
 from aurora_engine._schema.keys import IndexColumn, index_parts
+from aurora_engine._util.arguments import describe
 from aurora_engine.exceptions import SchemaError
 
 OnDelete = Literal["restrict", "cascade", "set null"]
@@ -164,5 +165,5 @@ def extras(
 
 
 def _wrong(of: str, option: str, expected: str, got: object) -> SchemaError:
-    shown = f"{type(got).__name__} {got!r}"
+    shown = describe(got)
     return SchemaError(f"{of}: argument {option}: expected {expected}, got {shown}", expected=expected, got=shown)

@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from typing import Any, TypeAlias
 
 from aurora_engine._engine import Expr
+from aurora_engine._util.arguments import describe
 from aurora_engine.exceptions import SchemaError
 
 
@@ -35,7 +36,7 @@ def key_parts(key: Any, of: str) -> list[tuple[str, bool]]:
         name = part.column if isinstance(part, Descending) else part
         if not isinstance(name, str):
             expected = "the name of a column, au.desc(name), or a tuple of them"
-            got = f"{type(part).__name__} {part!r}"
+            got = describe(part)
             raise SchemaError(f"{of}: invalid key: expected {expected}, got {got}", expected=expected, got=got)
         columns.append((name, isinstance(part, Descending)))
     return columns
@@ -47,6 +48,6 @@ def index_parts(columns: Iterable[Any], of: str) -> list[tuple[str | Expr, bool]
     for part, _ in parts:
         if not isinstance(part, str | Expr):
             expected = "the name of a column, an expression, or au.desc() of one"
-            got = f"{type(part).__name__} {part!r}"
+            got = describe(part)
             raise SchemaError(f"{of}: invalid column: expected {expected}, got {got}", expected=expected, got=got)
     return parts

@@ -170,7 +170,7 @@ def _make_init_by_name(cls: RowType) -> Any:
 
     def __init__(self: Any, /, *values: Any, **named: Any) -> None:  # noqa: N807 - it becomes the class's
         if len(values) > len(columns):
-            raise TypeError(f"{name}() takes {len(columns)} columns, got {len(values)}")
+            raise TypeError(f"{name}() has too many values: expected at most {len(columns)}, got {len(values)}")
         given = dict(zip(columns, values, strict=False))
         for column, value in named.items():
             if column not in setters or column in given:

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import datetime as dt
 import math
-from typing import SupportsFloat
+import os
+from typing import Any, SupportsFloat
 
 from aurora_engine.exceptions import InvalidOption
 
@@ -15,9 +16,16 @@ REPLICAS_MAX = 15
 _BYTES_MAX = 2**63 - 1
 
 
+def describe(value: object) -> str:
+    """Shows a value in a message, with its type unless the ``repr`` names that already."""
+    kind, text = type(value).__name__, repr(value)
+    is_named = value is None or text.startswith("<") or text.partition("(")[0].rpartition(".")[2] == kind
+    return text if is_named else f"{kind} {text}"
+
+
 def invalid_option(option: str, expected: str, got: object) -> InvalidOption:
     """Returns the error for an option with an invalid value."""
-    said = got if isinstance(got, str) else f"{type(got).__name__} {got!r}"
+    said = got if isinstance(got, str) else describe(got)
     return InvalidOption(f"option {option}: expected {expected}, got {said}", option=option, expected=expected, got=got)
 
 
@@ -29,6 +37,13 @@ def check_path_or_memory(operation: str, path: object, *, memory: bool) -> None:
             f"{operation}: {fault}; pass either a path or memory=True",
             option="path", expected="a path or memory=True", got="both" if memory else "neither",
         )  # fmt: skip
+
+
+def path_of(option: str, path: Any) -> str:
+    """Converts a path or a URL to a string."""
+    if not isinstance(path, str | bytes | os.PathLike):
+        raise TypeError(f"option {option}: expected a str or a path, got {describe(path)}")
+    return os.fsdecode(path)
 
 
 def check_name(option: str, name: object) -> None:

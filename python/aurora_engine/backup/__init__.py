@@ -13,7 +13,9 @@ from dataclasses import dataclass
 from typing import Any, Literal, Protocol
 
 from aurora_engine import _engine
+from aurora_engine._util.arguments import invalid_option, path_of
 from aurora_engine._util.progress import byte_progress
+from aurora_engine._util.text import plural
 from aurora_engine.exceptions import InvalidOption
 from aurora_engine.history import Moment, plain
 
@@ -98,7 +100,7 @@ class DrillReport:
         said = f"tables {', '.join(wrong)} differ" if wrong else f"{len(self.compared)} compared with the source"
         return (
             f"restore drill of {self.url}: LSN {self.lsn} at {self.time:%Y-%m-%d %H:%M:%S} in {self.seconds:.1f} s:"
-            f" {self.objects} objects, {self.bytes:,} bytes, {len(self.tables)} tables, {said}"
+            f" {plural(self.objects, 'object')}, {self.bytes:,} bytes, {plural(len(self.tables), 'table')}, {said}"
         )
 
 
@@ -252,8 +254,9 @@ class RestorePlan:
 
     def __str__(self) -> str:
         return (
-            f"restore {self.url} to LSN {self.lsn} at {self.time:%Y-%m-%d %H:%M:%S}: {len(self.objects)} objects,"
-            f" {self.bytes:,} bytes; base from node {self.base_node} to LSN {self.base_lsn}, {len(self.log)} log ranges"
+            f"restore {self.url} to LSN {self.lsn} at {self.time:%Y-%m-%d %H:%M:%S}:"
+            f" {plural(len(self.objects), 'object')}, {self.bytes:,} bytes; base from node {self.base_node}"
+            f" to LSN {self.base_lsn}, {plural(len(self.log), 'log range')}"
         )
 
 
@@ -314,21 +317,17 @@ def place_of(
 ) -> tuple[str, int, bytes | None, int] | None:
     """Validates the backup options and converts them for the binding."""
     if not isinstance(retention_days, int) or not 1 <= retention_days <= RETENTION_DAYS_MAX:
-        expected = f"1 to {RETENTION_DAYS_MAX} days"
-        raise InvalidOption(
-            f"backup_retention_days: expected {expected}, got {retention_days!r}",
-            option="backup_retention_days", expected=expected, got=repr(retention_days),
-        )  # fmt: skip
+        raise invalid_option("backup_retention_days", f"1 to {RETENTION_DAYS_MAX} days", repr(retention_days))
     if url is None:
         return None
-    return os.fsdecode(url), retention_days, key_of(key), bytes_per_s
+    return path_of("backup", url), retention_days, key_of(key), bytes_per_s
 
 
 def rest_of(url: str | os.PathLike[str] | None, key: Key | None) -> tuple[str, bytes | None] | None:
     """Converts the source of an unfinished restore for the binding. An empty URL means the original location."""
     if url is None and key is None:
         return None
-    return "" if url is None else os.fsdecode(url), key_of(key)
+    return "" if url is None else path_of("restore_url", url), key_of(key)
 
 
 def key_of(key: Key | None) -> bytes | None:
@@ -337,7 +336,7 @@ def key_of(key: Key | None) -> bytes | None:
     if found is not None and (not isinstance(found, bytes) or len(found) != KEY_BYTES):
         got = f"{len(found)} bytes" if isinstance(found, bytes) else type(found).__name__
         raise InvalidOption(
-            f"backup_key: expected {KEY_BYTES} bytes, got {got}",
+            f"invalid encryption key: expected {KEY_BYTES} bytes, got {got}",
             option="backup_key", expected=f"{KEY_BYTES} bytes", got=got,
         )  # fmt: skip
     return found
@@ -349,7 +348,7 @@ def backups(url: str | os.PathLike[str], *, key: Key | None = None) -> Backups:
     Raises:
         BackupFailed: The backup does not exist or cannot be read, or the key is wrong.
     """
-    raw = _engine.backups(os.fsdecode(url), key_of(key))
+    raw = _engine.backups(path_of("url", url), key_of(key))
     return Backups(**{**raw, "snapshots": tuple(BackupSnapshot(**found) for found in raw["snapshots"])})
 
 
@@ -382,7 +381,7 @@ def copy_snapshot(
         UnknownSnapshot: No snapshot has this name.
         BackupFailed: The source cannot be read, or ``to`` already contains a backup.
     """
-    source, target = os.fsdecode(url), os.fsdecode(to)
+    source, target = path_of("url", url), path_of("to", to)
     with byte_progress("copy", shown=progress) as report:
         return plan_of(source, _engine.copy_snapshot((source, key_of(key)), name, (target, key_of(to_key)), report))
 
@@ -394,7 +393,7 @@ def explain_restore(url: str | os.PathLike[str], at: Moment | None = None, *, ke
         OutsideWindow, UnknownSnapshot: The point in time is not in the backup.
         BackupFailed: The backup cannot be read.
     """
-    place = os.fsdecode(url)
+    place = path_of("url", url)
     return plan_of(place, _engine.explain_restore(place, key_of(key), None if at is None else plain(at)))
 
 

@@ -6,6 +6,7 @@ import os
 from typing import Protocol
 
 from aurora_engine import _engine
+from aurora_engine._util.arguments import path_of
 from aurora_engine._util.progress import byte_progress
 from aurora_engine.backup import Backup, DrillReport, RestorePlan, key_of, plan_of
 from aurora_engine.backup import Key as BackupKey
@@ -84,7 +85,7 @@ class BackupControl(_engine.Cluster):
             BackupFailed: The snapshot did not reach the backup in time, the backup cannot be read, or ``to`` already
                 contains a backup.
         """
-        target = os.fsdecode(to)
+        target = path_of("to", to)
         with byte_progress("copy", shown=progress) as report:
             copied = self._copy_snapshot(name, (target, key_of(key)), timeout, report)
         return plan_of(self.backup.status().url, copied)

@@ -13,6 +13,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 from aurora_engine._query.load_sources import StrPath
+from aurora_engine._util.arguments import path_of
 from aurora_engine.backup import DrillReport, Key, RestorePlan, TableDigest, TableProof, key_of
 from aurora_engine.backup.digest import digest_of
 from aurora_engine.cluster import Cluster
@@ -45,7 +46,7 @@ def drill(
         memory: Restore into memory instead of a temporary directory.
         directory: The parent of the temporary directory. Defaults to the system's temporary directory.
     """
-    run = _Run(os.fsdecode(url), key_of(key), source, lambda _done, _total: None)
+    run = _Run(path_of("url", url), key_of(key), source, lambda _done, _total: None)
     return run.through(at, memory=memory, directory=directory)
 
 

@@ -43,12 +43,8 @@ def drop_cluster(
     """
     home = Path(path).resolve()
     if name != home.name:
-        raise InvalidOption(
-            f"option name: expected {home.name!r}, the name of the directory to drop, got {name!r}",
-            option="name",
-            expected=home.name,
-            got=name,
-        )
+        message = f"option name: expected {home.name!r}, the name of the directory to drop, got {name!r}"
+        raise InvalidOption(message, option="name", expected=home.name, got=name)
     if skip_final_snapshot and final_snapshot is not None:
         raise InvalidOption(
             "option final_snapshot cannot be combined with skip_final_snapshot=True",

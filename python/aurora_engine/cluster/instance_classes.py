@@ -8,7 +8,7 @@ from __future__ import annotations
 import re
 from dataclasses import dataclass
 
-from aurora_engine.exceptions import InvalidOption
+from aurora_engine._util.arguments import invalid_option
 
 GIB = 1 << 30
 
@@ -42,7 +42,5 @@ def instance(name: str) -> InstanceClass:
     sizes = _BURSTABLE_GIB if family in _BURSTABLE else _SIZES_GIB
     if family not in (*_FAMILIES, *_BURSTABLE) or size not in sizes:
         expected = f"db.FAMILY.SIZE with a family of {', '.join((*_FAMILIES, *_BURSTABLE))}, such as db.r6g.large"
-        raise InvalidOption(
-            f"instance_class: expected {expected}, got {name}", option="instance_class", expected=expected, got=name
-        )
+        raise invalid_option("instance_class", expected, name)
     return InstanceClass(name, sizes[size] * GIB * 3 // 4, family not in _NO_PARALLEL_QUERY)

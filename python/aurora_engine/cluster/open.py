@@ -5,7 +5,7 @@ from __future__ import annotations
 import contextlib
 import datetime as dt
 import os
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from pathlib import Path
 from typing import Any, Literal
 
@@ -16,7 +16,9 @@ from aurora_engine._util.arguments import (
     check_flag,
     check_path_or_memory,
     check_size,
+    describe,
     invalid_option,
+    path_of,
 )
 from aurora_engine.backup import BYTES_PER_S, RETENTION_DAYS, place_of, rest_of
 from aurora_engine.backup import Key as BackupKey
@@ -125,7 +127,7 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
         QuorumLost, ReadOnlyCluster, DiskFull, Corrupt: The storage is not usable. The message has the details.
     """
     check_path_or_memory("open", path, memory=memory)
-    directory = None if path is None else os.fsdecode(path)
+    directory = None if path is None else path_of("path", path)
     if directory == "":
         raise invalid_option("path", "a directory", "an empty string")
     cluster_class = None if instance_class is None else instance(instance_class)
@@ -203,6 +205,8 @@ def _check_drill(every: object, backup: object) -> None:
 
 def _placements(nodes: Any) -> list[tuple[str, str]]:
     """The nodes as pairs of zone and directory."""
+    if not isinstance(nodes, Iterable):
+        raise TypeError(f"option nodes: expected a list of (zone, directory) pairs, got {describe(nodes)}")
     placed = []
     for node in nodes:
         pair = node if isinstance(node, (tuple, list)) else ()

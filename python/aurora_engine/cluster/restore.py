@@ -10,7 +10,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 from aurora_engine._engine import Commit
-from aurora_engine._util.arguments import MIB, check_path_or_memory
+from aurora_engine._util.arguments import MIB, check_path_or_memory, path_of
 from aurora_engine._util.progress import byte_progress
 from aurora_engine.backup import (
     BYTES_PER_S,
@@ -117,14 +117,10 @@ def restore(
     """
     check_path_or_memory("restore", path, memory=memory)
     if at is not None and token is not None:
-        raise InvalidOption(
-            "restore: at and token cannot be combined; pass only one",
-            option="token",
-            expected="at or token",
-            got="both",
-        )
-    place, secret = os.fsdecode(url), key_of(key)
-    directory = None if path is None else os.fsdecode(path)
+        message = "restore: at and token cannot be combined; pass only one"
+        raise InvalidOption(message, option="token", expected="at or token", got="both")
+    place, secret = path_of("url", url), key_of(key)
+    directory = None if path is None else path_of("path", path)
     with byte_progress("restore", shown=progress) as report:
         if token is not None:
             at = _time_of(token, (place, secret), directory, report)

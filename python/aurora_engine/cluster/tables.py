@@ -11,7 +11,7 @@ from aurora_engine._schema.constraints import Constraint, IndexOn, extras
 from aurora_engine._schema.keys import Key, desc, key_parts
 from aurora_engine._schema.rows import Model, Row, RowType, is_model, model_schema, row_class
 from aurora_engine._util.arguments import invalid_option
-from aurora_engine.exceptions import InvalidValue, SchemaError, SchemaMismatch
+from aurora_engine.exceptions import InvalidValue, SchemaError, SchemaMismatch, TableExists
 
 R = TypeVar("R", bound=Row)
 M = TypeVar("M", bound=Model)
@@ -146,6 +146,8 @@ class Tables(_engine.Cluster):
                 if not exist_ok or name not in self.tables():
                     raise
                 return self._create_table(name, schema, (made, cls or made), exist_ok, {**rules, "defaults": []})
+        except TableExists as error:
+            raise TableExists(f"{error.message}; pass exist_ok=True to open it", **error.details) from None
         except SchemaMismatch:
             there = self._table_schema(name)
             if there == schema:

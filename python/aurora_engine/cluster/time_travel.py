@@ -8,10 +8,11 @@ import os
 from typing import Any, Self
 
 from aurora_engine import _engine
-from aurora_engine._util.arguments import MIB, check_path_or_memory, invalid_option
+from aurora_engine._util.arguments import MIB, check_path_or_memory, invalid_option, path_of
 from aurora_engine.backup import status_of
 from aurora_engine.backup.digest import digests
 from aurora_engine.cluster.tables import table_name
+from aurora_engine.exceptions import InvalidOption
 from aurora_engine.history import (
     Backtrack,
     BacktrackWindow,
@@ -48,7 +49,9 @@ class TimeTravel(_engine.Cluster):
         """
         if to is None:
             if not use_earliest:
-                raise invalid_option("to", "a point in time, or use_earliest=True", "neither")
+                expected = "a point in time, or use_earliest=True"
+                message = f"backtrack: no target was given; pass {expected}"
+                raise InvalidOption(message, option="to", expected=expected, got="neither")
             to = 0
         return backtrack_of(self._status()["cluster"], self._backtrack(plain(to), use_earliest))
 
@@ -113,7 +116,7 @@ class TimeTravel(_engine.Cluster):
         """
         check_path_or_memory("clone", path, memory=memory)
         return type(self)(
-            None if path is None else os.fsdecode(path),
+            None if path is None else path_of("path", path),
             cache_bytes=cache_bytes,
             clone_of=self,
             clone_at=None if at is None else plain(at),

@@ -13,6 +13,7 @@ from typing import Any, Literal, Protocol
 from aurora_engine import _engine
 from aurora_engine._engine import Expr
 from aurora_engine._schema.rows import Row, astuple, is_model
+from aurora_engine._util.arguments import describe, invalid_option
 from aurora_engine.exceptions import (
     InvalidOption,
     OutsideWindow,
@@ -239,8 +240,7 @@ def restoration(
     condition = where if isinstance(where, Expr) else None
     asked = None if isinstance(where, Expr) else where
     if asked is not None and (not callable(asked) or iscoroutinefunction(asked)):
-        expected, got = "a condition, or a non-async function of a row", f"{type(asked).__name__} {asked!r}"
-        raise InvalidOption(f"option where: expected {expected}, got {got}", option="where", expected=expected, got=got)
+        raise invalid_option("where", "a condition, or a non-async function of a row", describe(asked))
 
     def meant(change: Change) -> bool:
         return asked is None or any(asked(row) for row in (change.before, change.after) if row is not None)

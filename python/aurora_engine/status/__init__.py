@@ -9,6 +9,7 @@ import datetime as dt
 from dataclasses import dataclass
 from typing import Any, Protocol
 
+from aurora_engine._util.text import plural
 from aurora_engine.backup import BackupStatus, DrillReport, RestoreStatus
 from aurora_engine.history import BacktrackWindow
 
@@ -264,7 +265,7 @@ class Status:
             f"cluster {self.cluster[:8]} in {self.path or 'memory'} (region {self.region}): {self.state}",
             f"  LSNs      vdl {points.vdl:,}  vcl {points.vcl:,}  allocated {points.allocated:,}  lal {points.lal:,}"
             f"  readable from {points.floor:,}  epoch {self.epoch}",
-            f"  volume    {self.segments:,} segments of {size(self.segment_bytes)}{released},"
+            f"  volume    {plural(self.segments, 'segment')} of {size(self.segment_bytes)}{released},"
             f" pages of {size(self.page_bytes)}, {size(self.log_bytes)} in the WAL",
             f"  cache     {size(cache.bytes)} of {size(cache.bytes_max)}, hit ratio {cache.hit_ratio:.1%}",
             f"  copies    {self.fault_domains}",
@@ -276,18 +277,19 @@ class Status:
             behind = "" if instance.role == "writer" else f", {instance.lag_ms:.1f} ms behind"
             lines.append(
                 f"  {instance.role:<8}  {instance.name} (tier {instance.tier}, {instance.instance_class})"
-                f" at LSN {instance.readable:,}{behind}, {instance.connections} connections"
+                f" at LSN {instance.readable:,}{behind}, {plural(instance.connections, 'connection')}"
             )
         width = max((len(f"{node.az} {node.path}") for node in self.nodes), default=0)
         for node in self.nodes:
             place = f"{node.az} {node.path}".ljust(width)
             filled = "" if node.progress is None else f", {node.progress:.0%} rebuilt"
             tail = ", log-only" if node.tail else ""
-            groups = "" if node.groups == self.segments else f", {node.groups:,} groups"
+            groups = "" if node.groups == self.segments else f", {plural(node.groups, 'group')}"
             draining = ", draining" if node.draining else ""
             lines.append(
                 f"  node {node.id}    {place}  {node.health:<12}  {size(node.bytes):>10}"
-                f" in {node.layers} layers, complete to LSN {node.complete_to:,}{groups}{filled}{tail}{draining}"
+                f" in {plural(node.layers, 'layer')}, complete to LSN {node.complete_to:,}"
+                f"{groups}{filled}{tail}{draining}"
             )
         return "\n".join(lines)
 

@@ -358,4 +358,5 @@ def _is_hex(value: Any, digits: int) -> bool:
 
 
 def _wrong_key(expected: str, got: str) -> InvalidOption:
-    return InvalidOption(f"option key: expected {expected}, got {got}", option="key", expected=expected, got=got)
+    fault = f"the backup is encrypted; pass {expected}" if got == "none" else f"expected {expected}, got {got}"
+    return InvalidOption(f"option key: {fault}", option="key", expected=expected, got=got)

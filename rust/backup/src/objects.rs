@@ -113,25 +113,23 @@ pub(crate) fn check_format(found: &FormatObject, wanted: &FormatObject) -> Resul
             wanted.cluster, found.cluster
         )));
     }
-    check_key(found, wanted.key_check.as_deref()).map_err(StepError::Refused)
+    check_key(found, wanted.key_check.as_deref(), "backup_key").map_err(StepError::Refused)
 }
 
-/// Whether this is the key of a backup; what was expected and got, where it is not.
-pub(crate) fn check_key(found: &FormatObject, got: Option<&str>) -> Result<(), String> {
-    let said = |check: Option<&str>| {
-        check.map_or("no key".into(), |check| {
-            format!("the key with fingerprint {check}")
-        })
-    };
-    let expected = found.key_check.as_deref();
-    match expected == got {
-        true => Ok(()),
-        false => Err(format!(
-            "wrong encryption key: expected {}, got {}",
-            said(expected),
-            said(got)
-        )),
-    }
+/// Checks the fingerprint of the key that was passed as `option` against the backup's.
+pub(crate) fn check_key(
+    found: &FormatObject,
+    got: Option<&str>,
+    option: &str,
+) -> Result<(), String> {
+    Err(match (found.key_check.as_deref(), got) {
+        (Some(expected), Some(got)) if expected != got => {
+            format!("wrong encryption key: expected fingerprint {expected}, got {got}")
+        }
+        (Some(_), None) => format!("the backup is encrypted; pass its key as {option}="),
+        (None, Some(_)) => format!("the backup is not encrypted; leave out {option}="),
+        _ => return Ok(()),
+    })
 }
 
 /// The content of an object, checked against what the manifest says of it.

@@ -22,7 +22,7 @@ use crate::index::build::BuildProgress;
 use crate::index::maintain::long_value;
 use crate::read::cursor::{Cursor, RangeSpec};
 use crate::schema::constraints::{
-    Check, CheckSpec, Reference, ReferenceSpec, check_values, constraint_error,
+    Check, CheckSpec, Reference, ReferenceSpec, check_values, constraint_fault,
 };
 use crate::schema::definition::{Definition, ReferenceDef};
 use crate::schema::index::{Index, IndexSpec};
@@ -149,7 +149,9 @@ impl<V: Volume> Engine<V> {
                 let Some(place) = place else {
                     // The schema says what is wrong.
                     let source = table.schema.with_nullable(column, false).err();
-                    let unknown = || constraint_error(&table.name, column, "a column", "none");
+                    let fault = "the column does not exist";
+                    let unknown =
+                        || constraint_fault(&table.name, column, fault, "a column", "none");
                     return Err(source
                         .map_or_else(unknown, |source| EngineError::Alter {
                             table: table.name.clone(),
@@ -177,7 +179,13 @@ impl<V: Volume> Engine<V> {
                 let index = table.indexes.iter().find(is_it).cloned();
                 let index = index.ok_or_else(|| {
                     let expected = "a non-unique index with the same name and columns";
-                    constraint_error(&table.name, &spec.name, expected, "none")
+                    constraint_fault(
+                        &table.name,
+                        &spec.name,
+                        "its index is missing",
+                        expected,
+                        "none",
+                    )
                 })?;
                 Ok(Rule::Reference {
                     columns: spec.columns.clone(),

@@ -4,6 +4,8 @@
 //! what the shell must do before it calls again with the same arguments. A stopped step has changed nothing that a
 //! reader or another writer could see.
 
+use std::fmt::Display;
+
 use aurora_page::{
     EvolveError, KeyError, Lsn, ObjectId, PageError, PageId, SchemaError, ValueError,
 };
@@ -390,8 +392,10 @@ pub enum EngineError {
         by: String,
     },
     /// A constraint that cannot be.
-    #[error("invalid constraint {constraint:?} on table {table:?}: expected {expected}, got {got}")]
+    #[error("invalid constraint {constraint:?} on table {table:?}: {fault}")]
     ConstraintSpec {
+        /// What is wrong with it.
+        fault: Box<str>,
         /// The table.
         table: String,
         /// Its name.
@@ -621,16 +625,14 @@ pub enum EngineError {
     #[error("corrupt page or redo record: {0}")]
     Redo(#[from] RedoError),
     /// A page is not what the page that led to it says.
-    #[error("page {page} is corrupt at LSN {at}: expected {expected}, got {got}")]
+    #[error("page {page} is corrupt at LSN {at}: {fault}")]
     Corrupt {
         /// The page.
         page: PageId,
         /// The read point.
         at: Lsn,
-        /// What should be there.
-        expected: String,
-        /// What is there.
-        got: String,
+        /// What is wrong with it.
+        fault: String,
     },
 }
 
@@ -685,15 +687,17 @@ impl EngineError {
     pub(crate) fn corrupt(
         page: PageId,
         at: Lsn,
-        expected: impl Into<String>,
-        got: impl Into<String>,
+        expected: impl Display,
+        got: impl Display,
     ) -> EngineError {
-        EngineError::Corrupt {
-            page,
-            at,
-            expected: expected.into(),
-            got: got.into(),
-        }
+        let fault = format!("expected {expected}, got {got}");
+        EngineError::Corrupt { page, at, fault }
+    }
+
+    /// As [`EngineError::corrupt`], where there are no two values to compare.
+    pub(crate) fn inconsistent(page: PageId, at: Lsn, fault: impl Into<String>) -> Stop {
+        let fault = fault.into();
+        EngineError::Corrupt { page, at, fault }.into()
     }
 
     pub(crate) fn wrong_owner(

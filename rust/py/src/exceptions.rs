@@ -146,25 +146,20 @@ pub fn misused_option(
 
 /// The exception for two arguments that exclude each other.
 pub fn both_given(py: Python<'_>, option: &str, either: &str) -> PyErr {
-    misused_option(
-        py,
-        option,
-        &format!("pass either {either}, not both"),
-        either,
-        "both",
-    )
+    let fault = format!("pass either {either}, not both");
+    misused_option(py, option, &fault, either, "both")
+}
+
+/// The exception for a call without an argument that it needs.
+pub fn none_given(py: Python<'_>, option: &str, expected: &str) -> PyErr {
+    misused_option(py, option, &format!("needs {expected}"), expected, "none")
 }
 
 /// A number of seconds as a duration.
 pub fn duration(py: Python<'_>, option: &str, seconds: f64) -> PyResult<Duration> {
-    Duration::try_from_secs_f64(seconds).map_err(|_| {
-        invalid_option(
-            py,
-            option,
-            "a non-negative duration",
-            &format!("{seconds} s"),
-        )
-    })
+    let expected = "a non-negative duration";
+    Duration::try_from_secs_f64(seconds)
+        .map_err(|_| invalid_option(py, option, expected, &format!("{seconds} s")))
 }
 
 /// Describes a Python object in a message: its type, and its value if that is short.
@@ -174,17 +169,20 @@ pub fn describe(value: &Bound<'_, PyAny>) -> String {
         .get_type()
         .name()
         .map_or_else(|_| "object".to_owned(), |name| name.to_string());
-    match value.repr() {
-        Ok(repr) if value.is_none() => repr.to_string(),
-        Ok(repr) => match repr.to_str() {
-            // `Decimal('1.5')` says it already.
-            Ok(text) if text.starts_with(&format!("{kind}(")) && text.len() <= SHORT => {
-                text.to_owned()
-            }
-            Ok(text) if text.chars().count() <= SHORT => format!("{kind} {text}"),
-            Ok(text) => format!("{kind} {}...", text.chars().take(SHORT).collect::<String>()),
-            Err(_) => kind,
-        },
-        Err(_) => kind,
+    let Ok(repr) = value.repr().and_then(|repr| repr.extract::<String>()) else {
+        return kind;
+    };
+    // `Decimal('1.5')`, `datetime.date(2000, 1, 1)` and `<class 'int'>` name their types already.
+    let callee = repr
+        .split_once('(')
+        .and_then(|(head, _)| head.rsplit('.').next());
+    let is_named = value.is_none() || repr.starts_with('<') || callee == Some(&kind);
+    let text = match repr.char_indices().nth(SHORT) {
+        Some((end, _)) => format!("{}...", &repr[..end]),
+        None => repr,
+    };
+    match is_named {
+        true => text,
+        false => format!("{kind} {text}"),
     }
 }

@@ -7,7 +7,7 @@ use parking_lot::{Mutex, MutexGuard};
 use pyo3::exceptions::PyRuntimeError;
 use pyo3::prelude::*;
 
-use crate::convert::errors::{commit_unknown, raise};
+use crate::convert::errors::{commit_unknown, exception_table, raise};
 use crate::exceptions::{Raise, in_table, misused_option};
 use crate::expr::expression::{raise_eval, raise_expr, raise_null};
 use crate::interpreter::lock::lock;
@@ -110,78 +110,46 @@ pub fn raise_session(py: Python<'_>, error: Error) -> PyErr {
         }
         _ => error.to_string(),
     };
-    let new = |class| Raise::new(py, class, message);
-    match error {
-        Error::Cluster(error) => raise(py, error),
-        Error::Caller(error) => match error.downcast::<PyErr>() {
-            Ok(error) => *error,
-            Err(error) => PyRuntimeError::new_err(error.to_string()),
-        },
-        Error::Forked { opened_by, pid } => new("ForkedProcess")
-            .with("opened_by", opened_by)
-            .with("pid", pid)
-            .err(),
-        Error::NotBegun | Error::AlreadyBegun | Error::Ended => new("TransactionClosed").err(),
-        Error::CommitUnknown { lsn, token, source } => {
-            commit_unknown(py, lsn, token.as_deref(), *source)
+    exception_table! {
+        (py, message, error)
+        special {
+            Error::Cluster(error) => raise(py, error),
+            Error::Caller(error) => match error.downcast::<PyErr>() {
+                Ok(error) => *error,
+                Err(error) => PyRuntimeError::new_err(error.to_string()),
+            },
+            Error::CommitUnknown { lsn, token, source } => commit_unknown(py, lsn, token.as_deref(), *source),
+            Error::Assignment { table, key, column, expression, source } => {
+                let context = format!("column {:?} = {expression}", column.name);
+                let error = match source {
+                    Some(source) => raise_eval(py, &context, Some(&column.name), &source),
+                    None => raise_null(py, &context, &column),
+                };
+                in_table(py, error, &table, Some(&key))
+            },
+            Error::InvalidArgument { option, fault, expected, got } =>
+                misused_option(py, &option, &fault, &expected, &got),
+            Error::Expression { context, source } => raise_expr(py, &context, None, source),
+            Error::Evaluation { context, source } => raise_eval(py, &context, None, &source),
+            Error::Scan(error) => raise_scan(py, error),
         }
-        Error::ForeignTable { table } => new("InvalidOption")
-            .with("option", "table")
-            .with("expected", "a table of this cluster")
-            .with("got", format!("table {table:?} of another cluster"))
-            .err(),
-        Error::UnknownTable { table } => new("UnknownTable").with("table", table).err(),
-        Error::RowNotFound { table, key } => new("RowNotFound")
-            .with("table", table)
-            .with("key", key)
-            .err(),
-        Error::MissingValue { column } => new("NullViolation")
-            .with("column", column.name)
-            .with("expected", column.data_type.to_string())
-            .with("got", "no value")
-            .err(),
-        Error::Assignment {
-            table,
-            key,
-            column,
-            expression,
-            source,
-        } => {
-            let context = format!("column {:?} = {expression}", column.name);
-            let error = match source {
-                Some(source) => raise_eval(py, &context, Some(&column.name), &source),
-                None => raise_null(py, &context, &column),
-            };
-            in_table(py, error, &table, Some(&key))
+        classes {
+            Error::Forked { opened_by, pid } => ForkedProcess { opened_by, pid },
+            Error::NotBegun | Error::AlreadyBegun | Error::Ended => TransactionClosed {},
+            Error::ForeignTable { table } => InvalidOption {
+                option: "table", expected: "a table of this cluster", got: format!("table {table:?} of another cluster"),
+            },
+            Error::UnknownTable { table } => UnknownTable { table },
+            Error::RowNotFound { table, key } => RowNotFound { table, key },
+            Error::MissingValue { column } =>
+                NullViolation { column: column.name, expected: column.data_type.to_string(), got: "no value" },
+            Error::JoinInput(_) => TypeMismatch {},
+            Error::ParallelQueryRefused { class } => ParallelQueryRefused { instance_class: class },
+            Error::UnknownColumn { table, column, columns } =>
+                UnknownColumn { table, column: &column, expected: format!("a column among {columns}"), got: column },
+            Error::UnknownIndex { table, index } => UnknownIndex { table, index },
+            Error::Internal(_) => InternalError {},
         }
-        Error::InvalidArgument {
-            option,
-            fault,
-            expected,
-            got,
-        } => misused_option(py, &option, &fault, &expected, &got),
-        Error::Expression { context, source } => raise_expr(py, &context, None, source),
-        Error::Evaluation { context, source } => raise_eval(py, &context, None, &source),
-        Error::Scan(error) => raise_scan(py, error),
-        Error::JoinInput(_) => new("TypeMismatch").err(),
-        Error::ParallelQueryRefused { class } => new("ParallelQueryRefused")
-            .with("instance_class", class)
-            .err(),
-        Error::UnknownColumn {
-            table,
-            column,
-            columns,
-        } => new("UnknownColumn")
-            .with("table", table)
-            .with("column", &column)
-            .with("expected", format!("a column among {columns}"))
-            .with("got", column)
-            .err(),
-        Error::UnknownIndex { table, index } => new("UnknownIndex")
-            .with("table", table)
-            .with("index", index)
-            .err(),
-        Error::Internal(_) => new("InternalError").err(),
     }
 }
 

@@ -28,6 +28,18 @@ pub enum Error {
         /// What it got.
         got: String,
     },
+    /// The cluster lacks what the call needs.
+    #[error("{fault}")]
+    Unavailable {
+        /// The option that is at fault.
+        option: &'static str,
+        /// The message.
+        fault: &'static str,
+        /// The cluster that the call needs.
+        expected: &'static str,
+        /// The cluster that it was made on.
+        got: &'static str,
+    },
     /// Another process owns the directory.
     #[error("{} is already open in {}", path.display(), owner(*pid))]
     AlreadyOpen {
@@ -37,7 +49,7 @@ pub enum Error {
         pid: Option<u32>,
     },
     /// The directory holds something else, or nothing.
-    #[error("{}: expected {expected}, got {got}", path.display())]
+    #[error("cannot use {}: it is {got}; pass {expected}", path.display())]
     NotACluster {
         /// The directory.
         path: PathBuf,

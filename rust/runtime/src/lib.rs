@@ -115,5 +115,6 @@ pub use telemetry::events::Event;
 pub use telemetry::metrics::Activity;
 pub use timeline::backtrack::{Backtracked, SnapshotInfo, Window};
 pub use timeline::lookup::Target;
+pub use util::text::plural;
 pub use volume::EmbeddedVolume;
 pub use volume::completions::{Completion, CompletionQueue};

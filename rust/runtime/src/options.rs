@@ -182,15 +182,7 @@ impl OpenOptions {
                 self.volume_bytes_max,
             ));
         }
-        if let Some(window) = self.window
-            && window > WINDOW_MAX
-        {
-            return Err(Error::invalid(
-                "window",
-                "0 to 72 hours",
-                format!("{window:?}"),
-            ));
-        }
+        self.window.map_or(Ok(()), check_window)?;
         if self.repair_bytes_per_s == 0 {
             return Err(Error::invalid("repair_bytes_per_s", "at least 1", 0));
         }
@@ -283,6 +275,15 @@ impl OpenOptions {
 
 fn has_nul(path: &Path) -> bool {
     path.as_os_str().as_encoded_bytes().contains(&0)
+}
+
+/// Fails if a backtrack window is too long.
+pub(crate) fn check_window(window: Duration) -> Result<(), Error> {
+    if window <= WINDOW_MAX {
+        return Ok(());
+    }
+    let got = format!("{} hours", window.as_secs_f64() / 3600.0);
+    Err(Error::invalid("window", "0 to 72 hours", got))
 }
 
 #[cfg(test)]

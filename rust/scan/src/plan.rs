@@ -186,7 +186,10 @@ fn bind_aggregates(
                 }
                 let data_type = function.result(&bound).ok_or_else(|| ExprError::Types {
                     expression: aggregate.to_string(),
-                    expected: format!("values to take the {} of", function.name()),
+                    expected: match function {
+                        AggregateFunction::Min | AggregateFunction::Max => "a sortable type".into(),
+                        _ => "a number".into(),
+                    },
                     got: bound.kind().to_string(),
                 })?;
                 let known = inputs.iter().position(|input| input.root() == bound.root());

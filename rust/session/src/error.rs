@@ -164,6 +164,11 @@ impl Error {
         Error::misused(option, fault, expected, got)
     }
 
+    /// A call without an argument that it needs.
+    pub(crate) fn missing(option: &str, expected: &str) -> Error {
+        Error::misused(option, format!("needs {expected}"), expected, "none")
+    }
+
     /// As [`Error::invalid`], with a message that states the fault in its own words.
     pub(crate) fn misused(
         option: &str,

@@ -185,7 +185,7 @@ impl LazyRestore {
             return Err(Error::InvalidOption {
                 option: "restore_key",
                 expected: named(plan.encrypted).into(),
-                got: if plan.encrypted { "no key" } else { "a key" }.into(),
+                got: if plan.encrypted { "None" } else { "a key" }.into(),
             });
         }
         // A node that has been rebuilt since has its own files, even if their names are the same.

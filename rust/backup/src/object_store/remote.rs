@@ -83,8 +83,12 @@ pub(crate) fn connect(url: &str, create: bool) -> Result<Arc<dyn ObjectPlace>, E
                 std::fs::create_dir_all(&path)
                     .map_err(|error| failed(PlaceFault::NoPlace, error.to_string()))?;
             }
-            let local = LocalFileSystem::new_with_prefix(&path)
-                .map_err(|error| failed(PlaceFault::NoPlace, error.to_string()))?;
+            let local = LocalFileSystem::new_with_prefix(&path).map_err(|_| {
+                failed(
+                    PlaceFault::NoPlace,
+                    "check the path and its permissions".into(),
+                )
+            })?;
             let directory = path.canonicalize().ok();
             (Box::new(local.with_fsync(true)), String::new(), directory)
         }
@@ -330,7 +334,7 @@ fn fault_of(error: object_store::Error) -> PlaceError {
     let detail = error.to_string();
     let says = |word: &str| detail.contains(word);
     let what = match &error {
-        _ if says("NoSuchBucket") => PlaceFault::NoPlace,
+        _ if says("NoSuchBucket") => return PlaceError::new(PlaceFault::NoPlace, "check the URL"),
         object_store::Error::NotFound { .. } => PlaceFault::NotFound,
         object_store::Error::AlreadyExists { .. } | object_store::Error::Precondition { .. } => {
             PlaceFault::Exists

@@ -208,7 +208,8 @@ impl Catalog {
             _ => at(FORMAT_NAME)(error),
         })?;
         let format = read_format(&bytes)?;
-        check_key(&format, options.key().map(Key::check).as_deref()).map_err(StepError::Refused)?;
+        let given = options.key().map(Key::check);
+        check_key(&format, given.as_deref(), "key").map_err(StepError::Refused)?;
         let found = newest(&*place, options)?;
         let (manifest, _) = found.ok_or_else(|| {
             StepError::Refused("the backup has no manifest yet; wait for its first upload".into())

@@ -6,7 +6,9 @@ use aurora_page::{Lsn, ObjectId, PageId};
 
 use crate::catalog::{TableSpec, index_exists, plain};
 use crate::error::{Attempt, EngineError};
-use crate::schema::constraints::{Check, Reference, ReferenceSpec, constraint_error};
+use crate::schema::constraints::{
+    Check, Reference, ReferenceSpec, constraint_error, constraint_fault,
+};
 use crate::schema::definition::{Definition, IndexState, ReferenceDef};
 use crate::schema::index::{INDEX_NAME_BYTES_MAX, Index, IndexSpec};
 use crate::schema::table::{FIRST_USER_OBJECT, Table};
@@ -137,7 +139,9 @@ impl Edit<'_> {
             return Err(constraint_error(&table.name, name, expected, got).into());
         }
         if checks.chain(references).any(|other| other == name) {
-            return Err(constraint_error(&table.name, name, "a unique name", "a duplicate").into());
+            let fault = "the name is already in use; choose another name";
+            let error = constraint_fault(&table.name, name, fault, "a unique name", "a duplicate");
+            return Err(error.into());
         }
         Ok(())
     }

@@ -498,8 +498,8 @@ fn read_table(
 ) -> Attempt<Table> {
     let entry = Entry::of_row(leaf, rank);
     let ValueRef::Text(name) = leaf.value_at(rank, 0) else {
-        let error = EngineError::corrupt(PageId::default(), pages.at(), "a table's name", "none");
-        return Err(error.into());
+        let (page, fault) = (PageId::default(), "a table has no name");
+        return Err(EngineError::inconsistent(page, pages.at(), fault));
     };
     let bytes = |column: usize| match leaf.value_at(rank, column) {
         ValueRef::Bytes(bytes) => Ok(bytes.to_vec()),
@@ -617,7 +617,7 @@ impl Edit<'_> {
         let page = self.page(found.leaf)?;
         let leaf = LeafRef::new(&page)?;
         let missing =
-            || EngineError::corrupt(found.leaf, self.at, format!("table {name:?}"), "none");
+            || EngineError::inconsistent(found.leaf, self.at, format!("table {name:?} is missing"));
         let rank = found.rank.map_err(|_| missing())?;
         read_table(self, &leaf, rank, self.names)
     }
@@ -709,13 +709,8 @@ impl Edit<'_> {
     /// System tables have fixed places: each the first page of an extent of its own.
     fn create_system_table(&mut self, table: &Table) -> Attempt<()> {
         let Some(extent) = self.geometry.extent_of(table.root) else {
-            return Err(EngineError::corrupt(
-                table.root,
-                self.at,
-                "a page of an extent",
-                "a page outside every extent",
-            )
-            .into());
+            let fault = "the root page is outside every extent";
+            return Err(EngineError::inconsistent(table.root, self.at, fault));
         };
         if self.geometry.segment_of(table.root) >= self.segments {
             return Err(Stop::NeedSegment);

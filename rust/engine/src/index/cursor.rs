@@ -277,12 +277,13 @@ impl IndexCursor {
             }
             None if moved => Ok(None),
             None => {
-                let expected = format!(
-                    "the row of entry {} of index {:?}",
+                let fault = format!(
+                    "entry {} of index {:?} has no row",
                     self.index.tree.show_key(entry),
                     self.index.tree.name
                 );
-                Err(EngineError::corrupt(self.table.root, txn.snapshot(), expected, "none").into())
+                let (root, at) = (self.table.root, txn.snapshot());
+                Err(EngineError::inconsistent(root, at, fault))
             }
         }
     }

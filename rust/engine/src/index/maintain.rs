@@ -11,7 +11,7 @@
 use std::sync::Arc;
 
 use aurora_page::{
-    DataType, InnerRef, KEY_BYTES_MAX, KeyBuf, LeafRef, Lsn, ObjectId, OverflowRef, Value,
+    DataType, InnerRef, KEY_BYTES_MAX, KeyBuf, LeafRef, Lsn, ObjectId, OverflowRef, PageId, Value,
     ValueRef, encode_row, inject_bug,
 };
 
@@ -211,7 +211,7 @@ impl Edit<'_> {
             Ok(rank) => self.delete_at(&index.tree, &found, rank),
             // Its row has not been added yet.
             Err(_) if !index.is_ready() => Ok(()),
-            Err(_) => Err(self.inconsistent(index, entry, found.leaf, "an entry", "none")),
+            Err(_) => Err(self.inconsistent(index, entry, found.leaf, "is missing")),
         }
     }
 
@@ -224,7 +224,7 @@ impl Edit<'_> {
                 self.insert_at(&index.tree, &entry.key, &found, rank, &row)
             }
             Ok(_) if !index.is_ready() => Ok(()),
-            Ok(_) => Err(self.inconsistent(index, entry, found.leaf, "no entry", "one")),
+            Ok(_) => Err(self.inconsistent(index, entry, found.leaf, "already exists")),
         }
     }
 
@@ -267,20 +267,10 @@ impl Edit<'_> {
         Err(index.duplicate(table, entry, self.at).into())
     }
 
-    fn inconsistent(
-        &self,
-        index: &Index,
-        entry: &Entry,
-        leaf: aurora_page::PageId,
-        expected: &str,
-        got: &str,
-    ) -> Stop {
-        let expected = format!(
-            "index {:?}, key {}: {expected}",
-            index.tree.name,
-            index.tree.show_key(&entry.key)
-        );
-        EngineError::corrupt(leaf, self.at, expected, got).into()
+    fn inconsistent(&self, index: &Index, entry: &Entry, leaf: PageId, fault: &str) -> Stop {
+        let (name, key) = (&index.tree.name, index.tree.show_key(&entry.key));
+        let fault = format!("entry {key} of index {name:?} {fault}");
+        EngineError::inconsistent(leaf, self.at, fault)
     }
 }
 

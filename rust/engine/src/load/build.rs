@@ -50,7 +50,8 @@ impl Ids {
             self.ranges.pop_front();
         }
         // Callers reserve before they build.
-        Err(EngineError::corrupt(PageId::default(), Lsn::NONE, "a reserved page", "none").into())
+        let (page, fault) = (PageId::default(), "the load has no reserved page left");
+        Err(EngineError::inconsistent(page, Lsn::NONE, fault))
     }
 }
 

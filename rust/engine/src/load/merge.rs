@@ -242,8 +242,8 @@ impl Edit<'_> {
     pub(super) fn retire_tree(&mut self, table: &Table, load: u32) -> Attempt<()> {
         let extents = self.system.extents.clone();
         let Some(home) = self.geometry.extent_of(table.root) else {
-            let (expected, got) = ("a root page of an extent", "a page outside every extent");
-            return Err(EngineError::corrupt(table.root, self.at, expected, got).into());
+            let fault = "the root page is outside every extent";
+            return Err(EngineError::inconsistent(table.root, self.at, fault));
         };
         let old = self.runs_of(table.id, usize::MAX)?;
         for run in old.into_iter().filter(|run| run.load == 0) {
@@ -277,8 +277,8 @@ impl Edit<'_> {
     fn empty_extent(&mut self, home: u64, table: &Table) -> Attempt<()> {
         let entry = self.extent(home)?;
         if entry.owner != table.id || entry.state != ExtentState::Linked {
-            let (expected, got) = ("an extent of the table", "another's");
-            return Err(EngineError::corrupt(table.root, self.at, expected, got).into());
+            let fault = "the root page's extent does not belong to its table";
+            return Err(EngineError::inconsistent(table.root, self.at, fault));
         }
         let root = table.root.0 - self.geometry.page_range(home).start;
         let (map, index) = self.geometry.map_place(home);

@@ -375,8 +375,8 @@ impl<V: Volume> Engine<V> {
     fn refer_to_some(&self, load: &mut Load, blob: BlobId, now_us: i64) -> Attempt<(Commit, bool)> {
         let Some((first, pages)) = load.parts.unreferred(blob) else {
             let (expected, got) = (
-                "the name of a blob that was taken and is not stored yet",
-                "another",
+                "a blob that was taken and is not stored yet",
+                "a stored or unknown blob",
             );
             return Err(EngineError::LoadStep {
                 table: load.table().name.clone(),

@@ -60,10 +60,24 @@ pub struct Reference {
 pub(crate) fn constraint_error(
     table: &str,
     constraint: &str,
-    expected: impl Into<Box<str>>,
-    got: impl Into<Box<str>>,
+    expected: impl AsRef<str>,
+    got: impl AsRef<str>,
+) -> EngineError {
+    let (expected, got) = (expected.as_ref(), got.as_ref());
+    let fault = format!("expected {expected}, got {got}");
+    constraint_fault(table, constraint, &fault, expected, got)
+}
+
+/// As [`constraint_error`], with a message that states the fault in its own words.
+pub(crate) fn constraint_fault(
+    table: &str,
+    constraint: &str,
+    fault: &str,
+    expected: &str,
+    got: &str,
 ) -> EngineError {
     EngineError::ConstraintSpec {
+        fault: fault.into(),
         table: table.to_owned(),
         constraint: constraint.to_owned(),
         expected: expected.into(),
@@ -152,7 +166,7 @@ impl Reference {
             table: table.name.clone(),
             offset: 0,
             expected: format!("an index for foreign key {:?}", def.name),
-            got: "none".to_owned(),
+            got: format!("{} other indexes", indexes.len()),
         })?;
         Ok(Reference {
             def: def.clone(),
@@ -192,11 +206,16 @@ impl Reference {
                 return wrong(expected, column.data_type.to_string());
             }
             if spec.on_delete == OnDelete::SetNull && !column.nullable {
-                let expected = format!(
-                    "column {:?} to be nullable for on delete set null",
-                    column.name
-                );
-                return wrong(expected, "a column that is not nullable".into());
+                let (name, got) = (&column.name, "a column that is not nullable");
+                let expected = format!("column {name:?} to be nullable for on delete set null");
+                let fault = format!("on delete set null needs column {name:?} to be nullable");
+                return Err(constraint_fault(
+                    &table.name,
+                    &spec.name,
+                    &fault,
+                    &expected,
+                    got,
+                ));
             }
         }
         Ok(())

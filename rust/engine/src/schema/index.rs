@@ -430,7 +430,7 @@ fn check_spec(table: &Table, spec: &IndexSpec) -> Result<(), EngineError> {
         ));
     }
     if spec.parts.is_empty() {
-        return Err(wrong("at least one column".into(), "none".into()));
+        return Err(wrong("at least one column".into(), "0".into()));
     }
     let columns = table.schema.columns();
     for (place, (on, _)) in spec.parts.iter().enumerate() {

@@ -87,7 +87,7 @@ impl Edit<'_> {
         self.list_run(object, run)?;
         match self.allocate_in(object, run.first)? {
             Some(page) => Ok(page),
-            None => Err(self.no_entry(run.first, "a free page in an extent that was just taken")),
+            None => Err(self.no_entry(run.first, "was just taken, but has no free page")),
         }
     }
 
@@ -458,7 +458,7 @@ impl Edit<'_> {
             },
         };
         if !run.contains(extent) {
-            return Err(self.no_entry(extent, "its run in aurora.extents"));
+            return Err(self.no_entry(extent, "has no run in aurora.extents"));
         }
         let (before, after) = (extent - run.first, run.first + run.count - extent - 1);
         if before == 0 {
@@ -487,10 +487,10 @@ impl Edit<'_> {
         Ok(())
     }
 
-    fn no_entry(&self, extent: u64, expected: &str) -> Stop {
+    fn no_entry(&self, extent: u64, fault: &str) -> Stop {
         let (map, index) = self.geometry.map_place(extent);
-        let expected = format!("extent {extent} (entry {index}): {expected}");
-        EngineError::corrupt(map, self.at, expected, "none").into()
+        let fault = format!("extent {extent} (entry {index}) {fault}");
+        EngineError::inconsistent(map, self.at, fault)
     }
 }
 

@@ -140,9 +140,7 @@ impl<'p> Work<'p> {
             return Ok(());
         }
         let Some(draft) = self.drafts.get_mut(&id) else {
-            return Err(Stop::Failed(EngineError::corrupt(
-                id, self.vdl, "a draft", "none",
-            )));
+            return Err(EngineError::inconsistent(id, self.vdl, "it has no draft"));
         };
         let prev = match draft.page.lsn().0.checked_sub(UNNUMBERED) {
             _ if op.starts_life() => Prev::Lsn(Lsn::NONE),

@@ -79,8 +79,9 @@ pub fn window<'py>(py: Python<'py>, db: &Db) -> PyResult<Bound<'py, PyDict>> {
 
 /// Sets how far back there shall be.
 pub fn set_window(py: Python<'_>, db: &Db, seconds: f64) -> PyResult<()> {
+    let hours = || format!("{} hours", seconds / 3600.0);
     let window = Duration::try_from_secs_f64(seconds)
-        .map_err(|_| invalid_option(py, "window", "0 to 72 hours", &format!("{seconds} s")))?;
+        .map_err(|_| invalid_option(py, "window", "0 to 72 hours", &hours()))?;
     let cluster = db.cluster(py)?;
     py.detach(|| cluster.set_backtrack_window(window))
         .map_err(|error| raise(py, error))

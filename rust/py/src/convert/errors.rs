@@ -33,6 +33,7 @@ macro_rules! exception_table {
     (@value $name:ident) => { $name };
     (@value $name:ident $value:expr) => { $value };
 }
+pub(crate) use exception_table;
 
 /// The exception for an error of the cluster.
 pub fn raise(py: Python<'_>, error: Error) -> PyErr {
@@ -49,6 +50,7 @@ pub fn raise(py: Python<'_>, error: Error) -> PyErr {
         classes {
             Error::InvalidOption { option: "region", expected, got } => RegionMismatch { expected, got },
             Error::InvalidOption { option, expected, got } => InvalidOption { option, expected, got },
+            Error::Unavailable { option, expected, got, .. } => InvalidOption { option, expected, got },
             Error::AlreadyOpen { path, pid } => AlreadyOpen { path: text(path), pid },
             Error::NotACluster { path, expected, got } => NotACluster { path: text(path), expected, got },
             Error::NewerFormat { path, expected, got } => NewerFormat { path: text(path), expected, got },
@@ -167,7 +169,7 @@ pub fn raise_engine(py: Python<'_>, error: &EngineError) -> PyErr {
             E::IndexExpr { table, index, key, expected, got } =>
                 ValueOutOfRange { table, index, key, expected: format!("a value of {expected}"), got: &**got },
             E::UnknownConstraint { table, constraint } => UnknownConstraint { table, constraint },
-            E::ConstraintSpec { table, constraint, expected, got } =>
+            E::ConstraintSpec { table, constraint, expected, got, .. } =>
                 SchemaError { table, constraint, expected: &**expected, got: &**got },
             E::CheckViolation { table, constraint, key, expected, got } =>
                 CheckViolation { table, constraint, key, expected: &**expected, got: &**got },

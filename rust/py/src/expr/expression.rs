@@ -22,7 +22,7 @@ use crate::convert::from_py::datetime_us;
 use crate::convert::pytypes::types;
 use crate::convert::schema::parse_type;
 use crate::convert::to_py::EPOCH_ORDINAL;
-use crate::exceptions::{Raise, describe, invalid_option, misused_option};
+use crate::exceptions::{Raise, describe, invalid_option, misused_option, none_given};
 use crate::expr::functions::{TextFunctions, TimeFunctions};
 use crate::interpreter::hooks::hooks;
 
@@ -70,7 +70,7 @@ pub fn lit(value: &Bound<'_, PyAny>) -> PyResult<Expr> {
 #[pyo3(signature = (*values))]
 pub fn coalesce(py: Python<'_>, values: Vec<Bound<'_, PyAny>>) -> PyResult<Expr> {
     if values.is_empty() {
-        return Err(invalid_option(py, "coalesce", "at least one value", "none"));
+        return Err(none_given(py, "coalesce", "at least one value"));
     }
     let (_, before) = values
         .split_last()

@@ -21,11 +21,11 @@ pub fn join_on(
         return Err(misused_option(py, "join", &fault, expected, &got));
     }
     let expected = "either on=, or left_on= and right_on=";
-    let misused = |got: &str| {
+    let misused = |fault: &str, got: &str| {
         misused_option(
             py,
             "join",
-            &format!("got {got}; pass {expected}"),
+            &format!("{fault}; pass {expected}"),
             expected,
             got,
         )
@@ -34,8 +34,8 @@ pub fn join_on(
         // The other side may be a single column without a name.
         [Some(on), None, None] | [None, Some(on), None] => (on, on),
         [None, Some(left), Some(right)] => (left, right),
-        [None, None, _] => return Err(misused("neither on= nor left_on=")),
-        [Some(_), _, _] => return Err(misused("both")),
+        [None, None, _] => return Err(misused("no key given", "neither on= nor left_on=")),
+        [Some(_), _, _] => return Err(misused("the keys are given twice", "both")),
     };
     Ok(JoinOn {
         left: keys_of(left)?,

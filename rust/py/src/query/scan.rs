@@ -398,7 +398,7 @@ impl Directions {
             Directions::All(descending) => vec![descending; columns.len()],
             Directions::Each(each) if each.len() == columns.len() => each,
             Directions::Each(each) => {
-                let expected = format!("one for each of {} columns", columns.len());
+                let expected = format!("as many flags as columns ({})", columns.len());
                 let got = each.len().to_string();
                 return Err(invalid_option(py, "descending", &expected, &got));
             }

@@ -7,7 +7,7 @@ use aurora_runtime::LOCK_TIMEOUT_DEFAULT;
 use aurora_session::Options;
 use pyo3::prelude::*;
 
-use crate::exceptions::{describe, invalid_option};
+use crate::exceptions::{both_given, describe, invalid_option, misused_option};
 
 /// The options of a transaction, from its arguments.
 pub fn options(
@@ -74,12 +74,8 @@ pub fn isolation(py: Python<'_>, name: &str) -> PyResult<Isolation> {
         "serializable" => Ok(Isolation::Serializable),
         _ => {
             let expected = "\"read committed\", \"snapshot\" (also called \"repeatable read\") or \"serializable\"";
-            Err(invalid_option(
-                py,
-                "isolation",
-                expected,
-                &format!("{name:?}"),
-            ))
+            let got = format!("{name:?}");
+            Err(invalid_option(py, "isolation", expected, &got))
         }
     }
 }
@@ -105,15 +101,11 @@ pub fn locking(
         (true, false, false) => Ok(Some(LockWaiting::Wait)),
         (true, true, false) => Ok(Some(LockWaiting::NoWait)),
         (true, false, true) => Ok(Some(LockWaiting::Skip)),
-        (true, true, true) => Err(invalid_option(
-            py,
-            "for_update",
-            "nowait or skip_locked",
-            "both",
-        )),
-        (false, _, _) => Err(invalid_option(
+        (true, true, true) => Err(both_given(py, "for_update", "nowait or skip_locked")),
+        (false, _, _) => Err(misused_option(
             py,
             "nowait and skip_locked",
+            "only a locking read waits; also pass for_update=True",
             "for_update=True",
             "for_update=False",
         )),

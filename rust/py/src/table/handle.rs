@@ -14,7 +14,7 @@ use crate::convert::from_py::{is_null, push_key_part, to_value};
 use crate::convert::row_shape::RowShape;
 use crate::convert::schema::PySchema;
 use crate::db::Db;
-use crate::exceptions::{Raise, describe, invalid_option};
+use crate::exceptions::{Raise, describe, invalid_option, none_given};
 use crate::expr::expression::Expr;
 use crate::session::{Gil, OrRaise, from_python};
 use crate::table::defaults;
@@ -358,12 +358,7 @@ impl PyTable {
     /// The changes that keyword arguments ask for: values, and expressions to be evaluated on the row.
     pub fn changes(&self, py: Python<'_>, named: Option<&Bound<'_, PyDict>>) -> PyResult<Changes> {
         let Some(named) = named else {
-            return Err(invalid_option(
-                py,
-                "update",
-                "at least one column to change",
-                "none",
-            ));
+            return Err(none_given(py, "update", "at least one column to change"));
         };
         let mut changes = Changes {
             values: Vec::with_capacity(named.len()),

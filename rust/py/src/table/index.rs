@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use aurora_engine::{Index, Table};
 use aurora_page::{KEY_BYTES_MAX, KeyBuf};
+use aurora_runtime::plural;
 use aurora_session::{IndexLookup, Order};
 use pyo3::prelude::*;
 use pyo3::types::PyTuple;
@@ -147,7 +148,7 @@ impl PyIndex {
     fn wrong(&self, object: &Bound<'_, PyAny>, how: &str, count: usize) -> PyErr {
         let columns = self.index.tree.schema.columns().iter().take(count);
         let names: Vec<&str> = columns.map(|column| column.name.as_str()).collect();
-        let expected = format!("{how} {count} values ({})", names.join(", "));
+        let expected = format!("{how} {} ({})", plural(count, "value"), names.join(", "));
         let got = describe(object);
         let message = format!("index {:?}: expected {expected}, got {got}", self.name());
         Raise::new(object.py(), "TypeMismatch", message)

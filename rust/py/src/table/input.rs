@@ -2,6 +2,7 @@
 
 use aurora_engine::{EngineError, NewRows};
 use aurora_page::{Column, Value, ValueRef};
+use aurora_runtime::plural;
 use pyo3::intern;
 use pyo3::prelude::*;
 use pyo3::types::{PyDict, PyList, PyMapping, PyString, PyTuple, PyType};
@@ -78,8 +79,9 @@ fn read_row(table: &PyTable, row: &Bound<'_, PyAny>, values: &mut Vec<Value>) ->
         return each(table, values, |index, _| row.get_item(index));
     }
     if let Ok(row) = row.cast::<PyList>() {
-        check_count(table, row, row.len())?;
-        return each(table, values, |index, _| row.get_item(index));
+        return check_count(table, row, row.len())
+            .and_then(|()| each(table, values, |index, _| row.get_item(index)))
+            .map_err(|error| several_rows(table, row).unwrap_or(error));
     }
     let class = row.get_type();
     // A model of pydantic is told by what its class says of itself: pydantic is no dependency.
@@ -182,8 +184,8 @@ fn check_count(table: &PyTable, row: &Bound<'_, PyAny>, got: usize) -> PyResult<
         return Ok(());
     }
     let names: Vec<&str> = columns.iter().map(|column| column.name.as_str()).collect();
-    let expected = format!("{} values ({})", columns.len(), names.join(", "));
-    Err(refuse(table, row, &expected, &format!("{got} values")))
+    let expected = format!("{} ({})", plural(columns.len(), "value"), names.join(", "));
+    Err(refuse(table, row, &expected, &plural(got, "value")))
 }
 
 fn no_row(table: &PyTable, row: &Bound<'_, PyAny>) -> PyErr {
@@ -201,6 +203,17 @@ fn no_row(table: &PyTable, row: &Bound<'_, PyAny>) -> PyErr {
         false => String::new(),
     };
     refuse(table, row, &expected, &(describe(row) + &namesake))
+}
+
+/// The exception for a list of rows that was passed as one row, if it is such a list.
+fn several_rows(table: &PyTable, list: &Bound<'_, PyList>) -> Option<PyErr> {
+    let is_row = |item: Bound<'_, PyAny>| {
+        item.is_instance_of::<PyDict>()
+            || item.is_instance_of::<PyTuple>()
+            || table.shape.is_row(&item).unwrap_or(false)
+    };
+    let got = "a list of rows; use insert_many() to write several rows";
+    (!list.is_empty() && list.iter().all(is_row)).then(|| refuse(table, list, "one row", got))
 }
 
 fn refuse(table: &PyTable, row: &Bound<'_, PyAny>, expected: &str, got: &str) -> PyErr {

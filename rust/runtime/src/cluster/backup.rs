@@ -57,7 +57,7 @@ impl Cluster {
     /// Stores the row counts and digests of a snapshot in the backup, to verify restores against.
     ///
     /// # Errors
-    /// [`Error::UnknownSnapshot`]; [`Error::InvalidOption`] without a backup.
+    /// [`Error::UnknownSnapshot`]; [`Error::Unavailable`] without a backup.
     pub fn record_tables(&self, snapshot: &str, tables: Vec<TableProof>) -> Result<(), Error> {
         self.backup_options()?;
         let lsn = self.snapshot_lsn(snapshot)?;
@@ -71,7 +71,7 @@ impl Cluster {
     /// Records the outcome of a restore drill as an event.
     ///
     /// # Errors
-    /// [`Error::Closed`]; [`Error::InvalidOption`] without a backup.
+    /// [`Error::Closed`]; [`Error::Unavailable`] without a backup.
     pub fn note_drill(&self, held: bool, detail: String, took: Duration) -> Result<(), Error> {
         let options = self.backup_options()?;
         let what = match held {
@@ -107,12 +107,11 @@ impl Cluster {
     fn backup_options(&self) -> Result<&BackupOptions, Error> {
         self.check_open()?;
         let options = self.parts().storage.options.backup.as_ref();
-        options.ok_or_else(|| {
-            Error::invalid(
-                "backup",
-                "a cluster opened with backup=...",
-                "a cluster without a backup",
-            )
+        options.ok_or(Error::Unavailable {
+            option: "backup",
+            fault: "the cluster has no backup; open it with backup=...",
+            expected: "a cluster opened with backup=...",
+            got: "a cluster without a backup",
         })
     }
 

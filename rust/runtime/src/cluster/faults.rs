@@ -107,11 +107,8 @@ impl Cluster {
         self.check_open()?;
         let instance = self.instance(name)?;
         if instance.id == self.writer().id {
-            return Err(Error::invalid(
-                "name",
-                "a replica",
-                format!("{name}, which is the writer"),
-            ));
+            let got = format!("{name}, which is the writer");
+            return Err(Error::invalid("name", "a replica", got));
         }
         // First: it is made anew by whoever finds it silent.
         let events = &self.parts().storage.events;

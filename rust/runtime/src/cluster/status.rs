@@ -17,6 +17,7 @@ use crate::instance::Instance;
 use crate::node::Node;
 use crate::storage::growth::segments_max;
 use crate::telemetry::metrics::Activity;
+use crate::util::text::plural;
 
 /// A node on a disk of its own is always a little behind; so many records are more than that.
 const LAG_MAX: u64 = 10_000;
@@ -235,8 +236,8 @@ impl Status {
         }
         if self.displaced_groups > 0 {
             sentence = format!(
-                "{sentence}; {} segments have three copies in one zone: losing that zone stops writes, and losing one more node may lose commits",
-                self.displaced_groups
+                "{sentence}; three copies in one zone for {}: losing that zone stops writes, and losing one more node may lose commits",
+                plural(self.displaced_groups, "segment")
             );
         }
         match &self.zone_out {

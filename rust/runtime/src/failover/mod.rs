@@ -408,11 +408,8 @@ fn check_target(old: &Instance, target: &Instance) -> Result<(), Error> {
         () if !target.beats() => "has crashed",
         () => return Ok(()),
     };
-    Err(Error::invalid(
-        "to",
-        "a running replica",
-        format!("{}, which {what}", target.name()),
-    ))
+    let got = format!("{}, which {what}", target.name());
+    Err(Error::invalid("to", "a running replica", got))
 }
 
 /// Asks the hook in a thread of its own: one that stands still keeps nobody. `None` without an answer in time.

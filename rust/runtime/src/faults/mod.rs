@@ -176,11 +176,8 @@ impl Fault {
                 Err(Error::invalid("percent", "0 to 100", percent))
             }
             Fault::DiskCongestion { least, most, .. } if least > most || *most > DELAY_MAX => {
-                Err(Error::invalid(
-                    "max_ms",
-                    format!("{} to {}", least.as_millis(), DELAY_MAX.as_millis()),
-                    most.as_millis(),
-                ))
+                let expected = format!("{} to {}", least.as_millis(), DELAY_MAX.as_millis());
+                Err(Error::invalid("max_ms", expected, most.as_millis()))
             }
             _ => Ok(()),
         }
@@ -298,28 +295,27 @@ impl Faults {
         zones.dedup();
         let nodes = names.iter().map(|(_, name)| name.name.as_str());
         let there: Vec<&str> = nodes.chain(zones).collect();
-        Err(Error::invalid(
-            "node",
-            format!("one of {}", there.join(", ")),
-            target,
-        ))
+        let expected = format!("one of {}", there.join(", "));
+        Err(Error::invalid("node", expected, target))
     }
 
     fn replicas_of(&self, target: Option<&str>) -> Result<Vec<String>, Error> {
         let replicas = self.instances.replicas();
-        let refused = |expected: &str, got: String| Error::invalid("to", expected, got);
         let Some(name) = target else {
             if replicas.is_empty() {
-                return Err(refused(
-                    "a cluster with replicas",
-                    "a cluster without replicas".into(),
-                ));
+                return Err(Error::Unavailable {
+                    option: "to",
+                    fault: "the cluster has no replicas; add one with add_replica()",
+                    expected: "a cluster with replicas",
+                    got: "a cluster without replicas",
+                });
             }
             return Ok(replicas.iter().map(|r| r.name().to_owned()).collect());
         };
         let instance = self.instances.find(name)?;
         if !replicas.iter().any(|replica| replica.id == instance.id) {
-            return Err(refused("a replica", format!("{name}, which is the writer")));
+            let got = format!("{name}, which is the writer");
+            return Err(Error::invalid("to", "a replica", got));
         }
         Ok(vec![name.to_owned()])
     }

@@ -395,11 +395,8 @@ impl Instances {
         let instance = self.find(name)?;
         if instance.id == self.writer().id {
             let expected = "a replica (fail over first)";
-            return Err(Error::invalid(
-                "name",
-                expected,
-                format!("the writer {name}"),
-            ));
+            let got = format!("the writer {name}");
+            return Err(Error::invalid("name", expected, got));
         }
         self.drop_replica(instance.id);
         self.remove(&instance);

@@ -14,6 +14,7 @@ use crate::error::Error;
 use crate::instance::Instance;
 use crate::query::Query;
 use crate::query::ordered::Walk;
+use crate::util::text::plural;
 
 /// Fewer leaves are read at the head before threads have started.
 const PAGES_MIN: u64 = 16;
@@ -154,7 +155,8 @@ impl fmt::Display for Estimate {
         } = self;
         write!(
             f,
-            "{pages} pages, {pooled_percent}% in the buffer pool; returns {returns}"
+            "{}, {pooled_percent}% in the buffer pool; returns {returns}",
+            plural(pages, "page")
         )
     }
 }

@@ -24,6 +24,7 @@ use crate::node::Node;
 use crate::options::NODES_MAX;
 use crate::repair::Repair;
 use crate::storage::site::{Site, identity, make_log, node_config};
+use crate::util::text::plural;
 use crate::volume::log_device::Device;
 
 /// Each zone keeps as many nodes that are not to go as it has copies of a group: two, or one of each kind.
@@ -158,11 +159,7 @@ impl Repair {
         let id = layout::free_id(manifest).filter(|_| manifest.nodes.len() < NODES_MAX);
         let Some(id) = id else {
             let expected = format!("at most {NODES_MAX} nodes");
-            return Err(Error::invalid(
-                "nodes",
-                &expected,
-                format!("{} and one more", manifest.nodes.len()),
-            ));
+            return Err(Error::invalid("nodes", expected, manifest.nodes.len() + 1));
         };
         let path = place
             .path
@@ -196,11 +193,7 @@ impl Repair {
             clear(site, &dir)?;
         }
         if !site.disk.list(&dir).map_err(io)?.is_empty() {
-            return Err(Error::invalid(
-                "path",
-                "an empty directory",
-                dir.display().to_string(),
-            ));
+            return Err(Error::invalid("path", "an empty directory", dir.display()));
         }
         Ok(NodeInfo {
             id,
@@ -276,20 +269,18 @@ impl Repair {
         let mut meta = self.open_meta("remove_node")?;
         let copies = meta.manifest.pgs.iter().filter(|pg| pg.holds(id)).count();
         if copies > 0 {
-            return Err(Error::invalid(
-                "node",
-                "a node without copies (call drain_node() first)",
-                format!("{node}, which has copies of {copies} protection groups"),
-            ));
+            let expected = "a node without copies (call drain_node() first)";
+            let got = format!(
+                "{node}, which has copies of {}",
+                plural(copies, "protection group")
+            );
+            return Err(Error::invalid("node", expected, got));
         }
         if self.storage.is_hung(id) {
             // Its log cannot be closed in the middle of a write.
             let got = format!("{node}, which is unresponsive");
-            return Err(Error::invalid(
-                "node",
-                "a node whose disk is responsive or gone",
-                got,
-            ));
+            let expected = "a node whose disk is responsive or gone";
+            return Err(Error::invalid("node", expected, got));
         }
         let draining = meta.manifest.draining();
         check_left(&meta.manifest, id, draining.with(id))?;

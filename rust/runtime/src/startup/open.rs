@@ -22,6 +22,7 @@ use crate::startup::create::create;
 use crate::startup::recover;
 use crate::storage::site::{OpenLog, Site, salt};
 use crate::storage::stale_copy;
+use crate::util::text::plural;
 use crate::volume::log_device::Device;
 
 /// Where a cluster on memory disks lies.
@@ -57,9 +58,10 @@ pub(crate) fn open_on(options: &OpenOptions, disk: Arc<dyn Disk>) -> Result<Open
 
 /// What opening works with on a disk that is handed in.
 pub(crate) fn site_on(options: &OpenOptions, disk: Arc<dyn Disk>) -> Result<Site, Error> {
-    let dir = options.path.clone().ok_or_else(|| {
-        Error::invalid("path", "the cluster's directory on the given disk", "none")
-    })?;
+    let dir = options
+        .path
+        .clone()
+        .ok_or_else(|| Error::invalid("path", "a directory on the given disk", "None"))?;
     if !disk.exists(&dir) {
         if !options.create || options.read_only {
             return Err(not_a_cluster(&dir, "a path that does not exist"));
@@ -132,9 +134,10 @@ fn manifest_error(dir: &Path, error: ManifestError) -> Error {
             expected,
             got,
         },
-        ManifestError::Magic { .. } => {
-            not_a_cluster(dir, &format!("a file named like a manifest ({error})"))
-        }
+        ManifestError::Magic { .. } => not_a_cluster(
+            dir,
+            &format!("a directory with a foreign manifest ({error})"),
+        ),
         other => Error::Corrupt {
             detail: format!("every manifest in {}: {other}", dir.display()),
         },
@@ -162,15 +165,11 @@ pub(crate) fn check_empty(
     let ours = |name: &str| [crate::io::dir_lock::LOCK_FILE, create_cleanup::TEMP].contains(&name);
     let foreign: Vec<String> = names.into_iter().filter(|name| !ours(name)).collect();
     if !foreign.is_empty() && !unfinished {
-        let shown = foreign
-            .iter()
-            .take(3)
-            .map(String::as_str)
-            .collect::<Vec<_>>()
-            .join(", ");
+        let shown = foreign[..foreign.len().min(3)].join(", ");
+        let files = plural(foreign.len(), "other file");
         return Err(not_a_cluster(
             dir,
-            &format!("a directory with {} entries: {shown}", foreign.len()),
+            &format!("a directory with {files} ({shown})"),
         ));
     }
     if !options.create || options.read_only {
@@ -189,10 +188,9 @@ pub(crate) fn clear_unfinished(site: &Site) -> Result<(), Error> {
             {
                 return Err(Error::NotACluster {
                     path: site.dir.clone(),
-                    expected: "a cluster directory, or the leftovers of an interrupted creation"
-                        .into(),
+                    expected: "another directory".into(),
                     got: format!(
-                        "leftovers that refer to {}, which now belongs to another cluster",
+                        "an unfinished cluster that refers to {}, which now belongs to another cluster",
                         place.display()
                     ),
                 });

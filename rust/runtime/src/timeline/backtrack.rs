@@ -10,7 +10,7 @@ use aurora_proto::Volume;
 
 use crate::error::Error;
 use crate::meta::manifest_store::WINDOW_KEY;
-use crate::options::WINDOW_MAX;
+use crate::options::check_window;
 use crate::storage::edit_error;
 use crate::timeline::Timeline;
 use crate::timeline::lookup::{Place, Target, history_of, unknown};
@@ -174,13 +174,7 @@ impl Timeline {
     }
 
     pub(crate) fn set_backtrack_window(&self, window: Duration) -> Result<(), Error> {
-        if window > WINDOW_MAX {
-            return Err(Error::invalid(
-                "window",
-                "0 to 72 hours",
-                format!("{window:?}"),
-            ));
-        }
+        check_window(window)?;
         let micros = window.as_micros().to_string();
         self.storage
             .edit(|m| Ok(m.with_config(WINDOW_KEY, &micros)))?;
@@ -209,9 +203,6 @@ fn check_name(name: &str) -> Result<(), Error> {
     if (1..=100).contains(&name.len()) {
         return Ok(());
     }
-    Err(Error::invalid(
-        "name",
-        "1 to 100 bytes",
-        format!("{} bytes", name.len()),
-    ))
+    let got = format!("{} bytes", name.len());
+    Err(Error::invalid("name", "1 to 100 bytes", got))
 }

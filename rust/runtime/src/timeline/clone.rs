@@ -66,11 +66,8 @@ impl Timeline {
         if let Some(path) = &options.path
             && self.storage.in_memory
         {
-            return Err(Error::invalid(
-                "path",
-                "memory=True for the clone of a cluster in memory",
-                path.display(),
-            ));
+            let expected = "memory=True for the clone of a cluster in memory";
+            return Err(Error::invalid("path", expected, path.display()));
         }
         let mut site = site(options).map_err(expects_new)?;
         check_new(&site, options)?;
@@ -139,11 +136,12 @@ impl Timeline {
                 return CloneLinks::beside(&self.storage.disk, &home).map(Some);
             }
         }
-        Err(Error::invalid(
-            "clone",
-            "a cluster that has a complete copy of its data on one disk",
-            "a cluster whose data is spread over several disks",
-        ))
+        Err(Error::Unavailable {
+            option: "clone",
+            fault: "cannot clone a cluster whose data is spread over several disks; restore a backup of it instead",
+            expected: "a cluster that has a complete copy of its data on one disk",
+            got: "a cluster whose data is spread over several disks",
+        })
     }
 
     fn seed(&self, parent: &Manifest, at: Option<&Target>) -> Result<Seed, Error> {

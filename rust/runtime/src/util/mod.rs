@@ -6,5 +6,6 @@ pub(crate) mod cpu_yield;
 pub(crate) mod interrupt;
 pub(crate) mod pipeline;
 pub(crate) mod rng;
+pub(crate) mod text;
 pub(crate) mod waiters;
 pub(crate) mod worker;

@@ -47,7 +47,8 @@ pub(super) fn call(
             Node::Rewrite(first(&mut arguments), rewrite)
         }
         (Function::Extract, [Some(Datum::Text(find)), Some(Datum::Exact(group))]) => {
-            let rewrite = Rewrite::extract(find, *group).map_err(regex)?;
+            let rewrite = Rewrite::extract(find, *group)
+                .map_err(|(expected, got)| types(expr, &expected, got))?;
             Node::Rewrite(first(&mut arguments), rewrite)
         }
         (function, [Some(Datum::Text(source))]) if function.is_search() => {

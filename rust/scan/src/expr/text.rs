@@ -91,12 +91,13 @@ impl Rewrite {
     /// Takes what a group has found; 0 is all of the find.
     ///
     /// # Errors
-    /// What is wrong with the expression, or that it has no such group.
-    pub(super) fn extract(regex: &str, group: i128) -> Result<Rewrite, String> {
-        let regex = compiled(regex)?;
-        let groups = regex.captures_len();
-        let group = usize::try_from(group).ok().filter(|group| *group < groups);
-        let group = group.ok_or_else(|| format!("a pattern with {} groups", groups - 1))?;
+    /// What was expected and what was given, if the pattern is invalid or has no such group.
+    pub(super) fn extract(regex: &str, group: i128) -> Result<Rewrite, (String, String)> {
+        let regex = compiled(regex).map_err(|why| ("a regular expression".into(), why))?;
+        let last = regex.captures_len() - 1;
+        let found = usize::try_from(group).ok().filter(|group| *group <= last);
+        let group =
+            found.ok_or_else(|| (format!("a group from 0 to {last}"), group.to_string()))?;
         Ok(Rewrite(Arc::new(Prepared {
             regex,
             becomes: Becomes::Group(group),

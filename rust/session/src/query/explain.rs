@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use aurora_runtime::{PqMode, ScanReport};
+use aurora_runtime::{PqMode, ScanReport, plural};
 use aurora_scan::expr::Expr;
 
 use crate::error::{Result, comma_separated};
@@ -79,19 +79,25 @@ impl Scan {
 fn describe_nodes(report: &ScanReport, out: &mut String) {
     let _ = writeln!(
         out,
-        "  storage: {} parts on {} threads in {} us; {} bytes scanned, {} bytes returned",
-        report.parts, report.threads, report.took_us, report.bytes_scanned, report.bytes_returned
+        "  storage: {} on {} in {} us; {} bytes scanned, {} bytes returned",
+        plural(report.parts, "part"),
+        plural(report.threads, "thread"),
+        report.took_us,
+        report.bytes_scanned,
+        report.bytes_returned
     );
     let _ = writeln!(
         out,
-        "    {} pages from the scan cache, {} from another copy",
-        report.pages_cached, report.pages_elsewhere
+        "    {} from the scan cache, {} from another copy",
+        plural(report.pages_cached, "page"),
+        report.pages_elsewhere
     );
     for node in &report.nodes {
+        let pages = plural(node.pages, "page");
         let _ = writeln!(
             out,
-            "    node {}: {} pages in {} us",
-            node.node, node.pages, node.took_us
+            "    node {}: {pages} in {} us",
+            node.node, node.took_us
         );
     }
 }

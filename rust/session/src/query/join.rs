@@ -6,6 +6,7 @@ use arrow_array::cast::AsArray;
 use arrow_array::{Array, ArrayRef};
 use arrow_schema::{ArrowError, DataType as Arrow, FieldRef};
 use aurora_page::{DataType, Schema};
+use aurora_runtime::plural;
 use aurora_scan::expr::{ColumnName, Expr, ExprError, Kind};
 use aurora_scan::{KeySet, KeySetBuilder, SemiJoin, each_row, from_arrow_field, join_key};
 
@@ -157,7 +158,7 @@ impl Scan {
     /// Resolves the left keys, and finds the kind in which each is compared with its right key.
     fn bind_keys(&self, on: &JoinOn, right: &[Kind]) -> Result<(Vec<Expr>, KeyKinds)> {
         if right.len() != on.left.len() {
-            let expected = format!("{} columns of the other side", on.left.len());
+            let expected = plural(on.left.len(), "column") + " of the other side";
             return Err(Error::invalid("join", expected, right.len()));
         }
         let bind = |(left, right): (&Expr, &Kind)| {
@@ -204,9 +205,7 @@ impl Scan {
             false => format!("one of LSN {}", ours.0),
         };
         let expected = format!("a scan of the same snapshot (LSN {})", theirs.0);
-        let fault = format!(
-            "expected {expected}, got {got}; take both scans from one view or transaction, or from db.scan without at="
-        );
+        let fault = "the scans read different snapshots; take both from one view or transaction, or from db.scan without at=";
         Err(Error::misused("join", fault, expected, got))
     }
 
@@ -299,11 +298,8 @@ fn names_of(schema: &Schema) -> Vec<&str> {
 fn columns_of(keys: &[Expr], names: &[&str]) -> Result<Vec<usize>> {
     let position = |key: &Expr| {
         let Expr::Column(ColumnName::Name(name)) = key else {
-            return Err(Error::invalid(
-                "join",
-                "the name of a column of the other side",
-                key,
-            ));
+            let expected = "the name of a column of the other side";
+            return Err(Error::invalid("join", expected, key));
         };
         names.iter().position(|of| of == name).ok_or_else(|| {
             let (name, expected) = (name.clone(), comma_separated(names));

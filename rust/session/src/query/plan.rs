@@ -136,11 +136,8 @@ impl Query {
                 if !keys.is_empty() {
                     let _ = write!(expected, ", or a key of the groups ({})", names(keys));
                 }
-                Err(Error::invalid(
-                    name,
-                    expected,
-                    format!("the column {column}"),
-                ))
+                let got = format!("the column {column}");
+                Err(Error::invalid(name, expected, got))
             }
             _ => Ok(None),
         })?;
@@ -241,7 +238,8 @@ fn check_size(expr: &Expr) -> Result<()> {
     let expected = format!(
         "at most {EXPR_PARTS_MAX} columns, constants and operations, including those of computed columns"
     );
-    Err(Error::invalid("expression", expected, "more"))
+    let fault = format!("too large; use {expected}");
+    Err(Error::misused("expression", fault, expected, "more"))
 }
 
 fn names(columns: &[Named]) -> String {

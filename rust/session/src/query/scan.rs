@@ -150,7 +150,7 @@ impl Scan {
     pub fn select(mut self, columns: &[Named]) -> Result<Scan> {
         self.check_unordered("select")?;
         if columns.is_empty() {
-            return Err(Error::invalid("select", "at least one column", "none"));
+            return Err(Error::missing("select", "at least one column"));
         }
         let columns = self.resolve_columns("select", columns)?;
         self.query.set_columns(columns);
@@ -343,7 +343,7 @@ impl Grouped {
     pub fn aggregate(self, aggregates: &[Named]) -> Result<Scan> {
         let Grouped { mut scan, keys } = self;
         if aggregates.is_empty() && keys.is_empty() {
-            return Err(Error::invalid("agg", "at least one aggregate", "none"));
+            return Err(Error::missing("agg", "at least one aggregate"));
         }
         let mut computed = Vec::with_capacity(aggregates.len());
         for column in aggregates {

@@ -40,7 +40,7 @@ impl Edit<'_> {
         let found = self.find(table, key)?;
         match found.rank {
             Err(rank) => self.insert_at(table, key, &found, rank, row),
-            Ok(_) => Err(self.unexpected(table, key, &found, "no row", "one")),
+            Ok(_) => Err(self.unexpected(table, key, &found, "already exists")),
         }
     }
 
@@ -70,7 +70,7 @@ impl Edit<'_> {
         let found = self.find(table, key)?;
         match found.rank {
             Ok(rank) => self.update_at(table, key, &found, rank, changes),
-            Err(_) => Err(self.unexpected(table, key, &found, "a row", "none")),
+            Err(_) => Err(self.unexpected(table, key, &found, "is missing")),
         }
     }
 
@@ -121,7 +121,7 @@ impl Edit<'_> {
         let found = self.find(table, key)?;
         match found.rank {
             Ok(rank) => self.delete_at(table, &found, rank),
-            Err(_) => Err(self.unexpected(table, key, &found, "a row", "none")),
+            Err(_) => Err(self.unexpected(table, key, &found, "is missing")),
         }
     }
 
@@ -134,19 +134,9 @@ impl Edit<'_> {
         self.shrink_leaf(table, &found.path, found.leaf)
     }
 
-    fn unexpected(
-        &self,
-        table: &Table,
-        key: &[u8],
-        found: &Found,
-        expected: &str,
-        got: &str,
-    ) -> Stop {
-        let expected = format!(
-            "table {:?}, key {}: {expected}",
-            table.name,
-            table.show_key(key)
-        );
-        EngineError::corrupt(found.leaf, self.at, expected, got).into()
+    fn unexpected(&self, table: &Table, key: &[u8], found: &Found, fault: &str) -> Stop {
+        let (name, key) = (&table.name, table.show_key(key));
+        let fault = format!("row {key} of table {name:?} {fault}");
+        EngineError::inconsistent(found.leaf, self.at, fault)
     }
 }

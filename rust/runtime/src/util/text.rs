@@ -1,0 +1,7 @@
+//! Wording that messages share.
+
+/// A count with its noun: "1 page", "2 pages".
+pub fn plural(count: impl ToString, noun: &str) -> String {
+    let count = count.to_string();
+    format!("{count} {noun}{}", if count == "1" { "" } else { "s" })
+}
