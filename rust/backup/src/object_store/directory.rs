@@ -31,7 +31,9 @@ impl Directory {
         if create {
             std::fs::create_dir_all(path).map_err(|error| missing(&error))?;
         }
-        let store = LocalFileSystem::new_with_prefix(path).map_err(|error| missing(&error))?;
+        let unreadable =
+            |_| PlaceError::new(PlaceFault::NoPlace, "check the path and its permissions");
+        let store = LocalFileSystem::new_with_prefix(path).map_err(unreadable)?;
         Ok(Directory {
             store: store.with_fsync(true),
             path: path.canonicalize().map_err(|error| missing(&error))?,
