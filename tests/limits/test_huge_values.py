@@ -119,6 +119,22 @@ def test_a_string_function_refuses_a_huge_result() -> None:
             refuses(ex.ValueOutOfRange, db.scan(docs).filter(text.str.like(text)).count, match="pattern")
 
 
+@in_child
+def test_a_huge_string_in_json_is_refused_before_it_is_encoded() -> None:
+    huge = "x" * (100 * MIB)
+    with au.open(memory=True) as db, peak_below(80 * MIB):
+        docs = db.add_column(db.create_table("docs", Doc), "doc", au.Json | None)
+        refuses(ex.RowTooLarge, lambda: db.insert_many(docs, [{"name": b"a", "doc": {"body": [1, huge]}}]))
+
+
+@in_child
+def test_any_number_of_partitions_can_be_asked_for() -> None:
+    with au.open(memory=True) as db:
+        docs = db.create_table("docs", Doc)
+        db.insert_many(docs, [Doc(b"%d" % n, "x" * 1000) for n in range(100)])
+        assert len(db.scan(docs).partitions(10**15)) == len(db.scan(docs).partitions(1000)) > 1
+
+
 def test_errors_shorten_a_huge_name() -> None:
     name = "n" * MIB
     with au.open(memory=True) as db:

@@ -14,7 +14,7 @@ use pyo3::types::{PyBool, PyByteArray, PyBytes, PyFloat, PyInt, PyMemoryView, Py
 use crate::convert::pytypes::{PyTypes, types};
 use crate::convert::to_py::EPOCH_ORDINAL;
 use crate::exceptions::{Raise, describe};
-use crate::interpreter::size::length_of;
+use crate::interpreter::size::{bytes_of, length_of};
 
 const _: () = assert!(VALUE_BYTES_MAX as u64 == aurora_engine::VALUE_BYTES_MAX);
 
@@ -53,7 +53,7 @@ fn too_large(
     class: &'static str,
     column: &Column,
     limit: usize,
-    got: usize,
+    got: impl std::fmt::Display,
 ) -> PyErr {
     let name = &column.name;
     let message =
@@ -338,7 +338,13 @@ fn uuid(column: &Column, object: &Bound<'_, PyAny>) -> PyResult<[u8; 16]> {
 }
 
 fn json(column: &Column, object: &Bound<'_, PyAny>) -> PyResult<String> {
-    let py = object.py();
+    // Encoding copies a huge string several times. A look at the first values finds the usual case.
+    const SAMPLE_BYTES: usize = 4096;
+    let (py, bytes) = (object.py(), bytes_of(object, SAMPLE_BYTES));
+    if bytes > VALUE_BYTES_MAX + 2 * SAMPLE_BYTES {
+        let got = format!("about {bytes}");
+        return Err(too_large(py, "RowTooLarge", column, VALUE_BYTES_MAX, got));
+    }
     match types(py)?.json_dumps.bind(py).call1((object,)) {
         Ok(text) => match excess_length(column, &text) {
             Some(got) => Err(too_large(py, "RowTooLarge", column, VALUE_BYTES_MAX, got)),

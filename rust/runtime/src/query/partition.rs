@@ -47,6 +47,7 @@ impl Query {
         }
         keys.sort_unstable();
         keys.dedup();
+        let parts = parts.min(keys.len());
         let cuts = (1..parts).map(|part| part * keys.len() / parts);
         let mut found: Vec<KeyBuf> = cuts.filter_map(|cut| keys.get(cut).cloned()).collect();
         found.dedup();
