@@ -115,7 +115,10 @@ class Schema:
 
 @final
 class Table(Generic[_R_co]):
-    """A handle to a table, with a row class. It works only with the cluster that created or opened it."""
+    """A handle to a table, with a row class. It works only with the cluster that created or opened it.
+
+    Every method that takes a handle also takes the table's name, which stands for ``db.table(name)``.
+    """
 
     @property
     def name(self) -> str:
@@ -131,6 +134,8 @@ class Table(Generic[_R_co]):
         """The defaults stored with the table, by column. Defaults of the handle's row class take precedence."""
     @property
     def _declared(self) -> type[Any]: ...
+    def _preview(self, rows: int) -> list[list[Any]] | None: ...
+    def _repr_html_(self) -> str: ...
     def _batches(self, kinds: list[str], rows: list[Any]) -> Batches: ...
     @property
     def indexes(self) -> tuple[Index[_R_co], ...]:
@@ -176,14 +181,14 @@ class Index(Generic[_R_co]):
 
 def create_index(
     cluster: Cluster,
-    table: Table[_R],
+    table: Table[_R] | str,
     name: str,
     columns: Sequence[tuple[str | Expr, bool]],
     unique: bool,
     exist_ok: bool,
     report: Callable[..., None],
 ) -> Index[_R]: ...
-def drop_index(cluster: Cluster, table: Table[Any], name: str) -> None: ...
+def drop_index(cluster: Cluster, table: Table[Any] | str, name: str) -> None: ...
 
 # Join keys: column names or expressions.
 _JoinKeys: TypeAlias = Expr | str | Sequence[Expr | str]
@@ -463,6 +468,12 @@ class TimeFunctions:
         """The ISO 8601 week, 1 to 53."""
     def iso_year(self) -> Expr:
         """The year to which the ISO 8601 week belongs."""
+    def convert_time_zone(self, time_zone: str) -> Expr:
+        """The same instant in an IANA time zone: ``col("at").dt.convert_time_zone("Europe/Berlin").dt.date()``.
+
+        Date parts, ``truncate`` and casts to dates and times then use that zone's calendar. A naive timestamp is read
+        as UTC. A resulting timestamp is returned in UTC, like every ``Instant``.
+        """
     def truncate(self, every: str) -> Expr:
         """Rounds down to the start of an interval: ``group_by(month=col("day").dt.truncate("1mo"))``.
 
@@ -608,7 +619,7 @@ class Scan(Generic[_R_co]):
         """
     def join(
         self,
-        other: Scan[Any] | ArrowRows | ArrowArray,
+        other: Scan[Any] | Table[Any] | str | ArrowRows | ArrowArray,
         on: _JoinKeys | None = None,
         how: Literal["inner", "semi", "anti"] = "inner",
         *,
@@ -623,8 +634,8 @@ class Scan(Generic[_R_co]):
         integer is compared with a float as a float.
 
         Args:
-            other: A scan, which is read at this scan's snapshot when the query runs. Or an Arrow table or column, which
-                is read immediately.
+            other: A scan, a table or a table's name, which is read at this scan's snapshot when the query runs. Or an
+                Arrow table or column, which is read immediately.
             on: The column names or expressions to match, if they are the same on both sides.
             how: ``"semi"`` or ``"anti"``, as in Polars. The Polars default ``"inner"`` is rejected: do joins that add
                 columns in the library that reads the scan.
@@ -667,7 +678,7 @@ class Scan(Generic[_R_co]):
     def to_polars(self) -> Any:
         """The result as a ``polars.DataFrame``."""
     def to_pandas(self) -> Any:
-        """The result as a ``pandas.DataFrame``."""
+        """The result as a ``pandas.DataFrame``. Integers with nulls get a nullable dtype such as ``Int64``."""
     def to_numpy(self) -> dict[str, Any]:
         """Returns the result's columns as NumPy arrays, by name. Needs pyarrow.
 
@@ -689,6 +700,8 @@ class Scan(Generic[_R_co]):
             InvalidOption: The scan uses grouping, ``sort`` or ``limit``, which need all rows. Or it reads an index, or
                 a transaction's uncommitted changes.
         """
+    def _preview(self, rows: int) -> list[list[Any]] | None: ...
+    def _repr_html_(self) -> str: ...
     def explain(self, *, analyze: bool = False) -> str:
         """Describes the query plan and where it runs. ``analyze=True`` also runs it and reports the cost.
 
@@ -725,7 +738,7 @@ class Transaction:
     @overload
     def get(
         self,
-        table: Table[_R] | Index[_R],
+        table: Table[_R] | Index[_R] | str,
         key: Any,
         *,
         columns: None = None,
@@ -736,7 +749,7 @@ class Transaction:
     @overload
     def get(
         self,
-        table: Table[Any] | Index[Any],
+        table: Table[Any] | Index[Any] | str,
         key: Any,
         *,
         columns: Sequence[str],
@@ -761,12 +774,12 @@ class Transaction:
         """
 
     @overload
-    def get_many(self, table: Table[_R], keys: Iterable[Any], *, columns: None = None) -> list[_R | None]: ...
+    def get_many(self, table: Table[_R] | str, keys: Iterable[Any], *, columns: None = None) -> list[_R | None]: ...
     @overload
-    def get_many(self, table: Table[Any], keys: Iterable[Any], *, columns: Sequence[str]) -> list[Any]:
+    def get_many(self, table: Table[Any] | str, keys: Iterable[Any], *, columns: Sequence[str]) -> list[Any]:
         """Returns one row per key, in the order of ``keys``, with ``None`` for each missing row."""
 
-    def insert(self, table: Table[_R], row: _R | RowInput) -> _R:
+    def insert(self, table: Table[_R] | str, row: _R | RowInput) -> _R:
         """Inserts a row and returns it, with its auto-increment value filled in if it had none.
 
         Like every write, it locks the key first.
@@ -779,9 +792,9 @@ class Transaction:
             TypeMismatch, ValueOutOfRange, NullViolation: A value is not valid for its column.
             KeyTooLong, RowTooLarge, TransactionTooLarge: A size limit is exceeded.
         """
-    def upsert(self, table: Table[_R], row: _R | RowInput) -> None:
+    def upsert(self, table: Table[_R] | str, row: _R | RowInput) -> None:
         """Inserts a row, or replaces the row with the same primary key."""
-    def insert_many(self, table: Table[_R], rows: Iterable[_R | RowInput] | ArrowRows) -> int:
+    def insert_many(self, table: Table[_R] | str, rows: Iterable[_R | RowInput] | ArrowRows) -> int:
         """Inserts all rows or none, and returns their number. This is much faster than one call per row.
 
         All keys are locked first, in key order. The rows may refer to each other.
@@ -799,9 +812,9 @@ class Transaction:
                 ``row`` is the position of its row.
             TransactionTooLarge: The rows do not fit in one transaction. Use ``Cluster.load``.
         """
-    def upsert_many(self, table: Table[_R], rows: Iterable[_R | RowInput] | ArrowRows) -> int:
+    def upsert_many(self, table: Table[_R] | str, rows: Iterable[_R | RowInput] | ArrowRows) -> int:
         """Inserts or replaces rows by primary key, and returns their number. For a repeated key, the last row wins."""
-    def update(self, table: Table[Any], key: Any, /, **changes: Any) -> None:
+    def update(self, table: Table[Any] | str, key: Any, /, **changes: Any) -> None:
         """Sets columns of a row to values or expressions. Expressions are evaluated under the row lock.
 
         Raises:
@@ -810,12 +823,12 @@ class Transaction:
             UnknownColumn: A column does not exist.
             TypeMismatch, ValueOutOfRange, NullViolation: A value is not valid for its column.
         """
-    def delete(self, table: Table[Any], key: Any) -> bool:
+    def delete(self, table: Table[Any] | str, key: Any) -> bool:
         """Deletes the row with this key, and returns whether it existed."""
     @overload
     def range(
         self,
-        table: Table[_R] | Index[_R],
+        table: Table[_R] | Index[_R] | str,
         lo: Any = None,
         hi: Any = None,
         *,
@@ -831,7 +844,7 @@ class Transaction:
     @overload
     def range(
         self,
-        table: Table[Any] | Index[Any],
+        table: Table[Any] | Index[Any] | str,
         lo: Any = None,
         hi: Any = None,
         *,
@@ -858,7 +871,7 @@ class Transaction:
         """Sets the default parallel query mode for its scans. ``None`` uses the cluster's setting."""
     def scan(
         self,
-        table: Table[_R] | Index[_R],
+        table: Table[_R] | Index[_R] | str,
         lo: Any = None,
         hi: Any = None,
         *,
@@ -898,7 +911,7 @@ class Transaction:
         """Its isolation level."""
     def restore_rows(
         self,
-        table: Table[_R],
+        table: Table[_R] | str,
         from_: Commit | int | str | dt.datetime | Snapshot,
         where: Expr | Callable[[_R], object] | None = None,
     ) -> dict[str, int]:
@@ -932,7 +945,7 @@ class Transaction:
     def committed(self) -> Commit | None:
         """The commit, once it is durable."""
     def _on_loop_turn(self) -> None: ...
-    def _restoration(self, table: Table[Any], from_: Any, where: Any) -> Restoration: ...
+    def _restoration(self, table: Table[Any] | str, from_: Any, where: Any) -> Restoration: ...
 
 @final
 class Cancellable(Generic[_T]):
@@ -980,7 +993,7 @@ class AsyncTransaction:
     @overload
     def get(
         self,
-        table: Table[_R] | Index[_R],
+        table: Table[_R] | Index[_R] | str,
         key: Any,
         *,
         columns: None = None,
@@ -991,7 +1004,7 @@ class AsyncTransaction:
     @overload
     def get(
         self,
-        table: Table[Any] | Index[Any],
+        table: Table[Any] | Index[Any] | str,
         key: Any,
         *,
         columns: Sequence[str],
@@ -1003,28 +1016,28 @@ class AsyncTransaction:
 
     @overload
     def get_many(
-        self, table: Table[_R], keys: Iterable[Any], *, columns: None = None
+        self, table: Table[_R] | str, keys: Iterable[Any], *, columns: None = None
     ) -> Awaitable[list[_R | None]]: ...
     @overload
-    def get_many(self, table: Table[Any], keys: Iterable[Any], *, columns: Sequence[str]) -> Awaitable[list[Any]]:
+    def get_many(self, table: Table[Any] | str, keys: Iterable[Any], *, columns: Sequence[str]) -> Awaitable[list[Any]]:
         """Returns one row per key, in the order of ``keys``, with ``None`` for each missing row."""
 
-    def insert(self, table: Table[_R], row: _R | RowInput) -> Awaitable[_R]:
+    def insert(self, table: Table[_R] | str, row: _R | RowInput) -> Awaitable[_R]:
         """Inserts a row and returns it. See ``Transaction.insert``."""
-    def upsert(self, table: Table[_R], row: _R | RowInput) -> Awaitable[None]:
+    def upsert(self, table: Table[_R] | str, row: _R | RowInput) -> Awaitable[None]:
         """Inserts a row, or replaces the row with the same primary key."""
-    def insert_many(self, table: Table[_R], rows: Iterable[_R | RowInput] | ArrowRows) -> Awaitable[int]:
+    def insert_many(self, table: Table[_R] | str, rows: Iterable[_R | RowInput] | ArrowRows) -> Awaitable[int]:
         """Inserts all rows or none, and returns their number."""
-    def upsert_many(self, table: Table[_R], rows: Iterable[_R | RowInput] | ArrowRows) -> Awaitable[int]:
+    def upsert_many(self, table: Table[_R] | str, rows: Iterable[_R | RowInput] | ArrowRows) -> Awaitable[int]:
         """Inserts or replaces rows by primary key, and returns their number. For a repeated key, the last row wins."""
-    def update(self, table: Table[Any], key: Any, /, **changes: Any) -> Awaitable[None]:
+    def update(self, table: Table[Any] | str, key: Any, /, **changes: Any) -> Awaitable[None]:
         """Sets columns of a row to values, or to expressions over its columns."""
-    def delete(self, table: Table[Any], key: Any) -> Awaitable[bool]:
+    def delete(self, table: Table[Any] | str, key: Any) -> Awaitable[bool]:
         """Deletes the row with this key, and returns whether it existed."""
     @overload
     def range(
         self,
-        table: Table[_R] | Index[_R],
+        table: Table[_R] | Index[_R] | str,
         lo: Any = None,
         hi: Any = None,
         *,
@@ -1040,7 +1053,7 @@ class AsyncTransaction:
     @overload
     def range(
         self,
-        table: Table[Any] | Index[Any],
+        table: Table[Any] | Index[Any] | str,
         lo: Any = None,
         hi: Any = None,
         *,
@@ -1057,14 +1070,14 @@ class AsyncTransaction:
 
     def set_parallel_query(self, mode: Literal["off", "auto", "force"] | None) -> None:
         """Sets the default parallel query mode for its scans. ``None`` uses the cluster's setting."""
-    def scan(self, table: Table[_R] | Index[_R], lo: Any = None, hi: Any = None, **options: Any) -> AsyncScan[_R]:
+    def scan(self, table: Table[_R] | Index[_R] | str, lo: Any = None, hi: Any = None, **options: Any) -> AsyncScan[_R]:
         """Starts a query, like ``Transaction.scan``: ``await tx.scan(t).filter(...).to_polars()``.
 
         When it is awaited, the query runs in order with the transaction's other operations.
         """
     def restore_rows(
         self,
-        table: Table[_R],
+        table: Table[_R] | str,
         from_: Commit | int | str | dt.datetime | Snapshot,
         where: Expr | Callable[[_R], object] | None = None,
     ) -> Awaitable[dict[str, int]]:
@@ -1165,21 +1178,21 @@ class View:
             UnknownTable: No table had this name then.
         """
     @overload
-    def get(self, table: Table[_R] | Index[_R], key: Any, *, columns: None = None) -> _R | None: ...
+    def get(self, table: Table[_R] | Index[_R] | str, key: Any, *, columns: None = None) -> _R | None: ...
     @overload
-    def get(self, table: Table[Any] | Index[Any], key: Any, *, columns: Sequence[str]) -> Any:
+    def get(self, table: Table[Any] | Index[Any] | str, key: Any, *, columns: Sequence[str]) -> Any:
         """Returns the row with this key (a tuple for several columns), or ``None``. ``columns`` selects columns."""
 
     @overload
-    def get_many(self, table: Table[_R], keys: Iterable[Any], *, columns: None = None) -> list[_R | None]: ...
+    def get_many(self, table: Table[_R] | str, keys: Iterable[Any], *, columns: None = None) -> list[_R | None]: ...
     @overload
-    def get_many(self, table: Table[Any], keys: Iterable[Any], *, columns: Sequence[str]) -> list[Any]:
+    def get_many(self, table: Table[Any] | str, keys: Iterable[Any], *, columns: Sequence[str]) -> list[Any]:
         """Returns one row per key, in the order of ``keys``, with ``None`` for each missing row."""
 
     @overload
     def range(
         self,
-        table: Table[_R] | Index[_R],
+        table: Table[_R] | Index[_R] | str,
         lo: Any = None,
         hi: Any = None,
         *,
@@ -1192,7 +1205,7 @@ class View:
     @overload
     def range(
         self,
-        table: Table[Any] | Index[Any],
+        table: Table[Any] | Index[Any] | str,
         lo: Any = None,
         hi: Any = None,
         *,
@@ -1208,7 +1221,7 @@ class View:
         """Sets the default parallel query mode for its scans. ``None`` uses the cluster's setting."""
     def scan(
         self,
-        table: Table[_R] | Index[_R],
+        table: Table[_R] | Index[_R] | str,
         lo: Any = None,
         hi: Any = None,
         *,
@@ -1289,15 +1302,15 @@ class Instance:
     ) -> Transaction:
         """Opens a transaction on this instance. Only the writer accepts read-write transactions."""
     @overload
-    def get(self, table: Table[_R] | Index[_R], key: Any, *, columns: None = None) -> _R | None: ...
+    def get(self, table: Table[_R] | Index[_R] | str, key: Any, *, columns: None = None) -> _R | None: ...
     @overload
-    def get(self, table: Table[Any] | Index[Any], key: Any, *, columns: Sequence[str]) -> Any:
+    def get(self, table: Table[Any] | Index[Any] | str, key: Any, *, columns: Sequence[str]) -> Any:
         """Returns the row with this key as this instance sees it now, or ``None``. ``columns`` selects columns."""
 
     @overload
-    def get_many(self, table: Table[_R], keys: Iterable[Any], *, columns: None = None) -> list[_R | None]: ...
+    def get_many(self, table: Table[_R] | str, keys: Iterable[Any], *, columns: None = None) -> list[_R | None]: ...
     @overload
-    def get_many(self, table: Table[Any], keys: Iterable[Any], *, columns: Sequence[str]) -> list[Any]:
+    def get_many(self, table: Table[Any] | str, keys: Iterable[Any], *, columns: Sequence[str]) -> list[Any]:
         """Returns the rows with these keys as this instance sees them now."""
 
     def _crash(self) -> None: ...
@@ -1321,17 +1334,17 @@ class Aio:
     ) -> AsyncTransaction:
         """Opens a transaction, like ``Cluster.transaction``: ``async with db.aio.transaction() as tx``."""
     @overload
-    def get(self, table: Table[_R] | Index[_R], key: Any, *, columns: None = None) -> Awaitable[_R | None]: ...
+    def get(self, table: Table[_R] | Index[_R] | str, key: Any, *, columns: None = None) -> Awaitable[_R | None]: ...
     @overload
-    def get(self, table: Table[Any] | Index[Any], key: Any, *, columns: Sequence[str]) -> Awaitable[Any]:
+    def get(self, table: Table[Any] | Index[Any] | str, key: Any, *, columns: Sequence[str]) -> Awaitable[Any]:
         """Returns the latest durable version of the row with this key, or ``None``. ``columns`` selects columns."""
 
     @overload
     def get_many(
-        self, table: Table[_R], keys: Iterable[Any], *, columns: None = None
+        self, table: Table[_R] | str, keys: Iterable[Any], *, columns: None = None
     ) -> Awaitable[list[_R | None]]: ...
     @overload
-    def get_many(self, table: Table[Any], keys: Iterable[Any], *, columns: Sequence[str]) -> Awaitable[list[Any]]:
+    def get_many(self, table: Table[Any] | str, keys: Iterable[Any], *, columns: Sequence[str]) -> Awaitable[list[Any]]:
         """Returns the latest durable versions of the rows with these keys."""
 
 @disjoint_base
@@ -1410,15 +1423,15 @@ class Cluster:
                 a ``timedelta``. Defaults to 10 s. 0 does not wait, and ``None`` waits without a limit.
         """
     @overload
-    def get(self, table: Table[_R] | Index[_R], key: Any, *, columns: None = None) -> _R | None: ...
+    def get(self, table: Table[_R] | Index[_R] | str, key: Any, *, columns: None = None) -> _R | None: ...
     @overload
-    def get(self, table: Table[Any] | Index[Any], key: Any, *, columns: Sequence[str]) -> Any:
+    def get(self, table: Table[Any] | Index[Any] | str, key: Any, *, columns: Sequence[str]) -> Any:
         """Returns the latest durable version of the row with this key, or ``None``. ``columns`` selects columns."""
 
     @overload
-    def get_many(self, table: Table[_R], keys: Iterable[Any], *, columns: None = None) -> list[_R | None]: ...
+    def get_many(self, table: Table[_R] | str, keys: Iterable[Any], *, columns: None = None) -> list[_R | None]: ...
     @overload
-    def get_many(self, table: Table[Any], keys: Iterable[Any], *, columns: Sequence[str]) -> list[Any]:
+    def get_many(self, table: Table[Any] | str, keys: Iterable[Any], *, columns: Sequence[str]) -> list[Any]:
         """Returns the latest durable versions of the rows with these keys, all from one snapshot."""
 
     def view(self, *, at: Commit | int | dt.datetime | None = None, after: Commit | int | None = None) -> View:
@@ -1433,7 +1446,7 @@ class Cluster:
         """
     def scan(
         self,
-        table: Table[_R] | Index[_R],
+        table: Table[_R] | Index[_R] | str,
         lo: Any = None,
         hi: Any = None,
         *,

@@ -4,7 +4,9 @@ from __future__ import annotations
 
 from aurora_engine import _engine
 from aurora_engine._query.load_sources import plain_stream
+from aurora_engine._query.notebook import scan_html, table_html
 from aurora_engine._query.numpy import to_numpy
+from aurora_engine._query.pandas import to_pandas
 from aurora_engine._query.partitions import Partitions
 from aurora_engine._schema.constraints import Check, ForeignKey
 from aurora_engine._schema.defaults import makers
@@ -33,6 +35,9 @@ _engine.register_hooks(
         "async_scan": scan_in,
         "async_restore_rows": restore_in,
         "to_numpy": to_numpy,
+        "to_pandas": to_pandas,
+        "table_html": table_html,
+        "scan_html": scan_html,
         "partitions": Partitions,
         "load_deep_json": load_deep_json,
     }

@@ -162,7 +162,7 @@ class Endpoint:
 
     def get(
         self,
-        table: _engine.Table[R],
+        table: _engine.Table[R] | str,
         key: Any,
         *,
         after: _engine.Commit | int | None = None,
@@ -174,7 +174,7 @@ class Endpoint:
 
     def get_many(
         self,
-        table: _engine.Table[R],
+        table: _engine.Table[R] | str,
         keys: Iterable[Any],
         *,
         after: _engine.Commit | int | None = None,

@@ -1,50 +1,5 @@
-"""The pytest plugin. It gives every test its own database, cloned from a template.
+"""The fixtures of ``pytest_aurora_engine``, for ``-p aurora_engine.pytest_plugin`` and for imports."""
 
-```python
-# conftest.py
-@pytest.fixture(scope="session")
-def aurora_fill():
-    def fill(db):
-        accounts = db.create_table("accounts", Account)
-        with db.transaction() as tx:
-            tx.insert(accounts, Account(1, "Ann"))
+from pytest_aurora_engine import aurora_db, aurora_fill, aurora_template
 
-    return fill
-
-
-# test_accounts.py
-def test_it(aurora_db):
-    accounts = aurora_db.table("accounts", Account)
-```
-
-The template is filled once per session, or once per pytest-xdist worker. Each test gets a clone in memory.
-"""
-
-from __future__ import annotations
-
-from collections.abc import Callable, Iterator
-
-import pytest
-
-import aurora_engine as au
-
-
-@pytest.fixture(scope="session")
-def aurora_fill() -> Callable[[au.Cluster], object]:
-    """Returns the function that fills the template. Override it in ``conftest.py``; the default adds nothing."""
-    return lambda _db: None
-
-
-@pytest.fixture(scope="session")
-def aurora_template(aurora_fill: Callable[[au.Cluster], object]) -> Iterator[au.Cluster]:
-    """The template cluster that each test's database is cloned from. Tests must not change it."""
-    with au.open(memory=True, cache_bytes=16 << 20) as db:
-        aurora_fill(db)
-        yield db
-
-
-@pytest.fixture
-def aurora_db(aurora_template: au.Cluster) -> Iterator[au.Cluster]:
-    """An in-memory clone of the template, for one test."""
-    with aurora_template.clone(memory=True, cache_bytes=16 << 20) as db:
-        yield db
+__all__ = ["aurora_db", "aurora_fill", "aurora_template"]

@@ -39,9 +39,9 @@ WITH_A_TABLE: dict[str, Callable[[Any, Any], Any]] = {
 
 
 @pytest.mark.parametrize("call", WITH_A_TABLE)
-async def test_an_index_or_a_name_is_no_table(db: au.Cluster, call: str) -> None:
+async def test_an_index_or_a_number_is_no_table(db: au.Cluster, call: str) -> None:
     users = db.table("users", User)
-    for wrong, says in ((users.index("by_mail"), "only get and range accept an index"), ("users", "got str 'users'")):
+    for wrong, says in ((users.index("by_mail"), "only get and range accept an index"), (7, "its name, got int 7")):
         with db.transaction() as tx:
             with pytest.raises(ex.TypeMismatch, match=says):
                 WITH_A_TABLE[call](tx, wrong)
@@ -59,9 +59,9 @@ async def test_an_index_or_a_name_is_no_table(db: au.Cluster, call: str) -> None
         (lambda db: db.aio.transaction(token=7), ex.TypeMismatch, "token: expected a str"),
         (lambda db: db.run(lambda tx: tx.savepoint(1)), ex.TypeMismatch, "savepoint: expected a str"),
         (lambda db: db.run(lambda tx: tx.rollback_to(1)), ex.TypeMismatch, "savepoint: expected a str"),
-        (lambda db: db.get_many("users", [1]), ex.TypeMismatch, "table: expected a table"),
+        (lambda db: db.get_many(7, [1]), ex.TypeMismatch, "table: expected a table"),
         (lambda db: db.load(User, [User(3)]), ex.TypeMismatch, "table: expected a table"),
-        (lambda db: db.create_index("users", "by_seen", "seen"), ex.TypeMismatch, "table: expected a table"),
+        (lambda db: db.create_index(7, "by_seen", "seen"), ex.TypeMismatch, "table: expected a table"),
         (lambda db: db.truncate(User), ex.TypeMismatch, "table: expected a table"),
         (lambda db: db.insert_many(db.table("users"), "users.csv"), ex.TypeMismatch, "use load for files"),
         (lambda db: db.insert_many(db.table("users"), {"id": 3}), ex.TypeMismatch, "an iterable of rows"),

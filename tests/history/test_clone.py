@@ -286,7 +286,7 @@ def test_the_fixture(pytester: pytest.Pytester) -> None:
         """
     )
     # An installed package brings it; where it is only on the path, it is named.
-    brought = any(plugin.value == "aurora_engine.pytest_plugin" for plugin in entry_points(group="pytest11"))
+    brought = any(plugin.name == "aurora_engine" for plugin in entry_points(group="pytest11"))
     named = () if brought else ("-p", "aurora_engine.pytest_plugin")
     result = pytester.runpytest_subprocess(*named, "-p", "no:cacheprovider")
     result.assert_outcomes(passed=3)

@@ -57,7 +57,7 @@ def test_clones_are_safe_under_xdist(tmp_path: Path) -> None:
     (tmp_path / "test_it.py").write_text(TESTS)
     package = str(Path(au.__file__).parents[1])
     # An installed package brings the plugin; where it is only on the path, it is named.
-    brought = any(plugin.value == "aurora_engine.pytest_plugin" for plugin in entry_points(group="pytest11"))
+    brought = any(plugin.name == "aurora_engine" for plugin in entry_points(group="pytest11"))
     named = [] if brought else ["-p", "aurora_engine.pytest_plugin"]
     done = subprocess.run(
         [sys.executable, "-m", "pytest", *named, "-n", "2", "-p", "no:cacheprovider", "--rootdir", tmp_path, tmp_path],

@@ -112,8 +112,8 @@ def test_queries_by_an_index(shop: tuple[au.Cluster, au.Table[Item]]) -> None:
     assert [row["name"] for row in scan.sort("name").limit(2).to_dicts()] == sorted(row.name for row in model)[:2]
     assert 'by index "by_shelf"' in scan.explain(analyze=True)
     assert repr(scan) == '<Scan of table "items" by index "by_shelf">'
-    with pytest.raises(ex.TypeMismatch, match="a table or an index"):
-        db.scan("items")  # type: ignore[call-overload, arg-type]
+    with pytest.raises(ex.TypeMismatch, match="a table or its name"):
+        db.scan(7)  # type: ignore[call-overload, arg-type]
 
 
 def test_a_transaction_sees_its_own_changes_and_an_ended_one_none(db_items: tuple[au.Cluster, au.Table[Item]]) -> None:

@@ -123,7 +123,7 @@ def test_a_handle_goes_on_where_its_class_is_made_from_the_schema() -> None:
 def test_a_class_that_does_not_describe_the_table_any_more_is_refused() -> None:
     with au.open(memory=True) as db:
         accounts = filled(db, 10)
-        db.add_column(accounts, "mail", str | None)
+        db.add_column(accounts, "mail", str, default="")
         with pytest.raises(exceptions.SchemaMismatch, match=r"Account.*db\.table") as refused:
             db.get(accounts, 1)
         assert refused.value.table == "accounts"

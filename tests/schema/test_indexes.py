@@ -227,8 +227,8 @@ def test_wrong_uses_say_what_was_expected(db: au.Cluster) -> None:
             tx.get(by_owner, ("ann", 1))
         with pytest.raises(ex.TypeMismatch, match="a tuple of 2 values"):
             tx.get(by_owner, "ann")
-        with pytest.raises(ex.TypeMismatch, match="a table or an index"):
-            tx.range("accounts")  # type: ignore[arg-type]
+        with pytest.raises(ex.TypeMismatch, match="a table or its name"):
+            tx.range(7)  # type: ignore[arg-type]
         with pytest.raises(ex.KeyTooLong) as caught:
             tx.insert(accounts, Account(1, "o" * 2000, 1))
         assert caught.value.limit == 1024

@@ -18,6 +18,7 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Self
 
+from aurora_engine._query.pandas import to_pandas
 from aurora_engine.exceptions import AuroraError, ClusterClosed
 
 # Importing the package must not load `multiprocessing`.
@@ -94,8 +95,8 @@ class Partition:
         return pl.DataFrame(self.to_arrow())
 
     def to_pandas(self) -> Any:
-        """The rows as a ``pandas.DataFrame``."""
-        return self.to_arrow().to_pandas()
+        """The rows as a ``pandas.DataFrame``, with the dtypes of ``Scan.to_pandas``."""
+        return to_pandas(self.to_arrow())
 
 
 class Partitions(Sequence[Partition]):

@@ -18,6 +18,7 @@ import functools
 import importlib
 import inspect
 import keyword
+import operator
 import typing
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, ClassVar, NoReturn, Protocol, Self, TypeVar, cast, dataclass_transform
@@ -25,6 +26,7 @@ from typing import Any, ClassVar, NoReturn, Protocol, Self, TypeVar, cast, datac
 from aurora_engine._engine import Schema
 from aurora_engine._schema.constraints import Constraint, Default, IndexOn
 from aurora_engine._schema.keys import Key, desc, key_parts
+from aurora_engine._schema.serialization import Deferred, dataclass_attributes, pydantic_schema
 from aurora_engine._schema.types import annotation_of, stored_type
 from aurora_engine.exceptions import SchemaError
 
@@ -208,6 +210,22 @@ def _slot(cls: type, name: str) -> Any:
     return next(base.__dict__[name] for base in cls.__mro__ if isinstance(base, RowType) and name in base.__dict__)
 
 
+def _register_as_dataclass(cls: RowType) -> None:
+    """``dataclasses`` reads columns with ``getattr``, so each slot also gets the name of its column."""
+    for column in cls.__slot_names__:
+        if column.startswith("__") and column.endswith("__"):
+            # Such an attribute could change how the class behaves.
+            return
+        setattr(cls, column, _slot(cls, column))
+    for name, value in dataclass_attributes(cls.__kinds__, cls.__defaults__).items():
+        setattr(cls, name, value)
+
+
+def _picklable(cls: type) -> Any:
+    """The class, or what pickles as it if it was generated."""
+    return vars(cls).get("__deferred__", cls)
+
+
 @dataclass_transform(eq_default=True, frozen_default=True, kw_only_default=False)
 class RowType(type):
     """The metaclass of rows. It turns each annotation into a column with its own slot."""
@@ -254,6 +272,8 @@ class RowType(type):
         made.__kinds__ = {**(inherited.__kinds__ if inherited else {}), **{column: kinds[column] for column in own}}
         made.__init__ = _make_init(made, made.__kinds__)  # type: ignore[misc]
         made.__schema__ = _schema_of(made, columns, key) if key is not None else None
+        if columns:
+            _register_as_dataclass(made)
         if "__doc__" not in namespace:
             made.__doc__ = f"{name}{inspect.signature(made)}".removesuffix(" -> None")
         return made
@@ -317,7 +337,12 @@ class Row(metaclass=RowType):
         return hash((type(self), *astuple(self)))
 
     def __reduce__(self) -> tuple[Any, ...]:
-        return type(self), astuple(self)
+        cls = _picklable(type(self))
+        return (cls, astuple(self)) if cls is type(self) else (operator.call, (cls, *astuple(self)))
+
+    @classmethod
+    def __get_pydantic_core_schema__(cls, _source: Any, handler: Any) -> Any:
+        return pydantic_schema(cls, handler, Row, asdict)
 
     def __copy__(self) -> Self:
         return self
@@ -363,6 +388,8 @@ def part_class(cls: RowType, columns: tuple[str, ...]) -> type[Row]:
     namespace = {
         "__annotations__": {column: cls.__kinds__[column] for column in columns},
         "__module__": cls.__module__,
+        "__deferred__": Deferred(part_class, _picklable(cls), columns),
+        "__generated__": True,
         "__doc__": f"Some columns of {cls.__name__}: {', '.join(columns)}.",
     }
     return cast("type[Row]", RowType(cls.__name__, (Row,), namespace))
@@ -378,6 +405,7 @@ def row_class(name: str, schema: Schema) -> type[Row]:
         "__annotations__": annotations, "__module__": __name__, "__doc__": f"A row of table {name!r}.",
         # A table's handle may replace this class when the table's columns change.
         "__generated__": True,
+        "__deferred__": Deferred(row_class, name, Deferred(Schema, schema.columns, schema.key)),
     }  # fmt: skip
     if not title.isidentifier():
         title = "Record"

@@ -117,16 +117,16 @@ class Aio(_engine.Aio, Generic[C]):
             await asyncio.to_thread(view.close)
 
     def scan(
-        self, table: _engine.Table[A] | _engine.Index[A], lo: Any = None, hi: Any = None, **options: Any
+        self, table: _engine.Table[A] | _engine.Index[A] | str, lo: Any = None, hi: Any = None, **options: Any
     ) -> AsyncScan[A]:
         """Starts a query with the options of ``Cluster.scan``: ``await db.aio.scan(t).filter(...).to_polars()``."""
         return AsyncScan(self.cluster.scan(table, lo, hi, **options))
 
-    async def insert_many(self, table: _engine.Table[A], rows: Iterable[A | RowInput] | ArrowRows) -> int:
+    async def insert_many(self, table: _engine.Table[A] | str, rows: Iterable[A | RowInput] | ArrowRows) -> int:
         """Inserts rows atomically in a new transaction, and returns their number."""
         return await self._write_many(lambda tx, rows: tx.insert_many(table, rows), rows)
 
-    async def upsert_many(self, table: _engine.Table[A], rows: Iterable[A | RowInput] | ArrowRows) -> int:
+    async def upsert_many(self, table: _engine.Table[A] | str, rows: Iterable[A | RowInput] | ArrowRows) -> int:
         """Inserts or replaces rows by primary key in a new transaction, and returns their number."""
         return await self._write_many(lambda tx, rows: tx.upsert_many(table, rows), rows)
 
@@ -338,7 +338,7 @@ class Aio(_engine.Aio, Generic[C]):
 
     async def create_index(
         self,
-        table: _engine.Table[A],
+        table: _engine.Table[A] | str,
         name: str,
         *columns: IndexColumn,
         unique: bool = False,
@@ -356,7 +356,7 @@ class Aio(_engine.Aio, Generic[C]):
             show_progress=show_progress,
         )
 
-    async def drop_index(self, table: _engine.Table[Any], name: str) -> None:
+    async def drop_index(self, table: _engine.Table[Any] | str, name: str) -> None:
         """The awaitable form of ``Cluster.drop_index``."""
         await asyncio.to_thread(self.cluster.drop_index, table, name)
 

@@ -126,6 +126,9 @@ class AsyncScan(Generic[R]):
     def __aiter__(self) -> AsyncIterator[R]:
         return _iterate(lambda: self._scan, ROWS_AT_ONCE, self._tx)
 
+    def _repr_html_(self) -> str:
+        return self._scan._repr_html_()
+
     def __repr__(self) -> str:
         return f"<Async{repr(self._scan)[1:]}"
 
@@ -161,26 +164,28 @@ class AsyncView:
         return await asyncio.to_thread(self._view.table, name)
 
     @overload
-    async def get(self, table: Table[R] | Index[R], key: Any) -> R | None: ...
+    async def get(self, table: Table[R] | Index[R] | str, key: Any) -> R | None: ...
     @overload
-    async def get(self, table: Table[Any] | Index[Any], key: Any, *, columns: Sequence[str]) -> Any: ...
+    async def get(self, table: Table[Any] | Index[Any] | str, key: Any, *, columns: Sequence[str]) -> Any: ...
     async def get(self, table: Any, key: Any, *, columns: Any = None) -> Any:
         """Like ``View.get``."""
         return await asyncio.to_thread(self._view.get, table, key, columns=columns)
 
     @overload
-    async def get_many(self, table: Table[R], keys: Iterable[Any]) -> list[R | None]: ...
+    async def get_many(self, table: Table[R] | str, keys: Iterable[Any]) -> list[R | None]: ...
     @overload
-    async def get_many(self, table: Table[Any], keys: Iterable[Any], *, columns: Sequence[str]) -> list[Any]: ...
+    async def get_many(self, table: Table[Any] | str, keys: Iterable[Any], *, columns: Sequence[str]) -> list[Any]: ...
     async def get_many(self, table: Any, keys: Iterable[Any], *, columns: Any = None) -> list[Any]:
         """Like ``View.get_many``."""
         return await asyncio.to_thread(self._view.get_many, table, keys, columns=columns)
 
-    def range(self, table: Table[R] | Index[R], lo: Any = None, hi: Any = None, **options: Any) -> AsyncIterator[R]:
+    def range(
+        self, table: Table[R] | Index[R] | str, lo: Any = None, hi: Any = None, **options: Any
+    ) -> AsyncIterator[R]:
         """Like ``View.range``, for use with ``async for``."""
         return _iterate(lambda: self._view.range(table, lo, hi, **options), ROWS_AT_ONCE)
 
-    def scan(self, table: Table[R] | Index[R], lo: Any = None, hi: Any = None, **options: Any) -> AsyncScan[R]:
+    def scan(self, table: Table[R] | Index[R] | str, lo: Any = None, hi: Any = None, **options: Any) -> AsyncScan[R]:
         """Like ``View.scan``."""
         return AsyncScan(self._view.scan(table, lo, hi, **options))
 

@@ -17,7 +17,7 @@ class Indexing(_engine.Cluster):
 
     def create_index(
         self,
-        table: _engine.Table[A],
+        table: _engine.Table[A] | str,
         name: str,
         *columns: IndexColumn,
         unique: bool = False,
@@ -30,7 +30,7 @@ class Indexing(_engine.Cluster):
         becomes readable when it has every row. Ctrl-C, an error or a crash leaves no partial index.
 
         Args:
-            table: The table.
+            table: The table or its name.
             name: The index's name, unique within the table.
             columns: Column names or expressions such as ``col("owner").str.to_lowercase()``, most significant first.
                 Wrap one in ``au.desc()`` for descending order.
@@ -50,7 +50,7 @@ class Indexing(_engine.Cluster):
         with row_progress(f"index {name}", shown=show_progress) as report:
             return _engine.create_index(self, table, name, parts, unique, exist_ok, report)
 
-    def drop_index(self, table: _engine.Table[Any], name: str) -> None:
+    def drop_index(self, table: _engine.Table[Any] | str, name: str) -> None:
         """Drops an index and frees its space. Views at an older LSN can still use it.
 
         Raises:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 from collections.abc import Mapping, Sequence
 from typing import Any, Literal, Protocol, TypeVar, overload
 
@@ -12,7 +13,7 @@ from aurora_engine._schema.constraints import Constraint, IndexOn, extras
 from aurora_engine._schema.keys import Key, desc, key_parts
 from aurora_engine._schema.rows import ArrowRows, Model, Row, RowType, is_model, model_schema, row_class
 from aurora_engine._util.arguments import invalid_option
-from aurora_engine.exceptions import InvalidValue, SchemaError, SchemaMismatch, TableExists
+from aurora_engine.exceptions import InvalidValue, SchemaError, SchemaMismatch, TableExists, UnknownTable
 
 R = TypeVar("R", bound=Row)
 M = TypeVar("M", bound=Model)
@@ -130,7 +131,8 @@ class Tables(_engine.Cluster):
             key: The primary key columns. Required for a model or an Arrow schema.
             rows: ``"dict"`` or ``"tuple"`` to read rows as that type. By default reads return instances of the row
                 class, which is generated for an Arrow schema. Writes accept all of these.
-            exist_ok: Open the table if it already exists with the same schema, indexes and constraints.
+            exist_ok: Open the table if it already exists with the same schema, indexes and constraints. A class may
+                lack nullable columns that were added later.
             indexes: Indexes from ``au.index``, in addition to those that a ``Row`` class declares.
             constraints: Constraints from ``au.check`` and ``au.foreign_key``, in addition to those of a ``Row`` class.
 
@@ -151,6 +153,10 @@ class Tables(_engine.Cluster):
                 getattr(row, "__auto__", None),
                 defaults.values(cls),
             )
+            if exist_ok and cls is not None and made is not tuple:
+                with contextlib.suppress(UnknownTable):
+                    stored = self._table_schema(name)
+                    schema = stored if _is_older(schema, stored) else schema
             try:
                 return self._create_table(name, schema, (made, cls or made), exist_ok, rules)
             except InvalidValue:
@@ -187,6 +193,7 @@ class Tables(_engine.Cluster):
         Args:
             name: The table's name.
             row: The ``Row`` class or pydantic model of its rows. By default a class is generated from the schema.
+                A class may lack nullable columns that were added later. Its writes leave them unchanged.
             rows: ``"dict"`` or ``"tuple"`` to read rows as that type instead.
 
         Raises:
@@ -205,7 +212,7 @@ def table_name(cluster: _engine.Cluster, table: _engine.Table[Any] | str) -> str
 
 
 def reopen(cluster: _engine.Cluster, table: _engine.Table[Any] | str, name: str | None = None) -> _engine.Table[Any]:
-    """Returns a handle with the table's current schema. It keeps the old handle's row class if that still fits."""
+    """Returns a handle with the table's current schema. It keeps the old row class if that matches exactly."""
     name = table_name(cluster, table) if name is None else name
     if isinstance(table, str) or hasattr(table.row, "__generated__"):
         return _open(cluster, name)
@@ -213,13 +220,18 @@ def reopen(cluster: _engine.Cluster, table: _engine.Table[Any] | str, name: str 
     if row is dict or row is tuple:
         return cluster._open_table(name, lambda _: row, table._declared)  # noqa: SLF001
     try:
-        return _open(cluster, name, row)
+        return _open(cluster, name, row, exact=True)
     except SchemaMismatch:
         return _open(cluster, name)
 
 
 def _open(
-    cluster: _engine.Cluster, name: str, row: type[Any] | None = None, rows: RowKind | None = None
+    cluster: _engine.Cluster,
+    name: str,
+    row: type[Any] | None = None,
+    rows: RowKind | None = None,
+    *,
+    exact: bool = False,
 ) -> _engine.Table[Any]:
     kind = _row_kind(rows)
 
@@ -227,11 +239,19 @@ def _open(
         if row is None:
             return kind or row_class(name, schema)
         wanted = model_schema(row, _key_of(schema)) if is_model(row) else _class_schema(row)
-        if wanted != schema:
+        if wanted != schema and (exact or kind is tuple or not _is_older(wanted, schema)):
             raise _mismatch(name, wanted, schema)
         return kind or row
 
     return cluster._open_table(name, class_of, row)  # noqa: SLF001
+
+
+def _is_older(wanted: _engine.Schema, there: _engine.Schema) -> bool:
+    """Whether a stored schema is the wanted one, followed by one or more nullable columns."""
+    known = len(wanted.columns)
+    is_prefix = (wanted.columns, wanted.key) == (there.columns[:known], there.key)
+    added = there.columns[known:]
+    return is_prefix and bool(added) and all(nullable for _, _, nullable in added)
 
 
 def _mismatch(name: str, wanted: _engine.Schema, there: _engine.Schema) -> SchemaMismatch:

@@ -22,11 +22,11 @@ T = TypeVar("T")
 class Writing(Loading):
     """The methods of ``Cluster`` that begin, retry and commit transactions and loads for the caller."""
 
-    def insert_many(self, table: _engine.Table[A], rows: Iterable[A | RowInput] | ArrowRows) -> int:
+    def insert_many(self, table: _engine.Table[A] | str, rows: Iterable[A | RowInput] | ArrowRows) -> int:
         """Inserts rows atomically in a new transaction, and returns their number.
 
         Args:
-            table: The table.
+            table: The table or its name.
             rows: An Arrow stream, or an iterable of typed rows, dicts, tuples or pydantic models.
 
         Raises:
@@ -37,7 +37,7 @@ class Writing(Loading):
         """
         return self._write_many(lambda tx, rows: tx.insert_many(table, rows), rows)
 
-    def upsert_many(self, table: _engine.Table[A], rows: Iterable[A | RowInput] | ArrowRows) -> int:
+    def upsert_many(self, table: _engine.Table[A] | str, rows: Iterable[A | RowInput] | ArrowRows) -> int:
         """Inserts or replaces rows by primary key in a new transaction, and returns their number.
 
         If several rows have the same key, the last one wins.

@@ -9,6 +9,7 @@ import datetime as dt
 from dataclasses import dataclass
 from typing import Any, Protocol
 
+from aurora_engine._util import html
 from aurora_engine._util.text import plural
 from aurora_engine.backup import BackupStatus, DrillReport, RestoreStatus
 from aurora_engine.history import BacktrackWindow
@@ -292,6 +293,32 @@ class Status:
                 f"{groups}{filled}{tail}{draining}"
             )
         return "\n".join(lines)
+
+    def _repr_html_(self) -> str:
+        summary = [
+            ("state", self.state),
+            ("durable LSN", f"{self.points.vdl:,}"),
+            ("stored", f"{size(self.used_bytes)} per copy, {size(self.log_bytes)} in the WAL"),
+            ("cache", f"{size(self.cache.bytes)} of {size(self.cache.bytes_max)}, {self.cache.hit_ratio:.1%} hits"),
+            ("copies", self.fault_domains),
+            ("backup", self.backup or "none (losing every copy would lose the data)"),
+            *([] if self.restore is None else [("restore", self.restore)]),
+        ]
+        instances = [
+            (one.name, one.role, one.instance_class, f"{one.readable:,}", f"{one.lag_ms:.1f} ms", one.connections)
+            for one in self.instances
+        ]
+        # Unhealthy nodes come first, so that a long list is never cut before them.
+        nodes = [
+            (node.id, node.az, node.health, size(node.bytes), f"{node.complete_to:,}", node.path)
+            for node in sorted(self.nodes, key=lambda node: node.state == "healthy")
+        ]
+        grids = (
+            html.grid([("cluster", f"{self.cluster[:8]} in {self.path or 'memory'}")], summary, html.TEXT_CHARS_MAX),
+            html.grid([("instance", "role", "class", "LSN", "lag", "connections")], instances),
+            html.grid([("node", "zone", "health", "size", "complete to LSN", "path")], nodes),
+        )
+        return f"<div>{''.join(grids)}</div>"
 
 
 class Monitored(Protocol):

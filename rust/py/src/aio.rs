@@ -34,7 +34,6 @@ use crate::statement::txn::{AnyCall, Call, Core};
 use crate::statement::waiting::{LockTimeout, isolation_name, locking, options};
 use crate::table::arguments;
 use crate::table::definition::readable;
-use crate::table::handle::PyTable;
 use crate::transaction::blocking::Transaction;
 use crate::transaction::savepoint::AsyncSavepoint;
 
@@ -164,7 +163,7 @@ impl Aio {
     fn get_many<'py>(
         &self,
         py: Python<'py>,
-        #[pyo3(from_py_with = arguments::table)] table: &Bound<'py, PyTable>,
+        table: &Bound<'py, PyAny>,
         keys: &Bound<'py, PyAny>,
         columns: Option<&Bound<'py, PyAny>>,
     ) -> PyResult<Bound<'py, PyAny>> {
@@ -341,7 +340,7 @@ impl AsyncTransaction {
     fn get_many<'py>(
         &self,
         py: Python<'py>,
-        #[pyo3(from_py_with = arguments::table)] table: &Bound<'py, PyTable>,
+        table: &Bound<'py, PyAny>,
         keys: &Bound<'py, PyAny>,
         columns: Option<&Bound<'py, PyAny>>,
     ) -> PyResult<Bound<'py, PyAny>> {
@@ -354,7 +353,7 @@ impl AsyncTransaction {
     fn insert<'py>(
         &self,
         py: Python<'py>,
-        #[pyo3(from_py_with = arguments::table)] table: &Bound<'py, PyTable>,
+        table: &Bound<'py, PyAny>,
         row: &Bound<'py, PyAny>,
     ) -> PyResult<Bound<'py, PyAny>> {
         self.run(py, || Insert::new(&self.0.core.table(table)?, row))
@@ -364,7 +363,7 @@ impl AsyncTransaction {
     fn upsert<'py>(
         &self,
         py: Python<'py>,
-        #[pyo3(from_py_with = arguments::table)] table: &Bound<'py, PyTable>,
+        table: &Bound<'py, PyAny>,
         row: &Bound<'py, PyAny>,
     ) -> PyResult<Bound<'py, PyAny>> {
         self.run(py, || Upsert::new(&self.0.core.table(table)?, row))
@@ -374,7 +373,7 @@ impl AsyncTransaction {
     fn insert_many<'py>(
         &self,
         py: Python<'py>,
-        #[pyo3(from_py_with = arguments::table)] table: &Bound<'py, PyTable>,
+        table: &Bound<'py, PyAny>,
         rows: &Bound<'py, PyAny>,
     ) -> PyResult<Bound<'py, PyAny>> {
         self.run(py, || WriteMany::insert(&self.0.core.table(table)?, rows))
@@ -384,7 +383,7 @@ impl AsyncTransaction {
     fn upsert_many<'py>(
         &self,
         py: Python<'py>,
-        #[pyo3(from_py_with = arguments::table)] table: &Bound<'py, PyTable>,
+        table: &Bound<'py, PyAny>,
         rows: &Bound<'py, PyAny>,
     ) -> PyResult<Bound<'py, PyAny>> {
         self.run(py, || WriteMany::upsert(&self.0.core.table(table)?, rows))
@@ -395,7 +394,7 @@ impl AsyncTransaction {
     fn update<'py>(
         &self,
         py: Python<'py>,
-        #[pyo3(from_py_with = arguments::table)] table: &Bound<'py, PyTable>,
+        table: &Bound<'py, PyAny>,
         key: &Bound<'py, PyAny>,
         changes: Option<&Bound<'py, PyDict>>,
     ) -> PyResult<Bound<'py, PyAny>> {
@@ -406,7 +405,7 @@ impl AsyncTransaction {
     fn delete<'py>(
         &self,
         py: Python<'py>,
-        #[pyo3(from_py_with = arguments::table)] table: &Bound<'py, PyTable>,
+        table: &Bound<'py, PyAny>,
         key: &Bound<'py, PyAny>,
     ) -> PyResult<Bound<'py, PyAny>> {
         self.run(py, || Delete::new(&self.0.core.table(table)?, key))
@@ -472,7 +471,7 @@ impl AsyncTransaction {
     #[pyo3(signature = (table, from_, r#where=None))]
     fn restore_rows<'py>(
         slf: &Bound<'py, Self>,
-        #[pyo3(from_py_with = arguments::table)] table: &Bound<'py, PyTable>,
+        table: &Bound<'py, PyAny>,
         from_: &Bound<'py, PyAny>,
         r#where: Option<&Bound<'py, PyAny>>,
     ) -> PyResult<Bound<'py, PyAny>> {

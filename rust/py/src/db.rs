@@ -1,7 +1,7 @@
 //! The open cluster that the binding's classes share. Its methods call the session and raise its errors.
 
 use std::ops::Deref;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 use aurora_engine::Commit;
 use aurora_page::Lsn;
@@ -9,6 +9,7 @@ use aurora_runtime::{Cluster, Error};
 pub use aurora_session::Engine;
 use aurora_session::{Database, Halt, Waiter};
 use pyo3::prelude::*;
+use pyo3::types::PyDict;
 
 use crate::interpreter::exit::protect_thread;
 use crate::session::{Gil, OrRaise};
@@ -16,6 +17,9 @@ use crate::session::{Gil, OrRaise};
 /// An open cluster.
 pub struct Db {
     pub session: Database,
+    /// The handles that table names stand for. They refer to this `Db`, so the `Cluster` object owns them: a cluster
+    /// that is dropped without `close` must still release its directory.
+    pub named_tables: Weak<Py<PyDict>>,
 }
 
 impl Deref for Db {
@@ -28,9 +32,10 @@ impl Deref for Db {
 
 impl Db {
     /// Shares a cluster that was opened in this process.
-    pub fn new(cluster: Cluster) -> Arc<Db> {
+    pub fn new(cluster: Cluster, named_tables: Weak<Py<PyDict>>) -> Arc<Db> {
         Arc::new(Db {
             session: Database::new(cluster),
+            named_tables,
         })
     }
 

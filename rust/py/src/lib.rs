@@ -48,7 +48,8 @@ mod transaction;
 use pyo3::prelude::*;
 
 /// The compiled part of aurora_engine.
-#[pymodule]
+// Rows are built through CPython's slots, and no test runs without the GIL.
+#[pymodule(gil_used = true)]
 mod _engine {
     use pyo3::prelude::*;
 

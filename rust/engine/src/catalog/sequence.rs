@@ -1,8 +1,10 @@
 //! Auto-increment columns. No value is handed out twice.
 //!
 //! Numbers are reserved a range at a time: a small MTR moves the first free number in `aurora.sequences`, and nothing of
-//! the range is given before that is durable. What is left of a range when the engine ends is never given: gaps are
-//! allowed. A row that brings its own number moves the next one past it.
+//! the range is given before that is durable. A row that brings its own number moves the next one past it.
+//!
+//! A clean close returns the rest of each range, and a clone continues with it. After a crash or a failover the rest is
+//! skipped.
 
 use aurora_page::{LeafRef, Lsn, ObjectId, Value, ValueRef, encode_changes, encode_row};
 use aurora_proto::Volume;
@@ -13,6 +15,7 @@ use crate::error::{Attempt, EngineError, Stop};
 use crate::schema::table::Table;
 use crate::storage::btree::Pages;
 use crate::storage::edit::Edit;
+use crate::txn::Commit;
 
 /// Numbers that one MTR reserves.
 const RANGE: i64 = 1000;
@@ -71,16 +74,51 @@ impl<V: Volume> Engine<V> {
     /// A row has this number.
     pub(crate) fn pass_number(&self, id: ObjectId, number: i64, now_us: i64) -> Attempt<()> {
         let after = number.saturating_add(1);
-        let known = self.sequences.lock().get(&id).copied();
-        match known {
-            Some(range) if after <= range.next => return Ok(()),
-            Some(range) if after <= range.end => {}
-            _ => self.reserve(id, after, now_us)?,
+        if let Some(range) = self.sequences.lock().get_mut(&id)
+            && after <= range.end
+        {
+            range.next = range.next.max(after);
+            return Ok(());
         }
-        if let Some(range) = self.sequences.lock().get_mut(&id) {
-            range.next = range.next.max(after.min(range.end));
-        }
-        Ok(())
+        self.reserve(id, after, now_us)
+    }
+
+    /// Whether any numbers are reserved and unused.
+    pub fn has_unused_numbers(&self) -> bool {
+        let ranges = self.sequences.lock();
+        ranges.values().any(|range| range.next < range.end)
+    }
+
+    /// Returns the unused numbers of all ranges, so that the next writer continues without a gap.
+    pub fn return_unused_numbers(&self, now_us: i64) -> Attempt<Option<Commit>> {
+        let store = |edit: &mut Edit<'_>, _: &_| {
+            // The ranges end first. Whoever needs a number from now on reserves again, after this MTR.
+            let end = |(id, range): (&ObjectId, &mut Range)| {
+                range.end = range.next;
+                (*id, range.next)
+            };
+            let mut ended: Vec<(ObjectId, i64)> =
+                self.sequences.lock().iter_mut().map(end).collect();
+            ended.sort_unstable();
+            for (id, next) in ended {
+                // A dropped table has no sequence.
+                if edit.sequence(id)?.is_some_and(|stored| stored > next) {
+                    edit.set_sequence(id, next)?;
+                }
+            }
+            Ok(())
+        };
+        Ok(self.mutate_system(now_us, store, |_, _, _| {})?.1)
+    }
+
+    /// Lets a new clone continue with the ranges of its source's writer. The clone has the source's commits up to `at`.
+    ///
+    /// A range belongs to the source's present timeline, so one that was reserved by `at` is the clone's last reservation.
+    pub fn continue_numbers_of(&self, source: &Engine<V>, at: Lsn) {
+        let mut ranges = source.sequences.lock().clone();
+        // The last reservation of a crashed writer may have been lost.
+        ranges.retain(|_, range| range.reserved <= at && source.is_writer());
+        *self.sequences.lock() = ranges;
     }
 
     /// Reserves a range of numbers from `least` on.

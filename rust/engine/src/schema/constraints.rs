@@ -15,6 +15,10 @@ use crate::schema::definition::{CheckDef, OnDelete, ReferenceDef};
 use crate::schema::index::Index;
 use crate::schema::table::{Table, column_of, show_value};
 
+/// Why a check or an index cannot use a named time zone: stored rows and entries would no longer agree with it.
+pub(crate) const NO_TIME_ZONE: &str =
+    "convert_time_zone, whose rules can change; store the local time in a column instead";
+
 /// A check that is asked for.
 #[derive(Clone, PartialEq, Debug)]
 pub struct CheckSpec {
@@ -118,6 +122,9 @@ impl Check {
         bound
             .expect_condition()
             .map_err(|error| wrong(error.to_string()))?;
+        if spec.condition.uses_time_zone() {
+            return Err(wrong(NO_TIME_ZONE.to_owned()));
+        }
         let stored = spec
             .condition
             .with_ids(&table.schema)

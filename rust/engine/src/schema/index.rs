@@ -411,6 +411,9 @@ fn stored_expr(table: &Table, spec: &IndexSpec, expr: &Expr) -> Result<Vec<u8>, 
     if bound.data_type().is_none() || bound.columns().is_empty() {
         return Err(wrong(format!("{expr}, which uses no column")));
     }
+    if expr.uses_time_zone() {
+        return Err(wrong(crate::schema::constraints::NO_TIME_ZONE.to_owned()));
+    }
     let stored = expr.with_ids(&table.schema);
     Ok(stored.map_err(|error| wrong(error.to_string()))?.encode())
 }

@@ -174,6 +174,12 @@ impl Table {
         std::iter::once(self.id).chain(self.indexes.iter().map(|index| index.tree.id))
     }
 
+    /// Whether the table was dropped after this definition was looked up.
+    #[inline]
+    pub fn is_dropped(&self) -> bool {
+        self.dropped.get().is_some()
+    }
+
     /// Refuses a read point at which the table has been dropped. Its pages may still look like it until they are used
     /// again.
     #[inline]

@@ -49,6 +49,8 @@ use crate::transaction::view::View;
 pub struct Cluster {
     pub db: Arc<Db>,
     pub in_flight: Arc<InFlight>,
+    /// See [`Db::named_tables`].
+    _named_tables: Arc<Py<PyDict>>,
     path: Option<String>,
     restored: Option<RestorePlan>,
 }
@@ -160,8 +162,10 @@ impl Cluster {
             }
         };
         let cluster = opened.map_err(|error| raise(py, error))?;
-        let db = Db::new(cluster);
+        let named_tables = Arc::new(PyDict::new(py).unbind());
+        let db = Db::new(cluster, Arc::downgrade(&named_tables));
         Ok(Cluster {
+            _named_tables: named_tables,
             in_flight: Arc::new(InFlight::new(db.clone())),
             db,
             path,
@@ -306,7 +310,7 @@ impl Cluster {
     pub fn get_many<'py>(
         &self,
         py: Python<'py>,
-        #[pyo3(from_py_with = arguments::table)] table: &Bound<'py, PyTable>,
+        table: &Bound<'py, PyAny>,
         keys: &Bound<'py, PyAny>,
         columns: Option<&Bound<'py, PyAny>>,
     ) -> PyResult<Bound<'py, PyList>> {

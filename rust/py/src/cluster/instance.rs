@@ -15,9 +15,7 @@ use crate::statement::lookup::Get;
 use crate::statement::ops::GetMany;
 use crate::statement::txn::Core;
 use crate::statement::waiting::{LockTimeout, options};
-use crate::table::arguments;
 use crate::table::definition::readable_on;
-use crate::table::handle::PyTable;
 use crate::transaction::blocking::Transaction;
 use crate::transaction::view::View;
 
@@ -159,7 +157,7 @@ impl Instance {
     fn get_many<'py>(
         &self,
         py: Python<'py>,
-        #[pyo3(from_py_with = arguments::table)] table: &Bound<'py, PyTable>,
+        table: &Bound<'py, PyAny>,
         keys: &Bound<'py, PyAny>,
         columns: Option<&Bound<'py, PyAny>>,
     ) -> PyResult<Bound<'py, PyList>> {

@@ -12,6 +12,9 @@ use pyo3::prelude::*;
 use pyo3::types::{PyBool, PyByteArray, PyBytes, PyFloat, PyInt, PyMemoryView, PyString};
 
 use crate::convert::pytypes::{PyTypes, types};
+use crate::convert::scalars::{
+    WHOLE_MICROSECONDS, has_nanoseconds, is_null, numpy_kind, numpy_time,
+};
 use crate::convert::to_py::EPOCH_ORDINAL;
 use crate::exceptions::{Raise, describe};
 use crate::interpreter::size::{bytes_of, length_of};
@@ -30,16 +33,6 @@ pub fn to_value(column: &Column, object: &Bound<'_, PyAny>) -> PyResult<Value> {
         true => Ok(Value::Null),
         false => Err(null(column, object)),
     }
-}
-
-/// Whether an object stands for null: `None`, or what the rows of a pandas frame have in its place.
-pub fn is_null(object: &Bound<'_, PyAny>) -> bool {
-    if object.is_exact_instance_of::<PyInt>() || object.is_exact_instance_of::<PyString>() {
-        return false;
-    }
-    // Told by their names: pandas is no dependency.
-    let is_missing = |name: Bound<'_, PyString>| name == "NaTType" || name == "NAType";
-    object.is_none() || object.get_type().name().is_ok_and(is_missing)
 }
 
 /// The length of a string or of bytes that are too long to store. Such an object is refused before it is copied.
@@ -205,12 +198,35 @@ fn float(column: &Column, object: &Bound<'_, PyAny>) -> PyResult<f64> {
     let is_number =
         object.hasattr(intern!(object.py(), "__float__"))? || object.is_instance_of::<PyInt>();
     let is_exact = object.is_instance(types(object.py())?.decimal.bind(object.py()))?;
-    if !is_number || is_exact || object.is_instance_of::<PyBool>() {
+    // NumPy's bools, times and complex numbers have `__float__` too.
+    let is_real = matches!(numpy_kind(object), None | Some('f' | 'i' | 'u'));
+    if !is_number || !is_real || is_exact || object.is_instance_of::<PyBool>() || is_null(object) {
         return Err(mismatch(column, object, "float"));
     }
-    object
+    let value = object
         .extract()
-        .map_err(|_| out_of_range(column, object, "a float"))
+        .map_err(|_| out_of_range(column, object, "a float"))?;
+    check_not_rounded(column, object, value)?;
+    Ok(value)
+}
+
+/// Rejects an integer that differs from the float that would be stored for it.
+fn check_not_rounded(column: &Column, object: &Bound<'_, PyAny>, stored: f64) -> PyResult<()> {
+    // Floats of either width hold every smaller integer.
+    const EXACT_BELOW: f64 = (1 << f32::MANTISSA_DIGITS) as f64;
+    if stored.abs() < EXACT_BELOW || object.is_instance_of::<PyFloat>() {
+        return Ok(());
+    }
+    match object.call_method0(intern!(object.py(), "__index__")) {
+        Ok(int) if int.ne(stored)? => {
+            let expected = format!(
+                "an int that {} holds exactly (round it with float())",
+                column.data_type
+            );
+            Err(out_of_range(column, object, &expected))
+        }
+        _ => Ok(()),
+    }
 }
 
 fn float32(column: &Column, object: &Bound<'_, PyAny>) -> PyResult<f32> {
@@ -219,6 +235,7 @@ fn float32(column: &Column, object: &Bound<'_, PyAny>) -> PyResult<f32> {
     if wide.is_finite() && narrow.is_infinite() {
         return Err(out_of_range(column, object, "a 32-bit float"));
     }
+    check_not_rounded(column, object, narrow.into())?;
     Ok(narrow)
 }
 
@@ -259,7 +276,15 @@ fn date(column: &Column, object: &Bound<'_, PyAny>) -> PyResult<i32> {
     let py = object.py();
     let types = types(py)?;
     if !object.is_instance(types.date.bind(py))? || object.is_instance(types.datetime.bind(py))? {
-        return Err(mismatch(column, object, "date"));
+        if numpy_kind(object) != Some('M') {
+            return Err(mismatch(column, object, "date"));
+        }
+        let day = numpy_time(object, "datetime64[D]")?;
+        let expected = "a whole day within the years 1 to 9999";
+        return date(
+            column,
+            &day.ok_or_else(|| out_of_range(column, object, expected))?,
+        );
     }
     let ordinal: i32 = object.call_method0(intern!(py, "toordinal"))?.extract()?;
     Ok(ordinal - EPOCH_ORDINAL)
@@ -284,7 +309,16 @@ fn timestamp(column: &Column, object: &Bound<'_, PyAny>, zoned: bool) -> PyResul
     let py = object.py();
     let types = types(py)?;
     if !object.is_instance(types.datetime.bind(py))? {
-        return Err(mismatch(column, object, "datetime"));
+        if numpy_kind(object) != Some('M') {
+            return Err(mismatch(column, object, "datetime"));
+        }
+        let plain = numpy_time(object, "datetime64[us]")?;
+        let expected = "whole microseconds within the years 1 to 9999";
+        let plain = plain.ok_or_else(|| out_of_range(column, object, expected))?;
+        return timestamp(column, &plain, zoned);
+    }
+    if has_nanoseconds(object, &types.datetime, "nanosecond")? {
+        return Err(out_of_range(column, object, WHOLE_MICROSECONDS));
     }
     let aware = !object.call_method0(intern!(py, "utcoffset"))?.is_none();
     match (zoned, aware) {

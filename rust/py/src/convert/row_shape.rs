@@ -38,10 +38,13 @@ struct Slots {
 }
 
 impl RowShape {
-    /// All columns as a row class, `dict`, `tuple`, or a pydantic model has them.
+    /// All columns as a row class, `dict`, `tuple`, or a pydantic model has them. A class that is older than the
+    /// schema has only its first columns.
     pub fn new(class: &Bound<'_, PyType>, schema: &Schema) -> PyResult<RowShape> {
-        let columns = (0..schema.columns().len() as u16).collect();
-        RowShape::of(class, schema, columns, true)
+        let all = schema.columns().len();
+        let known = declared_columns(class)?.map_or(Ok(all), |names| names.len())?;
+        let columns = (0..known.min(all) as u16).collect();
+        RowShape::of(class, schema, columns, known >= all)
     }
 
     fn of(
@@ -257,6 +260,14 @@ impl Slots {
                 (self.get)(slot.as_ptr(), row.as_ptr(), row.get_type_ptr().cast()),
             )
         }
+    }
+}
+
+/// The column names of a row class or a pydantic model; `None` for any other class.
+pub fn declared_columns<'py>(class: &Bound<'py, PyType>) -> PyResult<Option<Bound<'py, PyAny>>> {
+    match class.getattr_opt(intern!(class.py(), "__pydantic_fields__"))? {
+        None => class.getattr_opt(intern!(class.py(), "__columns__")),
+        fields => Ok(fields),
     }
 }
 

@@ -98,15 +98,17 @@ impl PySchema {
         columns.map(|column| (column.name.as_str(), column.data_type, column.nullable))
     }
 
-    /// Whether every row of another schema is a row of this one: the same columns, of which these may take more nulls.
-    pub fn has_room_for(&self, other: &PySchema) -> bool {
+    /// Whether a class with the first `known` columns of this schema can hold the rows of another. Its columns may take
+    /// more nulls, and the other schema may continue with nullable columns.
+    pub fn has_room_for(&self, known: usize, other: &PySchema) -> bool {
         type Seen<'a> = (&'a str, DataType, bool);
         let fits = |(mine, theirs): (Seen<'_>, Seen<'_>)| {
             (mine.0, mine.1) == (theirs.0, theirs.1) && (mine.2 || !theirs.2)
         };
-        self.0.columns().len() == other.0.columns().len()
+        let added = other.0.columns().get(known..);
+        added.is_some_and(|added| added.iter().all(|column| column.nullable))
             && self.0.key() == other.0.key()
-            && self.visible().zip(other.visible()).all(fits)
+            && self.visible().take(known).zip(other.visible()).all(fits)
     }
 
     /// Columns and key, for people.

@@ -6,7 +6,8 @@ use aurora_session::column_position;
 use pyo3::prelude::*;
 
 use crate::cluster::handle::Cluster;
-use crate::convert::from_py::{is_null, to_value};
+use crate::convert::from_py::to_value;
+use crate::convert::scalars::is_null;
 use crate::convert::schema::{parse_type, unknown_type};
 use crate::exceptions::in_table;
 use crate::session::{Gil, OrRaise};

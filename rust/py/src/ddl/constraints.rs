@@ -7,8 +7,7 @@ use crate::cluster::handle::Cluster;
 use crate::ddl::alter::alter;
 use crate::expr::expression::Expr;
 use crate::session::{Gil, OrRaise, from_python};
-use crate::table::arguments;
-use crate::table::definition::newest;
+use crate::table::definition::{handle_or_named, newest};
 use crate::table::handle::PyTable;
 use crate::table::index::PyIndex;
 use crate::table::spec::{IndexColumn, index_spec, reference_spec};
@@ -19,7 +18,7 @@ use crate::table::spec::{IndexColumn, index_spec, reference_spec};
 #[pyo3(signature = (cluster, table, name, columns, unique, exist_ok, report))]
 pub fn create_index(
     cluster: &Cluster,
-    #[pyo3(from_py_with = arguments::table)] table: &Bound<'_, PyTable>,
+    table: &Bound<'_, PyAny>,
     name: String,
     columns: Vec<(IndexColumn, bool)>,
     unique: bool,
@@ -39,10 +38,11 @@ pub fn create_index(
 pub fn drop_index(
     py: Python<'_>,
     cluster: &Cluster,
-    #[pyo3(from_py_with = arguments::table)] table: &Bound<'_, PyTable>,
+    table: &Bound<'_, PyAny>,
     name: &str,
 ) -> PyResult<()> {
     let db = &cluster.db;
+    let table = handle_or_named(db, table, || None)?;
     db.drop_index(Gil(py), table.get(), name).or_raise(py)
 }
 
@@ -119,7 +119,7 @@ fn add(
 }
 
 /// The newest handle of a table, if the cluster takes writes.
-fn to_change<'py>(cluster: &Cluster, table: &Bound<'py, PyTable>) -> PyResult<Bound<'py, PyTable>> {
+fn to_change<'py>(cluster: &Cluster, table: &Bound<'py, PyAny>) -> PyResult<Bound<'py, PyTable>> {
     cluster.writable(table.py())?;
     newest(&cluster.db, table)
 }

@@ -21,6 +21,9 @@ use pyo3::types::{PyBool, PyBytes, PyFloat, PyInt, PyString};
 use crate::convert::from_py::datetime_us;
 use crate::convert::iterable::bounded;
 use crate::convert::pytypes::types;
+use crate::convert::scalars::{
+    WHOLE_MICROSECONDS, has_nanoseconds, is_null, numpy_kind, numpy_time,
+};
 use crate::convert::schema::parse_type;
 use crate::convert::to_py::EPOCH_ORDINAL;
 use crate::exceptions::{Raise, describe, invalid_option, misused_option, none_given};
@@ -759,7 +762,7 @@ fn operands(objects: &[Bound<'_, PyAny>]) -> PyResult<Vec<(Tree, Size)>> {
 pub fn literal(object: &Bound<'_, PyAny>) -> PyResult<Literal> {
     let py = object.py();
     let types = types(py)?;
-    if object.is_none() {
+    if is_null(object) {
         return Ok(Literal::Null);
     }
     if let Some(bytes) = length_of(object) {
@@ -781,6 +784,13 @@ pub fn literal(object: &Bound<'_, PyAny>) -> PyResult<Literal> {
         return exact(object);
     }
     if object.is_instance(types.datetime.bind(py))? {
+        if has_nanoseconds(object, &types.datetime, "nanosecond")? {
+            return Err(refuse_literal(
+                object,
+                "ValueOutOfRange",
+                WHOLE_MICROSECONDS,
+            ));
+        }
         let zoned = !object.call_method0(intern!(py, "utcoffset"))?.is_none();
         let us = datetime_us(object, types, zoned)?;
         return Ok(Literal::Timestamp { us, zoned });
@@ -801,17 +811,44 @@ pub fn literal(object: &Bound<'_, PyAny>) -> PyResult<Literal> {
         }
     }
     if object.is_instance(types.timedelta.bind(py))? {
+        if has_nanoseconds(object, &types.timedelta, "nanoseconds")? {
+            return Err(refuse_literal(
+                object,
+                "ValueOutOfRange",
+                WHOLE_MICROSECONDS,
+            ));
+        }
         return duration(object);
     }
     if object.is_instance(types.uuid.bind(py))? {
         let number: u128 = object.getattr(intern!(py, "int"))?.extract()?;
         return Ok(Literal::Uuid(number.to_be_bytes()));
     }
-    // NumPy's integers come this way.
-    match object.call_method0(intern!(py, "__index__")) {
-        Ok(index) => exact(&index),
-        Err(_) => Err(not_a_literal(object)),
-    }
+    numpy_literal(object)
+}
+
+/// A scalar of NumPy, or any integer with `__index__`.
+fn numpy_literal(object: &Bound<'_, PyAny>) -> PyResult<Literal> {
+    let py = object.py();
+    let is_scalar = !object.hasattr(intern!(py, "__len__"))?;
+    let dtype = match numpy_kind(object).filter(|_| is_scalar) {
+        Some('f') => return object.extract().map(Literal::Float),
+        Some('b') => return object.is_truthy().map(Literal::Bool),
+        Some('m') => "timedelta64[us]",
+        Some('M') => match object.getattr(intern!(py, "dtype"))?.str()?.to_str()? {
+            "datetime64[Y]" | "datetime64[M]" | "datetime64[W]" | "datetime64[D]" => {
+                "datetime64[D]"
+            }
+            _ => "datetime64[us]",
+        },
+        _ => {
+            let index = object.call_method0(intern!(py, "__index__"));
+            return exact(&index.map_err(|_| not_a_literal(object))?);
+        }
+    };
+    let expected = "a time of whole microseconds that the datetime module can hold";
+    let plain = numpy_time(object, dtype)?;
+    literal(&plain.ok_or_else(|| refuse_literal(object, "ValueOutOfRange", expected))?)
 }
 
 /// Refuses a string or bytes constant that is too long, before it is copied.

@@ -232,6 +232,12 @@ impl TimeFunctions {
         self.0.get().call(py, Function::IsoYear)
     }
 
+    /// The same instant in a named time zone, whose calendar the other functions then use.
+    fn convert_time_zone(&self, py: Python<'_>, time_zone: &str) -> PyResult<Expr> {
+        let name = vec![Tree::text(time_zone)];
+        self.0.get().call_of(py, Function::ConvertTimeZone, name)
+    }
+
     /// Rounds down to the start of an interval: `15m`, `1h`, `1d`, `1w`, `1mo`, `1q`, `1y`.
     fn truncate(&self, py: Python<'_>, every: &str) -> PyResult<Expr> {
         let every = vec![Tree::text(every)];

@@ -28,6 +28,9 @@ pub struct Hooks {
     pub async_scan: Py<PyAny>,
     pub async_restore_rows: Py<PyAny>,
     pub to_numpy: Py<PyAny>,
+    pub to_pandas: Py<PyAny>,
+    pub table_html: Py<PyAny>,
+    pub scan_html: Py<PyAny>,
     pub partitions: Py<PyAny>,
     pub load_deep_json: Py<PyAny>,
 }

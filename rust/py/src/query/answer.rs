@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use arrow_array::{ArrayRef, StructArray};
+use arrow_array::RecordBatch;
 use arrow_schema::ArrowError;
 use aurora_page::Value;
 use aurora_runtime::Error::Interrupted;
@@ -30,7 +30,7 @@ pub fn dict<'py>(py: Python<'py>, answer: &Answer, row: &[Value]) -> PyResult<Bo
     Ok(dict)
 }
 
-/// The arrays of an Arrow stream. Foreign code reads them from any thread, with or without the GIL.
+/// The batches of an Arrow stream. Foreign code reads them from any thread, with or without the GIL.
 pub struct Stream {
     answer: Answer,
     pending: Pending,
@@ -62,13 +62,13 @@ impl Stream {
 }
 
 impl Iterator for Stream {
-    type Item = Result<ArrayRef, ArrowError>;
+    type Item = Result<RecordBatch, ArrowError>;
 
     fn next(&mut self) -> Option<Self::Item> {
         if self.failed.is_none() {
             let interrupt = || signalled(&self.pending);
             match self.answer.read_batch(MaybeGil, &interrupt) {
-                Ok(batch) => return Some(Ok(Arc::new(StructArray::from(batch?)))),
+                Ok(batch) => return batch.map(Ok),
                 Err(error) => self.failed = Some(self.keep(error)),
             }
         }

@@ -2,16 +2,15 @@
 
 use std::sync::Arc;
 
-use arrow_schema::Field;
 use aurora_runtime::PqMode;
 use aurora_scan::expr::{ColumnName, Expr as Tree};
-use aurora_session::{Answer, Grouped, Named, Order, ScanProgress};
+use aurora_session::{Answer, Grouped, JoinOn, Named, Order, ScanProgress};
 use pyo3::intern;
 use pyo3::prelude::*;
-use pyo3::types::{PyCapsule, PyDict, PyList, PyTuple};
-use pyo3_arrow::ffi::{ArrayIterator, to_stream_pycapsule};
+use pyo3::types::{PyCapsule, PyDict, PyList, PyString, PyTuple};
 use pyo3_arrow::input::AnyArray;
 
+use crate::convert::arrow_stream::stream_capsule;
 use crate::convert::schema::PySchema;
 use crate::exceptions::{describe, invalid_option};
 use crate::expr::expression::{Expr, named};
@@ -26,6 +25,7 @@ use crate::statement::range::{RangeArgs, RowIterator};
 use crate::statement::txn::Core;
 use crate::table::definition::replace;
 use crate::table::handle::PyTable;
+use crate::table::preview::{self, Preview};
 
 /// A lazy query over a table or a range of its keys. It reads the snapshot at which it was created
 /// or, in a transaction, what the transaction sees when the scan runs.
@@ -87,6 +87,13 @@ impl Scan {
 
     fn run(&self, py: Python<'_>) -> PyResult<Answer> {
         self.scan.run(Gil(py)).or_raise(py)
+    }
+
+    fn join_scan(&self, py: Python<'_>, other: &Scan, on: &JoinOn) -> PyResult<Scan> {
+        let joined = self.scan.clone().join(Gil(py), &other.scan, on);
+        let joined = joined.or_raise(py)?;
+        other.table_in(py, &joined)?;
+        Scan::wrap(&self.table_in(py, &joined)?, Ok(joined))
     }
 
     /// Its table's handle at the snapshot of a join. Fails if the row class does not fit there.
@@ -174,7 +181,7 @@ impl Scan {
         self.then(py, |scan| scan.filter(trees))
     }
 
-    /// Keeps the rows that have a match in another scan or in Arrow data, or those that have none.
+    /// Keeps the rows that have a match in another scan, a table or Arrow data, or those that have none.
     #[pyo3(signature = (other, on=None, how="inner", *, left_on=None, right_on=None))]
     fn join(
         &self,
@@ -188,14 +195,19 @@ impl Scan {
         let on = join_on(py, how, [on, left_on, right_on])?;
         self.scan.check_join(&on).or_raise(py)?;
         if let Ok(other) = other.cast::<Scan>() {
-            let (scan, other) = (self.scan.clone(), other.get());
-            let joined = scan.join(Gil(py), &other.scan, &on).or_raise(py)?;
-            other.table_in(py, &joined)?;
-            return Scan::wrap(&self.table_in(py, &joined)?, Ok(joined));
+            return self.join_scan(py, other.get(), &on);
+        }
+        if other.is_instance_of::<PyTable>() || other.is_instance_of::<PyString>() {
+            let core = Core {
+                db: self.table.get().db.clone(),
+                txn: self.scan.transaction().clone(),
+            };
+            let whole = Scan::new(&core, other, RangeArgs::default(), (None, None, None))?;
+            return self.join_scan(py, &whole, &on);
         }
         let name = describe(other);
         let Ok(data) = other.extract::<AnyArray>() else {
-            let expected = "a scan, or Arrow data (anything with __arrow_c_stream__)";
+            let expected = "a table, a scan, or Arrow data (anything with __arrow_c_stream__)";
             return Err(invalid_option(py, "join", expected, &name));
         };
         let (field, arrays) = (data.field()?, data.into_reader()?);
@@ -279,9 +291,8 @@ impl Scan {
     ) -> PyResult<Bound<'py, PyCapsule>> {
         let answer = self.run(py)?;
         let schema = aurora_scan::to_arrow_schema(answer.schema());
-        let field = Arc::new(Field::new_struct("", schema.fields().clone(), false));
-        let arrays = ArrayIterator::new(Stream::new(answer, self.pending.clone()), field);
-        Ok(to_stream_pycapsule(py, Box::new(arrays), requested_schema)?)
+        let batches = Stream::new(answer, self.pending.clone());
+        stream_capsule(py, &schema, batches, requested_schema)
     }
 
     /// The number of rows in the result.
@@ -301,7 +312,8 @@ impl Scan {
 
     /// The result as a pandas data frame.
     fn to_pandas<'py>(slf: Bound<'py, Self>) -> PyResult<Bound<'py, PyAny>> {
-        Scan::to_arrow(slf)?.call_method0("to_pandas")
+        let py = slf.py();
+        hooks(py)?.to_pandas.bind(py).call1((Scan::to_arrow(slf)?,))
     }
 
     /// The result as one NumPy array per column.
@@ -340,12 +352,24 @@ impl Scan {
         self.scan.explain(Gil(py), analyze).or_raise(py)
     }
 
+    fn _preview<'py>(&self, py: Python<'py>, rows: usize) -> PyResult<Preview<'py>> {
+        preview::of_scan(py, &self.scan, rows)
+    }
+
+    fn _repr_html_<'py>(slf: &Bound<'py, Self>) -> PyResult<Bound<'py, PyAny>> {
+        let py = slf.py();
+        let schema = PySchema(Arc::new(slf.get().scan.output().or_raise(py)?));
+        hooks(py)?.scan_html.bind(py).call1((slf, schema))
+    }
+
     fn __repr__(&self) -> String {
-        let name = self.scan.table_name();
-        match self.scan.order() {
-            Order::Key => format!("<Scan of table {name:?}>"),
-            Order::Index(index) => format!("<Scan of table {name:?} by index {:?}>", index.name()),
-        }
+        let by = match self.scan.order() {
+            Order::Key => String::new(),
+            Order::Index(index) => format!(" by index {:?}", index.name()),
+        };
+        let (name, steps) = (self.scan.table_name(), self.scan.summary());
+        let colon = if steps.is_empty() { "" } else { ": " };
+        format!("<Scan of table {name:?}{by}{colon}{steps}>")
     }
 }
 

@@ -89,6 +89,9 @@ pub fn load(
     options: LoadOptions,
 ) -> PyResult<(u64, u64, u64)> {
     let cluster = db.cluster(py)?;
+    if matches!(options.on_conflict, OnConflict::Replace) {
+        check_knows_all_columns(py, table)?;
+    }
     let (report, parts) = (report.clone().unbind(), parts.try_iter()?.unbind());
     let pending = Mutex::new(None);
     let failed = Mutex::new(None);
@@ -125,6 +128,23 @@ pub fn load(
     loaded
         .map(|loaded| (loaded.rows, loaded.replaced, loaded.skipped))
         .map_err(|failure| raise_failure(py, &table.table.name, failure))
+}
+
+/// A load replaces whole rows, so with an older row class it would erase the columns that were added since.
+fn check_knows_all_columns(py: Python<'_>, table: &PyTable) -> PyResult<()> {
+    let Some(added) = table.columns().get(table.known_columns()) else {
+        return Ok(());
+    };
+    let (name, class) = (&table.table.name, table.shape.class(py).name()?);
+    let message = format!(
+        "row class {class} lacks column {:?} of table {name:?}, which on_conflict=\"replace\" would erase; use upsert_many, or a class with all columns",
+        added.name
+    );
+    Err(Raise::new(py, "SchemaMismatch", message)
+        .with("table", name)
+        .with("expected", "a row class with all columns")
+        .with("got", class.to_string())
+        .err())
 }
 
 /// Rows from one place.

@@ -8,7 +8,7 @@ use pyo3::prelude::*;
 use crate::session::{Halt, Tried};
 use crate::statement::ops::{Operation, found, key_of, start_row};
 use crate::table::handle::{Part, PyTable};
-use crate::table::index::{PyIndex, table_of};
+use crate::table::index::PyIndex;
 
 /// The row with a primary key or with the values of a unique index, or `None`.
 pub struct Get {
@@ -24,20 +24,20 @@ enum By {
 }
 
 impl Get {
-    /// `of` is a table or an index. `at_read_point` returns the table's handle at the read point.
+    /// `of` is a table, its name or an index. `at_read_point` returns the table's handle at the read point.
     #[inline]
     pub fn new<'py>(
         of: &Bound<'py, PyAny>,
         key: &Bound<'_, PyAny>,
         columns: Option<&Bound<'_, PyAny>>,
-        at_read_point: impl FnOnce(&Bound<'py, PyTable>) -> PyResult<Bound<'py, PyTable>>,
+        at_read_point: impl FnOnce(&Bound<'py, PyAny>) -> PyResult<Bound<'py, PyTable>>,
     ) -> PyResult<Get> {
         let (by, part, table) = if let Ok(index) = of.cast::<PyIndex>() {
             let table = at_read_point(&index.get().handle(of.py()))?;
             let part = table.get().part(columns)?;
             (By::Index(index.get().lookup(key)?), part, table)
         } else {
-            let table = at_read_point(table_of(of)?)?;
+            let table = at_read_point(of)?;
             let key = key_of(&table, key)?;
             (By::Key(key), table.get().part(columns)?, table)
         };

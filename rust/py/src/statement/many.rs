@@ -11,7 +11,7 @@ use crate::statement::load::{raise_stream, stream};
 use crate::statement::ops::Write;
 use crate::table::arrow_rows::LeftOut;
 use crate::table::handle::PyTable;
-use crate::table::input::{push_row, row_values};
+use crate::table::input::{kept_columns, push_row, row_values};
 
 pub type WriteMany = Write<aurora_session::WriteMany>;
 
@@ -61,9 +61,13 @@ fn take_objects(
     for (index, object) in iterator.enumerate() {
         let at = |error| in_table(py, at_row(py, error, index as u64), &table.table.name, None);
         let object = object?;
-        let pushed = match table.table.auto {
-            Some(_) => row_values(table, &object).map(|row| write.push(row)),
-            None => push_row(table, &object, write.encoded()),
+        let kept = match write.is_upsert() {
+            true => kept_columns(table, &object).map_err(at)?,
+            false => Vec::new(),
+        };
+        let pushed = match kept.is_empty() && write.takes_encoded() {
+            true => push_row(table, &object, write.encoded()),
+            false => row_values(table, &object).map(|row| write.push_keeping(row, kept)),
         };
         pushed
             .map_err(at)?
@@ -87,7 +91,15 @@ fn take_stream(
         let rows = BatchRows::new(&schema, &batch, first).map_err(unfit)?;
         let at =
             |index: usize| move |error| at_row(py, raise_engine(py, &error), first + index as u64);
-        if left_out.is_nothing() {
+        let is_kept = |index: &usize| {
+            write.is_upsert()
+                && batch
+                    .column_by_name(&table.columns()[*index].name)
+                    .is_none()
+        };
+        let added = table.known_columns()..table.columns().len();
+        let kept: Vec<u16> = added.filter(is_kept).map(|index| index as u16).collect();
+        if left_out.is_nothing() && kept.is_empty() && write.takes_encoded() {
             for (index, row) in rows.iter().enumerate() {
                 let row = row.map_err(unfit)?;
                 write
@@ -99,7 +111,9 @@ fn take_stream(
             for index in 0..rows.len() {
                 let mut values = rows.values(index).map_err(unfit)?;
                 left_out.fill(py, &mut values, first + index as u64)?;
-                write.push(values).map_err(at(index))?;
+                write
+                    .push_keeping(values, kept.clone())
+                    .map_err(at(index))?;
             }
         }
         first += rows.len() as u64;

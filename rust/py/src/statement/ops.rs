@@ -15,7 +15,7 @@ use crate::convert::to_py::{json_to_py, to_py};
 use crate::exceptions::in_table;
 use crate::session::{Halt, Tried};
 use crate::table::handle::{Part, PyTable};
-use crate::table::input::row_values;
+use crate::table::input::{kept_columns, row_values};
 
 /// A statement whose result is a Python object.
 pub trait Operation: Send + 'static {
@@ -159,9 +159,9 @@ pub type Delete = Write<aurora_session::Delete>;
 
 impl Upsert {
     pub fn new(table: &Bound<'_, PyTable>, row: &Bound<'_, PyAny>) -> PyResult<Upsert> {
-        let row = row_values(table.get(), row)?;
-        let upsert = aurora_session::Upsert::new(table.get().table.clone(), row);
-        Ok(Write::of(table, upsert))
+        let this = table.get();
+        let upsert = aurora_session::Upsert::new(this.table.clone(), row_values(this, row)?);
+        Ok(Write::of(table, upsert.keeping(kept_columns(this, row)?)))
     }
 }
 

@@ -18,10 +18,10 @@ use crate::session::{Gil, Halt, OrRaise, Tried};
 use crate::statement::ops::{Operation, make_row};
 use crate::statement::txn::Core;
 use crate::table::handle::{Part, PyTable};
-use crate::table::index::{PyIndex, table_of};
+use crate::table::index::PyIndex;
 
 /// The arguments of a range as they come from Python.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Default)]
 pub struct RangeArgs<'a, 'py> {
     pub lo: Option<&'a Bound<'py, PyAny>>,
     pub hi: Option<&'a Bound<'py, PyAny>>,
@@ -56,7 +56,7 @@ impl RangeArgs<'_, '_> {
                 Ok((core.table(&handle)?, this.order(), spec))
             }
             Err(_) => {
-                let table = core.table(table_of(of)?)?;
+                let table = core.table(of)?;
                 let spec = self.encode(py, table.get())?;
                 Ok((table, Order::Key, spec))
             }

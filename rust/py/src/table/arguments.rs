@@ -10,13 +10,17 @@ use crate::table::index::PyIndex;
 /// The handle of a table.
 #[inline]
 pub fn table<'a, 'py>(got: &'a Bound<'py, PyAny>) -> PyResult<&'a Bound<'py, PyTable>> {
-    got.cast().map_err(|_| {
-        let expected = match got.is_instance_of::<PyIndex>() {
-            true => "a table (only get and range accept an index)",
-            false => "a table from db.create_table or db.table",
-        };
-        wrong_type("table", expected, got)
-    })
+    got.cast().map_err(|_| not_a_table(got))
+}
+
+/// An argument that is neither the handle nor the name of a table.
+#[cold]
+pub fn not_a_table(got: &Bound<'_, PyAny>) -> PyErr {
+    let expected = match got.is_instance_of::<PyIndex>() {
+        true => "a table (only get and range accept an index)",
+        false => "a table or its name",
+    };
+    wrong_type("table", expected, got)
 }
 
 /// The name of a piece of work that is to be done once.
@@ -39,7 +43,8 @@ pub fn savepoint_if_any(got: &Bound<'_, PyAny>) -> PyResult<Option<String>> {
     (!got.is_none()).then(|| savepoint(got)).transpose()
 }
 
-fn text(argument: &str, got: &Bound<'_, PyAny>) -> PyResult<String> {
+/// An argument that must be a string.
+pub fn text(argument: &str, got: &Bound<'_, PyAny>) -> PyResult<String> {
     let expected = match got.is_instance_of::<PyString>() {
         true => "a str without lone surrogates",
         false => "a str",

@@ -2,15 +2,15 @@
 
 use std::sync::Arc;
 
-use arrow_array::{ArrayRef, RecordBatch, StringArray, StructArray};
-use arrow_schema::{ArrowError, DataType, Field, Schema};
+use arrow_array::{ArrayRef, RecordBatch, StringArray};
+use arrow_schema::{DataType, Field, Schema};
 use aurora_page::Value;
 use aurora_runtime::Error;
 use aurora_scan::BatchBuilder;
 use pyo3::prelude::*;
 use pyo3::types::{PyCapsule, PyList};
-use pyo3_arrow::ffi::ArrayIterator;
 
+use crate::convert::arrow_stream::stream_capsule;
 use crate::exceptions::Raise;
 use crate::table::handle::PyTable;
 
@@ -50,16 +50,8 @@ impl Batches {
         py: Python<'py>,
         requested_schema: Option<Bound<'py, PyCapsule>>,
     ) -> PyResult<Bound<'py, PyCapsule>> {
-        let field = Arc::new(Field::new_struct("", self.schema.fields().clone(), false));
-        let array = |batch: RecordBatch| Ok(Arc::new(StructArray::from(batch)) as ArrayRef);
-        let arrays: Vec<Result<ArrayRef, ArrowError>> =
-            self.batches.iter().cloned().map(array).collect();
-        let arrays = Box::new(ArrayIterator::new(arrays.into_iter(), field));
-        Ok(pyo3_arrow::ffi::to_stream_pycapsule(
-            py,
-            arrays,
-            requested_schema,
-        )?)
+        let batches = self.batches.clone().into_iter().map(Ok);
+        stream_capsule(py, &self.schema, batches, requested_schema)
     }
 }
 

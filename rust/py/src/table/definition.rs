@@ -1,7 +1,7 @@
 //! Replaces a stale table handle, and chooses the row class for the new definition.
 //!
-//! The class stays if it can hold every row of the new definition, and a generated class is
-//! generated again. A program's own class that no longer fits is an error.
+//! The class stays if it can hold every row of the new definition, apart from added nullable columns.
+//! A generated class is generated again. A program's own class that no longer fits is an error.
 
 use std::sync::Arc;
 
@@ -10,7 +10,7 @@ use aurora_page::Lsn;
 use aurora_session::TableHandle;
 use pyo3::intern;
 use pyo3::prelude::*;
-use pyo3::types::PyType;
+use pyo3::types::{PyTuple, PyType};
 
 use crate::convert::schema::PySchema;
 use crate::db::{Db, Engine};
@@ -18,51 +18,64 @@ use crate::exceptions::Raise;
 use crate::interpreter::hooks::hooks;
 use crate::session::{Gil, OrRaise};
 use crate::table::handle::PyTable;
+use crate::table::named::table_named;
 
 /// Rejects the handle of another cluster's table.
 pub fn check_owner(db: &Db, table: &Bound<'_, PyTable>) -> PyResult<()> {
     table.get().check_owner(db).or_raise(table.py())
 }
 
-/// The handle for what is durable now.
-pub fn readable<'py>(db: &Db, table: &Bound<'py, PyTable>) -> PyResult<Bound<'py, PyTable>> {
+/// The given handle, or the table that has the given name at a read point; `None` is the newest durable state.
+#[inline]
+pub fn handle_or_named<'py>(
+    db: &Arc<Db>,
+    table: &Bound<'py, PyAny>,
+    read_point: impl FnOnce() -> Option<Lsn>,
+) -> PyResult<Bound<'py, PyTable>> {
+    match table.cast::<PyTable>() {
+        Ok(handle) => Ok(handle.clone()),
+        Err(_) => table_named(db, table, read_point(), false),
+    }
+}
+
+/// The handle for what is durable now. Here and below, `table` is a handle or a name.
+pub fn readable<'py>(db: &Arc<Db>, table: &Bound<'py, PyAny>) -> PyResult<Bound<'py, PyTable>> {
     let engine = db.cluster(table.py())?.engine();
-    readable_on(db, &engine, table)
+    let table = handle_or_named(db, table, || None)?;
+    at(db, &engine, table, Engine::readable)
 }
 
 /// The handle for what an instance shows now.
 pub fn readable_on<'py>(
-    db: &Db,
+    db: &Arc<Db>,
     engine: &Engine,
-    table: &Bound<'py, PyTable>,
+    table: &Bound<'py, PyAny>,
 ) -> PyResult<Bound<'py, PyTable>> {
+    let table = handle_or_named(db, table, || Some(engine.readable()))?;
     at(db, engine, table, Engine::readable)
 }
 
 /// The handle for the newest state that has an LSN, which writes use.
-pub fn newest<'py>(db: &Db, table: &Bound<'py, PyTable>) -> PyResult<Bound<'py, PyTable>> {
-    at(
-        db,
-        &db.cluster(table.py())?.engine(),
-        table,
-        Engine::published,
-    )
+pub fn newest<'py>(db: &Arc<Db>, table: &Bound<'py, PyAny>) -> PyResult<Bound<'py, PyTable>> {
+    let engine = db.cluster(table.py())?.engine();
+    let table = handle_or_named(db, table, || None)?;
+    at(db, &engine, table, Engine::published)
 }
 
 #[inline]
 fn at<'py>(
     db: &Db,
     engine: &Engine,
-    table: &Bound<'py, PyTable>,
+    table: Bound<'py, PyTable>,
     read_point: impl FnOnce(&Engine) -> Lsn,
 ) -> PyResult<Bound<'py, PyTable>> {
-    check_owner(db, table)?;
+    check_owner(db, &table)?;
     if !table.get().may_be_stale(engine) {
-        return Ok(table.clone());
+        return Ok(table);
     }
     let waiter = Gil(table.py());
     replace(
-        table,
+        &table,
         table.get().replacement_at(waiter, read_point(engine)),
     )
 }
@@ -126,7 +139,13 @@ fn class_for<'py>(
     if class.hasattr(intern!(py, "__generated__"))? {
         return row_class(py, &definition.name, schema);
     }
-    if described.has_room_for(&schema) {
+    // A tuple has no class that would say which columns it has.
+    let (known, is_tuple) = (
+        table.shape.columns().len(),
+        class.is(py.get_type::<PyTuple>()),
+    );
+    let is_longer = definition.schema.columns().len() > known;
+    if described.has_room_for(known, &schema) && !(is_tuple && is_longer) {
         return Ok(class.clone());
     }
     let name = class.name()?;

@@ -10,16 +10,20 @@ use parking_lot::Mutex;
 use pyo3::prelude::*;
 use pyo3::types::{PyDict, PyList, PyString, PyTuple, PyType};
 
-use crate::convert::from_py::{is_null, push_key_part, to_value};
+use crate::convert::from_py::{push_key_part, to_value};
 use crate::convert::iterable::bounded;
 use crate::convert::row_shape::RowShape;
+use crate::convert::scalars::is_null;
 use crate::convert::schema::PySchema;
 use crate::db::Db;
 use crate::exceptions::{Raise, describe, invalid_option, none_given};
 use crate::expr::expression::Expr;
+use crate::interpreter::hooks::hooks;
 use crate::session::{Gil, OrRaise, from_python};
 use crate::table::defaults;
+use crate::table::definition::row_class;
 use crate::table::input::row_values;
+use crate::table::preview::{self, Preview};
 
 /// A table of rows of one class.
 #[pyclass(name = "Table", module = "aurora_engine._engine", frozen, generic)]
@@ -27,7 +31,9 @@ pub struct PyTable {
     pub db: Arc<Db>,
     handle: TableHandle,
     pub shape: RowShape,
-    /// The schema that the row class describes: the table's, or one that allows more nulls.
+    /// The names of all columns, including those that the row class lacks.
+    names: Vec<Py<PyString>>,
+    /// The schema whose first columns the row class describes: the table's, or an earlier one.
     pub described: Arc<Schema>,
     /// The class whose defaults it has: that of its rows, or the one that was given for dicts or tuples.
     pub declared: Py<PyType>,
@@ -111,6 +117,14 @@ impl PyTable {
         crate::table::index::index(slf, name)
     }
 
+    fn _preview<'py>(&self, py: Python<'py>, rows: usize) -> PyResult<Preview<'py>> {
+        preview::of_table(py, self, rows)
+    }
+
+    fn _repr_html_<'py>(slf: &Bound<'py, PyTable>) -> PyResult<Bound<'py, PyAny>> {
+        hooks(slf.py())?.table_html.bind(slf.py()).call1((slf,))
+    }
+
     fn __repr__(slf: &Bound<'_, PyTable>) -> PyResult<String> {
         Ok(format!(
             "<Table {:?} of {}>",
@@ -140,7 +154,9 @@ impl PyTable {
         class: &Bound<'_, PyType>,
         declared: &Bound<'_, PyType>,
     ) -> PyResult<PyTable> {
+        let name = |column: &Column| PyString::intern(class.py(), &column.name).unbind();
         Ok(PyTable {
+            names: handle.table.schema.columns().iter().map(name).collect(),
             shape: RowShape::new(class, &handle.table.schema)?,
             described: Arc::new(handle.table.schema.clone()),
             declared: declared.clone().unbind(),
@@ -150,6 +166,33 @@ impl PyTable {
             successors: Mutex::default(),
             parts: Mutex::default(),
         })
+    }
+
+    /// A handle whose row class is generated from the table's schema.
+    pub fn generated(py: Python<'_>, db: Arc<Db>, handle: TableHandle) -> PyResult<PyTable> {
+        let schema = PySchema(Arc::new(handle.table.schema.clone()));
+        let class = row_class(py, &handle.table.name, schema)?;
+        PyTable::of(db, handle, &class, &class)
+    }
+
+    /// This handle or, if its row class lacks columns, one with a generated class.
+    pub fn with_all_columns<'py>(slf: Bound<'py, PyTable>) -> PyResult<Bound<'py, PyTable>> {
+        let (py, this) = (slf.py(), slf.get());
+        if this.shape.is_whole() {
+            return Ok(slf);
+        }
+        let whole = PyTable::generated(py, this.db.clone(), this.handle.clone())?;
+        Bound::new(py, whole)
+    }
+
+    /// The number of columns that the row class has. Any others were added to the table later.
+    pub fn known_columns(&self) -> usize {
+        self.shape.columns().len()
+    }
+
+    /// The name of a column.
+    pub fn column_name<'py>(&self, py: Python<'py>, index: usize) -> &Bound<'py, PyString> {
+        self.names[index].bind(py)
     }
 
     /// The shape of the columns that are named, all of them if none are.
@@ -181,7 +224,14 @@ impl PyTable {
         if let Some(part) = known(&self.parts.lock()) {
             return Ok(Some(part));
         }
-        let part = Arc::new(self.shape.part(py, self.schema_ref(), places.clone())?);
+        let is_added = |place: &u16| usize::from(*place) >= self.known_columns();
+        let part = if self.shape.is_typed() && places.iter().any(is_added) {
+            let whole = PyTable::generated(py, self.db.clone(), self.handle.clone())?;
+            whole.shape.part(py, self.schema_ref(), places.clone())
+        } else {
+            self.shape.part(py, self.schema_ref(), places.clone())
+        };
+        let part = Arc::new(part?);
         let mut parts = self.parts.lock();
         if parts.len() == PARTS_MAX {
             parts.remove(0);

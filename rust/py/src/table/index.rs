@@ -9,10 +9,10 @@ use aurora_session::{IndexLookup, Order};
 use pyo3::prelude::*;
 use pyo3::types::PyTuple;
 
-use crate::convert::from_py::{is_null, push_key_part};
+use crate::convert::from_py::push_key_part;
+use crate::convert::scalars::is_null;
 use crate::exceptions::{Raise, describe};
 use crate::session::{Gil, OrRaise};
-use crate::table::arguments::wrong_type;
 use crate::table::handle::PyTable;
 
 /// An index of a table.
@@ -157,12 +157,6 @@ impl PyIndex {
             .with("got", got)
             .err()
     }
-}
-
-/// The argument as a table, where an index would also have been accepted.
-pub fn table_of<'a, 'py>(of: &'a Bound<'py, PyAny>) -> PyResult<&'a Bound<'py, PyTable>> {
-    of.cast::<PyTable>()
-        .map_err(|_| wrong_type("table", "a table or an index", of))
 }
 
 /// The table's current indexes.

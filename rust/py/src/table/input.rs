@@ -1,7 +1,7 @@
 //! Rows as people have them: typed rows, dicts and other mappings, tuples and lists, pydantic models.
 
 use aurora_engine::{EngineError, NewRows};
-use aurora_page::{Column, Value, ValueRef};
+use aurora_page::{Value, ValueRef};
 use aurora_runtime::plural;
 use pyo3::intern;
 use pyo3::prelude::*;
@@ -9,6 +9,7 @@ use pyo3::types::{PyDict, PyList, PyMapping, PyString, PyTuple, PyType};
 use smallvec::SmallVec;
 
 use crate::convert::from_py::plain_value;
+use crate::convert::row_shape::declared_columns;
 use crate::exceptions::{Raise, describe, in_table};
 use crate::table::handle::PyTable;
 
@@ -23,6 +24,37 @@ pub fn row_values(table: &PyTable, row: &Bound<'_, PyAny>) -> PyResult<Vec<Value
             Err(in_table(row.py(), error, &table.table.name, key.as_deref()))
         }
     }
+}
+
+/// The columns whose stored values an upsert of this row must keep, because the program does not know them: those that
+/// were added after the handle's class or the row's class was written, and that the row does not give.
+pub fn kept_columns(table: &PyTable, row: &Bound<'_, PyAny>) -> PyResult<Vec<u16>> {
+    let (py, class) = (row.py(), row.get_type());
+    let is_plain = class.is(table.shape.class(py))
+        || row.is_instance_of::<PyTuple>()
+        || row.is_instance_of::<PyDict>();
+    if table.shape.is_whole() && (is_plain || !table.shape.is_typed()) {
+        return Ok(Vec::new());
+    }
+    let first = match class.hasattr(intern!(py, "__columns__"))? {
+        true => 0,
+        false => table.known_columns(),
+    };
+    let names = match table.shape.is_row(row)? {
+        true => declared_columns(table.shape.class(py))?,
+        false => declared_columns(&class)?.or_else(|| named_columns(table, row)),
+    };
+    let names = names.as_ref().or(row.cast::<PyMapping>().ok().map(|_| row));
+    let mut kept = Vec::new();
+    for index in first..table.columns().len() {
+        let is_given = match names {
+            Some(names) => names.contains(table.column_name(py, index))?,
+            // Reading the values reports an object that is not a row.
+            None => row.len().is_ok_and(|given| index < given),
+        };
+        kept.extend((!is_given).then_some(index as u16));
+    }
+    Ok(kept)
 }
 
 /// Adds a row to others that are written together. The values of a tuple, or of a row of the table's class, go from their
@@ -40,7 +72,7 @@ pub fn push_row(
             objects.extend(row.iter());
         }
     } else if table.shape.is_row(row)? {
-        for index in 0..columns.len() {
+        for index in 0..table.known_columns() {
             objects.push(table.shape.read(row, index)?);
         }
     }
@@ -66,7 +98,8 @@ fn known_key(table: &PyTable, mut values: Vec<Value>) -> Option<String> {
 
 fn read_row(table: &PyTable, row: &Bound<'_, PyAny>, values: &mut Vec<Value>) -> PyResult<()> {
     if table.shape.is_row(row)? {
-        return each(table, values, |index, _| table.shape.read(row, index));
+        let read = |index| table.shape.read(row, index);
+        return each(row.py(), table, values, table.known_columns(), read);
     }
     if let Ok(row) = row.cast::<PyDict>() {
         return of_dict(table, row, values);
@@ -76,11 +109,17 @@ fn read_row(table: &PyTable, row: &Bound<'_, PyAny>, values: &mut Vec<Value>) ->
             return of_attributes(table, row, &names, values);
         }
         check_count(table, row, row.len())?;
-        return each(table, values, |index, _| row.get_item(index));
+        return each(row.py(), table, values, row.len(), |index| {
+            row.get_item(index)
+        });
     }
     if let Ok(row) = row.cast::<PyList>() {
         return check_count(table, row, row.len())
-            .and_then(|()| each(table, values, |index, _| row.get_item(index)))
+            .and_then(|()| {
+                each(row.py(), table, values, row.len(), |index| {
+                    row.get_item(index)
+                })
+            })
             .map_err(|error| several_rows(table, row).unwrap_or(error));
     }
     let class = row.get_type();
@@ -89,9 +128,11 @@ fn read_row(table: &PyTable, row: &Bound<'_, PyAny>, values: &mut Vec<Value>) ->
     if class.hasattr(fields)? {
         return of_attributes(table, row, &class.getattr(fields)?, values);
     }
-    // A table of one row class takes no rows of another; a table of dicts has no class of its own.
+    // A table of one row class takes no rows of another; a table of dicts or of generated rows has no class of its own.
+    let generated = intern!(row.py(), "__generated__");
+    let takes_any = !table.shape.is_typed() || table.shape.class(row.py()).hasattr(generated)?;
     let columns = intern!(row.py(), "__columns__");
-    if !table.shape.is_typed() && class.hasattr(columns)? {
+    if takes_any && class.hasattr(columns)? {
         return of_attributes(table, row, &class.getattr(columns)?, values);
     }
     if let Ok(mapping) = row.cast::<PyMapping>() {
@@ -102,13 +143,19 @@ fn read_row(table: &PyTable, row: &Bound<'_, PyAny>, values: &mut Vec<Value>) ->
     Err(no_row(table, row))
 }
 
+/// By position. The columns after the `given` ones have their defaults.
 fn each<'py>(
+    py: Python<'py>,
     table: &PyTable,
     values: &mut Vec<Value>,
-    get: impl Fn(usize, &Column) -> PyResult<Bound<'py, PyAny>>,
+    given: usize,
+    get: impl Fn(usize) -> PyResult<Bound<'py, PyAny>>,
 ) -> PyResult<()> {
     for (index, column) in table.columns().iter().enumerate() {
-        values.push(table.value(index, column, &get(index, column)?)?);
+        values.push(match index < given {
+            true => table.value(index, column, &get(index)?)?,
+            false => table.default(py, index)?,
+        });
     }
     Ok(())
 }
@@ -118,7 +165,7 @@ fn of_dict(table: &PyTable, row: &Bound<'_, PyDict>, values: &mut Vec<Value>) ->
     let py = row.py();
     let mut found = 0;
     for (index, column) in table.columns().iter().enumerate() {
-        let value = match row.get_item(table.shape.name(py, index))? {
+        let value = match row.get_item(table.column_name(py, index))? {
             Some(value) => {
                 found += 1;
                 table.value(index, column, &value)?
@@ -157,7 +204,7 @@ fn named_columns<'py>(table: &PyTable, row: &Bound<'py, PyAny>) -> Option<Bound<
     let each = names.cast::<PyTuple>().ok()?;
     // Both are interned as a rule; if not, the way by names comes to the same.
     let is_in_place =
-        |(index, name): (usize, Bound<'_, PyAny>)| name.is(table.shape.name(row.py(), index));
+        |(index, name): (usize, Bound<'_, PyAny>)| name.is(table.column_name(row.py(), index));
     let is_in_order =
         each.len() == table.columns().len() && each.iter().enumerate().all(is_in_place);
     (!is_in_order && each.iter().all(|name| is_column(table, &name))).then_some(names)
@@ -180,7 +227,7 @@ fn of_attributes(
 
 fn check_count(table: &PyTable, row: &Bound<'_, PyAny>, got: usize) -> PyResult<()> {
     let columns = table.columns();
-    if got == columns.len() {
+    if got == columns.len() || got == table.known_columns() {
         return Ok(());
     }
     let names: Vec<&str> = columns.iter().map(|column| column.name.as_str()).collect();

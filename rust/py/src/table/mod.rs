@@ -8,4 +8,6 @@ pub(crate) mod definition;
 pub(crate) mod handle;
 pub(crate) mod index;
 pub(crate) mod input;
+pub(crate) mod named;
+pub(crate) mod preview;
 pub(crate) mod spec;

@@ -131,7 +131,7 @@ impl Transaction {
     fn get_many<'py>(
         &self,
         py: Python<'py>,
-        #[pyo3(from_py_with = arguments::table)] table: &Bound<'py, PyTable>,
+        table: &Bound<'py, PyAny>,
         keys: &Bound<'py, PyAny>,
         columns: Option<&Bound<'py, PyAny>>,
     ) -> PyResult<Bound<'py, PyList>> {
@@ -144,7 +144,7 @@ impl Transaction {
     fn insert<'py>(
         &self,
         py: Python<'py>,
-        #[pyo3(from_py_with = arguments::table)] table: &Bound<'py, PyTable>,
+        table: &Bound<'py, PyAny>,
         row: &Bound<'py, PyAny>,
     ) -> PyResult<Bound<'py, PyAny>> {
         self.run(py, Insert::new(&self.core.table(table)?, row)?)
@@ -154,7 +154,7 @@ impl Transaction {
     fn upsert(
         &self,
         py: Python<'_>,
-        #[pyo3(from_py_with = arguments::table)] table: &Bound<'_, PyTable>,
+        table: &Bound<'_, PyAny>,
         row: &Bound<'_, PyAny>,
     ) -> PyResult<()> {
         self.run(py, Upsert::new(&self.core.table(table)?, row)?)
@@ -165,7 +165,7 @@ impl Transaction {
     fn insert_many<'py>(
         &self,
         py: Python<'py>,
-        #[pyo3(from_py_with = arguments::table)] table: &Bound<'py, PyTable>,
+        table: &Bound<'py, PyAny>,
         rows: &Bound<'py, PyAny>,
     ) -> PyResult<Bound<'py, PyAny>> {
         self.run(py, WriteMany::insert(&self.core.table(table)?, rows)?)
@@ -175,7 +175,7 @@ impl Transaction {
     fn upsert_many<'py>(
         &self,
         py: Python<'py>,
-        #[pyo3(from_py_with = arguments::table)] table: &Bound<'py, PyTable>,
+        table: &Bound<'py, PyAny>,
         rows: &Bound<'py, PyAny>,
     ) -> PyResult<Bound<'py, PyAny>> {
         self.run(py, WriteMany::upsert(&self.core.table(table)?, rows)?)
@@ -186,7 +186,7 @@ impl Transaction {
     fn update(
         &self,
         py: Python<'_>,
-        #[pyo3(from_py_with = arguments::table)] table: &Bound<'_, PyTable>,
+        table: &Bound<'_, PyAny>,
         key: &Bound<'_, PyAny>,
         changes: Option<&Bound<'_, PyDict>>,
     ) -> PyResult<()> {
@@ -198,7 +198,7 @@ impl Transaction {
     fn delete<'py>(
         &self,
         py: Python<'py>,
-        #[pyo3(from_py_with = arguments::table)] table: &Bound<'py, PyTable>,
+        table: &Bound<'py, PyAny>,
         key: &Bound<'py, PyAny>,
     ) -> PyResult<Bound<'py, PyAny>> {
         self.run(py, Delete::new(&self.core.table(table)?, key)?)
@@ -327,7 +327,7 @@ impl Transaction {
     #[pyo3(signature = (table, from_, r#where=None))]
     fn restore_rows<'py>(
         slf: &Bound<'py, Self>,
-        #[pyo3(from_py_with = arguments::table)] table: &Bound<'py, PyTable>,
+        table: &Bound<'py, PyAny>,
         from_: &Bound<'py, PyAny>,
         r#where: Option<&Bound<'py, PyAny>>,
     ) -> PyResult<Bound<'py, PyAny>> {
@@ -338,13 +338,13 @@ impl Transaction {
     /// What `restore_rows` has to change.
     fn _restoration<'py>(
         slf: &Bound<'py, Self>,
-        #[pyo3(from_py_with = arguments::table)] table: &Bound<'py, PyTable>,
+        table: &Bound<'py, PyAny>,
         from_: &Bound<'py, PyAny>,
         r#where: Option<&Bound<'py, PyAny>>,
     ) -> PyResult<Bound<'py, PyAny>> {
         let (py, core) = (slf.py(), &slf.get().core);
         // By the definition that the transaction sees: rows of any moment are read with its columns.
-        let table = core.table(table)?;
+        let table = PyTable::with_all_columns(core.table(table)?)?;
         let (view, there) = crate::transaction::time_travel::view_of(&core.db, table.get(), from_)?;
         let bounds = bounds_of(&table, r#where)?;
 

@@ -1,6 +1,6 @@
 //! Resolves points in time, and opens views of them.
 
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 use aurora_page::{DataType, Lsn};
 use aurora_runtime::{OpenOptions, Target};
@@ -79,7 +79,7 @@ pub fn view_of<'py>(
     let target = target("at", at)?;
     let parent = db.cluster(py)?;
     let clone = py.detach(|| parent.clone_to(OpenOptions::memory(), Some(&target)));
-    let clone = Db::new(clone.map_err(|error| raise(py, error))?);
+    let clone = Db::new(clone.map_err(|error| raise(py, error))?, Weak::new());
     let branch = clone.cluster(py)?.engine().branch();
     let (definition, class) = (table.table.clone(), table.shape.class(py));
     let there = PyTable::new(clone.clone(), definition, class, class, branch)?;

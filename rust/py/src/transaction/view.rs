@@ -16,7 +16,6 @@ use crate::statement::lookup::Get;
 use crate::statement::ops::GetMany;
 use crate::statement::range::{RangeArgs, RowIterator};
 use crate::statement::txn::Core;
-use crate::table::arguments;
 use crate::table::definition::row_class;
 use crate::table::handle::PyTable;
 
@@ -101,7 +100,7 @@ impl View {
     fn get_many<'py>(
         &self,
         py: Python<'py>,
-        #[pyo3(from_py_with = arguments::table)] table: &Bound<'py, PyTable>,
+        table: &Bound<'py, PyAny>,
         keys: &Bound<'py, PyAny>,
         columns: Option<&Bound<'py, PyAny>>,
     ) -> PyResult<Bound<'py, PyList>> {

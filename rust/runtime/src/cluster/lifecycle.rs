@@ -185,6 +185,7 @@ impl Handle {
         if self.closing.swap(true, Ordering::AcqRel) {
             return Ok(());
         }
+        parts.return_unused_numbers();
         volume.flush_pending();
         let finished = parts.backups.finish_backup(interrupt);
         if storage.stop.swap(true, Ordering::AcqRel) {

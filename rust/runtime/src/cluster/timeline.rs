@@ -116,7 +116,13 @@ impl Cluster {
         self.check_open()?;
         options.check()?;
         self.parts().storage.check_restored("a clone")?;
+        // Read before the fork, so the clone has at least these commits. The fork reports a bad target.
+        let shared = at.map_or(Ok(self.vdl()), |at| self.find(at).map(|(lsn, _)| lsn));
         let opened = self.parts().timeline.fork(&options, at, site)?;
-        Cluster::start(options, opened)
+        let clone = Cluster::start(options, opened)?;
+        if let Ok(shared) = shared {
+            clone.engine().continue_numbers_of(&self.engine(), shared);
+        }
+        Ok(clone)
     }
 }

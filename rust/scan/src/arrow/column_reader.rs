@@ -132,6 +132,10 @@ where
 
 fn dictionary<'a>(data_type: DataType, array: &'a dyn Array) -> Option<Read<'a>> {
     let dictionary = array.as_any_dictionary_opt()?;
+    // A column of nulls has no entries, and their type is then arbitrary.
+    if dictionary.values().is_empty() {
+        return Some(Source::nothing().read);
+    }
     let values = source(data_type, dictionary.values().as_ref())?;
     // One index per row, widened once; what a null row holds is not read.
     let keys = dictionary.normalized_keys();

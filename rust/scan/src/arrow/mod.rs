@@ -4,5 +4,6 @@ pub(crate) mod column_builder;
 pub(crate) mod column_reader;
 pub(crate) mod export;
 pub(crate) mod import;
+pub(crate) mod requested;
 pub(crate) mod schema;
 pub(crate) mod unpack;

@@ -445,6 +445,10 @@ impl Binder<'_> {
             let expected = format!("a value that can be cast to {to}");
             return Err(types(expr, &expected, of.kind.to_string()));
         }
+        let of = match kind {
+            Kind::Date | Kind::Time | Kind::Timestamp { zoned: false } => of.into_local_time(),
+            _ => of,
+        };
         let node = match has_kernel(of.kind, kind) {
             true => Node::Kernel(Kernel::Cast(to), vec![of]),
             false => Node::Cast(Box::new(of), Some(to)),

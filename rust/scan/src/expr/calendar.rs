@@ -56,6 +56,12 @@ pub(super) fn times(of: &ArrayRef) -> ArrayRef {
     }
 }
 
+/// Maps each timestamp to another, or to null.
+pub(super) fn map_timestamps(of: &ArrayRef, map: impl Fn(i64) -> Option<i64>) -> ArrayRef {
+    let of = of.as_primitive::<TimestampMicrosecondType>();
+    Arc::new(of.unary_opt::<_, TimestampMicrosecondType>(map))
+}
+
 /// A part of the dates of dates or moments.
 pub(super) fn date_parts(of: &ArrayRef, part: DatePart) -> ArrayRef {
     let dates = dates(of);

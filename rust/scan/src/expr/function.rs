@@ -97,11 +97,13 @@ pub enum Function {
     Pow = 42,
     /// Whether a float is not a number.
     IsNan = 43,
+    /// The same instant, whose calendar is that of a named zone, a constant. A naive timestamp is read as UTC.
+    ConvertTimeZone = 44,
 }
 
 impl Function {
     /// All of them.
-    pub const ALL: [Function; 43] = [
+    pub const ALL: [Function; 44] = [
         Function::Abs,
         Function::Lower,
         Function::Upper,
@@ -145,6 +147,7 @@ impl Function {
         Function::Ln,
         Function::Pow,
         Function::IsNan,
+        Function::ConvertTimeZone,
     ];
 
     /// Whether it says if a text, the first argument, has what the second one says.
@@ -210,6 +213,7 @@ impl Function {
             Function::Ln => "ln",
             Function::Pow => "pow",
             Function::IsNan => "is_nan",
+            Function::ConvertTimeZone => "convert_time_zone",
         }
     }
 
@@ -292,6 +296,11 @@ impl Function {
                 };
                 ("a date or timestamp, and a span", kind)
             }
+            Function::ConvertTimeZone => (
+                "a timestamp and the name of a time zone",
+                matches!(arguments, [Null | Timestamp { .. }, Text])
+                    .then_some(Timestamp { zoned: true }),
+            ),
             Function::Time => (
                 "a timestamp",
                 matches!(arguments, [Null | Time | Timestamp { .. }]).then_some(Time),

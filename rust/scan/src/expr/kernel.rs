@@ -16,8 +16,10 @@ use super::array::{array_of, datum_at};
 use super::bound::Typed;
 use super::datum::Datum;
 use super::error::EvalError;
+use super::every::Every;
 use super::function::Function;
 use super::pattern::{Pattern, search};
+use super::time_zone::TimeZone;
 use super::{calendar, cast_kernel, text};
 
 /// The most bytes that are concatenated for all rows of a page at once. Beyond it, each row computes its own value.
@@ -44,6 +46,12 @@ pub enum Kernel {
     DatePart(DatePart),
     /// A part of the time of day.
     TimePart(DatePart),
+    /// The same instant, marked with a zone.
+    InZone(TimeZone),
+    /// The local time of an instant.
+    LocalTime(TimeZone),
+    /// The start of the local interval that an instant lies in.
+    TruncateInZone(TimeZone, Every),
     /// The value as another type.
     Cast(DataType),
 }
@@ -77,7 +85,10 @@ impl Kernel {
     pub(crate) fn can_fail(&self) -> bool {
         matches!(
             self,
-            Kernel::Cast(_) | Kernel::Search(Function::Like | Function::Ilike)
+            Kernel::Cast(_)
+                | Kernel::LocalTime(_)
+                | Kernel::TruncateInZone(..)
+                | Kernel::Search(Function::Like | Function::Ilike)
         )
     }
 
@@ -107,6 +118,10 @@ impl Kernel {
             (Kernel::Search(_), [Datum::Text(_), Datum::Text(pattern)]) => {
                 let got = format!("a pattern of {} bytes", pattern.len());
                 EvalError::out_of_range("a pattern short enough to be compiled", got)
+            }
+            (Kernel::LocalTime(zone) | Kernel::TruncateInZone(zone, _), [Datum::Timestamp(us)]) => {
+                let expected = format!("a time within the years 1 to 9999 in UTC and in {zone:?}");
+                EvalError::out_of_range(expected, calendar::format_timestamp(*us))
             }
             _ => EvalError::WrongKind {
                 expected: "value of the bound type",
@@ -139,6 +154,11 @@ impl Kernel {
             Kernel::DatePart(part) => calendar::date_parts(of, *part),
             Kernel::TimePart(part) => {
                 arrow_cast::cast(&date_part(&calendar::times(of), *part)?, &Arrow::Int64)?
+            }
+            Kernel::InZone(_) => of.clone(),
+            Kernel::LocalTime(zone) => calendar::map_timestamps(of, |us| zone.local_time(us)),
+            Kernel::TruncateInZone(zone, every) => {
+                calendar::map_timestamps(of, |us| zone.truncate(us, *every))
             }
             Kernel::Cast(to) => cast_kernel::cast_array(of, *to)?,
         })

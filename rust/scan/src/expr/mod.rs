@@ -40,6 +40,7 @@ mod number;
 mod pattern;
 mod prepare;
 mod text;
+mod time_zone;
 
 use std::sync::Arc;
 
@@ -64,6 +65,7 @@ pub use number::{POW10_MAX, pow10, round_half_even};
 pub(crate) use number::{nearest_float, pow10_float};
 pub use pattern::Pattern;
 pub use text::{COMPUTED_BYTES_MAX, Rewrite};
+pub use time_zone::TimeZone;
 
 /// Deepest nesting of an expression: its evaluation recurses.
 pub const DEPTH_MAX: usize = 200;

@@ -10,6 +10,7 @@ use super::function::Function;
 use super::kernel::Kernel;
 use super::pattern::Pattern;
 use super::text::Rewrite;
+use super::time_zone::TimeZone;
 use super::{Arithmetic, Expr};
 
 /// A call of a function whose arguments fit it.
@@ -36,7 +37,17 @@ pub(super) fn call(
                 false => "a span such as 15m, 1h, 1d, 1w, 1mo, 1q or 1y",
             };
             let every = every.ok_or_else(|| types(expr, expected, format!("{span:?}")))?;
-            Node::Truncate(first(&mut arguments), every)
+            let of = first(&mut arguments);
+            match of.time_zone().cloned() {
+                Some(zone) => Node::Kernel(Kernel::TruncateInZone(zone, every), vec![*of]),
+                None => Node::Truncate(of, every),
+            }
+        }
+        (Function::ConvertTimeZone, [Some(Datum::Text(name))]) => {
+            let expected = "an IANA time zone such as \"Europe/Berlin\" or \"UTC\"";
+            let unknown = || types(expr, expected, format!("{name:?}"));
+            let zone = TimeZone::named(name).ok_or_else(unknown)?;
+            Node::Kernel(Kernel::InZone(zone), vec![arguments.swap_remove(0)])
         }
         (
             Function::Replace | Function::ReplaceAll,
@@ -68,14 +79,18 @@ pub(super) fn call(
             | Function::Replace
             | Function::ReplaceAll
             | Function::Extract
-            | Function::Truncate,
+            | Function::Truncate
+            | Function::ConvertTimeZone,
             _,
         ) => {
             let expected = "a pattern, span or replacement that is a constant";
             return Err(types(expr, expected, "a value that is not constant".into()));
         }
         _ => match Kernel::of(function) {
-            Some(kernel) => Node::Kernel(kernel, arguments),
+            Some(kernel) => {
+                let arguments = arguments.into_iter().map(Typed::into_local_time);
+                Node::Kernel(kernel, arguments.collect())
+            }
             None => Node::Call(function, arguments),
         },
     };

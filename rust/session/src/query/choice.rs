@@ -82,7 +82,7 @@ impl Scan {
     }
 
     /// The scan's range. For a whole table, the key range that the filter implies.
-    fn range_for(&self, job: &Job) -> RangeSpec {
+    pub(super) fn range_for(&self, job: &Job) -> RangeSpec {
         let mut range = self.range.clone();
         if self.is_whole() {
             (range.low, range.high) = job.key_bounds();

@@ -16,6 +16,7 @@ pub(crate) mod join;
 pub(crate) mod key_range;
 pub(crate) mod lookup;
 pub(crate) mod plan;
+mod preview;
 pub(crate) mod scan;
 mod split;
 mod stream;

@@ -1,11 +1,12 @@
 //! The steps of a query, and their binding to a table's schema.
 
+use std::convert::Infallible;
 use std::fmt::Write as _;
 use std::sync::Arc;
 
 use aurora_page::Schema;
 use aurora_scan::expr::{BoundExpr, ColumnName, Expr, ExprError};
-use aurora_scan::{Aggregate, Job, Output, Plan, RowOrder, SemiJoin};
+use aurora_scan::{Aggregate, AggregateFunction, Job, Output, Plan, RowOrder, SemiJoin};
 
 use crate::error::{Error, Result, column_names, comma_separated};
 
@@ -48,6 +49,36 @@ impl Groups {
         let mut columns = plain_columns(keys.iter().map(|(name, _)| name));
         columns.extend(computed);
         Groups { keys, columns }
+    }
+
+    /// Converts keys and aggregated timestamps to the named zones of their inputs. A group's values are plain
+    /// instants, whose calendar would be that of UTC.
+    pub fn keep_time_zones(&mut self, schema: &Schema) {
+        use AggregateFunction::{ApproxQuantile, Max, Mean, Min, Quantile};
+        let convert = |part: &Expr| {
+            let input = match part {
+                Expr::Column(ColumnName::Name(name)) => {
+                    &self.keys.iter().find(|(key, _)| key == name)?.1
+                }
+                Expr::Aggregate(aggregate) => match aggregate.function {
+                    Min | Max | Mean | Quantile(..) | ApproxQuantile(..) => {
+                        aggregate.of.as_ref()?
+                    }
+                    _ => return None,
+                },
+                _ => return None,
+            };
+            let input = Some(input).filter(|input| input.uses_time_zone())?;
+            input.bind(schema).ok()?.in_same_zone(part)
+        };
+        for (_, column) in &mut self.columns {
+            let Ok(converted) = column.replace(&mut |part| {
+                // The columns within an aggregate are the table's, not keys.
+                let whole = || matches!(part, Expr::Aggregate(_)).then(|| part.clone());
+                Ok::<_, Infallible>(convert(part).or_else(whole))
+            });
+            *column = converted;
+        }
     }
 
     /// Reduces the result to the keys, if there are any.

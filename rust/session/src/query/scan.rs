@@ -357,7 +357,9 @@ impl Grouped {
             let expr = scan.query.resolve_aggregate(scan.schema(), &keys, column)?;
             computed.push((column.0.clone(), expr));
         }
-        scan.query.groups = Some(Groups::new(keys, computed));
+        let mut groups = Groups::new(keys, computed);
+        groups.keep_time_zones(scan.schema());
+        scan.query.groups = Some(groups);
         scan.checked()
     }
 }

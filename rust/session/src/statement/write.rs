@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use aurora_engine::{LockWaiting, RowView, Table, Txn};
+use aurora_engine::{Attempt, LockWaiting, RowView, Table, Txn};
 use aurora_page::{KeyBuf, Lsn, Value};
 use aurora_scan::expr::BoundExpr;
 
@@ -29,6 +29,29 @@ pub(super) fn auto_increment(
         Some(Value::Int(number)) if was_null => Some(*number),
         _ => None,
     })
+}
+
+/// Copies some columns into `row` from the stored row with its key, if there is one. The lock keeps that row unchanged
+/// until the commit.
+pub(super) fn keep_stored(
+    engine: &Engine,
+    txn: &mut Txn,
+    table: &Arc<Table>,
+    (row, columns): (&mut [Value], &[u16]),
+    long: &mut LongValues,
+) -> Attempt<()> {
+    if columns.is_empty() {
+        return Ok(());
+    }
+    let key = table.key_of(row)?;
+    if let Some(stored) = engine.get_for_update(txn, table, &key, LockWaiting::Wait)? {
+        let mut stored = long.row(engine, txn.snapshot(), table, &stored)?;
+        for column in columns.iter().copied().map(usize::from) {
+            row[column] = std::mem::replace(&mut stored[column], Value::Null);
+        }
+    }
+    long.clear();
+    Ok(())
 }
 
 /// Inserts a row. The result is the auto-increment value, if one was generated.
@@ -71,12 +94,24 @@ impl Statement for Insert {
 pub struct Upsert {
     table: Arc<Table>,
     row: Vec<Value>,
+    kept: Vec<u16>,
+    long: LongValues,
 }
 
 impl Upsert {
     /// `row` is as for [`Insert::new`].
     pub fn new(table: Arc<Table>, row: Vec<Value>) -> Upsert {
-        Upsert { table, row }
+        Upsert {
+            table,
+            row,
+            kept: Vec::new(),
+            long: LongValues::default(),
+        }
+    }
+
+    /// Leaves these columns of an existing row unchanged.
+    pub fn keeping(self, kept: Vec<u16>) -> Upsert {
+        Upsert { kept, ..self }
     }
 }
 
@@ -85,6 +120,8 @@ impl Statement for Upsert {
 
     fn attempt(&mut self, db: &Database, engine: &Engine, txn: &mut Txn) -> Tried<()> {
         auto_increment(db, engine, &self.table, &mut self.row)?;
+        let row = (&mut self.row[..], &self.kept[..]);
+        keep_stored(engine, txn, &self.table, row, &mut self.long)?;
         Ok(engine.upsert(txn, &self.table, self.row.clone())?)
     }
 }

@@ -8,17 +8,19 @@ use aurora_page::Value;
 
 use crate::database::Database;
 use crate::statement::Statement;
-use crate::statement::write::auto_increment;
+use crate::statement::long_values::LongValues;
+use crate::statement::write::{auto_increment, keep_stored};
 use crate::step::{Engine, Tried};
 
 /// Inserts or upserts rows. The result is their count.
 pub struct WriteMany {
     table: Arc<Table>,
     rows: NewRows,
-    /// Rows that still wait for auto-increment.
-    unnumbered: VecDeque<Vec<Value>>,
+    /// Rows that wait for auto-increment or for stored values, each with the columns that it keeps. They follow `rows`.
+    incomplete: VecDeque<(Vec<Value>, Vec<u16>)>,
     /// The bytes of their strings, bytes and JSON.
-    unnumbered_bytes: usize,
+    incomplete_bytes: usize,
+    long: LongValues,
     upsert: bool,
     /// Set by the first attempt.
     count: Option<usize>,
@@ -30,8 +32,9 @@ impl WriteMany {
         WriteMany {
             rows: engine.new_rows(&table),
             table,
-            unnumbered: VecDeque::new(),
-            unnumbered_bytes: 0,
+            incomplete: VecDeque::new(),
+            long: LongValues::default(),
+            incomplete_bytes: 0,
             upsert,
             count: None,
         }
@@ -39,7 +42,12 @@ impl WriteMany {
 
     /// Adds a row. Null in an auto-increment column asks for the next number.
     pub fn push(&mut self, row: Vec<Value>) -> Result<(), EngineError> {
-        if self.table.auto.is_none() {
+        self.push_keeping(row, Vec::new())
+    }
+
+    /// Adds a row that leaves the columns `kept` of an existing row unchanged.
+    pub fn push_keeping(&mut self, row: Vec<Value>, kept: Vec<u16>) -> Result<(), EngineError> {
+        if kept.is_empty() && self.takes_encoded() {
             return self.rows.push(row);
         }
         // Checked now, because the caller's rows may never end.
@@ -48,11 +56,21 @@ impl WriteMany {
             Value::Bytes(bytes) => bytes.len(),
             _ => 0,
         };
-        self.unnumbered_bytes += row.iter().map(length).sum::<usize>();
-        let count = self.unnumbered.len() + 1;
-        (self.rows).check_size(count as u64, self.unnumbered_bytes as u64)?;
-        self.unnumbered.push_back(row);
+        self.incomplete_bytes += row.iter().map(length).sum::<usize>();
+        let count = self.incomplete.len() + 1;
+        (self.rows).check_size(count as u64, self.incomplete_bytes as u64)?;
+        self.incomplete.push_back((row, kept));
         Ok(())
+    }
+
+    /// Whether the next row may be added through [`WriteMany::encoded`].
+    pub fn takes_encoded(&self) -> bool {
+        self.table.auto.is_none() && self.incomplete.is_empty()
+    }
+
+    /// Whether its rows replace those with the same keys.
+    pub fn is_upsert(&self) -> bool {
+        self.upsert
     }
 
     /// The encoded rows, to add borrowed or encoded values without a copy. Rows added here bypass auto-increment.
@@ -65,16 +83,21 @@ impl Statement for WriteMany {
     type Output = usize;
 
     fn attempt(&mut self, db: &Database, engine: &Engine, txn: &mut Txn) -> Tried<usize> {
-        let given = self.rows.len() + self.unnumbered.len();
+        let given = self.rows.len() + self.incomplete.len();
         let count = *self.count.get_or_insert(given);
-        while let Some(values) = self.unnumbered.front_mut() {
-            auto_increment(db, engine, &self.table, values)?;
-            let values = self.unnumbered.pop_front().unwrap_or_default();
+        while let Some((values, kept)) = self.incomplete.front_mut() {
             let row = self.rows.len() as u64;
-            self.rows.push(values).map_err(|error| {
+            let at_row = |error| {
                 let source = Box::new(error);
                 Stop::Failed(EngineError::LoadRow { row, source })
-            })?;
+            };
+            auto_increment(db, engine, &self.table, values)?;
+            if !kept.is_empty() {
+                self.table.key_of(values).map_err(at_row)?;
+                keep_stored(engine, txn, &self.table, (values, kept), &mut self.long)?;
+            }
+            let (values, _) = self.incomplete.pop_front().unwrap_or_default();
+            self.rows.push(values).map_err(at_row)?;
         }
         let written = match self.upsert {
             true => engine.upsert_many(txn, &mut self.rows),

@@ -34,6 +34,26 @@ impl TableHandle {
         TableHandle { table, db, branch }
     }
 
+    /// The table that has a name at a read point, or in the newest durable state.
+    pub fn named(
+        db: &Database,
+        waiter: impl Waiter,
+        name: &str,
+        at: Option<Lsn>,
+    ) -> Result<Option<TableHandle>> {
+        let branch = db.cluster()?.engine().branch();
+        let table = db.step(waiter, |engine| {
+            engine.table(name, at.unwrap_or_else(|| engine.readable()))
+        })?;
+        Ok(table.map(|table| TableHandle::new(db.clone(), table, branch)))
+    }
+
+    /// Whether a handle that was the newest of its name still is. This check is cheap and never blocks.
+    #[inline]
+    pub fn is_newest(&self, engine: &Engine) -> bool {
+        !self.table.is_dropped() && !self.may_be_stale(engine)
+    }
+
     /// Rejects the handle of another cluster, whose table id would name an unrelated table here.
     #[inline]
     pub fn check_owner(&self, db: &Database) -> Result<()> {

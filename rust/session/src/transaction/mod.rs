@@ -78,6 +78,7 @@ pub struct Transaction {
     /// A read-only transaction stays at `via`. A read-write transaction follows the writer.
     stays: AtomicBool,
     id: OnceLock<u64>,
+    first_snapshot: OnceLock<Lsn>,
     parallel_query: Mutex<Option<PqMode>>,
 }
 
@@ -98,6 +99,7 @@ impl Transaction {
             via,
             stays: AtomicBool::new(false),
             id: OnceLock::new(),
+            first_snapshot: OnceLock::new(),
             parallel_query: Mutex::new(None),
         }
     }
@@ -160,6 +162,7 @@ impl Transaction {
     fn opened(&self, txn: Txn) -> State {
         self.stays.store(!txn.is_writable(), Ordering::Release);
         let _ = self.id.set(txn.id().0);
+        let _ = self.first_snapshot.set(txn.snapshot());
         State::Open(Box::new(ForkSafe::new(txn)))
     }
 
@@ -215,6 +218,19 @@ impl Transaction {
     #[inline]
     fn pinned(&self) -> Option<&Arc<Instance>> {
         self.via().filter(|_| self.stays.load(Ordering::Acquire))
+    }
+
+    /// The read point at which it resolves table names. `None` stands for the newest state: at READ COMMITTED, and
+    /// while the transaction is not open. Never blocks.
+    pub fn names_at(&self) -> Option<Lsn> {
+        if self.options.isolation == Isolation::ReadCommitted {
+            return None;
+        }
+        match self.phase() {
+            Phase::Open(snapshot) => Some(snapshot),
+            Phase::Busy => self.first_snapshot.get().copied(),
+            Phase::New | Phase::Ended => None,
+        }
     }
 
     /// The handle that replaces `table` at the transaction's snapshot; `None` if `table` is valid there.

@@ -1,0 +1,73 @@
+//! Finds the handle that a table's name stands for. Its rows have a generated class, as with `db.table(name)`.
+
+use std::sync::Arc;
+
+use aurora_page::Lsn;
+use aurora_session::TableHandle;
+use pyo3::prelude::*;
+use pyo3::types::PyString;
+
+use crate::db::Db;
+use crate::session::{Gil, OrRaise, unknown_table};
+use crate::table::arguments::{not_a_table, text};
+use crate::table::handle::PyTable;
+
+/// The cache is emptied at this size, because it also keeps the names of dropped tables.
+const CACHED_NAMES_MAX: usize = 4096;
+
+/// The handle for an argument that is not a handle: the table that has this name at `at`, or now.
+///
+/// With `or_newer`, a table that got the name after `at` is found too.
+pub fn table_named<'py>(
+    db: &Arc<Db>,
+    name: &Bound<'py, PyAny>,
+    at: Option<Lsn>,
+    or_newer: bool,
+) -> PyResult<Bound<'py, PyTable>> {
+    if !name.is_instance_of::<PyString>() {
+        return Err(not_a_table(name));
+    }
+    let newest = newest_named(db, name)?;
+    let is_valid_at = |at| newest.as_ref().is_some_and(|it| it.get().table.since <= at);
+    let found = match at {
+        Some(at) if !is_valid_at(at) => open(db, name, Some(at))?.or(newest.filter(|_| or_newer)),
+        _ => newest,
+    };
+    found.ok_or_else(|| unknown_table(name.py(), &name.to_string()))
+}
+
+fn newest_named<'py>(
+    db: &Arc<Db>,
+    name: &Bound<'py, PyAny>,
+) -> PyResult<Option<Bound<'py, PyTable>>> {
+    let py = name.py();
+    let Some(cache) = db.named_tables.upgrade() else {
+        return open(db, name, None);
+    };
+    let cache = cache.bind(py);
+    if let Some(cached) = cache.get_item(name)? {
+        let cached = cached.cast_into::<PyTable>()?;
+        if cached.get().is_newest(&db.cluster(py)?.engine()) {
+            return Ok(Some(cached));
+        }
+    }
+    let found = open(db, name, None)?;
+    if let Some(found) = &found {
+        if cache.len() >= CACHED_NAMES_MAX {
+            cache.clear();
+        }
+        cache.set_item(name, found)?;
+    }
+    Ok(found)
+}
+
+fn open<'py>(
+    db: &Arc<Db>,
+    name: &Bound<'py, PyAny>,
+    at: Option<Lsn>,
+) -> PyResult<Option<Bound<'py, PyTable>>> {
+    let py = name.py();
+    let handle = TableHandle::named(db, Gil(py), &text("table", name)?, at).or_raise(py)?;
+    let wrap = |handle| Bound::new(py, PyTable::generated(py, db.clone(), handle)?);
+    handle.map(wrap).transpose()
+}

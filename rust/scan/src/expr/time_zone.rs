@@ -1,0 +1,184 @@
+//! Named time zones: local times of instants, and truncation by the local calendar.
+//!
+//! A stored timestamp has no zone. `convert_time_zone` keeps the instant and marks the expression, and the calendar
+//! functions that are applied to a marked expression read the local time.
+
+use std::fmt;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use arrow_arith::temporal::DatePart;
+use arrow_array::temporal_conversions::as_datetime_with_timezone;
+use arrow_array::timezone::Tz;
+use arrow_array::types::{Date32Type, TimestampSecondType};
+use aurora_page::TIMESTAMP_US;
+
+use super::Expr;
+use super::bound::{BoundExpr, Node, Typed};
+use super::calendar::{DAY_US, part_of_day};
+use super::datum::Kind;
+use super::every::Every;
+use super::function::Function;
+use super::kernel::Kernel;
+
+const SECOND_US: i64 = 1_000_000;
+/// chrono-tz lists the changes of offsets up to this year.
+const LAST_LISTED_YEAR: i32 = 2099;
+const CACHED_DAYS: usize = 4096;
+
+/// A zone of the IANA database.
+#[derive(Clone)]
+pub struct TimeZone {
+    name: Arc<str>,
+    rules: Tz,
+    /// The offsets of UTC days without a change, by day modulo the length: the day in the upper half, the seconds in
+    /// the lower. A lookup in the rules costs far more than the rest of a row's work.
+    offsets: Arc<[AtomicU64]>,
+}
+
+impl PartialEq for TimeZone {
+    fn eq(&self, other: &TimeZone) -> bool {
+        self.name == other.name
+    }
+}
+
+impl fmt::Debug for TimeZone {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.name)
+    }
+}
+
+fn cache_entry(day: i32, offset_s: i32) -> u64 {
+    u64::from(day.cast_unsigned()) << 32 | u64::from(offset_s.cast_unsigned())
+}
+
+impl TimeZone {
+    /// The zone with a name such as `Europe/Berlin`, or with a fixed offset such as `+02:00`.
+    pub(super) fn named(name: &str) -> Option<TimeZone> {
+        // No timestamp lies in this day.
+        let unused = || AtomicU64::new(cache_entry(i32::MIN, 0));
+        Some(TimeZone {
+            name: name.into(),
+            rules: name.parse().ok()?,
+            offsets: std::iter::repeat_with(unused).take(CACHED_DAYS).collect(),
+        })
+    }
+
+    /// The local time of an instant; `None` outside the years 1 to 9999.
+    pub(super) fn local_time(&self, instant_us: i64) -> Option<i64> {
+        let local_us = instant_us.checked_add(self.offset_us(instant_us)?)?;
+        Some(local_us).filter(|us| TIMESTAMP_US.contains(us))
+    }
+
+    /// The instant at which the local interval of an instant starts; `None` outside the years 1 to 9999.
+    pub(super) fn truncate(&self, instant_us: i64, every: Every) -> Option<i64> {
+        let start_us = every.floor_us(self.local_time(instant_us)?);
+        // The start by the offsets before and after any change near it. Both are valid if the clock was set back.
+        let before = start_us - self.offset_us(start_us - DAY_US)?;
+        let after = start_us - self.offset_us(start_us + DAY_US)?;
+        let is_valid = |us| self.local_time(us) == Some(start_us);
+        let start = match (is_valid(before), is_valid(after)) {
+            // A repeated hour is an interval of its own, but a day that repeats its midnight is still one day.
+            (true, true) if !every.is_of_days() && after <= instant_us => after,
+            (true, _) => before,
+            (false, true) => after,
+            (false, false) => self.change_between(after, before)?,
+        };
+        Some(start).filter(|us| TIMESTAMP_US.contains(us))
+    }
+
+    /// The first instant after `low_us` that has the offset of `high_us`: the end of the times that the clock skipped.
+    fn change_between(&self, mut low_us: i64, mut high_us: i64) -> Option<i64> {
+        let offset_us = self.offset_us(high_us)?;
+        while high_us - low_us > 1 {
+            let middle_us = low_us.midpoint(high_us);
+            match self.offset_us(middle_us)? == offset_us {
+                true => high_us = middle_us,
+                false => low_us = middle_us,
+            }
+        }
+        Some(high_us)
+    }
+
+    fn offset_us(&self, instant_us: i64) -> Option<i64> {
+        let day = i32::try_from(instant_us.div_euclid(DAY_US)).ok()?;
+        let slot = &self.offsets[day.cast_unsigned() as usize % CACHED_DAYS];
+        let entry = slot.load(Ordering::Relaxed);
+        let mut offset_s = entry as i32;
+        if entry != cache_entry(day, offset_s) {
+            let midnight_us = i64::from(day).checked_mul(DAY_US)?;
+            offset_s = self.look_up(midnight_us)?;
+            if offset_s == self.look_up(midnight_us + (DAY_US - 1))? {
+                slot.store(cache_entry(day, offset_s), Ordering::Relaxed);
+            } else {
+                offset_s = self.look_up(instant_us)?;
+            }
+        }
+        Some(i64::from(offset_s) * SECOND_US)
+    }
+
+    fn look_up(&self, instant_us: i64) -> Option<i32> {
+        let utc_s = in_listed_year(instant_us)?.div_euclid(SECOND_US);
+        let local = as_datetime_with_timezone::<TimestampSecondType>(utc_s, self.rules)?;
+        i32::try_from(local.naive_local().and_utc().timestamp() - utc_s).ok()
+    }
+}
+
+/// Moves a later instant to a listed year whose days have the same weekdays from March on, and so the same changes.
+fn in_listed_year(instant_us: i64) -> Option<i64> {
+    let day = i32::try_from(instant_us.div_euclid(DAY_US)).ok()?;
+    let year = i32::try_from(part_of_day(DatePart::Year)(day)).ok()?;
+    if year <= LAST_LISTED_YEAR {
+        return Some(instant_us);
+    }
+    let first_of_march = |year: i32| Date32Type::add_year_months_opt(0, (year - 1970) * 12 + 2);
+    let own = first_of_march(year)?;
+    let mut listed = (1970..LAST_LISTED_YEAR).rev().filter_map(first_of_march);
+    let alike = listed.find(|listed| (own - listed) % 7 == 0)?;
+    Some(instant_us - i64::from(own - alike) * DAY_US)
+}
+
+impl Typed {
+    /// The zone that a timestamp was converted to. One that is computed from others has the zone of the first that has one.
+    pub(super) fn time_zone(&self) -> Option<&TimeZone> {
+        if self.kind != (Kind::Timestamp { zoned: true }) {
+            return None;
+        }
+        if let Node::Kernel(Kernel::InZone(zone) | Kernel::TruncateInZone(zone, _), _) = &self.node
+        {
+            return Some(zone);
+        }
+        let mut zone = None;
+        self.each_below(&mut |below| zone = zone.or_else(|| below.time_zone()));
+        zone
+    }
+
+    /// The local time, if this is a timestamp in a named zone. Any other value stays as it is.
+    pub(super) fn into_local_time(self) -> Typed {
+        match self.time_zone().cloned() {
+            Some(zone) => Typed {
+                kind: Kind::Timestamp { zoned: false },
+                node: Node::Kernel(Kernel::LocalTime(zone), vec![self]),
+            },
+            None => self,
+        }
+    }
+}
+
+impl BoundExpr {
+    /// Converts `other` to the named zone of this expression; `None` if this has none.
+    pub fn in_same_zone(&self, other: &Expr) -> Option<Expr> {
+        let name = Expr::text(&*self.root.time_zone()?.name);
+        let arguments = [other.clone(), name];
+        Some(Expr::Call(Function::ConvertTimeZone, arguments.into()))
+    }
+}
+
+impl Expr {
+    /// Whether it depends on the rules of a named zone, which may differ in the next release.
+    pub fn uses_time_zone(&self) -> bool {
+        let mut found = false;
+        self.walk(&mut |part| found |= matches!(part, Expr::Call(Function::ConvertTimeZone, _)));
+        found
+    }
+}
