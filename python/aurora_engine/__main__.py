@@ -18,6 +18,7 @@ from typing import Any
 
 from aurora_engine._files.options import FileOptions
 from aurora_engine._schema.types import annotation_of
+from aurora_engine._util.paths import file_path, location
 from aurora_engine.backup.verify import verify
 from aurora_engine.cluster.open import open as open_cluster
 from aurora_engine.exceptions import AuroraError, MissingExtra
@@ -38,7 +39,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
 
 
 def _verify(options: argparse.Namespace) -> int:
-    key = Path(options.key_file).read_bytes() if options.key_file else None
+    key = file_path(options.key_file).read_bytes() if options.key_file else None
     at = None if options.at is None else _moment(options.at)
     report = verify(options.url, key, at=at, tables=options.tables, progress=None if not options.quiet else False)
     with report:
@@ -73,7 +74,7 @@ def _load(options: argparse.Namespace) -> int:
     described: Any = {name: given[name] for name in FileOptions.__annotations__ if name in given}
     if "columns" in described:
         described["columns"] = {name: column or None for name, column in described["columns"]}
-    if not options.key and not Path(options.directory).expanduser().is_dir():
+    if not options.key and not Path(options.directory).is_dir():
         raise NotADirectoryError(f"{options.directory} is not a directory; pass --key to create a cluster and a table")
     with open_cluster(options.directory) as db:
         rows = db.load(
@@ -120,7 +121,7 @@ def _parser() -> argparse.ArgumentParser:
     command.add_argument("--quiet", action="store_true", help="do not show a progress bar")
     command.set_defaults(run=_verify)
     command = commands.add_parser("status", help="show a cluster's status, even while another process has it open")
-    command.add_argument("directory", help="the cluster's directory")
+    command.add_argument("directory", type=location, help="the cluster's directory")
     command.add_argument("--watch", action="store_true", help="refresh the status until Ctrl-C")
     command.add_argument("--interval", type=float, default=1.0, help="seconds between refreshes with --watch")
     command.add_argument("--count", "--looks", dest="looks", type=int, metavar="N", help="stop --watch after N updates")
@@ -133,7 +134,11 @@ def _parser() -> argparse.ArgumentParser:
 
 def _add_load_arguments(command: argparse.ArgumentParser) -> None:
     add, either = command.add_argument, argparse.BooleanOptionalAction
-    add("directory", help="the cluster's directory; with --key, a new cluster is created if there is none")
+    add(
+        "directory",
+        type=location,
+        help="the cluster's directory; with --key, a new cluster is created if there is none",
+    )
     add("table", help="the table's name")
     add("files", nargs="+", help="files, folders or patterns")
     add("--key", action="extend", type=_names, metavar="NAMES", help="create the table with these key columns")

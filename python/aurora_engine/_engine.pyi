@@ -515,7 +515,7 @@ def backups(url: str, key: bytes | None) -> dict[str, Any]: ...
 def copy_snapshot(
     source: tuple[str, bytes | None],
     name: str,
-    to: tuple[str, bytes | None],
+    to: tuple[str, bytes | None, bool],
     report: Callable[[int, int], None] | None,
 ) -> dict[str, Any]: ...
 def explain_restore(url: str, key: bytes | None, at: Commit | int | str | dt.datetime | None) -> dict[str, Any]: ...
@@ -1381,6 +1381,7 @@ class Cluster:
         restore_rest: tuple[str, bytes | None] | None = None,
         restore_bytes_per_s: int | None = None,
         tails: bool | None = None,
+        private: bool = True,
         shared_wal: bool | None = None,
         salvage: bool = False,
         repair_across_zones: bool = False,
@@ -1502,7 +1503,7 @@ class Cluster:
     def _copy_snapshot(
         self,
         name: str,
-        to: tuple[str, bytes | None],
+        to: tuple[str, bytes | None, bool],
         seconds: float,
         report: Callable[[int, int], None] | None,
     ) -> dict[str, Any]: ...

@@ -573,7 +573,7 @@ class QuorumLost(EnvironmentFault):
 
 
 class DiskFull(EnvironmentFault):
-    """A device of the cluster has no space left."""
+    """Disk space or file descriptors ran out. The message says which."""
 
     path: str | None
 

@@ -11,6 +11,7 @@ from urllib.parse import unquote
 
 from aurora_engine._files.decoding import DECOMPRESSORS
 from aurora_engine._files.options import FileOptions, Format
+from aurora_engine._util.paths import file_path
 from aurora_engine.exceptions import InvalidOption
 
 StrPath = str | os.PathLike[str]
@@ -48,7 +49,7 @@ class File:
 
 def find_files(sources: Sequence[StrPath], options: FileOptions) -> list[File]:
     """Returns the files of each source in turn, in the order of their names."""
-    return [File(path, _format(path, options)) for source in sources for path in _matching(Path(source), options)]
+    return [File(path, _format(path, options)) for source in sources for path in _matching(file_path(source), options)]
 
 
 def _matching(source: Path, options: FileOptions) -> list[Path]:

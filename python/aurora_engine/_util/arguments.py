@@ -5,8 +5,10 @@ from __future__ import annotations
 import datetime as dt
 import math
 import os
+from pathlib import Path
 from typing import Any, SupportsFloat
 
+from aurora_engine._util.paths import holds_data, location
 from aurora_engine.exceptions import InvalidOption
 
 MIB = 1 << 20
@@ -29,6 +31,18 @@ def invalid_option(option: str, expected: str, got: object) -> InvalidOption:
     return InvalidOption(f"option {option}: expected {expected}, got {said}", option=option, expected=expected, got=got)
 
 
+def cluster_path(path: str | os.PathLike[str] | None) -> str | None:
+    """The directory of a cluster, or ``None`` for one in memory."""
+    if path is None:
+        return None
+    text = path_of("path", path)
+    if text == "":
+        raise invalid_option("path", "a directory", "an empty string")
+    if text == ":memory:" and not holds_data(Path(text)):
+        raise invalid_option("path", "a directory (pass memory=True for a cluster in memory)", repr(text))
+    return text
+
+
 def check_path_or_memory(operation: str, path: object, *, memory: bool) -> None:
     """Raises unless exactly one of ``path`` and ``memory`` says where a new cluster goes."""
     if memory == (path is not None):
@@ -40,10 +54,10 @@ def check_path_or_memory(operation: str, path: object, *, memory: bool) -> None:
 
 
 def path_of(option: str, path: Any) -> str:
-    """Converts a path or a URL to a string."""
+    """Converts the path or URL of a cluster or backup to a string, and expands a leading ``~``."""
     if not isinstance(path, str | bytes | os.PathLike):
         raise TypeError(f"option {option}: expected a str or a path, got {describe(path)}")
-    return os.fsdecode(path)
+    return location(os.fsdecode(path))
 
 
 def check_name(option: str, name: object) -> None:

@@ -323,10 +323,15 @@ class Aio(_engine.Aio, Generic[C]):
         return await asyncio.to_thread(self.cluster.snapshot, name)
 
     async def clone(
-        self, path: str | os.PathLike[str] | None = None, *, memory: bool = False, at: Moment | None = None
+        self,
+        path: str | os.PathLike[str] | None = None,
+        *,
+        memory: bool = False,
+        at: Moment | None = None,
+        private: bool = True,
     ) -> C:
         """The awaitable form of ``Cluster.clone``."""
-        return await asyncio.to_thread(self.cluster.clone, path, memory=memory, at=at)
+        return await asyncio.to_thread(self.cluster.clone, path, memory=memory, at=at, private=private)
 
     async def changes(self, table: _engine.Table[Any] | str, since: Moment, until: Moment | None = None) -> Changes:
         """The awaitable form of ``Cluster.changes``."""

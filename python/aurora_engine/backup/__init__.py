@@ -359,6 +359,7 @@ def copy_snapshot(
     *,
     key: Key | None = None,
     to_key: Key | None = None,
+    private: bool = True,
     progress: bool | None = None,
 ) -> RestorePlan:
     """Copies a snapshot from a backup into a new, independent backup that never expires.
@@ -372,6 +373,7 @@ def copy_snapshot(
         to: A directory or ``s3://bucket/prefix`` that contains no backup and is not a cluster's directory.
         key: The source backup's encryption key.
         to_key: The encryption key for the copy. Without a key the copy is not encrypted.
+        private: Let only this user read a new directory ``to``. If false, the umask decides.
         progress: Whether to show a progress bar. By default it appears after a second if stderr is a terminal.
 
     Returns:
@@ -383,7 +385,9 @@ def copy_snapshot(
     """
     source, target = path_of("url", url), path_of("to", to)
     with byte_progress("copy", shown=progress) as report:
-        return plan_of(source, _engine.copy_snapshot((source, key_of(key)), name, (target, key_of(to_key)), report))
+        return plan_of(
+            source, _engine.copy_snapshot((source, key_of(key)), name, (target, key_of(to_key), private), report)
+        )
 
 
 def explain_restore(url: str | os.PathLike[str], at: Moment | None = None, *, key: Key | None = None) -> RestorePlan:

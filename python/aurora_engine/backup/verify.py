@@ -9,6 +9,7 @@ from contextlib import contextmanager
 from typing import TYPE_CHECKING, Any
 
 from aurora_engine._engine import bounded
+from aurora_engine._util.paths import location
 from aurora_engine._util.progress import is_shown
 from aurora_engine.exceptions import MissingExtra
 
@@ -66,7 +67,7 @@ def verify(
         raise MissingExtra(f"missing library {expected}", expected=expected) from error
     names = None if tables is None else bounded("tables", tables)
     with _told(progress) as told:
-        return Verification(os.fspath(url), key, at, names, told).run()
+        return Verification(location(url), key, at, names, told).run()
 
 
 @contextmanager

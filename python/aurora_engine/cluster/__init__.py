@@ -13,6 +13,7 @@ from collections.abc import Callable
 from typing import Any, Literal, Self
 
 from aurora_engine._util.arguments import check_name, invalid_option
+from aurora_engine._util.paths import node_path
 from aurora_engine.aio import Aio
 from aurora_engine.cluster.backups import BackupControl
 from aurora_engine.cluster.ddl import Definitions
@@ -170,7 +171,7 @@ class Cluster(Writing, Tables, Definitions, Indexing, TimeTravel, BackupControl)
         Raises:
             InvalidOption: The zone does not exist, the directory is in use, or the cluster already has 60 nodes.
         """
-        number = self._add_node(az, path)
+        number = self._add_node(az, node_path(self.path, path))
         return next(node for node in self.status().nodes if node.id == number)
 
     @property

@@ -67,6 +67,7 @@ class BackupControl(_engine.Cluster):
         to: str | os.PathLike[str],
         *,
         key: BackupKey | None = None,
+        private: bool = True,
         timeout: float = 60.0,
         progress: bool | None = None,
     ) -> RestorePlan:
@@ -76,6 +77,7 @@ class BackupControl(_engine.Cluster):
             name: The snapshot's name.
             to: A directory or ``s3://bucket/prefix`` that does not contain a backup yet.
             key: The encryption key for the copy. Without a key the copy is not encrypted.
+            private: Let only this user read a new directory ``to``. If false, the umask decides.
             timeout: Seconds to wait for the snapshot to reach the cluster's own backup.
             progress: Whether to show a progress bar. By default it appears after a second if stderr is a terminal.
 
@@ -87,5 +89,5 @@ class BackupControl(_engine.Cluster):
         """
         target = path_of("to", to)
         with byte_progress("copy", shown=progress) as report:
-            copied = self._copy_snapshot(name, (target, key_of(key)), timeout, report)
+            copied = self._copy_snapshot(name, (target, key_of(key), private), timeout, report)
         return plan_of(self.backup.status().url, copied)

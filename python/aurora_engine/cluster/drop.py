@@ -4,18 +4,25 @@ from __future__ import annotations
 
 import contextlib
 import datetime as dt
+import errno
+import glob
 import os
 import re
 import shutil
 from pathlib import Path
 
+from aurora_engine._util.paths import location
 from aurora_engine.cluster.open import open as open_cluster
 from aurora_engine.exceptions import InvalidOption
 
 OF_NODE = re.compile(
-    r"(identity|state|creating)(\.new)?|layers(\.list)?|blobs|log|manifest(-\d+|\.tmp)",
+    r"(identity|state|creating)(\.new)?|layers(\.list)?|blobs|log|manifest(-\d+|\.tmp)|\.damaged-\d+",
 )
 """Matches the files and directories that a storage node creates."""
+OF_CLUSTER = re.compile(
+    r"(creating|restoring|events|warm)(\.new)?|log|sort|owner\.lock|status\.sock|manifest(-\d+|\.tmp)",
+)
+"""Matches what a cluster creates in its directory, besides nodes."""
 
 
 def drop_cluster(
@@ -27,11 +34,13 @@ def drop_cluster(
 ) -> Path | None:
     """Deletes a cluster. By default a final snapshot is kept next to it as an independent cluster.
 
+    A directory that is a mount point is emptied and stays.
+
     Args:
         path: The cluster's directory. The cluster must not be open.
         name: The last component of ``path``, repeated as a confirmation.
-        final_snapshot: A new directory on the same file system for the final snapshot. Defaults to
-            ``<path>.final-<time>``. The snapshot is an ordinary cluster: open it to get the data back.
+        final_snapshot: A new directory for the final snapshot. Defaults to ``<path>.final-<time>``. The snapshot is an
+            ordinary cluster: open it to get the data back.
         skip_final_snapshot: Do not keep a final snapshot.
 
     Returns:
@@ -41,7 +50,7 @@ def drop_cluster(
         InvalidOption: ``name`` does not match the directory.
         NotACluster, AlreadyOpen, QuorumLost: The cluster cannot be opened. Nothing was deleted.
     """
-    home = Path(path).resolve()
+    home = Path(location(path)).resolve()
     if name != home.name:
         message = f"option name: expected {home.name!r}, the name of the directory to drop, got {name!r}"
         raise InvalidOption(message, option="name", expected=home.name, got=name)
@@ -57,25 +66,49 @@ def drop_cluster(
         nodes = [(home / node.path).resolve() for node in db.status().nodes]
         if not skip_final_snapshot:
             time = dt.datetime.now(dt.UTC).strftime("%Y%m%dT%H%M%S%f")
-            kept = Path(final_snapshot or f"{home}.final-{time}").resolve()
+            kept = Path(location(final_snapshot or f"{home}.final-{time}")).resolve()
             db.clone(kept).close()
-    # From one moment to the next there is no cluster here any more; what is left of it is only to be cleared away.
-    gone = home.with_name(f"{home.name}.dropped-{os.getpid()}")
-    home.rename(gone)
-    shutil.rmtree(gone)
+    has_mounts = any(above.is_mount() for node in nodes for above in _between(home, node))
+    zones = {wal.parent.parent for wal in home.glob("*/log/log-[0-9]*")}
+    if has_mounts or not _remove(home):
+        _clear(home, OF_CLUSTER)
+        for zone in zones:
+            shutil.rmtree(zone / "log")
     for node in nodes:
-        if not node.is_relative_to(home):
-            _clear(node)
+        _clear(node, OF_NODE)
+        if node.is_relative_to(home):
+            for aside in node.parent.glob(f"{glob.escape(node.name)}.damaged-*"):
+                shutil.rmtree(aside)
+    for directory in (*(above for node in nodes for above in (node, *_between(home, node))), *zones, home):
+        with contextlib.suppress(OSError):
+            directory.rmdir()
     return kept
 
 
-def _clear(node: Path) -> None:
-    """Remove a node's files from its directory, and that too if nobody else has anything there."""
-    for entry in node.iterdir() if node.is_dir() else ():
-        if OF_NODE.fullmatch(entry.name):
+def _between(home: Path, node: Path) -> list[Path]:
+    """A node's directory and those above it, as far as they are below the cluster's directory."""
+    return [above for above in (node, *node.parents) if home in above.parents]
+
+
+def _remove(home: Path) -> bool:
+    """Removes the cluster's directory. Returns false if the directory has to stay, as a mount point does."""
+    # From one moment to the next there is no cluster here any more; what is left of it is only to be cleared away.
+    gone = home.with_name(f"{home.name}.dropped-{os.getpid()}")
+    try:
+        home.rename(gone)
+    except OSError as error:
+        if error.errno in (errno.EBUSY, errno.EACCES, errno.EPERM, errno.EROFS):
+            return False
+        raise
+    shutil.rmtree(gone)
+    return True
+
+
+def _clear(directory: Path, ours: re.Pattern[str]) -> None:
+    """Removes our files from a directory."""
+    for entry in directory.iterdir() if directory.is_dir() else ():
+        if ours.fullmatch(entry.name):
             if entry.is_dir():
                 shutil.rmtree(entry, ignore_errors=True)
             else:
                 entry.unlink(missing_ok=True)
-    with contextlib.suppress(OSError):
-        node.rmdir()

@@ -17,10 +17,11 @@ from aurora_engine._util.arguments import (
     check_flag,
     check_path_or_memory,
     check_size,
+    cluster_path,
     describe,
     invalid_option,
-    path_of,
 )
+from aurora_engine._util.paths import node_path
 from aurora_engine.backup import BYTES_PER_S, RETENTION_DAYS, place_of, rest_of
 from aurora_engine.backup import Key as BackupKey
 from aurora_engine.cluster import Cluster
@@ -42,6 +43,7 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
     create: bool = True,
     read_only: bool = False,
     takeover: bool = False,
+    private: bool = True,
     salvage: bool = False,
     wal: Literal["zone", "shared"] | None = None,
     region: str | None = None,
@@ -78,6 +80,8 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
         create: Create the cluster if the directory is missing or empty. If false, raise ``NotACluster`` instead.
         read_only: Do not take ownership of the volume, and reject writes.
         takeover: Terminate the process that has the directory open, wait for it to exit, then open the cluster.
+        private: Let only this user read a new cluster and a new backup directory (modes 0700 and 0600). If false, the
+            umask decides. Existing clusters and backups keep their modes.
         salvage: Open a cluster that has lost too many nodes or WAL files to be sure of its newest commits. It opens
             with what is left, and a ``salvaged`` event says what was lost. Damaged files are kept. Add
             ``read_only=True`` to look first. The option has no effect on a cluster that opens without it.
@@ -136,9 +140,7 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
         QuorumLost, ReadOnlyCluster, DiskFull, Corrupt: The storage is not usable. The message has the details.
     """
     check_path_or_memory("open", path, memory=memory)
-    directory = None if path is None else path_of("path", path)
-    if directory == "":
-        raise invalid_option("path", "a directory", "an empty string")
+    directory = cluster_path(path)
     cluster_class = None if instance_class is None else instance(instance_class)
     if parallel_query not in ("off", "auto", "force"):
         raise invalid_option("parallel_query", '"off", "auto" or "force"', parallel_query)
@@ -153,6 +155,7 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
     ):  # fmt: skip
         check_size(option, size)
     check_flag("tails", False if tails is None else tails)
+    check_flag("private", private)
     check_flag("salvage", salvage)
     if wal not in (None, "zone", "shared"):
         raise invalid_option("wal", '"zone" or "shared"', repr(wal))
@@ -164,13 +167,14 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
     if not isinstance(replicas, int) or isinstance(replicas, bool) or not 0 <= replicas <= REPLICAS_MAX:
         raise invalid_option("replicas", f"0 to {REPLICAS_MAX}", repr(replicas))
     _check_drill(backup_drill, backup)
-    placed = None if nodes is None else _placements(nodes)
+    placed = None if nodes is None else _placements(directory, nodes)
     place = place_of(backup, backup_retention_days, backup_key, backup_bytes_per_s)
     cluster = Cluster(
         directory,
         create=create,
         read_only=read_only,
         takeover=takeover,
+        private=private,
         salvage=salvage,
         shared_wal=None if wal is None else wal == "shared",
         region=region,
@@ -217,7 +221,7 @@ def _check_drill(every: object, backup: object) -> None:
         raise InvalidOption(message, option="backup_drill", expected="backup=", got="none")
 
 
-def _placements(nodes: Any) -> list[tuple[str, str]]:
+def _placements(directory: str | None, nodes: Any) -> list[tuple[str, str]]:
     """The nodes as pairs of zone and directory."""
     if not isinstance(nodes, Iterable):
         raise TypeError(f"option nodes: expected a list of (zone, directory) pairs, got {describe(nodes)}")
@@ -226,7 +230,7 @@ def _placements(nodes: Any) -> list[tuple[str, str]]:
         pair = node if isinstance(node, (tuple, list)) else ()
         if len(pair) != 2 or not isinstance(pair[0], str) or not isinstance(pair[1], (str, os.PathLike)):
             raise invalid_option("nodes", '(zone, directory) pairs such as ("az1", "/disk1")', repr(node))
-        placed.append((pair[0], os.fspath(pair[1])))
+        placed.append((pair[0], node_path(directory, pair[1])))
     return placed
 
 

@@ -10,7 +10,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 from aurora_engine._engine import Commit
-from aurora_engine._util.arguments import MIB, check_path_or_memory, path_of
+from aurora_engine._util.arguments import MIB, check_flag, check_path_or_memory, cluster_path, path_of
 from aurora_engine._util.progress import byte_progress
 from aurora_engine.backup import (
     BYTES_PER_S,
@@ -83,6 +83,7 @@ def restore(
     wait: bool = False,
     bytes_per_s: int | None = None,
     progress: bool | None = None,
+    private: bool = True,
 ) -> RestoredCluster:
     """Creates a new cluster from a backup, as of a point in time. The source cluster is not needed.
 
@@ -109,6 +110,7 @@ def restore(
         wait: Download and verify every object before opening. If one is missing or corrupt, leave nothing behind.
         bytes_per_s: The background download rate limit. Unlimited by default. Fetches for reads are never limited.
         progress: Whether to show a progress bar. By default it appears after a second if stderr is a terminal.
+        private: Let only this user read the new cluster and a new backup directory. If false, the umask decides.
 
     Raises:
         BackupFailed: There is no backup, or an object is missing or corrupt. The message names the object.
@@ -116,11 +118,12 @@ def restore(
         NotACluster: The directory is not empty.
     """
     check_path_or_memory("restore", path, memory=memory)
+    check_flag("private", private)
     if at is not None and token is not None:
         message = "restore: at and token cannot be combined; pass only one"
         raise InvalidOption(message, option="token", expected="at or token", got="both")
     place, secret = path_of("url", url), key_of(key)
-    directory = None if path is None else path_of("path", path)
+    directory = cluster_path(path)
     with byte_progress("restore", shown=progress) as report:
         if token is not None:
             at = _time_of(token, (place, secret), directory, report)
@@ -134,6 +137,7 @@ def restore(
             backup=place_of(backup, RETENTION_DAYS, backup_key, BYTES_PER_S),
             at_once=not wait,
             bytes_per_s=bytes_per_s,
+            private=private,
         )
 
 
@@ -148,6 +152,7 @@ def restore_watched(
     backup: tuple[str, int, bytes | None, int] | None = None,
     at_once: bool = False,
     bytes_per_s: int | None = None,
+    private: bool = True,
 ) -> RestoredCluster:
     """Restores a cluster and calls ``report`` with the progress. An exception from ``report`` cancels the restore."""
     cluster = RestoredCluster(
@@ -159,6 +164,7 @@ def restore_watched(
         restore_at_once=at_once,
         restore_bytes_per_s=bytes_per_s,
         backup=backup,
+        private=private,
     )
     raw = cluster._restored()  # noqa: SLF001 - made for this
     if raw is None:

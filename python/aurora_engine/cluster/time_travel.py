@@ -8,7 +8,7 @@ import os
 from typing import Any, Self
 
 from aurora_engine import _engine
-from aurora_engine._util.arguments import MIB, check_path_or_memory, invalid_option, path_of
+from aurora_engine._util.arguments import MIB, check_flag, check_path_or_memory, cluster_path, invalid_option
 from aurora_engine.backup import status_of
 from aurora_engine.backup.digest import digests
 from aurora_engine.cluster.tables import table_name
@@ -95,29 +95,33 @@ class TimeTravel(_engine.Cluster):
         memory: bool = False,
         at: Moment | None = None,
         cache_bytes: int = 64 * MIB,
+        private: bool = True,
     ) -> Self:
         """Creates an independent copy-on-write clone of the cluster, as it is now or as it was at ``at``.
 
-        No data is copied. A clone on disk hard-links the source's files, and a clone in memory reads them. You can
-        change, clone or delete the source and the clone in any order.
+        A clone on disk hard-links the source's files, and a clone in memory reads them. Only files on another file
+        system are copied. You can change, clone or delete the source and the clone in any order.
 
         Args:
-            path: A new directory on the same file system.
+            path: A new or empty directory.
             memory: Create the clone in memory instead. The source may be on disk.
             at: A commit, an LSN, a timezone-aware datetime, a snapshot or a snapshot name. It may be on a timeline that
                 a backtrack abandoned.
             cache_bytes: The size of the clone's buffer pool.
+            private: Let only this user read the clone. If false, the umask decides. The hard-linked files keep the
+                source's modes.
 
         Raises:
             OutsideWindow, UnknownSnapshot: The point in time is not available.
             NotACluster: The directory is not empty.
-            DiskFailed: The directory is on a different file system.
             QuorumLost: In some protection group, no reachable copy has all the data for that point in time.
         """
         check_path_or_memory("clone", path, memory=memory)
+        check_flag("private", private)
         return type(self)(
-            None if path is None else path_of("path", path),
+            cluster_path(path),
             cache_bytes=cache_bytes,
+            private=private,
             clone_of=self,
             clone_at=None if at is None else plain(at),
         )

@@ -46,7 +46,7 @@ class NodeStatus:
     path: str
     """Its directory."""
     device: int
-    """The device that stores it. Nodes on the same device fail together."""
+    """Its fault domain: nodes on one disk have the same number, also on different partitions or volumes."""
     state: str
     """``healthy``, ``repairing``, ``lost``, ``silent`` (its disk hangs) or ``unreachable`` (by an injected fault)."""
     tail: bool
@@ -232,7 +232,7 @@ class Status:
     A copy is healthy if it has every durable record.
     """
     devices: int
-    """The number of distinct devices that store the copies."""
+    """The number of disks that store the copies. Disks that share a volume count as one."""
     fault_domains: str
     """A sentence that describes which failures this placement survives."""
     used_bytes: int

@@ -5,7 +5,7 @@ use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 
 use aurora_page::Lsn;
-use aurora_store::StoreError;
+use aurora_store::{Shortage, StoreError};
 
 /// An error of a backup, a restore or a snapshot copy.
 #[derive(Debug, thiserror::Error)]
@@ -45,8 +45,8 @@ pub enum Error {
         expected: u32,
         got: u32,
     },
-    #[error("no space left for {}", path.display())]
-    DiskFull { path: PathBuf },
+    #[error("{} {}", shortage.fault(), path.display())]
+    DiskFull { path: PathBuf, shortage: Shortage },
     #[error("{}: {source}", path.display())]
     Io { path: PathBuf, source: io::Error },
     #[error(transparent)]
@@ -60,7 +60,10 @@ impl Error {
     pub(crate) fn io(path: &Path, source: io::Error) -> Error {
         let path = path.to_path_buf();
         match aurora_store::is_full(&source) {
-            true => Error::DiskFull { path },
+            true => Error::DiskFull {
+                path,
+                shortage: Shortage::of(&source),
+            },
             false => Error::Io { path, source },
         }
     }

@@ -31,6 +31,8 @@ pub struct BackupOptions {
     pub bytes_per_s: u64,
     /// An object that is needed no more stays for so long: a restore that has begun may still read it.
     pub delete_after: Duration,
+    /// Whether only the owner may read a new backup directory (modes 0700 and 0600). Otherwise the umask decides.
+    pub private: bool,
     /// In place of what the address names: for tests.
     pub place: Option<Arc<dyn ObjectPlace>>,
 }
@@ -64,6 +66,7 @@ impl BackupOptions {
             key: None,
             bytes_per_s: BYTES_PER_S_DEFAULT,
             delete_after: DELETE_AFTER_DEFAULT,
+            private: true,
             place: None,
         }
     }
@@ -123,7 +126,7 @@ impl BackupOptions {
             return Ok(());
         }
         let invalid = |error: Error| PlaceError::unsupported(error.to_string());
-        probe(address(&self.url).map_err(invalid)?)
+        probe(address(&self.url).map_err(invalid)?, self.private)
     }
 
     /// Fails if [`BackupOptions::probe`] finds that the location can never hold a backup.
@@ -147,7 +150,8 @@ impl BackupOptions {
     fn connect(&self, create: bool, retries: Retries) -> Result<Arc<dyn ObjectPlace>, Error> {
         match &self.place {
             Some(place) => Ok(place.clone()),
-            None => connect(&address(&self.url)?, create, retries).map_err(|e| self.failed(e)),
+            None => connect(&address(&self.url)?, create, self.private, retries)
+                .map_err(|e| self.failed(e)),
         }
     }
 

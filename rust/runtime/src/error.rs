@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use aurora_engine::EngineError;
 use aurora_page::Lsn;
 use aurora_proto::MetaError;
-use aurora_store::{LogError, StoreError, is_full};
+use aurora_store::{LogError, Shortage, StoreError, is_full};
 use thiserror::Error;
 
 /// An error of the embedded cluster. Each message states the fault, then the remedy.
@@ -93,10 +93,12 @@ pub enum Error {
     },
     /// The disk has no room. What was acknowledged is safe, and reads go on; commits go on once there is room again, without
     /// opening the cluster anew. A commit that was waiting is held: its outcome is unknown, for it may yet become durable then.
-    #[error("no space left for {}, or too many open files; free space or raise the file limit, and commits resume. A commit that was waiting may still become durable: its outcome is unknown until you look up its token", path.display())]
+    #[error("{} {}; {}, and commits resume. A commit that was waiting may still become durable: its outcome is unknown until you look up its token", shortage.fault(), path.display(), shortage.remedy())]
     DiskFull {
         /// What was being written.
         path: PathBuf,
+        /// What ran out.
+        shortage: Shortage,
     },
     /// Bytes on disk are not what was written, on every copy that could be asked.
     #[error("corrupt: {detail}")]
@@ -218,7 +220,10 @@ pub enum Error {
 impl From<StoreError> for Error {
     fn from(error: StoreError) -> Error {
         match error {
-            StoreError::Full { path, .. } => Error::DiskFull { path },
+            StoreError::Full { path, source } => Error::DiskFull {
+                path,
+                shortage: Shortage::of(&source),
+            },
             StoreError::Away { source, .. } => Error::Incomplete {
                 url: source.from,
                 detail: source.detail,
@@ -241,7 +246,10 @@ impl From<StoreError> for Error {
 impl From<LogError> for Error {
     fn from(error: LogError) -> Error {
         match error {
-            LogError::Full { path, .. } => Error::DiskFull { path },
+            LogError::Full { path, source, .. } => Error::DiskFull {
+                path,
+                shortage: Shortage::of(&source),
+            },
             LogError::Io { path, source } => Error::io(&path, source),
             LogError::NewerFormat {
                 path,
@@ -272,7 +280,7 @@ impl From<MetaError> for Error {
             },
             MetaError::Store(source) => match source.downcast::<io::Error>() {
                 Ok(source) => Error::io(Path::new("the manifest"), *source),
-                Err(source) => Error::corrupt(source),
+                Err(source) => source.downcast().map_or_else(Error::corrupt, |error| *error),
             },
             other => Error::corrupt(other),
         }
@@ -285,6 +293,7 @@ impl Error {
         match source.kind() {
             _ if is_full(&source) => Error::DiskFull {
                 path: path.to_path_buf(),
+                shortage: Shortage::of(&source),
             },
             io::ErrorKind::ReadOnlyFilesystem => Error::ReadOnly {
                 reason: format!("{} is on a read-only file system", path.display()),
@@ -355,10 +364,11 @@ mod tests {
     fn a_full_disk_says_what_becomes_of_the_commit() {
         let message = Error::DiskFull {
             path: PathBuf::from("/c"),
+            shortage: Shortage::Space,
         }
         .to_string();
         for told in [
-            "no space left for /c, or too many open files",
+            "no space left for /c; free some space",
             "may still become durable",
             "outcome is unknown",
             "token",

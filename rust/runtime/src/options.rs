@@ -54,6 +54,8 @@ pub struct OpenOptions {
     pub read_only: bool,
     /// End the process that holds the directory and take its place.
     pub takeover: bool,
+    /// Whether only the owner may read a new cluster (modes 0700 and 0600). Otherwise the umask decides.
+    pub private: bool,
     /// Open what is left of a cluster that has lost too much, though the newest commits may be missing.
     pub salvage: bool,
     /// How nodes share WALs. A writable opening converts the cluster. `None` keeps the last choice; the default is one for each zone.
@@ -113,6 +115,7 @@ impl OpenOptions {
             create: true,
             read_only: false,
             takeover: false,
+            private: true,
             salvage: false,
             wal: None,
             region: None,

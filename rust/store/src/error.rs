@@ -16,7 +16,7 @@ pub enum LogError {
         /// The log's directory, or the file missing from its middle.
         path: PathBuf,
     },
-    /// No room for another log file. Nothing was written; appending may succeed later.
+    /// No room for a log file or a write. The group is not in the log; appending may succeed later.
     #[error("{path}: no space for {needed} more bytes of WAL: {source}")]
     Full {
         /// The log's directory.
@@ -248,17 +248,51 @@ pub enum StoreError {
     },
 }
 
+/// What ran out when an operation failed as [full](is_full).
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Shortage {
+    /// Room on the disk, or within the limits of the user or the process.
+    #[default]
+    Space,
+    /// The file descriptors of the process or of the system.
+    Descriptors,
+}
+
+impl Shortage {
+    /// The shortage behind an error for which [`is_full`] holds.
+    pub fn of(source: &io::Error) -> Shortage {
+        const ENFILE: i32 = 23;
+        const EMFILE: i32 = 24;
+        match source.raw_os_error() {
+            Some(ENFILE | EMFILE) => Shortage::Descriptors,
+            _ => Shortage::Space,
+        }
+    }
+
+    /// The fault, to be followed by a path.
+    pub fn fault(self) -> &'static str {
+        match self {
+            Shortage::Space => "no space left for",
+            Shortage::Descriptors => "too many open files to use",
+        }
+    }
+
+    /// What the user can do.
+    pub fn remedy(self) -> &'static str {
+        match self {
+            Shortage::Space => "free some space",
+            Shortage::Descriptors => "close files or raise the limit (ulimit -n)",
+        }
+    }
+}
+
 /// No room: neither on the disk, nor left to the user or process that writes. Or the process may open no more files now.
 pub fn is_full(source: &io::Error) -> bool {
-    const TOO_MANY_OPEN: [i32; 2] = [23, 24];
     let is_kind = matches!(
         source.kind(),
         io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded | io::ErrorKind::FileTooLarge
     );
-    is_kind
-        || source
-            .raw_os_error()
-            .is_some_and(|code| TOO_MANY_OPEN.contains(&code))
+    is_kind || Shortage::of(source) == Shortage::Descriptors
 }
 
 impl StoreError {

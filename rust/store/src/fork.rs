@@ -16,6 +16,7 @@ use aurora_proto::CopyState;
 
 use crate::compact::flush::{Delta, write_deltas};
 
+use crate::disk::link::link_or_copy;
 use crate::error::StoreError;
 use crate::layer::map::LayerSet;
 use crate::layer::memory::MemLayer;
@@ -134,7 +135,7 @@ impl Fork<'_> {
         let mut numbers = BTreeSet::new();
         for layer in all {
             let to = layers.path(layer.layer);
-            disk.link(&layer.path, &to).map_err(StoreError::io(&to))?;
+            link_or_copy(&**disk, &layer.path, &to).map_err(StoreError::io(&to))?;
             numbers.insert(layer.layer);
         }
         Ok(Begun {

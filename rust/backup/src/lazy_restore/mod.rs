@@ -25,7 +25,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 
 use aurora_proto::ClusterId;
-use aurora_store::{Disk, DiskFile, NodeIdentity, NotHere, OpenMode, is_full};
+use aurora_store::{Disk, DiskFile, NodeIdentity, NotHere, OpenMode, Shortage, is_full};
 use parking_lot::{Condvar, Mutex, RwLock};
 
 use crate::error::Error;
@@ -550,7 +550,10 @@ fn check_room(to: &Destination, dirs: &[PathBuf], bytes: u64) -> Result<(), Erro
         let free = to.disk.free_bytes(dir);
         let free = free.map_err(|source| Error::io(dir, source))?;
         if free < bytes.saturating_mul(count) {
-            return Err(Error::DiskFull { path: dir.into() });
+            return Err(Error::DiskFull {
+                path: dir.into(),
+                shortage: Shortage::Space,
+            });
         }
     }
     Ok(())

@@ -11,6 +11,7 @@ use object_store::{ObjectStore, ObjectStoreExt, PutMode};
 use rustix::io::Errno;
 use tokio::task::spawn_blocking;
 
+use super::permissions::Withheld;
 use super::runner::Runner;
 use super::transfer::{self, Parts, causes, check_length, if_found};
 use super::{ObjectPlace, Pieces, PlaceError, PlaceFault, temp_uploads};
@@ -20,16 +21,23 @@ use super::{ObjectPlace, Pieces, PlaceError, PlaceFault, temp_uploads};
 pub(super) struct Directory {
     store: LocalFileSystem,
     path: PathBuf,
+    withheld: Withheld,
     runner: Runner,
 }
 
 impl Directory {
     /// Opens a directory. `create` creates it if it is missing.
-    pub(super) fn open(path: &std::path::Path, create: bool) -> Result<Directory, PlaceError> {
+    pub(super) fn open(
+        path: &std::path::Path,
+        create: bool,
+        private: bool,
+    ) -> Result<Directory, PlaceError> {
         let missing =
             |error: &dyn std::error::Error| PlaceError::new(PlaceFault::NoPlace, error.to_string());
+        let withheld = Withheld::of(path, private);
         if create {
             std::fs::create_dir_all(path).map_err(|error| missing(&error))?;
+            withheld.narrow_root(path);
         }
         let unreadable =
             |_| PlaceError::new(PlaceFault::NoPlace, "check the path and its permissions");
@@ -37,8 +45,15 @@ impl Directory {
         Ok(Directory {
             store: store.with_fsync(true),
             path: path.canonicalize().map_err(|error| missing(&error))?,
+            withheld,
             runner: Runner::new()?,
         })
+    }
+
+    /// Gives a new object the backup's permissions.
+    fn narrow(&self, name: &str) -> Result<(), PlaceError> {
+        let (withheld, root, name) = (self.withheld, self.path.clone(), name.to_owned());
+        self.run(async { Ok(spawn_blocking(move || withheld.narrow_object(&root, &name)).await?) })
     }
 
     fn run<T>(
@@ -58,7 +73,7 @@ impl ObjectPlace for Directory {
         let path = Path::from(name);
         let put = self.store.put_opts(&path, bytes.into(), mode.into());
         match self.runner.run(put)? {
-            Ok(_) => Ok(()),
+            Ok(_) => self.narrow(name),
             Err(error) if create_only && is_refused_link(&error) => {
                 Err(PlaceError::unsupported(format!(
                     "the file system does not support hard links ({error}); use a directory on another file system, or an s3:// URL"
@@ -80,7 +95,8 @@ impl ObjectPlace for Directory {
             }
             self.run(upload.complete()).map(drop)
         };
-        all().inspect_err(|_| self.runner.clean_up(upload.abort()))
+        all().inspect_err(|_| self.runner.clean_up(upload.abort()))?;
+        self.narrow(name)
     }
 
     fn get(&self, name: &str) -> Result<Vec<u8>, PlaceError> {
@@ -156,8 +172,11 @@ mod tests {
     #[test]
     fn a_directory_is_a_place() {
         let dir = std::env::temp_dir().join(format!("aurora-place-{}", std::process::id()));
-        assert!(Directory::open(&dir, false).is_err(), "there is none yet");
-        let place = Directory::open(&dir, true).expect("a place");
+        assert!(
+            Directory::open(&dir, false, true).is_err(),
+            "there is none yet"
+        );
+        let place = Directory::open(&dir, true, true).expect("a place");
         place.put("a/b", b"hello".to_vec(), true).expect("new");
         let again = place.put("a/b", b"other".to_vec(), true);
         assert_eq!(again.map_err(|e| e.what), Err(PlaceFault::Exists));

@@ -5,6 +5,7 @@
 
 pub(crate) mod address;
 mod directory;
+mod permissions;
 pub(crate) mod probe;
 mod runner;
 pub(crate) mod s3;
@@ -30,10 +31,11 @@ pub(crate) enum Retries {
 pub(crate) fn connect(
     address: &Address,
     create: bool,
+    private: bool,
     retries: Retries,
 ) -> Result<Arc<dyn ObjectPlace>, PlaceError> {
     Ok(match address {
-        Address::Directory(path) => Arc::new(directory::Directory::open(path, create)?),
+        Address::Directory(path) => Arc::new(directory::Directory::open(path, create, private)?),
         Address::Bucket(address) => Arc::new(s3::Bucket::open(address, retries)?),
     })
 }

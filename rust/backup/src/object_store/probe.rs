@@ -17,14 +17,14 @@ const TIMEOUT: Duration = Duration::from_secs(3);
 const PROBE_NAME: &str = "aurora-probe";
 
 /// Connects and, unless the location already holds a backup, tries a create-only write.
-pub(crate) fn probe(address: Address) -> Result<(), PlaceError> {
+pub(crate) fn probe(address: Address, private: bool) -> Result<(), PlaceError> {
     let unreachable = |detail: String| PlaceError::new(PlaceFault::Unreachable, detail);
     let (answer, answered) = channel();
     let connected = Arc::new(Mutex::new(None));
     let shared = connected.clone();
     // On its own thread, because nothing can cancel a call to a dead mount.
     let thread = Builder::new().name("aurora-probe".into()).spawn(move || {
-        let place = connect(&address, true, Retries::Brief);
+        let place = connect(&address, true, private, Retries::Brief);
         let _ = answer.send(place.and_then(|place| {
             *shared.lock() = Some(place.clone());
             try_write(&*place)

@@ -46,6 +46,16 @@ pub fn source(py: Python<'_>, url: String, key: Option<Vec<u8>>) -> PyResult<Bac
     Ok(options)
 }
 
+/// URL and key of a snapshot's copy, and whether a directory for it is private.
+pub type CopyTarget = (String, Option<Vec<u8>>, bool);
+
+fn copy_target(py: Python<'_>, (url, key, private): CopyTarget) -> PyResult<BackupOptions> {
+    Ok(BackupOptions {
+        private,
+        ..source(py, url, key)?
+    })
+}
+
 /// The moment that a restore is to; the latest without one.
 pub fn moment(at: Option<&Bound<'_, PyAny>>) -> PyResult<RestoreAt> {
     let Some(at) = at else {
@@ -142,11 +152,11 @@ pub fn copy_of<'py>(
     py: Python<'py>,
     db: &Db,
     name: &str,
-    to: (String, Option<Vec<u8>>),
+    to: CopyTarget,
     seconds: f64,
     report: Option<&Bound<'py, PyAny>>,
 ) -> PyResult<Bound<'py, PyDict>> {
-    let (to, limit) = (source(py, to.0, to.1)?, limit(py, seconds)?);
+    let (to, limit) = (copy_target(py, to)?, limit(py, seconds)?);
     let cluster = db.cluster(py)?;
     let copied = watched(py, report, |watch| {
         cluster.copy_snapshot(name, &to, limit, watch)
@@ -161,11 +171,10 @@ pub fn copy_snapshot<'py>(
     py: Python<'py>,
     source: (String, Option<Vec<u8>>),
     name: String,
-    to: (String, Option<Vec<u8>>),
+    to: CopyTarget,
     report: Option<&Bound<'py, PyAny>>,
 ) -> PyResult<Bound<'py, PyDict>> {
-    let place = |(url, key)| self::source(py, url, key);
-    let (from, to) = (place(source)?, place(to)?);
+    let (from, to) = (self::source(py, source.0, source.1)?, copy_target(py, to)?);
     let copied = watched(py, report, |watch| {
         aurora_runtime::copy_snapshot(&from, &name, &to, watch)
     })?;

@@ -67,7 +67,7 @@ impl Cluster {
         page_bytes=None, segment_bytes=None, window_s=None, nodes=None, background_bytes_per_s=None, repair_bytes_per_s=None, replicas=0, detection_s=None,
         conflict_bytes=None, volume_bytes_max=None, clone_of=None, clone_at=None, backup=None, restore_from=None,
         restore_at=None, restore_report=None, restore_at_once=false, restore_rest=None, restore_bytes_per_s=None,
-        tails=None, repair_across_zones=false, shared_wal=None, salvage=false
+        tails=None, repair_across_zones=false, private=true, shared_wal=None, salvage=false
     ))]
     fn new(
         py: Python<'_>,
@@ -99,6 +99,7 @@ impl Cluster {
         restore_bytes_per_s: Option<u64>,
         tails: Option<bool>,
         repair_across_zones: bool,
+        private: bool,
         shared_wal: Option<bool>,
         salvage: bool,
     ) -> PyResult<Cluster> {
@@ -109,6 +110,7 @@ impl Cluster {
         options.create = create;
         options.read_only = read_only;
         options.takeover = takeover;
+        options.private = private;
         options.region = region;
         options.page_bytes = page_bytes;
         options.segment_bytes = segment_bytes;
@@ -140,6 +142,9 @@ impl Cluster {
             background_bytes_per_s.unwrap_or(options.background_bytes_per_s);
         options.volume_bytes_max = volume_bytes_max.unwrap_or(options.volume_bytes_max);
         options.backup = backup.map(|place| backup::options(py, place)).transpose()?;
+        if let Some(backup) = &mut options.backup {
+            backup.private = private;
+        }
         let rest = restore_rest.map(|(url, key)| backup::source(py, url, key));
         options.restore = rest.transpose()?;
         options.restore_bytes_per_s = restore_bytes_per_s;
@@ -494,7 +499,7 @@ impl Cluster {
         &self,
         py: Python<'py>,
         name: &str,
-        to: (String, Option<Vec<u8>>),
+        to: backup::CopyTarget,
         seconds: f64,
         report: Option<&Bound<'py, PyAny>>,
     ) -> PyResult<Bound<'py, PyDict>> {

@@ -56,7 +56,7 @@ pub fn raise(py: Python<'_>, error: Error) -> PyErr {
             Error::NewerFormat { path, expected, got } => NewerFormat { path: text(path), expected, got },
             Error::QuorumLost { have, of, need, missing, hint } => QuorumLost { have, of, need, missing, hint },
             Error::ReadOnly { reason } => ReadOnlyCluster { reason },
-            Error::DiskFull { path } => DiskFull { path: text(path) },
+            Error::DiskFull { path, .. } => DiskFull { path: text(path) },
             Error::Io { path, .. } => DiskFailed { path: text(path) },
             Error::Corrupt { .. } => Corrupt {},
             Error::Fenced { by } => Fenced { by },

@@ -40,7 +40,7 @@ impl From<BackupError> for Error {
                 expected,
                 got,
             },
-            BackupError::DiskFull { path } => Error::DiskFull { path },
+            BackupError::DiskFull { path, shortage } => Error::DiskFull { path, shortage },
             BackupError::Io { path, source } => Error::io(&path, source),
             BackupError::Store(error) => error.into(),
             BackupError::Cluster(error) => match error.downcast::<Error>() {

@@ -1,6 +1,7 @@
 //! What a cluster reports about itself.
 
 use std::collections::BTreeMap;
+use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
@@ -9,11 +10,13 @@ use aurora_control::health::{groups_by_health, groups_by_node, lowest_behind};
 use aurora_control::placement::{COPIES_PER_ZONE, without_spare};
 use aurora_engine::Role;
 use aurora_page::Lsn;
-use aurora_proto::{Copy, NodeId, NodeInfo, Points, Volume};
+use aurora_proto::{Copy, Manifest, NodeId, NodeInfo, Points, Volume};
 use aurora_redo::{History, Interval, PgId};
 
 use crate::cluster::{Cluster, Parts};
 use crate::instance::Instance;
+use crate::io::fault_domains::fault_domains;
+use crate::meta::mounts;
 use crate::node::Node;
 use crate::storage::growth::segments_max;
 use crate::telemetry::metrics::Activity;
@@ -274,7 +277,8 @@ impl Cluster {
             draining: draining.contains(info.id),
             ..node_status(parts, info, vdl, &uptos)
         };
-        let nodes: Vec<NodeStatus> = manifest.nodes.iter().map(status).collect();
+        let mut nodes: Vec<NodeStatus> = manifest.nodes.iter().map(status).collect();
+        merge_fault_domains(parts, manifest, &mut nodes);
         let devices: std::collections::BTreeSet<u64> =
             nodes.iter().map(|node| node.device).collect();
         let used_bytes = used_bytes(parts, &nodes);
@@ -424,6 +428,23 @@ fn state(cluster: &Cluster) -> String {
             Ok(()) => "open".into(),
         },
         (None, None) => "open".into(),
+    }
+}
+
+/// Gives the nodes on one disk the same device number, although their file systems differ.
+fn merge_fault_domains(parts: &Parts, manifest: &Manifest, nodes: &mut [NodeStatus]) {
+    let home = &parts.storage.dir;
+    let mounted = |(node, info): (&NodeStatus, &NodeInfo)| {
+        let point = mounts::recorded(manifest, home, info);
+        (node.device, point.unwrap_or_else(|| home.join(&info.path)))
+    };
+    let devices: BTreeMap<_, _> = nodes.iter().zip(&manifest.nodes).map(mounted).collect();
+    // Only the operating system's disk has a directory lock, and device numbers that sysfs knows.
+    if devices.len() > 1 && parts.volume.owner.get().is_some() {
+        let domains = fault_domains(Path::new("/"), &devices);
+        for node in nodes {
+            node.device = domains[&node.device];
+        }
     }
 }
 

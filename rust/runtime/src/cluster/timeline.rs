@@ -88,8 +88,7 @@ impl Cluster {
     /// A cluster of its own that begins as this one was at a moment, now if `at` is `None`; in a new directory, or in memory.
     ///
     /// # Errors
-    /// As [`Cluster::open`] for the place of the clone, as [`Cluster::backtrack`] for the moment. A directory on another disk is
-    /// refused: nothing could be shared.
+    /// As [`Cluster::open`] for the place of the clone, as [`Cluster::backtrack`] for the moment.
     pub fn clone_to(&self, options: OpenOptions, at: Option<&Target>) -> Result<Cluster, Error> {
         self.clone_with(options, at, prepare_site)
     }

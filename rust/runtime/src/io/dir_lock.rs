@@ -11,11 +11,13 @@
 
 use std::fs::{File, Metadata, OpenOptions, metadata, read_dir};
 use std::io::{ErrorKind, Read, Seek, SeekFrom, Write};
-use std::os::fd::{AsRawFd, RawFd};
-use std::os::unix::fs::MetadataExt;
+use std::os::fd::{AsRawFd, OwnedFd, RawFd};
+use std::os::unix::fs::{MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicI32, Ordering};
+use std::time::Duration;
 
+use aurora_store::is_full;
 use parking_lot::Mutex;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::fs::{FlockOperation, flock};
@@ -23,6 +25,7 @@ use rustix::io::Errno;
 use rustix::process::{Pid, PidfdFlags, Signal, kill_process, pidfd_open};
 
 use crate::error::Error;
+use crate::io::permissions::FileMode;
 
 /// Name of the lock file in the cluster's directory.
 pub const LOCK_FILE: &str = "owner.lock";
@@ -32,6 +35,9 @@ const TAKEOVER_WAIT: Timespec = Timespec {
     tv_sec: 10,
     tv_nsec: 0,
 };
+
+/// How often a takeover tries the lock if it cannot wait for the process itself.
+const TAKEOVER_POLLS_PER_S: i64 = 100;
 
 /// The held lock; dropping it gives the directory free.
 #[derive(Debug)]
@@ -142,10 +148,11 @@ impl DirectoryLock {
     ///
     /// # Errors
     /// [`Error::AlreadyOpen`] with the owner's process id; [`Error::Io`] when the file cannot be made (a read-only directory).
-    pub fn take(dir: &Path, takeover: bool) -> Result<DirectoryLock, Error> {
+    pub fn take(dir: &Path, takeover: bool, permissions: FileMode) -> Result<DirectoryLock, Error> {
         let path = dir.join(LOCK_FILE);
         let mut options = OpenOptions::new();
         options.read(true).write(true).create(true).truncate(false);
+        options.mode(permissions.0);
         let mut file = options.open(&path).map_err(|source| match source.kind() {
             ErrorKind::PermissionDenied => {
                 let reason = format!(
@@ -157,7 +164,7 @@ impl DirectoryLock {
             _ => Error::io(&path, source),
         })?;
         let mode = FlockOperation::NonBlockingLockExclusive;
-        if flock(&file, mode).is_err() {
+        if !try_lock(&file, &path, mode)? {
             let pid = owner(&mut file);
             if !takeover || pid == Some(std::process::id()) {
                 return Err(Error::AlreadyOpen {
@@ -177,11 +184,14 @@ impl DirectoryLock {
     /// [`Error::AlreadyOpen`] when an owner has it.
     pub fn share(dir: &Path) -> Result<Option<DirectoryLock>, Error> {
         // A cluster whose lock file is gone has no owner to keep away that a reader could see.
-        let Ok(mut file) = File::open(dir.join(LOCK_FILE)) else {
-            return Ok(None);
+        let path = dir.join(LOCK_FILE);
+        let mut file = match File::open(&path) {
+            Ok(file) => file,
+            Err(error) if is_full(&error) => return Err(Error::io(&path, error)),
+            Err(_) => return Ok(None),
         };
         let mode = FlockOperation::NonBlockingLockShared;
-        if flock(&file, mode).is_err() {
+        if !try_lock(&file, &path, mode)? {
             return Err(Error::AlreadyOpen {
                 path: dir.to_path_buf(),
                 pid: owner(&mut file),
@@ -208,6 +218,23 @@ pub(crate) fn is_free(dir: &Path) -> bool {
     match File::open(dir.join(LOCK_FILE)) {
         Ok(file) => flock(&file, FlockOperation::NonBlockingLockShared).is_ok(),
         Err(error) => error.kind() == ErrorKind::NotFound,
+    }
+}
+
+/// Locks a file; false if another process holds it.
+fn try_lock(file: &File, path: &Path, mode: FlockOperation) -> Result<bool, Error> {
+    is_locked(flock(file, mode), path)
+}
+
+fn is_locked(answer: rustix::io::Result<()>, path: &Path) -> Result<bool, Error> {
+    match answer {
+        Ok(()) => Ok(true),
+        Err(Errno::WOULDBLOCK) => Ok(false),
+        Err(errno) => {
+            let fault =
+                format!("cannot lock the file: {errno}; use a file system that supports flock");
+            Err(Error::io(path, std::io::Error::other(fault)))
+        }
     }
 }
 
@@ -252,16 +279,44 @@ fn end_owner(file: &File, dir: &Path, pid: Option<u32>) -> Result<(), Error> {
         .and_then(|pid| Pid::from_raw(pid as i32))
         .ok_or_else(still_held)?;
     // A descriptor of the process, so that what is below is about it and no other of the same number.
-    if let Ok(process) = pidfd_open(target, PidfdFlags::empty()) {
-        if !has_open(target, file) {
-            // The number is that of an earlier owner: readers hold the lock, or an owner of another machine or container.
-            return Err(still_held());
-        }
-        let _ = kill_process(target, Signal::KILL);
-        let mut ended = [PollFd::new(&process, PollFlags::IN)];
-        poll(&mut ended, Some(&TAKEOVER_WAIT)).map_err(|source| Error::io(dir, source.into()))?;
+    let process = pidfd_open(target, PidfdFlags::empty()).ok();
+    match kill_and_lock(file, dir, target, process)? {
+        true => Ok(()),
+        false => Err(still_held()),
     }
-    flock(file, FlockOperation::NonBlockingLockExclusive).map_err(|_| still_held())
+}
+
+/// `process` is `None` where the process has ended, or where an old kernel or a seccomp filter denies `pidfd_open`.
+fn kill_and_lock(
+    file: &File,
+    dir: &Path,
+    target: Pid,
+    process: Option<OwnedFd>,
+) -> Result<bool, Error> {
+    let lock = || {
+        try_lock(
+            file,
+            &dir.join(LOCK_FILE),
+            FlockOperation::NonBlockingLockExclusive,
+        )
+    };
+    // Otherwise the number is that of an earlier owner: readers hold the lock, or an owner of another machine or container.
+    if has_open(target, file) {
+        let _ = kill_process(target, Signal::KILL);
+        if let Some(process) = process {
+            let mut ended = [PollFd::new(&process, PollFlags::IN)];
+            poll(&mut ended, Some(&TAKEOVER_WAIT))
+                .map_err(|source| Error::io(dir, source.into()))?;
+        } else {
+            for _ in 0..TAKEOVER_WAIT.tv_sec * TAKEOVER_POLLS_PER_S {
+                if lock()? {
+                    return Ok(true);
+                }
+                std::thread::sleep(Duration::from_secs(1) / TAKEOVER_POLLS_PER_S as u32);
+            }
+        }
+    }
+    lock()
 }
 
 #[cfg(test)]
@@ -272,10 +327,35 @@ mod tests {
     use super::*;
 
     #[test]
+    fn a_file_system_without_locks_is_not_an_owner() {
+        let path = Path::new(LOCK_FILE);
+        assert!(!is_locked(Err(Errno::WOULDBLOCK), path).unwrap());
+        let error = is_locked(Err(Errno::NOLCK), path).unwrap_err();
+        assert!(matches!(error, Error::Io { .. }), "{error}");
+    }
+
+    #[test]
+    fn a_takeover_needs_no_process_descriptor() {
+        let dir = std::env::temp_dir().join(format!("aurora-takeover-{}", std::process::id()));
+        std::fs::create_dir_all(&dir).unwrap();
+        let held = File::create(dir.join(LOCK_FILE)).unwrap();
+        flock(&held, FlockOperation::LockExclusive).unwrap();
+        let mut owner = Command::new("sleep")
+            .arg("600")
+            .stdout(held)
+            .spawn()
+            .unwrap();
+        let file = File::open(dir.join(LOCK_FILE)).unwrap();
+        assert!(kill_and_lock(&file, &dir, Pid::from_child(&owner), None).unwrap());
+        assert!(!owner.wait().unwrap().success());
+        std::fs::remove_dir_all(&dir).unwrap();
+    }
+
+    #[test]
     fn a_fork_lets_go_and_its_parent_keeps() {
         let dir = std::env::temp_dir().join(format!("aurora-lock-{}", std::process::id()));
         std::fs::create_dir_all(&dir).expect("a directory");
-        let lock = DirectoryLock::take(&dir, false).expect("nobody has it");
+        let lock = DirectoryLock::take(&dir, false, FileMode::PRIVATE).expect("nobody has it");
         let mut child = Command::new("true");
         // SAFETY: what runs between fork and exec only swaps atomics and closes descriptors.
         unsafe {
@@ -287,11 +367,11 @@ mod tests {
         assert!(child.status().expect("the child ran").success());
         assert!(lock.is_held());
         assert!(matches!(
-            DirectoryLock::take(&dir, false),
+            DirectoryLock::take(&dir, false, FileMode::PRIVATE),
             Err(Error::AlreadyOpen { .. })
         ));
         drop(lock);
-        DirectoryLock::take(&dir, false).expect("given free");
+        DirectoryLock::take(&dir, false, FileMode::PRIVATE).expect("given free");
         std::fs::remove_dir_all(&dir).expect("removed");
     }
 }

@@ -20,6 +20,7 @@ use aurora_page::{KeyBuf, crc32c};
 use aurora_store::{Disk, DiskFile, OpenMode};
 
 use crate::error::Error;
+use crate::io::permissions::{FileMode, ModeDisk};
 
 /// Directory of the runs, below the cluster's. Empty but for the moment in which a run is made.
 const SORT_DIR: &str = "sort";
@@ -90,6 +91,19 @@ impl Sorter {
             runs: Vec::new(),
             rows: 0,
             bytes: 0,
+        }
+    }
+
+    /// The same with files in the system's temporary directory, which only this user can read.
+    pub(crate) fn temporary(memory_bytes: usize) -> Sorter {
+        let (disk, dir) = (
+            Arc::new(ModeDisk::new(FileMode::PRIVATE)),
+            std::env::temp_dir(),
+        );
+        // No subdirectory: it would belong to the first user who sorts.
+        Sorter {
+            dir: dir.clone(),
+            ..Sorter::new(disk, &dir, memory_bytes)
         }
     }
 
@@ -254,7 +268,9 @@ struct RunWriter {
 impl RunWriter {
     fn create(disk: &Arc<dyn Disk>, dir: &Path) -> Result<RunWriter, Error> {
         let io = |source| Error::io(dir, source);
-        disk.create_dir_all(dir).map_err(io)?;
+        if !disk.exists(dir) {
+            disk.create_dir_all(dir).map_err(io)?;
+        }
         let serial = SERIAL.fetch_add(1, Memory::Relaxed);
         let path = dir.join(format!("run-{}-{serial}", std::process::id()));
         let io = |source| Error::io(&path, source);

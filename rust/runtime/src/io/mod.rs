@@ -1,12 +1,17 @@
 //! Files and disks: the OS disk and its wrappers, I/O throttling, the directory lock.
 
+pub(crate) mod access;
 pub(crate) mod aio;
 pub(crate) mod dir_lock;
 pub(crate) mod direct_io;
 pub(crate) mod external_sort;
+pub(crate) mod fault_domains;
 pub(crate) mod io_size;
+pub(crate) mod memory;
+pub(crate) mod mount_table;
 pub(crate) mod os_disk;
 pub(crate) mod parallel;
+pub(crate) mod permissions;
 pub(crate) mod priority;
 pub(crate) mod readonly_disk;
 pub(crate) mod throttle;

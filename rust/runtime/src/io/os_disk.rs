@@ -5,7 +5,7 @@ use std::io;
 use std::num::NonZero;
 use std::ops::Range;
 use std::os::fd::{AsFd, BorrowedFd};
-use std::os::unix::fs::{FileExt, MetadataExt};
+use std::os::unix::fs::{FileExt, MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -52,14 +52,26 @@ impl OsFile {
     }
 }
 
-impl Disk for OsDisk {
-    fn open(&self, path: &Path, mode: OpenMode) -> io::Result<Arc<dyn DiskFile>> {
+impl OsDisk {
+    /// Opens a file. A new one gets these permission bits, less the umask.
+    pub(crate) fn open_with(
+        path: &Path,
+        mode: OpenMode,
+        permissions: u32,
+    ) -> io::Result<Arc<dyn DiskFile>> {
         let mut options = OpenOptions::new();
         options
             .read(true)
             .write(mode != OpenMode::Read)
-            .create_new(mode == OpenMode::Create);
+            .create_new(mode == OpenMode::Create)
+            .mode(permissions);
         Ok(Arc::new(OsFile::new(options.open(path)?, path)))
+    }
+}
+
+impl Disk for OsDisk {
+    fn open(&self, path: &Path, mode: OpenMode) -> io::Result<Arc<dyn DiskFile>> {
+        OsDisk::open_with(path, mode, 0o666)
     }
 
     fn create_dir_all(&self, path: &Path) -> io::Result<()> {

@@ -13,6 +13,7 @@ use std::path::{Path, PathBuf};
 
 use aurora_store::{Disk, atomic_file};
 
+use crate::meta::layout;
 use crate::meta::manifest_store::is_manifest;
 
 /// Name of the mark.
@@ -78,7 +79,7 @@ pub(crate) fn clear(disk: &dyn Disk, dir: &Path, places: &[String]) -> io::Resul
         .map(|place| dir.join(place))
         .filter(|place| disk.exists(place))
     {
-        for name in disk.list(&place)? {
+        for name in layout::contents(disk, &place)? {
             let entry = place.join(name);
             disk.remove_file(&entry)
                 .or_else(|_| disk.remove_dir_all(&entry))?;

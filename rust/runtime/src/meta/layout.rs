@@ -18,7 +18,7 @@ use std::path::{Path, PathBuf};
 
 use aurora_control::placement::COPIES_PER_ZONE;
 use aurora_proto::NodeInfo;
-use aurora_store::Disk;
+use aurora_store::{Disk, IDENTITY_FILE, is_placeholder};
 
 /// Directory of a hot log.
 pub(crate) const LOG_DIR: &str = "log";
@@ -36,7 +36,7 @@ pub(crate) const OF_CLUSTER: [&str; 7] = [
 
 /// What a node has in its directory, besides manifests.
 const OF_NODE: [&str; 11] = [
-    "identity",
+    IDENTITY_FILE,
     "identity.new",
     "state",
     "state.new",
@@ -68,6 +68,24 @@ pub(crate) fn make_dir(disk: &dyn Disk, dir: &Path) -> io::Result<()> {
     unsynced
         .into_iter()
         .try_for_each(|path| sync_name(disk, path))
+}
+
+/// The names in a directory, without those that an empty one may have, such as `lost+found`.
+pub(crate) fn contents(disk: &dyn Disk, dir: &Path) -> io::Result<Vec<String>> {
+    let mut names = disk.list(dir)?;
+    names.retain(|name| !is_placeholder(name));
+    Ok(names)
+}
+
+/// Removes a node's files from its directory. That stays: it may be a mount point, and others may have theirs there.
+pub(crate) fn clear_node(disk: &dyn Disk, dir: &Path) -> io::Result<()> {
+    let mut names = disk.list(dir)?;
+    names.retain(|name| is_of_node(name));
+    for entry in names.into_iter().map(|name| dir.join(name)) {
+        disk.remove_file(&entry)
+            .or_else(|_| disk.remove_dir_all(&entry))?;
+    }
+    disk.sync_dir(dir)
 }
 
 /// Makes the name of a directory durable, where the one that holds it may be read.

@@ -16,9 +16,14 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::thread::ScopedJoinHandle;
 
-use aurora_proto::{Manifest, ManifestError, MetaError, MetaStore};
-use aurora_store::{Disk, atomic_file};
+use aurora_proto::{Manifest, ManifestError, MetaError, MetaStore, NodeInfo};
+use aurora_store::{Disk, IDENTITY_FILE, atomic_file, is_unlinkable};
 use parking_lot::Mutex;
+
+use crate::error::Error;
+use crate::io::access::is_refusal;
+use crate::io::dir_lock::LOCK_FILE;
+use crate::meta::layout;
 
 /// The setting that keeps the read window, in microseconds.
 pub(crate) const WINDOW_KEY: &str = "window_us";
@@ -89,6 +94,8 @@ impl Meta {
 pub(crate) struct DirMetaStore {
     disk: Arc<dyn Disk>,
     places: Vec<PathBuf>,
+    /// Places whose disks were not mounted at the open. They take no version until they hold a node again.
+    unmounted: Vec<PathBuf>,
     /// The lock on the directory makes this the only writer.
     known: Mutex<Known>,
 }
@@ -100,6 +107,26 @@ struct Known {
     latest: u64,
     /// Places that may have the next one though it failed.
     in_doubt: BTreeSet<usize>,
+}
+
+/// Why no manifest could be read.
+#[derive(Debug)]
+pub(crate) enum Unreadable {
+    /// The process cannot open this path.
+    Refused(PathBuf, io::Error),
+    /// The bytes are not a manifest that this release reads.
+    Content(ManifestError),
+}
+
+impl From<Unreadable> for MetaError {
+    fn from(error: Unreadable) -> MetaError {
+        match error {
+            Unreadable::Refused(path, source) => {
+                MetaError::Store(Box::new(Error::io(&path, source)))
+            }
+            Unreadable::Content(error) => error.into(),
+        }
+    }
 }
 
 /// Why a place did not take a version.
@@ -123,42 +150,62 @@ impl DirMetaStore {
         DirMetaStore {
             disk,
             places,
+            unmounted: Vec::new(),
             known: Mutex::default(),
         }
     }
 
-    /// Any readable manifest below a cluster's directory, to learn where the nodes' directories are: from the directory itself,
-    /// else from two levels below it, where nodes lie by default. An error is the reason why none of those found could be read.
+    /// The same store, which writes nothing below these mount points.
+    pub(crate) fn avoiding(self, unmounted: Vec<PathBuf>) -> DirMetaStore {
+        DirMetaStore { unmounted, ..self }
+    }
+
+    /// Any readable manifest of the cluster in a directory, to learn where the nodes' directories are: from the directory itself,
+    /// and from its own nodes two levels below it, where they lie by default. An error is the reason why none could be read.
     pub(crate) fn discover(
         disk: &Arc<dyn Disk>,
         dir: &Path,
-    ) -> Result<Option<Manifest>, ManifestError> {
-        let mut unreadable = None;
-        let mut places = vec![dir.to_path_buf()];
-        for az in disk.list(dir).unwrap_or_default() {
-            let az = dir.join(az);
-            places.extend(
-                disk.list(&az)
-                    .unwrap_or_default()
-                    .into_iter()
-                    .map(|node| az.join(node)),
-            );
+    ) -> Result<Option<Manifest>, Unreadable> {
+        let has = |place: &Path, name: &str| disk.exists(&place.join(name));
+        if has(dir, IDENTITY_FILE) && has(dir, "layers") {
+            // A node's directory holds manifests, but no cluster.
+            return Ok(None);
         }
+        let below = |dir: &Path| -> Vec<PathBuf> {
+            let names = layout::contents(&**disk, dir).unwrap_or_default();
+            names.into_iter().map(|name| dir.join(name)).collect()
+        };
+        let zones = below(dir).into_iter().filter(|zone| !has(zone, LOCK_FILE));
+        let nodes = zones.flat_map(|zone| below(&zone));
+        let mut held = versions_in(disk, dir)?;
+        for place in nodes.filter(|place| has(place, IDENTITY_FILE)) {
+            // The nodes of another cluster may lie here too.
+            let is_here = |info: &NodeInfo| {
+                layout::node_dir(dir, info) == place
+                    && (Path::new(&info.path).is_relative() || has(dir, LOCK_FILE))
+            };
+            let mut versions = versions_in(disk, &place).unwrap_or_default();
+            versions.retain(|held| {
+                held.as_ref()
+                    .map_or(true, |found| found.nodes.iter().any(is_here))
+            });
+            held.append(&mut versions);
+        }
+        let mut unreadable = None;
         let mut best: Option<Manifest> = None;
-        for place in places {
-            for held in versions_in(disk, &place) {
-                match held {
-                    Ok(manifest) if best.as_ref().is_none_or(|b| b.version < manifest.version) => {
-                        best = Some(manifest)
-                    }
-                    Ok(_) => {}
-                    Err(error) => unreadable = Some(error),
+        for held in held {
+            match held {
+                Ok(manifest) if best.as_ref().is_none_or(|b| b.version < manifest.version) => {
+                    best = Some(manifest)
                 }
+                Ok(_) => {}
+                Err(error) => unreadable = Some(error),
             }
         }
         match (best, unreadable) {
-            (_, Some(error @ ManifestError::NewerFormat { .. })) => Err(error),
-            (None, Some(error)) => Err(error),
+            (_, Some(error @ ManifestError::NewerFormat { .. })) | (None, Some(error)) => {
+                Err(Unreadable::Content(error))
+            }
             (best, _) => Ok(best),
         }
     }
@@ -171,6 +218,8 @@ impl DirMetaStore {
     /// The newest version and how many places hold it. A change that failed may have left another content with the same number
     /// behind: the one of the later epoch counted, or the one that more places hold.
     fn newest(&self) -> Result<Option<(Manifest, usize)>, MetaError> {
+        let read = |place: &PathBuf| versions_in(&self.disk, place);
+        let versions: Vec<_> = self.places.iter().map(read).collect::<Result<_, _>>()?;
         let readable = self
             .places
             .iter()
@@ -185,11 +234,7 @@ impl DirMetaStore {
         }
         let mut newest: Vec<(Manifest, usize)> = Vec::new();
         let mut unreadable = None;
-        for held in self
-            .places
-            .iter()
-            .flat_map(|place| versions_in(&self.disk, place))
-        {
+        for held in versions.into_iter().flatten() {
             let manifest = match held {
                 Ok(manifest) => manifest,
                 Err(error @ ManifestError::NewerFormat { .. }) => return Err(error.into()),
@@ -276,6 +321,11 @@ impl DirMetaStore {
     fn write_one(&self, place: &Path, version: u64, bytes: &[u8]) -> Result<(), Refusal> {
         let (temp, target) = (place.join(TEMP), place.join(name_of(version)));
         let prepared = || {
+            let was_unmounted = self.unmounted.iter().any(|dir| dir == place);
+            if was_unmounted && !self.disk.exists(&place.join(IDENTITY_FILE)) {
+                let fault = format!("the disk of {} is not mounted", place.display());
+                return Err(io::Error::new(io::ErrorKind::NotFound, fault));
+            }
             if self.disk.exists(&target) {
                 // A damaged file of the same version stands in the way; this holder's content is the version's only one.
                 self.disk.remove_file(&target)?;
@@ -287,8 +337,11 @@ impl DirMetaStore {
             in_doubt: false,
         })?;
         let named = || {
-            self.disk.link(&temp, &target)?;
-            self.disk.remove_file(&temp)?;
+            match self.disk.link(&temp, &target) {
+                // exFAT, SMB and FUSE may have no hard links. The directory lock keeps other writers away.
+                Err(error) if is_unlinkable(&error) => self.disk.rename(&temp, &target)?,
+                linked => linked.and_then(|()| self.disk.remove_file(&temp))?,
+            }
             self.disk.sync_dir(place)
         };
         named().map_err(|error| Refusal {
@@ -314,7 +367,7 @@ impl DirMetaStore {
 
     /// Removes all but the newest versions; what cannot be removed now goes at the next change.
     fn drop_old(&self, place: &Path) {
-        let versions = numbers_in(&self.disk, place);
+        let versions = numbers_of(&self.disk.list(place).unwrap_or_default());
         for &version in versions.iter().rev().skip(KEPT) {
             let _ = self.disk.remove_file(&place.join(name_of(version)));
         }
@@ -382,8 +435,7 @@ pub(crate) fn is_manifest(name: &str) -> bool {
     name.starts_with(PREFIX)
 }
 
-fn numbers_in(disk: &Arc<dyn Disk>, place: &Path) -> Vec<u64> {
-    let names = disk.list(place).unwrap_or_default();
+fn numbers_of(names: &[String]) -> Vec<u64> {
     let mut numbers: Vec<u64> = names
         .iter()
         .filter_map(|name| name.strip_prefix(PREFIX)?.parse().ok())
@@ -392,18 +444,27 @@ fn numbers_in(disk: &Arc<dyn Disk>, place: &Path) -> Vec<u64> {
     numbers
 }
 
-/// The newest versions of a place, readable or not.
-fn versions_in(disk: &Arc<dyn Disk>, place: &Path) -> Vec<Result<Manifest, ManifestError>> {
-    let read = |version: u64| {
-        let bytes = atomic_file::read(&**disk, &place.join(name_of(version)), u64::MAX).ok()?;
-        Some(Manifest::decode(&bytes))
-    };
-    numbers_in(disk, place)
-        .into_iter()
-        .rev()
-        .take(KEPT + 1)
-        .filter_map(read)
-        .collect()
+/// The newest versions of a place, readable or not. An error if the process cannot open one: it might be the newest.
+fn versions_in(
+    disk: &Arc<dyn Disk>,
+    place: &Path,
+) -> Result<Vec<Result<Manifest, ManifestError>>, Unreadable> {
+    let names = unless_refused(place, disk.list(place))?.unwrap_or_default();
+    let mut versions = Vec::new();
+    for version in numbers_of(&names).into_iter().rev().take(KEPT + 1) {
+        let path = place.join(name_of(version));
+        let bytes = unless_refused(&path, atomic_file::read(&**disk, &path, u64::MAX))?;
+        versions.extend(bytes.map(|bytes| Manifest::decode(&bytes)));
+    }
+    Ok(versions)
+}
+
+/// What was read from a path; `None` if that is missing or damaged.
+fn unless_refused<T>(path: &Path, read: io::Result<T>) -> Result<Option<T>, Unreadable> {
+    match read {
+        Err(error) if is_refusal(&error) => Err(Unreadable::Refused(path.into(), error)),
+        read => Ok(read.ok()),
+    }
 }
 
 #[cfg(test)]

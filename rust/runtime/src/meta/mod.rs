@@ -5,6 +5,7 @@ pub(crate) mod create_cleanup;
 pub(crate) mod deferred_sync;
 pub(crate) mod layout;
 pub(crate) mod manifest_store;
+pub(crate) mod mounts;
 pub(crate) mod path_overlap;
 pub(crate) mod placement;
 pub(crate) mod wal_layout;

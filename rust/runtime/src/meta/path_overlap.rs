@@ -45,7 +45,7 @@ pub(crate) fn is_in_other_home(home: &Path, dir: &Path) -> bool {
 }
 
 /// A path without links and `..`, whose end need not be there.
-fn resolved(path: &Path) -> PathBuf {
+pub(crate) fn resolved(path: &Path) -> PathBuf {
     path.components().fold(PathBuf::from("."), |above, part| {
         let next = above.join(part);
         next.canonicalize()

@@ -7,16 +7,13 @@
 //! ```
 //! Nothing is lost or counted twice: what was given away is empty, and the state of a group is the same however it is cut.
 
-use std::path::Path;
 use std::sync::Arc;
 
 use aurora_page::KeyBuf;
 use aurora_scan::{Job, Partial, ScanError};
-use aurora_store::Disk;
 
 use crate::error::Error;
 use crate::io::external_sort::{Merge, SortedRow, Sorter};
-use crate::io::os_disk::OsDisk;
 use crate::query::Query;
 use crate::storage::Storage;
 
@@ -63,8 +60,7 @@ fn sorter(storage: &Storage, memory_max: usize) -> Sorter {
     let memory = memory_max / 4;
     if storage.read_only.is_some() {
         // Nothing is written to a directory that is open for reading.
-        let disk: Arc<dyn Disk> = Arc::new(OsDisk);
-        return Sorter::new(disk, Path::new(&std::env::temp_dir()), memory);
+        return Sorter::temporary(memory);
     }
     Sorter::new(storage.disk.clone(), &storage.dir, memory)
 }

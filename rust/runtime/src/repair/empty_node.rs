@@ -1,40 +1,47 @@
 //! Creates an empty node in place of a lost one, during recovery or a rebuild.
 
-use std::path::{Path, PathBuf};
+use std::io;
+use std::path::Path;
 use std::sync::Arc;
 
 use aurora_control::Seen;
 use aurora_proto::{Manifest, NodeInfo};
-use aurora_store::{Disk, NodeIdentity, NodeStore};
+use aurora_store::{NodeIdentity, NodeStore};
 
 use crate::error::Error;
 use crate::meta::layout;
+use crate::meta::mounts::Mount;
 use crate::node::Node;
 use crate::node::copy_replay::{empty_states, restore_copies};
+use crate::repair::set_aside::set_aside;
 use crate::storage::site::{Site, identity, node_config};
 
-/// What is where a node should be. Device numbers change between mounts: living neighbours of the same recorded device tell what
-/// its number is now.
-pub(crate) fn probe_node(site: &Site, info: &NodeInfo, found: &[Arc<Node>]) -> Seen {
+/// What is where a node should be. A node is lost, and may be rebuilt, only if its disk or a replacement is mounted.
+pub(crate) fn probe_node(
+    site: &Site,
+    manifest: &Manifest,
+    info: &NodeInfo,
+    found: &[Arc<Node>],
+) -> Seen {
     if found.iter().any(|node| node.id() == info.id) {
         return Seen::Living;
     }
-    let dir = layout::node_dir(&site.dir, info);
-    let standing = dir.ancestors().find(|path| site.disk.exists(path));
-    let Some(device) = standing.and_then(|path| site.disk.device_of(path).ok()) else {
+    let (disk, dir) = (&*site.disk, layout::node_dir(&site.dir, info));
+    let Some(mount) = Mount::of(disk, &dir) else {
         return Seen::Unknown;
     };
-    let mut neighbours = found
-        .iter()
-        .filter(|node| node.info.device == info.device)
-        .peekable();
-    let renumbered = neighbours.peek().is_some();
-    match neighbours.any(|node| node.device == device) {
+    // Without a record, living nodes that were created on the same device tell what its number is now.
+    let neighbour = found.iter().find(|node| node.info.device == info.device);
+    let device = neighbour.map_or(info.device, |node| node.device);
+    let is_mounted = mount.is_for(disk, manifest, &site.dir, info, device);
+    // Another disk that holds another node was mounted here by mistake.
+    let is_other = |found: NodeIdentity| (found.cluster, found.node) != (manifest.cluster, info.id);
+    let is_mixed_up = mount.device != device && NodeIdentity::read(disk, &dir).is_ok_and(is_other);
+    match is_mounted && !is_mixed_up {
         true => Seen::Lost {
             device: info.device,
         },
-        false if renumbered => Seen::Unknown,
-        false => Seen::Lost { device },
+        false => Seen::Unknown,
     }
 }
 
@@ -46,10 +53,10 @@ pub(crate) fn create_empty_node(
     installed: u64,
 ) -> Result<Node, Error> {
     let dir = layout::node_dir(&site.dir, info);
-    if site.disk.exists(&dir) {
-        set_aside(site, manifest, info, &dir)?;
-    }
     let io = |source| Error::io(&dir, source);
+    if site.disk.exists(&dir) {
+        make_way(site, manifest, info, &dir).map_err(io)?;
+    }
     layout::make_dir(&*site.disk, &dir).map_err(io)?;
     let made = NodeStore::create(
         site.disk.clone(),
@@ -64,41 +71,21 @@ pub(crate) fn create_empty_node(
     });
     let store = begun.inspect_err(|_| {
         // Half a node would be set aside as if it had been one; when it cannot even be removed, it is.
-        let _ = site.disk.remove_dir_all(&dir);
+        let _ = layout::clear_node(&*site.disk, &dir);
     })?;
     let copies = restore_copies(manifest, info.id, &store, &[])?;
     let device = site.disk.device_of(&dir).map_err(io)?;
     Ok(Node::new(info.clone(), dir, device, store, copies))
 }
 
-/// What is in the way of a rebuilt node is kept beside it, for whoever wants to know what happened to it: it may hold the last
-/// copy of something, so nothing that was set aside earlier is overwritten. Only what an earlier attempt at rebuilding left goes.
-fn set_aside(site: &Site, manifest: &Manifest, info: &NodeInfo, dir: &Path) -> Result<(), Error> {
-    let io = |source| Error::io(dir, source);
+/// Sets aside what is in the way of a rebuilt node. Only what an earlier attempt at rebuilding left is removed.
+fn make_way(site: &Site, manifest: &Manifest, info: &NodeInfo, dir: &Path) -> io::Result<()> {
     let attempt = |found: NodeIdentity| {
         (found.cluster, found.node) == (manifest.cluster, info.id)
             && found.incarnation >= info.incarnation
     };
-    if NodeIdentity::read(&*site.disk, dir).is_ok_and(attempt) {
-        return site.disk.remove_dir_all(dir).map_err(io);
+    match NodeIdentity::read(&*site.disk, dir).is_ok_and(attempt) {
+        true => layout::clear_node(&*site.disk, dir),
+        false => set_aside(&*site.disk, dir),
     }
-    let free = (1..)
-        .map(|n| kept_name(dir, n))
-        .find(|kept| !site.disk.exists(kept));
-    free.map_or(Ok(()), |kept| site.disk.rename(dir, &kept))
-        .map_err(io)
-}
-
-/// The name under which a node's directory is kept that was in the way.
-fn kept_name(dir: &Path, n: usize) -> PathBuf {
-    let mut name = dir.as_os_str().to_owned();
-    name.push(format!(".damaged-{n}"));
-    PathBuf::from(name)
-}
-
-/// How many directories of a node are kept aside.
-pub(crate) fn set_aside_already(disk: &dyn Disk, dir: &Path) -> usize {
-    (1..)
-        .take_while(|n| disk.exists(&kept_name(dir, *n)))
-        .count()
 }

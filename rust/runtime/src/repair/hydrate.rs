@@ -169,6 +169,7 @@ impl Hydration<'_> {
         if self.device.has_held() {
             return Err(Error::DiskFull {
                 path: self.to.dir.clone(),
+                shortage: self.device.shortage(),
             });
         }
         Ok(io)

@@ -10,6 +10,7 @@ pub(crate) mod node_admin;
 pub(crate) mod node_rebuild;
 pub(crate) mod rebalance;
 pub(crate) mod scheduler;
+mod set_aside;
 pub(crate) mod verify;
 mod wal;
 

@@ -19,6 +19,7 @@ use parking_lot::MutexGuard;
 use crate::error::Error;
 use crate::meta::layout::{self, NodePlacement};
 use crate::meta::manifest_store::Meta;
+use crate::meta::mounts;
 use crate::meta::path_overlap::{check_no_overlap, is_in_other_home};
 use crate::meta::wal_layout;
 use crate::node::Node;
@@ -93,7 +94,8 @@ impl Repair {
         let tails = tails_with(&meta.manifest, &info);
         let next = meta.manifest.with_nodes(nodes).spread();
         let next = next.with_tail_nodes(tails);
-        let next = wal_layout::with_node(next, &info, joins.as_deref());
+        let mut next = wal_layout::with_node(next, &info, joins.as_deref());
+        mounts::note(&mut next, &*site.disk, &site.dir, NodeSet::one(info.id));
         let identity = identity(&next, &info);
         let store = NodeStore::create(site.disk.clone(), &dir, identity, node_config(&next))?;
         let is_new = joins.is_none();
@@ -198,9 +200,9 @@ impl Repair {
             && !is_in_other_home(&site.dir, &dir)
             && !has_pages(site, &dir)
         {
-            clear(site, &dir)?;
+            layout::clear_node(&*site.disk, &dir).map_err(io)?;
         }
-        if !site.disk.list(&dir).map_err(io)?.is_empty() {
+        if !layout::contents(&*site.disk, &dir).map_err(io)?.is_empty() {
             return Err(Error::invalid("path", "an empty directory", dir.display()));
         }
         Ok(NodeInfo {
@@ -237,7 +239,7 @@ impl Repair {
             .events
             .note("node removed", &info.path, None, None);
         // Where it cannot be emptied, its device is not there, or refuses: nobody needs what is left.
-        let _ = clear(&site, &layout::node_dir(&site.dir, &info));
+        let _ = layout::clear_node(&*site.disk, &layout::node_dir(&site.dir, &info));
         Ok(())
     }
 
@@ -302,18 +304,4 @@ fn has_pages(site: &Site, dir: &Path) -> bool {
         let names = site.disk.list(&dir.join(folder));
         names.map_or_else(|error| error.kind() != NotFound, |names| !names.is_empty())
     })
-}
-
-/// Removes a node's files from its directory. That stays: it may be a mount point, and others may have theirs there.
-fn clear(site: &Site, dir: &Path) -> Result<(), Error> {
-    let io = |source| Error::io(dir, source);
-    let names = site.disk.list(dir).map_err(io)?;
-    for name in names.into_iter().filter(|name| layout::is_of_node(name)) {
-        let entry = dir.join(name);
-        let removed = site.disk.remove_file(&entry);
-        removed
-            .or_else(|_| site.disk.remove_dir_all(&entry))
-            .map_err(io)?;
-    }
-    site.disk.sync_dir(dir).map_err(io)
 }

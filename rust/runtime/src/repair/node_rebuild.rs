@@ -29,8 +29,9 @@ use crate::error::Error;
 use crate::meta::layout;
 use crate::node::Node;
 use crate::repair::Repair;
-use crate::repair::empty_node::{create_empty_node, probe_node, set_aside_already};
+use crate::repair::empty_node::{create_empty_node, probe_node};
 use crate::repair::scheduler::RepairTask;
+use crate::repair::set_aside::set_aside_already;
 use crate::storage::site::{Site, identity};
 use crate::volume::log_device::{Device, device_of};
 
@@ -314,7 +315,8 @@ impl Repair {
                     Some(device) if device == node.device => Seen::Lost {
                         device: info.device,
                     },
-                    _ => Seen::Unknown,
+                    // A disk that was swapped while the cluster is open has another number.
+                    _ => probe_node(site, manifest, info, &[]),
                 }
             }
             None if NodeIdentity::read(&*site.disk, &dir)
@@ -322,7 +324,7 @@ impl Repair {
             {
                 Seen::Unknown
             }
-            None => probe_node(site, info, living),
+            None => probe_node(site, manifest, info, living),
         }
     }
 
@@ -373,7 +375,10 @@ impl Repair {
         }
         let _io = device.io_unless_stalled()?;
         if device.has_held() {
-            return Err(Error::DiskFull { path });
+            return Err(Error::DiskFull {
+                path,
+                shortage: device.shortage(),
+            });
         }
         device.append(&[LogEntry::Anew {
             node: info.id,
@@ -513,6 +518,7 @@ fn check_log(dir: &Path, device: &Device) -> Result<(), Error> {
         )),
         None if device.has_held() => Err(Error::DiskFull {
             path: log.dir().to_path_buf(),
+            shortage: device.shortage(),
         }),
         None => Ok(()),
     }

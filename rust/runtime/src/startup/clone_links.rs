@@ -15,6 +15,7 @@ use aurora_store::Disk;
 
 use crate::error::Error;
 use crate::io::dir_lock::{self, DirectoryLock};
+use crate::io::permissions::FileMode;
 use crate::node::Node;
 use crate::startup::create::random_u64;
 
@@ -52,7 +53,11 @@ impl LinkDir {
             _lock: None,
         };
         // Before it comes to where others clear away.
-        link_dir._lock = Some(DirectoryLock::take(&link_dir.dir, false)?);
+        link_dir._lock = Some(DirectoryLock::take(
+            &link_dir.dir,
+            false,
+            FileMode::PRIVATE,
+        )?);
         let outside = home.parent().map(|parent| parent.join(&name));
         if let Some(outside) = outside
             && disk.rename(&link_dir.dir, &outside).is_ok()

@@ -15,7 +15,7 @@ use crate::error::Error;
 use crate::meta::manifest_store::{DirMetaStore, WINDOW_KEY};
 use crate::meta::path_overlap::check_no_overlap;
 use crate::meta::wal_layout::{self, WalMode};
-use crate::meta::{create_cleanup, layout, placement};
+use crate::meta::{create_cleanup, layout, mounts, placement};
 use crate::node::Node;
 use crate::options::{OpenOptions, SEGMENT_BYTES_DEFAULT};
 use crate::startup::open::Opened;
@@ -130,9 +130,7 @@ pub(crate) fn announce(site: &Site, options: &OpenOptions) -> Result<(), Error> 
         .map(|place| site.dir.join(&place.path))
         .filter(|dir| site.disk.exists(dir))
     {
-        if !site
-            .disk
-            .list(&dir)
+        if !layout::contents(&*site.disk, &dir)
             .map_err(|source| Error::io(&dir, source))?
             .is_empty()
         {
@@ -180,6 +178,7 @@ fn first_manifest(site: &Site, options: &OpenOptions) -> Result<Manifest, Error>
         created_us: wall_us(),
     });
     assign_wals(site, options, &mut manifest, options.wal)?;
+    mounts::note_all(&mut manifest, &*site.disk, &site.dir);
     let manifest = match options.tails {
         Some(true) => manifest.with_tails(),
         _ => manifest,
@@ -198,7 +197,7 @@ pub(crate) fn make_directories(site: &Site, options: &OpenOptions) -> Result<Vec
         let dir = site.dir.join(path);
         let make = || {
             layout::make_dir(&*site.disk, &dir)?;
-            if !site.disk.list(&dir)?.is_empty() {
+            if !layout::contents(&*site.disk, &dir)?.is_empty() {
                 return Ok(None);
             }
             site.disk.device_of(&dir).map(Some)

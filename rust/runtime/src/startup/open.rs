@@ -12,10 +12,11 @@ use aurora_store::{Disk, MemDisk};
 use crate::error::Error;
 use crate::io::dir_lock::DirectoryLock;
 use crate::io::os_disk::OsDisk;
+use crate::io::permissions::{FileMode, ModeDisk};
 use crate::io::readonly_disk::ReadOnlyDisk;
 use crate::meta::create_cleanup;
-use crate::meta::layout;
-use crate::meta::manifest_store::DirMetaStore;
+use crate::meta::manifest_store::{DirMetaStore, Unreadable, is_manifest};
+use crate::meta::{layout, mounts};
 use crate::node::Node;
 use crate::options::OpenOptions;
 use crate::startup::create::create;
@@ -98,7 +99,8 @@ pub(crate) fn prepare_site(options: &OpenOptions) -> Result<Site, Error> {
             .map_err(|source| Error::io(&dir, source))?;
         return Ok(Site::new(disk, dir, None));
     };
-    let disk: Arc<dyn Disk> = Arc::new(OsDisk);
+    let mode = file_mode(path, options);
+    let disk: Arc<dyn Disk> = Arc::new(ModeDisk::new(mode));
     if path.exists() && !path.is_dir() {
         return Err(not_a_cluster(path, "a file"));
     }
@@ -106,19 +108,33 @@ pub(crate) fn prepare_site(options: &OpenOptions) -> Result<Site, Error> {
         if !options.create || options.read_only {
             return Err(not_a_cluster(path, "a path that does not exist"));
         }
-        layout::make_dir(&*disk, path).map_err(|source| Error::io(path, source))?;
+        layout::make_dir(&OsDisk, path).map_err(|source| Error::io(path, source))?;
     }
     let dir = path
         .canonicalize()
         .map_err(|source| Error::io(path, source))?;
     if !dir.join(crate::io::dir_lock::LOCK_FILE).exists() {
         refuse_foreign(&disk, &dir, options)?;
+        // Gives the directory of a new cluster its mode.
+        disk.create_dir_all(&dir)
+            .map_err(|source| Error::io(&dir, source))?;
     }
     let lock = match options.read_only {
         true => DirectoryLock::share(&dir)?,
-        false => Some(DirectoryLock::take(&dir, options.takeover)?),
+        false => Some(DirectoryLock::take(&dir, options.takeover, mode)?),
     };
     Ok(Site::new(disk, dir, lock))
+}
+
+/// An existing cluster keeps the mode that its manifests have.
+fn file_mode(dir: &Path, options: &OpenOptions) -> FileMode {
+    let names = OsDisk.list(dir).unwrap_or_default();
+    let newest = names.iter().rfind(|name| is_manifest(name));
+    let existing = newest.and_then(|name| FileMode::of(&dir.join(name)));
+    existing.unwrap_or(match options.private {
+        true => FileMode::PRIVATE,
+        false => FileMode::UMASK,
+    })
 }
 
 fn not_a_cluster(path: &Path, got: &str) -> Error {
@@ -130,7 +146,11 @@ fn not_a_cluster(path: &Path, got: &str) -> Error {
     }
 }
 
-fn manifest_error(dir: &Path, error: ManifestError) -> Error {
+fn manifest_error(dir: &Path, error: Unreadable) -> Error {
+    let error = match error {
+        Unreadable::Refused(path, source) => return Error::io(&path, source),
+        Unreadable::Content(error) => error,
+    };
     match error {
         ManifestError::NewerFormat { expected, got } => Error::NewerFormat {
             path: dir.to_path_buf(),
@@ -161,7 +181,7 @@ pub(crate) fn check_empty(
     dir: &Path,
     options: &OpenOptions,
 ) -> Result<(), Error> {
-    let names = disk.list(dir).map_err(|source| Error::io(dir, source))?;
+    let names = layout::contents(&**disk, dir).map_err(|source| Error::io(dir, source))?;
     let unfinished = create_cleanup::marked(&**disk, dir)
         .map_err(|source| Error::io(dir, source))?
         .is_some();
@@ -250,7 +270,8 @@ fn newest(
 ) -> Result<(DirMetaStore, Manifest), Error> {
     loop {
         let places = layout::places(&site.dir, &known.nodes);
-        let meta = DirMetaStore::new(site.disk.clone(), places.clone());
+        let unmounted = mounts::unmounted(&*site.disk, &known, &site.dir);
+        let meta = DirMetaStore::new(site.disk.clone(), places.clone()).avoiding(unmounted);
         let latest = match read_only {
             true => meta.peek_latest(),
             false => meta.read_latest(),
@@ -315,7 +336,10 @@ fn too_few_places(site: &Site, known: &Manifest, error: MetaError) -> Error {
     if !matches!(error, MetaError::TooFew { .. }) {
         return error.into();
     }
-    let here = |info: &&NodeInfo| site.disk.list(&layout::node_dir(&site.dir, info)).is_ok();
+    let here = |info: &&NodeInfo| {
+        let names = layout::contents(&*site.disk, &layout::node_dir(&site.dir, info));
+        names.is_ok_and(|names| !names.is_empty())
+    };
     let living: NodeSet = known
         .nodes
         .iter()

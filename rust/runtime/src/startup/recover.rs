@@ -15,9 +15,10 @@ use aurora_redo::History;
 use aurora_store::{LogEntry, NodeIdentity, NodeStore, StoreError, Ticket};
 
 use crate::error::Error;
+use crate::io::access::check_access;
 use crate::meta::manifest_store::DirMetaStore;
 use crate::meta::placement::groups_of;
-use crate::meta::{clean_shutdown, layout};
+use crate::meta::{clean_shutdown, layout, mounts};
 use crate::node::Node;
 use crate::node::copy_replay::restore_copies;
 use crate::options::OpenOptions;
@@ -69,7 +70,7 @@ pub(crate) fn recover(
     let seen: Vec<_> = manifest
         .nodes
         .iter()
-        .map(|info| (info.id, probe_node(&site, info, &found)))
+        .map(|info| (info.id, probe_node(&site, &manifest, info, &found)))
         .collect();
     let replace = match opening(&manifest, &seen, policy) {
         Opening::RecreateAndHydrate { replace, .. } => replace,
@@ -146,6 +147,7 @@ pub(crate) fn recover(
     let mut opened = plan.opened().map_err(Error::corrupt)?;
     clean_shutdown::forget(&mut opened);
     stale_copy::note_opened(&mut opened, &site.dir, &devices, ids(&nodes));
+    mounts::note(&mut opened, &*site.disk, &site.dir, ids(&nodes));
     record_writer_end(&mut opened, &manifest, plan.vdl());
     meta.cas(recovering.version, &opened)?;
     install(&opened, &nodes, &devices)?;
@@ -192,9 +194,10 @@ fn open_node(
     entries: &[LogEntry],
 ) -> Result<Option<Node>, Error> {
     let dir = layout::node_dir(&site.dir, info);
-    match NodeIdentity::read(&*site.disk, &dir) {
+    check_access(&*site.disk, &dir)?;
+    match NodeIdentity::read(&*site.disk, &dir).map_err(Error::from) {
         Ok(found) if found == identity(manifest, info) => {}
-        Err(error @ StoreError::NewerFormat { .. }) => return Err(error.into()),
+        Err(error) if !error.is_loss() => return Err(error),
         Ok(_) | Err(_) => return Ok(None),
     }
     let opened = NodeStore::open(
@@ -204,16 +207,14 @@ fn open_node(
         info.id,
         node_config(manifest),
     );
-    let store = match opened {
+    let store = match opened.map_err(Error::from) {
         Ok(store) => store,
-        Err(error @ StoreError::NewerFormat { .. }) => return Err(error.into()),
-        // Nothing is lost: it comes when the object store answers.
-        Err(error) if error.is_away() => return Err(error.into()),
+        Err(error) if !error.is_loss() => return Err(error),
         Err(_) => return Ok(None),
     };
     let copies = match restore_copies(manifest, info.id, &store, entries) {
         Ok(copies) => copies,
-        Err(error @ Error::Incomplete { .. }) => return Err(error),
+        Err(error) if !error.is_loss() => return Err(error),
         Err(_) => return Ok(None),
     };
     let device = site

@@ -1,12 +1,14 @@
 //! The WALs at an opening: replay, salvage, conversion to another layout, and repair.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use aurora_proto::{Manifest, NodeId};
 use aurora_store::{FoundWals, KnownEnd, LogEntry, WalSet};
 
 use crate::error::Error;
+use crate::io::access::check_access;
+use crate::meta::mounts;
 use crate::meta::wal_layout::{self, DeviceWals, WalMode};
 use crate::storage::site::Site;
 use crate::storage::stale_copy;
@@ -28,6 +30,9 @@ pub(crate) fn open_all(site: &mut Site, manifest: &Manifest) -> Result<Vec<OpenW
             true => stale_copy::known_end(manifest),
             false => KnownEnd::default(),
         };
+        for place in &wals.places {
+            check_access(&*site.disk, &place.dir)?;
+        }
         let found = WalSet::open(site.wal_layout(manifest, &wals), known)?;
         for (index, reason) in found.set.faults() {
             site.note("WAL damaged", &wals.places[index].dir, reason);
@@ -81,8 +86,7 @@ pub(crate) fn prepare(
     wal_layout::choose_mode(recovering, chosen);
     for open in all {
         let layout = open.found.set.layout();
-        let has_place = |dir: &PathBuf| dir.parent().is_some_and(|above| site.disk.exists(above));
-        let is_mounted = open.wals.is_home || has_place(&layout.places[0].dir);
+        let is_mounted = open.wals.is_home || has_place(site, recovering, &layout.places[0].dir);
         if open.is_salvaged && is_mounted {
             open.found.set = layout.clone().salvage(&open.found.entries)?;
         }
@@ -148,7 +152,7 @@ pub(crate) fn make_devices(
         let dir = open.found.set.dir();
         // A WAL inside a node's directory was set aside with it.
         let made = if open.is_lost() || rebuilt.iter().any(|node| dir.starts_with(node)) {
-            if !open.wals.is_home && !dir.parent().is_some_and(|node| site.disk.exists(node)) {
+            if !open.wals.is_home && !has_place(site, manifest, dir) {
                 continue;
             }
             site.create_device(manifest, open.wals).map_err(Error::from)
@@ -162,6 +166,13 @@ pub(crate) fn make_devices(
         }
     }
     Ok(devices)
+}
+
+/// Whether the node of a WAL outside the home disk has its directory, on a disk that is mounted.
+fn has_place(site: &Site, manifest: &Manifest, wal: &Path) -> bool {
+    let unmounted = mounts::unmounted(&*site.disk, manifest, &site.dir);
+    wal.parent()
+        .is_some_and(|node| site.disk.exists(node) && !unmounted.iter().any(|dir| dir == node))
 }
 
 /// The devices of an opening that writes nothing.

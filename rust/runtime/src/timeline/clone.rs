@@ -17,9 +17,8 @@ use aurora_redo::{History, PgId};
 use aurora_store::{Fork, ForkTarget, NodeStore, StoreError, fork_linked};
 
 use crate::error::Error;
-use crate::meta::layout;
 use crate::meta::manifest_store::{DirMetaStore, WINDOW_KEY};
-use crate::meta::wal_layout;
+use crate::meta::{layout, mounts, wal_layout};
 use crate::node::Node;
 use crate::options::OpenOptions;
 use crate::startup::clone_links::{self, CloneLinks};
@@ -237,6 +236,7 @@ pub(crate) fn clone_manifest(
     });
     let wal = options.wal.or(wal_layout::chosen_mode(parent));
     assign_wals(site, options, &mut manifest, wal)?;
+    mounts::note_all(&mut manifest, &*site.disk, &site.dir);
     // Blobs that a clone begins with are of earlier epochs than its own.
     manifest.epoch = parent.epoch + 1;
     // The parent may be a clone of a moment below the floor of its own nodes.

@@ -10,11 +10,13 @@
 
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
+use std::path::Path;
 use std::time::Duration;
 
 use aurora_page::Lsn;
 use aurora_store::LayerKind;
 
+use crate::io::memory;
 use crate::timeline::Timeline;
 
 /// One part in so many is for a window that nobody has chosen.
@@ -125,7 +127,7 @@ impl Timeline {
         for node in self.storage.full() {
             let room = space.entry(node.device).or_insert_with(|| {
                 let free = match self.storage.in_memory {
-                    true => free_memory(),
+                    true => memory::available_bytes(Path::new("/")),
                     false => self.storage.disk.free_bytes(&node.dir).ok(),
                 };
                 DiskSpace {
@@ -144,14 +146,6 @@ impl Timeline {
             space: space.into_values().collect(),
         }
     }
-}
-
-/// What the machine can still give to programs.
-fn free_memory() -> Option<u64> {
-    let told = std::fs::read_to_string("/proc/meminfo").ok()?;
-    let line = told.lines().find_map(|l| l.strip_prefix("MemAvailable:"))?;
-    let kib: u64 = line.trim().strip_suffix("kB")?.trim().parse().ok()?;
-    Some(kib << 10)
 }
 
 #[cfg(test)]

@@ -2,6 +2,7 @@
 
 use aurora_proto::{NodeSet, Volume};
 use aurora_redo::PgId;
+use aurora_store::Shortage;
 
 use super::{EmbeddedVolume, IN_DOUBT};
 use crate::error::Error;
@@ -16,7 +17,10 @@ pub(crate) enum Failure {
     /// Too few copies are left.
     QuorumLost,
     /// No room for the log; goes on when there is.
-    DiskFull { path: std::path::PathBuf },
+    DiskFull {
+        path: std::path::PathBuf,
+        shortage: Shortage,
+    },
     /// The log device failed and is not written again.
     LogFailed { detail: String },
     /// It was opened for reading.
@@ -51,7 +55,10 @@ impl EmbeddedVolume {
         match failure {
             Failure::Fenced { by } => Error::Fenced { by: *by },
             Failure::QuorumLost => self.quorum_lost(),
-            Failure::DiskFull { path } => Error::DiskFull { path: path.clone() },
+            Failure::DiskFull { path, shortage } => Error::DiskFull {
+                path: path.clone(),
+                shortage: *shortage,
+            },
             Failure::LogFailed { detail } => Error::LogFailed {
                 detail: detail.clone(),
             },
@@ -100,9 +107,9 @@ impl EmbeddedVolume {
     }
 
     /// One of several devices is full. Commits go on while the others make a write quorum.
-    pub(crate) fn device_full(&self, path: std::path::PathBuf) {
+    pub(crate) fn device_full(&self, path: std::path::PathBuf, shortage: Shortage) {
         if self.is_blocked_without(self.mute().union(self.full())) {
-            self.fail(Failure::DiskFull { path });
+            self.fail(Failure::DiskFull { path, shortage });
         }
     }
 

@@ -1,7 +1,7 @@
 //! Chooses the leader of each group commit, and hands the lead on.
 
 use aurora_proto::Volume;
-use aurora_store::LogError;
+use aurora_store::{LogError, Shortage};
 
 use super::{EmbeddedVolume, Failure, INTERRUPT_EVERY};
 use crate::sync::atomic::{AtomicBool, Ordering};
@@ -108,8 +108,9 @@ impl EmbeddedVolume {
         match &*devices {
             [only] if batches.is_empty() && !only.has_held() => false,
             [only] => match self.write(only, &batches) {
-                Err(LogError::Full { path, .. }) => {
-                    self.fail(Failure::DiskFull { path });
+                Err(LogError::Full { path, source, .. }) => {
+                    let shortage = Shortage::of(&source);
+                    self.fail(Failure::DiskFull { path, shortage });
                     false
                 }
                 _ => true,

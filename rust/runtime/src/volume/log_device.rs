@@ -9,7 +9,7 @@ use std::time::Duration;
 use aurora_page::Lsn;
 use aurora_proto::{Fresh, NodeId, NodeSet};
 use aurora_redo::PgBatch;
-use aurora_store::{Appended, LogEntry, LogError, WalSet};
+use aurora_store::{Appended, LogEntry, LogError, Shortage, WalSet};
 
 use crate::error::Error;
 use crate::node::Node;
@@ -34,6 +34,8 @@ const IDLE: Duration = Duration::from_millis(200);
 pub(crate) struct Offered {
     pub(crate) entries: Vec<LogEntry>,
     pub(crate) taken: Vec<(Arc<PgBatch>, Arc<Node>, Fresh)>,
+    /// Why the entries are held, if they are.
+    pub(crate) shortage: Shortage,
 }
 
 /// One log device.
@@ -181,6 +183,11 @@ impl Device {
         !self.held.lock().entries.is_empty()
     }
 
+    /// What ran out when the held entries were refused.
+    pub(crate) fn shortage(&self) -> Shortage {
+        self.held.lock().shortage
+    }
+
     pub(crate) fn take_held(&self) -> Offered {
         std::mem::take(&mut self.held.lock())
     }
@@ -237,8 +244,8 @@ impl Device {
             // A failure is on record with the volume.
             let written = volume.write(self, &batches);
             volume.wake_waiters();
-            if let Err(LogError::Full { path, .. }) = written {
-                volume.device_full(path);
+            if let Err(LogError::Full { path, source, .. }) = written {
+                volume.device_full(path, Shortage::of(&source));
                 parker.park(IDLE);
             }
         }

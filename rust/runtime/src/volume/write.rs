@@ -5,7 +5,7 @@ use std::sync::Arc;
 use aurora_page::Lsn;
 use aurora_proto::{Ack, NodeId, Refuse, Volume};
 use aurora_redo::{BlobId, PgBatch};
-use aurora_store::{LogEntry, LogError, Ticket};
+use aurora_store::{LogEntry, LogError, Shortage, Ticket};
 use smallvec::SmallVec;
 
 use super::{COUNTS, EmbeddedVolume, Failure, GONE};
@@ -47,9 +47,18 @@ impl EmbeddedVolume {
         self.offer(&nodes, device, batches, only, &mut offered);
         let appended = match device.append(&offered.entries) {
             Ok(appended) => appended,
-            Err(error @ LogError::Full { .. }) => {
+            Err(LogError::Full {
+                path,
+                needed,
+                source,
+            }) => {
+                offered.shortage = Shortage::of(&source);
                 device.hold(offered);
-                return Err(error);
+                return Err(LogError::Full {
+                    path,
+                    needed,
+                    source,
+                });
             }
             Err(error) => {
                 drop(io);

@@ -42,7 +42,7 @@ fn a_log_that_cannot_grow_says_so_and_goes_on_when_there_is_room() {
     let path = loop {
         match put_bulk(&cluster, &large, written) {
             Ok(()) => written += 1,
-            Err(Error::DiskFull { path }) => break path,
+            Err(Error::DiskFull { path, .. }) => break path,
             Err(other) => panic!("expected DiskFull after {written} rows, got {other}"),
         }
         assert!(written < 10_000, "the disk has room without end");

@@ -18,6 +18,7 @@ use parking_lot::{Mutex, RwLock};
 
 use crate::blob::file::Blob;
 use crate::blob::run::BlobRun;
+use crate::disk::link::link_or_copy;
 use crate::disk::{Disk, OpenMode};
 use crate::error::StoreError;
 
@@ -170,7 +171,7 @@ impl Blobs {
     fn name(&self, id: BlobId) -> Result<(), StoreError> {
         let from = self.place_of(id);
         let to = self.path(id);
-        match self.disk.link(&from, &to) {
+        match link_or_copy(&*self.disk, &from, &to) {
             // It was stored here meanwhile.
             Err(error) if error.kind() == ErrorKind::AlreadyExists => {}
             linked => linked.map_err(StoreError::io(&to))?,

@@ -5,6 +5,7 @@
 //! sectors of 512 bytes, each of which is old or new; a name is durable after `sync_dir` of its directory; a rename
 //! replaces in one step. Nothing is assumed about the order of unsynced writes, nor that bytes read are those written.
 
+pub(crate) mod link;
 pub(crate) mod mem_disk;
 pub(crate) mod mem_file;
 
@@ -49,6 +50,19 @@ pub trait Disk: Send + Sync + fmt::Debug {
     fn free_bytes(&self, path: &Path) -> io::Result<u64>;
     /// Which device a path lies on: equal numbers fail together.
     fn device_of(&self, path: &Path) -> io::Result<u64>;
+}
+
+/// Whether a directory entry is one that a file system or version control puts into an empty directory.
+pub fn is_placeholder(name: &str) -> bool {
+    [
+        "lost+found",
+        ".gitkeep",
+        ".keep",
+        ".snapshot",
+        ".snapshots",
+        ".zfs",
+    ]
+    .contains(&name)
 }
 
 /// An open file; positions are given with every call, so that threads share one.

@@ -1,0 +1,61 @@
+//! The permissions of a directory backup. `object_store` creates files by the umask, so they are narrowed afterwards.
+
+use std::fs::{self, Permissions};
+use std::os::unix::fs::PermissionsExt;
+use std::path::Path;
+
+use aurora_store::is_placeholder;
+
+use crate::format::manifest::FORMAT_NAME;
+
+/// The permission bits of the group and of other users.
+const NOT_OWNER: u32 = 0o077;
+/// Marks a directory that several users share, such as `/tmp`.
+const STICKY: u32 = 0o1000;
+
+/// The permission bits that a backup's new files and directories do not get.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Withheld(u32);
+
+impl Withheld {
+    /// An existing backup keeps the mode of its first file. `private` decides for a new one.
+    pub(super) fn of(root: &Path, private: bool) -> Withheld {
+        Withheld(match mode_of(&root.join(FORMAT_NAME)) {
+            // Whoever may read the files may also enter the directories.
+            Some(mode) => !(mode | (mode & 0o444) >> 2) & NOT_OWNER,
+            None if private => NOT_OWNER,
+            None => 0,
+        })
+    }
+
+    /// Narrows the backup's directory before the first write, unless it has other contents or is shared.
+    pub(super) fn narrow_root(self, root: &Path) {
+        let is_empty = fs::read_dir(root).is_ok_and(|mut entries| {
+            entries.all(|entry| {
+                entry.is_ok_and(|entry| is_placeholder(&entry.file_name().to_string_lossy()))
+            })
+        });
+        if is_empty && mode_of(root).is_some_and(|mode| mode & STICKY == 0) {
+            self.narrow(root);
+        }
+    }
+
+    /// Narrows an object's file, and the directories between it and the backup's.
+    pub(super) fn narrow_object(self, root: &Path, name: &str) {
+        let levels = Path::new(name).ancestors();
+        for level in levels.filter(|level| !level.as_os_str().is_empty()) {
+            self.narrow(&root.join(level));
+        }
+    }
+
+    fn narrow(self, path: &Path) {
+        if let Some(mode) = mode_of(path).filter(|mode| mode & self.0 != 0) {
+            // Some file systems have no permissions, and a mount point may belong to another user.
+            let _ = fs::set_permissions(path, Permissions::from_mode(mode & !self.0));
+        }
+    }
+}
+
+fn mode_of(path: &Path) -> Option<u32> {
+    Some(fs::metadata(path).ok()?.permissions().mode())
+}

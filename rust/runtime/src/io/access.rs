@@ -1,0 +1,35 @@
+//! Tells files that this process cannot open from files that are lost.
+//!
+//! A node that counts as lost is set aside and rebuilt. That must not happen to a sound one because the process lacks a permission,
+//! file descriptors or memory.
+
+use std::io::{self, ErrorKind};
+use std::path::Path;
+
+use aurora_store::{Disk, is_full};
+
+use crate::error::Error;
+
+/// Whether a failure is due to the process or the host, and says nothing about the file.
+pub(crate) fn is_refusal(error: &io::Error) -> bool {
+    is_full(error) || [ErrorKind::PermissionDenied, ErrorKind::OutOfMemory].contains(&error.kind())
+}
+
+/// Fails if the process cannot look into a directory, where every file would seem to be missing.
+pub(crate) fn check_access(disk: &dyn Disk, dir: &Path) -> Result<(), Error> {
+    match disk.list(dir) {
+        Err(error) if is_refusal(&error) => Err(Error::io(dir, error)),
+        _ => Ok(()),
+    }
+}
+
+impl Error {
+    /// Whether this failure to open a node or a WAL means that its files are missing or damaged.
+    pub(crate) fn is_loss(&self) -> bool {
+        match self {
+            Error::Io { source, .. } => !is_refusal(source),
+            Error::DiskFull { .. } | Error::NewerFormat { .. } | Error::Incomplete { .. } => false,
+            _ => true,
+        }
+    }
+}

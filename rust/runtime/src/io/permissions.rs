@@ -1,0 +1,79 @@
+//! The permissions of the files and directories that a cluster creates.
+
+use std::fs::{self, DirBuilder, Permissions};
+use std::io;
+use std::os::unix::fs::{DirBuilderExt, PermissionsExt};
+use std::path::Path;
+use std::sync::Arc;
+
+use aurora_store::{Disk, DiskFile, OpenMode, forward, is_placeholder};
+
+use crate::io::os_disk::OsDisk;
+
+/// The permission bits of the group and of other users.
+const NOT_OWNER: u32 = 0o077;
+/// Marks a directory that several users share, such as `/tmp`.
+const STICKY: u32 = 0o1000;
+
+/// The permission bits of new files. The umask can only remove some of them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct FileMode(pub(crate) u32);
+
+impl FileMode {
+    pub(crate) const PRIVATE: FileMode = FileMode(0o600);
+    pub(crate) const UMASK: FileMode = FileMode(0o666);
+
+    /// The mode of an existing file. The owner can always read and write.
+    pub(crate) fn of(file: &Path) -> Option<FileMode> {
+        let mode = fs::metadata(file).ok()?.permissions().mode();
+        Some(FileMode(mode & FileMode::UMASK.0 | FileMode::PRIVATE.0))
+    }
+
+    /// The matching mode of directories: whoever may read may also enter.
+    fn of_directories(self) -> u32 {
+        self.0 | (self.0 & 0o444) >> 2
+    }
+}
+
+/// The operating system's disk, which creates everything with one mode.
+#[derive(Debug)]
+pub(crate) struct ModeDisk {
+    disk: OsDisk,
+    mode: FileMode,
+}
+
+impl ModeDisk {
+    pub(crate) fn new(mode: FileMode) -> ModeDisk {
+        ModeDisk { disk: OsDisk, mode }
+    }
+
+    /// Makes an empty directory private, such as a fresh mount point. One that belongs to another user keeps its mode; what is
+    /// created in it is still private.
+    fn restrict_if_empty(&self, dir: &Path) -> io::Result<()> {
+        let mode = fs::metadata(dir)?.permissions().mode();
+        let is_open = mode & NOT_OWNER != 0 && mode & STICKY == 0;
+        if is_open && self.list(dir)?.iter().all(|name| is_placeholder(name)) {
+            fs::set_permissions(dir, Permissions::from_mode(mode & !NOT_OWNER))?;
+        }
+        Ok(())
+    }
+}
+
+impl Disk for ModeDisk {
+    forward!(disk: rename, link, remove_file, remove_dir_all);
+    forward!(disk: list, exists, sync_dir, free_bytes, device_of);
+
+    fn open(&self, path: &Path, mode: OpenMode) -> io::Result<Arc<dyn DiskFile>> {
+        OsDisk::open_with(path, mode, self.mode.0)
+    }
+
+    fn create_dir_all(&self, path: &Path) -> io::Result<()> {
+        let mode = self.mode.of_directories();
+        DirBuilder::new().recursive(true).mode(mode).create(path)?;
+        if self.mode == FileMode::PRIVATE {
+            // Some file systems have no permissions.
+            let _ = self.restrict_if_empty(path);
+        }
+        Ok(())
+    }
+}
