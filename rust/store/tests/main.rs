@@ -27,4 +27,5 @@ mod scan_page;
 mod trim_mark_in_torn_stripe;
 mod two_damages_in_one_layer;
 mod vacant;
+mod wal_full;
 mod wal_set;

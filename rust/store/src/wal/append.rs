@@ -77,6 +77,8 @@ struct Part<'a> {
     tail: MutexGuard<'a, Tail>,
     /// The trim mark, if the group starts a stripe, whose header makes the mark durable.
     mark: Option<Position>,
+    /// The first stripe that the group goes to.
+    first: u64,
     pieces: SmallVec<[Piece; 1]>,
     outcome: Result<(), LogError>,
 }
@@ -107,13 +109,16 @@ pub(super) fn append_to_all(
             part.stage(&group);
         }
         parts[0].tail.body = group;
-        write(&mut parts, submit);
+        write(&mut parts, submit)?;
     }
     Ok(parts.into_iter().map(Part::finish).collect())
 }
 
 /// Writes the pieces of each WAL in order: a file must have its first stripe before the next file has one.
-fn write(parts: &mut [Part<'_>], submit: Submit) {
+///
+/// # Errors
+/// [`LogError::Full`] if a write finds no room. Then every WAL has taken the group back.
+fn write(parts: &mut [Part<'_>], submit: Submit) -> Result<(), LogError> {
     let rounds = parts.iter().map(|part| part.pieces.len()).max();
     for round in 0..rounds.unwrap_or(0) {
         let is_due = |part: &Part<'_>| part.outcome.is_ok() && round < part.pieces.len();
@@ -123,12 +128,23 @@ fn write(parts: &mut [Part<'_>], submit: Submit) {
             .collect();
         let results = submit(&writes);
         drop(writes);
+        let mut full = None;
         for (part, written) in parts.iter_mut().filter(|part| is_due(part)).zip(results) {
             if let Err(error) = part.pieces[round].check(written) {
-                part.poison(&error);
+                match part.log.full_or_poisoned(&mut part.tail, error) {
+                    error @ LogError::Full { .. } => full = Some(error),
+                    error => part.outcome = Err(error),
+                }
             }
         }
+        if let Some(full) = full {
+            for part in parts.iter_mut().filter(|part| part.outcome.is_ok()) {
+                part.tail.restore(part.first);
+            }
+            return Err(full);
+        }
     }
+    Ok(())
 }
 
 impl<'a> Part<'a> {
@@ -139,6 +155,7 @@ impl<'a> Part<'a> {
             log,
             tail,
             mark: None,
+            first: 0,
             pieces: SmallVec::new(),
             outcome: poisoned.map_or(Ok(()), Err),
         }
@@ -146,25 +163,22 @@ impl<'a> Part<'a> {
 
     /// Finds the files for a group of `len` bytes.
     fn reserve(&mut self, len: usize) -> Result<(), LogError> {
+        self.log.erase_rolled_back(&mut self.tail)?;
         let (shape, tail) = (&self.log.shape, &self.tail);
-        let first = tail.stripe + u64::from(block::room(tail.at, len) == 0);
+        self.first = tail.stripe + u64::from(block::room(tail.at, len) == 0);
         let last = last_stripe(tail.stripe, tail.at, len);
         if shape.generation(tail.stripe) != shape.generation(last) {
             self.log.release()?;
         }
-        self.pieces = self.log.pieces(first..last + 1)?;
+        self.pieces = self.log.pieces(self.first..last + 1)?;
         Ok(())
     }
 
     fn stage(&mut self, group: &[u8]) {
         let (was, trimmed) = (self.tail.stripe, self.log.points.lock().trimmed);
+        self.tail.save();
         self.log.lay_out(&mut self.tail, group, trimmed);
         self.mark = (self.tail.stripe > was).then_some(trimmed);
-    }
-
-    fn poison(&mut self, error: &LogError) {
-        self.tail.poison = Some(error.to_string());
-        self.outcome = Err(self.log.poison_error(error.to_string()));
     }
 
     /// Publishes the new end, and keeps only the last stripe in memory.
@@ -187,8 +201,8 @@ impl<'a> Part<'a> {
 impl LogDevice {
     /// Writes the entries to the blocks of all nodes and syncs once: when it returns, they are on disk [8].
     ///
-    /// A failed write or sync poisons the device for ever. [`LogError::Full`] is the exception: it is noticed before
-    /// anything is written.
+    /// A failed write or sync poisons the device for ever. [`LogError::Full`] is the exception: the group is not
+    /// written, or is taken back.
     pub fn append(&self, entries: &[LogEntry]) -> Result<Appended, LogError> {
         let end = append_to_all(&[self], entries, one_by_one)?.remove(0)?;
         Ok(Appended::new(entries, end))

@@ -10,6 +10,7 @@ use super::Position;
 use super::block::{self, BLOCK_BYTES, HEADER_BYTES};
 use super::files::LogFiles;
 use super::replay::{self, Replay};
+use super::rollback::Rollback;
 use crate::disk::Disk;
 use crate::error::LogError;
 
@@ -85,6 +86,7 @@ pub(super) struct Tail {
     pub(super) body: Vec<u8>,
     pub(super) scratch: Vec<u8>,
     pub(super) poison: Option<String>,
+    pub(super) rollback: Rollback,
 }
 
 impl Tail {
@@ -97,6 +99,7 @@ impl Tail {
             body: Vec::new(),
             scratch: Vec::new(),
             poison: None,
+            rollback: Rollback::default(),
         }
     }
 

@@ -32,6 +32,7 @@ mod files;
 mod frame;
 mod recovery;
 mod replay;
+mod rollback;
 mod set;
 
 pub use append::Appended;

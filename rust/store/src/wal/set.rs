@@ -126,7 +126,7 @@ impl WalSet {
     /// repaired, and the caller must not count its nodes' acknowledgements: see [`WalSet::faults`].
     ///
     /// # Errors
-    /// [`LogError::Full`] before anything is written; a WAL's error when fewer than half are left.
+    /// [`LogError::Full`] if the group found no room; a WAL's error when fewer than half are left.
     pub fn append(&self, entries: &[LogEntry]) -> Result<Appended, LogError> {
         let _writing = self.writing.lock();
         if let Some(reason) = self.failure() {
@@ -212,6 +212,7 @@ impl WalSet {
     ) -> Result<Arc<LogDevice>, LogError> {
         let dir = &layout.places[index].dir;
         let copy = |source: &LogDevice| {
+            source.erase_rolled_back(&mut source.tail.lock())?;
             let trimmed = source.points.lock().trimmed;
             match &behind {
                 Some(log) => log.copy_from(source)?,

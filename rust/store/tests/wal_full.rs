@@ -1,0 +1,157 @@
+//! A copy-on-write disk refuses even overwrites when it is full. The WALs take groups again once it has room.
+
+use std::io;
+use std::path::Path;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicI64, Ordering};
+
+use aurora_proto::NodeId;
+use aurora_store::{
+    Disk, DiskFile, KnownEnd, LogConfig, LogError, MemDisk, OpenMode, WalLayout, WalPlace, WalSet,
+    forward, one_by_one,
+};
+
+use crate::common::{batches, entry, payload_batch};
+
+/// How a durable write fails once the disk has no room.
+#[derive(Clone, Copy, Debug)]
+enum Failure {
+    /// It changes nothing.
+    Refused,
+    /// Its first half reaches the disk.
+    Torn,
+    /// All of it can be read, but only until a crash.
+    Unsynced,
+    /// As `Unsynced`, but the disk is broken and not full.
+    Broken,
+}
+
+#[derive(Clone, Debug)]
+struct Cow<T> {
+    inner: T,
+    /// The durable writes that still succeed.
+    room: Arc<AtomicI64>,
+    failure: Failure,
+}
+
+impl Disk for Cow<MemDisk> {
+    forward!(inner: create_dir_all, rename, link, remove_file, remove_dir_all);
+    forward!(inner: list, exists, sync_dir, free_bytes, device_of);
+
+    fn open(&self, path: &Path, mode: OpenMode) -> io::Result<Arc<dyn DiskFile>> {
+        let (inner, room, failure) = (
+            self.inner.open(path, mode)?,
+            self.room.clone(),
+            self.failure,
+        );
+        Ok(Arc::new(Cow {
+            inner,
+            room,
+            failure,
+        }))
+    }
+}
+
+impl DiskFile for Cow<Arc<dyn DiskFile>> {
+    forward!(inner: read_exact_at, write_all_at, sync_data, len, set_len, is_linked);
+
+    fn write_durable_at(&self, buf: &[u8], offset: u64) -> io::Result<()> {
+        if self.room.fetch_sub(1, Ordering::Relaxed) > 0 {
+            return self.inner.write_durable_at(buf, offset);
+        }
+        match self.failure {
+            Failure::Refused => {}
+            Failure::Torn => self.inner.write_durable_at(&buf[..buf.len() / 2], offset)?,
+            Failure::Unsynced | Failure::Broken => self.inner.write_all_at(buf, offset)?,
+        }
+        Err(match self.failure {
+            Failure::Broken => io::Error::other("the disk is broken"),
+            _ => io::ErrorKind::StorageFull.into(),
+        })
+    }
+}
+
+fn layout(disk: Arc<dyn Disk>) -> WalLayout {
+    let place = |n: u16| WalPlace {
+        dir: format!("/wal{n}").into(),
+        blocks: (2 * n..2 * n + 2).map(NodeId).collect(),
+        config: LogConfig {
+            file_bytes: 4 * 2 * 4096,
+            spare_files_max: 2,
+        },
+    };
+    WalLayout {
+        disk,
+        places: (0..3).map(place).collect(),
+        salt: 42,
+        submit: one_by_one,
+    }
+}
+
+fn create(failure: Failure) -> (Cow<MemDisk>, WalSet) {
+    let (inner, room) = (MemDisk::faulty(), Arc::new(AtomicI64::new(i64::MAX)));
+    let disk = Cow {
+        inner,
+        room,
+        failure,
+    };
+    let set = WalSet::create(layout(Arc::new(disk.clone()))).unwrap();
+    (disk, set)
+}
+
+fn append(set: &WalSet, lsn: u64, bytes: usize) -> Result<(), LogError> {
+    set.append(&[entry(payload_batch(lsn, bytes), 6)]).map(drop)
+}
+
+/// The groups that an opening finds after a crash now.
+fn after_crash(disk: &Cow<MemDisk>, seed: u64) -> Vec<u64> {
+    let found = WalSet::open(
+        layout(Arc::new(disk.inner.crash(seed))),
+        KnownEnd::default(),
+    )
+    .unwrap();
+    assert_eq!(found.is_sound, [true; 3], "{:?}", found.set.faults());
+    let batches = batches(&found.entries);
+    batches.iter().map(|batch| batch.last_lsn().0).collect()
+}
+
+#[test]
+fn a_group_that_finds_no_room_is_taken_back() {
+    const REFUSED: u64 = 1000;
+    for failure in [Failure::Refused, Failure::Torn, Failure::Unsynced] {
+        let (disk, set) = create(failure);
+        let mut acknowledged = Vec::new();
+        for lsn in 1..=24 {
+            // Within a stripe, over several, and into the next file; in the first WAL, the second or the third.
+            let bytes = [50, 5000, 3000, 20_000][lsn as usize % 4];
+            for room in [lsn as i64 % 3, 0, 1] {
+                disk.room.store(room, Ordering::Relaxed);
+                let refused = append(&set, REFUSED, bytes);
+                assert!(matches!(refused, Err(LogError::Full { .. })), "{refused:?}");
+                let mut found = after_crash(&disk, lsn);
+                found.pop_if(|last| *last == REFUSED);
+                assert_eq!(found, acknowledged, "{failure:?}");
+            }
+            disk.room.store(i64::MAX, Ordering::Relaxed);
+            append(&set, lsn, lsn as usize * 331 % 3000).unwrap();
+            acknowledged.push(lsn);
+            assert_eq!(set.faults(), []);
+            assert_eq!(after_crash(&disk, lsn), acknowledged, "{failure:?}");
+        }
+    }
+}
+
+#[test]
+fn any_other_failure_is_final() {
+    let (disk, set) = create(Failure::Broken);
+    disk.room.store(0, Ordering::Relaxed);
+    assert!(matches!(
+        append(&set, 1, 50),
+        Err(LogError::Poisoned { .. })
+    ));
+    disk.room.store(i64::MAX, Ordering::Relaxed);
+    assert!(matches!(
+        append(&set, 2, 50),
+        Err(LogError::Poisoned { .. })
+    ));
+}
