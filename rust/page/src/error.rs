@@ -112,6 +112,48 @@ pub enum PageError {
     },
 }
 
+impl PageError {
+    /// A [`PageError::Corrupt`].
+    pub(crate) fn corrupt(page: PageId, what: &'static str, expected: usize, got: usize) -> Self {
+        let (expected, got) = (expected as u64, got as u64);
+        PageError::Corrupt {
+            page,
+            what,
+            expected,
+            got,
+        }
+    }
+
+    /// A [`PageError::Full`].
+    pub(crate) fn full(page: PageId, what: &'static str, needed: usize, free: usize) -> Self {
+        PageError::Full {
+            page,
+            what,
+            needed,
+            free,
+        }
+    }
+
+    /// A [`PageError::OutOfRange`].
+    pub(crate) fn out_of_range(page: PageId, what: &'static str, max: usize, got: usize) -> Self {
+        PageError::OutOfRange {
+            page,
+            what,
+            max,
+            got,
+        }
+    }
+
+    /// A [`PageError::Length`].
+    pub(crate) fn length(page: PageId, expected: usize, got: usize) -> Self {
+        PageError::Length {
+            page,
+            expected,
+            got,
+        }
+    }
+}
+
 /// The bytes of a row, or of changes to one, are not what the columns say.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum RowError {

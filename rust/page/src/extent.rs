@@ -78,12 +78,7 @@ pub const fn extents_per_map_page(page_bytes: usize) -> usize {
 pub fn format_extent_map(page: &mut Page, first_extent: u64, count: u32) -> Result<(), PageError> {
     let free = extents_per_map_page(page.bytes().len());
     if count as usize > free {
-        return Err(PageError::Full {
-            page: page.id(),
-            what: "extents",
-            needed: count as usize,
-            free,
-        });
+        return Err(PageError::full(page.id(), "extents", count as usize, free));
     }
     page.reset(PageKind::ExtentMap, ObjectId(0), 0);
     put_u64(page.bytes_mut(), FIRST_AT, first_extent);
@@ -107,13 +102,8 @@ impl<'a> ExtentRef<'a> {
             extents_per_map_page(page.bytes().len()),
         );
         if len > max {
-            let (expected, got) = (max as u64, len as u64);
-            return Err(PageError::Corrupt {
-                page: page.id(),
-                what: "extents of a map page, at most",
-                expected,
-                got,
-            });
+            let what = "extents of a map page, at most";
+            return Err(PageError::corrupt(page.id(), what, max, len));
         }
         Ok(ExtentRef { page, len })
     }
@@ -139,13 +129,8 @@ impl<'a> ExtentRef<'a> {
         let (bytes, at) = (self.page.bytes(), entry_at(index));
         let code = bytes[at + STATE_AT];
         let Some(state) = ExtentState::from_code(code) else {
-            let (expected, got) = (ExtentState::Linked as u64, u64::from(code));
-            return Err(PageError::Corrupt {
-                page: self.page.id(),
-                what: "state of an extent, at most",
-                expected,
-                got,
-            });
+            let (what, max) = ("state of an extent, at most", ExtentState::Linked as usize);
+            return Err(PageError::corrupt(self.page.id(), what, max, code.into()));
         };
         Ok(ExtentEntry {
             owner: ObjectId(u64_at(bytes, at + OWNER_AT)),
@@ -172,12 +157,12 @@ impl<'a> ExtentRef<'a> {
             return Ok(());
         }
         let max = self.len.saturating_sub(1);
-        Err(PageError::OutOfRange {
-            page: self.page.id(),
-            what: "an extent",
+        Err(PageError::out_of_range(
+            self.page.id(),
+            "an extent",
             max,
-            got: index,
-        })
+            index,
+        ))
     }
 }
 
@@ -237,12 +222,12 @@ impl<'a> ExtentMut<'a> {
         self.view().check_index(index)?;
         if u64::from(bit) >= EXTENT_PAGES_MAX {
             let max = EXTENT_PAGES_MAX as usize - 1;
-            return Err(PageError::OutOfRange {
-                page: self.page.id(),
-                what: "a page of an extent",
+            return Err(PageError::out_of_range(
+                self.page.id(),
+                "a page of an extent",
                 max,
-                got: bit.into(),
-            });
+                bit.into(),
+            ));
         }
         let at = entry_at(index) + USED_AT;
         let used = change(u64_at(self.page.bytes(), at), 1 << bit);

@@ -57,14 +57,10 @@ impl<'a> InnerRef<'a> {
         page.expect_kind(PageKind::Inner)?;
         let bytes = page.bytes();
         let len = usize::from(u16_at(bytes, LEN_AT));
-        if entry_at(len) > bytes.len() {
-            let (expected, got) = (bytes.len() as u64, entry_at(len) as u64);
-            return Err(PageError::Corrupt {
-                page: page.id(),
-                what: "end of an inner page's entries, at most",
-                expected,
-                got,
-            });
+        let end = entry_at(len);
+        if end > bytes.len() {
+            let what = "end of an inner page's entries, at most";
+            return Err(PageError::corrupt(page.id(), what, bytes.len(), end));
         }
         Ok(InnerRef { page, bytes, len })
     }
@@ -176,14 +172,8 @@ impl<'a> InnerRef<'a> {
 
     /// Checks what the CRC cannot tell: separators lie in the heap and ascend, and the counts agree.
     pub fn verify(&self) -> Result<(), PageError> {
-        let corrupt = |what, expected: usize, got: usize| {
-            Err(PageError::Corrupt {
-                page: self.page.id(),
-                what,
-                expected: expected as u64,
-                got: got as u64,
-            })
-        };
+        let corrupt =
+            |what, expected, got| Err(PageError::corrupt(self.page.id(), what, expected, got));
         if self.level() == 0 {
             return corrupt("level of an inner page, at least", 1, 0);
         }
@@ -249,16 +239,8 @@ impl<'a> InnerMut<'a> {
             || low > page.bytes().len()
             || inner.heap_live() > page.bytes().len() - low
         {
-            let (what, expected) = (
-                "low end of an inner page's heap, at least",
-                entry_at(len) as u64,
-            );
-            return Err(PageError::Corrupt {
-                page: page.id(),
-                what,
-                expected,
-                got: low as u64,
-            });
+            let what = "low end of an inner page's heap, at least";
+            return Err(PageError::corrupt(page.id(), what, entry_at(len), low));
         }
         Ok(InnerMut { page, len })
     }
@@ -283,12 +265,7 @@ impl<'a> InnerMut<'a> {
                 .capacity_bytes()
                 .saturating_sub(self.view().live_bytes());
             let needed = ENTRY_BYTES + key.len();
-            return Err(PageError::Full {
-                page: self.page.id(),
-                what: "bytes",
-                needed,
-                free,
-            });
+            return Err(PageError::full(self.page.id(), "bytes", needed, free));
         }
         if self.view().heap_low() < entry_at(self.len + 1) + key.len() {
             self.compact();
@@ -397,11 +374,6 @@ impl<'a> InnerMut<'a> {
     }
 
     fn out_of_range(&self, what: &'static str, max: usize, got: usize) -> PageError {
-        PageError::OutOfRange {
-            page: self.page.id(),
-            what,
-            max,
-            got,
-        }
+        PageError::out_of_range(self.page.id(), what, max, got)
     }
 }

@@ -35,12 +35,7 @@ pub fn format_overflow(
 ) -> Result<(), PageError> {
     let free = chunk_capacity(page.bytes().len());
     if chunk.len() > free {
-        return Err(PageError::Full {
-            page: page.id(),
-            what: "bytes",
-            needed: chunk.len(),
-            free,
-        });
+        return Err(PageError::full(page.id(), "bytes", chunk.len(), free));
     }
     page.reset(PageKind::Overflow, object, 0);
     let bytes = page.bytes_mut();
@@ -64,13 +59,8 @@ impl<'a> OverflowView<'a> {
         let bytes = page.bytes();
         let (len, max) = (u32_at(bytes, LEN_AT) as usize, chunk_capacity(bytes.len()));
         if len > max {
-            let (expected, got) = (max as u64, len as u64);
-            return Err(PageError::Corrupt {
-                page: page.id(),
-                what: "bytes of an overflow page, at most",
-                expected,
-                got,
-            });
+            let what = "bytes of an overflow page, at most";
+            return Err(PageError::corrupt(page.id(), what, max, len));
         }
         Ok(OverflowView { bytes, len })
     }
@@ -103,12 +93,7 @@ mod tests {
         let error = format_overflow(&mut page, ObjectId(3), PageId(0), &long).unwrap_err();
         assert_eq!(
             error,
-            PageError::Full {
-                page: PageId(9),
-                what: "bytes",
-                needed: long.len(),
-                free: chunk.len()
-            }
+            PageError::full(PageId(9), "bytes", long.len(), chunk.len())
         );
         assert!(page == before);
     }

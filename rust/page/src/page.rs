@@ -109,30 +109,7 @@ impl Page {
     /// The page in bytes that came from a disk or a network: magic, format, id, length and CRC are checked \[7\].
     pub fn from_disk(bytes: Box<[u8]>, id: PageId) -> Result<Page, PageError> {
         check_length(&bytes, id)?;
-        let magic = array_at(&bytes, 0);
-        if magic != MAGIC {
-            return Err(PageError::Magic {
-                page: id,
-                expected: MAGIC,
-                got: magic,
-            });
-        }
-        let format = u16_at(&bytes, FORMAT_AT);
-        if format != FORMAT_VERSION {
-            return Err(PageError::Format {
-                page: id,
-                expected: FORMAT_VERSION,
-                got: format,
-            });
-        }
-        let (expected, got) = (page_crc(&bytes), stored_crc(&bytes));
-        if expected != got {
-            return Err(PageError::Crc {
-                page: id,
-                expected,
-                got,
-            });
-        }
+        check_stored(&bytes, id, (MAGIC, FORMAT_VERSION), page_crc)?;
         let page = Page { bytes };
         page.check_header(id)?;
         Ok(page)
@@ -148,21 +125,12 @@ impl Page {
         }
         let claimed = u32_at(&self.bytes, PAGE_BYTES_AT) as usize;
         if claimed != self.bytes.len() {
-            return Err(PageError::Length {
-                page: id,
-                expected: claimed,
-                got: self.bytes.len(),
-            });
+            return Err(PageError::length(id, claimed, self.bytes.len()));
         }
         let code = self.bytes[KIND_AT];
         if PageKind::from_code(code).is_none() {
-            let (expected, got) = (PageKind::ExtentMap as u64, u64::from(code));
-            return Err(PageError::Corrupt {
-                page: id,
-                what: "kind",
-                expected,
-                got,
-            });
+            let max = PageKind::ExtentMap as usize;
+            return Err(PageError::corrupt(id, "kind", max, code.into()));
         }
         Ok(())
     }
@@ -267,11 +235,41 @@ fn check_length(bytes: &[u8], id: PageId) -> Result<(), PageError> {
     } else {
         32 * 1024
     };
-    Err(PageError::Length {
-        page: id,
-        expected,
-        got: bytes.len(),
-    })
+    Err(PageError::length(id, expected, bytes.len()))
+}
+
+/// Checks the magic number, the format and the CRC of a stored page, plain or sealed, that has a whole header.
+pub(crate) fn check_stored(
+    bytes: &[u8],
+    id: PageId,
+    (known_magic, known_format): ([u8; 4], u16),
+    crc: impl Fn(&[u8]) -> u32,
+) -> Result<(), PageError> {
+    let magic = array_at(bytes, 0);
+    if magic != known_magic {
+        return Err(PageError::Magic {
+            page: id,
+            expected: known_magic,
+            got: magic,
+        });
+    }
+    let format = u16_at(bytes, FORMAT_AT);
+    if format != known_format {
+        return Err(PageError::Format {
+            page: id,
+            expected: known_format,
+            got: format,
+        });
+    }
+    let (expected, got) = (crc(bytes), stored_crc(bytes));
+    if expected != got {
+        return Err(PageError::Crc {
+            page: id,
+            expected,
+            got,
+        });
+    }
+    Ok(())
 }
 
 impl fmt::Debug for Page {

@@ -225,11 +225,7 @@ impl<'r> RowCursor<'r> {
             .get(column / 8)
             .filter(|_| column / 8 < self.bitmap_bytes)
         else {
-            return Err(RowError::Truncated {
-                at: 0,
-                expected: self.bitmap_bytes,
-                got: self.bytes.len(),
-            });
+            return Err(self.short_bitmap());
         };
         self.column += 1;
         if nulls >> (column % 8) & 1 == 1 {
@@ -262,11 +258,7 @@ impl<'r> RowCursor<'r> {
     #[inline]
     pub(crate) fn finish(&self) -> Result<(), RowError> {
         if self.bytes.len() < self.bitmap_bytes {
-            return Err(RowError::Truncated {
-                at: 0,
-                expected: self.bitmap_bytes,
-                got: self.bytes.len(),
-            });
+            return Err(self.short_bitmap());
         }
         if self.at != self.bytes.len() {
             return Err(RowError::Trailing {
@@ -275,6 +267,15 @@ impl<'r> RowCursor<'r> {
             });
         }
         Ok(())
+    }
+
+    #[inline]
+    fn short_bitmap(&self) -> RowError {
+        RowError::Truncated {
+            at: 0,
+            expected: self.bitmap_bytes,
+            got: self.bytes.len(),
+        }
     }
 }
 

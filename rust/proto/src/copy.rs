@@ -201,12 +201,7 @@ impl Copy {
         let CopyState {
             epoch, installed, ..
         } = self.state;
-        if batch.epoch < epoch {
-            return Err(Refuse::StaleEpoch {
-                have: epoch,
-                got: batch.epoch,
-            });
-        }
+        self.check_epoch(batch.epoch)?;
         if batch.epoch > epoch || installed != epoch {
             return Err(Refuse::NotInstalled {
                 have: installed,
@@ -222,16 +217,20 @@ impl Copy {
     /// it believed, a second recovery after a crash would count on records that are nowhere [11].
     pub fn receive_fenced(&mut self, batch: &PgBatch) -> Result<Accepted, Refuse> {
         let CopyState { epoch, .. } = self.state;
-        if batch.epoch < epoch {
-            return Err(Refuse::StaleEpoch {
-                have: epoch,
-                got: batch.epoch,
-            });
-        }
+        self.check_epoch(batch.epoch)?;
         if self.is_open() || batch.epoch > epoch {
             return Err(Refuse::NotFenced { epoch: batch.epoch });
         }
         self.take(batch)
+    }
+
+    /// Refuses an epoch below the one that this copy has promised.
+    fn check_epoch(&self, got: u64) -> Result<(), Refuse> {
+        let have = self.state.epoch;
+        if got < have {
+            return Err(Refuse::StaleEpoch { have, got });
+        }
+        Ok(())
     }
 
     /// A token came back: what it names is on disk.
@@ -357,10 +356,7 @@ impl Copy {
 
     /// Takes an epoch with its History, from a manifest that was written. Log the same before any batch of the epoch.
     pub fn install(&mut self, epoch: u64, history: &Arc<History>) -> Result<(), Refuse> {
-        let have = self.state.epoch;
-        if epoch < have {
-            return Err(Refuse::StaleEpoch { have, got: epoch });
-        }
+        self.check_epoch(epoch)?;
         self.state.epoch = epoch;
         self.state.installed = epoch;
         self.align(history);

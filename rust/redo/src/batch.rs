@@ -54,22 +54,15 @@ impl Last {
     }
 
     fn flags(&self, r: &Record) -> u8 {
-        let mut flags = if r.cpl.is_some() { flag::CPL } else { 0 };
-        flags |= if r.prev_page == Lsn::NONE {
-            flag::NO_PREV_PAGE
-        } else {
-            0
-        };
+        let mut flags = r.flags();
         flags |= if r.origin != self.origin || !self.any {
             flag::ORIGIN
         } else {
             0
         };
-        flags |= match r.prev_pg {
-            Lsn::NONE => flag::NO_PREV_PG,
-            prev if self.any && prev == self.lsn => flag::CHAINED,
-            _ => 0,
-        };
+        if r.prev_pg != Lsn::NONE && self.any && r.prev_pg == self.lsn {
+            flags |= flag::CHAINED;
+        }
         if self.any {
             flags |= if r.lsn == self.lsn.next() {
                 flag::DENSE
@@ -211,19 +204,9 @@ fn take_record(reader: &mut Reader<'_>, bytes: &Bytes, last: &Last) -> Result<Re
         reader.i64()?
     };
     let page = PageId(last.page.0.wrapping_add(page as u64));
-    let prev_page = link(
-        "previous LSN of the page",
-        lsn,
-        flags & flag::NO_PREV_PAGE == 0,
-        reader,
-    )?;
+    let prev_page = link(flag::NO_PREV_PAGE, flags, lsn, reader)?;
     let prev_pg = match flags & flag::CHAINED {
-        0 => link(
-            "previous LSN of the group",
-            lsn,
-            flags & flag::NO_PREV_PG == 0,
-            reader,
-        )?,
+        0 => link(flag::NO_PREV_PG, flags, lsn, reader)?,
         _ => last.lsn,
     };
     let cpl = if flags & flag::CPL != 0 {

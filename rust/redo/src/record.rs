@@ -67,21 +67,18 @@ impl Record {
         size_of::<Record>() + self.op.len()
     }
 
+    /// The flags that the record has by itself, whatever comes before it.
+    #[inline]
+    pub(crate) fn flags(&self) -> u8 {
+        let set = |flag: u8, holds: bool| if holds { flag } else { 0 };
+        set(flag::CPL, self.cpl.is_some())
+            | set(flag::NO_PREV_PAGE, self.prev_page == Lsn::NONE)
+            | set(flag::NO_PREV_PG, self.prev_pg == Lsn::NONE)
+    }
+
     /// Appends the record by itself, for layers that are sorted by page and not by LSN. Batches have their own form.
     pub fn encode_into(&self, out: &mut Vec<u8>) {
-        let mut flags = 0;
-        flags |= if self.cpl.is_some() { flag::CPL } else { 0 };
-        flags |= if self.prev_page == Lsn::NONE {
-            flag::NO_PREV_PAGE
-        } else {
-            0
-        };
-        flags |= if self.prev_pg == Lsn::NONE {
-            flag::NO_PREV_PG
-        } else {
-            0
-        };
-        out.push(flags);
+        out.push(self.flags());
         put_u64(out, self.page.0);
         put_u64(out, self.lsn.0);
         put_u64(out, self.origin.0);
@@ -113,18 +110,8 @@ impl Record {
         let page = PageId(reader.u64()?);
         let lsn = Lsn(reader.u64()?);
         let origin = VolumeId(reader.u64()?);
-        let prev_page = link(
-            "previous LSN of the page",
-            lsn,
-            flags & flag::NO_PREV_PAGE == 0,
-            &mut reader,
-        )?;
-        let prev_pg = link(
-            "previous LSN of the group",
-            lsn,
-            flags & flag::NO_PREV_PG == 0,
-            &mut reader,
-        )?;
+        let prev_page = link(flag::NO_PREV_PAGE, flags, lsn, &mut reader)?;
+        let prev_pg = link(flag::NO_PREV_PG, flags, lsn, &mut reader)?;
         let cpl = if flags & flag::CPL != 0 {
             Some(reader.i64()?)
         } else {
@@ -147,17 +134,22 @@ impl Record {
 }
 
 /// A back link is stored as a distance: at least 1 and below the LSN, so that NONE has no second spelling.
+/// `absent` is the flag that says there is none.
 pub(crate) fn link(
-    field: &'static str,
+    absent: u8,
+    flags: u8,
     lsn: Lsn,
-    present: bool,
     reader: &mut Reader<'_>,
 ) -> Result<Lsn, RedoError> {
-    if !present {
+    if flags & absent != 0 {
         return Ok(Lsn::NONE);
     }
     let distance = reader.u64()?;
     if distance == 0 || distance >= lsn.0 {
+        let field = match absent {
+            flag::NO_PREV_PAGE => "previous LSN of the page",
+            _ => "previous LSN of the group",
+        };
         return Err(RedoError::Order {
             what: "record",
             field,

@@ -43,12 +43,8 @@ impl LeafMut<'_> {
             }
         }
         if heap.len() > leaf.heap_capacity() {
-            return Err(PageError::Corrupt {
-                page: self.page.id(),
-                what: "live bytes of the heap, at most",
-                expected: leaf.heap_capacity() as u64,
-                got: heap.len() as u64,
-            });
+            let (what, max) = ("live bytes of the heap, at most", leaf.heap_capacity());
+            return Err(PageError::corrupt(self.page.id(), what, max, heap.len()));
         }
         Ok(Compacted { heap, places })
     }

@@ -61,12 +61,7 @@ impl<'p> LeafFiller<'p> {
         let shape = Shape::of(page)?;
         if shape.len != 0 || len > shape.capacity {
             let free = shape.capacity - shape.len;
-            return Err(PageError::Full {
-                page: page.id(),
-                what: "rows",
-                needed: len,
-                free,
-            });
+            return Err(PageError::full(page.id(), "rows", len, free));
         }
         let heap_low = page.bytes().len();
         Ok(LeafFiller {
@@ -243,12 +238,7 @@ impl ColumnFiller<'_> {
         }
         let free = self.heap_low - self.heap_start;
         if value.len() > free {
-            return Err(PageError::Full {
-                page: self.page,
-                what: "bytes",
-                needed: value.len(),
-                free,
-            });
+            return Err(PageError::full(self.page, "bytes", value.len(), free));
         }
         self.heap_low -= value.len();
         let (offset, at) = (

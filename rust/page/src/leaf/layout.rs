@@ -121,12 +121,7 @@ impl Shape {
 
     #[cold]
     fn impossible(&self, page: PageId, page_bytes: usize) -> PageError {
-        let wrong = |what, expected: usize, got: usize| PageError::Corrupt {
-            page,
-            what,
-            expected: expected as u64,
-            got: got as u64,
-        };
+        let wrong = |what, expected, got| PageError::corrupt(page, what, expected, got);
         if self.columns == 0 {
             return wrong("columns of a leaf, at least", 1, 0);
         }
@@ -374,7 +369,7 @@ pub(crate) fn new_leaf(
     let (layout, shape) = Layout::plan(id, layout)?;
     let heap_start = shape.heap_start;
     if heap_start > page_bytes {
-        return Err(corrupt(
+        return Err(PageError::corrupt(
             id,
             "end of a layout's columns, at most the page's end",
             page_bytes,
@@ -429,15 +424,6 @@ pub(super) fn reset_zone(bytes: &mut [u8], shape: &Shape, column: usize) {
     put_u64(bytes, shape.zone_at(column) + 8, ZONE_EMPTY.1);
 }
 
-fn corrupt(page: PageId, what: &'static str, expected: usize, got: usize) -> PageError {
-    PageError::Corrupt {
-        page,
-        what,
-        expected: expected as u64,
-        got: got as u64,
-    }
-}
-
 /// Layout bytes whose every number is possible.
 struct Layout<'a> {
     raw: &'a [u8],
@@ -468,7 +454,7 @@ impl<'a> Layout<'a> {
         };
         let expected = layout.key_parts_at() + key_parts * 2;
         if raw.len() != expected {
-            return Err(corrupt(
+            return Err(PageError::corrupt(
                 page,
                 "bytes of a leaf's layout",
                 expected,
@@ -476,7 +462,7 @@ impl<'a> Layout<'a> {
             ));
         }
         if capacity == 0 || columns == 0 {
-            return Err(corrupt(
+            return Err(PageError::corrupt(
                 page,
                 "capacity and columns of a leaf, at least",
                 1,
@@ -492,7 +478,7 @@ impl<'a> Layout<'a> {
             let raw = self.raw_column(column);
             let (code, param) = (raw[2], u16_at(raw, 4));
             if DataType::from_code(code, param).is_none() {
-                return Err(corrupt(
+                return Err(PageError::corrupt(
                     page,
                     "type code of a column, at most",
                     usize::from(code::JSON),
@@ -503,7 +489,7 @@ impl<'a> Layout<'a> {
         for part in 0..self.key_parts {
             let column = usize::from(u16_at(self.raw_key_parts(), part * 2) & !DESCENDING);
             if column >= self.columns {
-                return Err(corrupt(
+                return Err(PageError::corrupt(
                     page,
                     "column of a key part, at most",
                     self.columns - 1,

@@ -95,12 +95,9 @@ fn sources<'c>(
                 from if from == to => Source::Same(column),
                 from if widens(from, to) => Source::Widened { column, from, to },
                 from => {
-                    return Err(PageError::Corrupt {
-                        page: new.page.id(),
-                        what: "type code of a column that a leaf's upgrade widens",
-                        expected: from.code().into(),
-                        got: to.code().into(),
-                    });
+                    let what = "type code of a column that a leaf's upgrade widens";
+                    let (expected, got) = (from.code().into(), to.code().into());
+                    return Err(PageError::corrupt(new.page.id(), what, expected, got));
                 }
             },
         });
@@ -123,10 +120,6 @@ fn check_key(old: &LeafRef<'_>, new: &LeafRef<'_>) -> Result<(), PageError> {
         return Ok(());
     }
     let (expected, got) = (old.key_parts().count(), new.key_parts().count());
-    Err(PageError::Corrupt {
-        page: new.page.id(),
-        what: "key parts that a leaf's upgrade keeps as they are",
-        expected: expected as u64,
-        got: got as u64,
-    })
+    let what = "key parts that a leaf's upgrade keeps as they are";
+    Err(PageError::corrupt(new.page.id(), what, expected, got))
 }

@@ -177,11 +177,6 @@ impl LeafRef<'_> {
     }
 
     fn corrupt(&self, what: &'static str, expected: usize, got: usize) -> PageError {
-        PageError::Corrupt {
-            page: self.page.id(),
-            what,
-            expected: expected as u64,
-            got: got as u64,
-        }
+        PageError::corrupt(self.page.id(), what, expected, got)
     }
 }

@@ -33,15 +33,8 @@ impl<'a> LeafMut<'a> {
     /// Writing relies on the heap's ends where reading does not.
     fn check_heap(&self) -> Result<(), PageError> {
         let (leaf, page_bytes) = (self.view(), self.page.bytes().len());
-        let wrong = |what, expected: usize, got: usize| {
-            let (expected, got) = (expected as u64, got as u64);
-            Err(PageError::Corrupt {
-                page: self.page.id(),
-                what,
-                expected,
-                got,
-            })
-        };
+        let wrong =
+            |what, expected, got| Err(PageError::corrupt(self.page.id(), what, expected, got));
         if leaf.heap_low() < self.shape.heap_start {
             return wrong(
                 "low end of a leaf's heap, at least",
@@ -85,12 +78,7 @@ impl<'a> LeafMut<'a> {
             .check_row(row)
             .map_err(|source| self.row_error(source))?;
         if self.shape.len == self.shape.capacity {
-            return Err(PageError::Full {
-                page: self.page.id(),
-                what: "rows",
-                needed: 1,
-                free: 0,
-            });
+            return Err(PageError::full(self.page.id(), "rows", 1, 0));
         }
         let live = self.view().heap_live() + needed;
         self.check_heap_live(live, needed)?;
@@ -236,11 +224,7 @@ impl<'a> LeafMut<'a> {
             let cell = cursor.next(descriptor.width())?;
             if descriptor.is_var() {
                 // The slot's last row may have left a pointer; its bytes are not this row's.
-                put(
-                    self.page.bytes_mut(),
-                    descriptor.values_at + slot * POINTER_BYTES,
-                    &[0; POINTER_BYTES],
-                );
+                self.clear_pointer(descriptor, slot);
             }
             self.put_cell(slot, column, descriptor, cell);
         }
@@ -310,12 +294,7 @@ impl<'a> LeafMut<'a> {
             return Ok(());
         }
         let free = capacity.saturating_sub(live - needed.min(live));
-        Err(PageError::Full {
-            page: self.page.id(),
-            what: "bytes",
-            needed,
-            free,
-        })
+        Err(PageError::full(self.page.id(), "bytes", needed, free))
     }
 
     fn make_room(&mut self, needed: usize) -> Result<(), PageError> {
@@ -332,14 +311,16 @@ impl<'a> LeafMut<'a> {
             let column = change.map_err(|source| self.row_error(source))?.column;
             let descriptor = self.shape.descriptor(self.page.bytes(), column);
             if descriptor.is_var() {
-                put(
-                    self.page.bytes_mut(),
-                    descriptor.values_at + slot * POINTER_BYTES,
-                    &[0; POINTER_BYTES],
-                );
+                self.clear_pointer(descriptor, slot);
             }
         }
         Ok(())
+    }
+
+    #[inline]
+    fn clear_pointer(&mut self, descriptor: Descriptor, slot: usize) {
+        let at = descriptor.values_at + slot * POINTER_BYTES;
+        put(self.page.bytes_mut(), at, &[0; POINTER_BYTES]);
     }
 
     fn heap_bytes_of(&self, slot: u16) -> usize {
@@ -369,13 +350,13 @@ impl<'a> LeafMut<'a> {
         if slot < shape.capacity {
             return Ok(slot);
         }
-        let (expected, got) = (shape.len as u64, shape.capacity as u64);
-        Err(PageError::Corrupt {
-            page: self.page.id(),
-            what: "live slots",
-            expected,
-            got,
-        })
+        let page = self.page.id();
+        Err(PageError::corrupt(
+            page,
+            "live slots",
+            shape.len,
+            shape.capacity,
+        ))
     }
 
     fn open_rank(&mut self, rank: usize, slot: usize) {
@@ -411,22 +392,17 @@ impl<'a> LeafMut<'a> {
         match self.shape.len.checked_sub(1) {
             Some(last) if rank > last => Err(self.out_of_range(rank, last)),
             Some(_) => Ok(()),
-            None => Err(PageError::OutOfRange {
-                page: self.page.id(),
-                what: "a rank of no rows",
-                max: 0,
-                got: rank,
-            }),
+            None => Err(PageError::out_of_range(
+                self.page.id(),
+                "a rank of no rows",
+                0,
+                rank,
+            )),
         }
     }
 
     fn out_of_range(&self, rank: usize, max: usize) -> PageError {
-        PageError::OutOfRange {
-            page: self.page.id(),
-            what: "a rank",
-            max,
-            got: rank,
-        }
+        PageError::out_of_range(self.page.id(), "a rank", max, rank)
     }
 
     fn row_error(&self, source: RowError) -> PageError {

@@ -20,11 +20,12 @@
 
 use std::borrow::Cow;
 
-use crate::bytes_at::{array_at, put, put_u16, put_u32, put_u64, u16_at, u32_at, u64_at};
+use crate::bytes_at::{put, put_u16, put_u32, put_u64, u32_at, u64_at};
 use crate::crc::{crc32c, crc32c_append};
 use crate::error::PageError;
+use crate::header;
 use crate::ids::{Lsn, ObjectId, PageId, VolumeId};
-use crate::page::{Page, PageKind, is_page_bytes};
+use crate::page::{Page, PageKind, check_stored, is_page_bytes};
 
 const MAGIC: [u8; 4] = *b"ASP1";
 
@@ -48,6 +49,8 @@ const CRC_AT: usize = BODY_BYTES_AT + 4;
 pub const SEALED_HEADER_BYTES: usize = CRC_AT + 4;
 
 const _: () = assert!(SEALED_HEADER_BYTES == 64);
+// `check_stored` finds the format and the CRC where a plain page has them.
+const _: () = assert!(FORMAT_AT == header::FORMAT_AT && CRC_AT == header::CRC_AT);
 
 /// A body is no longer than this many times its page: packed columns are hardly wider than plain ones, and their
 /// directory grows with the columns, as the descriptors of a page do. It bounds what a damaged length can allocate.
@@ -154,51 +157,19 @@ fn compress(body: &[u8]) -> (u8, Cow<'_, [u8]>) {
 /// Checks everything that can be wrong with a frame and gives the body, borrowed if it was not compressed.
 pub(super) fn read(bytes: &[u8], id: PageId) -> Result<(SealedHeader, Cow<'_, [u8]>), PageError> {
     if bytes.len() < SEALED_HEADER_BYTES {
-        return Err(PageError::Length {
-            page: id,
-            expected: SEALED_HEADER_BYTES,
-            got: bytes.len(),
-        });
+        return Err(PageError::length(id, SEALED_HEADER_BYTES, bytes.len()));
     }
-    let magic = array_at(bytes, 0);
-    if magic != MAGIC {
-        return Err(PageError::Magic {
-            page: id,
-            expected: MAGIC,
-            got: magic,
-        });
-    }
-    let format = u16_at(bytes, FORMAT_AT);
-    if format != SEALED_FORMAT_VERSION {
-        return Err(PageError::Format {
-            page: id,
-            expected: SEALED_FORMAT_VERSION,
-            got: format,
-        });
-    }
-    let (expected, got) = (crc(bytes), u32_at(bytes, CRC_AT));
-    if expected != got {
-        return Err(PageError::Crc {
-            page: id,
-            expected,
-            got,
-        });
-    }
+    check_stored(bytes, id, (MAGIC, SEALED_FORMAT_VERSION), crc)?;
     let header = read_header(bytes, id)?;
     let body = read_body(bytes, &header)?;
     Ok((header, body))
 }
 
 fn read_header(bytes: &[u8], id: PageId) -> Result<SealedHeader, PageError> {
-    let corrupt = |what, expected: u64, got: u64| PageError::Corrupt {
-        page: id,
-        what,
-        expected,
-        got,
-    };
+    let corrupt = |what, expected, got| PageError::corrupt(id, what, expected, got);
     let code = bytes[KIND_AT];
     let kind = PageKind::from_code(code)
-        .ok_or_else(|| corrupt("kind", PageKind::ExtentMap as u64, code.into()))?;
+        .ok_or_else(|| corrupt("kind", PageKind::ExtentMap as usize, code.into()))?;
     let header = SealedHeader {
         id: PageId(u64_at(bytes, PAGE_ID_AT)),
         kind,
@@ -216,7 +187,7 @@ fn read_header(bytes: &[u8], id: PageId) -> Result<SealedHeader, PageError> {
         });
     }
     if !is_page_bytes(header.page_bytes) {
-        return Err(corrupt("page bytes", 32 * 1024, header.page_bytes as u64));
+        return Err(corrupt("page bytes", 32 * 1024, header.page_bytes));
     }
     Ok(header)
 }
@@ -224,15 +195,7 @@ fn read_header(bytes: &[u8], id: PageId) -> Result<SealedHeader, PageError> {
 fn read_body<'a>(bytes: &'a [u8], header: &SealedHeader) -> Result<Cow<'a, [u8]>, PageError> {
     let stored = &bytes[SEALED_HEADER_BYTES..];
     let body_bytes = u32_at(bytes, BODY_BYTES_AT) as usize;
-    let corrupt = |what, expected: usize, got: usize| {
-        let (expected, got) = (expected as u64, got as u64);
-        PageError::Corrupt {
-            page: header.id,
-            what,
-            expected,
-            got,
-        }
-    };
+    let corrupt = |what, expected, got| PageError::corrupt(header.id, what, expected, got);
     let body_max = BODY_PAGES_MAX * header.page_bytes;
     if body_bytes > body_max {
         return Err(corrupt("body bytes", body_max, body_bytes));

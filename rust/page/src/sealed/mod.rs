@@ -66,11 +66,7 @@ pub fn seal_with(page: &Page, compression: Compression) -> Vec<u8> {
 pub fn unseal(bytes: &[u8], id: PageId, page_bytes: usize) -> Result<Page, PageError> {
     let (header, body) = frame::read(bytes, id)?;
     if header.page_bytes != page_bytes {
-        return Err(PageError::Length {
-            page: id,
-            expected: page_bytes,
-            got: header.page_bytes,
-        });
+        return Err(PageError::length(id, page_bytes, header.page_bytes));
     }
     if header.kind == PageKind::Leaf {
         return SealedRef::of_body(header, body)?.unseal();
@@ -78,13 +74,8 @@ pub fn unseal(bytes: &[u8], id: PageId, page_bytes: usize) -> Result<Page, PageE
     let mut page = header.page();
     let room = &mut page.bytes_mut()[HEADER_BYTES..];
     let Some(place) = room.get_mut(..body.len()) else {
-        let (expected, got) = (room.len() as u64, body.len() as u64);
-        return Err(PageError::Corrupt {
-            page: id,
-            what: "body bytes, at most",
-            expected,
-            got,
-        });
+        let what = "body bytes, at most";
+        return Err(PageError::corrupt(id, what, room.len(), body.len()));
     };
     place.copy_from_slice(&body);
     Ok(page)
@@ -121,25 +112,16 @@ impl SealedRef<'_> {
         if expected == got {
             return Ok(());
         }
-        Err(PageError::Corrupt {
-            page: self.header().id,
-            what: "capacity of a sealed leaf",
-            expected: expected.into(),
-            got: got.into(),
-        })
+        let (page, what) = (self.header().id, "capacity of a sealed leaf");
+        Err(PageError::corrupt(page, what, expected.into(), got.into()))
     }
 
     /// The layout must be that of the columns.
     fn check_columns(&self, leaf: &LeafRef<'_>) -> Result<(), PageError> {
         let page = self.header().id;
-        let corrupt = |what, expected: u64, got: u64| PageError::Corrupt {
-            page,
-            what,
-            expected,
-            got,
-        };
+        let corrupt = |what, expected, got| PageError::corrupt(page, what, expected, got);
         if leaf.column_count() != self.column_count() {
-            let (expected, got) = (leaf.column_count() as u64, self.column_count() as u64);
+            let (expected, got) = (leaf.column_count(), self.column_count());
             return Err(corrupt("columns of a sealed leaf", expected, got));
         }
         for column in 0..self.column_count() {

@@ -235,12 +235,12 @@ impl PatchedLeaf {
         if rank == before {
             return Ok(self.order.len());
         }
-        Err(PageError::OutOfRange {
-            page: self.header().id,
-            what: "a rank",
-            max: before,
-            got: rank,
-        })
+        Err(PageError::out_of_range(
+            self.header().id,
+            "a rank",
+            before,
+            rank,
+        ))
     }
 
     fn patches_before(&self, run: usize) -> usize {
@@ -306,12 +306,7 @@ impl PatchedLeaf {
     }
 
     fn full(&self, what: &'static str, needed: usize, free: usize) -> PageError {
-        PageError::Full {
-            page: self.header().id,
-            what,
-            needed,
-            free,
-        }
+        PageError::full(self.header().id, what, needed, free)
     }
 }
 
@@ -322,12 +317,12 @@ fn leaf_for(sealed: &SealedRef<'_>, rows: usize, heap_bytes: usize) -> Result<Pa
     let layout = layout_for(sealed.layout(), capacity);
     let bytes = heap_start(header.id, &layout)? + heap_bytes;
     if bytes > header.page_bytes {
-        return Err(PageError::Full {
-            page: header.id,
-            what: "bytes",
-            needed: bytes,
-            free: header.page_bytes,
-        });
+        return Err(PageError::full(
+            header.id,
+            "bytes",
+            bytes,
+            header.page_bytes,
+        ));
     }
     let page_bytes = bytes.next_power_of_two().max(PATCHES_BYTES_MIN);
     new_leaf(header.id, page_bytes, header.object, &layout)

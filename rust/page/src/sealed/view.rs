@@ -282,15 +282,7 @@ impl<'a> SealedRef<'a> {
 
     /// After this, every column can be read. Returns the shape.
     fn check(&self) -> Result<u64, PageError> {
-        let corrupt = |what, expected: usize, got: usize| {
-            let (expected, got) = (expected as u64, got as u64);
-            PageError::Corrupt {
-                page: self.header.id,
-                what,
-                expected,
-                got,
-            }
-        };
+        let corrupt = |what, expected, got| PageError::corrupt(self.header.id, what, expected, got);
         let capacity = usize::from(self.capacity);
         if self.rows > capacity {
             return Err(corrupt(
@@ -407,21 +399,13 @@ impl<'a> SealedRef<'a> {
 
     /// The same, on its own.
     pub fn into_owned(self) -> SealedRef<'static> {
-        let SealedRef {
-            header,
-            body,
-            rows,
-            capacity,
-            columns,
-            shape,
-        } = self;
         SealedRef {
-            header,
-            body: Cow::Owned(body.into_owned()),
-            rows,
-            capacity,
-            columns,
-            shape,
+            header: self.header,
+            body: Cow::Owned(self.body.into_owned()),
+            rows: self.rows,
+            capacity: self.capacity,
+            columns: self.columns,
+            shape: self.shape,
         }
     }
 
