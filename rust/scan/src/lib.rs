@@ -45,6 +45,7 @@ pub use arrow::import::{BatchRows, EncodedRow, FromArrowError, each_row};
 pub use arrow::schema::{ArrowSchemaError, from_arrow_field, from_arrow_schema, to_arrow_schema};
 pub use cpu::prefetch::prefetch_value;
 pub use error::{ReadLong, ScanError};
+pub use eval::row::long_value;
 pub use eval::semi_join::{KeySet, KeySetBuilder, SemiJoin, join_key};
 pub use execute::fold::{Counters, Job, Partial, RowOrder, sort_rows};
 pub use execute::page_rows::{PageReader, PageRows, PageRowsError};

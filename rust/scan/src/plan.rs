@@ -214,11 +214,8 @@ fn typed(
     bound: &[BoundExpr],
 ) -> Result<Vec<(String, DataType)>, ExprError> {
     let column = |((name, expr), bound): (&(String, Expr), &BoundExpr)| {
-        let data_type = bound.data_type().ok_or_else(|| ExprError::Types {
-            expression: expr.to_string(),
-            expected: "a typed value (add a cast)".into(),
-            got: "null".into(),
-        });
+        let untyped = || ExprError::types(expr, "a typed value (add a cast)", "null");
+        let data_type = bound.data_type().ok_or_else(untyped);
         data_type.map(|data_type| (name.clone(), data_type))
     };
     named.iter().zip(bound).map(column).collect()
@@ -240,11 +237,8 @@ fn output_schema(columns: Vec<(String, DataType)>) -> Result<Schema, ExprError> 
         column: 0,
         descending: false,
     }];
-    Schema::new(0, nullable(columns), key).map_err(|error| ExprError::Types {
-        expression: "result".into(),
-        expected: "distinct column names".into(),
-        got: error.to_string(),
-    })
+    Schema::new(0, nullable(columns), key)
+        .map_err(|error| ExprError::types("result", "distinct column names", error))
 }
 
 impl BoundPlan {

@@ -407,7 +407,6 @@ fn columns_by_id_survive_a_rename() {
     );
     assert_eq!(stored.bind(&renamed).unwrap().columns(), [0, 1]);
     assert!(col("price").with_ids(&renamed).is_err());
-    assert!(expr.mentions("price") && !expr.mentions("ratio"));
 }
 
 #[test]
@@ -708,7 +707,7 @@ fn expr() -> impl Strategy<Value = Expr> {
             (inner.clone(), inner.clone())
                 .prop_map(|(a, b)| Expr::Call(Function::Like, [a, b].into())),
             (
-                prop::sample::select(Function::ALL.to_vec()),
+                prop::sample::select(Function::ALL.map(|(function, _)| function).to_vec()),
                 inner.clone(),
                 constants()
             )

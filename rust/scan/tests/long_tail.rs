@@ -172,7 +172,7 @@ fn pages_give_what_rows_give() {
             Function::LengthBytes,
             [call(Function::Upper, [joined])],
         ));
-        for function in Function::ALL {
+        for (function, _) in Function::ALL {
             exprs.push(call(function, [of()]));
             let others = [
                 Expr::column("word"),

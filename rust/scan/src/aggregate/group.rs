@@ -7,7 +7,7 @@ use crate::aggregate::number_index::Numbers;
 use crate::aggregate::state::NOT_COUNTED;
 use crate::cpu::kernels;
 use crate::error::{ReadLong, ScanError};
-use crate::eval::row::on_values;
+use crate::eval::row::datum_of;
 use crate::eval::vector::{Rows, Values, Vector};
 use crate::expr::{Datum, EvalError, Kind};
 use crate::plan::BoundPlan;
@@ -293,9 +293,7 @@ impl Groups {
                 for (key, data_type) in plan.keys.iter().zip(types) {
                     let row =
                         |column: usize| rows.page.value(usize::from(*at), rows.places[column]);
-                    let value = on_values(key.root(), &row, &mut *long, |typed, row| {
-                        typed.evaluate(row).map(Datum::into_owned)
-                    })?;
+                    let value = datum_of(key.root(), &row, &mut *long)?;
                     keys.push(value_of(value, *data_type)?);
                 }
                 *place = self.of(types, keys);

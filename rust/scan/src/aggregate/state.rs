@@ -10,8 +10,10 @@ use crate::aggregate::group::{eval_error, make_canonical, value_of};
 use crate::aggregate::sketch::{DistinctSketch, SizeSketch, quantile};
 use crate::cpu::kernels;
 use crate::error::ScanError;
-use crate::eval::vector::{Values, Vector, out_of_range};
-use crate::expr::{AggregateFunction, Datum, Kind, nearest_float, pow10_float};
+use crate::eval::vector::{Values, Vector};
+use crate::expr::{
+    AggregateFunction, BoundExpr, Datum, EvalError, Kind, nearest_float, pow10_float,
+};
 
 /// Most groups whose rows are counted, and whose values are summed, page by page.
 pub(crate) const FEW: usize = 64;
@@ -221,10 +223,11 @@ impl State {
     pub(crate) fn add(
         &mut self,
         vector: &Vector,
-        (kind, data_type): (Kind, DataType),
+        input: &BoundExpr,
         groups: Option<&PageGroups<'_>>,
         rows: usize,
     ) -> Result<(), ScanError> {
+        let (kind, data_type) = (input.kind(), input.data_type().unwrap_or(DataType::Int64));
         self.add_nulls(vector, groups, rows);
         // Without nulls numbers go through the kernels.
         if let Some((numbers, there)) = vector.without_nulls() {
@@ -235,7 +238,7 @@ impl State {
             let groups = groups
                 .zip(of.as_ref())
                 .map(|(all, of)| PageGroups::new(of, all.groups));
-            return self.add(&numbers, (kind, data_type), groups.as_ref(), there.len());
+            return self.add(&numbers, input, groups.as_ref(), there.len());
         }
         let group_of = |index: usize| groups.map_or(0, |groups| groups.of[index] as usize);
         match self {
@@ -477,9 +480,7 @@ impl State {
                 let mean = sums[group] as f64 / counts[group] as f64;
                 Value::Float64(mean / pow10_float(scale))
             }
-            State::Exact { sums, .. } => Datum::Exact(sums[group])
-                .into_value(data_type)
-                .map_err(eval_error)?,
+            State::Exact { sums, .. } => value_of(Datum::Exact(sums[group]), data_type)?,
             State::Float { sums, counts } => {
                 let sum = sums[group].value();
                 Value::Float64(if function == AggregateFunction::Mean {
@@ -549,10 +550,8 @@ fn count_rows(counts: &mut [u64], groups: &PageGroups<'_>) {
 }
 
 fn too_large() -> ScanError {
-    eval_error(out_of_range(
-        "a sum of at most 38 digits",
-        "more than 38 digits".into(),
-    ))
+    let expected = "a sum of at most 38 digits";
+    eval_error(EvalError::out_of_range(expected, "more than 38 digits"))
 }
 
 /// Whether a sum of so many numbers within these bounds stays within 64 bits; that of a page does almost always.

@@ -10,6 +10,7 @@ use aurora_page::{DataType, LeafRef, SealedColumn, ValueRef, VarCell};
 use crate::arrow::export::{AppendError, ReadOverflow, ToArrowError};
 use crate::arrow::schema::to_arrow_type;
 use crate::arrow::unpack::{self, Texts, grow, unpack};
+use crate::cpu::kernels::is_set;
 
 const OFFSET_BYTES: usize = size_of::<i32>();
 
@@ -364,16 +365,11 @@ fn fixed_bits(data_type: DataType, value: ValueRef<'_>) -> Option<u128> {
 }
 
 fn append_nulls(nulls: &mut NullBufferBuilder, bitmap: Option<&[u8]>, slots: &[u16]) {
-    let is_null = |bitmap: &[u8], slot: usize| {
-        bitmap
-            .get(slot / 8)
-            .is_some_and(|byte| byte >> (slot % 8) & 1 == 1)
-    };
     match bitmap {
         Some(bitmap) if bitmap.iter().any(|byte| *byte != 0) => {
             slots
                 .iter()
-                .for_each(|slot| nulls.append(!is_null(bitmap, usize::from(*slot))));
+                .for_each(|slot| nulls.append(!is_set(bitmap, usize::from(*slot))));
         }
         _ => nulls.append_n_non_nulls(slots.len()),
     }

@@ -94,24 +94,9 @@ fn widen<const WIDTH: usize>(
     let bytes = offsets.bytes();
     match offsets.width() {
         0 => places.fill(low_bytes(base as u128)),
-        1 => widen_each(
-            places,
-            base,
-            from(bytes.as_chunks().0, start),
-            u8::from_le_bytes,
-        ),
-        2 => widen_each(
-            places,
-            base,
-            from(bytes.as_chunks().0, start),
-            u16::from_le_bytes,
-        ),
-        4 => widen_each(
-            places,
-            base,
-            from(bytes.as_chunks().0, start),
-            u32::from_le_bytes,
-        ),
+        1 => widen_each(places, base, (bytes, start), u8::from_le_bytes),
+        2 => widen_each(places, base, (bytes, start), u16::from_le_bytes),
+        4 => widen_each(places, base, (bytes, start), u32::from_le_bytes),
         _ => return false,
     }
     true
@@ -125,9 +110,10 @@ fn from<T>(lanes: &[T], start: usize) -> &[T] {
 fn widen_each<const WIDTH: usize, const FROM: usize, T: Into<u64>>(
     places: &mut [[u8; WIDTH]],
     base: i128,
-    lanes: &[[u8; FROM]],
+    (bytes, start): (&[u8], usize),
     number: impl Fn([u8; FROM]) -> T,
 ) {
+    let lanes = from(bytes.as_chunks().0, start);
     // Offsets are below 2^32, so with such a base no sum leaves 64 bits.
     let is_narrow =
         (i128::from(i64::MIN)..i128::from(i64::MAX - i64::from(u32::MAX))).contains(&base);
@@ -204,24 +190,9 @@ impl Texts<'_> {
             // What a null has here is no more than it has to be: nothing, or an entry of the dictionary.
             SealedData::Var { offsets, bytes } => match offsets.width() {
                 0 => self.append_empty(ranks.len()),
-                1 => self.append_run(
-                    bytes,
-                    offsets.bytes().as_chunks().0,
-                    ranks,
-                    u8::from_le_bytes,
-                ),
-                2 => self.append_run(
-                    bytes,
-                    offsets.bytes().as_chunks().0,
-                    ranks,
-                    u16::from_le_bytes,
-                ),
-                4 => self.append_run(
-                    bytes,
-                    offsets.bytes().as_chunks().0,
-                    ranks,
-                    u32::from_le_bytes,
-                ),
+                1 => self.append_run(bytes, offsets.bytes(), ranks, u8::from_le_bytes),
+                2 => self.append_run(bytes, offsets.bytes(), ranks, u16::from_le_bytes),
+                4 => self.append_run(bytes, offsets.bytes(), ranks, u32::from_le_bytes),
                 _ => false,
             },
             SealedData::VarDictionary {
@@ -271,10 +242,11 @@ impl Texts<'_> {
     fn append_run<const FROM: usize, T: Into<u64>>(
         &mut self,
         bytes: &[u8],
-        ends: &[[u8; FROM]],
+        ends: &[u8],
         ranks: Range<usize>,
         number: impl Fn([u8; FROM]) -> T,
     ) -> bool {
+        let (ends, _) = ends.as_chunks::<FROM>();
         let Some(([first], ends)) = ends
             .get(ranks.start..=ranks.end)
             .and_then(<[_]>::split_first_chunk)

@@ -189,16 +189,8 @@ fn member(condition: &Typed) -> Option<Test> {
     let Node::In { value, list, .. } = &condition.node else {
         return None;
     };
-    let is_number = matches!(
-        value.kind,
-        Kind::Bool
-            | Kind::Int
-            | Kind::Decimal { .. }
-            | Kind::Date
-            | Kind::Time
-            | Kind::Timestamp { .. }
-    );
-    let (Node::Column(column), true) = (&value.node, is_number) else {
+
+    let (Node::Column(column), true) = (&value.node, value.kind.is_whole_number()) else {
         return None;
     };
     let numbers: Option<Vec<i128>> = list

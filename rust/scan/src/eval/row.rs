@@ -3,7 +3,7 @@
 use aurora_page::{Value, ValueRef};
 
 use crate::error::{ReadLong, ScanError};
-use crate::expr::{EvalError, Kind, Node, Typed};
+use crate::expr::{Datum, EvalError, Kind, Node, Typed};
 use crate::view::PageView;
 
 /// Evaluates on the row at a position, with values in overflow pages fetched when they are needed.
@@ -60,6 +60,17 @@ pub(crate) fn on_values<'r, T: 'static>(
     }
 }
 
+/// The value of `typed` for a row, whose long values are fetched where it needs them.
+pub(crate) fn datum_of<'r>(
+    typed: &Typed,
+    row: &dyn Fn(usize) -> ValueRef<'r>,
+    long: ReadLong<'_>,
+) -> Result<Datum<'static>, ScanError> {
+    on_values(typed, row, long, |typed, row| {
+        typed.evaluate(row).map(Datum::into_owned)
+    })
+}
+
 fn kind_of(typed: &Typed, column: usize) -> Kind {
     let mut found = Kind::Text;
     kinds(typed, column, &mut found);
@@ -74,7 +85,7 @@ fn kinds(typed: &Typed, column: usize, found: &mut Kind) {
 }
 
 /// A fetched value; bytes that are not UTF-8 can only come from a damaged page, which its checksum has caught.
-pub(crate) fn long_value(kind: Kind, bytes: Vec<u8>) -> Value {
+pub fn long_value(kind: Kind, bytes: Vec<u8>) -> Value {
     match kind {
         Kind::Bytes => Value::Bytes(bytes),
         Kind::Json => Value::Json(String::from_utf8_lossy(&bytes).into_owned()),

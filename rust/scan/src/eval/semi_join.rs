@@ -13,12 +13,13 @@ use aurora_page::{Schema, ValueRef};
 use rustc_hash::{FxHashSet, FxHasher};
 use smallvec::SmallVec;
 
+use crate::cpu::kernels::is_set;
 use crate::error::{ReadLong, ScanError};
 use crate::eval::filter::keep_members;
 use crate::eval::number_set::NumberSet;
-use crate::eval::row::on_values;
+use crate::eval::row::datum_of;
 use crate::eval::vector::{Rows, Values};
-use crate::expr::{BoundExpr, Datum, Expr, ExprError, Kind, Node, pow10};
+use crate::expr::{BoundExpr, Datum, Expr, ExprError, Kind, Node, at_scale};
 use crate::view::{ColumnView, Lanes, PageView};
 
 /// Bits of the Bloom filter for each key: about 1 of 200 other keys passes.
@@ -49,11 +50,10 @@ pub fn join_key(left: &Expr, schema: &Schema, right: Kind) -> Result<(Expr, Kind
     let bound = left.bind(schema)?;
     let kind = bound.kind();
     match kind.unify(right) {
-        None => Err(ExprError::Types {
-            expression: left.to_string(),
-            expected: format!("{right}, to match the other side of the join"),
-            got: kind.to_string(),
-        }),
+        None => {
+            let expected = format!("{right}, to match the other side of the join");
+            Err(ExprError::types(left, expected, kind))
+        }
         Some(Kind::Float) if kind == Kind::Int => {
             let float = aurora_page::DataType::Float64;
             Ok((Expr::Cast(left.clone().into(), float), Kind::Float))
@@ -100,7 +100,7 @@ impl KeySetBuilder {
     /// `bytes_max` bytes, roughly.
     pub fn new(parts: Vec<(Kind, Kind)>, bytes_max: usize) -> KeySetBuilder {
         let keys = match parts[..] {
-            [(_, to)] if is_number(to) => Keys::Numbers {
+            [(_, to)] if to.is_whole_number() => Keys::Numbers {
                 small: FxHashSet::default(),
                 wide: FxHashSet::default(),
             },
@@ -297,18 +297,11 @@ impl SemiJoin {
             .zip(&self.keys.kinds)
             .find(|(bound, kind)| bound.kind() != **kind && bound.kind() != Kind::Null)
         {
-            return Err(ExprError::Types {
-                expression: bound.expr().to_string(),
-                expected: kind.to_string(),
-                got: bound.kind().to_string(),
-            });
+            return Err(ExprError::types(bound.expr(), kind, bound.kind()));
         }
         if kinds.len() != self.keys.kinds.len() {
-            return Err(ExprError::Types {
-                expression: "join".into(),
-                expected: format!("{} keys", self.keys.kinds.len()),
-                got: kinds.len().to_string(),
-            });
+            let expected = format!("{} keys", self.keys.kinds.len());
+            return Err(ExprError::types("join", expected, kinds.len()));
         }
         Ok(BoundSemi {
             on,
@@ -387,13 +380,7 @@ impl BoundSemi {
 
     /// Looks up numbers lane by lane; of a dictionary, each entry once.
     fn keep(&self, lanes: &Lanes<'_>, nulls: Option<&[u8]>, mask: &mut [u8]) {
-        let null = |at: usize| {
-            nulls.is_some_and(|nulls| {
-                nulls
-                    .get(at / 8)
-                    .is_some_and(|byte| byte >> (at % 8) & 1 == 1)
-            })
-        };
+        let null = |at: usize| nulls.is_some_and(|nulls| is_set(nulls, at));
         let entries: Option<Vec<bool>> = match lanes {
             Lanes::Dictionary { values, len, .. } => {
                 let entry = |code| crate::view::extend(values.get(code), values.width());
@@ -460,24 +447,10 @@ impl BoundSemi {
     ) -> Result<bool, ScanError> {
         let mut key: SmallVec<[Datum<'_>; 4]> = SmallVec::new();
         for on in &self.on {
-            key.push(on_values(on.root(), row, &mut *long, |typed, row| {
-                typed.evaluate(row).map(Datum::into_owned)
-            })?);
+            key.push(datum_of(on.root(), row, &mut *long)?);
         }
         Ok(self.keys.has(&key) != self.anti)
     }
-}
-
-fn is_number(kind: Kind) -> bool {
-    matches!(
-        kind,
-        Kind::Bool
-            | Kind::Int
-            | Kind::Decimal { .. }
-            | Kind::Date
-            | Kind::Time
-            | Kind::Timestamp { .. }
-    )
 }
 
 /// What lanes hold for a value.
@@ -496,18 +469,7 @@ fn brought<'v>(datum: Datum<'v>, from: Kind, to: Kind) -> Option<Datum<'v>> {
     Some(match (datum, to) {
         (Datum::Null, _) => return None,
         (Datum::Exact(v), Kind::Float) => Datum::Float(v as f64),
-        (Datum::Exact(v), _) => {
-            let (have, want) = (from.scale()?, to.scale()?);
-            Datum::Exact(if have <= want {
-                pow10(want - have)?.checked_mul(v)?
-            } else {
-                let power = pow10(have - want)?;
-                if v % power != 0 {
-                    return None;
-                }
-                v / power
-            })
-        }
+        (Datum::Exact(v), _) => Datum::Exact(at_scale(v, from.scale()?, to.scale()?)?),
         (datum, _) => datum,
     })
 }

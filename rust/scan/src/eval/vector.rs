@@ -5,7 +5,7 @@ use aurora_page::{DATE_DAYS, DataType, TIMESTAMP_US};
 use crate::cpu::kernels;
 use crate::error::{ReadLong, ScanError};
 use crate::eval::row::on_row;
-use crate::expr::{Arithmetic, Comparison, Datum, EvalError, Every, Kind, Node, Typed, pow10};
+use crate::expr::{Arithmetic, Comparison, Datum, Every, Kind, Node, Typed, pow10};
 use crate::view::{PageView, number_zone};
 
 /// Values of the selected rows, in their order.
@@ -102,10 +102,7 @@ impl<'a, 'p> Rows<'a, 'p> {
         }
         match &typed.node {
             Node::Column(column) => Ok(self.column(*column)),
-            Node::Literal(Datum::Exact(v)) => Ok(Some(Vector {
-                values: Values::Constant(*v),
-                nulls: None,
-            })),
+            Node::Literal(Datum::Exact(v)) => Ok(Some(Vector::constant(*v))),
             Node::Arithmetic(operator, left, right)
                 if matches!(typed.kind, Kind::Int | Kind::Decimal { .. })
                     && left.kind.scale().is_some()
@@ -114,21 +111,11 @@ impl<'a, 'p> Rows<'a, 'p> {
                 let (Some(a), Some(b)) = (self.fast(left)?, self.fast(right)?) else {
                     return Ok(None);
                 };
-                let (s, t) = (
-                    left.kind.scale().unwrap_or(0),
-                    right.kind.scale().unwrap_or(0),
-                );
-                let (a, b) = if *operator == Arithmetic::Mul {
-                    (a, b)
-                } else {
-                    let scale = s.max(t);
-                    let (Some(a), Some(b)) = (rescaled(a, scale - s), rescaled(b, scale - t))
-                    else {
-                        return Ok(None);
-                    };
-                    (a, b)
+                let both = match operator {
+                    Arithmetic::Mul => Some((a, b)),
+                    _ => at_one_scale((a, left.kind), (b, right.kind)),
                 };
-                Ok(exact(*operator, a, b))
+                Ok(both.and_then(|(a, b)| exact(*operator, a, b)))
             }
             Node::Arithmetic(Arithmetic::Sub, left, right)
                 if matches!(
@@ -152,14 +139,8 @@ impl<'a, 'p> Rows<'a, 'p> {
                 let vector = self.fast(of)?;
                 Ok(vector.and_then(|vector| truncated(*every, of.kind, vector)))
             }
-            Node::Literal(Datum::Date(v)) => Ok(Some(Vector {
-                values: Values::Constant((*v).into()),
-                nulls: None,
-            })),
-            Node::Literal(Datum::Timestamp(v)) => Ok(Some(Vector {
-                values: Values::Constant((*v).into()),
-                nulls: None,
-            })),
+            Node::Literal(Datum::Date(v)) => Ok(Some(Vector::constant((*v).into()))),
+            Node::Literal(Datum::Timestamp(v)) => Ok(Some(Vector::constant((*v).into()))),
             Node::Arithmetic(operator, left, right) if typed.kind == Kind::Float => {
                 let (Some(a), Some(b)) = (self.floats(left)?, self.floats(right)?) else {
                     return Ok(None);
@@ -206,12 +187,7 @@ impl<'a, 'p> Rows<'a, 'p> {
         let (Some(a), Some(b)) = (self.fast(left)?, self.fast(right)?) else {
             return Ok(None);
         };
-        let (s, t) = (
-            left.kind.scale().unwrap_or(0),
-            right.kind.scale().unwrap_or(0),
-        );
-        let scale = s.max(t);
-        let (Some(a), Some(b)) = (rescaled(a, scale - s), rescaled(b, scale - t)) else {
+        let Some((a, b)) = at_one_scale((a, left.kind), (b, right.kind)) else {
             return Ok(None);
         };
         let nulls = either(a.nulls, b.nulls);
@@ -331,6 +307,14 @@ impl<'a, 'p> Rows<'a, 'p> {
 }
 
 impl Vector {
+    /// The same number in every row.
+    fn constant(number: i128) -> Vector {
+        Vector {
+            values: Values::Constant(number),
+            nulls: None,
+        }
+    }
+
     /// Of numbers of 64 bits with nulls among them: the others, and where they are.
     pub(crate) fn without_nulls(&self) -> Option<(Vector, Vec<u16>)> {
         let (Values::Small { values, low, high }, Some(nulls)) = (&self.values, &self.nulls) else {
@@ -497,11 +481,15 @@ fn rescaled(vector: Vector, by: u8) -> Option<Vector> {
     if by == 0 {
         return Some(vector);
     }
-    let power = Vector {
-        values: Values::Constant(pow10(by)?),
-        nulls: None,
-    };
+    let power = Vector::constant(pow10(by)?);
     exact(Arithmetic::Mul, vector, power)
+}
+
+/// Both vectors at the larger of their scales.
+fn at_one_scale((a, s): (Vector, Kind), (b, t): (Vector, Kind)) -> Option<(Vector, Vector)> {
+    let (s, t) = (s.scale().unwrap_or(0), t.scale().unwrap_or(0));
+    let scale = s.max(t);
+    rescaled(a, scale - s).zip(rescaled(b, scale - t))
 }
 
 /// Joins exact numbers if bounds show that no result leaves 64 bits; `None` otherwise, and the rows are computed one by one,
@@ -580,13 +568,5 @@ fn bounds(values: &Values) -> Option<(i128, i128)> {
         Values::Small { low, high, .. } => Some((*low, *high)),
         Values::Constant(v) => i64::try_from(*v).ok().map(|_| (*v, *v)),
         _ => None,
-    }
-}
-
-/// An integer that does not fit where a result is stored.
-pub(crate) fn out_of_range(expected: &str, got: String) -> EvalError {
-    EvalError::OutOfRange {
-        expected: expected.into(),
-        got,
     }
 }

@@ -72,9 +72,7 @@ impl Partial {
                 None => state.add_rows(Some(&groups), mask.len()),
                 Some(input) => {
                     let bound = &job.plan().inputs[*input];
-                    let data_type = bound.data_type().unwrap_or(aurora_page::DataType::Int64);
-                    let of = (bound.kind(), data_type);
-                    state.add(&known[*input].1, of, Some(&groups), mask.len())?;
+                    state.add(&known[*input].1, bound, Some(&groups), mask.len())?;
                 }
             }
         }

@@ -17,7 +17,7 @@ use crate::cpu::kernels;
 use crate::error::{ReadLong, ScanError};
 use crate::eval::arrow_kernels::KernelResults;
 use crate::eval::conditions::{Test, tests};
-use crate::eval::row::on_values;
+use crate::eval::row::{datum_of, on_values};
 use crate::eval::semi_join::number_of;
 use crate::eval::vector::{Rows, Values, Vector, compare_constant};
 use crate::execute::zone_map::ZoneMap;
@@ -652,8 +652,7 @@ impl Partial {
             if let (None, Some(largest)) = (groups, state.looks_for())
                 && let Some(end) = rows.zone_end(bound.root(), largest)
             {
-                let data_type = bound.data_type().unwrap_or(DataType::Int64);
-                state.add(&end, (bound.kind(), data_type), None, 1)?;
+                state.add(&end, bound, None, 1)?;
                 continue;
             }
             let is_own = |(typed, _): &(&Typed, Vector)| std::ptr::eq(*typed, bound.root());
@@ -670,8 +669,8 @@ impl Partial {
                     known.len() - 1
                 }
             };
-            let data_type = bound.data_type().unwrap_or(DataType::Int64);
-            state.add(&known[place].1, (bound.kind(), data_type), groups, count)?;
+
+            state.add(&known[place].1, bound, groups, count)?;
         }
         Ok(())
     }
@@ -693,11 +692,7 @@ impl Partial {
             self.keep(&job, row);
             return self.check_memory(&job);
         }
-        let mut value = |typed: &Typed| {
-            on_values(typed, &lookup, &mut *long, |typed, row| {
-                typed.evaluate(row).map(Datum::into_owned)
-            })
-        };
+        let mut value = |typed: &Typed| datum_of(typed, &lookup, &mut *long);
         let mut keys = Vec::with_capacity(job.plan.keys.len());
         for (key, data_type) in job.plan.keys.iter().zip(&job.key_types) {
             keys.push(value_of(value(key.root())?, *data_type)?);
@@ -714,8 +709,8 @@ impl Partial {
             };
             let bound = &job.plan.inputs[input];
             let vector = Vector::of(bound.kind(), vec![value(bound.root())?]);
-            let data_type = bound.data_type().unwrap_or(DataType::Int64);
-            state.add(&vector, (bound.kind(), data_type), Some(&own), 1)?;
+
+            state.add(&vector, bound, Some(&own), 1)?;
         }
         self.check_memory(&job)
     }

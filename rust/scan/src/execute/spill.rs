@@ -26,7 +26,7 @@ use crate::aggregate::sketch::{DistinctSketch, SizeSketch};
 use crate::aggregate::state::{State, StateKind};
 use crate::error::ScanError;
 use crate::execute::fold::Partial;
-use crate::expr::{Datum, Kind};
+use crate::expr::{Datum, Kind, put_tagged};
 
 /// A part of a group that cannot be read is not what was written.
 const DAMAGED: &str = "cannot decode a group from a spill file";
@@ -256,26 +256,11 @@ fn put_datum(out: &mut Vec<u8>, datum: &Datum<'_>) {
     match datum {
         Datum::Null => out.push(0),
         Datum::Bool(v) => out.extend_from_slice(&[1, u8::from(*v)]),
-        Datum::Exact(v) => {
-            out.push(2);
-            out.extend_from_slice(&v.to_le_bytes());
-        }
-        Datum::Float(v) => {
-            out.push(3);
-            out.extend_from_slice(&v.to_bits().to_le_bytes());
-        }
-        Datum::Date(v) => {
-            out.push(4);
-            out.extend_from_slice(&v.to_le_bytes());
-        }
-        Datum::Time(v) => {
-            out.push(5);
-            out.extend_from_slice(&v.to_le_bytes());
-        }
-        Datum::Timestamp(v) => {
-            out.push(6);
-            out.extend_from_slice(&v.to_le_bytes());
-        }
+        Datum::Exact(v) => put_tagged(out, 2, &v.to_le_bytes()),
+        Datum::Float(v) => put_tagged(out, 3, &v.to_bits().to_le_bytes()),
+        Datum::Date(v) => put_tagged(out, 4, &v.to_le_bytes()),
+        Datum::Time(v) => put_tagged(out, 5, &v.to_le_bytes()),
+        Datum::Timestamp(v) => put_tagged(out, 6, &v.to_le_bytes()),
         Datum::Text(v) => {
             out.push(7);
             put_bytes(out, v.as_bytes());
@@ -284,9 +269,6 @@ fn put_datum(out: &mut Vec<u8>, datum: &Datum<'_>) {
             out.push(8);
             put_bytes(out, v);
         }
-        Datum::Uuid(v) => {
-            out.push(9);
-            out.extend_from_slice(v);
-        }
+        Datum::Uuid(v) => put_tagged(out, 9, v),
     }
 }

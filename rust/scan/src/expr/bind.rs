@@ -11,7 +11,7 @@ use super::datum::{Datum, Kind};
 use super::error::ExprError;
 use super::function::Function;
 use super::kernel::Kernel;
-use super::number::POW10_MAX;
+use super::number::{POW10_MAX, at_scale};
 use super::prepare::{self, counted};
 use super::{Arithmetic, ColumnName, Comparison, DEPTH_MAX, Expr, Literal, cast};
 
@@ -111,10 +111,7 @@ impl Binder<'_> {
             Expr::Column(name) => self.column(name),
             Expr::Literal(literal) => {
                 let (kind, datum) = literal.datum();
-                Ok(Typed {
-                    kind,
-                    node: Node::Literal(datum),
-                })
+                Ok(Typed::new(kind, Node::Literal(datum)))
             }
             Expr::Not(of) => {
                 let of = self.condition(of)?;
@@ -134,10 +131,7 @@ impl Binder<'_> {
             }
             Expr::Negate(of) => {
                 let of = self.number(expr, of)?;
-                Ok(Typed {
-                    kind: of.kind,
-                    node: Node::Negate(Box::new(of)),
-                })
+                Ok(Typed::new(of.kind, Node::Negate(Box::new(of))))
             }
             Expr::Arithmetic(operator, left, right) => {
                 self.arithmetic(expr, *operator, left, right)
@@ -152,10 +146,7 @@ impl Binder<'_> {
                     .collect::<Result<_, _>>()?;
                 let kind = unified(expr, of.iter())?;
                 let of = of.into_iter().map(|of| coerce(of, kind)).collect();
-                Ok(Typed {
-                    kind,
-                    node: Node::Coalesce(of),
-                })
+                Ok(Typed::new(kind, Node::Coalesce(of)))
             }
             Expr::Cast(of, to) => self.cast(expr, of, *to),
             Expr::Round(of, scale) => {
@@ -167,10 +158,7 @@ impl Binder<'_> {
                     }
                     kind => (kind, *scale),
                 };
-                Ok(Typed {
-                    kind,
-                    node: Node::Round(Box::new(of), to),
-                })
+                Ok(Typed::new(kind, Node::Round(Box::new(of), to)))
             }
             Expr::Call(function, arguments) => self.call(expr, *function, arguments),
             Expr::Aggregate(aggregate) => {
@@ -197,10 +185,7 @@ impl Binder<'_> {
 
     fn value(&mut self, index: usize) -> Typed {
         self.read.push(index);
-        Typed {
-            kind: Kind::of(self.data_type(index)),
-            node: Node::Column(index),
-        }
+        Typed::new(Kind::of(self.data_type(index)), Node::Column(index))
     }
 
     fn data_type(&self, index: usize) -> DataType {
@@ -269,10 +254,10 @@ impl Binder<'_> {
         use Arithmetic::{Add, Div, FloorDiv, Mod, Mul, Sub};
         let kind = match (operator, a, b) {
             (Add, Kind::Text, Kind::Text | Kind::Null) | (Add, Kind::Null, Kind::Text) => {
-                return Ok(Typed {
-                    kind: Kind::Text,
-                    node: Node::Kernel(Kernel::Concat, vec![left, right]),
-                });
+                return Ok(Typed::new(
+                    Kind::Text,
+                    Node::Kernel(Kernel::Concat, vec![left, right]),
+                ));
             }
             (Sub, Kind::Date, Kind::Date) => Kind::Int,
             (Add | Sub, Kind::Date, Kind::Int) | (Add, Kind::Int, Kind::Date) => Kind::Date,
@@ -309,10 +294,10 @@ impl Binder<'_> {
             left = coerce(left, kind);
             right = coerce(right, kind);
         }
-        Ok(Typed {
+        Ok(Typed::new(
             kind,
-            node: Node::Arithmetic(operator, Box::new(left), Box::new(right)),
-        })
+            Node::Arithmetic(operator, Box::new(left), Box::new(right)),
+        ))
     }
 
     fn compare(
@@ -427,10 +412,7 @@ impl Binder<'_> {
             .map(|(condition, value)| (condition, coerce(value, kind)))
             .collect();
         let otherwise = otherwise.map(|value| Box::new(coerce(value, kind)));
-        Ok(Typed {
-            kind,
-            node: Node::Case(branches, otherwise),
-        })
+        Ok(Typed::new(kind, Node::Case(branches, otherwise)))
     }
 
     fn cast(&mut self, expr: &Expr, of: &Expr, to: DataType) -> Result<Typed, ExprError> {
@@ -475,15 +457,6 @@ impl Binder<'_> {
     }
 }
 
-/// A number at another scale, if that holds it exactly.
-fn at_scale(unscaled: i128, from: u8, to: u8) -> Option<i128> {
-    if from <= to {
-        return super::number::rescale(unscaled, to - from).ok();
-    }
-    let power = super::number::pow10(from - to)?;
-    (unscaled % power == 0).then(|| unscaled / power)
-}
-
 fn pair(a: Kind, b: Kind) -> String {
     let decimal_beside_float = matches!(
         (a, b),
@@ -497,10 +470,7 @@ fn pair(a: Kind, b: Kind) -> String {
 }
 
 fn boolean(node: Node) -> Typed {
-    Typed {
-        kind: Kind::Bool,
-        node,
-    }
+    Typed::new(Kind::Bool, node)
 }
 
 /// The value as a kind that holds it. Constants are made so once.
@@ -514,10 +484,7 @@ fn coerce(typed: Typed, kind: Kind) -> Typed {
         let node = Node::Literal(datum);
         return Typed { kind, node };
     }
-    Typed {
-        kind,
-        node: Node::Cast(Box::new(typed), None),
-    }
+    Typed::new(kind, Node::Cast(Box::new(typed), None))
 }
 
 fn unified<'t>(expr: &Expr, of: impl Iterator<Item = &'t Typed>) -> Result<Kind, ExprError> {
@@ -531,9 +498,5 @@ fn unified<'t>(expr: &Expr, of: impl Iterator<Item = &'t Typed>) -> Result<Kind,
 }
 
 pub(super) fn types(expr: &Expr, expected: &str, got: String) -> ExprError {
-    ExprError::Types {
-        expression: expr.to_string(),
-        expected: expected.to_owned(),
-        got,
-    }
+    ExprError::types(expr, expected, got)
 }

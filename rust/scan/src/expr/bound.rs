@@ -70,6 +70,10 @@ pub enum Node {
 }
 
 impl Typed {
+    pub(super) fn new(kind: Kind, node: Node) -> Typed {
+        Typed { kind, node }
+    }
+
     /// Calls `visit` for each node directly below this one.
     pub(crate) fn each_below<'t>(&'t self, visit: &mut dyn FnMut(&'t Typed)) {
         match &self.node {
@@ -148,11 +152,7 @@ impl BoundExpr {
     pub fn expect_condition(&self) -> Result<(), ExprError> {
         match self.root.kind {
             Kind::Bool | Kind::Null => Ok(()),
-            other => Err(ExprError::Types {
-                expression: self.expr.to_string(),
-                expected: "a condition (bool)".into(),
-                got: other.to_string(),
-            }),
+            other => Err(ExprError::types(&self.expr, "a condition (bool)", other)),
         }
     }
 
@@ -170,10 +170,6 @@ impl BoundExpr {
         if fits {
             return Ok(());
         }
-        Err(ExprError::Types {
-            expression: self.expr.to_string(),
-            expected: column.data_type.to_string(),
-            got: self.root.kind.to_string(),
-        })
+        Err(ExprError::types(&self.expr, column.data_type, self.kind()))
     }
 }

@@ -81,10 +81,7 @@ impl Expr {
                 out.push(1);
                 put_bytes(out, name.as_bytes());
             }
-            Expr::Column(ColumnName::Id(id)) => {
-                out.push(2);
-                out.extend_from_slice(&id.to_le_bytes());
-            }
+            Expr::Column(ColumnName::Id(id)) => put_tagged(out, 2, &id.to_le_bytes()),
             Expr::Literal(literal) => {
                 out.push(3);
                 literal.put(out);
@@ -147,6 +144,12 @@ fn put_bytes(out: &mut Vec<u8>, bytes: &[u8]) {
     out.extend_from_slice(bytes);
 }
 
+/// A value of fixed width, behind the byte that says what it is.
+pub(crate) fn put_tagged(out: &mut Vec<u8>, tag: u8, bytes: &[u8]) {
+    out.push(tag);
+    out.extend_from_slice(bytes);
+}
+
 impl Literal {
     fn put(&self, out: &mut Vec<u8>) {
         match self {
@@ -157,18 +160,9 @@ impl Literal {
                 out.extend_from_slice(&unscaled.to_le_bytes());
                 out.push(*scale);
             }
-            Literal::Float(v) => {
-                out.push(3);
-                out.extend_from_slice(&v.to_le_bytes());
-            }
-            Literal::Date(v) => {
-                out.push(4);
-                out.extend_from_slice(&v.to_le_bytes());
-            }
-            Literal::Time(v) => {
-                out.push(5);
-                out.extend_from_slice(&v.to_le_bytes());
-            }
+            Literal::Float(v) => put_tagged(out, 3, &v.to_le_bytes()),
+            Literal::Date(v) => put_tagged(out, 4, &v.to_le_bytes()),
+            Literal::Time(v) => put_tagged(out, 5, &v.to_le_bytes()),
             Literal::Timestamp { us, zoned } => {
                 out.push(6);
                 out.extend_from_slice(&us.to_le_bytes());
@@ -182,14 +176,8 @@ impl Literal {
                 out.push(8);
                 put_bytes(out, v);
             }
-            Literal::Uuid(v) => {
-                out.push(9);
-                out.extend_from_slice(v);
-            }
-            Literal::Duration(v) => {
-                out.push(10);
-                out.extend_from_slice(&v.to_le_bytes());
-            }
+            Literal::Uuid(v) => put_tagged(out, 9, v),
+            Literal::Duration(v) => put_tagged(out, 10, &v.to_le_bytes()),
         }
     }
 }

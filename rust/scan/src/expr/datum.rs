@@ -92,6 +92,15 @@ impl Kind {
         }
     }
 
+    /// Whether a page holds values of this kind as whole numbers, in their order.
+    pub(crate) fn is_whole_number(self) -> bool {
+        use Kind::{Bool, Date, Decimal, Int, Time, Timestamp};
+        matches!(
+            self,
+            Bool | Int | Decimal { .. } | Date | Time | Timestamp { .. }
+        )
+    }
+
     /// The kind that values of both can be brought to.
     pub fn unify(self, other: Kind) -> Option<Kind> {
         match (self, other) {
@@ -230,10 +239,8 @@ impl<'a> Datum<'a> {
     /// As a value of a column of this type, which is of the datum's kind and scale. An integer that the type does not hold, or a
     /// decimal of too many digits, is an error.
     pub fn into_value(self, data_type: DataType) -> Result<Value, EvalError> {
-        let out_of_range = |got: &str| EvalError::OutOfRange {
-            expected: format!("a result that fits {data_type}"),
-            got: got.into(),
-        };
+        let out_of_range =
+            |got: &str| EvalError::out_of_range(format!("a result that fits {data_type}"), got);
         Ok(match (self, data_type) {
             (Datum::Null, _) => Value::Null,
             (Datum::Bool(v), _) => Value::Bool(v),

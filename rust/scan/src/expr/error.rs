@@ -39,10 +39,20 @@ pub enum ExprError {
 impl ExprError {
     /// An aggregate in an expression over single rows.
     pub fn aggregate(expr: &Expr) -> ExprError {
+        let got = format!("the aggregate {expr}");
+        ExprError::types(expr, "a per-row expression", got)
+    }
+
+    /// An [`ExprError::Types`].
+    pub(crate) fn types(
+        of: impl ToString,
+        expected: impl ToString,
+        got: impl ToString,
+    ) -> ExprError {
         ExprError::Types {
-            expression: expr.to_string(),
-            expected: "a per-row expression".into(),
-            got: format!("the aggregate {expr}"),
+            expression: of.to_string(),
+            expected: expected.to_string(),
+            got: got.to_string(),
         }
     }
 }
@@ -80,7 +90,7 @@ pub enum EvalError {
 }
 
 impl EvalError {
-    pub(super) fn out_of_range(expected: impl Into<String>, got: impl Into<String>) -> EvalError {
+    pub(crate) fn out_of_range(expected: impl Into<String>, got: impl Into<String>) -> EvalError {
         EvalError::OutOfRange {
             expected: expected.into(),
             got: got.into(),

@@ -50,6 +50,7 @@ pub(crate) use array::{array_of, datum_at};
 pub use bound::{BoundExpr, Node, Typed};
 pub use calendar::{format_date, format_time, format_timestamp};
 pub use cast::format_uuid;
+pub(crate) use codec::put_tagged;
 pub use codec::{CodecError, EXPR_FORMAT};
 pub use compare::{compare_exact, compare_floats};
 pub use datum::{Datum, Kind};
@@ -59,7 +60,7 @@ pub use every::Every;
 pub use function::Function;
 pub use kernel::Kernel;
 pub use number::{POW10_MAX, pow10, round_half_even};
-pub(crate) use number::{nearest_float, pow10_float};
+pub(crate) use number::{at_scale, nearest_float, pow10_float};
 pub use pattern::Pattern;
 pub use text::Rewrite;
 
@@ -276,15 +277,6 @@ impl Expr {
             }
         });
         parts
-    }
-
-    /// Whether it reads the column of this name.
-    pub fn mentions(&self, name: &str) -> bool {
-        let mut found = false;
-        self.walk(&mut |expr| {
-            found |= matches!(expr, Expr::Column(ColumnName::Name(of)) if of == name);
-        });
-        found
     }
 
     /// The same with columns named by their ids, as it is stored: a column that is renamed stays the same.

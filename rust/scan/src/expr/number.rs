@@ -49,6 +49,15 @@ pub(super) fn rescale(unscaled: i128, by: u8) -> Result<i128, EvalError> {
         .ok_or_else(EvalError::digits)
 }
 
+/// A number at another scale, if that holds it exactly.
+pub(crate) fn at_scale(unscaled: i128, from: u8, to: u8) -> Option<i128> {
+    if from <= to {
+        return rescale(unscaled, to - from).ok();
+    }
+    let power = pow10(from - to)?;
+    (unscaled % power == 0).then(|| unscaled / power)
+}
+
 /// An unscaled number without its last digits, rounded to the even neighbour where it is half way.
 pub fn round_half_even(unscaled: i128, digits: u8) -> i128 {
     let Some(power) = pow10(digits) else {

@@ -120,8 +120,8 @@ pub(super) fn counted(expr: &Expr, of: Typed, beside: &Typed) -> Result<Typed, E
             got,
         ));
     }
-    Ok(Typed {
-        kind: Kind::Int,
-        node: Node::Literal(Datum::Exact(us / unit)),
-    })
+    Ok(Typed::new(
+        Kind::Int,
+        Node::Literal(Datum::Exact(us / unit)),
+    ))
 }

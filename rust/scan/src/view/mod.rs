@@ -125,7 +125,7 @@ impl<'a> PageView<'a> {
         match self {
             PageView::Leaf(leaf) => leaf.schema_version(),
             PageView::Sealed(sealed) => sealed.header().schema_version,
-            PageView::Run(run) => run.schema_version(),
+            PageView::Run(run) => run.schema_version,
         }
     }
 
@@ -134,7 +134,7 @@ impl<'a> PageView<'a> {
         match self {
             PageView::Leaf(leaf) => leaf.shape(),
             PageView::Sealed(sealed) => sealed.shape(),
-            PageView::Run(run) => run.shape(),
+            PageView::Run(run) => run.shape,
         }
     }
 
@@ -147,7 +147,7 @@ impl<'a> PageView<'a> {
                 PageView::Sealed(sealed) => {
                     sealed.shape() == shape && sealed.column_count() == schema.columns().len()
                 }
-                PageView::Run(run) => run.shape() == shape && self.is_of(schema),
+                PageView::Run(run) => run.shape == shape && self.is_of(schema),
             }
     }
 

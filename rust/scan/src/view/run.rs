@@ -10,7 +10,7 @@ use std::sync::OnceLock;
 use aurora_page::{DataType, PackedArray, SealedColumn, SealedData, VarCell};
 use rustc_hash::FxHashMap;
 
-use crate::cpu::kernels;
+use crate::cpu::kernels::{self, is_set};
 use crate::view::{ColumnView, LeafView, PageView, number_zone};
 
 /// Leaves are added to a run until it has so many rows: a vector of as many numbers fits the processor's nearest cache.
@@ -128,14 +128,6 @@ impl LeafRun {
             .iter()
             .filter_map(|column| column.get()?.as_ref());
         made.map(RunColumn::bytes).sum()
-    }
-
-    pub(crate) fn schema_version(&self) -> u32 {
-        self.schema_version
-    }
-
-    pub(crate) fn shape(&self) -> u64 {
-        self.shape
     }
 
     pub(crate) fn stored(&self) -> &[(u16, DataType, bool)] {
@@ -292,11 +284,6 @@ impl<'a> Part<'a> {
         };
         (0..self.rows()).map(of)
     }
-}
-
-fn is_set(bits: &[u8], at: usize) -> bool {
-    bits.get(at / 8)
-        .is_some_and(|byte| byte >> (at % 8) & 1 == 1)
 }
 
 /// A bit for each row that is null; `None` if none is.
