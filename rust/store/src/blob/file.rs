@@ -17,7 +17,7 @@ use bytes::Bytes;
 
 use crate::disk::{Disk, DiskFile, OpenMode};
 use crate::error::StoreError;
-use crate::layer::frame;
+use crate::layer::frame::{self, u32_at};
 
 const MAGIC: &[u8; 4] = b"AUbl";
 const FORMAT: u16 = 1;
@@ -41,10 +41,6 @@ pub(crate) struct Head {
     pub(crate) table_offset: u64,
     pub(crate) table_len: u32,
     pub(crate) digest: u32,
-}
-
-fn u32_at(b: &[u8], at: usize) -> u32 {
-    u32::from_le_bytes([b[at], b[at + 1], b[at + 2], b[at + 3]])
 }
 
 fn u64_at(b: &[u8], at: usize) -> u64 {

@@ -20,6 +20,7 @@ use crate::blob::file::Blob;
 use crate::blob::run::BlobRun;
 use crate::disk::{Disk, OpenMode};
 use crate::error::StoreError;
+use crate::layer::writer::list_and_clean;
 
 const NAME: &str = "blob-";
 const TEMP: &str = "new-";
@@ -205,19 +206,7 @@ impl Blobs {
 
     /// Removes unfinished files.
     pub(crate) fn clean(&self) -> Result<(), StoreError> {
-        for name in self
-            .disk
-            .list(&self.dir)
-            .map_err(StoreError::io(&self.dir))?
-        {
-            if name.starts_with(TEMP) {
-                let path = self.dir.join(&name);
-                self.disk
-                    .remove_file(&path)
-                    .map_err(StoreError::io(&path))?;
-            }
-        }
-        Ok(())
+        list_and_clean(&*self.disk, &self.dir, TEMP).map(drop)
     }
 
     pub(crate) fn list(&self) -> Result<Vec<BlobId>, StoreError> {
@@ -285,14 +274,18 @@ impl Blobs {
     /// Opens a blob; one that gets its name here meanwhile is found there.
     fn find(&self, id: BlobId) -> Result<Blob, StoreError> {
         let place = self.place_of(id);
-        match Blob::open(&*self.disk, place.clone()) {
+        let blob = match Blob::open(&*self.disk, place.clone()) {
             Err(StoreError::Io { source, .. })
                 if source.kind() == ErrorKind::NotFound && place != self.path(id) =>
             {
                 Blob::open(&*self.disk, self.path(id))
             }
             opened => opened,
+        }?;
+        if blob.head.id != id {
+            return Err(StoreError::corrupt(&blob.path, 16, id, blob.head.id));
         }
+        Ok(blob)
     }
 
     fn get(&self, id: BlobId) -> Result<Arc<Blob>, StoreError> {
@@ -301,9 +294,7 @@ impl Blobs {
             return Ok(blob.clone());
         }
         let blob = Arc::new(self.find(id)?);
-        if blob.head.id != id {
-            return Err(StoreError::corrupt(&blob.path, 16, id, blob.head.id));
-        }
+
         open.push_back((id, blob.clone()));
         if open.len() > OPEN_MAX {
             open.pop_front();
@@ -368,9 +359,7 @@ impl Blobs {
         budget: u64,
     ) -> Result<(u64, bool), StoreError> {
         let blob = self.find(id)?;
-        if blob.head.id != id {
-            return Err(StoreError::corrupt(&blob.path, 16, id, blob.head.id));
-        }
+
         let mut bytes = 0;
         while let Some(page) = blob.page(checked.pages) {
             if bytes >= budget {

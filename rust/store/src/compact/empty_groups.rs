@@ -19,7 +19,6 @@ use aurora_redo::{History, PgId};
 
 use crate::error::StoreError;
 use crate::layer::Layer;
-use crate::layer::entry::RecordReader;
 use crate::layer::footer::BlockEntry;
 use crate::node::NodeStore;
 use crate::node::jobs::Vacancies;
@@ -131,9 +130,8 @@ impl NodeStore {
             let images = layer.listing(block)?;
             return Ok(images.iter().any(|i| is_vacated(i.page, i.origin, i.lsn)));
         }
-        let mut reader = RecordReader::new(layer.block(block.offset, block.len)?);
-        while let Some(record) = reader.next() {
-            let record = record.map_err(|error| layer.unreadable(block.offset, &error))?;
+        for record in layer.records(block)? {
+            let record = record?;
             if is_vacated(record.page, record.origin, record.lsn) {
                 return Ok(true);
             }

@@ -11,7 +11,7 @@ use aurora_proto::CopyState;
 
 use crate::error::StoreError;
 use crate::layer::iter::{Merge, Records};
-use crate::layer::memory::{MemLayer, commit_of};
+use crate::layer::memory::MemLayer;
 use crate::layer::{DeltaWriter, Layer, LayerDir};
 use crate::node::NodeStore;
 use crate::types::CommitPoint;
@@ -77,9 +77,7 @@ impl Flush<'_> {
         let mut written = 0;
         if let Some(layer) = layer {
             written += layer.bytes;
-            let meta = layer.meta()?;
-            let heavy = meta.heavy.iter().map(|heavy| heavy.page);
-            store.candidates.lock().extend(heavy);
+            store.note_candidates(&*layer.meta()?);
             store.map.publish(vec![layer], &[])?;
         }
         // Only now: a read that finds it neither in memory nor in the set would miss it.
@@ -201,11 +199,5 @@ fn write_records(
         .map(|m| Records::Memory(m.sorted(|_| true).into_iter()))
         .collect();
     let mut merge = Merge::new(sources);
-    let mut commits = Vec::new();
-    while let Some(record) = merge.next()? {
-        commits.extend(commit_of(&record));
-        writer.push(&record)?;
-    }
-    commits.sort_by_key(|c| (c.lsn, c.origin));
-    Ok(commits)
+    writer.push_all(std::iter::from_fn(|| merge.next().transpose()))
 }

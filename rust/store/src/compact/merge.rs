@@ -21,7 +21,7 @@ use crate::error::StoreError;
 use crate::layer::iter::{Images, LayerRecords, Merge, Records, merged_commits};
 use crate::layer::map::LayerSet;
 use crate::layer::shared_images::{MadeImage, SharedImages};
-use crate::layer::{DeltaWriter, ImageEntry, ImageWriter, Layer};
+use crate::layer::{DeltaWriter, ImageEntry, ImageWriter, Layer, Meta};
 use crate::node::NodeStore;
 use crate::node::jobs::{ImageJob, Job, MergeImagesJob, MergeJob};
 use crate::types::{LayerKind, Roots};
@@ -457,9 +457,7 @@ impl NodeStore {
         };
         if let Some(layer) = layer.as_ref().filter(|l| l.kind() == LayerKind::Delta) {
             let meta = layer.meta()?;
-            self.candidates
-                .lock()
-                .extend(meta.heavy.iter().map(|h| h.page));
+            self.note_candidates(&meta);
             blobs.retain(|blob| !meta.blobs.contains(blob));
         }
         self.map.publish(layer.into_iter().collect(), &inputs)?;
@@ -471,10 +469,14 @@ impl NodeStore {
     fn find_candidates(&self) -> Result<(), StoreError> {
         for layer in &self.map.set().deltas {
             let meta = layer.meta().inspect_err(|e| self.note(e))?;
-            self.candidates
-                .lock()
-                .extend(meta.heavy.iter().map(|h| h.page));
+            self.note_candidates(&meta);
         }
         Ok(())
+    }
+
+    /// The pages with many records in a layer may be due an image.
+    pub(crate) fn note_candidates(&self, meta: &Meta) {
+        let pages = meta.heavy.iter().map(|heavy| heavy.page);
+        self.candidates.lock().extend(pages);
     }
 }

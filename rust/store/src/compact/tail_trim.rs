@@ -16,7 +16,6 @@ use aurora_redo::{BlobId, History, PgId};
 
 use crate::error::StoreError;
 use crate::layer::Layer;
-use crate::layer::entry::RecordReader;
 use crate::node::{ForkTarget, NodeStore};
 use crate::types::LayerKind;
 
@@ -152,9 +151,8 @@ impl NodeStore {
                 note(first, last_lsn);
                 continue;
             }
-            let mut reader = RecordReader::new(layer.block(block.offset, block.len)?);
-            while let Some(record) = reader.next() {
-                let record = record.map_err(|error| layer.unreadable(block.offset, &error))?;
+            for record in layer.records(block)? {
+                let record = record?;
                 let lsn = if counts(record.lsn) {
                     record.lsn
                 } else {

@@ -17,6 +17,7 @@ use aurora_redo::varint::{Reader, put_i64, put_u64};
 use aurora_redo::{BlobId, RedoError};
 
 use super::bloom::Bloom;
+use super::frame::u32_at;
 use crate::disk::DiskFile;
 use crate::error::StoreError;
 use crate::types::LayerKind;
@@ -108,21 +109,21 @@ impl Footer {
         let at = len - FRONT_BYTES as u64;
         file.read_exact_at(&mut back, at)
             .map_err(StoreError::io(path))?;
-        let number = |b: &[u8], i: usize| u32::from_le_bytes([b[i], b[i + 1], b[i + 2], b[i + 3]]);
-        let content_len = number(&back, FRONT_BYTES - 4) as usize;
+
+        let content_len = u32_at(&back, FRONT_BYTES - 4) as usize;
         if content_len <= FRONT_BYTES - 8 {
             let content = &back[FRONT_BYTES - 8 - content_len..FRONT_BYTES - 8];
-            if crc32c(content) == number(&back, FRONT_BYTES - 8) {
+            if crc32c(content) == u32_at(&back, FRONT_BYTES - 8) {
                 return Footer::decode(content, path, at, len);
             }
         }
         let mut front = vec![0; FRONT_BYTES];
         file.read_exact_at(&mut front, 0)
             .map_err(StoreError::io(path))?;
-        let content_len = number(&front, 0) as usize;
+        let content_len = u32_at(&front, 0) as usize;
         if content_len <= FRONT_BYTES - 8 {
             let content = &front[8..8 + content_len];
-            if crc32c(content) == number(&front, 4) {
+            if crc32c(content) == u32_at(&front, 4) {
                 return Footer::decode(content, path, 0, len);
             }
         }
@@ -136,8 +137,7 @@ impl Footer {
 
     /// Reads the footer at the front of a file of `file_len` bytes.
     pub(crate) fn at_front(front: &[u8], path: &Path, file_len: u64) -> Result<Footer, StoreError> {
-        let number =
-            |i: usize| u32::from_le_bytes([front[i], front[i + 1], front[i + 2], front[i + 3]]);
+        let number = |at: usize| u32_at(front, at);
         let content = front.get(8..8_usize.saturating_add(number(0) as usize));
         match content.filter(|content| crc32c(content) == number(4)) {
             Some(content) => Footer::decode(content, path, 0, file_len),
@@ -179,11 +179,7 @@ impl Footer {
         };
         let footer = Footer::numbers(kind, &content[7..])
             .map_err(|e| StoreError::corrupt(path, at, "valid footer fields", e))?;
-        if footer
-            .meta_offset
-            .saturating_add(u64::from(footer.meta_len))
-            > file_len
-        {
+        if footer.blocks_end() > file_len {
             let expected = format!(
                 "meta of {} bytes at {}",
                 footer.meta_len, footer.meta_offset

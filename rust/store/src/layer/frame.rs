@@ -34,7 +34,7 @@ pub(crate) fn put_block(out: &mut Vec<u8>, raw: &[u8], compress: bool) {
     out.extend_from_slice(stored);
 }
 
-fn u32_at(b: &[u8], at: usize) -> u32 {
+pub(crate) fn u32_at(b: &[u8], at: usize) -> u32 {
     u32::from_le_bytes([b[at], b[at + 1], b[at + 2], b[at + 3]])
 }
 

@@ -14,13 +14,20 @@ use crate::meta::rewrite::Rewrite;
 use crate::types::{Damage, LayerKind};
 
 /// The layers at one moment; a read keeps the set it began with.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct LayerSet {
     /// Newest last LSN first.
     pub(crate) deltas: Vec<Arc<Layer>>,
     pub(crate) images: Vec<Arc<Layer>>,
     /// Layers that cannot be read at all: until they are repaired, nothing is known about what was in them.
     pub(crate) broken: Vec<Damage>,
+}
+
+impl Damage {
+    /// The error of a read that needs a layer which cannot be opened.
+    pub(crate) fn unreadable(&self) -> StoreError {
+        StoreError::corrupt(&self.path, 0, "a readable layer", "damage")
+    }
 }
 
 impl LayerSet {
@@ -197,26 +204,10 @@ impl LayerMap {
             .collect();
         {
             let mut present = self.set.write();
-            let mut set = LayerSet {
-                deltas: present
-                    .deltas
-                    .iter()
-                    .filter(|l| !removed.contains(&l.layer))
-                    .cloned()
-                    .collect(),
-                images: present
-                    .images
-                    .iter()
-                    .filter(|l| !removed.contains(&l.layer))
-                    .cloned()
-                    .collect(),
-                broken: present
-                    .broken
-                    .iter()
-                    .filter(|d| !removed.contains(&d.layer))
-                    .cloned()
-                    .collect(),
-            };
+            let mut set = LayerSet::clone(&present);
+            set.deltas.retain(|l| !removed.contains(&l.layer));
+            set.images.retain(|l| !removed.contains(&l.layer));
+            set.broken.retain(|d| !removed.contains(&d.layer));
             for layer in added {
                 add(&mut set, Arc::new(layer));
             }

@@ -228,6 +228,16 @@ impl Layer {
         entry::read_images(&block).map_err(|e| self.unreadable(entry.offset, &e))
     }
 
+    /// The records of a block of a delta layer, read past the cache.
+    pub(crate) fn records(
+        &self,
+        block: &BlockEntry,
+    ) -> Result<impl Iterator<Item = Result<Record, StoreError>>, StoreError> {
+        let mut reader = RecordReader::new(self.block(block.offset, block.len)?);
+        let records = std::iter::from_fn(move || reader.next());
+        Ok(records.map(|record| record.map_err(|e| self.unreadable(block.offset, &e))))
+    }
+
     pub(crate) fn commits(&self, block: &CommitBlock) -> Result<Vec<CommitPoint>, StoreError> {
         let raw = self.block(block.offset, block.len)?;
         entry::read_commits(&raw).map_err(|e| self.unreadable(block.offset, &e))

@@ -1,7 +1,8 @@
 //! Writing a layer: blocks as they come, then the meta block and both footers, one sync, a rename.
 
+use std::borrow::Borrow;
 use std::collections::BTreeSet;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use aurora_page::{Lsn, PageId, skip_if_bug};
@@ -11,6 +12,7 @@ use bytes::Bytes;
 use super::bloom::Bloom;
 use super::entry::{self, ImageEntry};
 use super::footer::{BlockEntry, CommitBlock, FRONT_BYTES, Footer, Heavy, Meta};
+use super::memory::commit_of;
 use super::{Layer, frame};
 use crate::disk::{Disk, DiskFile, OpenMode, STEP_BYTES};
 use crate::error::StoreError;
@@ -43,20 +45,9 @@ impl LayerDir {
 
     /// Numbers of the layers that are there, ascending; unfinished files are removed.
     pub(crate) fn list(&self) -> Result<Vec<u64>, StoreError> {
-        let mut layers = Vec::new();
-        for name in self
-            .disk
-            .list(&self.dir)
-            .map_err(StoreError::io(&self.dir))?
-        {
-            if name.starts_with(TEMP) {
-                let path = self.dir.join(&name);
-                self.disk
-                    .remove_file(&path)
-                    .map_err(StoreError::io(&path))?;
-            }
-            layers.extend(name.strip_prefix(NAME).and_then(|n| n.parse::<u64>().ok()));
-        }
+        let names = list_and_clean(&*self.disk, &self.dir, TEMP)?;
+        let number = |name: &String| name.strip_prefix(NAME)?.parse().ok();
+        let mut layers: Vec<u64> = names.iter().filter_map(number).collect();
         layers.sort_unstable();
         Ok(layers)
     }
@@ -237,11 +228,31 @@ fn only(written: Written) -> Result<Layer, StoreError> {
     written.into_iter().next().expect("a writer has a file")
 }
 
+/// The names in `dir`. Removes the files whose names begin with `temp`: a crash has left them unfinished.
+pub(crate) fn list_and_clean(
+    disk: &dyn Disk,
+    dir: &Path,
+    temp: &str,
+) -> Result<Vec<String>, StoreError> {
+    let names = disk.list(dir).map_err(StoreError::io(dir))?;
+    for name in names.iter().filter(|name| name.starts_with(temp)) {
+        let path = dir.join(name);
+        disk.remove_file(&path).map_err(StoreError::io(&path))?;
+    }
+    Ok(names)
+}
+
 /// Smallest and largest of what was seen.
 #[derive(Clone, Copy, Debug)]
 struct Span {
     first: u64,
     last: u64,
+}
+
+impl Default for Span {
+    fn default() -> Span {
+        Span::EMPTY
+    }
 }
 
 impl Span {
@@ -261,7 +272,7 @@ impl Span {
 }
 
 /// What both kinds of layers count.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct Counts {
     entries: u64,
     weight: u64,
@@ -274,19 +285,6 @@ struct Counts {
 }
 
 impl Counts {
-    fn new() -> Counts {
-        Counts {
-            entries: 0,
-            weight: 0,
-            pages: Span::EMPTY,
-            lsns: Span::EMPTY,
-            block_pages: Span::EMPTY,
-            block_lsns: Span::EMPTY,
-            distinct: Vec::new(),
-            blocks: Vec::new(),
-        }
-    }
-
     fn add(&mut self, page: PageId, lsn: Lsn, weight: u64) {
         debug_assert!(
             self.distinct.last().is_none_or(|p| *p <= page.0),
@@ -351,7 +349,7 @@ impl DeltaWriter {
             out: Output::create(dir, layer)?,
             block: Vec::with_capacity(BLOCK_BYTES * 2),
             last: entry::Last::default(),
-            counts: Counts::new(),
+            counts: Counts::default(),
             heavy: Vec::new(),
             page: None,
             blobs: BTreeSet::new(),
@@ -397,6 +395,21 @@ impl DeltaWriter {
                 self.heavy.extend(page.replace(new).filter(Heavy::counts));
             }
         }
+    }
+
+    /// Pushes all of `records`, and returns the commits among them in order.
+    pub(crate) fn push_all(
+        &mut self,
+        records: impl Iterator<Item = Result<impl Borrow<Record>, StoreError>>,
+    ) -> Result<Vec<CommitPoint>, StoreError> {
+        let mut commits = Vec::new();
+        for record in records {
+            let record = record?;
+            commits.extend(commit_of(record.borrow()));
+            self.push(record.borrow())?;
+        }
+        commits.sort_by_key(|c| (c.lsn, c.origin));
+        Ok(commits)
     }
 
     fn end_block(&mut self) -> Result<(), StoreError> {
@@ -501,7 +514,7 @@ impl ImageWriter {
         Ok(ImageWriter {
             out: Output::create(dir, layer)?,
             listing: Vec::new(),
-            counts: Counts::new(),
+            counts: Counts::default(),
         })
     }
 

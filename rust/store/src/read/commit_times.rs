@@ -18,24 +18,13 @@ impl NodeStore {
         time_us: i64,
         history: &History,
     ) -> Result<Option<CommitPoint>, StoreError> {
-        self.newest_commit(
-            Bound {
-                lsn: Lsn::MAX,
-                time_us,
-            },
-            history,
-        )
+        let lsn = Lsn::MAX;
+        self.newest_commit(Bound { lsn, time_us }, history)
     }
 
     /// The newest commit of `history` that this node knows.
     pub fn latest(&self, history: &History) -> Result<Option<CommitPoint>, StoreError> {
-        self.newest_commit(
-            Bound {
-                lsn: Lsn::MAX,
-                time_us: i64::MAX,
-            },
-            history,
-        )
+        self.lsn_at(i64::MAX, history)
     }
 
     /// The newest commit of `history` at or below an LSN that this node knows.

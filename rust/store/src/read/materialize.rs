@@ -3,7 +3,8 @@
 use std::sync::Arc;
 
 use aurora_page::{
-    Lsn, Page, PageId, PageKind, PatchedLeaf, SealedRef, inject_bug, sealed_header, unseal,
+    Lsn, Page, PageId, PageKind, PatchedLeaf, SealedRef, VolumeId, inject_bug, sealed_header,
+    unseal,
 };
 use aurora_redo::{History, Op, Record, RedoError, apply, apply_reference, patch_leaf};
 use bytes::Bytes;
@@ -66,12 +67,7 @@ impl NodeStore {
         if at < floor {
             return Err(StoreError::BelowFloor { page, at, floor });
         }
-        let memory = self.memory();
-        let set = self.map.set();
-        self.check_member(page)?;
-        let chain = self
-            .chain(&memory, &set, page, at, history)
-            .inspect_err(|e| self.note(e))?;
+        let chain = self.present_chain(page, at, history)?;
         let found = match self.sealed_of(page, &chain) {
             Ok(Some(found)) => Ok(found),
             Ok(None) => self.build(page, chain).map(ScanPage::Plain),
@@ -125,17 +121,8 @@ impl NodeStore {
         if header.kind != PageKind::Leaf {
             return Ok(None);
         }
-        if let Some((layer, image)) = image
-            && (header.lsn != image.lsn || header.origin != image.origin)
-        {
-            let expected = format!("page {page} at {}", image.lsn);
-            let got = header.lsn;
-            return Err(StoreError::corrupt(
-                &layer.path,
-                image.offset,
-                expected,
-                got,
-            ));
+        if let Some((layer, image)) = image {
+            check_image(layer, image, header.lsn, header.origin)?;
         }
         let leaf = SealedRef::new(&sealed, page).map_err(wrong)?;
         Ok(Some((leaf.into_owned(), lsn)))
@@ -157,13 +144,18 @@ impl NodeStore {
             return Err(StoreError::BelowFloor { page, at, floor });
         }
         // Memory before layers: a flush adds a layer before it lets the memory go.
+        let chain = self.present_chain(page, at, history)?;
+        self.build(page, chain).inspect_err(|e| self.note(e))
+    }
+
+    /// What the node now holds of `page` up to `at`.
+    fn present_chain(&self, page: PageId, at: Lsn, history: &History) -> Result<Chain, StoreError> {
+        // Memory before layers: a flush adds a layer before it lets the memory go.
         let memory = self.memory();
         let set = self.map.set();
         self.check_member(page)?;
-        let chain = self
-            .chain(&memory, &set, page, at, history)
-            .inspect_err(|e| self.note(e))?;
-        self.build(page, chain).inspect_err(|e| self.note(e))
+        let chain = self.chain(&memory, &set, page, at, history);
+        chain.inspect_err(|e| self.note(e))
     }
 
     fn chain(
@@ -175,12 +167,7 @@ impl NodeStore {
         history: &History,
     ) -> Result<Chain, StoreError> {
         if let Some(broken) = set.broken.iter().find(|d| d.pages.contains(&page)) {
-            return Err(StoreError::corrupt(
-                &broken.path,
-                0,
-                "a readable layer",
-                "damage",
-            ));
+            return Err(broken.unreadable());
         }
         let image = set.image(&self.map.cache, page, at, |origin, lsn| {
             history.contains(origin, lsn)
@@ -255,16 +242,7 @@ impl NodeStore {
         let sealed = layer.image(image)?;
         let unsealed = unseal(&sealed, page, self.config.page_bytes);
         let unsealed = unsealed.map_err(|source| StoreError::Page { page, source })?;
-        if unsealed.lsn() != image.lsn || unsealed.origin() != image.origin {
-            let expected = format!("page {page} at {}", image.lsn);
-            let got = unsealed.lsn();
-            return Err(StoreError::corrupt(
-                &layer.path,
-                image.offset,
-                expected,
-                got,
-            ));
-        }
+        check_image(layer, image, unsealed.lsn(), unsealed.origin())?;
         Ok(unsealed)
     }
 
@@ -295,6 +273,20 @@ fn wrong(page: PageId, source: RedoError) -> StoreError {
         },
         source => StoreError::Redo { page, source },
     }
+}
+
+/// Checks that an image is the version that its layer lists.
+fn check_image(
+    layer: &Layer,
+    image: &ImageEntry,
+    lsn: Lsn,
+    origin: VolumeId,
+) -> Result<(), StoreError> {
+    if (lsn, origin) == (image.lsn, image.origin) {
+        return Ok(());
+    }
+    let (path, expected) = (&layer.path, format!("page {} at {}", image.page, image.lsn));
+    Err(StoreError::corrupt(path, image.offset, expected, lsn))
 }
 
 /// Sorts, drops what did not happen and what came twice.

@@ -1,6 +1,7 @@
 //! Scrubbing: rereads all stored data in the background and repairs corruption from another copy.
 
 use std::collections::BTreeSet;
+use std::iter::from_fn;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -8,10 +9,8 @@ use aurora_page::PageId;
 
 use crate::blob::Checked;
 use crate::error::StoreError;
-use crate::layer::entry::RecordReader;
 use crate::layer::footer::BlockEntry;
 use crate::layer::iter::{Images, LayerRecords, Merge, Records};
-use crate::layer::memory::commit_of;
 use crate::layer::{DeltaWriter, ImageWriter, Layer, Meta};
 use crate::node::NodeStore;
 use crate::node::jobs::ScrubCursor;
@@ -86,13 +85,9 @@ impl NodeStore {
 
     fn scrub_block(&self, layer: &Layer, entry: &BlockEntry, report: &mut ScrubReport) {
         let checked = match layer.kind() {
-            LayerKind::Delta => layer.block(entry.offset, entry.len).and_then(|block| {
-                let mut reader = RecordReader::new(block);
-                while let Some(record) = reader.next() {
-                    record.map_err(|e| layer.unreadable(entry.offset, &e))?;
-                }
-                Ok(())
-            }),
+            LayerKind::Delta => layer
+                .records(entry)
+                .and_then(|mut records| records.try_for_each(|record| record.map(drop))),
             LayerKind::Image => layer.listing(entry).map(|images| {
                 for image in images {
                     report.bytes += u64::from(image.len);
@@ -257,31 +252,19 @@ impl NodeStore {
             while let Some((layer, image)) = images.next()? {
                 writer.push(&image, &layer.image(&image)?)?;
             }
-            return finish_unless(writer.is_empty(), || {
-                writer.finish(layer.footer.floor, &[layer.layer])
-            });
+            let written =
+                (!writer.is_empty()).then(|| writer.finish(layer.footer.floor, &[layer.layer]));
+            return written.transpose();
         }
         let source = LayerRecords::new(layer.clone(), PageId(0), skip)?;
         let mut records = Merge::new(vec![Records::Layer(source)]);
         let mut writer = DeltaWriter::create(&self.map.dir, self.map.number())?;
-        let mut commits = Vec::new();
-        while let Some(record) = records.next()? {
-            commits.extend(commit_of(&record));
-            writer.push(&record)?;
-        }
-        commits.sort_by_key(|c| (c.lsn, c.origin));
+        let commits = writer.push_all(from_fn(|| records.next().transpose()))?;
         let commits = commits.into_iter().map(Ok);
-        finish_unless(writer.is_empty(), || {
-            writer.finish(commits, layer.footer.floor, &[layer.layer])
-        })
+        let (floor, replaced) = (layer.footer.floor, [layer.layer]);
+        let written = (!writer.is_empty()).then(|| writer.finish(commits, floor, &replaced));
+        written.transpose()
     }
-}
-
-fn finish_unless(
-    empty: bool,
-    finish: impl FnOnce() -> Result<Layer, StoreError>,
-) -> Result<Option<Layer>, StoreError> {
-    if empty { Ok(None) } else { finish().map(Some) }
 }
 
 fn page_of_image(layer: &Layer, meta: &Meta, offset: u64) -> Option<PageId> {

@@ -9,11 +9,9 @@ use aurora_proto::{CopyState, Link};
 use aurora_redo::{History, Op, PgId, Record};
 
 use crate::error::StoreError;
-use crate::layer::entry::RecordReader;
 use crate::layer::footer::BlockEntry;
 use crate::layer::iter::{Images, LayerRecords, Merge, Records};
 use crate::layer::map::LayerSet;
-use crate::layer::memory::commit_of;
 use crate::layer::{DeltaWriter, ImageEntry, ImageWriter, Layer};
 use crate::node::NodeStore;
 use crate::types::{Export, Image, PageChain, Roots};
@@ -122,12 +120,7 @@ impl NodeStore {
     /// Nothing is known about what was in a layer that cannot be read at all.
     pub(crate) fn check_readable(&self, set: &LayerSet) -> Result<(), StoreError> {
         match set.broken.first() {
-            Some(broken) => Err(StoreError::corrupt(
-                &broken.path,
-                0,
-                "a readable layer",
-                "damage",
-            )),
+            Some(broken) => Err(broken.unreadable()),
             None => Ok(()),
         }
     }
@@ -153,14 +146,7 @@ impl NodeStore {
             });
         }
         let set = self.map.set();
-        if let Some(broken) = set.broken.first() {
-            return Err(StoreError::corrupt(
-                &broken.path,
-                0,
-                "a readable layer",
-                "damage",
-            ));
-        }
+        self.check_readable(&set)?;
         for layer in set.deltas.iter().filter(|l| l.footer.last_lsn > after) {
             visit_layer(layer, pages, after, &mut each).inspect_err(|e| self.note(e))?;
         }
@@ -317,16 +303,10 @@ impl NodeStore {
         }
         if export.chains.iter().any(|c| !c.records.is_empty()) {
             let mut writer = DeltaWriter::create(&self.map.dir, self.map.number())?;
-            let mut commits = Vec::new();
-            for record in export.chains.iter().flat_map(|c| &c.records) {
-                commits.extend(commit_of(record));
-                writer.push(record)?;
-            }
-            commits.sort_by_key(|c| (c.lsn, c.origin));
+            let records = export.chains.iter().flat_map(|c| &c.records);
+            let commits = writer.push_all(records.map(Ok))?;
             let layer = writer.finish(commits.into_iter().map(Ok), self.floor(), &[])?;
-            self.candidates
-                .lock()
-                .extend(layer.meta()?.heavy.iter().map(|h| h.page));
+            self.note_candidates(&*layer.meta()?);
             layers.push(layer);
         }
         let bytes = layers.iter().map(|l| l.bytes).sum();
@@ -358,9 +338,8 @@ fn visit_blocks(
 ) -> Result<(), StoreError> {
     let meta = layer.meta()?;
     for block in meta.blocks.iter().filter(|b| wanted(b)) {
-        let mut reader = RecordReader::new(layer.block(block.offset, block.len)?);
-        while let Some(record) = reader.next() {
-            each(&record.map_err(|e| layer.unreadable(block.offset, &e))?);
+        for record in layer.records(block)? {
+            each(&record?);
         }
     }
     Ok(())
