@@ -144,10 +144,7 @@ impl<V: Volume> Engine<V> {
         };
         let table = self
             .table_in(&txn, name)?
-            .ok_or_else(|| EngineError::UnknownTable {
-                table: name.to_owned(),
-                at: txn.snapshot(),
-            })?;
+            .ok_or_else(|| EngineError::unknown_table(name, txn.snapshot()))?;
         Ok(Analysis {
             columns: Vec::new(),
             cursor: self.range(&txn, &table, RangeSpec::default())?,

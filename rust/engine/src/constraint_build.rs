@@ -12,10 +12,9 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use aurora_page::{Column, InnerRef, KeyBuf, LeafRef, Lsn, Value};
+use aurora_page::{Column, KeyBuf, LeafRef, Lsn, Value};
 use aurora_proto::Volume;
 
-use crate::catalog::STATE_LIVE;
 use crate::engine::Engine;
 use crate::error::{Attempt, EngineError, Stop};
 use crate::index::build::BuildProgress;
@@ -25,9 +24,9 @@ use crate::schema::constraints::{
     Check, CheckSpec, Reference, ReferenceSpec, check_values, constraint_fault,
 };
 use crate::schema::definition::{Definition, ReferenceDef};
-use crate::schema::index::{Index, IndexSpec};
+use crate::schema::index::Index;
 use crate::schema::table::{Table, same_definition};
-use crate::storage::btree::{Pages, descend, descend_with};
+use crate::storage::btree::descend_above;
 use crate::storage::edit::{Edit, View};
 use crate::storage::overflow::Chains;
 use crate::storage::row::RowView;
@@ -153,10 +152,7 @@ impl<V: Volume> Engine<V> {
                     let unknown =
                         || constraint_fault(&table.name, column, fault, "a column", "none");
                     return Err(source
-                        .map_or_else(unknown, |source| EngineError::Alter {
-                            table: table.name.clone(),
-                            source,
-                        })
+                        .map_or_else(unknown, |source| table.alter_error(source))
                         .into());
                 };
                 let column = Column {
@@ -172,9 +168,7 @@ impl<V: Volume> Engine<V> {
                     name => self.head_named(name)?,
                 };
                 Reference::check_spec(table, &parent, spec)?;
-                let columns: Vec<(u16, bool)> =
-                    spec.columns.iter().map(|column| (*column, false)).collect();
-                let wanted = IndexSpec::by(&spec.name, &columns, false);
+                let wanted = spec.index();
                 let is_it = |index: &&Arc<Index>| index.is_ready() && index.is_as(table, &wanted);
                 let index = table.indexes.iter().find(is_it).cloned();
                 let index = index.ok_or_else(|| {
@@ -288,7 +282,7 @@ impl<V: Volume> Engine<V> {
 
     /// The row with this key, if there is one, does not break the rule.
     fn look_again(&self, view: &View<'_>, table: &Table, rule: &Rule, key: &[u8]) -> Attempt<()> {
-        match row_at(view, table, key)? {
+        match RowView::find(view, table, key)? {
             Some(row) => self.hold_against(view, table, rule, &row),
             None => Ok(()),
         }
@@ -335,19 +329,20 @@ impl<V: Volume> Engine<V> {
         let Rule::Reference { parent, index, .. } = rule else {
             return Ok(());
         };
-        if row_at(view, parent, key)?.is_some() {
+        if RowView::find(view, parent, key)?.is_some() {
             return Ok(());
         }
         let prefix = index.tree.key(&parent.key_values(key)?)?;
-        let Some(entry) = first_from(view, &index.tree, &prefix)? else {
+        let Some((page, rank)) = descend_above(view, &index.tree, &prefix)? else {
             return Ok(());
         };
+        let entry = LeafRef::new(&page)?.key_at(rank);
         if !entry.starts_with(&prefix) {
             return Ok(());
         }
         let values = index.tree.key_values(&entry)?;
         let child = index.row_key(table, &values)?;
-        let source = parent_missing(table, index, parent, key);
+        let source = table.parent_missing(index.name(), parent, key);
         Err(row_breaks(table, &child, source).into())
     }
 
@@ -432,10 +427,7 @@ impl<V: Volume> Engine<V> {
                 definition.checks.push(Check::def_of(head, spec)?);
             }
             NewRule::NotNull { column } => {
-                let refused = |source| EngineError::Alter {
-                    table: head.name.clone(),
-                    source,
-                };
+                let refused = |source| head.alter_error(source);
                 let place = schema.column_index(column).unwrap_or_default();
                 let (id, nullable) = (schema.columns()[place].id, schema.columns()[place].nullable);
                 schema = schema.with_nullable(column, false).map_err(refused)?;
@@ -457,10 +449,7 @@ impl<V: Volume> Engine<V> {
             ..(**head).clone()
         };
         let table = Arc::new(table.defined(version, definition)?);
-        for changed in parent.iter().chain([&table]) {
-            edit.delete_entry(&changed.name, chains)?;
-            edit.insert_entry(changed, STATE_LIVE, &changed.name)?;
-        }
+        edit.replace_entries(parent.iter().chain([&table]), chains)?;
         Ok((table, parent))
     }
 
@@ -472,13 +461,7 @@ impl<V: Volume> Engine<V> {
         definition: &mut Definition,
         spec: &ReferenceSpec,
     ) -> Attempt<Option<Arc<Table>>> {
-        let column = |place: &u16| head.schema.columns()[usize::from(*place)].id;
-        definition.references.push(ReferenceDef {
-            name: spec.name.clone(),
-            parent: spec.parent.clone(),
-            on_delete: spec.on_delete,
-            columns: spec.columns.iter().map(column).collect(),
-        });
+        definition.references.push(spec.def(head));
         if spec.parent == head.name {
             if !definition.referenced.contains(&head.name) {
                 definition.referenced.push(head.name.clone());
@@ -490,10 +473,8 @@ impl<V: Volume> Engine<V> {
         if parent.definition.referenced.contains(&head.name) {
             return Ok(None);
         }
-        let mut known = parent.definition.clone();
-        known.referenced.push(head.name.clone());
-        let version = parent.version + 1;
-        Ok(Some(Arc::new((*parent).clone().defined(version, known)?)))
+        let parent = parent.redefined(|known| known.referenced.push(head.name.clone()))?;
+        Ok(Some(Arc::new(parent)))
     }
 
     /// Drops a check, or a foreign key with its index.
@@ -528,10 +509,7 @@ impl<V: Volume> Engine<V> {
             }
             let table = (*head).clone().defined(head.version + 1, definition)?;
             let table = Arc::new(table);
-            for changed in parent.iter().chain([&table]) {
-                edit.delete_entry(&changed.name, &mut chains)?;
-                edit.insert_entry(changed, STATE_LIVE, &changed.name)?;
-            }
+            edit.replace_entries(parent.iter().chain([&table]), &mut chains)?;
             Ok((table, parent))
         };
         let note = |_: &mut Conflicts, _: Lsn, (table, parent): &Changed| {
@@ -556,27 +534,17 @@ impl<V: Volume> Engine<V> {
             return Ok(None);
         }
         if reference.parent == head.name {
-            definition.referenced.retain(|child| *child != head.name);
+            definition.forget_child(&head.name);
             return Ok(None);
         }
         let parent = self.head_in(edit, &reference.parent)?;
-        let mut known = parent.definition.clone();
-        known.referenced.retain(|child| *child != head.name);
-        let version = parent.version + 1;
-        Ok(Some(Arc::new((*parent).clone().defined(version, known)?)))
+        let parent = parent.redefined(|known| known.forget_child(&head.name))?;
+        Ok(Some(Arc::new(parent)))
     }
 }
 
 /// A table that was changed, and its parent if that was changed with it.
 type Changed = (Arc<Table>, Option<Arc<Table>>);
-
-/// The row with this key.
-fn row_at(view: &View<'_>, table: &Table, key: &[u8]) -> Attempt<Option<RowView>> {
-    let page = descend(view, table, key, &mut Lsn::default())?;
-    let leaf = LeafRef::new(&page)?;
-    let slot = leaf.search(key).ok().map(|rank| leaf.slot(rank));
-    slot.map(|slot| RowView::of(table, page, slot)).transpose()
-}
 
 /// The row that a row refers to is there.
 fn check_parent(
@@ -597,18 +565,9 @@ fn check_parent(
         return Ok(());
     }
     let key = parent.key(&values)?;
-    match row_at(view, parent, &key)? {
+    match RowView::find(view, parent, &key)? {
         Some(_) => Ok(()),
-        None => Err(parent_missing(table, index, parent, &key).into()),
-    }
-}
-
-fn parent_missing(table: &Table, index: &Index, parent: &Table, key: &[u8]) -> EngineError {
-    EngineError::ParentMissing {
-        table: table.name.clone(),
-        constraint: index.name().to_owned(),
-        parent: parent.name.clone(),
-        key: parent.show_key(key),
+        None => Err(table.parent_missing(index.name(), parent, &key).into()),
     }
 }
 
@@ -616,23 +575,5 @@ fn row_breaks(table: &Table, key: &[u8], source: EngineError) -> EngineError {
     EngineError::RowBreaks {
         key: table.show_key(key),
         source: Box::new(source),
-    }
-}
-
-/// The first key of a tree from `key` on.
-fn first_from(pages: &impl Pages, tree: &Table, key: &[u8]) -> Attempt<Option<KeyBuf>> {
-    let mut from = KeyBuf::from_slice(key);
-    loop {
-        let choose = |inner: &InnerRef<'_>| inner.child_for(&from).0;
-        let (page, fences) = descend_with(pages, tree, choose, &mut Lsn::default())?;
-        let leaf = LeafRef::new(&page)?;
-        let rank = leaf.lower_bound(key);
-        if rank < leaf.len() {
-            return Ok(Some(leaf.key_at(rank)));
-        }
-        match fences.upper {
-            Some(upper) => from = upper,
-            None => return Ok(None),
-        }
     }
 }

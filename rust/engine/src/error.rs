@@ -700,6 +700,12 @@ impl EngineError {
         EngineError::Corrupt { page, at, fault }.into()
     }
 
+    /// There is no table called `name` at `at`.
+    pub(crate) fn unknown_table(name: &str, at: Lsn) -> EngineError {
+        let table = name.to_owned();
+        EngineError::UnknownTable { table, at }
+    }
+
     pub(crate) fn wrong_owner(
         page: &aurora_page::Page,
         at: Lsn,

@@ -178,10 +178,7 @@ impl<V: Volume> Engine<V> {
 
     fn altered(&self, edit: &Edit<'_>, before: &Table, change: &Alter) -> Attempt<Table> {
         check_users(before, change)?;
-        let refused = |source| EngineError::Alter {
-            table: before.name.clone(),
-            source,
-        };
+        let refused = |source| before.alter_error(source);
         let schema = change.apply(&before.schema).map_err(refused)?;
         let name = match change {
             Alter::Rename { to } => {
@@ -290,10 +287,9 @@ impl<V: Volume> Engine<V> {
 }
 
 /// The definition of the name, as the newest commit has left it.
-fn at_head(edit: &Edit<'_>, name: &str) -> Attempt<Table> {
+pub(super) fn at_head(edit: &Edit<'_>, name: &str) -> Attempt<Table> {
     if edit.entry(name)?.is_none() {
-        let (table, at) = (name.to_owned(), edit.at);
-        return Err(EngineError::UnknownTable { table, at }.into());
+        return Err(EngineError::unknown_table(name, edit.at).into());
     }
     edit.read_table(name)
 }
@@ -351,7 +347,7 @@ fn check_unlinked(table: &Table) -> Attempt<()> {
 }
 
 /// Refuses to empty a table while rows of others may refer to its own.
-fn check_unreferenced(table: &Table) -> Attempt<()> {
+pub(super) fn check_unreferenced(table: &Table) -> Attempt<()> {
     let mut referenced = table.definition.referenced.iter();
     refuse_link(table, referenced.find(|name| **name != table.name))
 }

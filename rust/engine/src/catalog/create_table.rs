@@ -4,13 +4,14 @@ use std::sync::Arc;
 
 use aurora_page::{Lsn, ObjectId, PageId};
 
+use crate::catalog::alter_table::{at_head, check_unreferenced};
 use crate::catalog::{TableSpec, index_exists, plain};
 use crate::error::{Attempt, EngineError};
 use crate::schema::constraints::{
     Check, Reference, ReferenceSpec, constraint_error, constraint_fault,
 };
-use crate::schema::definition::{Definition, IndexState, ReferenceDef};
-use crate::schema::index::{INDEX_NAME_BYTES_MAX, Index, IndexSpec};
+use crate::schema::definition::{Definition, IndexState};
+use crate::schema::index::{INDEX_NAME_BYTES_MAX, Index};
 use crate::schema::table::{FIRST_USER_OBJECT, Table};
 use crate::storage::edit::Edit;
 
@@ -52,7 +53,7 @@ impl Edit<'_> {
             definition.set_default(&table, column, value, None)?;
         }
         let indexes = spec.indexes.iter().cloned();
-        let indexes = indexes.chain(spec.references.iter().map(index_for));
+        let indexes = indexes.chain(spec.references.iter().map(ReferenceSpec::index));
         for (index, number) in indexes.zip(1..) {
             if definition
                 .indexes
@@ -71,13 +72,7 @@ impl Edit<'_> {
         for reference in &spec.references {
             self.check_constraint_name(&table, &definition, &reference.name)?;
             self.refer(&table, reference, &mut definition, &mut parents)?;
-            let column = |place: &u16| table.schema.columns()[usize::from(*place)].id;
-            definition.references.push(ReferenceDef {
-                name: reference.name.clone(),
-                parent: reference.parent.clone(),
-                on_delete: reference.on_delete,
-                columns: reference.columns.iter().map(column).collect(),
-            });
+            definition.references.push(reference.def(&table));
         }
         let parents = parents.into_iter().map(Arc::new).collect();
         Ok((table.defined(1, definition)?, parents))
@@ -106,19 +101,9 @@ impl Edit<'_> {
             Reference::check_spec(table, parent, reference)?;
             return Ok(());
         }
-        if self.entry(&reference.parent)?.is_none() {
-            return Err(EngineError::UnknownTable {
-                table: reference.parent.clone(),
-                at: self.at,
-            }
-            .into());
-        }
-        let parent = self.read_table(&reference.parent)?;
+        let parent = at_head(self, &reference.parent)?;
         Reference::check_spec(table, &parent, reference)?;
-        let version = parent.version + 1;
-        let mut known = parent.definition.clone();
-        known.referenced.push(child);
-        parents.push(parent.defined(version, known)?);
+        parents.push(parent.redefined(|known| known.referenced.push(child))?);
         Ok(())
     }
 
@@ -149,14 +134,7 @@ impl Edit<'_> {
     /// The tables that a table refers to, when it is dropped: they know of it no more. A table that another refers to
     /// stays.
     pub fn without_child(&self, table: &Table) -> Attempt<Vec<Arc<Table>>> {
-        let referenced = &table.definition.referenced;
-        if let Some(by) = referenced.iter().find(|name| **name != table.name) {
-            return Err(EngineError::TableReferenced {
-                table: table.name.clone(),
-                by: by.clone(),
-            }
-            .into());
-        }
+        check_unreferenced(table)?;
         let mut parents: Vec<Arc<Table>> = Vec::new();
         for reference in &table.references {
             let name = &reference.def.parent;
@@ -164,19 +142,9 @@ impl Edit<'_> {
                 continue;
             }
             let parent = self.read_table(name)?;
-            let (version, mut definition) = (parent.version + 1, parent.definition.clone());
-            definition.referenced.retain(|child| *child != table.name);
-            parents.push(Arc::new(parent.defined(version, definition)?));
+            let parent = parent.redefined(|known| known.forget_child(&table.name))?;
+            parents.push(Arc::new(parent));
         }
         Ok(parents)
     }
-}
-
-fn index_for(reference: &ReferenceSpec) -> IndexSpec {
-    let columns: Vec<(u16, bool)> = reference
-        .columns
-        .iter()
-        .map(|column| (*column, false))
-        .collect();
-    IndexSpec::by(&reference.name, &columns, false)
 }

@@ -8,11 +8,10 @@ pub(crate) mod sequence;
 use std::sync::Arc;
 
 use aurora_page::{
-    ExtentState, KeyBuf, LeafRef, Lsn, ObjectId, OverflowRef, PageId, PageKind, Schema, Value,
-    ValueRef, encode_row, inject_bug,
+    ExtentState, KeyBuf, LeafRef, Lsn, ObjectId, PageId, PageKind, Schema, Value, ValueRef,
+    encode_row, inject_bug,
 };
 use aurora_proto::Volume;
-use aurora_redo::Op;
 
 use crate::engine::Engine;
 use crate::error::{Attempt, EngineError, Stop};
@@ -23,7 +22,7 @@ use crate::schema::index::{Index, IndexSpec};
 use crate::schema::table::{
     FIRST_USER_OBJECT, RESERVED_PREFIX, Table, same_definition, schema_changed, tables_column,
 };
-use crate::storage::btree::{Pages, descend, descend_with, first_layout};
+use crate::storage::btree::{Pages, descend, descend_to, first_layout, format_op};
 use crate::storage::edit::{Edit, View};
 use crate::storage::extents::Run;
 use crate::storage::overflow::{Chains, read_chain, spill};
@@ -138,10 +137,7 @@ impl<V: Volume> Engine<V> {
             let (table, parents) = edit.make_table(name, spec, newest)?;
             let table = Arc::new(table);
             edit.insert_entry(&table, STATE_LIVE, name)?;
-            for parent in &parents {
-                edit.delete_entry(&parent.name, &mut chains)?;
-                edit.insert_entry(parent, STATE_LIVE, &parent.name)?;
-            }
+            edit.replace_entries(&parents, &mut chains)?;
             Ok(Some((table, parents)))
         };
         let note = |_: &mut _, _: Lsn, made: &Option<(Arc<Table>, Vec<Arc<Table>>)>| {
@@ -166,10 +162,7 @@ impl<V: Volume> Engine<V> {
         let at = self.published();
         let table = self
             .table(name, at)?
-            .ok_or_else(|| EngineError::UnknownTable {
-                table: name.to_owned(),
-                at,
-            })?;
+            .ok_or_else(|| EngineError::unknown_table(name, at))?;
         if !exist_ok {
             return Err(exists().into());
         }
@@ -200,10 +193,7 @@ impl<V: Volume> Engine<V> {
                 edit.free_object(object)?;
             }
             edit.forget_sequence(table.id)?;
-            for parent in &parents {
-                edit.delete_entry(&parent.name, &mut chains)?;
-                edit.insert_entry(parent, STATE_LIVE, &parent.name)?;
-            }
+            edit.replace_entries(&parents, &mut chains)?;
             // Under the commit lock: no commit after this one may write to the table.
             Ok(Some((entry.id, parents)))
         };
@@ -273,7 +263,7 @@ impl<V: Volume> Engine<V> {
         match self.table(name, at)? {
             Some(found) if self.note_live(&found) => Ok(self.newest_known(found)),
             Some(found) if self.successor(&found).is_some() => self.head_table(&found),
-            _ => Err(unknown_table(name, at).into()),
+            _ => Err(EngineError::unknown_table(name, at).into()),
         }
     }
 
@@ -287,7 +277,7 @@ impl<V: Volume> Engine<V> {
     /// The same under the commit lock.
     pub(crate) fn head_in(&self, edit: &Edit<'_>, name: &str) -> Attempt<Arc<Table>> {
         let Some(entry) = edit.entry(name)? else {
-            return Err(unknown_table(name, edit.at).into());
+            return Err(EngineError::unknown_table(name, edit.at).into());
         };
         if let Some(head) = self.names.read().live.get(&entry.id) {
             return Ok(head.clone());
@@ -338,12 +328,7 @@ impl<V: Volume> Engine<V> {
         let (catalogue, view) = (&self.system.tables, self.view(at));
         let (mut found, mut from) = (Vec::new(), KeyBuf::new());
         loop {
-            let (page, fences) = descend_with(
-                &view,
-                catalogue,
-                |inner| inner.child_for(&from).0,
-                &mut Lsn::default(),
-            )?;
+            let (page, fences) = descend_to(&view, catalogue, &from)?;
             let leaf = LeafRef::new(&page)?;
             for rank in 0..leaf.len() {
                 let entry = Entry::of_row(&leaf, rank);
@@ -470,13 +455,6 @@ impl TableSpec {
     }
 }
 
-fn unknown_table(name: &str, at: Lsn) -> EngineError {
-    EngineError::UnknownTable {
-        table: name.to_owned(),
-        at,
-    }
-}
-
 pub(crate) fn index_exists(table: &str, index: &str) -> EngineError {
     EngineError::IndexExists {
         table: table.to_owned(),
@@ -521,10 +499,7 @@ fn read_table(
 }
 /// The error of a table that is not there at `at`.
 fn gone(table: &Table, at: Lsn) -> EngineError {
-    let unknown = || EngineError::UnknownTable {
-        table: table.name.clone(),
-        at,
-    };
+    let unknown = || EngineError::unknown_table(&table.name, at);
     table.check_kept(Lsn::MAX).err().unwrap_or_else(unknown)
 }
 
@@ -653,15 +628,7 @@ impl Edit<'_> {
             Value::Int(table.since.0 as i64),
         ];
         let key = name_key(&tables, name)?;
-        let columns = spill(&tables.schema, &row, self.geometry.page_bytes).map_err(|got| {
-            let limit = aurora_page::row_heap_max(self.geometry.page_bytes);
-            EngineError::RowTooLarge {
-                table: tables.name.clone(),
-                key: tables.show_key(&key),
-                limit,
-                got,
-            }
-        })?;
+        let columns = spill(&tables, &key, &row, self.geometry.page_bytes)?;
         self.spill_values(&tables, &mut row, &columns)?;
         self.insert_row(&tables, &key, &encode_row(&tables.schema, &row))
     }
@@ -673,36 +640,28 @@ impl Edit<'_> {
         let Ok(rank) = found.rank else {
             return Ok(());
         };
-        let outside: Vec<OverflowRef> = {
-            let page = self.page(found.leaf)?;
-            let leaf = LeafRef::new(&page)?;
-            let of = |column| match leaf.value_at(rank, column) {
-                ValueRef::Overflow(reference) => Some(reference),
-                _ => None,
-            };
-            [tables_column::SCHEMA, tables_column::DEFINITION]
-                .into_iter()
-                .filter_map(of)
-                .collect()
-        };
+        let columns = [tables_column::SCHEMA, tables_column::DEFINITION];
+        let outside = self.overflows(&found, rank, columns)?;
         self.delete_at(&tables, &found, rank)?;
-        outside
-            .into_iter()
-            .try_for_each(|reference| self.free_value(reference, chains))
+        self.free_values(outside, chains)
+    }
+
+    /// Writes the rows of `tables` anew, in this order.
+    pub(crate) fn replace_entries<'t>(
+        &mut self,
+        tables: impl IntoIterator<Item = &'t Arc<Table>>,
+        chains: &mut Chains,
+    ) -> Attempt<()> {
+        tables.into_iter().try_for_each(|table| {
+            self.delete_entry(&table.name, chains)?;
+            self.insert_entry(table, STATE_LIVE, &table.name)
+        })
     }
 
     pub(crate) fn create_root(&mut self, table: &Table) -> Attempt<PageId> {
         let layout = first_layout(table, self.geometry.page_bytes)?;
         let root = self.allocate(table.id, PageId::default())?;
-        let (object, schema_version) = (table.id, table.schema.version);
-        self.start(
-            root,
-            &Op::FormatLeaf {
-                object,
-                schema_version,
-                layout: &layout,
-            },
-        )?;
+        self.start(root, &format_op(table, &layout))?;
         Ok(root)
     }
 
@@ -716,32 +675,8 @@ impl Edit<'_> {
             return Err(Stop::NeedSegment);
         }
         self.format_maps(self.geometry.segment_of(table.root))?;
-        self.set_run(
-            Run {
-                first: extent,
-                count: 1,
-                load: 0,
-            },
-            table.id,
-            ExtentState::Linked,
-        )?;
-        let (map, index) = self.geometry.map_place(extent);
-        self.change(
-            map,
-            &Op::ExtentUse {
-                extent: index as u32,
-                bit: 0,
-            },
-        )?;
-        let layout = first_layout(table, self.geometry.page_bytes)?;
-        let (object, schema_version) = (table.id, table.schema.version);
-        self.start(
-            table.root,
-            &Op::FormatLeaf {
-                object,
-                schema_version,
-                layout: &layout,
-            },
-        )
+        self.set_run(Run::linked(extent, 1), table.id, ExtentState::Linked)?;
+        self.mark_used(table.root)?;
+        self.empty_root(table)
     }
 }

@@ -1,17 +1,15 @@
 //! Frees the extents of dropped tables and abandoned bulk loads, a batch at a time.
 
-use aurora_page::{
-    InnerRef, KeyBuf, LeafRef, Lsn, ObjectId, Value, ValueRef, inject_bug, prefix_end,
-};
+use aurora_page::{KeyBuf, LeafRef, Lsn, ObjectId, Value, ValueRef, inject_bug};
 use aurora_proto::Volume;
 
 use crate::catalog::HIDDEN_PREFIX;
 use crate::engine::Engine;
 use crate::error::Attempt;
 use crate::schema::table::{Table, tables_column};
-use crate::storage::btree::descend_with;
+use crate::storage::btree::{descend_above, descend_to};
 use crate::storage::edit::Edit;
-use crate::storage::extents::Run;
+use crate::storage::extents::{Run, runs_from};
 use crate::storage::overflow::Chains;
 
 /// Runs that nobody fills any more, with their objects.
@@ -100,8 +98,7 @@ impl<V: Volume> Engine<V> {
         let table = &self.system.extents;
         let mut dead = Vec::new();
         for _ in 0..SWEEP_LEAVES {
-            let choose = |inner: &InnerRef<'_>| inner.child_for(&from).0;
-            let (page, fences) = descend_with(&view, table, choose, &mut Lsn::default())?;
+            let (page, fences) = descend_to(&view, table, &from)?;
             let leaf = LeafRef::new(&page)?;
             let names = self.names.read();
             let under_way = |load: u32| {
@@ -129,32 +126,19 @@ impl<V: Volume> Engine<V> {
 impl Edit<'_> {
     /// The first dropped table whose extents are not all given back.
     fn first_dropped(&self) -> Attempt<Option<(String, ObjectId)>> {
-        let tables = self.system.tables.clone();
-        let mut from = tables.key(&[Value::Text(HIDDEN_PREFIX.to_owned())])?;
-        loop {
-            let choose = |inner: &InnerRef<'_>| inner.child_for(&from).0;
-            let (page, fences) = descend_with(self, &tables, choose, &mut Lsn::default())?;
-            let leaf = LeafRef::new(&page)?;
-            let rank = leaf.lower_bound(&from);
-            if rank < leaf.len() {
-                let (name, id) = (
-                    leaf.value_at(rank, 0),
-                    leaf.value_at(rank, tables_column::ID),
-                );
-                return Ok(match (name, id) {
-                    (ValueRef::Text(name), ValueRef::Int(id))
-                        if name.starts_with(HIDDEN_PREFIX) =>
-                    {
-                        Some((name.to_owned(), ObjectId(id as u64)))
-                    }
-                    _ => None,
-                });
+        let tables = &self.system.tables;
+        let from = tables.key(&[Value::Text(HIDDEN_PREFIX.to_owned())])?;
+        let Some((page, rank)) = descend_above(self, tables, &from)? else {
+            return Ok(None);
+        };
+        let leaf = LeafRef::new(&page)?;
+        let id = leaf.value_at(rank, tables_column::ID);
+        Ok(match (leaf.value_at(rank, 0), id) {
+            (ValueRef::Text(name), ValueRef::Int(id)) if name.starts_with(HIDDEN_PREFIX) => {
+                Some((name.to_owned(), ObjectId(id as u64)))
             }
-            match fences.upper {
-                Some(upper) => from = upper,
-                None => return Ok(None),
-            }
-        }
+            _ => None,
+        })
     }
 }
 
@@ -168,28 +152,13 @@ impl<V: Volume> Engine<V> {
 
     /// The extents of a table at a read point: what a scan reads, runs that are being loaded left out.
     pub fn extents_of(&self, table: &Table, at: Lsn) -> Attempt<Vec<Run>> {
-        let (extents, view) = (&self.system.extents, self.view(at));
-        let prefix = extents.key(&[Value::Int(table.id.0 as i64)])?;
-        let end = prefix_end(&prefix).unwrap_or_default();
-        let (mut runs, mut from) = (Vec::new(), prefix);
-        loop {
-            let (page, fences) = descend_with(
-                &view,
-                extents,
-                |inner| inner.child_for(&from).0,
-                &mut Lsn::default(),
-            )?;
-            let leaf = LeafRef::new(&page)?;
-            let ranks = leaf.lower_bound(&from)..leaf.lower_bound(&end);
-            runs.extend(
-                ranks
-                    .map(|rank| Run::of_row(&leaf, rank))
-                    .filter(|run| run.load == 0),
-            );
-            match fences.upper {
-                Some(upper) if upper < end => from = upper,
-                _ => return Ok(runs),
-            }
-        }
+        let runs = runs_from(
+            &self.view(at),
+            &self.system.extents,
+            table.id,
+            0,
+            usize::MAX,
+        )?;
+        Ok(runs.into_iter().filter(|run| run.load == 0).collect())
     }
 }

@@ -39,6 +39,18 @@ pub enum Role {
     Crashed,
 }
 
+impl Role {
+    /// The name that the status shows.
+    pub fn name(&self) -> &'static str {
+        match self {
+            Role::Writer => "writer",
+            Role::Replica { .. } => "replica",
+            Role::Fenced { .. } => "fenced",
+            Role::Crashed => "crashed",
+        }
+    }
+}
+
 /// The role, with the question that every change asks beside it.
 pub(crate) struct RoleCell {
     role: RwLock<Role>,

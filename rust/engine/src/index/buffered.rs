@@ -2,10 +2,9 @@
 //!
 //! They are for its own reads and checks only. The commit derives the entries anew, from the rows at the head.
 
-use std::ops::Bound;
 use std::sync::Arc;
 
-use aurora_page::{KeyBuf, Lsn, Value, ValueRef, encode_row};
+use aurora_page::{KeyBuf, Value, ValueRef, encode_row};
 use aurora_proto::Volume;
 
 use crate::engine::Engine;
@@ -13,8 +12,6 @@ use crate::error::{Attempt, EngineError, Stop};
 use crate::index::maintain::indexed_value;
 use crate::locks::LockWaiting;
 use crate::read::cursor::RangeSpec;
-use crate::read::merged;
-use crate::schema::definition::IndexState;
 use crate::schema::index::{Entry, Index};
 use crate::schema::table::Table;
 use crate::storage::row::RowView;
@@ -52,11 +49,7 @@ impl<V: Volume> Engine<V> {
     ) -> Attempt<EntryWrites> {
         // The transaction has the row's lock, and has seen that the row is as it is at its snapshot.
         let before = self.current(txn, table, key)?;
-        let base = match write {
-            Write::Update { .. } => self.look_up(txn, table, key)?,
-            _ => None,
-        };
-        let after = merged(table, base, write)?;
+        let after = self.written(txn, table, key, write)?;
         if let Some(row) = &after {
             self.check_row_alone(txn, table, row)?;
             if parents {
@@ -119,11 +112,7 @@ impl<V: Volume> Engine<V> {
             return Ok(());
         }
         let before = self.current(txn, table, key)?;
-        let base = match write {
-            Write::Update { .. } => self.look_up(txn, table, key)?,
-            _ => None,
-        };
-        let Some(after) = merged(table, base, write)? else {
+        let Some(after) = self.written(txn, table, key, write)? else {
             return Ok(());
         };
         for index in table.indexes.iter().filter(is_unique) {
@@ -188,15 +177,10 @@ impl<V: Volume> Engine<V> {
         let Some(prefix) = entry.unique_prefix() else {
             return Ok(false);
         };
-        if !readable(index, txn.snapshot()) {
+        if !index.is_readable(txn.snapshot()) {
             return Ok(false);
         }
-        let prefix = KeyBuf::from_slice(prefix);
-        let spec = RangeSpec {
-            low: Bound::Included(prefix.clone()),
-            high: Bound::Included(prefix),
-            ..RangeSpec::default()
-        };
+        let spec = RangeSpec::prefix(KeyBuf::from_slice(prefix));
         let mut cursor = self.range(txn, &index.tree, spec)?;
         while let Some(block) = cursor.next_block(self)? {
             let keys = block.keys(&index.tree)?;
@@ -206,9 +190,4 @@ impl<V: Volume> Engine<V> {
         }
         Ok(false)
     }
-}
-
-/// Whether the index has every row at this read point.
-pub(crate) fn readable(index: &Index, at: Lsn) -> bool {
-    matches!(index.def.state, IndexState::Ready(after) if after < at)
 }

@@ -14,16 +14,16 @@
 
 use std::sync::Arc;
 
-use aurora_page::{InnerRef, KeyBuf, LeafRef, Lsn, ObjectId};
+use aurora_page::{KeyBuf, LeafRef, Lsn, ObjectId};
 use aurora_proto::Volume;
 
 use crate::catalog::index_exists;
 use crate::engine::Engine;
-use crate::error::{Attempt, EngineError, Stop};
+use crate::error::{Attempt, Stop};
 use crate::schema::definition::IndexState;
-use crate::schema::index::{Index, IndexSpec};
+use crate::schema::index::{Index, IndexSpec, spec_error};
 use crate::schema::table::{FIRST_USER_OBJECT, Table};
-use crate::storage::btree::descend_with;
+use crate::storage::btree::descend_to;
 use crate::storage::edit::Edit;
 use crate::storage::overflow::Chains;
 use crate::txn::Commit;
@@ -125,9 +125,8 @@ impl<V: Volume> Engine<V> {
         }
         // A table that was emptied up to there has no tree any more.
         self.check_still_live(&build.table, at)?;
-        let choose = |inner: &InnerRef<'_>| inner.child_for(from).0;
         let view = self.view(at);
-        let (page, fences) = descend_with(&view, &build.table, choose, &mut Lsn::default())?;
+        let (page, fences) = descend_to(&view, &build.table, from)?;
         let leaf = LeafRef::new(&page)?;
         let ranks = leaf.lower_bound(from)..leaf.len();
         build.keys = ranks.map(|rank| leaf.key_at(rank)).collect();
@@ -183,13 +182,9 @@ impl<V: Volume> Engine<V> {
                 .iter()
                 .find(|of| of.def.name == index.name())
             {
-                return Err(EngineError::IndexSpec {
-                    table: head.name.clone(),
-                    index: index.name().to_owned(),
-                    expected: "an index that no foreign key uses".to_owned(),
-                    got: format!("the index of foreign key {:?}", reference.def.name),
-                }
-                .into());
+                let got = format!("the index of foreign key {:?}", reference.def.name);
+                let expected = "an index that no foreign key uses";
+                return Err(spec_error(head, index.name(), expected, got).into());
             }
             let mut definition = head.definition.clone();
             definition.indexes.retain(|def| def.id != id);
@@ -233,13 +228,8 @@ impl IndexBuild {
         found.ok_or_else(|| {
             let mut defs = self.table.definition.indexes.iter();
             let name = defs.find(|def| def.id == self.index);
-            EngineError::UnknownIndex {
-                table: head.name.clone(),
-                index: name.map_or_else(String::new, |def| def.name.clone()),
-                at,
-                got: "was dropped during its build",
-            }
-            .into()
+            let name = name.map_or("", |def| &def.name);
+            head.unknown_index(name, at, "was dropped during its build")
         })
     }
 }

@@ -1,7 +1,6 @@
 //! Reads through an index: its entries in order, and the rows that they point to.
 
 use std::collections::VecDeque;
-use std::ops::Bound;
 use std::sync::Arc;
 
 use aurora_page::{KeyBuf, LeafRef, Lsn, Page, Value};
@@ -9,7 +8,6 @@ use aurora_proto::Volume;
 
 use crate::engine::Engine;
 use crate::error::{Attempt, EngineError, Stop};
-use crate::index::buffered::readable;
 use crate::read::cursor::{Block, Cursor, RangeSpec};
 use crate::schema::index::Index;
 use crate::schema::table::{Table, schema_changed};
@@ -62,13 +60,7 @@ impl<V: Volume> Engine<V> {
             (Some(index), Some(seen)) if seen.since == table.since => Ok(index.clone()),
             // The same index of a table whose columns have other places by now.
             (Some(index), _) => Ok(Arc::new(Index::resolve(table, &index.def)?)),
-            (None, _) => Err(EngineError::UnknownIndex {
-                table: table.name.clone(),
-                index: name.to_owned(),
-                at: txn.snapshot(),
-                got: "does not exist",
-            }
-            .into()),
+            (None, _) => Err(table.unknown_index(name, txn.snapshot(), "does not exist")),
         }
     }
 
@@ -78,13 +70,8 @@ impl<V: Volume> Engine<V> {
         if (&found.def.parts, found.def.unique) == (&known.def.parts, known.def.unique) {
             return Ok(found);
         }
-        Err(EngineError::UnknownIndex {
-            table: table.name.clone(),
-            index: known.name().to_owned(),
-            at: txn.snapshot(),
-            got: "has a different definition",
-        }
-        .into())
+        let got = "has a different definition";
+        Err(table.unknown_index(known.name(), txn.snapshot(), got))
     }
 
     /// Opens a range of an index. Bounds are encoded values of the index's first columns.
@@ -149,26 +136,21 @@ impl<V: Volume> Engine<V> {
         txn.check_open("index")?;
         // Changes made before the index was there, or after it was dropped, have left no entries in the buffer.
         let unseen = txn.writes.lack_entries(table.id, index.tree.id);
-        if readable(index, txn.snapshot()) && !unseen {
+        if index.is_readable(txn.snapshot()) && !unseen {
             return Ok(());
         }
         if txn.is_writable() && index.is_ready() && !unseen {
             // It has come since, with the table's present rows perhaps: a transaction that begins now sees it.
             return Err(schema_changed(table, index.tree.since).into());
         }
-        Err(EngineError::UnknownIndex {
-            table: table.name.clone(),
-            index: index.name().to_owned(),
-            at: txn.snapshot(),
-            got: match index.is_ready() {
-                true if readable(index, txn.snapshot()) => {
-                    "was created or dropped between the writes of the transaction that reads"
-                }
-                true => "was not ready yet",
-                false => "is still being built",
-            },
-        }
-        .into())
+        let got = match index.is_ready() {
+            true if index.is_readable(txn.snapshot()) => {
+                "was created or dropped between the writes of the transaction that reads"
+            }
+            true => "was not ready yet",
+            false => "is still being built",
+        };
+        Err(table.unknown_index(index.name(), txn.snapshot(), got))
     }
 }
 
@@ -184,10 +166,8 @@ impl Index {
             .into());
         }
         Ok(RangeSpec {
-            low: Bound::Included(prefix.clone()),
-            high: Bound::Included(prefix.clone()),
-            reverse: false,
             limit: Some(1),
+            ..RangeSpec::prefix(prefix.clone())
         })
     }
 }

@@ -11,15 +11,15 @@
 use std::sync::Arc;
 
 use aurora_page::{
-    DataType, InnerRef, KEY_BYTES_MAX, KeyBuf, LeafRef, Lsn, ObjectId, OverflowRef, PageId, Value,
-    ValueRef, encode_row, inject_bug,
+    DataType, KEY_BYTES_MAX, KeyBuf, LeafRef, Lsn, ObjectId, OverflowRef, PageId, Value, ValueRef,
+    encode_row, inject_bug,
 };
 
 use crate::error::{Attempt, EngineError, Stop};
 use crate::schema::constraints::Reference;
 use crate::schema::index::{Entry, Index};
 use crate::schema::table::Table;
-use crate::storage::btree::{Pages, column_map, descend_with};
+use crate::storage::btree::{Pages, column_map, descend_above};
 use crate::storage::edit::Edit;
 use crate::storage::overflow::read_chain;
 
@@ -131,13 +131,8 @@ impl Edit<'_> {
         if found.rank.is_ok() {
             return Ok(());
         }
-        Err(EngineError::WriteConflict {
-            table: parent.name.clone(),
-            key: parent.show_key(&key),
-            snapshot,
-            by: found.seen.min(self.at),
-        }
-        .into())
+        let by = found.seen.min(self.at);
+        Err(parent.write_conflict(&key, snapshot, by).into())
     }
 
     /// No row refers to one that is gone. The transaction has seen none, so that one is a conflict.
@@ -247,11 +242,7 @@ impl Edit<'_> {
         if !key.starts_with(prefix) || key == entry.key {
             return Ok(());
         }
-        let was_readable = match index.def.state {
-            crate::schema::definition::IndexState::Ready(after) => after < snapshot,
-            crate::schema::definition::IndexState::Building => false,
-        };
-        if was_readable && seen > snapshot {
+        if index.is_readable(snapshot) && seen > snapshot {
             return Err(EngineError::WriteConflict {
                 table: table.name.clone(),
                 key: format!(
@@ -276,20 +267,11 @@ impl Edit<'_> {
 
 /// The key of the first row of a tree from `key` on, and the newest change of its leaf before the MTR.
 fn first_from(edit: &Edit<'_>, tree: &Table, key: &[u8]) -> Attempt<Option<(KeyBuf, Lsn)>> {
-    let mut from = KeyBuf::from_slice(key);
-    loop {
-        let choose = |inner: &InnerRef<'_>| inner.child_for(&from).0;
-        let (page, fences) = descend_with(edit, tree, choose, &mut Lsn::default())?;
-        let leaf = LeafRef::new(&page)?;
-        let rank = leaf.lower_bound(key);
-        if rank < leaf.len() {
-            return Ok(Some((leaf.key_at(rank), edit.work.seen(page.id(), &page))));
-        }
-        match fences.upper {
-            Some(upper) => from = upper,
-            None => return Ok(None),
-        }
-    }
+    let Some((page, rank)) = descend_above(edit, tree, key)? else {
+        return Ok(None);
+    };
+    let found = LeafRef::new(&page)?.key_at(rank);
+    Ok(Some((found, edit.work.seen(page.id(), &page))))
 }
 
 /// A value for a key, also where the row keeps it in overflow pages.

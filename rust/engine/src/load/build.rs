@@ -125,6 +125,7 @@ impl Leaf {
 type Buffers = (Vec<u8>, Vec<usize>);
 
 /// The pages being filled: the last of each level.
+#[derive(Default)]
 pub(super) struct Builder {
     page_bytes: usize,
     leaf: Option<Leaf>,
@@ -139,16 +140,11 @@ pub(super) struct Builder {
 
 impl Builder {
     pub fn new(table: &Table, page_bytes: usize) -> Attempt<Builder> {
-        let layout = first_layout(table, page_bytes)?;
-        let (leaf, inner, last_key) = (None, Vec::new(), KeyBuf::new());
         Ok(Builder {
             page_bytes,
-            leaf,
-            buffers: Buffers::default(),
-            inner,
-            layout,
+            layout: first_layout(table, page_bytes)?,
             mean: usize::MAX,
-            last_key,
+            ..Builder::default()
         })
     }
 

@@ -5,7 +5,7 @@ use aurora_proto::Volume;
 
 use super::{Load, State};
 use crate::engine::Engine;
-use crate::error::{Attempt, EngineError, Stop};
+use crate::error::{Attempt, Stop};
 use crate::storage::btree::{Pages, is_empty_leaf};
 use crate::storage::edit::Edit;
 use crate::storage::extents::Run;
@@ -20,16 +20,8 @@ impl<V: Volume> Engine<V> {
     pub fn load_link(&self, load: &mut Load, now_us: i64) -> Attempt<Commit> {
         load.check(State::Finished, "load_push or load_finish", "load_link")?;
         if !load.parts.is_empty() {
-            let (expected, got) = (
-                "take_part and load_stored until no pages are left",
-                "load_link",
-            );
-            return Err(EngineError::LoadStep {
-                table: load.table().name.clone(),
-                expected,
-                got,
-            }
-            .into());
+            let expected = "take_part and load_stored until no pages are left";
+            return Err(load.out_of_order(expected, "load_link").into());
         }
         if self.volume.vdl() < load.referenced {
             return Err(Stop::WaitLsn(load.referenced));
@@ -53,10 +45,7 @@ impl<V: Volume> Engine<V> {
                 }
                 None if is_empty_leaf(&*edit.page(table.root)?) => Vec::new(),
                 None => {
-                    return Err(EngineError::LoadConflict {
-                        table: table.name.clone(),
-                    }
-                    .into());
+                    return Err(table.load_conflict().into());
                 }
             };
             edit.check_referred(conflicts, id, &table, parents, referred)?;
@@ -80,11 +69,7 @@ impl<V: Volume> Engine<V> {
             |conflicts: &mut Conflicts, lsn: Lsn, _: &()| conflicts.note_load(table.id, lsn);
         let (_, commit) = self.mutate_system(now_us, link, noted)?;
         self.end_load(load);
-        Ok(commit.unwrap_or(Commit {
-            lsn: load.referenced,
-            time_us: now_us,
-            after: load.referenced,
-        }))
+        Ok(commit.unwrap_or(load.unchanged(now_us)))
     }
 
     /// Gives a load up; [`Engine::sweep`] gives its extents back.
@@ -116,11 +101,7 @@ impl Edit<'_> {
             while first + count < end && (self.extent(first + count)?.used != 0) == used {
                 count += 1;
             }
-            let part = Run {
-                first,
-                count,
-                load: 0,
-            };
+            let part = Run::linked(first, count);
             if used {
                 self.set_run(part, object, ExtentState::Linked)?;
                 self.list_run(object, part)?;

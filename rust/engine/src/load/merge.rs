@@ -11,6 +11,8 @@
 //! order. A key that both have changed, or more changes than one MTR should carry, make the load a `LoadConflict`, and the
 //! shell merges again from a newer `base`.
 
+use aurora_scan::expr::Kind;
+use aurora_scan::long_value;
 use std::collections::BTreeMap;
 
 use aurora_page::{ExtentState, KeyBuf, LeafRef, Lsn, Value, encode_row, inject_bug};
@@ -37,6 +39,7 @@ use crate::write::commit::Change;
 const OVERLAPS_MAX: usize = 1 << 22;
 
 /// What a load into a table with rows has to know of those.
+#[derive(Default)]
 pub(super) struct Over {
     /// The state that its rows are merged with.
     pub base: Lsn,
@@ -54,11 +57,7 @@ impl Over {
     pub fn new(base: Lsn) -> Over {
         Over {
             base,
-            rows: 0,
-            overlaps: FxHashSet::default(),
-            overlaps_full: false,
-            known: BTreeMap::new(),
-            chains: Chains::default(),
+            ..Over::default()
         }
     }
 }
@@ -112,9 +111,7 @@ impl<V: Volume> Engine<V> {
         table: &Table,
         over: &mut Over,
     ) -> Attempt<Vec<Carried>> {
-        let conflict = || EngineError::LoadConflict {
-            table: table.name.clone(),
-        };
+        let conflict = || table.load_conflict();
         let changed = conflicts
             .watched(table.id, u64::from(load))
             .ok_or_else(conflict)?;
@@ -142,13 +139,10 @@ impl<V: Volume> Engine<V> {
 
     fn row_now(&self, edit: &Edit<'_>, table: &Table, key: &[u8]) -> Attempt<Option<Row>> {
         let view = self.view(edit.at);
-        let page = descend(&view, table, key, &mut Lsn::default())?;
-        let leaf = LeafRef::new(&page)?;
-        let Ok(rank) = leaf.search(key) else {
+        let Some(row) = RowView::find(&view, table, key)? else {
             return Ok(None);
         };
-        let slot = leaf.slot(rank);
-        let mut values = RowView::of(table, page, slot)?.values()?;
+        let mut values = row.values()?;
         if !values
             .iter()
             .any(|value| matches!(value, Value::Overflow(_)))
@@ -159,22 +153,10 @@ impl<V: Volume> Engine<V> {
             if let Value::Overflow(reference) = value {
                 let bytes =
                     OverflowReader::new(*reference, edit.at).read(&self.pool, self.volume.vdl())?;
-                let text = |bytes| String::from_utf8_lossy(bytes).into_owned();
-                *value = match column.data_type {
-                    aurora_page::DataType::Bytes => Value::Bytes(bytes),
-                    aurora_page::DataType::Json => Value::Json(text(&bytes)),
-                    _ => Value::Text(text(&bytes)),
-                };
+                *value = long_value(Kind::of(column.data_type), bytes);
             }
         }
-        let spill = spill(&table.schema, &values, self.geometry.page_bytes).map_err(|got| {
-            EngineError::RowTooLarge {
-                table: table.name.clone(),
-                key: table.show_key(key),
-                limit: aurora_page::row_heap_max(self.geometry.page_bytes),
-                got,
-            }
-        })?;
+        let spill = spill(table, key, &values, self.geometry.page_bytes)?;
         Ok(Some(Row::Spilled { values, spill }))
     }
 
@@ -188,9 +170,7 @@ impl<V: Volume> Engine<V> {
         carried: &[Carried],
         referred: &Parents,
     ) -> Attempt<()> {
-        let conflict = || EngineError::LoadConflict {
-            table: table.name.clone(),
-        };
+        let conflict = || table.load_conflict();
         let mut derived = Derived::default();
         for Carried {
             key,

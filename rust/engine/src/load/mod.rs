@@ -24,7 +24,7 @@ mod tree;
 
 use std::sync::Arc;
 
-use aurora_page::{KeyBuf, Lsn, PageError, PageId, Value, decode_row, encode_row, inject_bug};
+use aurora_page::{KeyBuf, Lsn, PageError, Value, decode_row, encode_row, inject_bug};
 use aurora_proto::Volume;
 use aurora_redo::{BlobId, Op};
 use merge::Over;
@@ -145,11 +145,25 @@ impl Load {
         if self.state == due {
             return Ok(());
         }
-        Err(EngineError::LoadStep {
-            table: self.table().name.clone(),
+        Err(self.out_of_order(expected, got))
+    }
+
+    fn out_of_order(&self, expected: &'static str, got: &'static str) -> EngineError {
+        let table = self.table().name.clone();
+        EngineError::LoadStep {
+            table,
             expected,
             got,
-        })
+        }
+    }
+
+    /// What stands for the commit of a step that wrote nothing.
+    fn unchanged(&self, now_us: i64) -> Commit {
+        Commit {
+            lsn: self.referenced,
+            time_us: now_us,
+            after: self.referenced,
+        }
     }
 }
 
@@ -161,9 +175,7 @@ fn same_rules(head: &Table, table: &Table) -> Result<(), EngineError> {
     {
         return Ok(());
     }
-    Err(EngineError::LoadConflict {
-        table: table.name.clone(),
-    })
+    Err(table.load_conflict())
 }
 
 impl<V: Volume> Engine<V> {
@@ -250,8 +262,7 @@ impl<V: Volume> Engine<V> {
         let is_running = self.names.read().loads.contains(&load);
         inject_bug!(LoadsForgotten => let is_running = true);
         if !is_running {
-            let table = table.name.clone();
-            return Err(EngineError::LoadConflict { table }.into());
+            return Err(table.load_conflict().into());
         }
         let head = self.check_still_live(table, edit.at)?;
         same_definition(&head, table)?;
@@ -268,7 +279,7 @@ impl<V: Volume> Engine<V> {
     pub fn load_push(&self, load: &mut Load, row: &[Value], now_us: i64) -> Attempt<()> {
         load.check_takes_rows("load_push")?;
         let table = load.table().clone();
-        let named = || table.name.clone();
+
         table
             .schema
             .check_row(row)
@@ -278,14 +289,7 @@ impl<V: Volume> Engine<V> {
         }
         let key = table.key_of(row)?;
         load.trees[0].check_order(&key)?;
-        let columns = spill(&table.schema, row, self.geometry.page_bytes).map_err(|got| {
-            EngineError::RowTooLarge {
-                table: named(),
-                key: table.show_key(&key),
-                limit: aurora_page::row_heap_max(self.geometry.page_bytes),
-                got,
-            }
-        })?;
+        let columns = spill(&table, &key, row, self.geometry.page_bytes)?;
         if load.state == State::Checking {
             load.trees[0].pass(&key);
             return Ok(());
@@ -351,11 +355,7 @@ impl<V: Volume> Engine<V> {
             load.trees[0].pass(key);
             return Ok(());
         }
-        let pages = load.trees[0].builder.pages_needed() as u64;
-        self.load_reserve(load, 0, pages, now_us)?;
-        let mut pages = Vec::new();
-        load.trees[0].push(key, row, &mut pages)?;
-        load.parts.add(pages, self.geometry.segment_pages);
+        self.push_to_tree(load, 0, key, row, now_us)?;
         load.rows += 1;
         Ok(())
     }
@@ -374,16 +374,10 @@ impl<V: Volume> Engine<V> {
     /// Logs references to some pages of a blob, in one MTR. Whether all of them have theirs now.
     fn refer_to_some(&self, load: &mut Load, blob: BlobId, now_us: i64) -> Attempt<(Commit, bool)> {
         let Some((first, pages)) = load.parts.unreferred(blob) else {
-            let (expected, got) = (
-                "a blob that was taken and is not stored yet",
-                "a stored or unknown blob",
-            );
-            return Err(EngineError::LoadStep {
-                table: load.table().name.clone(),
-                expected,
-                got,
-            }
-            .into());
+            let expected = "a blob that was taken and is not stored yet";
+            return Err(load
+                .out_of_order(expected, "a stored or unknown blob")
+                .into());
         };
         // An earlier life of a page may have ended a moment ago; only what is durable may be forgotten here.
         if let Some(lsn) = pages
@@ -414,11 +408,7 @@ impl<V: Volume> Engine<V> {
         let (_, commit) = self.mutate_system(now_us, refer, |_, _, _| {})?;
         let referred = pages.len();
         let is_whole = load.parts.refer(blob, referred);
-        let commit = commit.unwrap_or(Commit {
-            lsn: load.referenced,
-            time_us: now_us,
-            after: load.referenced,
-        });
+        let commit = commit.unwrap_or(load.unchanged(now_us));
         load.referenced = load.referenced.max(commit.lsn);
         Ok((commit, is_whole))
     }
@@ -438,20 +428,5 @@ impl<V: Volume> Engine<V> {
         load.parts.add(pages, self.geometry.segment_pages);
         load.state = State::Finished;
         Ok(())
-    }
-}
-
-impl Edit<'_> {
-    /// Marks a page of a load as used.
-    fn mark_used(&mut self, page: PageId) -> Attempt<()> {
-        let (extent, bit) = self.place_of(page)?;
-        let (map, index) = self.geometry.map_place(extent);
-        self.change(
-            map,
-            &Op::ExtentUse {
-                extent: index as u32,
-                bit: bit as u8,
-            },
-        )
     }
 }

@@ -11,7 +11,7 @@ use aurora_page::KeyBuf;
 use rustc_hash::FxHashSet;
 
 use super::Load;
-use crate::error::{Attempt, EngineError};
+use crate::error::Attempt;
 use crate::schema::table::Table;
 use crate::storage::edit::Edit;
 use crate::txn::conflicts::{Conflicts, key_hash};
@@ -77,9 +77,7 @@ impl Edit<'_> {
         parents: &[Arc<Table>],
         referred: &Parents,
     ) -> Attempt<()> {
-        let conflict = || EngineError::LoadConflict {
-            table: table.name.clone(),
-        };
+        let conflict = || table.load_conflict();
         for parent in others(table, parents) {
             let changed = conflicts
                 .watched(parent.id, u64::from(load))

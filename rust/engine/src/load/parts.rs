@@ -59,6 +59,7 @@ struct Waiting {
 }
 
 /// The finished pages of a load.
+#[derive(Default)]
 pub(super) struct Parts {
     /// An LSN that no other load has; blobs are named by it.
     serial: u64,
@@ -77,11 +78,7 @@ impl Parts {
     pub fn new(serial: u64) -> Parts {
         Parts {
             serial,
-            begun: 0,
-            held: BTreeMap::new(),
-            newest: 0,
-            open: BTreeMap::new(),
-            waiting: BTreeMap::new(),
+            ..Parts::default()
         }
     }
 

@@ -172,13 +172,8 @@ impl Load {
 
     /// The error of a row whose parent is not there.
     pub fn parent_missing(&self, reference: usize, key: &[u8]) -> EngineError {
-        let parent = &self.parents[reference];
-        EngineError::ParentMissing {
-            table: self.table().name.clone(),
-            constraint: self.table().references[reference].def.name.clone(),
-            parent: parent.name.clone(),
-            key: parent.show_key(key),
-        }
+        let (table, parent) = (self.table(), &self.parents[reference]);
+        table.parent_missing(&table.references[reference].def.name, parent, key)
     }
 }
 
@@ -197,12 +192,24 @@ impl<V: Volume> Engine<V> {
             "load_finish or load_link",
             "load_push_entry",
         )?;
-        let which = index + 1;
-        load.trees[which].check_order(key)?;
+        load.trees[index + 1].check_order(key)?;
+        self.push_to_tree(load, index + 1, key, entry, now_us)
+    }
+
+    /// Adds a row that is in order to tree `which`.
+    #[inline]
+    pub(super) fn push_to_tree(
+        &self,
+        load: &mut Load,
+        which: usize,
+        key: &KeyBuf,
+        row: &[u8],
+        now_us: i64,
+    ) -> Attempt<()> {
         let pages = load.trees[which].builder.pages_needed() as u64;
         self.load_reserve(load, which, pages, now_us)?;
         let mut pages = Vec::new();
-        load.trees[which].push(key, entry, &mut pages)?;
+        load.trees[which].push(key, row, &mut pages)?;
         load.parts.add(pages, self.geometry.segment_pages);
         Ok(())
     }

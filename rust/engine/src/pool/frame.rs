@@ -57,6 +57,7 @@ pub(super) enum Lookup {
 ///   range            durable when it        it was durable        read point from its LSN on
 ///                    became the base
 /// ```
+#[derive(Default)]
 pub(super) struct Frame {
     page: PageId,
     head: Option<Arc<Page>>,
@@ -78,14 +79,7 @@ impl Frame {
     pub fn new(page: PageId) -> Frame {
         Frame {
             page,
-            head: None,
-            base: None,
-            tail: Tail::default(),
-            recent: None,
-            passed: Tail::default(),
-            old: SmallVec::new(),
-            used: AtomicBool::new(false),
-            booked: 0,
+            ..Frame::default()
         }
     }
 

@@ -165,15 +165,7 @@ impl Pool {
             slot.misses.fetch_add(1, Ordering::Relaxed);
             return Err(Stop::NeedPage { page, at: vdl });
         };
-        if let Some((mut draft, records)) = base {
-            let replayed = records
-                .iter()
-                .try_for_each(|record| apply(&mut draft, record));
-            if replayed.is_ok() && draft.lsn() == head.lsn() {
-                return Ok((head, draft));
-            }
-        }
-        let draft = (*head).clone();
+        let draft = draft_of(&head, base);
         Ok((head, draft))
     }
 

@@ -25,6 +25,7 @@ pub(super) enum Follow {
 }
 
 /// Frames of the pages that hash here.
+#[derive(Default)]
 pub(super) struct Shard {
     index: FxHashMap<PageId, usize>,
     frames: Vec<Frame>,
@@ -48,17 +49,9 @@ pub(super) struct Shard {
 impl Shard {
     pub fn new(bytes_max: usize, floor: Lsn) -> Shard {
         Shard {
-            index: FxHashMap::default(),
-            frames: Vec::new(),
-            pins: FxHashMap::default(),
-            hand: 0,
-            bytes: 0,
             bytes_max,
-            starved: false,
             floor,
-            superseded: FxHashMap::default(),
-            branch: 0,
-            history: None,
+            ..Shard::default()
         }
     }
 

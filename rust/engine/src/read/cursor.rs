@@ -46,6 +46,15 @@ impl Default for RangeSpec {
 }
 
 impl RangeSpec {
+    /// Every key that begins with `prefix`, in ascending order.
+    pub fn prefix(prefix: KeyBuf) -> RangeSpec {
+        RangeSpec {
+            low: Bound::Included(prefix.clone()),
+            high: Bound::Included(prefix),
+            ..RangeSpec::default()
+        }
+    }
+
     /// Whether a key lies between the bounds.
     pub(crate) fn contains(&self, key: &[u8]) -> bool {
         let is_inside = |bound: &Bound<KeyBuf>, side| match bound {
@@ -366,11 +375,7 @@ impl Cursor {
             return;
         }
         let view = engine.view_of(&self.point);
-        let choose = |inner: &InnerRef<'_>| match (self.reverse, &self.low, &self.high) {
-            (false, low, _) => inner.child_for(low.as_deref().unwrap_or_default()).0,
-            (true, _, Some(high)) => child_below(inner, high),
-            (true, _, None) => inner.len(),
-        };
+        let choose = |inner: &InnerRef<'_>| self.next_child(inner);
         let end = if self.reverse { &self.low } else { &self.high };
         // An inner page that is missing is what the cursor waits for itself.
         if let Ok(coming) = leaves_after(
@@ -385,27 +390,20 @@ impl Cursor {
         }
     }
 
+    /// Which child of `inner` the cursor goes on in.
+    fn next_child(&self, inner: &InnerRef<'_>) -> usize {
+        match (self.reverse, &self.low, &self.high) {
+            (false, low, _) => inner.child_for(low.as_deref().unwrap_or_default()).0,
+            (true, _, Some(high)) => child_below(inner, high),
+            (true, _, None) => inner.len(),
+        }
+    }
+
     fn piece<V: Volume>(&self, engine: &Engine<V>) -> Attempt<Piece> {
         let view = engine.view_of(&self.point);
         let mut newest = Lsn::NONE;
-        let (page, fences) = match (self.reverse, &self.low, &self.high) {
-            (false, low, _) => {
-                let low = low.as_deref().unwrap_or_default();
-                descend_with(
-                    &view,
-                    &self.table,
-                    |inner| inner.child_for(low).0,
-                    &mut newest,
-                )?
-            }
-            (true, _, Some(high)) => descend_with(
-                &view,
-                &self.table,
-                |inner| child_below(inner, high),
-                &mut newest,
-            )?,
-            (true, _, None) => descend_with(&view, &self.table, |inner| inner.len(), &mut newest)?,
-        };
+        let choose = |inner: &InnerRef<'_>| self.next_child(inner);
+        let (page, fences) = descend_with(&view, &self.table, choose, &mut newest)?;
         self.point.note(newest);
         let leaf = LeafRef::new(&page)?;
         let start = self.low.as_deref().map_or(0, |low| leaf.lower_bound(low));

@@ -9,13 +9,10 @@ use aurora_page::{InnerRef, KeyBuf, Lsn, Page, PageId, PageKind};
 use aurora_proto::Volume;
 
 use crate::engine::Engine;
-use crate::error::{Attempt, EngineError};
+use crate::error::Attempt;
 use crate::pool::read_points::ReadPoint;
 use crate::schema::table::Table;
-use crate::storage::btree::{Pages, tree_page};
-
-/// A tree of more levels is damaged.
-const LEVELS_MAX: usize = 32;
+use crate::storage::btree::{LEVELS_MAX, Pages, too_deep, tree_page};
 
 /// A leaf of a range.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -166,11 +163,6 @@ impl LeafWalk {
             })
             .collect()
     }
-}
-
-fn too_deep(table: &Table, at: Lsn) -> crate::error::Stop {
-    let expected = format!("a tree of at most {LEVELS_MAX} levels");
-    EngineError::corrupt(table.root, at, expected, "a cycle of pages").into()
 }
 
 impl<V: Volume> Engine<V> {

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use aurora_page::{KeyBuf, LeafRef, Lsn, inject_bug};
+use aurora_page::{KeyBuf, Lsn, inject_bug};
 use aurora_proto::Volume;
 
 use crate::engine::Engine;
@@ -100,14 +100,23 @@ impl<V: Volume> Engine<V> {
     ) -> Attempt<Option<RowView>> {
         match txn.writes.get(table, key) {
             None => self.locked_row(txn, table, key),
-            Some(write) => {
-                let base = match write {
-                    Write::Update { .. } => self.look_up(txn, table, key)?,
-                    _ => None,
-                };
-                merged(table, base, write)
-            }
+            Some(write) => self.written(txn, table, key, write),
         }
+    }
+
+    /// The row with `key` as `write` leaves it.
+    pub(crate) fn written(
+        &self,
+        txn: &Txn,
+        table: &Table,
+        key: &[u8],
+        write: &Write,
+    ) -> Attempt<Option<RowView>> {
+        let base = match write {
+            Write::Update { .. } => self.look_up(txn, table, key)?,
+            _ => None,
+        };
+        merged(table, base, write)
     }
 
     /// A row whose lock the transaction has, without its own changes: as it is at the newest state, which must be what it is
@@ -131,9 +140,7 @@ impl<V: Volume> Engine<V> {
             return self.look_up(txn, table, key);
         }
         txn.point.note(newest);
-        let leaf = LeafRef::new(&page)?;
-        let found = leaf.search(key).ok().map(|rank| leaf.slot(rank));
-        found.map(|slot| RowView::of(table, page, slot)).transpose()
+        RowView::in_leaf(table, page, key)
     }
 
     /// The state in which locked rows are read. It may be newer than the one in which the write began, and a table that was emptied in
@@ -162,13 +169,7 @@ impl<V: Volume> Engine<V> {
             Verdict::Unchanged => Ok(()),
             Verdict::Changed(by) => {
                 txn.point.note(newest);
-                Err(EngineError::WriteConflict {
-                    table: table.name.clone(),
-                    key: table.show_key(key),
-                    snapshot,
-                    by,
-                }
-                .into())
+                Err(table.write_conflict(key, snapshot, by).into())
             }
             Verdict::Unknown(floor) => {
                 inject_bug!(ConflictFloorIgnored => return Ok(()));

@@ -13,10 +13,10 @@ use aurora_page::{
 use aurora_proto::Volume;
 
 use crate::engine::Engine;
-use crate::error::{Attempt, EngineError, Stop};
+use crate::error::Attempt;
 use crate::pool::read_points::ReadPoint;
 use crate::schema::table::Table;
-use crate::storage::btree::{descend, descend_from, tree_page};
+use crate::storage::btree::{damaged_row, descend, descend_from, tree_page};
 use crate::storage::edit::View;
 use crate::storage::overflow::OverflowReader;
 use crate::storage::row::RowView;
@@ -49,10 +49,7 @@ impl<V: Volume> Engine<V> {
     pub fn get_readable(&self, table: &Table, key: &[u8]) -> Attempt<Option<RowView>> {
         let view = self.view(self.readable());
         self.check_definition(table, view.at)?;
-        let page = descend(&view, table, key, &mut Lsn::default())?;
-        let leaf = LeafRef::new(&page)?;
-        let found = leaf.search(key).ok().map(|rank| leaf.slot(rank));
-        found.map(|slot| RowView::of(table, page, slot)).transpose()
+        RowView::find(&view, table, key)
     }
 
     /// The rows with these keys, in their order, after those that are in `found` already. A stop leaves there what was found
@@ -133,14 +130,7 @@ impl<V: Volume> Engine<V> {
         let mut newest = Lsn::NONE;
         let page = descend(&view, table, key, &mut newest)?;
         point.note(newest);
-        let leaf = LeafRef::new(&page)?;
-        match leaf.search(key) {
-            Ok(rank) => {
-                let slot = leaf.slot(rank);
-                RowView::of(table, page, slot).map(Some)
-            }
-            Err(_) => Ok(None),
-        }
+        RowView::in_leaf(table, page, key)
     }
 
     /// A value from its overflow pages, as of a read point at which a row refers to it. Starts anew at each call: for
@@ -201,12 +191,6 @@ pub(crate) fn merged(
 pub(crate) fn row_values(table: &Table, row: &Row) -> Attempt<Vec<Value>> {
     match row {
         Row::Spilled { values, .. } => Ok(values.clone()),
-        Row::Inline(bytes) => decode_row(&table.schema, bytes).map_err(|source| {
-            let page = Default::default();
-            Stop::Failed(EngineError::Page(aurora_page::PageError::Row {
-                page,
-                source,
-            }))
-        }),
+        Row::Inline(bytes) => decode_row(&table.schema, bytes).map_err(damaged_row),
     }
 }

@@ -13,7 +13,7 @@
 
 use std::sync::Arc;
 
-use aurora_page::{InnerRef, KeyBuf, LeafRef, Lsn, OverflowView, Page, PageId, PageKind, ValueRef};
+use aurora_page::{InnerRef, KeyBuf, LeafRef, Lsn, OverflowView, Page, PageId, PageKind};
 use aurora_proto::Volume;
 use smallvec::SmallVec;
 
@@ -21,8 +21,9 @@ use crate::engine::{Engine, Prefetch};
 use crate::error::{Attempt, Stop};
 use crate::pool::read_points::ReadPoint;
 use crate::schema::table::Table;
-use crate::storage::btree::{Pages, descend, tree_page};
+use crate::storage::btree::{LEVELS_MAX, Pages, descend, tree_page};
 use crate::storage::edit::View;
+use crate::storage::overflow::outside;
 use crate::txn::{Gathering, Txn, Write, Writes};
 
 /// Leaves that a cursor looks ahead.
@@ -31,8 +32,6 @@ pub(crate) const LEAVES_AHEAD: usize = 8;
 const COMMIT_AHEAD: usize = 64;
 /// Pages of a long value that are looked for before it is dropped. The rest is walked by the commit, which keeps its place.
 const CHAIN_AHEAD: usize = 8;
-/// A tree of more levels is damaged.
-const LEVELS_MAX: usize = 32;
 
 /// Pages that are wanted soon.
 pub(crate) type Coming = SmallVec<[PageId; LEAVES_AHEAD]>;
@@ -155,10 +154,7 @@ fn dropped_values(table: &Table, page: &Page, key: &[u8], write: &Write) -> Vec<
     let Ok(rank) = leaf.search(key) else {
         return Vec::new();
     };
-    let first = |column: usize| match leaf.value_at(rank, column) {
-        ValueRef::Overflow(reference) => Some(reference.first),
-        _ => None,
-    };
+    let first = |column: usize| Some(outside(leaf.value_at(rank, column))?.first);
     match write {
         Write::Update { changes, .. } => {
             let changed = changes.iter().map(|(column, _)| usize::from(*column));

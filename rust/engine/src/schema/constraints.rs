@@ -12,7 +12,7 @@ use aurora_scan::expr::{BoundExpr, EvalError, Expr};
 
 use crate::error::{Attempt, EngineError};
 use crate::schema::definition::{CheckDef, OnDelete, ReferenceDef};
-use crate::schema::index::Index;
+use crate::schema::index::{Index, IndexSpec};
 use crate::schema::table::{Table, column_of, show_value};
 
 /// A check that is asked for.
@@ -85,13 +85,30 @@ pub(crate) fn constraint_fault(
     }
 }
 
+impl ReferenceSpec {
+    /// The foreign key as `table` stores it.
+    pub(crate) fn def(&self, table: &Table) -> ReferenceDef {
+        let column = |place: &u16| table.schema.columns()[usize::from(*place)].id;
+        ReferenceDef {
+            name: self.name.clone(),
+            parent: self.parent.clone(),
+            on_delete: self.on_delete,
+            columns: self.columns.iter().map(column).collect(),
+        }
+    }
+
+    /// The index by which the rows that refer to a parent are found.
+    pub(crate) fn index(&self) -> IndexSpec {
+        let columns: Vec<_> = self.columns.iter().map(|column| (*column, false)).collect();
+        IndexSpec::by(&self.name, &columns, false)
+    }
+}
+
 impl Check {
     pub(crate) fn resolve(table: &Table, def: &CheckDef) -> Result<Check, EngineError> {
-        let damaged = |got: String| EngineError::Definition {
-            table: table.name.clone(),
-            offset: 0,
-            expected: format!("a condition on the table's columns in check {:?}", def.name),
-            got,
+        let damaged = |got: String| {
+            let expected = format!("a condition on the table's columns in check {:?}", def.name);
+            table.damaged(expected, got)
         };
         let expr = Expr::decode(&def.expr).map_err(|error| damaged(error.to_string()))?;
         let condition = expr
@@ -162,12 +179,11 @@ impl Reference {
             .map(|id| column_of(table, *id, "a column of a foreign key"))
             .collect::<Result<_, _>>()?;
         let index = indexes.iter().position(|index| index.name() == def.name);
-        let index = index.ok_or_else(|| EngineError::Definition {
-            table: table.name.clone(),
-            offset: 0,
-            expected: format!("an index for foreign key {:?}", def.name),
-            got: format!("{} other indexes", indexes.len()),
-        })?;
+        let missing = || {
+            let expected = format!("an index for foreign key {:?}", def.name);
+            table.damaged(expected, format!("{} other indexes", indexes.len()))
+        };
+        let index = index.ok_or_else(missing)?;
         Ok(Reference {
             def: def.clone(),
             columns,

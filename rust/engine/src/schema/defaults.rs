@@ -32,10 +32,7 @@ impl Definition {
         value: &Value,
         made_for: Option<DataType>,
     ) -> Result<(), EngineError> {
-        let refused = |source| EngineError::Alter {
-            table: table.name.clone(),
-            source,
-        };
+        let refused = |source| table.alter_error(source);
         let index = table.schema.find(name).map_err(refused)?;
         let column = &table.schema.columns()[index];
         if self.auto == Some(column.id) {

@@ -140,6 +140,11 @@ pub struct Definition {
 }
 
 impl Definition {
+    /// The table called `child` refers to this one no more.
+    pub(crate) fn forget_child(&mut self, child: &str) {
+        self.referenced.retain(|name| name != child);
+    }
+
     /// The form on disk.
     pub(crate) fn encode(&self) -> Vec<u8> {
         let mut out = vec![FORMAT];
@@ -149,8 +154,7 @@ impl Definition {
         for check in &self.checks {
             section(&mut out, tag::CHECK, |out| {
                 put_name(out, &check.name);
-                out.extend_from_slice(&(check.expr.len() as u32).to_le_bytes());
-                out.extend_from_slice(&check.expr);
+                put_bytes(out, &check.expr);
             });
         }
         if let Some(column) = &self.auto {
@@ -194,8 +198,7 @@ impl Definition {
                 tag::INDEX => definition.indexes.push(IndexDef::decode(&mut reader)?),
                 tag::CHECK => {
                     let name = reader.name("a check's name")?;
-                    let length = reader.u32("a length")? as usize;
-                    let expr = reader.take(length, "an expression")?.to_vec();
+                    let expr = reader.bytes("a length", "an expression")?;
                     definition.checks.push(CheckDef { name, expr });
                 }
                 tag::AUTO => definition.auto = Some(reader.u16("a column id")?),
@@ -243,8 +246,7 @@ impl IndexDef {
             let is_expr = u8::from(part.expr.is_some());
             out.push(u8::from(part.descending) | u8::from(part.null_mark) << 1 | is_expr << 2);
             if let Some(expr) = &part.expr {
-                out.extend_from_slice(&(expr.len() as u32).to_le_bytes());
-                out.extend_from_slice(expr);
+                put_bytes(out, expr);
             }
         }
     }
@@ -262,13 +264,10 @@ impl IndexDef {
             .map(|_| {
                 let column = reader.u16("a column id")?;
                 let flags = reader.flags("a part's flags, 0 to 7", 7)?;
-                let mut expr = || {
-                    let length = reader.u32("a length")? as usize;
-                    Ok::<_, EngineError>(reader.take(length, "an expression")?.to_vec())
-                };
+                let expr = || reader.bytes("a length", "an expression");
                 Ok(IndexPart {
                     column,
-                    expr: (flags & 4 != 0).then(&mut expr).transpose()?,
+                    expr: (flags & 4 != 0).then(expr).transpose()?,
                     descending: flags & 1 != 0,
                     null_mark: flags & 2 != 0,
                 })
@@ -331,8 +330,7 @@ impl DefaultDef {
     fn encode(&self, out: &mut Vec<u8>) {
         out.extend_from_slice(&self.column.to_le_bytes());
         put_type(out, self.data_type);
-        out.extend_from_slice(&(self.value.len() as u32).to_le_bytes());
-        out.extend_from_slice(&self.value);
+        put_bytes(out, &self.value);
     }
 
     fn decode(reader: &mut Reader<'_>) -> Result<DefaultDef, EngineError> {
@@ -364,8 +362,7 @@ impl Statistics {
             out.extend_from_slice(&column.nulls.to_le_bytes());
             out.extend_from_slice(&column.distinct.to_le_bytes());
             for bound in [&column.bounds.0, &column.bounds.1] {
-                out.extend_from_slice(&(bound.len() as u32).to_le_bytes());
-                out.extend_from_slice(bound);
+                put_bytes(out, bound);
             }
         }
     }
@@ -392,10 +389,7 @@ impl ColumnStatistics {
         let data_type = reader.data_type()?;
         let nulls = reader.u64("a number of nulls")?;
         let distinct = reader.u64("a number of values")?;
-        let mut bound = || {
-            let length = reader.u32("the length of a value")? as usize;
-            Ok::<_, EngineError>(reader.take(length, "a value")?.to_vec())
-        };
+        let mut bound = || reader.bytes("the length of a value", "a value");
         let bounds = (bound()?, bound()?);
         Ok(ColumnStatistics {
             column,
@@ -419,6 +413,11 @@ fn section(out: &mut Vec<u8>, tag: u8, content: impl FnOnce(&mut Vec<u8>)) {
 fn put_type(out: &mut Vec<u8>, data_type: DataType) {
     out.push(data_type.code());
     out.extend_from_slice(&data_type.param().to_le_bytes());
+}
+
+fn put_bytes(out: &mut Vec<u8>, bytes: &[u8]) {
+    out.extend_from_slice(&(bytes.len() as u32).to_le_bytes());
+    out.extend_from_slice(bytes);
 }
 
 fn put_name(out: &mut Vec<u8>, name: &str) {
@@ -467,12 +466,7 @@ impl<'a> Reader<'a> {
     }
 
     fn flag(&mut self, expected: &str) -> Result<bool, EngineError> {
-        let offset = self.offset;
-        match self.u8(expected)? {
-            0 => Ok(false),
-            1 => Ok(true),
-            other => Err(self.wrong(offset, expected, other.to_string())),
-        }
+        Ok(self.flags(expected, 1)? == 1)
     }
 
     fn flags(&mut self, expected: &str, max: u8) -> Result<u8, EngineError> {
@@ -481,6 +475,12 @@ impl<'a> Reader<'a> {
             flags if flags <= max => Ok(flags),
             other => Err(self.wrong(offset, expected, other.to_string())),
         }
+    }
+
+    /// Bytes that follow their length. The two names are for errors.
+    fn bytes(&mut self, length: &str, expected: &str) -> Result<Vec<u8>, EngineError> {
+        let length = self.u32(length)? as usize;
+        Ok(self.take(length, expected)?.to_vec())
     }
 
     fn data_type(&mut self) -> Result<DataType, EngineError> {

@@ -13,7 +13,8 @@
 use std::sync::Arc;
 
 use aurora_page::{
-    Column, KEY_BYTES_MAX, KeyBuf, KeyError, KeyPart, ObjectId, Schema, Value, encode_key_values,
+    Column, KEY_BYTES_MAX, KeyBuf, KeyError, KeyPart, Lsn, ObjectId, Schema, Value,
+    encode_key_values,
 };
 use aurora_scan::expr::{BoundExpr, Expr};
 
@@ -114,6 +115,11 @@ impl Index {
         matches!(self.def.state, IndexState::Ready(_))
     }
 
+    /// Whether the index has every row at this read point.
+    pub(crate) fn is_readable(&self, at: Lsn) -> bool {
+        matches!(self.def.state, IndexState::Ready(after) if after < at)
+    }
+
     /// Its own columns, and whether the largest value comes first.
     pub fn parts(&self) -> impl Iterator<Item = (&IndexSource, bool)> {
         let parts = self.sources.iter().zip(&self.def.parts);
@@ -145,11 +151,9 @@ impl Index {
 
     /// The index of a table as its stored form describes it.
     pub(crate) fn resolve(table: &Table, def: &IndexDef) -> Result<Index, EngineError> {
-        let missing = |what: &dyn std::fmt::Display| EngineError::Definition {
-            table: table.name.clone(),
-            offset: 0,
-            expected: format!("columns of the table in index {:?}", def.name),
-            got: what.to_string(),
+        let missing = |what: &dyn std::fmt::Display| {
+            let expected = format!("columns of the table in index {:?}", def.name);
+            table.damaged(expected, what)
         };
         let schema = &table.schema;
         let mut made = Parts::default();
@@ -291,12 +295,7 @@ impl Index {
         crate::schema::table::show_values(&values[..self.def.parts.len()])
     }
 
-    pub(crate) fn duplicate(
-        &self,
-        table: &Table,
-        entry: &Entry,
-        seen: aurora_page::Lsn,
-    ) -> EngineError {
+    pub(crate) fn duplicate(&self, table: &Table, entry: &Entry, seen: Lsn) -> EngineError {
         EngineError::DuplicateKey {
             table: table.name.clone(),
             index: Some(self.def.name.clone()),
@@ -399,12 +398,8 @@ fn bind(table: &Table, expr: &[u8]) -> Result<BoundExpr, String> {
 
 /// The form of an expression on disk, if an index can have it.
 fn stored_expr(table: &Table, spec: &IndexSpec, expr: &Expr) -> Result<Vec<u8>, EngineError> {
-    let wrong = |got: String| EngineError::IndexSpec {
-        table: table.name.clone(),
-        index: spec.name.clone(),
-        expected: "an expression over the table's columns".to_owned(),
-        got,
-    };
+    let expected = "an expression over the table's columns";
+    let wrong = |got: String| spec_error(table, &spec.name, expected, got);
     let bound = expr
         .bind(&table.schema)
         .map_err(|error| wrong(error.to_string()))?;
@@ -416,12 +411,7 @@ fn stored_expr(table: &Table, spec: &IndexSpec, expr: &Expr) -> Result<Vec<u8>, 
 }
 
 fn check_spec(table: &Table, spec: &IndexSpec) -> Result<(), EngineError> {
-    let wrong = |expected: String, got: String| EngineError::IndexSpec {
-        table: table.name.clone(),
-        index: spec.name.clone(),
-        expected,
-        got,
-    };
+    let wrong = |expected: String, got: String| spec_error(table, &spec.name, &expected, got);
     if spec.name.is_empty() || spec.name.len() > INDEX_NAME_BYTES_MAX {
         let got = format!("{} bytes", spec.name.len());
         return Err(wrong(
@@ -449,4 +439,14 @@ fn check_spec(table: &Table, spec: &IndexSpec) -> Result<(), EngineError> {
         }
     }
     Ok(())
+}
+
+/// What is wrong with the index called `index`.
+pub(crate) fn spec_error(table: &Table, index: &str, expected: &str, got: String) -> EngineError {
+    EngineError::IndexSpec {
+        table: table.name.clone(),
+        index: index.to_owned(),
+        expected: expected.to_owned(),
+        got,
+    }
 }

@@ -3,12 +3,13 @@
 use std::sync::Arc;
 
 use aurora_page::{
-    Column, DataType, Geometry, KeyBound, KeyBuf, KeyPart, Lsn, ObjectId, PageId, Schema,
-    SchemaError, Value, ValueError, decode_bound, decode_key, encode_key, encode_key_values,
+    Column, DataType, EvolveError, Geometry, KeyBound, KeyBuf, KeyError, KeyPart, Lsn, ObjectId,
+    PageId, Schema, SchemaError, Value, ValueError, decode_bound, decode_key, encode_key,
+    encode_key_values,
 };
 use aurora_scan::expr::{format_date, format_time, format_timestamp, format_uuid};
 
-use crate::error::{Attempt, EngineError};
+use crate::error::{Attempt, EngineError, Stop};
 use crate::schema::constraints::{Check, Reference};
 use crate::schema::definition::Definition;
 use crate::schema::index::Index;
@@ -189,32 +190,94 @@ impl Table {
 
     /// The key of a full row.
     pub fn key_of(&self, row: &[Value]) -> Result<KeyBuf, EngineError> {
-        encode_key(&self.schema, row).map_err(|source| EngineError::Key {
-            table: self.name.clone(),
-            source,
-        })
+        encode_key(&self.schema, row).map_err(|source| self.key_error(source))
     }
 
     /// The key of the values of its first columns: all of them, or fewer for a bound of a range.
     pub fn key(&self, values: &[Value]) -> Result<KeyBuf, EngineError> {
-        encode_key_values(&self.schema, values).map_err(|source| EngineError::Key {
-            table: self.name.clone(),
-            source,
-        })
+        encode_key_values(&self.schema, values).map_err(|source| self.key_error(source))
     }
 
     /// The values of a whole key, in the order of its parts.
     pub(crate) fn key_values(&self, key: &[u8]) -> Result<Vec<Value>, EngineError> {
-        decode_key(&self.schema, key).map_err(|source| EngineError::Key {
-            table: self.name.clone(),
-            source,
-        })
+        decode_key(&self.schema, key).map_err(|source| self.key_error(source))
     }
 
     /// The error for a value that does not fit its column.
     pub(crate) fn value_error(&self, source: ValueError) -> EngineError {
         let table = self.name.clone();
         EngineError::Value { table, source }
+    }
+
+    /// `source`, as an error about a key of this table.
+    pub(crate) fn key_error(&self, source: KeyError) -> EngineError {
+        let table = self.name.clone();
+        EngineError::Key { table, source }
+    }
+
+    /// `source`, as the reason why this table cannot be altered.
+    pub(crate) fn alter_error(&self, source: EvolveError) -> EngineError {
+        let table = self.name.clone();
+        EngineError::Alter { table, source }
+    }
+
+    /// Others' writes stand in the way of a load of this table.
+    pub(crate) fn load_conflict(&self) -> EngineError {
+        let table = self.name.clone();
+        EngineError::LoadConflict { table }
+    }
+
+    /// The row with `key` was changed at `by`, after `snapshot`.
+    pub(crate) fn write_conflict(&self, key: &[u8], snapshot: Lsn, by: Lsn) -> EngineError {
+        EngineError::WriteConflict {
+            table: self.name.clone(),
+            key: self.show_key(key),
+            snapshot,
+            by,
+        }
+    }
+
+    /// The index called `index` cannot be used at `at`. `got` says why.
+    pub(crate) fn unknown_index(&self, index: &str, at: Lsn, got: &'static str) -> Stop {
+        let (table, index) = (self.name.clone(), index.to_owned());
+        Stop::Failed(EngineError::UnknownIndex {
+            table,
+            index,
+            at,
+            got,
+        })
+    }
+
+    /// The foreign key `constraint` of this table refers to `key`, which `parent` lacks.
+    pub(crate) fn parent_missing(
+        &self,
+        constraint: &str,
+        parent: &Table,
+        key: &[u8],
+    ) -> EngineError {
+        EngineError::ParentMissing {
+            table: self.name.clone(),
+            constraint: constraint.to_owned(),
+            parent: parent.name.clone(),
+            key: parent.show_key(key),
+        }
+    }
+
+    /// The stored definition can be read, but does not fit the table.
+    pub(crate) fn damaged(&self, expected: String, got: impl ToString) -> EngineError {
+        EngineError::Definition {
+            table: self.name.clone(),
+            offset: 0,
+            expected,
+            got: got.to_string(),
+        }
+    }
+
+    /// The table with the next version of its definition, which `change` makes.
+    pub(crate) fn redefined(&self, change: impl FnOnce(&mut Definition)) -> Attempt<Table> {
+        let mut definition = self.definition.clone();
+        change(&mut definition);
+        Ok(self.clone().defined(self.version + 1, definition)?)
     }
 
     /// A key for a message.
@@ -254,14 +317,8 @@ impl Table {
 pub(crate) fn column_of(table: &Table, id: u16, what: &str) -> Result<u16, EngineError> {
     let columns = table.schema.columns();
     let place = columns.iter().position(|column| column.id == id);
-    place
-        .map(|place| place as u16)
-        .ok_or_else(|| EngineError::Definition {
-            table: table.name.clone(),
-            offset: 0,
-            expected: format!("{what} of the table"),
-            got: format!("column id {id}"),
-        })
+    let missing = || table.damaged(format!("{what} of the table"), format!("column id {id}"));
+    place.map(|place| place as u16).ok_or_else(missing)
 }
 
 /// A value of a type for a message.

@@ -6,14 +6,14 @@
 //! and listing them would need pages while pages are being given.
 
 use aurora_page::{
-    ExtentEntry, ExtentRef, ExtentState, InnerRef, LeafRef, ObjectId, Page, PageId, PageKind,
-    Value, ValueRef, inject_bug, prefix_end, skip_if_bug,
+    ExtentEntry, ExtentRef, ExtentState, LeafRef, ObjectId, Page, PageId, PageKind, Value,
+    ValueRef, inject_bug, prefix_end, skip_if_bug,
 };
 use aurora_redo::Op;
 
 use crate::error::{Attempt, EngineError, Stop};
 use crate::schema::table::{FIRST_USER_OBJECT, Table, extents_column};
-use crate::storage::btree::{Pages, descend, descend_below, descend_with};
+use crate::storage::btree::{Pages, descend, descend_below, descend_to};
 use crate::storage::edit::Edit;
 use crate::storage::free_space::LOOKS_MAX;
 
@@ -25,7 +25,7 @@ const CLEAR_PAGES_MAX: u32 = 1_024;
 const LOOK_RUNS: usize = 2;
 
 /// A run of extents of one object, within one segment.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Run {
     /// The first extent.
     pub first: u64,
@@ -36,6 +36,18 @@ pub struct Run {
 }
 
 impl Run {
+    /// A run that belongs to no load.
+    pub(crate) fn linked(first: u64, count: u64) -> Run {
+        let load = 0;
+        Run { first, count, load }
+    }
+
+    /// `count` extents of this run, from `first` on.
+    fn part(self, first: u64, count: u64) -> Run {
+        let load = self.load;
+        Run { first, count, load }
+    }
+
     /// The run in a row of `aurora.extents`.
     pub(crate) fn of_row(leaf: &LeafRef<'_>, rank: usize) -> Run {
         let number = |column: usize| match leaf.value_at(rank, column) {
@@ -100,7 +112,7 @@ impl Edit<'_> {
             return Ok(known);
         }
         if let Some(unseen) = self.space.unseen_of(object) {
-            let runs = self.runs_from(object, unseen, LOOK_RUNS)?;
+            let runs = runs_from(self, &self.system.extents, object, unseen, LOOK_RUNS)?;
             let linked = runs.iter().filter(|run| run.load == 0);
             let mut gaps = Vec::new();
             for extent in linked.flat_map(|run| run.first..run.first + run.count) {
@@ -145,6 +157,19 @@ impl Edit<'_> {
         Ok((extent, page.0 - self.geometry.page_range(extent).start))
     }
 
+    /// Marks a page of a load as used.
+    pub fn mark_used(&mut self, page: PageId) -> Attempt<()> {
+        let (extent, bit) = self.place_of(page)?;
+        let (map, index) = self.geometry.map_place(extent);
+        self.change(
+            map,
+            &Op::ExtentUse {
+                extent: index as u32,
+                bit: bit as u8,
+            },
+        )
+    }
+
     /// Gives a page back, and its extent with the last one.
     pub fn release(&mut self, page: PageId) -> Attempt<()> {
         inject_bug!(PageNotReleased => return Ok(()));
@@ -164,15 +189,7 @@ impl Edit<'_> {
         }
         self.space.doubt(entry.owner);
         self.space.has_no_gap(entry.owner, extent);
-        self.set_run(
-            Run {
-                first: extent,
-                count: 1,
-                load: 0,
-            },
-            ObjectId(0),
-            ExtentState::Free,
-        )?;
+        self.set_run(Run::linked(extent, 1), ObjectId(0), ExtentState::Free)?;
         self.unlist_extent(entry.owner, extent)
     }
 
@@ -280,19 +297,11 @@ impl Edit<'_> {
         if next == run.first {
             return Ok(false);
         }
-        let gone = Run {
-            count: next - run.first,
-            load: 0,
-            ..run
-        };
+        let gone = Run::linked(run.first, next - run.first);
         self.set_run(gone, ObjectId(0), ExtentState::Free)?;
         self.unlist_run(object, run.first)?;
         if next < end {
-            let left = Run {
-                first: next,
-                count: end - next,
-                ..run
-            };
+            let left = run.part(next, end - next);
             self.insert_run(&self.system.extents.clone(), object, left)?;
         }
         Ok(next == end)
@@ -311,28 +320,7 @@ impl Edit<'_> {
 
     /// The first runs of an object.
     pub fn runs_of(&self, object: ObjectId, max: usize) -> Attempt<Vec<Run>> {
-        self.runs_from(object, 0, max)
-    }
-
-    /// The first runs of an object that begin with this extent or a later one.
-    fn runs_from(&self, object: ObjectId, first: u64, max: usize) -> Attempt<Vec<Run>> {
-        let table = self.system.extents.clone();
-        let mut from = run_key(&table, object, first)?;
-        let end = prefix_end(&table.key(&[Value::Int(object.0 as i64)])?).unwrap_or_default();
-        let mut runs = Vec::new();
-        while runs.len() < max {
-            let choose = |inner: &InnerRef<'_>| inner.child_for(&from).0;
-            let (page, fences) = descend_with(self, &table, choose, &mut Default::default())?;
-            let leaf = LeafRef::new(&page)?;
-            let ranks = leaf.lower_bound(&from)..leaf.lower_bound(&end);
-            runs.extend(ranks.map(|rank| Run::of_row(&leaf, rank)));
-            match fences.upper {
-                Some(upper) if upper < end => from = upper,
-                _ => break,
-            }
-        }
-        runs.truncate(max);
-        Ok(runs)
+        runs_from(self, &self.system.extents, object, 0, max)
     }
 
     /// Sets owner, load and state of a run of extents, map page by map page.
@@ -375,18 +363,9 @@ impl Edit<'_> {
             && run.load == 0
             && first + count == run.first
             && first / self.geometry.extents() == run.first / self.geometry.extents()
-            && self.listed(&table, object, first)?
-                == Some(Run {
-                    first,
-                    count,
-                    load: 0,
-                })
+            && self.listed(&table, object, first)? == Some(Run::linked(first, count))
         {
-            let longer = Run {
-                first,
-                count: count + run.count,
-                load: 0,
-            };
+            let longer = Run::linked(first, count + run.count);
             self.relist(&table, object, longer)?;
             self.space.set_run(object, first, longer.count);
             return Ok(());
@@ -451,11 +430,7 @@ impl Edit<'_> {
         let above = run_key(&table, object, extent + 1)?;
         let run = match descend_below(self, &table, &above)? {
             Some((page, rank)) => Run::of_row(&LeafRef::new(&page)?, rank),
-            None => Run {
-                first: 0,
-                count: 0,
-                load: 0,
-            },
+            None => Run::default(),
         };
         if !run.contains(extent) {
             return Err(self.no_entry(extent, "has no run in aurora.extents"));
@@ -464,25 +439,10 @@ impl Edit<'_> {
         if before == 0 {
             self.unlist_run(object, run.first)?;
         } else {
-            self.relist(
-                &table,
-                object,
-                Run {
-                    count: before,
-                    ..run
-                },
-            )?;
+            self.relist(&table, object, run.part(run.first, before))?;
         }
         if after > 0 {
-            self.insert_run(
-                &table,
-                object,
-                Run {
-                    first: extent + 1,
-                    count: after,
-                    ..run
-                },
-            )?;
+            self.insert_run(&table, object, run.part(extent + 1, after))?;
         }
         Ok(())
     }
@@ -496,6 +456,31 @@ impl Edit<'_> {
 
 fn run_key(table: &Table, object: ObjectId, first: u64) -> Attempt<aurora_page::KeyBuf> {
     Ok(table.key(&[Value::Int(object.0 as i64), Value::Int(first as i64)])?)
+}
+
+/// The first runs of an object that begin with this extent or a later one.
+pub(crate) fn runs_from(
+    pages: &impl Pages,
+    table: &Table,
+    object: ObjectId,
+    first: u64,
+    max: usize,
+) -> Attempt<Vec<Run>> {
+    let mut from = run_key(table, object, first)?;
+    let end = prefix_end(&table.key(&[Value::Int(object.0 as i64)])?).unwrap_or_default();
+    let mut runs = Vec::new();
+    while runs.len() < max {
+        let (page, fences) = descend_to(pages, table, &from)?;
+        let leaf = LeafRef::new(&page)?;
+        let ranks = leaf.lower_bound(&from)..leaf.lower_bound(&end);
+        runs.extend(ranks.map(|rank| Run::of_row(&leaf, rank)));
+        match fences.upper {
+            Some(upper) if upper < end => from = upper,
+            _ => break,
+        }
+    }
+    runs.truncate(max);
+    Ok(runs)
 }
 
 /// The first free extents of a map page: index of the first, and how many follow each other, at most `max`.

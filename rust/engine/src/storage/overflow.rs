@@ -5,7 +5,7 @@
 use std::sync::Arc;
 
 use aurora_page::{
-    Lsn, ObjectId, OverflowRef, OverflowView, Page, PageId, Schema, Value, ValueRef,
+    LeafRef, Lsn, ObjectId, OverflowRef, OverflowView, Page, PageId, Value, ValueRef,
     chunk_capacity, inline_limit, row_heap_max,
 };
 use aurora_redo::Op;
@@ -15,7 +15,7 @@ use smallvec::SmallVec;
 use crate::error::{Attempt, EngineError};
 use crate::pool::Pool;
 use crate::schema::table::Table;
-use crate::storage::btree::Pages;
+use crate::storage::btree::{Found, Pages};
 use crate::storage::edit::{Edit, View};
 
 /// Most bytes of one value.
@@ -33,9 +33,22 @@ pub(crate) fn var_bytes<'v>(value: ValueRef<'v>) -> Option<&'v [u8]> {
     }
 }
 
+/// Where a value is, if it lies outside its leaf.
+pub(crate) fn outside(value: ValueRef<'_>) -> Option<OverflowRef> {
+    match value {
+        ValueRef::Overflow(reference) => Some(reference),
+        _ => None,
+    }
+}
+
 /// Which values of a row must leave it: all that are longer than a leaf takes, then the longest until two such rows
-/// fit any leaf. The key stays. Fails with the bytes that are still too many.
-pub(crate) fn spill(schema: &Schema, values: &[Value], page_bytes: usize) -> Result<Spill, usize> {
+/// fit any leaf. The key stays. Fails if the row is still too large.
+pub(crate) fn spill(
+    table: &Table,
+    key: &[u8],
+    values: &[Value],
+    page_bytes: usize,
+) -> Result<Spill, EngineError> {
     let mut total = 0;
     let mut movable: SmallVec<[(usize, u16); 8]> = SmallVec::new();
     for (column, value) in values.iter().enumerate() {
@@ -46,12 +59,8 @@ pub(crate) fn spill(schema: &Schema, values: &[Value], page_bytes: usize) -> Res
             continue;
         };
         total += bytes.len();
-        if bytes.len() > OverflowRef::BYTES
-            && !schema
-                .key()
-                .iter()
-                .any(|part| usize::from(part.column) == column)
-        {
+        let is_key = |part| usize::from(part) == column;
+        if bytes.len() > OverflowRef::BYTES && !table.key_columns().any(is_key) {
             movable.push((bytes.len(), column as u16));
         }
     }
@@ -68,10 +77,14 @@ pub(crate) fn spill(schema: &Schema, values: &[Value], page_bytes: usize) -> Res
         columns.push(column);
     }
     if total <= row_heap_max(page_bytes) {
-        Ok(columns)
-    } else {
-        Err(total)
+        return Ok(columns);
     }
+    Err(EngineError::RowTooLarge {
+        table: table.name.clone(),
+        key: table.show_key(key),
+        limit: row_heap_max(page_bytes),
+        got: total,
+    })
 }
 
 /// The pages of chains, as far as they are known. A chain that is to be freed is walked page by page, and what has been
@@ -158,6 +171,25 @@ impl Edit<'_> {
             self.free_page(page)?;
         }
         Ok(())
+    }
+
+    /// [`Edit::free_value`] for each of `values`.
+    pub fn free_values(&mut self, values: Vec<OverflowRef>, chains: &mut Chains) -> Attempt<()> {
+        let mut values = values.into_iter();
+        values.try_for_each(|value| self.free_value(value, chains))
+    }
+
+    /// Those of `columns` of a row that lie outside its leaf.
+    pub fn overflows(
+        &self,
+        found: &Found,
+        rank: usize,
+        columns: impl IntoIterator<Item = usize>,
+    ) -> Attempt<Vec<OverflowRef>> {
+        let page = self.page(found.leaf)?;
+        let leaf = LeafRef::new(&page)?;
+        let of = |column| outside(leaf.value_at(rank, column));
+        Ok(columns.into_iter().filter_map(of).collect())
     }
 }
 

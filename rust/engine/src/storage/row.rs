@@ -2,11 +2,12 @@
 
 use std::sync::Arc;
 
-use aurora_page::{ColumnMap, LeafRef, Page, Value, ValueRef};
+use aurora_page::{ColumnMap, LeafRef, Lsn, Page, Value, ValueRef};
 
 use crate::error::{Attempt, EngineError};
 use crate::schema::table::Table;
-use crate::storage::btree::column_map;
+use crate::storage::btree::{column_map, descend};
+use crate::storage::edit::View;
 
 /// A row that was read. Cheap to clone; keeps its page version alive.
 #[derive(Clone, Debug)]
@@ -51,6 +52,20 @@ impl RowView {
         }
         let map = column_map(table, &page, &LeafRef::new(&page)?)?.map(Arc::new);
         Ok(RowView::mapped(page, slot, map.as_ref()))
+    }
+
+    /// The row with `key`, if the leaf `page` has it.
+    #[inline]
+    pub(crate) fn in_leaf(table: &Table, page: Arc<Page>, key: &[u8]) -> Attempt<Option<RowView>> {
+        let leaf = LeafRef::new(&page)?;
+        let found = leaf.search(key).ok().map(|rank| leaf.slot(rank));
+        found.map(|slot| RowView::of(table, page, slot)).transpose()
+    }
+
+    /// The row with `key`, if the table has it in `view`.
+    #[inline]
+    pub(crate) fn find(view: &View<'_>, table: &Table, key: &[u8]) -> Attempt<Option<RowView>> {
+        RowView::in_leaf(table, descend(view, table, key, &mut Lsn::default())?, key)
     }
 
     pub(crate) fn own(values: Vec<Value>) -> RowView {

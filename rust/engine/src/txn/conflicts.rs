@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::hash::{Hash, Hasher};
-use std::ops::Bound;
+use std::ops::Range;
 use std::sync::Arc;
 
 use aurora_page::{KeyBuf, Lsn, ObjectId};
@@ -26,7 +26,7 @@ pub(crate) enum Verdict {
 }
 
 /// Key hash -> newest commit that changed it, within a byte budget.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct Conflicts {
     newest: FxHashMap<u64, Lsn>,
     /// Every note in LSN order, so that the oldest go first.
@@ -60,7 +60,7 @@ struct LoadWatch {
 }
 
 /// Keys in their order with the newest commit that changed them: whether something changed in a range.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct Ordered {
     /// Nothing is known of commits up to here.
     floor: Lsn,
@@ -86,19 +86,28 @@ pub(crate) fn key_hash(object: ObjectId, key: &[u8]) -> u64 {
     hasher.finish()
 }
 
+/// The keys of `object` from `low` to below `high`, in a map of the keys of all objects. `None` if there can be none.
+pub(crate) fn keys_of(
+    object: ObjectId,
+    low: Option<&KeyBuf>,
+    high: Option<&KeyBuf>,
+) -> Option<Range<(ObjectId, KeyBuf)>> {
+    let low = (object, low.cloned().unwrap_or_default());
+    let high = match high {
+        Some(high) => (object, high.clone()),
+        None => (ObjectId(object.0 + 1), KeyBuf::new()),
+    };
+    (low < high).then_some(low..high)
+}
+
 impl Conflicts {
     /// An empty index; nothing is known of commits up to `floor`.
     pub fn new(bytes_max: u64, floor: Lsn) -> Conflicts {
         let entries_max = usize::try_from((bytes_max / ENTRY_BYTES).max(1)).unwrap_or(usize::MAX);
         Conflicts {
-            newest: FxHashMap::default(),
-            log: VecDeque::new(),
             entries_max,
             floor,
-            loads: FxHashMap::default(),
-            ordered: None,
-            watchers: Arc::new(()),
-            load_watches: Vec::new(),
+            ..Conflicts::default()
         }
     }
 
@@ -119,17 +128,10 @@ impl Conflicts {
         let Some(ordered) = &self.ordered else {
             return Verdict::Unknown(snapshot.next());
         };
-        let low = Bound::Included((object, low.cloned().unwrap_or_default()));
-        let high = Bound::Excluded(match high {
-            Some(high) => (object, high.clone()),
-            None => (ObjectId(object.0 + 1), KeyBuf::new()),
-        });
-        if let (Bound::Included(low), Bound::Excluded(high)) = (&low, &high)
-            && low >= high
-        {
+        let Some(keys) = keys_of(object, low, high) else {
             return Verdict::Unchanged;
-        }
-        let found = ordered.keys.range((low, high));
+        };
+        let found = ordered.keys.range(keys);
         match found.map(|(_, lsn)| *lsn).find(|lsn| *lsn > snapshot) {
             Some(lsn) => Verdict::Changed(lsn),
             None if ordered.floor > snapshot => Verdict::Unknown(ordered.floor),
@@ -282,9 +284,7 @@ impl Ordered {
     fn new(floor: Lsn) -> Ordered {
         Ordered {
             floor,
-            keys: BTreeMap::new(),
-            bytes: 0,
-            swept: 0,
+            ..Ordered::default()
         }
     }
 

@@ -5,7 +5,6 @@ pub(crate) mod read_set;
 pub(crate) mod savepoint;
 
 use std::collections::BTreeMap;
-use std::ops::Bound;
 use std::sync::Arc;
 
 use aurora_page::{KeyBuf, Lsn, ObjectId, PageId, Value};
@@ -294,6 +293,17 @@ pub(crate) fn weight_of(key: &KeyBuf, write: Option<&Write>) -> u64 {
     (CHANGE_BYTES + key.len() + write.map_or(0, Write::weight)) as u64
 }
 
+/// Refuses a transaction of more bytes or more changes than `limits` allow.
+#[inline]
+pub(crate) fn check_limits(bytes: u64, count: u64, limits: (u64, u64)) -> Result<(), EngineError> {
+    let (what, limit, got) = match limits {
+        (limit, _) if bytes > limit => ("bytes", limit, bytes),
+        (_, limit) if count > limit => ("changes", limit, count),
+        _ => return Ok(()),
+    };
+    Err(EngineError::TransactionTooLarge { what, limit, got })
+}
+
 impl Writes {
     pub fn is_empty(&self) -> bool {
         self.rows.is_empty()
@@ -320,19 +330,11 @@ impl Writes {
         write: Write,
         limits: (u64, u64),
     ) -> Result<(), EngineError> {
-        let too_large =
-            |what, limit, got| Err(EngineError::TransactionTooLarge { what, limit, got });
         let place = (table.id, key);
         let before = self.rows.get(&place).map(|old| weight(&place.1, old));
         let bytes = self.bytes - before.unwrap_or(0) + weight(&place.1, &write);
         let count = self.rows.len() as u64 + u64::from(before.is_none());
-        let (bytes_max, count_max) = limits;
-        if bytes + self.saved > bytes_max {
-            return too_large("bytes", bytes_max, bytes + self.saved);
-        }
-        if count > count_max {
-            return too_large("changes", count_max, count);
-        }
+        check_limits(bytes + self.saved, count, limits)?;
         self.bytes = bytes;
         self.tables
             .entry(table.id)
@@ -386,7 +388,7 @@ impl Writes {
         key: &KeyBuf,
         write: &Write,
         entries: &[(Arc<Table>, KeyBuf, Write)],
-        (bytes_max, count_max): (u64, u64),
+        limits: (u64, u64),
     ) -> Result<(), EngineError> {
         let replaced = self.get(table, key).map_or(0, |old| weight(key, old));
         let more: u64 = entries
@@ -395,14 +397,8 @@ impl Writes {
             .sum();
         let bytes = self.bytes + self.saved - replaced + weight(key, write) + more;
         let count = (self.rows.len() + 1 + entries.len()) as u64;
-        let too_large = |what, limit, got| EngineError::TransactionTooLarge { what, limit, got };
-        if bytes > bytes_max {
-            return Err(too_large("bytes", bytes_max, bytes));
-        }
-        if count > count_max {
-            return Err(too_large("changes", count_max, count));
-        }
-        Ok(())
+
+        check_limits(bytes, count, limits)
     }
 
     /// Whether so many more changes of so many bytes are within the limits, whatever keys they have.
@@ -491,16 +487,9 @@ impl Writes {
         (low, high): (Option<&KeyBuf>, Option<&KeyBuf>),
         (reverse, limit): (bool, usize),
     ) -> Vec<(KeyBuf, Write)> {
-        let low = Bound::Included((table.id, low.cloned().unwrap_or_default()));
-        let high = match high {
-            Some(high) => Bound::Excluded((table.id, high.clone())),
-            None => Bound::Excluded((ObjectId(table.id.0 + 1), KeyBuf::new())),
-        };
-        if let (Bound::Included(low), Bound::Excluded(high)) = (&low, &high)
-            && low >= high
-        {
+        let Some(keys) = conflicts::keys_of(table.id, low, high) else {
             return Vec::new();
-        }
+        };
         let mut left = limit;
         let mut met = |write: &Write| {
             let is_met = left > 0;
@@ -508,7 +497,7 @@ impl Writes {
             left = left.saturating_sub(usize::from(matches!(write, Write::Put { .. })));
             is_met
         };
-        let changes = self.rows.range((low, high));
+        let changes = self.rows.range(keys);
         let own = |((_, key), write): (&(ObjectId, KeyBuf), &Write)| (key.clone(), write.clone());
         if reverse {
             let changes = changes.rev().take_while(|(_, write)| met(write));

@@ -25,7 +25,7 @@ use crate::locks::LockWaiting;
 use crate::schema::table::Table;
 use crate::storage::btree::descend_with;
 use crate::storage::overflow::{spill, var_bytes};
-use crate::txn::{Row, Txn, Write};
+use crate::txn::{Row, Txn, Write, check_limits};
 
 /// Rows of one table that are to be written together. Made by [`Engine::new_rows`].
 pub struct NewRows {
@@ -130,10 +130,8 @@ impl NewRows {
         {
             self.number = self.number.max(Some(*number));
         }
-        let key = encode_key_from(&table.schema, values).map_err(|source| EngineError::Key {
-            table: table.name.clone(),
-            source,
-        })?;
+        let key =
+            encode_key_from(&table.schema, values).map_err(|source| table.key_error(source))?;
         let row = if bytes <= aurora_page::row_heap_max(self.page_bytes) {
             Row::Inline(encode_row_from(&table.schema, values.iter().copied()))
         } else {
@@ -146,13 +144,7 @@ impl NewRows {
     fn spilled(&self, key: &KeyBuf, values: &[ValueRef<'_>]) -> Result<Row, EngineError> {
         let table = &self.table;
         let values: Vec<Value> = values.iter().map(|value| (*value).to_owned()).collect();
-        let spill = spill(&table.schema, &values, self.page_bytes);
-        let spill = spill.map_err(|got| EngineError::RowTooLarge {
-            table: table.name.clone(),
-            key: table.show_key(key),
-            limit: aurora_page::row_heap_max(self.page_bytes),
-            got,
-        })?;
+        let spill = spill(table, key, &values, self.page_bytes)?;
         Ok(Row::Spilled { values, spill })
     }
 
@@ -175,17 +167,8 @@ impl NewRows {
     }
 
     fn add(&mut self, key: KeyBuf, row: Row) -> Result<(), EngineError> {
-        let (bytes_max, count_max) = self.limits;
         self.bytes += (key.len() + row.weight()) as u64;
-        let count = self.rows.len() as u64 + 1;
-        let too_large =
-            |what, limit, got| Err(EngineError::TransactionTooLarge { what, limit, got });
-        if self.bytes > bytes_max {
-            return too_large("bytes", bytes_max, self.bytes);
-        }
-        if count > count_max {
-            return too_large("changes", count_max, count);
-        }
+        check_limits(self.bytes, self.rows.len() as u64 + 1, self.limits)?;
         self.rows.push(NewRow { key, row });
         self.progress.txn = None;
         Ok(())
@@ -487,11 +470,6 @@ impl<V: Volume> Engine<V> {
 
     fn duplicate_row(&self, txn: &Txn, rows: &mut NewRows, place: u32) -> EngineError {
         rows.progress.checked = place as usize;
-        EngineError::DuplicateKey {
-            table: rows.table.name.clone(),
-            index: None,
-            key: rows.table.show_key(rows.key(place)),
-            seen: txn.newest_read(),
-        }
+        super::duplicate(txn, &rows.table, rows.key(place))
     }
 }

@@ -20,8 +20,8 @@
 //! (`read::prefetch`): an attempt for each of them would cost the square of their number.
 
 use aurora_page::{
-    KeyBuf, LeafRef, Lsn, ObjectId, OverflowRef, PageError, Value, ValueRef, encode_changes,
-    encode_row, inject_bug, read_row, skip_if_bug,
+    KeyBuf, LeafRef, Lsn, ObjectId, PageError, Value, ValueRef, encode_changes, encode_row,
+    inject_bug, read_row, skip_if_bug,
 };
 use aurora_proto::Volume;
 use rustc_hash::FxHashMap;
@@ -257,23 +257,17 @@ impl Change<'_, '_> {
             (Write::Put { row, .. }, Err(rank)) => self.insert(&found, rank, row),
             (Write::Put { row, new: false }, Ok(rank)) => self.replace(&found, rank, row),
             (Write::Update { changes, spill }, Ok(rank)) => {
-                let mut values: Vec<Value> = Vec::new();
                 if spill.is_empty() {
                     return self.update(&found, rank, changes);
                 }
+                let mut stored = Vec::with_capacity(changes.len());
                 for (column, value) in changes {
-                    values.push(if spill.contains(column) {
-                        self.store(value)?
-                    } else {
-                        value.clone()
+                    stored.push(match spill.contains(column) {
+                        true => (*column, self.store(value)?),
+                        false => (*column, value.clone()),
                     });
                 }
-                let changes: Vec<(u16, Value)> = changes
-                    .iter()
-                    .map(|(column, _)| *column)
-                    .zip(values)
-                    .collect();
-                self.update(&found, rank, &changes)
+                self.update(&found, rank, &stored)
             }
             (Write::Delete, Ok(rank)) => self.delete(&found, rank),
             // Put over and then deleted by the transaction itself: there never was such a row.
@@ -285,14 +279,8 @@ impl Change<'_, '_> {
     }
 
     fn conflict(&self, snapshot: Lsn, by: Lsn) -> Stop {
-        let (table, key) = (self.table.name.clone(), self.table.show_key(self.key));
-        EngineError::WriteConflict {
-            table,
-            key,
-            snapshot,
-            by: by.min(self.edit.at),
-        }
-        .into()
+        let by = by.min(self.edit.at);
+        self.table.write_conflict(self.key, snapshot, by).into()
     }
 
     pub fn insert(&mut self, found: &Found, rank: usize, row: &Row) -> Attempt<()> {
@@ -353,26 +341,20 @@ impl Change<'_, '_> {
     }
 
     fn update(&mut self, found: &Found, rank: usize, changes: &[(u16, Value)]) -> Attempt<()> {
-        let dropped = self.overflows(
-            found,
-            rank,
-            changes.iter().map(|(column, _)| usize::from(*column)),
-        )?;
+        let columns = changes.iter().map(|(column, _)| usize::from(*column));
+        let dropped = self.edit.overflows(found, rank, columns)?;
         let bytes = encode_changes(&self.table.schema, changes);
         self.edit
             .update_at(self.table, self.key, found, rank, &bytes)?;
-        dropped
-            .into_iter()
-            .try_for_each(|value| self.edit.free_value(value, self.chains))
+        self.edit.free_values(dropped, self.chains)
     }
 
     pub fn delete(&mut self, found: &Found, rank: usize) -> Attempt<()> {
-        let dropped = self.overflows(found, rank, 0..self.table.schema.columns().len())?;
+        let columns = 0..self.table.schema.columns().len();
+        let dropped = self.edit.overflows(found, rank, columns)?;
         self.edit.delete_at(self.table, found, rank)?;
         self.edit.count(self.table.id, -1);
-        dropped
-            .into_iter()
-            .try_for_each(|value| self.edit.free_value(value, self.chains))
+        self.edit.free_values(dropped, self.chains)
     }
 
     fn store(&mut self, value: &Value) -> Attempt<Value> {
@@ -380,26 +362,5 @@ impl Change<'_, '_> {
         self.edit.spill_values(self.table, &mut values, &[0])?;
         let [stored] = values;
         Ok(stored)
-    }
-
-    /// The overflow values that the row has in these columns.
-    fn overflows(
-        &self,
-        found: &Found,
-        rank: usize,
-        columns: impl Iterator<Item = usize>,
-    ) -> Attempt<Vec<OverflowRef>> {
-        let page = self.edit.page(found.leaf)?;
-        let leaf = LeafRef::new(&page)?;
-        let values = columns.map(|column| leaf.value_at(rank, column));
-        Ok(values
-            .filter_map(|value| {
-                if let ValueRef::Overflow(reference) = value {
-                    Some(reference)
-                } else {
-                    None
-                }
-            })
-            .collect())
     }
 }

@@ -4,7 +4,6 @@
 //! down has changed nothing.
 
 use std::collections::VecDeque;
-use std::ops::Bound;
 use std::sync::Arc;
 
 use aurora_page::{KeyBuf, ObjectId, Value};
@@ -20,7 +19,7 @@ use crate::schema::definition::OnDelete;
 use crate::schema::table::Table;
 use crate::storage::overflow::Spill;
 use crate::storage::row::RowView;
-use crate::txn::{Txn, Write};
+use crate::txn::{Txn, Write, check_limits};
 
 /// What becomes of a row that loses its parent.
 enum Fate {
@@ -57,13 +56,8 @@ impl<V: Volume> Engine<V> {
             let parent_key = parent.key(&values)?;
             let is_itself = parent.id == table.id && *parent_key == *key;
             if !is_itself && self.get(txn, &parent, &parent_key)?.is_none() {
-                return Err(EngineError::ParentMissing {
-                    table: table.name.clone(),
-                    constraint: reference.def.name.clone(),
-                    parent: parent.name.clone(),
-                    key: parent.show_key(&parent_key),
-                }
-                .into());
+                let missing = table.parent_missing(&reference.def.name, &parent, &parent_key);
+                return Err(missing.into());
             }
         }
         Ok(())
@@ -178,18 +172,8 @@ impl<V: Volume> Engine<V> {
 
     /// A plan that is larger than a transaction may be is not begun.
     fn check_plan(&self, txn: &Txn, plan: &Plan) -> Result<(), EngineError> {
-        let (limit, got) = (
-            self.config.tx_records_max,
-            (txn.changes() + plan.len()) as u64,
-        );
-        if got <= limit {
-            return Ok(());
-        }
-        Err(EngineError::TransactionTooLarge {
-            what: "changes",
-            limit,
-            got,
-        })
+        let count = (txn.changes() + plan.len()) as u64;
+        check_limits(0, count, (u64::MAX, self.config.tx_records_max))
     }
 
     /// The keys of the rows that refer to one.
@@ -203,12 +187,7 @@ impl<V: Volume> Engine<V> {
     ) -> Attempt<Vec<KeyBuf>> {
         let index = &child.indexes[reference.index];
         let prefix = index.tree.key(&parent.key_values(key)?)?;
-        let spec = RangeSpec {
-            low: Bound::Included(prefix.clone()),
-            high: Bound::Included(prefix),
-            ..RangeSpec::default()
-        };
-        let mut cursor = self.index_range(txn, child, index, spec)?;
+        let mut cursor = self.index_range(txn, child, index, RangeSpec::prefix(prefix))?;
         let mut keys = Vec::new();
         while let Some(rows) = cursor.next_rows(self, txn)? {
             for row in rows {

@@ -157,8 +157,7 @@ impl<V: Volume> Engine<V> {
         values: Vec<Value>,
         new: bool,
     ) -> Attempt<()> {
-        let spill = spill(&table.schema, &values, self.geometry.page_bytes)
-            .map_err(|got| self.row_too_large(table, &key, got))?;
+        let spill = spill(table, &key, &values, self.geometry.page_bytes)?;
         let row = if spill.is_empty() {
             Row::Inline(encode_row(&table.schema, &values))
         } else {
@@ -192,8 +191,7 @@ impl<V: Volume> Engine<V> {
         {
             let mut values = stored.values()?;
             apply(&mut values, &all);
-            columns = spill(&table.schema, &values, self.geometry.page_bytes)
-                .map_err(|got| self.row_too_large(table, key, got))?;
+            columns = spill(table, key, &values, self.geometry.page_bytes)?;
             for &column in &columns {
                 // A value that was short enough beside the others as they were, and now has to move.
                 if all.iter().all(|(changed, _)| *changed != column) {
@@ -225,16 +223,6 @@ impl<V: Volume> Engine<V> {
             .check_room(table, &key, &write, &entries, limits)?;
         txn.writes.put(table, key, write, limits)?;
         self.put_entries(txn, entries)
-    }
-
-    fn row_too_large(&self, table: &Table, key: &[u8], got: usize) -> EngineError {
-        let limit = aurora_page::row_heap_max(self.geometry.page_bytes);
-        EngineError::RowTooLarge {
-            table: table.name.clone(),
-            key: table.show_key(key),
-            limit,
-            got,
-        }
     }
 }
 

@@ -9,7 +9,7 @@ use aurora_proto::Volume;
 use crate::engine::Engine;
 use crate::error::{Attempt, EngineError};
 use crate::schema::table::Table;
-use crate::storage::btree::{Pages, descend, descend_with};
+use crate::storage::btree::{Pages, descend, descend_to};
 use crate::storage::edit::Edit;
 use crate::txn::Commit;
 
@@ -119,12 +119,7 @@ impl<V: Volume> Engine<V> {
         let (table, view) = (&self.system.tokens, self.view(self.published()));
         let (mut old, mut from) = (Vec::new(), from);
         for _ in 0..PURGE_LEAVES {
-            let (page, fences) = descend_with(
-                &view,
-                table,
-                |inner| inner.child_for(&from).0,
-                &mut Lsn::default(),
-            )?;
+            let (page, fences) = descend_to(&view, table, &from)?;
             let leaf = LeafRef::new(&page)?;
             let ranks = leaf.lower_bound(&from)..leaf.len();
             old.extend(

@@ -9,7 +9,7 @@ use crate::error::{Attempt, EngineError, Stop};
 use crate::schema::table::Table;
 
 /// A tree of more levels than this is damaged: even the smallest pages branch more than that.
-const LEVELS_MAX: usize = 32;
+pub(crate) const LEVELS_MAX: usize = 32;
 
 /// Where pages come from: a snapshot, or an MTR in the making.
 pub(crate) trait Pages {
@@ -55,11 +55,7 @@ pub(crate) fn tree_page<'a, P: Pages>(
     let at = pages.at();
     if id == table.root {
         // Before the table came to be, or after it was dropped, its root was or is something else.
-        return Err(EngineError::UnknownTable {
-            table: table.name.clone(),
-            at,
-        }
-        .into());
+        return Err(EngineError::unknown_table(&table.name, at).into());
     }
     Err(EngineError::wrong_owner(&page, at, table.id, "a page of the tree").into())
 }
@@ -125,6 +121,37 @@ pub(crate) fn descend_with<'a, P: Pages>(
     Err(too_deep(table, pages.at()))
 }
 
+/// The leaf where `key` belongs, with its fences.
+pub(crate) fn descend_to<'a, P: Pages>(
+    pages: &'a P,
+    table: &Table,
+    key: &[u8],
+) -> Attempt<(P::Ref<'a>, Fences)> {
+    let choose = |inner: &InnerRef<'_>| inner.child_for(key).0;
+    descend_with(pages, table, choose, &mut Lsn::default())
+}
+
+/// The leaf and the rank of the first row at or above `key`.
+pub(crate) fn descend_above<'a, P: Pages>(
+    pages: &'a P,
+    table: &Table,
+    key: &[u8],
+) -> Attempt<Option<(P::Ref<'a>, usize)>> {
+    let mut from = KeyBuf::from_slice(key);
+    loop {
+        let (page, fences) = descend_to(pages, table, &from)?;
+        let leaf = LeafRef::new(&page)?;
+        let rank = leaf.lower_bound(key);
+        if rank < leaf.len() {
+            return Ok(Some((page, rank)));
+        }
+        match fences.upper {
+            Some(upper) => from = upper,
+            None => return Ok(None),
+        }
+    }
+}
+
 /// The path to the page of `level` that holds `key`; level 0 is the leaf. Also the page itself.
 pub(crate) fn path_to<P: Pages>(
     pages: &P,
@@ -182,7 +209,7 @@ pub(crate) fn child_below(inner: &InnerRef<'_>, bound: &[u8]) -> usize {
     }
 }
 
-fn too_deep(table: &Table, at: Lsn) -> Stop {
+pub(crate) fn too_deep(table: &Table, at: Lsn) -> Stop {
     let expected = format!("a tree of at most {LEVELS_MAX} levels");
     EngineError::corrupt(table.root, at, expected, "a cycle of pages").into()
 }

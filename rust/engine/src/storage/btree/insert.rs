@@ -97,18 +97,13 @@ impl Edit<'_> {
         }
         // The longer row does not fit beside its neighbours: it leaves and comes in again, which may split the leaf.
         let mut values = leaf.row(rank);
+        let damaged = |source| aurora_page::PageError::Row {
+            page: found.leaf,
+            source,
+        };
         for change in aurora_page::read_changes(changes) {
-            let change = change.map_err(|source| aurora_page::PageError::Row {
-                page: found.leaf,
-                source,
-            })?;
-            let value = change
-                .value()
-                .map_err(|source| aurora_page::PageError::Row {
-                    page: found.leaf,
-                    source,
-                })?;
-            values[change.column] = value.to_owned();
+            let change = change.map_err(damaged)?;
+            values[change.column] = change.value().map_err(damaged)?.to_owned();
         }
         drop(page);
         let row = encode_row(&table.schema, &values);

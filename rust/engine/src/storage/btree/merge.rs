@@ -6,7 +6,8 @@ use smallvec::SmallVec;
 
 use super::descend::{Path, Turn};
 use super::root::Root;
-use super::rows::{Rows, first_layout, format_op, is_empty_leaf};
+use super::rows::{Rows, format_op, is_empty_leaf};
+use super::split::entries_of;
 use super::upgrade::{column_map, dropped_values, rows_of};
 use crate::error::Attempt;
 use crate::schema::table::Table;
@@ -126,8 +127,7 @@ impl Edit<'_> {
         if separators == 0 {
             // It was the only child.
             if parent == table.root {
-                let layout = first_layout(table, self.geometry.page_bytes)?;
-                return self.start(parent, &format_op(table, &layout));
+                return self.empty_root(table);
             }
             self.free_page(parent)?;
             return self.remove_child(table, above);
@@ -177,19 +177,10 @@ impl Edit<'_> {
         if live * 4 > a.capacity_bytes() * 3 || !a.has_room(b.len() + 1, key_bytes) {
             return Ok(false);
         }
-        let first = (bound, b.child(0));
-        let rest = b
-            .entries()
-            .map(|(key, child)| (KeyBuf::from_slice(key), child));
-        let moved: Vec<(KeyBuf, PageId)> = std::iter::once(first).chain(rest).collect();
+        let mut moved = vec![(bound, b.child(0))];
+        moved.extend(entries_of(&b));
         drop((left, right));
-        let bytes = aurora_redo::EntriesRef::encode(moved.iter().map(|(key, child)| (key, *child)));
-        self.change(
-            pair.left,
-            &Op::InnerAppend {
-                entries: aurora_redo::EntriesRef::parse(&bytes)?,
-            },
-        )?;
+        self.append_entries(pair.left, &moved)?;
         Ok(true)
     }
 

@@ -27,10 +27,11 @@ mod split;
 mod upgrade;
 
 pub(crate) use descend::{
-    Fences, Pages, child_below, descend, descend_below, descend_from, descend_with, tree_page,
+    Fences, LEVELS_MAX, Pages, child_below, descend, descend_above, descend_below, descend_from,
+    descend_to, descend_with, too_deep, tree_page,
 };
 pub(crate) use insert::Found;
 pub(crate) use root::Root;
-pub(crate) use rows::{first_layout, is_empty_leaf};
+pub(crate) use rows::{damaged_row, first_layout, format_op, is_empty_leaf};
 pub(crate) use split::separator;
 pub(crate) use upgrade::column_map;

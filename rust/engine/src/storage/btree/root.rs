@@ -3,6 +3,7 @@
 use aurora_page::{InnerRef, KeyBuf, LeafRef, Page, PageId, PageKind};
 
 use super::rows::{first_layout, format_op};
+use super::split::entries_of;
 use crate::error::Attempt;
 use crate::schema::table::Table;
 use crate::storage::edit::Edit;
@@ -32,14 +33,11 @@ impl Root {
             });
         }
         let inner = InnerRef::new(page)?;
-        let entries = inner
-            .entries()
-            .map(|(key, child)| (KeyBuf::from_slice(key), child))
-            .collect();
+
         Ok(Root::Inner {
             level: inner.level(),
             leftmost: inner.child(0),
-            entries,
+            entries: entries_of(&inner),
         })
     }
 }

@@ -77,7 +77,7 @@ fn too_wide(table: &Table, page_bytes: usize) -> Stop {
     .into()
 }
 
-fn damaged_row(source: aurora_page::RowError) -> Stop {
+pub(crate) fn damaged_row(source: aurora_page::RowError) -> Stop {
     Stop::Failed(EngineError::Page(PageError::Row {
         page: Default::default(),
         source,

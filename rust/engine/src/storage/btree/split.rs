@@ -25,6 +25,18 @@ pub(crate) fn separator(left: &[u8], right: &[u8]) -> KeyBuf {
     KeyBuf::from_slice(&right[..right.len().min(common + 1)])
 }
 
+/// The separators between `groups` of the rows with `keys`.
+pub(super) fn bounds_of(groups: &[Group], keys: &[KeyBuf]) -> Vec<KeyBuf> {
+    let before = |group: &Group| separator(&keys[group.range.start - 1], &keys[group.range.start]);
+    groups[1..].iter().map(before).collect()
+}
+
+/// A copy of the separators of `inner`, each with the child to its right.
+pub(super) fn entries_of(inner: &InnerRef<'_>) -> Vec<(KeyBuf, PageId)> {
+    let owned = |(key, child)| (KeyBuf::from_slice(key), child);
+    inner.entries().map(owned).collect()
+}
+
 impl Edit<'_> {
     /// Divides a leaf that has no room for one more row, `row` at `rank`.
     pub(super) fn split_leaf(
@@ -46,10 +58,7 @@ impl Edit<'_> {
         }
         let (rows, keys) = self.rows_with(table, found.leaf, rank, row, key)?;
         let groups = self.groups(table, &rows, rightmost)?;
-        let bounds: Vec<KeyBuf> = groups[1..]
-            .iter()
-            .map(|group| separator(&keys[group.range.start - 1], &keys[group.range.start]))
-            .collect();
+        let bounds = bounds_of(&groups, &keys);
         if found.leaf == table.root {
             return self.root_leaf_becomes_inner(table, &rows, &groups, &bounds);
         }
@@ -230,16 +239,21 @@ impl Edit<'_> {
                 leftmost,
             },
         )?;
+        self.append_entries(page, entries)
+    }
+
+    /// Adds separators at the end of an inner page.
+    pub(super) fn append_entries(
+        &mut self,
+        page: PageId,
+        entries: &[(KeyBuf, PageId)],
+    ) -> Attempt<()> {
         if entries.is_empty() {
             return Ok(());
         }
         let bytes = EntriesRef::encode(entries.iter().map(|(key, child)| (key, *child)));
-        self.change(
-            page,
-            &Op::InnerAppend {
-                entries: EntriesRef::parse(&bytes)?,
-            },
-        )
+        let entries = EntriesRef::parse(&bytes)?;
+        self.change(page, &Op::InnerAppend { entries })
     }
 
     /// Puts a separator and the child to its right into the page of `level` that holds the key.
@@ -273,10 +287,7 @@ impl Edit<'_> {
             );
         }
         let leftmost = inner.child(0);
-        let mut entries: Vec<(KeyBuf, PageId)> = inner
-            .entries()
-            .map(|(key, child)| (KeyBuf::from_slice(key), child))
-            .collect();
+        let mut entries = entries_of(&inner);
         drop(page);
         entries.insert(pos, (KeyBuf::from_slice(key), child));
         self.split_inner(table, id, level, leftmost, &entries, pos)

@@ -1,18 +1,16 @@
 //! Leaves of an earlier schema: read as rows of the present one, and upgraded before they are changed.
 
-use aurora_page::{
-    ColumnMap, KeyBuf, LeafRef, OverflowRef, PageId, ValueRef, encode_row_from, leaf_upgrade,
-};
+use aurora_page::{ColumnMap, KeyBuf, LeafRef, OverflowRef, PageId, encode_row_from, leaf_upgrade};
 use aurora_redo::Op;
 
 use super::insert::Found;
 use super::rows::{Rows, first_layout, format_op};
-use super::split::separator;
+use super::split::bounds_of;
 use crate::error::{Attempt, EngineError};
 use crate::schema::table::Table;
 use crate::storage::btree::Pages;
 use crate::storage::edit::Edit;
-use crate::storage::overflow::Chains;
+use crate::storage::overflow::{Chains, outside};
 
 /// How a leaf's columns become those of the table, if they are not the same.
 pub(crate) fn column_map(
@@ -49,12 +47,7 @@ pub(super) fn dropped_values(table: &Table, leaf: &LeafRef<'_>) -> Vec<OverflowR
     };
     let mut values = Vec::new();
     for column in (0..leaf.column_count()).filter(dropped) {
-        values.extend(
-            (0..leaf.len()).filter_map(|rank| match leaf.value_at(rank, column) {
-                ValueRef::Overflow(reference) => Some(reference),
-                _ => None,
-            }),
-        );
+        values.extend((0..leaf.len()).filter_map(|rank| outside(leaf.value_at(rank, column))));
     }
     values
 }
@@ -99,9 +92,7 @@ impl Edit<'_> {
             }
             None => self.divide_leaf(table, leaf, &old)?,
         }
-        old.dropped
-            .into_iter()
-            .try_for_each(|value| self.free_value(value, chains))
+        self.free_values(old.dropped, chains)
     }
 
     fn old_leaf(&self, table: &Table, leaf: PageId) -> Attempt<Old> {
@@ -119,10 +110,7 @@ impl Edit<'_> {
     fn divide_leaf(&mut self, table: &Table, leaf: PageId, old: &Old) -> Attempt<()> {
         let (rows, keys) = (&old.rows, &old.keys);
         let groups = self.groups(table, rows, false)?;
-        let bounds: Vec<KeyBuf> = groups[1..]
-            .iter()
-            .map(|group| separator(&keys[group.range.start - 1], &keys[group.range.start]))
-            .collect();
+        let bounds = bounds_of(&groups, keys);
         if leaf == table.root {
             return self.root_leaf_becomes_inner(table, rows, &groups, &bounds);
         }
