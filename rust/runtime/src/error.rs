@@ -303,7 +303,7 @@ impl Error {
     }
 
     /// An [`Error::OutsideWindow`] for an LSN that is not in `first..=last`.
-    pub(crate) fn lsn_outside(lsn: Lsn, first: Lsn, last: Lsn) -> Error {
+    pub fn lsn_outside(lsn: Lsn, first: Lsn, last: Lsn) -> Error {
         Error::OutsideWindow {
             what: "LSN",
             expected: format!("{first} to {last}"),

@@ -11,7 +11,7 @@ use crate::cluster::Cluster;
 use crate::error::Error;
 use crate::failover::Failover;
 use crate::instance::registry::EndpointRule;
-use crate::instance::set::{Choose, ReplicaSpec};
+use crate::instance::set::{Choose, ReplicaSpec, unknown_instance};
 use crate::instance::{Instance, InstanceSpec};
 use crate::telemetry::events::Event;
 
@@ -69,15 +69,7 @@ impl Cluster {
         let mut among = parts.instances.all();
         among.retain(|instance| names.iter().any(|name| name == instance.name()));
         if among.is_empty() {
-            return Err(Error::UnknownInstance {
-                instance: names.join(", "),
-                there: parts
-                    .instances
-                    .all()
-                    .iter()
-                    .map(|i| i.name().to_owned())
-                    .collect(),
-            });
+            return Err(unknown_instance(&names.join(", "), &parts.instances.all()));
         }
         Ok(parts.instances.reader(&among))
     }

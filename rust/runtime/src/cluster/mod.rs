@@ -146,12 +146,8 @@ impl Cluster {
 
     /// Refuses a write to a cluster that cannot take it, before it buffers anything.
     pub fn check_writable(&self) -> Result<(), Error> {
-        match &self.parts().storage.read_only {
-            Some(reason) => Err(Error::ReadOnly {
-                reason: reason.clone(),
-            }),
-            None => self.parts().volume.check_or_retry(),
-        }
+        self.parts().storage.check_not_read_only()?;
+        self.parts().volume.check_or_retry()
     }
 
     /// Does what a step asks for that has stopped at an instance; the caller then tries again. A step of the writer's that finds that

@@ -7,7 +7,6 @@ use std::time::Duration;
 use aurora_control::displaced::displaced_groups;
 use aurora_control::health::{groups_by_health, groups_by_node, lowest_behind};
 use aurora_control::placement::{COPIES_PER_ZONE, without_spare};
-use aurora_engine::Role;
 use aurora_page::Lsn;
 use aurora_proto::{Copy, NodeId, NodeInfo, Points, Volume};
 use aurora_redo::{History, Interval, PgId};
@@ -279,7 +278,8 @@ impl Cluster {
             nodes.iter().map(|node| node.device).collect();
         let used_bytes = used_bytes(parts, &nodes);
         let count = |counter: &AtomicU64| counter.load(Ordering::Relaxed);
-        let cache = parts.instances.writer().cache_stats();
+
+        let cache = cache_status(parts, &parts.instances.writer());
         Status {
             cluster: manifest.cluster.to_string(),
             path: (!parts.storage.in_memory).then(|| parts.storage.dir.display().to_string()),
@@ -314,13 +314,7 @@ impl Cluster {
                 .iter()
                 .map(|device| device.log().used_bytes())
                 .sum(),
-            cache: CacheStatus {
-                hits: cache.hits,
-                misses: cache.misses,
-                prefetched: parts.instances.prefetcher.fetched(),
-                bytes: cache.bytes,
-                bytes_max: cache.bytes_max,
-            },
+            cache,
             instances: parts
                 .instances
                 .all()
@@ -382,18 +376,23 @@ fn scls(node: &Node) -> Vec<(PgId, Lsn)> {
     node.with_copies(|copies| copies.iter().map(scl).collect())
 }
 
-fn instance_status(cluster: &Cluster, instance: &Instance) -> InstanceStatus {
-    let role = match instance.role() {
-        Role::Writer => "writer",
-        Role::Replica { .. } => "replica",
-        Role::Fenced { .. } => "fenced",
-        Role::Crashed => "crashed",
-    };
-    let (lag_ms, lag_lsns) = cluster.lag(instance);
+fn cache_status(parts: &Parts, instance: &Instance) -> CacheStatus {
     let cache = instance.cache_stats();
+    CacheStatus {
+        hits: cache.hits,
+        misses: cache.misses,
+        prefetched: parts.instances.prefetcher.fetched(),
+        bytes: cache.bytes,
+        bytes_max: cache.bytes_max,
+    }
+}
+
+fn instance_status(cluster: &Cluster, instance: &Instance) -> InstanceStatus {
+    let (lag_ms, lag_lsns) = cluster.lag(instance);
+
     InstanceStatus {
         name: instance.name().to_owned(),
-        role,
+        role: instance.role().name(),
         tier: instance.tier(),
         class: instance.class().to_owned(),
         readable: instance.readable(),
@@ -403,13 +402,7 @@ fn instance_status(cluster: &Cluster, instance: &Instance) -> InstanceStatus {
         shown_ms_p99: f64::from(instance.lag_us(99)) / 1000.0,
         rejoins: instance.progress().rejoins,
         connections: instance.connections(),
-        cache: CacheStatus {
-            hits: cache.hits,
-            misses: cache.misses,
-            prefetched: cluster.parts().instances.prefetcher.fetched(),
-            bytes: cache.bytes,
-            bytes_max: cache.bytes_max,
-        },
+        cache: cache_status(cluster.parts(), instance),
     }
 }
 

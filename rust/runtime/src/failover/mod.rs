@@ -115,8 +115,8 @@ impl Supervisor {
         let candidates = self.candidates();
         let hook = self.instances.choose.lock().clone();
         let ignored = |who: &str, why: String| {
-            let events = &self.storage.events;
-            events.note("policy ignored", who, Some(format!("choose() {why}")), None);
+            self.storage
+                .note_event("policy ignored", who, format!("choose() {why}"));
         };
         match hook.map_or(Some(None), |hook| ask(hook, candidates.clone())) {
             Some(Some(name)) if candidates.iter().any(|c| c.name == name) => return Some(name),
@@ -157,8 +157,8 @@ impl Supervisor {
                 }
                 Err(error) => {
                     let detail = format!("{}: {error}", cause.text);
-                    let events = &self.storage.events;
-                    events.note("failover failed", old.name(), Some(detail), None);
+                    self.storage
+                        .note_event("failover failed", old.name(), detail);
                     return Err(error);
                 }
                 Ok(done) => {
@@ -193,9 +193,7 @@ impl Supervisor {
         cause: Cause<'_>,
         interrupt: &dyn Fn() -> bool,
     ) -> Result<Failover, Error> {
-        if self.storage.is_closed() {
-            return Err(Error::Closed);
-        }
+        self.storage.check_open()?;
         self.volume.check()?;
         let old = self.instances.writer();
         let named = to.map(str::to_owned).or_else(|| self.chosen());
@@ -322,8 +320,7 @@ impl Supervisor {
                 }
                 // The failover has happened all the same.
                 Err(error) => {
-                    let (events, detail) = (&self.storage.events, Some(error.to_string()));
-                    events.note("restart failed", old.name(), detail, None);
+                    self.storage.note_event("restart failed", old.name(), error);
                 }
             }
         }
@@ -340,9 +337,7 @@ impl Supervisor {
     /// Has a target apply everything up to `upto`, which is durable, in the calling thread.
     fn catch_up(&self, target: &Instance, upto: Lsn) -> Result<(), Error> {
         while target.readable() < upto {
-            if self.storage.is_closed() {
-                return Err(Error::Closed);
-            }
+            self.storage.check_open()?;
             if !self.instances.follow(target, usize::MAX) && target.readable() < upto {
                 return Err(Error::ReplicaLag {
                     instance: target.name().to_owned(),

@@ -72,9 +72,8 @@ impl Supervisor {
             if detector.silent(replica.name(), now_us).is_some() {
                 detector.forget(replica.name());
                 if let Err(error) = self.restart_replica(&replica) {
-                    let detail = Some(error.to_string());
-                    let events = &self.storage.events;
-                    events.note("restart failed", replica.name(), detail, None);
+                    self.storage
+                        .note_event("restart failed", replica.name(), error);
                 }
             }
         }

@@ -69,8 +69,7 @@ impl Faults {
             path,
         };
         let detail = format!("{} at {}", done.path.display(), done.offset);
-        let events = &self.storage.events;
-        events.note("page corrupted", node, Some(detail), None);
+        self.storage.note_event("page corrupted", node, detail);
         Ok(done)
     }
 }

@@ -343,8 +343,7 @@ impl Faults {
             inner.next_id += 1;
             let id = inner.next_id;
             // Before it is on: what comes of it is noted after it.
-            let events = &self.storage.events;
-            events.note("fault started", &who, Some(text.clone()), None);
+            self.storage.note_event("fault started", &who, text.clone());
             inner.active.push(Active {
                 id,
                 fault,
@@ -368,8 +367,7 @@ impl Faults {
             };
             let ended = inner.active.remove(at);
             let who = ended.fault.target().unwrap_or("all");
-            let events = &self.storage.events;
-            events.note("fault ended", who, Some(ended.text), None);
+            self.storage.note_event("fault ended", who, ended.text);
             self.apply(&inner);
         }
         self.after_change();

@@ -157,8 +157,7 @@ impl Instances {
                 region: None,
             });
             if let Err(error) = started {
-                let (events, detail) = (&self.storage.events, Some(error.to_string()));
-                events.note("restart failed", &name, detail, None);
+                self.storage.note_event("restart failed", &name, error);
             }
         }
     }
@@ -172,9 +171,9 @@ impl Instances {
         match self.write_registry() {
             Ok(()) | Err(Error::Closed) => {}
             Err(error) => {
-                let (writer, detail) = (self.writer(), Some(error.to_string()));
-                let events = &self.storage.events;
-                events.note("instances not kept", writer.name(), detail, None);
+                let writer = self.writer();
+                self.storage
+                    .note_event("instances not kept", writer.name(), error);
             }
         }
     }

@@ -143,13 +143,7 @@ impl Instances {
     pub(crate) fn find(&self, name: &str) -> Result<Arc<Instance>, Error> {
         let all = self.all();
         let found = all.iter().find(|instance| instance.name() == name);
-        found.cloned().ok_or_else(|| Error::UnknownInstance {
-            instance: name.to_owned(),
-            there: all
-                .iter()
-                .map(|instance| instance.name().to_owned())
-                .collect(),
-        })
+        found.cloned().ok_or_else(|| unknown_instance(name, &all))
     }
 
     pub(crate) fn next_id(&self) -> u64 {
@@ -258,6 +252,13 @@ pub(crate) fn cache_bytes(class: &str, usual_bytes: u64) -> u64 {
     const QUARTERS: [u64; CLASSES.len()] = [1, 2, 4, 8, 16, 32, 64, 96, 128, 192];
     let rank = usize::from(class_rank(class).unwrap_or(0));
     usual_bytes.saturating_mul(QUARTERS[rank]) / 4
+}
+
+/// None of `all` the instances is called `name`.
+pub(crate) fn unknown_instance(name: &str, all: &[Arc<Instance>]) -> Error {
+    let there = all.iter().map(|one| one.name().to_owned()).collect();
+    let instance = name.to_owned();
+    Error::UnknownInstance { instance, there }
 }
 
 impl Instances {
@@ -370,14 +371,8 @@ impl Instances {
         // First: it may wait for a manifest that is being written, and meanwhile nobody could take over.
         self.check_region(spec.region.as_deref())?;
         let changing = self.changing.lock();
-        if self.storage.is_closed() {
-            return Err(Error::Closed);
-        }
-        if let Some(reason) = &self.storage.read_only {
-            return Err(Error::ReadOnly {
-                reason: reason.clone(),
-            });
-        }
+        self.storage.check_open()?;
+        self.storage.check_not_read_only()?;
         let instance = self.start_replica(spec)?;
         self.storage
             .events

@@ -4,8 +4,8 @@ use std::cell::RefCell;
 use std::sync::mpsc::RecvTimeoutError;
 use std::time::{Duration, Instant};
 
-use aurora_engine::{Attempt, Engine, EngineError, Stop, Swept};
-use aurora_page::{Lsn, Page, PageId};
+use aurora_engine::{Attempt, Engine, EngineError, OverflowReader, Stop, Swept};
+use aurora_page::{Lsn, OverflowRef, Page, PageId};
 use aurora_proto::{Refused, Volume};
 use parking_lot::MutexGuard;
 
@@ -51,6 +51,12 @@ impl Instances {
             Error::Interrupted => Error::Closed,
             error => error,
         })
+    }
+
+    /// A value that lies outside its row, as of `at`, for a scan.
+    pub(crate) fn read_long(&self, reference: OverflowRef, at: Lsn) -> Result<Vec<u8>, Error> {
+        let mut reader = OverflowReader::new(reference, at);
+        self.serve(|engine| engine.read_overflow_on(&mut reader))
     }
 
     /// `seen` is the number of segments that the step may have known.
@@ -108,9 +114,9 @@ impl Instances {
                 Err(RecvTimeoutError::Timeout) if interrupt() => return Err(Error::Interrupted),
                 Err(RecvTimeoutError::Timeout) => {}
                 Err(RecvTimeoutError::Disconnected) => {
-                    return Err(Error::Corrupt {
-                        detail: format!("the thread that read page {page} panicked"),
-                    });
+                    return Err(Error::corrupt(format!(
+                        "the thread that read page {page} panicked"
+                    )));
                 }
             }
         }

@@ -13,6 +13,7 @@ use parking_lot::Mutex;
 
 use crate::cluster::Cluster;
 use crate::error::Error;
+use crate::io::external_sort::SortedRow;
 use crate::load::blob_upload::{OpenBlobs, PartOnItsWay};
 use crate::load::error_row::Blame;
 use crate::load::indexes::Following;
@@ -182,6 +183,16 @@ impl BulkLoad {
             following.take(load, &values, number, &mut self.blame)?;
         }
         Ok(())
+    }
+
+    /// [`BulkLoad::push_encoded_row`] for a row of the input that was sorted.
+    #[inline]
+    pub(crate) fn push_sorted(
+        &mut self,
+        row: &SortedRow,
+        interrupt: &dyn Fn() -> bool,
+    ) -> Result<(), Error> {
+        self.push_encoded_row(&row.key, &row.row, Some(row.number), interrupt)
     }
 
     /// Adds an entry of an index; keys ascend.

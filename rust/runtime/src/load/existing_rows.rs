@@ -1,11 +1,13 @@
 //! The rows of a table as of one LSN, in key order, to be merged with those of a load.
 
+use aurora_scan::expr::Kind;
+use aurora_scan::long_value;
 use std::collections::VecDeque;
 use std::ops::Range;
 use std::sync::Arc;
 
-use aurora_engine::{Cursor, EngineError, OverflowReader, RangeSpec, RowView, Table, Txn};
-use aurora_page::{DataType, KeyBuf, LeafRef, Lsn, Page, Value, ValueRef};
+use aurora_engine::{Cursor, EngineError, RangeSpec, RowView, Table, Txn};
+use aurora_page::{KeyBuf, LeafRef, Lsn, Page, Value, ValueRef};
 
 use crate::cluster::Cluster;
 use crate::error::Error;
@@ -153,16 +155,8 @@ impl<'c> Stored<'c> {
             let Value::Overflow(reference) = value else {
                 continue;
             };
-            let mut reader = OverflowReader::new(*reference, self.at);
-            let bytes = self
-                .cluster
-                .run(interrupt, |engine| engine.read_overflow_on(&mut reader))?;
-            let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
-            *value = match column.data_type {
-                DataType::Bytes => Value::Bytes(bytes),
-                DataType::Json => Value::Json(text(&bytes)),
-                _ => Value::Text(text(&bytes)),
-            };
+            let bytes = self.cluster.read_long(*reference, self.at, interrupt)?;
+            *value = long_value(Kind::of(column.data_type), bytes);
         }
         Ok(values)
     }

@@ -175,9 +175,7 @@ fn build(
     mut entries: Merge<'_>,
     interrupt: &dyn Fn() -> bool,
 ) -> Result<(), Error> {
-    let damaged = || Error::Corrupt {
-        detail: "a sort run ends in the middle of an index entry".into(),
-    };
+    let damaged = || Error::corrupt("a sort run ends in the middle of an index entry");
     // The unique values at hand, and the earliest row that has them. A row of the table has no number, and is earlier than any.
     let mut holder: Option<(KeyBuf, Option<u64>)> = None;
     let mut seen = 0_u64;

@@ -345,7 +345,7 @@ impl Ingest {
         let mut told = Told::new(tell);
         while let Some(row) = rows.next(&mut self.counts)? {
             load.blame.take_from(&mut rows.blame);
-            load.push_encoded_row(&row.key, &row.row, Some(row.number), interrupt)?;
+            load.push_sorted(&row, interrupt)?;
             self.counts.rows += 1;
             told.row(&row)?;
         }
@@ -378,7 +378,7 @@ impl Ingest {
                 stored.next(interrupt)?;
             }
             self.counts.rows += 1;
-            load.push_encoded_row(&row.key, &row.row, Some(row.number), interrupt)?;
+            load.push_sorted(&row, interrupt)?;
         }
         load.blame.take_from(&mut rows.blame);
         stored.push_below(None, &mut load, interrupt)?;
@@ -430,12 +430,7 @@ impl Building {
             last => {
                 counts.rows += 1;
                 if let Some(last) = last.replace(row()) {
-                    self.load.push_encoded_row(
-                        &last.key,
-                        &last.row,
-                        Some(last.number),
-                        interrupt,
-                    )?;
+                    self.load.push_sorted(&last, interrupt)?;
                 }
             }
         }
@@ -444,8 +439,7 @@ impl Building {
 
     fn finish(mut self, interrupt: &dyn Fn() -> bool) -> Result<Commit, Error> {
         if let Some(last) = self.last.take() {
-            self.load
-                .push_encoded_row(&last.key, &last.row, Some(last.number), interrupt)?;
+            self.load.push_sorted(&last, interrupt)?;
         }
         self.load.finish(interrupt)
     }

@@ -155,8 +155,8 @@ impl Maintenance {
             let detail = format!(
                 "disk space is low: at the current write rate the window will cover {allowed:.0?} instead of {target:?}"
             );
-            let events = &self.storage.events;
-            events.note("window shrinks", "backtrack", Some(detail), None);
+            self.storage
+                .note_event("window shrinks", "backtrack", detail);
         }
         // It is over once there is plenty of room, and not between two collections.
         let is_over = !space.is_tight(2 * self.timeline.window_share());
@@ -172,8 +172,8 @@ impl Maintenance {
         let detail = "disk space ran out, so log records were discarded before they were uploaded; new commits can be \
                       restored after the next base backup, and commits in the gap only if that base still contains \
                       them";
-        let events = &self.storage.events;
-        events.note("backup has a gap", &options.url, Some(detail.into()), None);
+        self.storage
+            .note_event("backup has a gap", &options.url, detail);
     }
 }
 

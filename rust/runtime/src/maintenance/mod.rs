@@ -110,9 +110,7 @@ impl Maintenance {
             && let Ok(_work) = self.storage.lock_maintenance()
         {
             // A tail may have passed over something in the recovery, whose VDL nobody was to believe yet.
-            self.storage
-                .settle_full()
-                .unwrap_or_else(|error| self.storage.background.note(error));
+            self.storage.note_failure(self.storage.settle_full());
         }
         let mut turn = Turn {
             gc_advanced: now,
@@ -149,9 +147,7 @@ impl Maintenance {
             |bytes_per_s: u64| ((bytes_per_s as f64 * elapsed.as_secs_f64()) as u64).max(1);
         let budget = earned(self.storage.options.background_bytes_per_s);
         // First: it takes a moment, and somebody may wait for it before a long look is over.
-        self.storage
-            .grow_ahead()
-            .unwrap_or_else(|error| self.storage.background.note(error));
+        self.storage.note_failure(self.storage.grow_ahead());
         self.storage.events.write();
         self.instances.fit_scan_cache();
         self.storage.find_lost();
@@ -164,10 +160,9 @@ impl Maintenance {
             return false;
         }
         self.repair.rebuild_lost(false);
-        self.repair
-            .adjust_quorum()
-            .and_then(|()| self.repair.rebalance())
-            .unwrap_or_else(|error| self.storage.background.note(error));
+        let adjusted = self.repair.adjust_quorum();
+        let rebalanced = adjusted.and_then(|()| self.repair.rebalance());
+        self.storage.note_failure(rebalanced);
         let mute = self.volume.mute();
         if std::mem::replace(&mut turn.mute, mute) != mute {
             // Other groups may have the fewest copies now, and what a repair has waited for may be back.
@@ -195,15 +190,15 @@ impl Maintenance {
         }
         if turn.gc_advanced.elapsed() >= gc_every || looks && self.is_tight() {
             turn.gc_advanced = Instant::now();
-            self.advance_gc_horizon(&mut turn.short)
-                .unwrap_or_else(|error| self.storage.background.note(error));
+            self.storage
+                .note_failure(self.advance_gc_horizon(&mut turn.short));
         }
         if turn.upkept.elapsed() >= UPKEEP_EVERY {
             turn.upkept = Instant::now();
             self.engine_upkeep();
         }
-        self.release_groups(&mut turn.survey)
-            .unwrap_or_else(|error| self.storage.background.note(error));
+        self.storage
+            .note_failure(self.release_groups(&mut turn.survey));
         // Repairs come first, and do not keep layers from being merged.
         self.rewrite_in_slices(budget.saturating_sub(repaired).max(budget / 2), pace, turn);
         if repaired == 0 {

@@ -41,9 +41,7 @@ impl Maintenance {
         for node in &tails {
             let settled = self.storage.settle_state(node);
             let released = settled.and_then(|()| Ok(node.store.release(upto, &histories)?));
-            if let Err(error) = released {
-                self.storage.background.note(error);
-            }
+            self.storage.note_failure(released.map(drop));
         }
     }
 

@@ -13,7 +13,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant;
 
 use arrow_array::RecordBatch;
-use aurora_engine::{LeafPlace, LeafWalk, OverflowReader};
+use aurora_engine::{LeafPlace, LeafWalk};
 use aurora_page::{KeyBuf, LeafRef, Lsn, OverflowRef, Page, PageKind};
 use aurora_redo::History;
 use aurora_scan::{
@@ -254,9 +254,7 @@ impl Work {
                     let Some(place) = part.leaves.pop_front() else {
                         break;
                     };
-                    if self.query.storage.is_closed() {
-                        return Err(Error::Closed.into());
-                    }
+                    self.query.storage.check_open()?;
                     if gone.load(Ordering::Acquire) {
                         return Err(Error::Interrupted.into());
                     }
@@ -359,10 +357,7 @@ impl Work {
     }
 
     fn long(&self, reference: OverflowRef) -> Result<Vec<u8>, Error> {
-        let mut reader = OverflowReader::new(reference, self.at);
-        self.query
-            .instances
-            .serve(|engine| engine.read_overflow_on(&mut reader))
+        self.query.instances.read_long(reference, self.at)
     }
 }
 

@@ -172,10 +172,7 @@ impl LeafPages {
             holders: &self.reads.holders(PgId(segment as u32)),
             number: extent as usize,
         };
-        let goes_on = || match self.query.storage.is_closed() {
-            true => Err(Error::Closed),
-            false => Ok(()),
-        };
+        let goes_on = || self.query.storage.check_open();
         let read = self.reads.pages(pages, turn, &goes_on)?;
         Ok(read.into_iter().map(|found| found.page).collect())
     }

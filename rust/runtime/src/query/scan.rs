@@ -12,7 +12,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Instant;
 
-use aurora_engine::{OverflowReader, Run, Table};
+use aurora_engine::{Run, Table};
 use aurora_page::{ExtentRef, ExtentState, LeafRef, Lsn, OverflowRef, Page, PageId};
 use aurora_proto::Volume;
 use aurora_redo::PgId;
@@ -70,21 +70,12 @@ struct Scan<'s> {
     tell: &'s (dyn Fn(u64, u64) + Sync),
 }
 
+#[derive(Debug, thiserror::Error)]
 enum Failed {
-    Cluster(Error),
-    Scan(ScanError),
-}
-
-impl From<Error> for Failed {
-    fn from(error: Error) -> Failed {
-        Failed::Cluster(error)
-    }
-}
-
-impl From<ScanError> for Failed {
-    fn from(error: ScanError) -> Failed {
-        Failed::Scan(error)
-    }
+    #[error(transparent)]
+    Cluster(#[from] Error),
+    #[error(transparent)]
+    Scan(#[from] ScanError),
 }
 
 fn threads_for(parts: usize) -> usize {
@@ -189,8 +180,10 @@ impl Scan<'_> {
         };
         let node = self.reads.node(turn);
         let extent = self.read(part, turn, worker, interrupt)?;
-        let mut long =
-            |reference: OverflowRef| self.long(reference).map_err(|error| error.to_string());
+        let mut long = |reference: OverflowRef| {
+            let read = self.query.instances.read_long(reference, self.reads.at);
+            read.map_err(|error| error.to_string())
+        };
         let skipped = extent
             .zones
             .as_ref()
@@ -300,13 +293,6 @@ impl Scan<'_> {
         worker.cached += used - read;
         worker.nodes[node].0 += used - read;
         Ok(extent)
-    }
-
-    fn long(&self, reference: OverflowRef) -> Result<Vec<u8>, Error> {
-        let mut reader = OverflowReader::new(reference, self.reads.at);
-        self.query
-            .instances
-            .serve(|engine| engine.read_overflow_on(&mut reader))
     }
 }
 

@@ -67,8 +67,7 @@ impl Repair {
             }
         };
         drop(meta);
-        let detail = Some(detail.to_owned());
-        self.storage.events.note(what, &who, detail, None);
+        self.storage.note_event(what, &who, detail);
         Ok(())
     }
 

@@ -69,8 +69,7 @@ impl Repair {
             "its disk has not responded for {:?}",
             self.storage.options.silent_after
         );
-        let events = &self.storage.events;
-        events.note("node silent", &node.info.path, Some(why), None);
+        self.storage.note_event("node silent", &node.info.path, why);
         // The gate first: whoever is refused by the disk asks it whether the node is lost for that.
         node.gate.set_hung(true);
         self.volume.update_lost();

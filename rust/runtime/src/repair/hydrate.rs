@@ -132,7 +132,7 @@ impl Hydration<'_> {
         }
         // A node whose directory is gone is a lost copy, whatever was written.
         if !self.to.is_alive() {
-            return Err(unexpected(format!("{} is gone", self.to.id())));
+            return Err(Error::corrupt(format!("{} is gone", self.to.id())));
         }
         Ok(ack)
     }
@@ -145,9 +145,11 @@ impl Hydration<'_> {
             .to
             .with_copies(|copies| copies.get_mut(pg).map(|c| c.hydrating(job.after, job.upto)));
         let number =
-            number.ok_or_else(|| unexpected(format!("no copy of {pg} at {}", self.to.id())))?;
+            number.ok_or_else(|| Error::corrupt(format!("no copy of {pg} at {}", self.to.id())))?;
         let ack = self.append(self.batch(pg, Vec::new()), number)?;
-        ack.ok_or_else(|| unexpected(format!("no acknowledgement of {pg} from {}", self.to.id())))
+        ack.ok_or_else(|| {
+            Error::corrupt(format!("no acknowledgement of {pg} from {}", self.to.id()))
+        })
     }
 
     /// Under a fence, the VDL is a plan and not yet true. In the log of a recovery that crashes it would be believed by the next
@@ -218,7 +220,7 @@ impl Hydration<'_> {
         };
         let full = self.nodes.iter().filter(has_all).count();
         if full < FULL_MIN {
-            return Err(unexpected(format!(
+            return Err(Error::corrupt(format!(
                 "{} is a log-only copy of {}: expected {FULL_MIN} full copies complete up to LSN {}, got {full}",
                 self.to.id(),
                 job.pg,
@@ -289,7 +291,7 @@ impl Hydration<'_> {
         let history = self
             .to
             .with_copies(|copies| copies.get(pg).map(|copy| copy.state().history.clone()));
-        history.ok_or_else(|| unexpected(format!("no copy of {pg} at {}", self.to.id())))
+        history.ok_or_else(|| Error::corrupt(format!("no copy of {pg} at {}", self.to.id())))
     }
 
     /// One chunk of the records of a job, above an LSN.
@@ -312,7 +314,7 @@ impl Hydration<'_> {
         // Where the next record lies above that, nothing that counts is gone.
         let follows = first.is_some_and(|record| record.lsn > gone && record.prev_pg <= after);
         if after < gone && !follows {
-            return Err(unexpected(format!(
+            return Err(Error::corrupt(format!(
                 "{} has truncated the records of {} up to LSN {gone}, but those above LSN {after} are needed",
                 self.from.id(),
                 job.pg
@@ -347,7 +349,7 @@ impl Hydration<'_> {
 
     fn offer(&self, batch: &PgBatch) -> Result<Accepted, Error> {
         let refused = |refuse: Refuse| {
-            unexpected(format!("{} rejected {}: {refuse}", self.to.id(), batch.pg))
+            Error::corrupt(format!("{} rejected {}: {refuse}", self.to.id(), batch.pg))
         };
         let accepted = match self.fenced {
             false => self.to.receive(batch),
@@ -407,11 +409,6 @@ pub(crate) fn by_pages(job: &Job, tails: NodeSet) -> bool {
     job.pages || job.after.is_none() && !tails.contains(job.to)
 }
 
-/// The error of a copy that is not what its job takes it for.
-pub(crate) fn unexpected(detail: String) -> Error {
-    Error::Corrupt { detail }
-}
-
 /// Does one job.
 pub(crate) fn hydrate(
     manifest: &Manifest,
@@ -440,12 +437,10 @@ pub(crate) fn hydration<'a>(
     let (Some(from), Some(to), Some(device)) =
         (find(job.from), find(job.to), device_of(devices, job.to))
     else {
-        return Err(Error::Corrupt {
-            detail: format!(
-                "cannot copy from {} to {}: a node or its WAL is missing",
-                job.from, job.to
-            ),
-        });
+        return Err(Error::corrupt(format!(
+            "cannot copy from {} to {}: a node or its WAL is missing",
+            job.from, job.to
+        )));
     };
     let epoch = manifest.epoch;
     Ok(Hydration {

@@ -117,12 +117,9 @@ impl Repair {
             self.fetch_missing_blobs();
             self.gossip();
             self.rebuild_lost(true);
-            self.rebalance()
-                .unwrap_or_else(|error| self.storage.background.note(error));
+            self.storage.note_failure(self.rebalance());
             filled = self.repair_pending();
-            if self.storage.is_closed() {
-                return Err(Error::Closed);
-            }
+            self.storage.check_open()?;
         }
         // Also where a copy could not be filled.
         self.repair_corruption(None);

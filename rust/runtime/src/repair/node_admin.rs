@@ -124,9 +124,7 @@ impl Repair {
         *self.volume.tails.write() = tails;
         self.volume.add_member(Arc::new(node), &device);
         let detail = format!("to {}", info.az);
-        self.storage
-            .events
-            .note("node added", &path, Some(detail), None);
+        self.storage.note_event("node added", &path, detail);
         Ok(id)
     }
 

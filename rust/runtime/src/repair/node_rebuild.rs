@@ -91,44 +91,25 @@ impl Rebuild {
 impl Rebuilds {
     /// How much of what its peers have a node has by now, from 0 to 1, while it is filled.
     pub(crate) fn progress(&self, node: NodeId) -> Option<f64> {
-        match &self.0.lock().get(&node)?.stage {
-            Stage::Filling(filling) if filling.of_bytes == 0 => Some(0.0),
-            Stage::Filling(filling) => {
-                Some((filling.moved_bytes as f64 / filling.of_bytes as f64).min(1.0))
-            }
-            Stage::Lost | Stage::Whole(_) => None,
-        }
+        self.with_filling(node, |filling| match filling.of_bytes {
+            0 => 0.0,
+            all => (filling.moved_bytes as f64 / all as f64).min(1.0),
+        })
     }
 
     /// Bytes have come to a node.
     pub(crate) fn moved(&self, node: NodeId, bytes: u64) {
-        if let Some(Stage::Filling(filling)) =
-            self.0.lock().get_mut(&node).map(|known| &mut known.stage)
-        {
-            filling.moved_bytes += bytes;
-        }
+        self.with_filling(node, |filling| filling.moved_bytes += bytes);
     }
 
     /// Whether a node was made anew and is not whole yet.
     pub(crate) fn fills(&self, node: NodeId) -> bool {
-        matches!(
-            self.0.lock().get(&node),
-            Some(Rebuild {
-                stage: Stage::Filling(_),
-                ..
-            })
-        )
+        self.with_filling(node, |_| ()).is_some()
     }
 
     /// Whether a node that was made anew has not got its pages yet.
     pub(crate) fn waits(&self, node: NodeId) -> bool {
-        matches!(
-            self.0.lock().get(&node),
-            Some(Rebuild {
-                stage: Stage::Filling(Filling { upto: None, .. }),
-                ..
-            })
-        )
+        self.with_filling(node, |filling| filling.upto.is_none()) == Some(true)
     }
 
     /// A node is none any more.
@@ -172,8 +153,7 @@ impl Repair {
             return;
         }
         if !lost.is_empty() {
-            self.renew(lost, now)
-                .unwrap_or_else(|error| self.storage.background.note(error));
+            self.storage.note_failure(self.renew(lost, now));
         }
         for id in self.rebuilds.filling() {
             self.fill(id);
@@ -288,10 +268,8 @@ impl Repair {
             })
         };
         if first {
-            let (who, why) = (self.volume.path_of(id), Some(error.to_string()));
-            self.storage
-                .events
-                .note("node repair failed", &who, why, None);
+            let who = self.volume.path_of(id);
+            self.storage.note_event("node repair failed", &who, error);
         }
     }
 

@@ -108,9 +108,7 @@ impl Repair {
             [true, false] => ("copies back", "each zone has two copies"),
             _ => return,
         };
-        self.storage
-            .events
-            .note(what, "volume", Some(detail.into()), None);
+        self.storage.note_event(what, "volume", detail);
     }
 
     /// Finds the next steps, if none is under way.

@@ -106,9 +106,7 @@ impl Repair {
         let attempts = self.volume.nodes().len() as u32;
         let first = || self.jobs.lock().front().cloned();
         while let Some(repair) = first() {
-            if self.storage.is_closed() {
-                return Err(Error::Closed);
-            }
+            self.storage.check_open()?;
             if let (_, Some(error)) = self.repair_steps(&[(0, repair)])
                 && self
                     .jobs

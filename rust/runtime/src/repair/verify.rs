@@ -9,7 +9,7 @@ use aurora_store::{Export, PageChain, StoreError};
 use crate::error::Error;
 use crate::io::parallel::parallel_map;
 use crate::node::Node;
-use crate::repair::hydrate::{Hydration, unexpected};
+use crate::repair::hydrate::Hydration;
 use crate::util::cpu_yield::yield_cpu;
 
 /// Pages of a chunk that are compared with a peer's: all of them, unless they are nearly empty.
@@ -65,7 +65,7 @@ impl Hydration<'_> {
             (Ok(ours), Ok(theirs))
                 if ours != theirs && canonical(&ours) != canonical(&theirs) && !is_free() =>
             {
-                Err(unexpected(format!(
+                Err(Error::corrupt(format!(
                     "page {page} at LSN {at} differs between {} and {}; it was copied from {}",
                     self.to.id(),
                     peer.id(),
@@ -88,7 +88,7 @@ impl Hydration<'_> {
         };
         match self.peers_with(blob).into_iter().find(differs) {
             None => Ok(()),
-            Some(peer) => Err(unexpected(format!(
+            Some(peer) => Err(Error::corrupt(format!(
                 "blob {blob} differs between {} and {}",
                 self.to.id(),
                 peer.id()

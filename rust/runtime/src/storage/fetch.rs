@@ -117,9 +117,7 @@ impl Fetcher {
             .iter()
             .map(|(node, error)| format!("{node}: {error}"))
             .collect();
-        Error::Corrupt {
-            detail: format!("page {page} at {at}: {}", tried.join("; ")),
-        }
+        Error::corrupt(format!("page {page} at {at}: {}", tried.join("; ")))
     }
 
     /// Has damaged pages be there for the next call of [`Fetcher::take_damaged`].

@@ -76,9 +76,7 @@ impl Storage {
         self.volume
             .flush(device, &tell, || self.forget_left(device))?;
         // The flush has happened, and the older mark stays true.
-        if let Err(error) = self.renew_mark() {
-            self.background.note(error);
-        }
+        self.note_failure(self.renew_mark());
         Ok(())
     }
 

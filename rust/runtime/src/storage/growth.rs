@@ -71,9 +71,7 @@ impl Storage {
 
     pub(crate) fn add_segment(&self, seen: u64) -> Result<(), Error> {
         let mut meta = self.meta.lock();
-        if self.is_closed() {
-            return Err(Error::Closed);
-        }
+        self.check_open()?;
         // If another thread has added the segment, the step finds it when it tries again.
         if self.volume.segments() > seen || self.has_just_grown() {
             return Ok(());

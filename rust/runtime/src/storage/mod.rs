@@ -128,9 +128,7 @@ impl Storage {
         edit: impl FnOnce(&Manifest) -> Result<Manifest, EditError>,
     ) -> Result<Manifest, Error> {
         let mut meta = self.meta.lock();
-        if self.is_closed() {
-            return Err(Error::Closed);
-        }
+        self.check_open()?;
         self.volume.check_owner()?;
         let next = edit(&meta.manifest).map_err(edit_error)?;
         meta.advance(next.clone())?;
@@ -146,19 +144,35 @@ impl Storage {
         }
     }
 
+    /// Fails if the cluster was opened read-only.
+    pub(crate) fn check_not_read_only(&self) -> Result<(), Error> {
+        match self.read_only.clone() {
+            Some(reason) => Err(Error::ReadOnly { reason }),
+            None => Ok(()),
+        }
+    }
+
+    /// Adds an event that has a detail and no duration.
+    pub(crate) fn note_event(&self, what: &'static str, who: &str, detail: impl ToString) {
+        self.events.note(what, who, Some(detail.to_string()), None);
+    }
+
+    /// Keeps the error of background work, if it failed.
+    pub(crate) fn note_failure(&self, done: Result<(), impl ToString>) {
+        done.unwrap_or_else(|error| self.background.note(error));
+    }
+
     /// The right to work in the background, or why there is nothing to be done.
     pub(crate) fn lock_maintenance(&self) -> Result<MutexGuard<'_, ()>, Error> {
-        let work = self
-            .background
-            .work
-            .begin(|| self.is_closed())
-            .ok_or(Error::Closed)?;
-        match &self.read_only {
-            Some(reason) => Err(Error::ReadOnly {
-                reason: reason.clone(),
-            }),
-            None => self.volume.check_owner().map(|()| work),
-        }
+        let work = self.begin_work()?;
+        self.check_not_read_only()?;
+        self.volume.check_owner().map(|()| work)
+    }
+
+    /// Keeps other background work out, whether or not the cluster may write.
+    pub(crate) fn begin_work(&self) -> Result<MutexGuard<'_, ()>, Error> {
+        let work = self.background.work.begin(|| self.is_closed());
+        work.ok_or(Error::Closed)
     }
 
     /// What collection must keep.

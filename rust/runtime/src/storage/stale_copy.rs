@@ -183,12 +183,10 @@ pub(crate) fn check(site: &Site, manifest: &Manifest) -> Result<(), Error> {
     if !here.is_behind(expected) || !has_rival && serves_one_zone(&site.dir, manifest) {
         return Ok(());
     }
-    Err(Error::Corrupt {
-        detail: format!(
-            "{} is a stale copy of the cluster's directory, and opening it would lose commits (expected a \
+    Err(Error::corrupt(format!(
+        "{} is a stale copy of the cluster's directory, and opening it would lose commits (expected a \
              WAL with {expected}, got {here}); open the directory that was used last, which was at {}",
-            site.dir.display(),
-            last.display()
-        ),
-    })
+        site.dir.display(),
+        last.display()
+    )))
 }

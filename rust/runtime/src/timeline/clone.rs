@@ -51,12 +51,7 @@ impl Timeline {
     ) -> Result<Opened, Error> {
         self.check_outside(options)?;
         // No layer comes or goes, no branch and no growth happens meanwhile.
-        let _work = self
-            .storage
-            .background
-            .work
-            .begin(|| self.storage.is_closed())
-            .ok_or(Error::Closed)?;
+        let _work = self.storage.begin_work()?;
         if options.path.is_some() {
             self.flush_much();
         }
@@ -105,9 +100,7 @@ impl Timeline {
         }
         for device in self.volume.devices().iter() {
             // What stays in memory comes along from there.
-            self.storage
-                .flush(device)
-                .unwrap_or_else(|error| self.storage.background.note(error));
+            self.storage.note_failure(self.storage.flush(device));
         }
     }
 

@@ -8,7 +8,7 @@ use aurora_store::{CommitPoint, StoreError};
 use crate::error::Error;
 use crate::node::Node;
 use crate::timeline::Timeline;
-use crate::util::clock::wall_us;
+use crate::util::clock::{utc, wall_us};
 
 /// A moment.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -61,12 +61,8 @@ impl Timeline {
         let (earliest, earliest_us) = self.earliest(manifest)?;
         let outside = || Error::OutsideWindow {
             what: "time",
-            expected: format!(
-                "{} to {}",
-                crate::util::clock::utc(earliest_us),
-                crate::util::clock::utc(now_us)
-            ),
-            got: crate::util::clock::utc(time_us),
+            expected: format!("{} to {}", utc(earliest_us), utc(now_us)),
+            got: utc(time_us),
         };
         if time_us > now_us.max(self.last_us(manifest)?) {
             return Err(outside());
@@ -128,7 +124,7 @@ impl Timeline {
                 .ok_or_else(outside)?;
             (Place::Abandoned(index), &past.history)
         };
-        let commit = self.ask(|node| node.store.commit_at(lsn, history))?;
+        let commit = self.commit_at(lsn, history)?;
         let lsn = commit.map_or(earliest, |commit| commit.lsn).max(earliest);
         match &place {
             Place::Abandoned(_) if history.common_prefix(&manifest.history) >= lsn => {
@@ -165,7 +161,7 @@ impl Timeline {
         let manifest = self.storage.manifest();
         match self.resolve_time(&manifest, time_us, false)? {
             (Place::Present, lsn) => Ok(lsn),
-            (_, lsn) => Err(left("time", lsn, crate::util::clock::utc(time_us))),
+            (_, lsn) => Err(left("time", lsn, utc(time_us))),
         }
     }
 
@@ -198,7 +194,7 @@ impl Timeline {
                 |a, b| a.lsn <= b.lsn,
             )?
         } else {
-            self.ask(|node| node.store.commit_at(floor, &manifest.history))?
+            self.commit_at(floor, &manifest.history)?
         };
         Ok(found.map_or((floor, manifest.created_us), |commit| {
             (commit.lsn.max(floor), commit.time_us)
@@ -207,13 +203,13 @@ impl Timeline {
 
     /// The time of the newest commit.
     fn last_us(&self, manifest: &Manifest) -> Result<i64, Error> {
-        let last = self.ask(|node| node.store.commit_at(self.volume.vdl(), &manifest.history))?;
+        let last = self.commit_at(self.volume.vdl(), &manifest.history)?;
         Ok(last.map_or(manifest.created_us, |commit| commit.time_us))
     }
 
     /// The time of the commit at an LSN.
     pub(crate) fn time_of(&self, lsn: Lsn, history: &History) -> Result<i64, Error> {
-        let found = self.ask(|node| node.store.commit_at(lsn, history))?;
+        let found = self.commit_at(lsn, history)?;
         Ok(found.map_or(0, |commit| commit.time_us))
     }
 
