@@ -432,17 +432,9 @@ impl AsyncTransaction {
         nowait: bool,
         skip_locked: bool,
     ) -> PyResult<AsyncRowIterator> {
-        let args = RangeArgs {
-            lo,
-            hi,
-            prefix,
-            limit,
-            reverse,
-            columns,
-            condition: r#where,
-        };
+        let args = RangeArgs::new(lo, hi, prefix, reverse);
         let locking = locking(py, for_update, nowait, skip_locked)?;
-        let rows = RowIterator::new(&self.0.core, table, args)?;
+        let rows = RowIterator::new(&self.0.core, table, args, limit, columns, r#where)?;
         Ok(AsyncRowIterator {
             rows: Arc::new(rows.locking(locking)),
             txn: self.0.clone(),

@@ -10,6 +10,7 @@ pub use aurora_session::Engine;
 use aurora_session::{Database, Halt, Waiter};
 use pyo3::prelude::*;
 
+use crate::convert::errors::raise;
 use crate::session::{Gil, OrRaise};
 
 /// An open cluster.
@@ -39,14 +40,20 @@ impl Db {
         self.session.cluster().or_raise(py)
     }
 
+    /// Runs `call` on the open cluster, detached from the interpreter.
+    pub fn detached<T: Send>(
+        &self,
+        py: Python<'_>,
+        call: impl FnOnce(&Cluster) -> Result<T, Error> + Send,
+    ) -> PyResult<T> {
+        let cluster = self.cluster(py)?;
+        py.detach(|| call(cluster))
+            .map_err(|error| raise(py, error))
+    }
+
     /// The cluster, even if it is closed.
     pub fn cluster_any(&self, py: Python<'_>) -> PyResult<&Cluster> {
         self.session.cluster_even_if_closed().or_raise(py)
-    }
-
-    /// The cluster for a thread that may not hold the GIL; `None` in a fork or when it is closed.
-    pub fn cluster_unattached(&self) -> Option<&Cluster> {
-        self.session.cluster().ok()
     }
 
     /// Runs a step to its end at the writer.

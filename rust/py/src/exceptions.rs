@@ -65,17 +65,20 @@ pub fn at_row(py: Python<'_>, error: PyErr, row: u64) -> PyErr {
     with_detail(py, error, &format!("row {row}: "), "row", row)
 }
 
+/// The message of one of the package's exceptions, and a copy of its details.
+fn message_and_details<'py>(
+    py: Python<'py>,
+    error: &PyErr,
+) -> PyResult<(String, Bound<'py, PyDict>)> {
+    let value = error.value(py);
+    let details = value.getattr("details")?.cast_into::<PyDict>()?.copy()?;
+    Ok((value.getattr("message")?.extract()?, details))
+}
+
 /// The same error of a value or key, saying which table it is about, and the row's key where that is known. One that says so
 /// already, or is none of ours, stays as it is.
 pub fn in_table(py: Python<'_>, error: PyErr, table: &str, key: Option<&str>) -> PyErr {
-    let value = error.value(py);
-    let details = value.getattr("details");
-    let (Ok(message), Ok(details)) = (
-        value
-            .getattr("message")
-            .and_then(|it| it.extract::<String>()),
-        details.and_then(|it| Ok(it.cast_into::<PyDict>()?)),
-    ) else {
+    let Ok((message, details)) = message_and_details(py, &error) else {
         return error;
     };
     let says = |name: &str| details.contains(name).unwrap_or(true);
@@ -104,21 +107,12 @@ pub fn with_detail<'py>(
     name: &str,
     detail: impl IntoPyObject<'py>,
 ) -> PyErr {
-    let value = error.value(py);
-    let (Ok(message), Ok(details)) = (
-        value
-            .getattr("message")
-            .and_then(|it| it.extract::<String>()),
-        value
-            .getattr("details")
-            .and_then(|it| it.cast_into::<PyDict>()?.copy()),
-    ) else {
+    let Ok((message, details)) = message_and_details(py, &error) else {
         return error;
     };
     let told = details.set_item(name, detail).and_then(|()| {
-        value
-            .get_type()
-            .call((format!("{before}{message}"),), Some(&details))
+        let class = error.get_type(py);
+        class.call((format!("{before}{message}"),), Some(&details))
     });
     told.map_or(error, PyErr::from_value)
 }

@@ -6,7 +6,7 @@
 //! ```
 //! use aurora_page::{Column, DataType, KeyPart, Schema, Value};
 //! use aurora_runtime::{Cluster, OpenOptions};
-//! use aurora_session::{Database, Get, Insert, Options, Thread};
+//! use aurora_session::{Database, Get, Insert, Options, Thread, Transaction};
 //!
 //! # fn main() -> Result<(), Box<dyn std::error::Error>> {
 //! let db = Database::new(Cluster::open(OpenOptions::memory())?);
@@ -16,13 +16,13 @@
 //! let (table, commit) = db.step(Thread, |engine| engine.create_table("t", schema.clone(), false, now_us))?;
 //! db.confirm(Thread, commit)?;
 //!
-//! // Runs the closure in a transaction and commits it, with up to 10 retries after conflicts.
 //! let row = vec![Value::Int(7)];
-//! let found = db.transact(Thread, Options::default(), None, 10, |txn| {
-//!     txn.execute(Thread, Insert::new(table.clone(), row.clone()))?;
-//!     txn.execute(Thread, Get::new(table.clone(), table.key(&row)?))
-//! })?;
-//! assert_eq!(found, Some(Some(row)));
+//! let txn = Transaction::new(db.clone(), None, Options::default(), None);
+//! txn.begin(Thread)?;
+//! txn.execute(Thread, Insert::new(table.clone(), row.clone()))?;
+//! let found = txn.execute(Thread, Get::new(table.clone(), table.key(&row)?))?;
+//! txn.commit(Thread)?;
+//! assert_eq!(found, Some(row));
 //! # Ok(())
 //! # }
 //! ```

@@ -5,14 +5,7 @@
 use std::hash::{BuildHasher, RandomState};
 use std::time::Duration;
 
-use aurora_engine::{EngineError, ErrorClass};
 use aurora_page::Lsn;
-use aurora_proto::Refused;
-
-use crate::database::Database;
-use crate::error::{Error, Result};
-use crate::step::Waiter;
-use crate::transaction::{Options, Transaction};
 
 /// The bound of the first pause. It doubles with each attempt, up to the maximum.
 const PAUSE_FIRST: Duration = Duration::from_micros(200);
@@ -29,35 +22,6 @@ pub enum Failure {
     CommitUnknown(Lsn),
     /// Any other error. That includes a lock timeout, because the caller has set how long to wait.
     Other,
-}
-
-impl Failure {
-    /// The kind of an error of a transaction with this token.
-    pub fn of(error: &Error, token: Option<&str>) -> Failure {
-        use aurora_runtime::Error::{Engine, InstanceGone, ReplicaLag, WriterCrashed};
-        match error {
-            Error::CommitUnknown { lsn, .. } => Failure::CommitUnknown(*lsn),
-            Error::Cluster(ReplicaLag { .. } | InstanceGone { .. } | WriterCrashed) => {
-                Failure::Retryable
-            }
-            Error::Cluster(Engine(error)) => {
-                let mut error = error;
-                while let EngineError::LoadRow { source, .. } = error {
-                    error = source;
-                }
-                match error {
-                    EngineError::LockTimeout { .. } => Failure::Other,
-                    EngineError::TokenUsed { token: used, .. } if Some(&**used) == token => {
-                        Failure::TokenUsed
-                    }
-                    EngineError::Volume(Refused::BackPressure { .. }) => Failure::Retryable,
-                    _ if error.class() == ErrorClass::Retry => Failure::Retryable,
-                    _ => Failure::Other,
-                }
-            }
-            _ => Failure::Other,
-        }
-    }
 }
 
 /// What the driver of a [`Retry`] does next.
@@ -158,63 +122,4 @@ fn backoff(attempt: u64) -> Duration {
     let bound = (PAUSE_FIRST * (1 << attempt.min(16))).min(PAUSE_MAX);
     // Each `RandomState` has its own keys.
     bound.mul_f64(RandomState::new().hash_one(attempt) as f64 / u64::MAX as f64)
-}
-
-impl Database {
-    /// Runs `work` in a transaction and commits it, with up to `retries` further attempts.
-    ///
-    /// With a token the work is committed exactly once. The result is `None` if another run has committed the token.
-    pub fn transact<T>(
-        &self,
-        waiter: impl Waiter,
-        options: Options,
-        token: Option<&str>,
-        retries: u64,
-        mut work: impl FnMut(&Transaction) -> Result<T>,
-    ) -> Result<Option<T>> {
-        let mut retry = Retry::new(retries, token.is_some());
-        let (mut result, mut unknown) = (None, None);
-        loop {
-            let outcome = match (retry.next(), token) {
-                (Next::Committed, _) => return Ok(result),
-                (Next::AlreadyDone, _) => return Ok(None),
-                (Next::LookUp, Some(token)) => (self.committed(waiter, token))
-                    .map(|found| retry.looked_up(found.map(|commit| commit.lsn))),
-                _ => {
-                    result = None;
-                    let txn = Transaction::new(self.clone(), token.map(Into::into), options, None);
-                    let attempt = txn.begin(waiter).and_then(|()| {
-                        result = Some(work(&txn)?);
-                        match txn.is_open() {
-                            true => txn.commit(waiter).map(drop),
-                            false => Ok(()),
-                        }
-                    });
-                    if attempt.is_ok() {
-                        return Ok(result);
-                    }
-                    attempt
-                }
-            };
-            if let Err(error) = outcome {
-                let was_attempt = retry.next() == Next::Attempt;
-                let pause = retry.failed(Failure::of(&error, token));
-                if retry.next() == Next::Fail {
-                    return Err(error);
-                } else if was_attempt {
-                    unknown = Some(error);
-                }
-                waiter.block(|interrupt| {
-                    std::thread::sleep(pause);
-                    match !pause.is_zero() && interrupt() {
-                        true => Err(aurora_runtime::Error::Interrupted),
-                        false => Ok(()),
-                    }
-                })?;
-            }
-            if let Some(error) = unknown.take_if(|_| retry.next() == Next::FailUnknown) {
-                return Err(error);
-            }
-        }
-    }
 }

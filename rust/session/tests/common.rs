@@ -2,12 +2,13 @@
 
 use std::sync::Arc;
 
-use aurora_engine::{EngineError, Table, TableSpec};
+use aurora_engine::{EngineError, ErrorClass, Table, TableSpec};
 use aurora_page::{Column, DataType, KeyBuf, KeyPart, Schema, Value};
+use aurora_proto::Refused;
 use aurora_runtime::{Cluster, OpenOptions};
 use aurora_session::{
-    Changes, Database, Error, Get, Options, Result, Statement, TableHandle, Thread, Transaction,
-    Update, Upsert, Waiter,
+    Changes, Database, Error, Failure, Get, Next, Options, Result, Retry, Statement, TableHandle,
+    Thread, Transaction, Update, Upsert, Waiter,
 };
 
 pub struct Bank {
@@ -142,5 +143,89 @@ pub fn engine_error<T>(result: Result<T>) -> EngineError {
     match result.err() {
         Some(Error::Cluster(aurora_runtime::Error::Engine(error))) => error,
         other => panic!("expected an engine error, got {other:?}"),
+    }
+}
+
+/// Runs `work` in a transaction and commits it, with up to `retries` further attempts.
+///
+/// With a token the work is committed exactly once. The result is `None` if another run has committed the token.
+pub fn transact<T>(
+    db: &Database,
+    waiter: impl Waiter,
+    options: Options,
+    token: Option<&str>,
+    retries: u64,
+    mut work: impl FnMut(&Transaction) -> Result<T>,
+) -> Result<Option<T>> {
+    let mut retry = Retry::new(retries, token.is_some());
+    let (mut result, mut unknown) = (None, None);
+    loop {
+        let outcome = match (retry.next(), token) {
+            (Next::Committed, _) => return Ok(result),
+            (Next::AlreadyDone, _) => return Ok(None),
+            (Next::LookUp, Some(token)) => (db.committed(waiter, token))
+                .map(|found| retry.looked_up(found.map(|commit| commit.lsn))),
+            _ => {
+                result = None;
+                let txn = Transaction::new(db.clone(), token.map(Into::into), options, None);
+                let attempt = txn.begin(waiter).and_then(|()| {
+                    result = Some(work(&txn)?);
+                    match txn.is_open() {
+                        true => txn.commit(waiter).map(drop),
+                        false => Ok(()),
+                    }
+                });
+                if attempt.is_ok() {
+                    return Ok(result);
+                }
+                attempt
+            }
+        };
+        if let Err(error) = outcome {
+            let was_attempt = retry.next() == Next::Attempt;
+            let pause = retry.failed(failure_of(&error, token));
+            if retry.next() == Next::Fail {
+                return Err(error);
+            } else if was_attempt {
+                unknown = Some(error);
+            }
+            waiter.block(|interrupt| {
+                std::thread::sleep(pause);
+                match !pause.is_zero() && interrupt() {
+                    true => Err(aurora_runtime::Error::Interrupted),
+                    false => Ok(()),
+                }
+            })?;
+        }
+        if let Some(error) = unknown.take_if(|_| retry.next() == Next::FailUnknown) {
+            return Err(error);
+        }
+    }
+}
+
+/// The kind of an error of a transaction with this token.
+pub fn failure_of(error: &Error, token: Option<&str>) -> Failure {
+    use aurora_runtime::Error::{Engine, InstanceGone, ReplicaLag, WriterCrashed};
+    match error {
+        Error::CommitUnknown { lsn, .. } => Failure::CommitUnknown(*lsn),
+        Error::Cluster(ReplicaLag { .. } | InstanceGone { .. } | WriterCrashed) => {
+            Failure::Retryable
+        }
+        Error::Cluster(Engine(error)) => {
+            let mut error = error;
+            while let EngineError::LoadRow { source, .. } = error {
+                error = source;
+            }
+            match error {
+                EngineError::LockTimeout { .. } => Failure::Other,
+                EngineError::TokenUsed { token: used, .. } if Some(&**used) == token => {
+                    Failure::TokenUsed
+                }
+                EngineError::Volume(Refused::BackPressure { .. }) => Failure::Retryable,
+                _ if error.class() == ErrorClass::Retry => Failure::Retryable,
+                _ => Failure::Other,
+            }
+        }
+        _ => Failure::Other,
     }
 }

@@ -7,7 +7,7 @@ use aurora_page::Lsn;
 use aurora_runtime::CommitCrash;
 use aurora_session::{Failure, Next, Options, Retry, Thread};
 
-use crate::common::{Bank, engine_error};
+use crate::common::{Bank, engine_error, transact};
 
 #[test]
 fn a_conflict_is_retried_up_to_the_limit() {
@@ -15,7 +15,7 @@ fn a_conflict_is_retried_up_to_the_limit() {
     let run = |conflicts: u32, retries| {
         let mut attempts = 0;
         let options = Options::default();
-        bank.db.transact(Thread, options, None, retries, |txn| {
+        transact(&bank.db, Thread, options, None, retries, |txn| {
             attempts += 1;
             bank.balance_in(txn, 1);
             if attempts <= conflicts {
@@ -38,7 +38,7 @@ fn a_token_commits_once_although_the_writer_crashes() {
         let mut attempts = 0;
         let mut run = || {
             let options = Options::default();
-            bank.db.transact(Thread, options, Some("once"), 50, |txn| {
+            transact(&bank.db, Thread, options, Some("once"), 50, |txn| {
                 attempts += 1;
                 let balance = bank.balance_in(txn, 1).unwrap();
                 txn.execute(Thread, bank.set(1, balance + 1))

@@ -10,7 +10,7 @@ use aurora_session::{
     Thread, Transaction,
 };
 
-use crate::common::{Bank, engine_error, row};
+use crate::common::{Bank, engine_error, failure_of, row};
 
 fn isolated(isolation: Isolation) -> Options {
     Options {
@@ -77,7 +77,7 @@ fn a_locked_row_times_out_a_thread_and_is_reported_to_an_event_loop() {
     });
     let timeout = txn.execute(Thread, bank.set(1, 2));
     assert_eq!(
-        Failure::of(timeout.as_ref().unwrap_err(), None),
+        failure_of(timeout.as_ref().unwrap_err(), None),
         Failure::Other
     );
     let timeout = engine_error(timeout);

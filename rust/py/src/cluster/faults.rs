@@ -44,9 +44,7 @@ impl Faults {
         most_ms: f64,
     ) -> PyResult<(u64, String)> {
         let fault = described(py, kind, node, percent, (least_ms, most_ms))?;
-        let cluster = self.db.cluster(py)?;
-        let started = py.detach(|| cluster.start_fault(fault));
-        let info = started.map_err(|error| raise(py, error))?;
+        let info = self.db.detached(py, |cluster| cluster.start_fault(fault))?;
         Ok((info.id, info.text))
     }
 
@@ -129,9 +127,7 @@ impl Faults {
 
     /// Corrupts a sector on a node's disk. Returns the file, the offset and the length in bytes.
     fn corrupt_page(&self, py: Python<'_>, node: &str) -> PyResult<(String, u64, u64)> {
-        let cluster = self.db.cluster(py)?;
-        let done = py.detach(|| cluster.corrupt_page(node));
-        let done = done.map_err(|error| raise(py, error))?;
+        let done = self.db.detached(py, |cluster| cluster.corrupt_page(node))?;
         Ok((done.path.display().to_string(), done.offset, done.bytes))
     }
 

@@ -264,12 +264,8 @@ impl Cluster {
         lock_timeout: LockTimeout,
     ) -> PyResult<Transaction> {
         let options = options(py, isolation, read_only, lock_timeout)?;
-        Ok(Transaction::new(Core::new(
-            self.db.clone(),
-            token,
-            options,
-            None,
-        )))
+        let core = Core::new(self.db.clone(), token, options, None);
+        Ok(Transaction::new(core))
     }
 
     /// The latest durable row with a key, or None.
@@ -349,20 +345,9 @@ impl Cluster {
         show_progress: Option<bool>,
     ) -> PyResult<Scan> {
         let mode = parse_mode(py, parallel_query)?;
-        let at = match at {
-            Some(at) => Some(moment_of(&self.db, at)?),
-            None => None,
-        };
+        let at = at.map(|at| moment_of(&self.db, at)).transpose()?;
         let (core, _) = Core::view(py, self.db.clone(), None, at)?;
-        let args = RangeArgs {
-            lo,
-            hi,
-            prefix,
-            limit: None,
-            reverse,
-            columns: None,
-            condition: None,
-        };
+        let args = RangeArgs::new(lo, hi, prefix, reverse);
         let scan = Scan::new(&core, table, args, (mode, memory_bytes, show_progress))?;
         Ok(if at.is_none() { scan.floating() } else { scan })
     }
@@ -417,32 +402,26 @@ impl Cluster {
 
     /// Deletes a snapshot.
     fn delete_snapshot(&self, py: Python<'_>, name: &str) -> PyResult<()> {
-        let cluster = self.db.cluster(py)?;
-        py.detach(|| cluster.delete_snapshot(name))
-            .map_err(|error| raise(py, error))
+        self.db
+            .detached(py, |cluster| cluster.delete_snapshot(name))
     }
 
     fn _add_node(&self, py: Python<'_>, az: String, path: PathBuf) -> PyResult<u16> {
-        let cluster = self.db.cluster(py)?;
         let place = NodePlacement { az, path };
-        let added = py.detach(|| cluster.add_node(&place));
-        added.map(|id| id.0).map_err(|error| raise(py, error))
+        Ok(self.db.detached(py, |cluster| cluster.add_node(&place))?.0)
     }
 
     /// Moves a storage node's copies to other nodes of its zone, in the background. The node keeps
     /// serving meanwhile.
     #[pyo3(signature = (node, *, undo = false))]
     fn drain_node(&self, py: Python<'_>, node: &str, undo: bool) -> PyResult<()> {
-        let cluster = self.db.cluster(py)?;
-        py.detach(|| cluster.drain_node(node, undo))
-            .map_err(|error| raise(py, error))
+        self.db
+            .detached(py, |cluster| cluster.drain_node(node, undo))
     }
 
     /// Removes a drained storage node and empties its directory.
     fn remove_node(&self, py: Python<'_>, node: &str) -> PyResult<()> {
-        let cluster = self.db.cluster(py)?;
-        py.detach(|| cluster.remove_node(node))
-            .map_err(|error| raise(py, error))
+        self.db.detached(py, |cluster| cluster.remove_node(node))
     }
 
     /// Name, tier and class of each replica that belongs to the cluster.
@@ -598,16 +577,12 @@ impl Cluster {
             class: instance_class,
             region,
         };
-        let cluster = self.db.cluster(py)?;
-        let added = py.detach(|| cluster.add_replica(spec));
-        Ok(self.handle(added.map_err(|error| raise(py, error))?))
+        Ok(self.handle(self.db.detached(py, |cluster| cluster.add_replica(spec))?))
     }
 
     /// Removes a replica. Views and transactions that are open on it can still read.
     fn remove_replica(&self, py: Python<'_>, name: &str) -> PyResult<()> {
-        let cluster = self.db.cluster(py)?;
-        py.detach(|| cluster.remove_replica(name))
-            .map_err(|error| raise(py, error))
+        self.db.detached(py, |cluster| cluster.remove_replica(name))
     }
 
     fn _instances(&self, py: Python<'_>) -> PyResult<Vec<Instance>> {
@@ -638,9 +613,7 @@ impl Cluster {
     }
 
     fn _set_endpoint_rules(&self, py: Python<'_>, rules: Vec<EndpointRule>) -> PyResult<()> {
-        let cluster = self.db.cluster(py)?;
-        py.detach(|| cluster.set_endpoints(rules))
-            .map_err(|error| raise(py, error))
+        self.db.detached(py, |cluster| cluster.set_endpoints(rules))
     }
 
     fn _failover(
@@ -736,15 +709,7 @@ pub fn within_window(py: Python<'_>, db: &Db, lsn: Lsn) -> PyResult<Lsn> {
     if (floor..=newest).contains(&lsn) {
         return Ok(lsn);
     }
-    let (expected, got) = (format!("{floor} to {newest}"), lsn.to_string());
-    Err(raise(
-        py,
-        Error::OutsideWindow {
-            what: "LSN",
-            expected,
-            got,
-        },
-    ))
+    Err(raise(py, Error::lsn_outside(lsn, floor, newest)))
 }
 
 /// The LSN that a commit, an LSN or a time stands for.
@@ -757,31 +722,17 @@ pub fn lsn_of(db: &Db, object: &Bound<'_, PyAny>, times: bool) -> PyResult<Lsn> 
         return Ok(Lsn(lsn));
     }
     let types = types(py)?;
+    let invalid = |option, expected| Err(invalid_option(py, option, expected, &describe(object)));
     if times && object.is_instance(types.datetime.bind(py))? {
         let aware = !object.call_method0("utcoffset")?.is_none();
         if !aware {
-            return Err(invalid_option(
-                py,
-                "at",
-                "an aware datetime (with tzinfo)",
-                &describe(object),
-            ));
+            return invalid("at", "an aware datetime (with tzinfo)");
         }
         let time_us = datetime_us(object, types, true)?;
-        let cluster = db.cluster(py)?;
-        return py
-            .detach(|| cluster.lsn_at(time_us))
-            .map_err(|error| raise(py, error));
+        return db.detached(py, |cluster| cluster.lsn_at(time_us));
     }
-    let expected = if times {
-        "a Commit, an LSN or an aware datetime"
-    } else {
-        "a Commit or an LSN"
-    };
-    Err(invalid_option(
-        py,
-        if times { "at" } else { "after" },
-        expected,
-        &describe(object),
-    ))
+    match times {
+        true => invalid("at", "a Commit, an LSN or an aware datetime"),
+        false => invalid("after", "a Commit or an LSN"),
+    }
 }

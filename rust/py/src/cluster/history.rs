@@ -7,7 +7,6 @@ use aurora_runtime::{Backtracked, SnapshotInfo};
 use pyo3::prelude::*;
 use pyo3::types::PyDict;
 
-use crate::convert::errors::raise;
 use crate::convert::to_py::timestamp_to_py;
 use crate::db::{Db, interruptible};
 use crate::exceptions::invalid_option;
@@ -42,16 +41,12 @@ fn backtracked<'py>(py: Python<'py>, done: &Backtracked) -> PyResult<Bound<'py, 
 
 /// Keeps the present moment under a name.
 pub fn snapshot<'py>(py: Python<'py>, db: &Db, name: &str) -> PyResult<Bound<'py, PyDict>> {
-    let cluster = db.cluster(py)?;
-    let made = py.detach(|| cluster.snapshot(name));
-    info(py, &made.map_err(|error| raise(py, error))?)
+    info(py, &db.detached(py, |cluster| cluster.snapshot(name))?)
 }
 
 /// The snapshots.
 pub fn snapshots<'py>(py: Python<'py>, db: &Db) -> PyResult<Vec<Bound<'py, PyDict>>> {
-    let cluster = db.cluster(py)?;
-    let known = py.detach(|| cluster.snapshots());
-    let known = known.map_err(|error| raise(py, error))?;
+    let known = db.detached(py, |cluster| cluster.snapshots())?;
     known.iter().map(|snapshot| info(py, snapshot)).collect()
 }
 
@@ -66,9 +61,7 @@ fn info<'py>(py: Python<'py>, snapshot: &SnapshotInfo) -> PyResult<Bound<'py, Py
 
 /// How far back there is.
 pub fn window<'py>(py: Python<'py>, db: &Db) -> PyResult<Bound<'py, PyDict>> {
-    let cluster = db.cluster(py)?;
-    let window = py.detach(|| cluster.backtrack_window());
-    let window = window.map_err(|error| raise(py, error))?;
+    let window = db.detached(py, |cluster| cluster.backtrack_window())?;
     let out = PyDict::new(py);
     out.set_item("target_s", window.target.as_secs_f64())?;
     out.set_item("allowed_s", window.allowed.as_secs_f64())?;
@@ -82,7 +75,5 @@ pub fn set_window(py: Python<'_>, db: &Db, seconds: f64) -> PyResult<()> {
     let hours = || format!("{} hours", seconds / 3600.0);
     let window = Duration::try_from_secs_f64(seconds)
         .map_err(|_| invalid_option(py, "window", "0 to 72 hours", &hours()))?;
-    let cluster = db.cluster(py)?;
-    py.detach(|| cluster.set_backtrack_window(window))
-        .map_err(|error| raise(py, error))
+    db.detached(py, |cluster| cluster.set_backtrack_window(window))
 }

@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use aurora_engine::Role;
 use aurora_runtime::{Choose, Connection};
 use pyo3::prelude::*;
 use pyo3::types::{PyDict, PyList};
@@ -53,12 +52,7 @@ impl Instance {
     /// ``writer``, ``replica``, ``fenced`` or ``crashed``.
     #[getter]
     fn role(&self) -> &'static str {
-        match self.instance.role() {
-            Role::Writer => "writer",
-            Role::Replica { .. } => "replica",
-            Role::Fenced { .. } => "fenced",
-            Role::Crashed => "crashed",
-        }
+        self.instance.role().name()
     }
 
     /// The promotion tier. Tier 0 is promoted first.

@@ -3,7 +3,7 @@
 use aurora_page::DataType;
 use aurora_runtime::{CacheStatus, Event, NodeState, Status};
 use pyo3::prelude::*;
-use pyo3::types::{PyDict, PyList};
+use pyo3::types::{IntoPyDict, PyDict, PyList};
 
 use crate::convert::to_py::timestamp_to_py;
 
@@ -22,7 +22,7 @@ pub fn status_dict<'py>(py: Python<'py>, status: &Status) -> PyResult<Bound<'py,
     out.set_item("segment_bytes", status.segment_bytes)?;
     out.set_item("page_bytes", status.page_bytes)?;
     out.set_item("nodes", nodes(py, status)?)?;
-    out.set_item("copies", copies(py, &status.copies)?)?;
+    out.set_item("copies", status.copies.iter().copied().into_py_dict(py)?)?;
     out.set_item("devices", status.devices)?;
     out.set_item("fault_domains", status.fault_domains())?;
     out.set_item("used_bytes", status.used_bytes)?;
@@ -32,14 +32,6 @@ pub fn status_dict<'py>(py: Python<'py>, status: &Status) -> PyResult<Bound<'py,
     out.set_item("cache", cache(py, &status.cache)?)?;
     out.set_item("instances", instances(py, status)?)?;
     out.set_item("background", background(py, status)?)?;
-    Ok(out)
-}
-
-fn copies<'py>(py: Python<'py>, copies: &[(usize, u64)]) -> PyResult<Bound<'py, PyDict>> {
-    let out = PyDict::new(py);
-    for (healthy, groups) in copies {
-        out.set_item(healthy, groups)?;
-    }
     Ok(out)
 }
 

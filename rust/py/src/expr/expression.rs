@@ -69,12 +69,9 @@ pub fn lit(value: &Bound<'_, PyAny>) -> PyResult<Expr> {
 #[pyfunction]
 #[pyo3(signature = (*values))]
 pub fn coalesce(py: Python<'_>, values: Vec<Bound<'_, PyAny>>) -> PyResult<Expr> {
-    if values.is_empty() {
+    let Some((_, before)) = values.split_last() else {
         return Err(none_given(py, "coalesce", "at least one value"));
-    }
-    let (_, before) = values
-        .split_last()
-        .unwrap_or_else(|| unreachable!("there is one"));
+    };
     if let Some(text) = before
         .iter()
         .find(|value| value.is_instance_of::<PyString>())
@@ -90,7 +87,7 @@ pub fn coalesce(py: Python<'_>, values: Vec<Bound<'_, PyAny>>) -> PyResult<Expr>
             &got,
         ));
     }
-    let of = operands(&values)?;
+    let of = values.iter().map(operand).collect::<PyResult<_>>()?;
     Expr::new(py, |of| Tree::Coalesce(of.into()), of)
 }
 
@@ -111,11 +108,8 @@ pub fn _case(
     let make = |mut of: Vec<Tree>| {
         let otherwise = of.pop().map(Arc::new);
         let mut of = of.into_iter();
-        let mut branches = Vec::new();
-        while let (Some(condition), Some(value)) = (of.next(), of.next()) {
-            branches.push((condition, value));
-        }
-        Tree::Case(branches.into(), otherwise)
+        let branches = std::iter::from_fn(|| of.next().zip(of.next()));
+        Tree::Case(branches.collect(), otherwise)
     };
     Expr::new(py, make, of)
 }
@@ -747,10 +741,6 @@ fn operand(object: &Bound<'_, PyAny>) -> PyResult<(Tree, Size)> {
         Ok(expr) => Ok((Tree::clone(&expr.get().tree), expr.get().size)),
         Err(_) => Ok((Tree::Literal(literal(object)?), Size::LEAF)),
     }
-}
-
-fn operands(objects: &[Bound<'_, PyAny>]) -> PyResult<Vec<(Tree, Size)>> {
-    objects.iter().map(operand).collect()
 }
 
 /// A Python object as a constant.

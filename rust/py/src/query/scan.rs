@@ -45,7 +45,7 @@ impl Scan {
         args: RangeArgs<'_, '_>,
         (mode, memory_bytes, show_progress): (Option<PqMode>, Option<usize>, Option<bool>),
     ) -> PyResult<Scan> {
-        let (table, order, range) = args.resolve(core, of)?;
+        let (table, order, range) = args.resolve(core, of, None)?;
         keep_a_while();
         let start_bar = move |table: &str| {
             let title = format!("scan {table}");

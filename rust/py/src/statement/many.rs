@@ -6,7 +6,7 @@ use pyo3::prelude::*;
 use pyo3::types::{PyDict, PyString};
 
 use crate::convert::errors::{raise_engine, raise_rows};
-use crate::exceptions::{Raise, at_row, describe, in_table};
+use crate::exceptions::{at_row, in_table};
 use crate::statement::load::{raise_stream, stream};
 use crate::statement::ops::Write;
 use crate::table::arrow_rows::LeftOut;
@@ -108,16 +108,6 @@ fn take_stream(
 }
 
 fn no_rows(table: &PyTable, objects: &Bound<'_, PyAny>) -> PyErr {
-    let (expected, got) = (
-        "an iterable of rows or an Arrow stream (use load for files)",
-        describe(objects),
-    );
-    let message = format!(
-        "table {:?}: expected {expected}, got {got}",
-        table.table.name
-    );
-    Raise::new(objects.py(), "TypeMismatch", message)
-        .with("expected", expected)
-        .with("got", got)
-        .err()
+    let expected = "an iterable of rows or an Arrow stream (use load for files)";
+    table.wrong_type(expected, objects)
 }

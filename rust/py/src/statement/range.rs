@@ -11,12 +11,13 @@ use pyo3::exceptions::PyStopAsyncIteration;
 use pyo3::prelude::*;
 use pyo3::types::PyBool;
 
-use crate::exceptions::{Raise, both_given, describe, in_table, invalid_option};
+use crate::exceptions::{both_given, describe, in_table, invalid_option};
 use crate::expr::expression::Expr;
 use crate::interpreter::lock::lock;
 use crate::session::{Gil, Halt, OrRaise, Tried};
 use crate::statement::ops::{Operation, make_row};
 use crate::statement::txn::Core;
+use crate::table::arguments::wrong_type;
 use crate::table::handle::{Part, PyTable};
 use crate::table::index::{PyIndex, table_of};
 
@@ -26,66 +27,65 @@ pub struct RangeArgs<'a, 'py> {
     pub lo: Option<&'a Bound<'py, PyAny>>,
     pub hi: Option<&'a Bound<'py, PyAny>>,
     pub prefix: Option<&'a Bound<'py, PyAny>>,
-    pub limit: Option<&'a Bound<'py, PyAny>>,
     pub reverse: bool,
-    pub columns: Option<&'a Bound<'py, PyAny>>,
-    pub condition: Option<&'a Bound<'py, PyAny>>,
 }
 
-impl RangeArgs<'_, '_> {
-    /// The encoded range: `lo <= key < hi` in the order of the key, or every key that begins with `prefix`.
-    pub fn encode(&self, py: Python<'_>, table: &PyTable) -> PyResult<RangeSpec> {
-        let spec = self.encode_by(py, |object| table.bound(object));
-        spec.map_err(|error| in_table(py, error, &table.table.name, None))
+impl<'a, 'py> RangeArgs<'a, 'py> {
+    pub fn new(
+        lo: Option<&'a Bound<'py, PyAny>>,
+        hi: Option<&'a Bound<'py, PyAny>>,
+        prefix: Option<&'a Bound<'py, PyAny>>,
+        reverse: bool,
+    ) -> Self {
+        RangeArgs {
+            lo,
+            hi,
+            prefix,
+            reverse,
+        }
     }
 
     /// The table handle, the order and the encoded range for reading a table or an index.
-    pub fn resolve<'py>(
+    pub fn resolve(
         &self,
         core: &Core,
         of: &Bound<'py, PyAny>,
+        limit: Option<&Bound<'_, PyAny>>,
     ) -> PyResult<(Bound<'py, PyTable>, Order, RangeSpec)> {
         let py = of.py();
-        match of.cast::<PyIndex>() {
-            Ok(index) => {
-                let this = index.get();
-                let handle = this.handle(py);
-                let spec = self.encode_by(py, |object| this.bound(object));
-                let name = &handle.get().table.name;
-                let spec = spec.map_err(|error| in_table(py, error, name, None))?;
-                Ok((core.table(&handle)?, this.order(), spec))
-            }
-            Err(_) => {
-                let table = core.table(table_of(of)?)?;
-                let spec = self.encode(py, table.get())?;
-                Ok((table, Order::Key, spec))
-            }
+        let encode = |table: &PyTable, bound: &dyn Fn(&Bound<'_, PyAny>) -> PyResult<KeyBuf>| {
+            let spec = self.encode_by(py, limit, bound);
+            spec.map_err(|error| in_table(py, error, &table.table.name, None))
+        };
+        if let Ok(index) = of.cast::<PyIndex>() {
+            let (index, handle) = (index.get(), index.get().handle(py));
+            let spec = encode(handle.get(), &|object| index.bound(object))?;
+            return Ok((core.table(&handle)?, index.order(), spec));
         }
+        let table = core.table(table_of(of)?)?;
+        let spec = encode(table.get(), &|object| table.get().bound(object))?;
+        Ok((table, Order::Key, spec))
     }
 
     /// The range, with its bounds encoded by `encode`.
     fn encode_by(
         &self,
         py: Python<'_>,
+        limit: Option<&Bound<'_, PyAny>>,
         encode: impl Fn(&Bound<'_, PyAny>) -> PyResult<KeyBuf>,
     ) -> PyResult<RangeSpec> {
-        let limit = self.limit.map(row_limit).transpose()?;
-        if let Some(prefix) = self.prefix {
-            if self.lo.is_some() || self.hi.is_some() {
-                return Err(both_given(py, "range", "lo and hi, or a prefix"));
-            }
-            let prefix = encode(prefix)?;
-            let (low, high) = (Limit::Included(prefix.clone()), Limit::Included(prefix));
-            return Ok(RangeSpec {
-                low,
-                high,
-                reverse: self.reverse,
-                limit,
-            });
-        }
+        let limit = limit.map(row_limit).transpose()?;
         let bound = |object: Option<&Bound<'_, PyAny>>| object.map(&encode).transpose();
-        let low = bound(self.lo)?.map_or(Limit::Unbounded, Limit::Included);
-        let high = bound(self.hi)?.map_or(Limit::Unbounded, Limit::Excluded);
+        if self.prefix.is_some() && (self.lo.is_some() || self.hi.is_some()) {
+            return Err(both_given(py, "range", "lo and hi, or a prefix"));
+        }
+        let (low, high) = match bound(self.prefix)? {
+            Some(prefix) => (Limit::Included(prefix.clone()), Limit::Included(prefix)),
+            None => (
+                bound(self.lo)?.map_or(Limit::Unbounded, Limit::Included),
+                bound(self.hi)?.map_or(Limit::Unbounded, Limit::Excluded),
+            ),
+        };
         Ok(RangeSpec {
             low,
             high,
@@ -114,12 +114,8 @@ fn row_limit(limit: &Bound<'_, PyAny>) -> PyResult<usize> {
 /// Binds the `where` argument.
 fn filter_of(table: &PyTable, given: &Bound<'_, PyAny>) -> PyResult<Filter> {
     let Ok(expr) = given.cast::<Expr>() else {
-        let (expected, got) = ("a condition, such as col(\"n\") > 3", describe(given));
-        let message = format!("where: expected {expected}, got {got}");
-        return Err(Raise::new(given.py(), "TypeMismatch", message)
-            .with("expected", expected)
-            .with("got", got)
-            .err());
+        let expected = "a condition, such as col(\"n\") > 3";
+        return Err(wrong_type("where", expected, given));
     };
     Filter::bind(&table.table.schema, &expr.get().tree).or_raise(given.py())
 }
@@ -139,11 +135,14 @@ impl RowIterator {
         core: &Core,
         of: &Bound<'_, PyAny>,
         args: RangeArgs<'_, '_>,
+        limit: Option<&Bound<'_, PyAny>>,
+        columns: Option<&Bound<'_, PyAny>>,
+        condition: Option<&Bound<'_, PyAny>>,
     ) -> PyResult<RowIterator> {
-        let (handle, order, range) = args.resolve(core, of)?;
+        let (handle, order, range) = args.resolve(core, of, limit)?;
         let table = handle.get();
-        let part = table.part(args.columns)?;
-        let filter = args.condition.map(|given| filter_of(table, given));
+        let part = table.part(columns)?;
+        let filter = condition.map(|given| filter_of(table, given));
         let cursor = RowCursor::new(table.table.clone(), order, range, filter.transpose()?);
         Ok(RowIterator::of(
             core.txn.clone(),

@@ -11,7 +11,7 @@ use pyo3::prelude::*;
 
 use crate::db::Db;
 use crate::interpreter::allocator::give_back_soon;
-use crate::session::{Gil, OrRaise, Tried};
+use crate::session::{Gil, OrRaise};
 use crate::statement::commit::PyCommit;
 use crate::statement::ops::Operation;
 use crate::table::definition::replace;
@@ -68,16 +68,6 @@ impl Core {
     pub fn run<'py>(&self, py: Python<'py>, mut op: impl Operation) -> PyResult<Bound<'py, PyAny>> {
         let statement = Attached(py, &mut op);
         self.txn.execute(Gil(py), statement).or_raise(py)
-    }
-
-    /// See [`Transaction::step`].
-    pub fn step<'py, T>(
-        &self,
-        py: Python<'py>,
-        mut step: impl FnMut(Python<'py>, &Engine, &mut Txn) -> Tried<T>,
-    ) -> PyResult<T> {
-        let step = |engine: &Engine, txn: &mut Txn| step(py, engine, txn);
-        self.txn.step(Gil(py), step).or_raise(py)
     }
 
     /// Commits and waits until the commit is durable.

@@ -51,10 +51,13 @@ fn text(argument: &str, got: &Bound<'_, PyAny>) -> PyResult<String> {
 /// An argument of another type than it should have.
 #[cold]
 pub fn wrong_type(argument: &str, expected: &str, got: &Bound<'_, PyAny>) -> PyErr {
-    let said = describe(got);
-    let message = format!("{argument}: expected {expected}, got {said}");
-    Raise::new(got.py(), "TypeMismatch", message)
+    type_mismatch(got.py(), argument, expected, &describe(got)).err()
+}
+
+/// The error that `subject` got something other than it expects.
+pub fn type_mismatch<'py>(py: Python<'py>, subject: &str, expected: &str, got: &str) -> Raise<'py> {
+    let message = format!("{subject}: expected {expected}, got {got}");
+    Raise::new(py, "TypeMismatch", message)
         .with("expected", expected)
-        .with("got", said)
-        .err()
+        .with("got", got)
 }

@@ -13,6 +13,7 @@ use pyo3_arrow::ffi::ArrayIterator;
 
 use crate::exceptions::Raise;
 use crate::table::handle::PyTable;
+use crate::table::input::row_values;
 
 /// The column that says what became of a row.
 const KIND: &str = "_change";
@@ -77,7 +78,7 @@ pub fn batches(table: &PyTable, kinds: Vec<String>, rows: &Bound<'_, PyList>) ->
         Ok(())
     };
     for row in rows {
-        let values = table.values(&row)?;
+        let values = row_values(table, &row)?;
         let values: Vec<_> = values.iter().map(Value::as_ref).collect();
         // The values are whole: none lies in overflow pages.
         let mut overflow = |_| Err::<Vec<u8>, Error>(Error::Closed);

@@ -17,8 +17,9 @@ use crate::db::Db;
 use crate::exceptions::{Raise, describe, invalid_option, none_given};
 use crate::expr::expression::Expr;
 use crate::session::{Gil, OrRaise, from_python};
+use crate::table::arguments::wrong_type;
 use crate::table::defaults;
-use crate::table::input::row_values;
+use crate::table::index::{PyIndex, head};
 
 /// A table of rows of one class.
 #[pyclass(name = "Table", module = "aurora_engine._engine", frozen, generic)]
@@ -94,9 +95,9 @@ impl PyTable {
     /// The table's current indexes.
     #[getter]
     fn indexes<'py>(slf: &Bound<'py, PyTable>) -> PyResult<Bound<'py, PyTuple>> {
-        let indexes = crate::table::index::indexes(slf)?;
-        let handles = indexes.into_iter().map(|index| Bound::new(slf.py(), index));
-        PyTuple::new(slf.py(), handles.collect::<PyResult<Vec<_>>>()?)
+        let head = head(slf)?;
+        let handle = |index| PyIndex::new(slf, Arc::clone(index));
+        PyTuple::new(slf.py(), head.indexes.iter().map(handle))
     }
 
     /// The table's current check and foreign key constraints.
@@ -106,8 +107,10 @@ impl PyTable {
     }
 
     /// Returns the index with this name.
-    fn index(slf: &Bound<'_, PyTable>, name: &str) -> PyResult<crate::table::index::PyIndex> {
-        crate::table::index::index(slf, name)
+    fn index(slf: &Bound<'_, PyTable>, name: &str) -> PyResult<PyIndex> {
+        let (py, this) = (slf.py(), slf.get());
+        let index = this.db.find_index(Gil(py), this, name).or_raise(py)?;
+        Ok(PyIndex::new(slf, index))
     }
 
     fn __repr__(slf: &Bound<'_, PyTable>) -> PyResult<String> {
@@ -157,10 +160,7 @@ impl PyTable {
             return Ok(None);
         };
         let py = columns.py();
-        let names: Vec<String> = match columns.extract() {
-            Ok(names) => names,
-            Err(_) => return Err(no_columns(columns)),
-        };
+        let names: Vec<String> = columns.extract().unwrap_or_default();
         if names.is_empty() {
             return Err(no_columns(columns));
         }
@@ -192,7 +192,7 @@ impl PyTable {
     /// The table as it is now; of one that is gone, or of a closed cluster, as it was.
     fn head(slf: &Bound<'_, PyTable>) -> PyResult<Arc<Table>> {
         let this = slf.get();
-        let Some(cluster) = this.db.cluster_unattached() else {
+        let Ok(cluster) = this.db.session.cluster() else {
             return Ok(this.table.clone());
         };
         let head = cluster.engine().published();
@@ -249,17 +249,13 @@ impl PyTable {
     pub fn key(&self, object: &Bound<'_, PyAny>) -> PyResult<KeyBuf> {
         let parts = self.schema_ref().key();
         if let [part] = parts {
-            let json = self.schema_ref().key_column(*part).data_type == DataType::Json;
+            let column = self.schema_ref().key_column(*part);
+            let json = column.data_type == DataType::Json;
             if object.is_instance_of::<PyTuple>() && !json {
                 return Err(self.wrong_key(object, "the value itself, of"));
             }
             let mut key = KeyBuf::new();
-            push_key_part(
-                &mut key,
-                self.schema_ref().key_column(*part),
-                part.descending,
-                object,
-            )?;
+            push_key_part(&mut key, column, part.descending, object)?;
             return self.check_length(object.py(), key);
         }
         match object.cast::<PyTuple>() {
@@ -280,16 +276,7 @@ impl PyTable {
     }
 
     fn prefix_of(&self, values: &Bound<'_, PyTuple>) -> PyResult<KeyBuf> {
-        let mut key = KeyBuf::new();
-        for (part, value) in self.schema_ref().key().iter().zip(values.iter_borrowed()) {
-            push_key_part(
-                &mut key,
-                self.schema_ref().key_column(*part),
-                part.descending,
-                &value,
-            )?;
-        }
-        self.check_length(values.py(), key)
+        self.check_length(values.py(), encode_prefix(self.schema_ref(), values)?)
     }
 
     fn check_length(&self, py: Python<'_>, key: KeyBuf) -> PyResult<KeyBuf> {
@@ -308,16 +295,9 @@ impl PyTable {
             .err())
     }
 
-    fn no_keys(&self, objects: &Bound<'_, PyAny>) -> PyErr {
-        let (expected, got) = ("an iterable of keys", describe(objects));
-        let message = format!(
-            "table {:?}: expected {expected}, got {got}",
-            self.table.name
-        );
-        Raise::new(objects.py(), "TypeMismatch", message)
-            .with("expected", expected)
-            .with("got", got)
-            .err()
+    /// The error that this table got something other than it expects.
+    pub fn wrong_type(&self, expected: &str, got: &Bound<'_, PyAny>) -> PyErr {
+        wrong_type(&format!("table {:?}", self.table.name), expected, got)
     }
 
     fn wrong_key(&self, object: &Bound<'_, PyAny>, how: &str) -> PyErr {
@@ -329,20 +309,7 @@ impl PyTable {
             .collect();
         let values = if names.len() == 1 { "value" } else { "values" };
         let expected = format!("{how} {} key {values} ({})", names.len(), names.join(", "));
-        let got = describe(object);
-        let message = format!(
-            "table {:?}: expected {expected}, got {got}",
-            self.table.name
-        );
-        Raise::new(object.py(), "TypeMismatch", message)
-            .with("expected", expected)
-            .with("got", got)
-            .err()
-    }
-
-    /// The values of a row object, each checked against its column.
-    pub fn values(&self, row: &Bound<'_, PyAny>) -> PyResult<Vec<Value>> {
-        row_values(self, row)
+        self.wrong_type(&expected, object)
     }
 
     /// The encoded keys of an iterable of keys.
@@ -350,7 +317,7 @@ impl PyTable {
         let iterator = match objects.try_iter() {
             // A text is an iterable of its characters, and nobody's list of keys.
             Ok(iterator) if !objects.is_instance_of::<PyString>() => iterator,
-            _ => return Err(self.no_keys(objects)),
+            _ => return Err(self.wrong_type("an iterable of keys", objects)),
         };
         iterator.map(|object| self.key(&object?)).collect()
     }
@@ -408,4 +375,13 @@ impl PyTable {
 fn no_columns(got: &Bound<'_, PyAny>) -> PyErr {
     let expected = "names of columns, each once";
     invalid_option(got.py(), "columns", expected, &describe(got))
+}
+
+/// `values` as the first parts of a key of `schema`.
+pub fn encode_prefix(schema: &Schema, values: &Bound<'_, PyTuple>) -> PyResult<KeyBuf> {
+    let mut key = KeyBuf::new();
+    for (part, value) in schema.key().iter().zip(values.iter_borrowed()) {
+        push_key_part(&mut key, schema.key_column(*part), part.descending, &value)?;
+    }
+    Ok(key)
 }

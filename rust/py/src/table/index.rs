@@ -9,11 +9,11 @@ use aurora_session::{IndexLookup, Order};
 use pyo3::prelude::*;
 use pyo3::types::PyTuple;
 
-use crate::convert::from_py::{is_null, push_key_part};
+use crate::convert::from_py::is_null;
 use crate::exceptions::{Raise, describe};
 use crate::session::{Gil, OrRaise};
-use crate::table::arguments::wrong_type;
-use crate::table::handle::PyTable;
+use crate::table::arguments::{type_mismatch, wrong_type};
+use crate::table::handle::{PyTable, encode_prefix};
 
 /// An index of a table.
 #[pyclass(name = "Index", module = "aurora_engine._engine", frozen, generic)]
@@ -39,12 +39,7 @@ impl PyIndex {
     /// Each column's name, and whether it is descending.
     #[getter]
     fn columns<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyTuple>> {
-        let columns = self.index.tree.schema.columns().iter();
-        let parts = columns.zip(self.index.parts());
-        let parts: Vec<(String, bool)> = parts
-            .map(|(column, (_, descending))| (column.name.clone(), descending))
-            .collect();
-        PyTuple::new(py, parts)
+        PyTuple::new(py, self.parts().collect::<Vec<_>>())
     }
 
     /// Whether the index rejects two rows with the same values.
@@ -62,17 +57,8 @@ impl PyIndex {
     fn __repr__(&self) -> String {
         let unique = if self.unique() { ", unique" } else { "" };
         let building = if self.ready() { "" } else { " (being built)" };
-        let columns: Vec<String> = self
-            .index
-            .tree
-            .schema
-            .columns()
-            .iter()
-            .zip(self.index.parts())
-            .map(|(column, (_, descending))| {
-                format!("{}{}", column.name, if descending { " desc" } else { "" })
-            })
-            .collect();
+        let part = |(name, descending)| format!("{name}{}", if descending { " desc" } else { "" });
+        let columns: Vec<String> = self.parts().map(part).collect();
         format!(
             "<Index {:?} of table {:?}: {}{unique}{building}>",
             self.name(),
@@ -96,6 +82,13 @@ impl PyIndex {
     /// The order of a range over it.
     pub fn order(&self) -> Order {
         Order::Index(self.index.clone())
+    }
+
+    /// The name of each column, and whether it descends.
+    fn parts(&self) -> impl Iterator<Item = (&str, bool)> {
+        let columns = self.index.tree.schema.columns().iter();
+        let parts = columns.zip(self.index.parts());
+        parts.map(|(column, (_, descending))| (column.name.as_str(), descending))
     }
 
     /// The encoded bound of a range: the values of the first columns of its entries, which end with the primary key.
@@ -125,11 +118,7 @@ impl PyIndex {
     }
 
     fn encode(&self, values: &Bound<'_, PyTuple>) -> PyResult<KeyBuf> {
-        let schema = &self.index.tree.schema;
-        let mut key = KeyBuf::new();
-        for (part, value) in schema.key().iter().zip(values.iter_borrowed()) {
-            push_key_part(&mut key, schema.key_column(*part), part.descending, &value)?;
-        }
+        let key = encode_prefix(&self.index.tree.schema, values)?;
         if key.len() <= KEY_BYTES_MAX {
             return Ok(key);
         }
@@ -149,13 +138,9 @@ impl PyIndex {
         let columns = self.index.tree.schema.columns().iter().take(count);
         let names: Vec<&str> = columns.map(|column| column.name.as_str()).collect();
         let expected = format!("{how} {} ({})", plural(count, "value"), names.join(", "));
-        let got = describe(object);
-        let message = format!("index {:?}: expected {expected}, got {got}", self.name());
-        Raise::new(object.py(), "TypeMismatch", message)
-            .with("index", self.name())
-            .with("expected", expected)
-            .with("got", got)
-            .err()
+        let subject = format!("index {:?}", self.name());
+        let error = type_mismatch(object.py(), &subject, &expected, &describe(object));
+        error.with("index", self.name()).err()
     }
 }
 
@@ -165,25 +150,8 @@ pub fn table_of<'a, 'py>(of: &'a Bound<'py, PyAny>) -> PyResult<&'a Bound<'py, P
         .map_err(|_| wrong_type("table", "a table or an index", of))
 }
 
-/// The table's current indexes.
-pub fn indexes(table: &Bound<'_, PyTable>) -> PyResult<Vec<PyIndex>> {
-    let head = head(table)?;
-    let handles = head
-        .indexes
-        .iter()
-        .map(|index| PyIndex::new(table, index.clone()));
-    Ok(handles.collect())
-}
-
 /// The table's newest definition.
 pub fn head(table: &Bound<'_, PyTable>) -> PyResult<Arc<Table>> {
     let (py, table) = (table.py(), table.get());
     table.db.head_table(Gil(py), table).or_raise(py)
-}
-
-/// The table's index with this name.
-pub fn index(table: &Bound<'_, PyTable>, name: &str) -> PyResult<PyIndex> {
-    let (py, this) = (table.py(), table.get());
-    let index = this.db.find_index(Gil(py), this, name).or_raise(py)?;
-    Ok(PyIndex::new(table, index))
 }

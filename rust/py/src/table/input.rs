@@ -9,7 +9,8 @@ use pyo3::types::{PyDict, PyList, PyMapping, PyString, PyTuple, PyType};
 use smallvec::SmallVec;
 
 use crate::convert::from_py::plain_value;
-use crate::exceptions::{Raise, describe, in_table};
+use crate::exceptions::{describe, in_table};
+use crate::table::arguments::type_mismatch;
 use crate::table::handle::PyTable;
 
 /// The values of a row object, each checked against its column. What it refuses names the table, and the row's key where the
@@ -217,12 +218,6 @@ fn several_rows(table: &PyTable, list: &Bound<'_, PyList>) -> Option<PyErr> {
 }
 
 fn refuse(table: &PyTable, row: &Bound<'_, PyAny>, expected: &str, got: &str) -> PyErr {
-    let message = format!(
-        "table {:?}: expected {expected}, got {got}",
-        table.table.name
-    );
-    Raise::new(row.py(), "TypeMismatch", message)
-        .with("expected", expected)
-        .with("got", got)
-        .err()
+    let subject = format!("table {:?}", table.table.name);
+    type_mismatch(row.py(), &subject, expected, got).err()
 }

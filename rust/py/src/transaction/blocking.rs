@@ -135,9 +135,8 @@ impl Transaction {
         keys: &Bound<'py, PyAny>,
         columns: Option<&Bound<'py, PyAny>>,
     ) -> PyResult<Bound<'py, PyList>> {
-        Ok(self
-            .run(py, GetMany::new(&self.core.table(table)?, keys, columns)?)?
-            .cast_into()?)
+        let get = GetMany::new(&self.core.table(table)?, keys, columns)?;
+        Ok(self.run(py, get)?.cast_into()?)
     }
 
     /// Inserts a row and returns it with its defaults and auto-increment value.
@@ -227,19 +226,8 @@ impl Transaction {
     ) -> PyResult<RowIterator> {
         self.check_loop(py)?;
         let locking = locking(py, for_update, nowait, skip_locked)?;
-        let rows = RowIterator::new(
-            &self.core,
-            table,
-            RangeArgs {
-                lo,
-                hi,
-                prefix,
-                limit,
-                reverse,
-                columns,
-                condition: r#where,
-            },
-        )?;
+        let args = RangeArgs::new(lo, hi, prefix, reverse);
+        let rows = RowIterator::new(&self.core, table, args, limit, columns, r#where)?;
         Ok(rows.locking(locking))
     }
 
@@ -311,15 +299,7 @@ impl Transaction {
         show_progress: Option<bool>,
     ) -> PyResult<Scan> {
         let mode = parse_mode(py, parallel_query)?;
-        let args = RangeArgs {
-            lo,
-            hi,
-            prefix,
-            limit: None,
-            reverse,
-            columns: None,
-            condition: None,
-        };
+        let args = RangeArgs::new(lo, hi, prefix, reverse);
         Scan::new(&self.core, table, args, (mode, memory_bytes, show_progress))
     }
 

@@ -7,7 +7,6 @@ use aurora_runtime::{OpenOptions, Target};
 use pyo3::intern;
 use pyo3::prelude::*;
 
-use crate::convert::errors::raise;
 use crate::convert::from_py::datetime_us;
 use crate::convert::pytypes::types;
 use crate::convert::to_py::timestamp_to_py;
@@ -54,9 +53,7 @@ pub fn target(option: &str, object: &Bound<'_, PyAny>) -> PyResult<Target> {
 pub fn find<'py>(db: &Db, to: &Bound<'py, PyAny>) -> PyResult<(u64, Bound<'py, PyAny>)> {
     let py = to.py();
     let target = target("at", to)?;
-    let cluster = db.cluster(py)?;
-    let found = py.detach(|| cluster.find(&target));
-    let (lsn, time_us) = found.map_err(|error| raise(py, error))?;
+    let (lsn, time_us) = db.detached(py, |cluster| cluster.find(&target))?;
     Ok((lsn.0, timestamp_to_py(py, time_us, TIME)?))
 }
 
@@ -77,9 +74,9 @@ pub fn view_of<'py>(
         view => return Ok((view?, None)),
     }
     let target = target("at", at)?;
-    let parent = db.cluster(py)?;
-    let clone = py.detach(|| parent.clone_to(OpenOptions::memory(), Some(&target)));
-    let clone = Db::new(clone.map_err(|error| raise(py, error))?);
+    let clone = Db::new(db.detached(py, |parent| {
+        parent.clone_to(OpenOptions::memory(), Some(&target))
+    })?);
     let branch = clone.cluster(py)?.engine().branch();
     let (definition, class) = (table.table.clone(), table.shape.class(py));
     let there = PyTable::new(clone.clone(), definition, class, class, branch)?;

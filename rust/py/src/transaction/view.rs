@@ -11,7 +11,7 @@ use crate::convert::schema::PySchema;
 use crate::db::Db;
 use crate::query::options::parse_mode;
 use crate::query::scan::Scan;
-use crate::session::unknown_table;
+use crate::session::{Gil, OrRaise, unknown_table};
 use crate::statement::lookup::Get;
 use crate::statement::ops::GetMany;
 use crate::statement::range::{RangeArgs, RowIterator};
@@ -76,8 +76,8 @@ impl View {
         let branch = self.core.db.cluster(py)?.engine().branch();
         let found = self
             .core
-            .step(py, |_, engine, txn| Ok(engine.table_in(txn, name)?))?;
-        let table = found.ok_or_else(|| unknown_table(py, name))?;
+            .step(Gil(py), |engine, txn| engine.table_in(txn, name));
+        let table = found.or_raise(py)?.ok_or_else(|| unknown_table(py, name))?;
         let schema = PySchema(Arc::new(table.schema.clone()));
         let class = row_class(py, name, schema)?;
         PyTable::new(self.core.db.clone(), table, &class, &class, branch)
@@ -105,10 +105,8 @@ impl View {
         keys: &Bound<'py, PyAny>,
         columns: Option<&Bound<'py, PyAny>>,
     ) -> PyResult<Bound<'py, PyList>> {
-        Ok(self
-            .core
-            .run(py, GetMany::new(&self.core.table(table)?, keys, columns)?)?
-            .cast_into()?)
+        let get = GetMany::new(&self.core.table(table)?, keys, columns)?;
+        Ok(self.core.run(py, get)?.cast_into()?)
     }
 
     /// The rows between two keys, in key order.
@@ -125,19 +123,8 @@ impl View {
         columns: Option<&Bound<'py, PyAny>>,
         r#where: Option<&Bound<'py, PyAny>>,
     ) -> PyResult<RowIterator> {
-        RowIterator::new(
-            &self.core,
-            table,
-            RangeArgs {
-                lo,
-                hi,
-                prefix,
-                limit,
-                reverse,
-                columns,
-                condition: r#where,
-            },
-        )
+        let args = RangeArgs::new(lo, hi, prefix, reverse);
+        RowIterator::new(&self.core, table, args, limit, columns, r#where)
     }
 
     /// Sets the default parallel query mode for the view's scans.
@@ -165,15 +152,7 @@ impl View {
         show_progress: Option<bool>,
     ) -> PyResult<Scan> {
         let mode = parse_mode(py, parallel_query)?;
-        let args = RangeArgs {
-            lo,
-            hi,
-            prefix,
-            limit: None,
-            reverse,
-            columns: None,
-            condition: None,
-        };
+        let args = RangeArgs::new(lo, hi, prefix, reverse);
         Scan::new(&self.core, table, args, (mode, memory_bytes, show_progress))
     }
 }

@@ -50,7 +50,7 @@ impl KeyRange {
                 let (comparison, literal) = match (&**left, &**right) {
                     (column, Expr::Literal(literal)) if is_it(column) => (*comparison, literal),
                     (Expr::Literal(literal), column) if is_it(column) => {
-                        (mirrored(*comparison), literal)
+                        (comparison.mirrored(), literal)
                     }
                     _ => return,
                 };
@@ -76,17 +76,6 @@ impl KeyRange {
             (Some(a), Some(b)) => Some(a.min(b)),
             (a, b) => a.or(b),
         };
-    }
-}
-
-/// The comparison with its sides exchanged.
-fn mirrored(comparison: Comparison) -> Comparison {
-    match comparison {
-        Comparison::Lt => Comparison::Gt,
-        Comparison::Le => Comparison::Ge,
-        Comparison::Gt => Comparison::Lt,
-        Comparison::Ge => Comparison::Le,
-        same => same,
     }
 }
 

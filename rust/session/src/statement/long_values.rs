@@ -2,7 +2,7 @@
 
 use aurora_engine::{Attempt, OverflowReader, RowView, Table};
 use aurora_page::{DataType, Lsn, OverflowRef, Value, ValueRef};
-use aurora_scan::expr::{BoundExpr, EvalError};
+use aurora_scan::expr::{BoundExpr, EvalError, Kind};
 use smallvec::SmallVec;
 
 use crate::step::Engine;
@@ -90,10 +90,5 @@ impl LongValues {
 }
 
 fn value_of(data_type: DataType, bytes: &[u8]) -> Value {
-    let text = || String::from_utf8_lossy(bytes).into_owned();
-    match data_type {
-        DataType::Bytes => Value::Bytes(bytes.to_vec()),
-        DataType::Json => Value::Json(text()),
-        _ => Value::Text(text()),
-    }
+    aurora_scan::long_value(Kind::of(data_type), bytes.to_vec())
 }
