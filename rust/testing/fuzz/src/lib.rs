@@ -17,9 +17,8 @@ pub mod alloc;
 pub mod mutate;
 pub mod targets;
 
-use std::panic::{AssertUnwindSafe, catch_unwind};
-
 use aurora_sim::env::rng::Rng;
+use aurora_sim::world::caught;
 
 pub use targets::{Target, all};
 
@@ -76,18 +75,13 @@ pub fn input(targets: &[Target], seed: u64, number: u64, only: Option<usize>) ->
 /// Gives an input to its target. What is wrong, if it panicked or took too much memory.
 pub fn run(target: &Target, bytes: &[u8]) -> Result<(), String> {
     let allowed = target.allowed_bytes + TIMES_LENGTH * bytes.len();
-    let decode = AssertUnwindSafe(|| alloc::peak_of(|| (target.run)(bytes)));
-    let ran = catch_unwind(decode);
+    let decode = || alloc::peak_of(|| (target.run)(bytes));
+    let ran = caught(decode);
     aurora_page::injected_bug::set(None);
-    match ran {
-        Ok(peak) if peak <= allowed => Ok(()),
-        Ok(peak) => Err(format!(
+    match ran? {
+        peak if peak <= allowed => Ok(()),
+        peak => Err(format!(
             "took {peak} bytes of memory, {allowed} are allowed"
         )),
-        Err(panic) => {
-            let text = panic.downcast_ref::<String>().cloned();
-            let text = text.or_else(|| panic.downcast_ref::<&str>().map(|s| (*s).to_owned()));
-            Err(format!("panicked: {}", text.unwrap_or_default()))
-        }
     }
 }

@@ -8,7 +8,7 @@ use crate::managed::Occurrence;
 const KIND_WORDS_MAX: usize = 5;
 
 /// What a run came to.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct Report {
     /// The seed.
     pub seed: u64,
@@ -82,31 +82,7 @@ impl Report {
     pub(crate) fn blank(seed: u64) -> Report {
         Report {
             seed,
-            hash: 0,
-            events: 0,
-            numbered: 0,
-            acknowledged: 0,
-            opened: 0,
-            boots: 0,
-            compared: 0,
-            restored: 0,
-            named: 0,
-            objects_deleted: 0,
-            travels: 0,
-            resumed: 0,
-            cloned: 0,
-            released: 0,
-            vacated: 0,
-            faults: 0,
-            clients: [0; 3],
-            pages_scanned: [0; 3],
-            locks: [0; 2],
-            effort: [0; 2],
-            occurred: BTreeMap::new(),
-            now_us: 0,
-            failure: None,
-            stopped: None,
-            trace: String::new(),
+            ..Report::default()
         }
     }
 }

@@ -12,7 +12,7 @@ use crate::sync::atomic::{AtomicBool, Ordering};
 use crate::sync::{Condvar, Mutex, thread};
 use crate::util::worker::Rounds;
 use crate::volume::EmbeddedVolume;
-use crate::world::{Commits, never, together, volume};
+use crate::world::{Commits, body, never, together, volume};
 use object_store::ObjectPlace;
 use progress::{Progress, UploadState, WaitError};
 
@@ -135,19 +135,15 @@ fn wait_for_backup() {
             });
         })
     };
-    let committer = {
-        let backup = backup.clone();
-        Box::new(move || {
-            for page in 1..3 {
-                let lsn = backup.commit(page);
-                backup.covers(lsn).expect("it is uploaded");
-                assert!(backup.store.lock().log >= lsn, "{lsn} is not in the backup");
-            }
-        })
-    };
-    let asker = |page: u64| -> Box<dyn FnOnce() + Send> {
-        let backup = backup.clone();
-        Box::new(move || {
+    let committer = body(&backup, move |backup| {
+        for page in 1..3 {
+            let lsn = backup.commit(page);
+            backup.covers(lsn).expect("it is uploaded");
+            assert!(backup.store.lock().log >= lsn, "{lsn} is not in the backup");
+        }
+    });
+    let asker = |page: u64| {
+        body(&backup, move |backup| {
             let lsn = backup.commit(page);
             backup.progress.want_base();
             backup.wait(UploadState::has_bases).expect("it is taken");

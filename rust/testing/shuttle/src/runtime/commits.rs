@@ -13,7 +13,7 @@ use crate::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use crate::sync::{let_time_pass, thread};
 use crate::volume::redo_stream::Follower;
 use crate::volume::{EmbeddedVolume, Failure};
-use crate::world::{Commits, never, together, volume, volume_on};
+use crate::world::{Commits, body, never, together, volume, volume_on};
 
 pub(crate) const SCENARIOS: &[Scenario] = &[
     Scenario {
@@ -224,18 +224,15 @@ fn clock_knows() {
             })
         })
     };
-    let reader = {
-        let volume = volume.clone();
-        Box::new(move || {
-            for _ in 0..3 {
-                let at = volume.numbered();
-                let newest = volume.changes.newest(PageId(5));
-                assert!(
-                    newest >= at,
-                    "page 5 was changed at {at}, and the clock says {newest}"
-                );
-            }
-        })
-    };
+    let reader = body(&volume, move |volume| {
+        for _ in 0..3 {
+            let at = volume.numbered();
+            let newest = volume.changes.newest(PageId(5));
+            assert!(
+                newest >= at,
+                "page 5 was changed at {at}, and the clock says {newest}"
+            );
+        }
+    });
     together(vec![writer, reader]);
 }

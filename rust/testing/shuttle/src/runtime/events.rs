@@ -11,7 +11,7 @@ use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use crate::sync::atomic::{AtomicBool, Ordering};
 use crate::sync::thread;
 use crate::volume::{EmbeddedVolume, Failure};
-use crate::world::{Commits, never, together, volume};
+use crate::world::{Commits, body, never, together, volume};
 
 pub(crate) const SCENARIOS: &[Scenario] = &[
     Scenario {
@@ -88,17 +88,11 @@ fn await_commits() {
 
 fn await_failure() {
     let (volume, commits) = (volume(1), Arc::new(Commits::default()));
-    let event_loop = {
-        let volume = volume.clone();
-        Box::new(move || {
-            let lsn = commits.number(&volume, 1);
-            volume.notify(lsn, 1);
-            assert_eq!(collect(&volume, 1..=1), 1);
-        })
-    };
-    let closer = {
-        let volume = volume.clone();
-        Box::new(move || volume.fail(Failure::Closed))
-    };
+    let event_loop = body(&volume, move |volume| {
+        let lsn = commits.number(&volume, 1);
+        volume.notify(lsn, 1);
+        assert_eq!(collect(&volume, 1..=1), 1);
+    });
+    let closer = body(&volume, move |volume| volume.fail(Failure::Closed));
     together(vec![event_loop, closer]);
 }

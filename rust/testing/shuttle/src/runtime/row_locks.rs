@@ -16,7 +16,7 @@ use crate::instance::lock_wait::LockWaiters;
 use crate::instance::set::{Instances, Storage};
 use crate::sync::atomic::{AtomicU64, Ordering};
 use crate::sync::thread;
-use crate::world::{Db, never, people, together, volume};
+use crate::world::{Db, body, never, people, together, volume};
 
 pub(crate) const SCENARIOS: &[Scenario] = &[
     Scenario {
@@ -142,9 +142,8 @@ fn hot_row(impatient: bool) {
     let world = World::new();
     allow_timeouts(impatient);
     let limit = impatient.then(|| Duration::from_millis(120));
-    let holder = |_| -> Box<dyn FnOnce() + Send> {
-        let world = world.clone();
-        Box::new(move || {
+    let holder = |_| {
+        body(&world, move |world| {
             let mut txn = world.begin();
             match world.lock(&mut txn, 1, |lock| world.wait(lock, limit)) {
                 Ok(()) => world.alone(),
@@ -196,32 +195,28 @@ fn circle() {
 
 fn await_lock() {
     let world = World::new();
-    let threads = |_| -> Box<dyn FnOnce() + Send> {
-        let world = world.clone();
-        Box::new(move || {
+    let threads = |_| {
+        body(&world, move |world| {
             let mut txn = world.begin();
             let locked = world.lock(&mut txn, 1, |lock| world.wait(lock, None));
             locked.expect("it comes");
             world.alone();
         })
     };
-    let event_loop = {
-        let world = world.clone();
-        Box::new(move || {
-            let mut txn = world.begin();
-            let locked = world.lock(&mut txn, 1, |lock| {
-                world.instances.notify_lock(lock, 5);
-                let volume = &world.instances.volume;
-                assert_eq!(collect(volume, 5..=5), 0);
-                Ok(())
-            });
-            locked.expect("it comes");
-            world.alone();
-            drop(txn);
+    let event_loop = body(&world, move |world| {
+        let mut txn = world.begin();
+        let locked = world.lock(&mut txn, 1, |lock| {
+            world.instances.notify_lock(lock, 5);
             let volume = &world.instances.volume;
-            assert!(volume.completions.drain().is_empty(), "it was told twice");
-        })
-    };
+            assert_eq!(collect(volume, 5..=5), 0);
+            Ok(())
+        });
+        locked.expect("it comes");
+        world.alone();
+        drop(txn);
+        let volume = &world.instances.volume;
+        assert!(volume.completions.drain().is_empty(), "it was told twice");
+    });
     let mut bodies: Vec<Box<dyn FnOnce() + Send>> = (0..2).map(threads).collect();
     bodies.push(event_loop);
     together(bodies);

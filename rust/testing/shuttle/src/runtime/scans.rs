@@ -14,7 +14,7 @@ use crate::sync::atomic::{AtomicU64, Ordering};
 use crate::sync::{Mutex, thread};
 use crate::util::pipeline::Parts;
 use crate::volume::EmbeddedVolume;
-use crate::world::{Commits, never, together, volume};
+use crate::world::{Commits, body, never, together, volume};
 
 pub(crate) const SCENARIOS: &[Scenario] = &[
     Scenario {
@@ -144,13 +144,13 @@ fn scan_and_change() {
         cache: ScanCache::default(),
         made: Mutex::default(),
     });
-    let writer = |pages: [PageId; 2]| -> Box<dyn FnOnce() + Send> {
-        let changes = changes.clone();
-        Box::new(move || pages.into_iter().for_each(|page| changes.commit(page)))
+    let writer = |pages: [PageId; 2]| {
+        body(&changes, move |changes| {
+            pages.into_iter().for_each(|page| changes.commit(page))
+        })
     };
-    let reader = || -> Box<dyn FnOnce() + Send> {
-        let changes = changes.clone();
-        Box::new(move || {
+    let reader = || {
+        body(&changes, move |changes| {
             let before = changes.volume.vdl();
             for _ in 0..2 {
                 changes.scan(changes.volume.vdl());

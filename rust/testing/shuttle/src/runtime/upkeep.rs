@@ -15,7 +15,7 @@ use crate::sync::atomic::{AtomicBool, Ordering};
 use crate::sync::{Condvar, Mutex, thread};
 use crate::util::worker::{Rounds, Work};
 use crate::volume::{EmbeddedVolume, Failure};
-use crate::world::{Commits, LOG, SALT, manifest, never, together, volume_on};
+use crate::world::{Commits, LOG, SALT, body, manifest, never, together, volume_on};
 
 pub(crate) const SCENARIOS: &[Scenario] = &[
     Scenario {
@@ -109,18 +109,13 @@ impl Site {
 /// What the log gives up is in layers, at every moment.
 fn flush_beside_commits() {
     let site = Arc::new(Site::new());
-    let committer = |first: u64| -> Box<dyn FnOnce() + Send> {
-        let site = site.clone();
-        Box::new(move || (first..first + 2).for_each(|number| site.commit(number)))
+    let committer = |first: u64| {
+        body(&site, move |site| {
+            (first..first + 2).for_each(|number| site.commit(number))
+        })
     };
-    let flusher = {
-        let site = site.clone();
-        Box::new(move || (0..2).for_each(|_| site.flush()))
-    };
-    let cut = {
-        let site = site.clone();
-        Box::new(move || site.survives())
-    };
+    let flusher = body(&site, move |site| (0..2).for_each(|_| site.flush()));
+    let cut = body(&site, move |site| site.survives());
     together(vec![committer(0), committer(2), flusher, cut]);
     // The next stripe says what was trimmed last.
     site.commit(4);
@@ -172,10 +167,7 @@ fn close_beside_work() {
             }
         })
     };
-    let committer = {
-        let site = site.clone();
-        Box::new(move || site.commit(0))
-    };
+    let committer = body(&site, move |site| site.commit(0));
     together(vec![asker, committer]);
     let flusher = {
         let (site, work, closed) = (site.clone(), work.clone(), closed.clone());

@@ -133,9 +133,21 @@ impl Commits {
 }
 
 /// Runs bodies side by side to their ends.
-pub(crate) fn together(bodies: Vec<Box<dyn FnOnce() + Send>>) {
+pub(crate) fn together(bodies: Vec<Body>) {
     let threads: Vec<JoinHandle<()>> = bodies.into_iter().map(thread::spawn).collect();
     for thread in threads {
         thread.join().expect("a thread's failure ends the run");
     }
+}
+
+/// What one thread of a scenario does.
+pub(crate) type Body = Box<dyn FnOnce() + Send>;
+
+/// A body that does `work` with its own clone of `shared`.
+pub(crate) fn body<T: Clone + Send + 'static>(
+    shared: &T,
+    work: impl FnOnce(T) + Send + 'static,
+) -> Body {
+    let shared = shared.clone();
+    Box::new(move || work(shared))
 }

@@ -12,6 +12,7 @@ use super::desk::{Answer, Moment, Taken};
 use crate::env::net::InstanceId;
 use crate::injected_bug::InjectedBug;
 use crate::storage::machine::Out;
+use crate::storage::node::Node;
 use crate::world::World;
 use crate::writer::instance::Instance;
 
@@ -33,6 +34,13 @@ impl World {
         }
     }
 
+    /// Node `id`, if it is alive and its machine is up.
+    fn running_node(&self, id: NodeId) -> Option<&Node> {
+        let machine = &self.machines[self.home[&id]];
+        let node = machine.nodes.get(&id)?;
+        (machine.up && node.alive()).then_some(node)
+    }
+
     /// A node that has everything up to the VDL, and of what backtracks have left above an LSN.
     fn backup_source(&mut self, id: InstanceId, moment: &Moment, above: Lsn) -> Option<NodeId> {
         let manifest = &moment.manifest;
@@ -41,12 +49,7 @@ impl World {
             .map(|pg| writing.writer().tail(PgId(pg)).min(moment.vdl))
             .collect();
         let has_all = |node: &NodeId| {
-            let machine = &self.machines[self.home[node]];
-            let Some(node) = machine
-                .nodes
-                .get(node)
-                .filter(|node| machine.up && node.alive())
-            else {
+            let Some(node) = self.running_node(*node) else {
                 return false;
             };
             let scl = |pg: u32| {
@@ -186,12 +189,7 @@ impl World {
     /// known to them.
     pub(crate) fn complete_nodes(&self, manifest: &Manifest, vdl: Lsn) -> Vec<(NodeId, u64)> {
         let has_all = |id: &NodeId| {
-            let machine = &self.machines[self.home[id]];
-            let Some(node) = machine
-                .nodes
-                .get(id)
-                .filter(|node| machine.up && node.alive())
-            else {
+            let Some(node) = self.running_node(*id) else {
                 return false;
             };
             let holds = |pg: &PgId| manifest.membership(*pg).is_some_and(|pg| pg.holds(*id));

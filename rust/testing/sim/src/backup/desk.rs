@@ -2,10 +2,9 @@
 
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
-use std::future::Future;
-use std::pin::Pin;
+use std::future::{Future, poll_fn};
 use std::sync::Arc;
-use std::task::{Context, Poll};
+use std::task::Poll;
 
 use aurora_control::backup::{BaseFacts, Lacks};
 use aurora_page::Lsn;
@@ -130,12 +129,15 @@ pub struct Desk {
 
 impl Desk {
     /// Asks, and waits for the answer.
-    pub fn ask(&self, ask: Ask) -> Wait<'_> {
+    pub fn ask(&self, ask: Ask) -> impl Future<Output = Answer> {
         let ticket = self.next.get();
         self.next.set(ticket + 1);
         self.asked.borrow_mut().push((ticket, ask));
         self.waiting.borrow_mut().insert(ticket);
-        Wait { desk: self, ticket }
+        poll_fn(move |_| {
+            let answer = self.answers.borrow_mut().remove(&ticket);
+            answer.map_or(Poll::Pending, Poll::Ready)
+        })
     }
 
     /// Asks the object store.
@@ -158,23 +160,5 @@ impl Desk {
             self.answers.borrow_mut().insert(ticket, answer);
         }
         waits
-    }
-}
-
-/// An answer that is still to come.
-#[derive(Debug)]
-pub struct Wait<'d> {
-    desk: &'d Desk,
-    ticket: u64,
-}
-
-impl Future for Wait<'_> {
-    type Output = Answer;
-
-    fn poll(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<Answer> {
-        match self.desk.answers.borrow_mut().remove(&self.ticket) {
-            Some(answer) => Poll::Ready(answer),
-            None => Poll::Pending,
-        }
     }
 }

@@ -29,7 +29,6 @@ use crate::env::net::InstanceId;
 use crate::env::rng::Rng;
 use crate::world::World;
 use crate::world::messages::Event;
-use crate::writer::instance::Instance;
 
 mod cluster;
 mod compare;
@@ -100,7 +99,7 @@ enum Ending {
 }
 
 /// The backup of a world.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Backup {
     store: ObjectStore,
     tasks: BTreeMap<u64, Task>,
@@ -125,19 +124,12 @@ impl Backup {
     pub(crate) fn new(mut rng: Rng) -> Backup {
         Backup {
             store: ObjectStore::new(rng.fork()),
-            tasks: BTreeMap::new(),
-            next: 0,
+
             retention_days: rng.between(2, 8) as u32,
             delete_after_us: *rng.pick(&[20_000, 50_000]),
             range_bytes: *rng.pick(&[2_000, 10_000, 1 << 20]),
             rng,
-            refused: BTreeSet::new(),
-            down_until_us: 0,
-            promises: Vec::new(),
-            given_up: Vec::new(),
-            ending: Ending::Log,
-            end_since_us: 0,
-            bases_at_end: 0,
+            ..Backup::default()
         }
     }
 
@@ -290,48 +282,34 @@ impl World {
         match ask {
             Ask::Sleep(us) => {
                 self.answer_after(us, task, ticket, Answer::Done);
-                None
+                return None;
             }
             Ask::Object(request) => {
                 self.send_request(task, ticket, request);
-                None
-            }
-            Ask::Moment(id) => Some(self.moment_of(id)),
-            Ask::Records(id, moment, from, upto, bytes) => {
-                Some(self.records_for(id, &moment, (from, upto), bytes))
-            }
-            Ask::Seal(id) => Some(self.seal_for(id)),
-            Ask::Compare(restored) => {
-                self.compare_restored(&restored);
-                Some(Answer::Done)
-            }
-            Ask::Blob(id, blob) => Some(match self.moment_of(id) {
-                Answer::Moment(_) => self.blob_for(blob),
-                _ => Answer::None,
-            }),
-            Ask::GivenUp(from, to) => {
-                if let Some(backup) = &mut self.backup {
-                    backup.given_up.push((from, to));
-                }
-                Some(Answer::Done)
-            }
-            Ask::Lacks(what, lacks) => {
-                self.on_lacking(what, lacks);
-                Some(Answer::Done)
-            }
-            Ask::Names(name, what) => {
-                self.on_named(&name, what);
-                Some(Answer::Done)
-            }
-            Ask::Note(what) => {
-                self.note(format_args!("{what}"));
-                Some(Answer::Done)
+                return None;
             }
             Ask::Violation(what) => {
                 self.fail(what);
-                None
+                return None;
             }
+            Ask::Moment(id) => return Some(self.moment_of(id)),
+            Ask::Records(id, moment, from, upto, bytes) => {
+                return Some(self.records_for(id, &moment, (from, upto), bytes));
+            }
+            Ask::Seal(id) => return Some(self.seal_for(id)),
+            Ask::Blob(id, blob) => {
+                return Some(match self.moment_of(id) {
+                    Answer::Moment(_) => self.blob_for(blob),
+                    _ => Answer::None,
+                });
+            }
+            Ask::Compare(restored) => self.compare_restored(&restored),
+            Ask::GivenUp(from, to) => self.backup.as_mut()?.given_up.push((from, to)),
+            Ask::Lacks(what, lacks) => self.on_lacking(what, lacks),
+            Ask::Names(name, what) => self.on_named(&name, what),
+            Ask::Note(what) => self.note(format_args!("{what}")),
         }
+        Some(Answer::Done)
     }
 
     fn answer_after(&mut self, delay_us: u64, task: u64, ticket: u64, answer: Answer) {
@@ -534,15 +512,7 @@ impl World {
 
     /// After the faults: the last commits go up, remains are cleared away, and what was promised is restored. True once all that is done.
     pub(crate) fn backup_is_content(&mut self) -> bool {
-        let Some(id) = self.writer() else {
-            return false;
-        };
-        let Some((vdl, history)) = self
-            .instances
-            .get_mut(&id)
-            .and_then(Instance::writing)
-            .map(|writing| (writing.writer().vdl(), writing.history.clone()))
-        else {
+        let Some((id, vdl, history)) = self.writer_position() else {
             return false;
         };
         let now = self.queue.now_us();

@@ -67,7 +67,7 @@ pub enum Reply {
 }
 
 /// The store, and what it does to requests.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct ObjectStore {
     objects: BTreeMap<String, Content>,
     /// What each was when it came.
@@ -89,14 +89,10 @@ impl ObjectStore {
     /// An empty one.
     pub fn new(mut rng: Rng) -> ObjectStore {
         ObjectStore {
-            objects: BTreeMap::new(),
-            tails: BTreeMap::new(),
-            spoiled: BTreeMap::new(),
             spoils: rng.chance(400),
             trouble: *rng.pick(&[0, 10, 40, 100]),
             rng,
-            away_until_us: 0,
-            deleted: 0,
+            ..ObjectStore::default()
         }
     }
 

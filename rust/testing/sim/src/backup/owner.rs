@@ -34,7 +34,7 @@ const HEARTBEATS: u64 = 4;
 const RETIRE_EVERY: u64 = 4;
 
 /// What is fixed of an owner.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct Rules {
     /// The instance that it belongs to.
     pub id: InstanceId,
@@ -83,6 +83,7 @@ impl BaseJob {
 }
 
 /// The backup of a volume, as its owner sees it.
+#[derive(Default)]
 pub(super) struct Owner {
     pub(super) desk: Rc<Desk>,
     pub(super) rules: Rules,
@@ -102,17 +103,10 @@ pub(super) struct Owner {
 /// The life of an owner: until its instance is gone, or another one has taken over.
 pub async fn own(desk: Rc<Desk>, rules: Rules, rng: Rng) {
     let mut owner = Owner {
-        known: BackupManifest::default(),
-        base: None,
-        base_wanted: false,
-        doomed: PendingDeletions::default(),
-        swept: false,
-        rounds: 0,
-        written_us: 0,
-        has_more: false,
         desk,
         rules,
         rng,
+        ..Owner::default()
     };
     let mut connected = false;
     loop {

@@ -5,8 +5,6 @@ pub mod model;
 pub(crate) mod reader_endpoint;
 pub(crate) mod structure;
 
-use std::sync::Arc;
-
 use aurora_page::{ExtentRef, ExtentState, Lsn, Page, PageId, canonical};
 use aurora_proto::{NodeId, NodeSet};
 use aurora_redo::{BlobId, History, PgId};
@@ -155,11 +153,9 @@ impl World {
 
     /// Compares some pages at the newest durable point, or at an older one that must still be readable.
     fn compare_sample(&mut self) {
-        let Some(id) = self.writer() else { return };
-        let Some(writing) = self.instances.get_mut(&id).and_then(Instance::writing) else {
+        let Some((id, vdl, history)) = self.writer_position() else {
             return;
         };
-        let (vdl, history) = (writing.writer().vdl(), Arc::clone(&writing.history));
         let floor = self.meta.latest().collection_floor;
         for _ in 0..SAMPLE {
             let page = PageId(
@@ -177,11 +173,9 @@ impl World {
     }
 
     fn compare_everything(&mut self) {
-        let Some(id) = self.writer() else { return };
-        let Some(writing) = self.instances.get_mut(&id).and_then(Instance::writing) else {
+        let Some((id, vdl, history)) = self.writer_position() else {
             return;
         };
-        let (vdl, history) = (writing.writer().vdl(), Arc::clone(&writing.history));
         let pages: Vec<PageId> = self.model.pages().collect();
         pages
             .into_iter()
@@ -286,12 +280,10 @@ impl World {
 
     /// Nodes that have everything again count as sound.
     fn note_healed(&mut self) {
-        let Some(id) = self.writer() else { return };
-        let latest = self.meta.latest();
-        let Some(writing) = self.instances.get_mut(&id).and_then(Instance::writing) else {
+        let Some((_, vdl, history)) = self.writer_position() else {
             return;
         };
-        let (vdl, history) = (writing.writer().vdl(), Arc::clone(&writing.history));
+        let latest = self.meta.latest();
         let mut healed = NodeSet::EMPTY;
         for id in self.harmed {
             let machine = &self.machines[self.home[&id]];
@@ -299,11 +291,7 @@ impl World {
             if machine.is_armed(id) || !machine.pending.is_empty() {
                 continue;
             }
-            let Some(node) = self
-                .machines
-                .get(self.home[&id])
-                .and_then(|m| m.nodes.get(&id))
-            else {
+            let Some(node) = machine.nodes.get(&id) else {
                 continue;
             };
             let Some(store) = node.store.as_ref().filter(|store| store.is_alive()) else {
@@ -376,11 +364,7 @@ impl World {
     }
 
     fn why_not_at_rest(&self) -> String {
-        let Some(writing) = self
-            .writer()
-            .and_then(|id| self.instances.get(&id))
-            .and_then(Instance::written)
-        else {
+        let Some(writing) = self.writer().and_then(|id| self.instances[&id].written()) else {
             let phases: Vec<String> = self
                 .instances
                 .values()

@@ -247,19 +247,12 @@ pub fn read(page: &Page) -> Result<Content, String> {
 }
 
 fn read_row(values: Vec<Value>) -> Result<Row, String> {
-    match <[Value; 3]>::try_from(values) {
-        Ok([Value::Int(key), Value::Int(number), Value::Null]) => Ok(Row {
-            key,
-            number,
-            note: None,
-        }),
-        Ok([Value::Int(key), Value::Int(number), Value::Text(note)]) => Ok(Row {
-            key,
-            number,
-            note: Some(note),
-        }),
-        other => Err(format!("not a row of the table: {other:?}")),
-    }
+    let (key, number, note) = match <[Value; 3]>::try_from(values) {
+        Ok([Value::Int(key), Value::Int(number), Value::Null]) => (key, number, None),
+        Ok([Value::Int(key), Value::Int(number), Value::Text(note)]) => (key, number, Some(note)),
+        other => return Err(format!("not a row of the table: {other:?}")),
+    };
+    Ok(Row { key, number, note })
 }
 
 /// One MTR that was numbered.

@@ -30,7 +30,7 @@ const CLONES_MAX: usize = 6;
 const DIR: &str = "/disk/clones";
 
 /// The clones of a world.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct Clones {
     rng: Rng,
     made: u32,
@@ -109,8 +109,7 @@ impl Clones {
     pub(crate) fn new(rng: Rng) -> Clones {
         Clones {
             rng,
-            made: 0,
-            all: Vec::new(),
+            ..Clones::default()
         }
     }
 }

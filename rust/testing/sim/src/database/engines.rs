@@ -75,11 +75,7 @@ impl World {
             base.tasks.push(Some(task));
             base.bound.insert(keeper + at, id);
         }
-        for (task, waiting) in &base.waiting {
-            if matches!(waiting.wait, Wait::Session) {
-                wake.push((*task, waiting.ticket));
-            }
-        }
+        wake.extend(base.waiting_for(|wait| matches!(wait, Wait::Session)));
         for (task, ticket) in wake {
             let delay = self.work.between(100, 20_000);
             self.wake_after(delay, (task, ticket), Response::Done);
@@ -107,14 +103,12 @@ impl World {
         let mut wake = Vec::new();
         for session in &gone {
             session.alive.set(false);
-            for (task, waiting) in &base.waiting {
-                if let Wait::Durable(of, _) | Wait::Read(of) | Wait::Store(of) | Wait::Lock(of, _) =
-                    &waiting.wait
-                    && of.id == session.id
-                {
-                    wake.push((*task, waiting.ticket));
+            wake.extend(base.waiting_for(|wait| match wait {
+                Wait::Durable(of, _) | Wait::Read(of) | Wait::Store(of) | Wait::Lock(of, _) => {
+                    of.id == session.id
                 }
-            }
+                Wait::Timer | Wait::Session => false,
+            }));
         }
         base.reads.retain(|_, read| read.session.alive.get());
         base.scans

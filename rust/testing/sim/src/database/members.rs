@@ -77,16 +77,9 @@ impl Members {
         config: EngineConfig,
         bug: Option<InjectedBug>,
     ) -> Members {
-        let taken = Cell::new(engine.volume().numbered());
-        let first = Member {
-            name: "member-0".to_owned(),
-            engine,
-            taken,
-            shown: Cell::default(),
-            connections: Cell::default(),
-        };
+        let joined = engine.volume().numbered();
         Members {
-            seats: RefCell::new(vec![Rc::new(first)]),
+            seats: RefCell::new(vec![Member::new(0, engine, joined)]),
             writer: Cell::new(0),
             made: Cell::new(1),
             config,
@@ -137,13 +130,7 @@ impl Members {
         let engine = writer
             .replica(self.config, &writer.name, joined)
             .map_err(|error| error.to_string())?;
-        let member = Rc::new(Member {
-            name: format!("member-{made}"),
-            engine,
-            taken: Cell::new(joined),
-            shown: Cell::default(),
-            connections: Cell::default(),
-        });
+        let member = Member::new(made, engine, joined);
         let mut seats = self.seats.borrow_mut();
         match seat {
             Some(seat) => {
@@ -274,6 +261,16 @@ impl Members {
 }
 
 impl Member {
+    fn new(number: u32, engine: Engine<SimVolume>, joined: Lsn) -> Rc<Member> {
+        Rc::new(Member {
+            name: format!("member-{number}"),
+            engine,
+            taken: Cell::new(joined),
+            shown: Cell::default(),
+            connections: Cell::default(),
+        })
+    }
+
     /// The age of the oldest durable commit that it has not taken, as the redo log tells it.
     pub(crate) fn lag_us(&self, now_us: i64) -> i64 {
         let behind = self.volume().behind(self.taken.get());

@@ -28,7 +28,6 @@ use crate::storage::blobs::Storing;
 use crate::workloads::Workload;
 use crate::world::World;
 use crate::world::messages::Event;
-use crate::writer::instance::Instance;
 
 /// A client waits so long for a commit to become durable; then it looks for another writer.
 const PATIENCE_US: u64 = 6_000_000;
@@ -99,6 +98,12 @@ impl Base {
     /// In whose process the client runs now.
     pub(crate) fn process_of(&self, task: TaskId) -> Option<InstanceId> {
         self.bound.get(&task).copied()
+    }
+
+    /// The tasks whose wait satisfies `is_over`, each with its ticket.
+    pub(crate) fn waiting_for(&self, is_over: impl Fn(&Wait) -> bool) -> Vec<(TaskId, u64)> {
+        let over = self.waiting.iter().filter(|(_, one)| is_over(&one.wait));
+        over.map(|(task, one)| (*task, one.ticket)).collect()
     }
 
     /// What clients wait for, in words.
@@ -188,17 +193,7 @@ impl World {
         let mut wake = Vec::new();
         for session in &base.sessions {
             let granted = session.granted.take();
-            if granted.is_empty() {
-                continue;
-            }
-            for (task, waiting) in &base.waiting {
-                if let Wait::Lock(of, wait) = &waiting.wait
-                    && of.id == session.id
-                    && granted.contains(&wait.txn)
-                {
-                    wake.push((*task, waiting.ticket));
-                }
-            }
+            wake.extend(base.waiting_for(|wait| matches!(wait, Wait::Lock(of, lock) if of.id == session.id && granted.contains(&lock.txn))));
         }
         for (task, ticket) in wake {
             let delay = self.work.between(0, 500);
@@ -332,11 +327,7 @@ impl World {
         if self.meta.cas(latest.version, &next).is_err() {
             return false;
         }
-        if let Some(writing) = self
-            .instances
-            .get_mut(&session.id)
-            .and_then(Instance::writing)
-        {
+        if let Some(writing) = self.writing_of(session.id) {
             writing.manifest = next;
             let pg = writing.writer().add_pg(members);
             writing.volume.grown();
@@ -349,16 +340,9 @@ impl World {
     /// The VDL of an instance has moved: commits are durable.
     pub(crate) fn wake_durable(&mut self, id: InstanceId, vdl: Lsn) {
         let Some(base) = &self.base else { return };
-        let mut wake = Vec::new();
-        for (task, waiting) in &base.waiting {
-            if let Wait::Durable(session, lsn) = &waiting.wait
-                && session.id == id
-                && *lsn <= vdl
-            {
-                wake.push((*task, waiting.ticket));
-            }
-        }
-        for (task, ticket) in wake {
+        let is_over =
+            |wait: &Wait| matches!(wait, Wait::Durable(of, lsn) if of.id == id && *lsn <= vdl);
+        for (task, ticket) in base.waiting_for(is_over) {
             self.wake_after(0, (task, ticket), Response::Done);
         }
     }

@@ -4,7 +4,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use aurora_page::{Lsn, Page, PageId};
-use aurora_proto::{NodeId, NodeSet};
+use aurora_proto::{NodeId, NodeSet, ReadRouter};
 use aurora_redo::PgId;
 use aurora_store::StoreError;
 
@@ -46,6 +46,23 @@ pub enum NoPage {
     Other,
 }
 
+/// One of `candidates` that was not `asked` yet, and the time after which to ask again. When all were asked, the round starts over.
+pub(crate) fn choose_copy(
+    router: &mut ReadRouter,
+    candidates: NodeSet,
+    asked: &mut NodeSet,
+) -> (Option<NodeId>, u64) {
+    let Some(node) = router.choose(candidates.difference(*asked)) else {
+        *asked = NodeSet::EMPTY;
+        return (None, ASK_AGAIN_US_MAX);
+    };
+    asked.insert(node);
+    (
+        Some(node),
+        router.hedge_after_us(node).min(ASK_AGAIN_US_MAX),
+    )
+}
+
 impl World {
     /// Asks the next copy for a page, and sees to it that another one is asked if it does not answer.
     pub(crate) fn ask_copy(&mut self, ticket: u64) {
@@ -62,19 +79,7 @@ impl World {
         };
         let epoch = writer.epoch();
         drop(writer);
-        let fresh = candidates.difference(read.asked);
-        let node = base.router.choose(fresh);
-        let delay = match node {
-            Some(node) => {
-                read.asked.insert(node);
-                base.router.hedge_after_us(node).min(ASK_AGAIN_US_MAX)
-            }
-            // Everybody was asked: from the beginning.
-            None => {
-                read.asked = NodeSet::EMPTY;
-                ASK_AGAIN_US_MAX
-            }
-        };
+        let (node, delay) = choose_copy(&mut base.router, candidates, &mut read.asked);
         let (from, page, at) = (read.session.id, read.page, read.at);
         self.queue.after(delay, Event::AskAgain(ticket));
         if let Some(node) = node {
@@ -101,11 +106,9 @@ impl World {
     }
 
     fn end_read(&mut self, ticket: u64, response: Response) {
-        let read = self
-            .base
-            .as_mut()
-            .and_then(|base| base.reads.remove(&ticket));
-        if let Some(Read { task, ticket, .. }) = read {
+        if let Some(base) = &mut self.base
+            && let Some(Read { task, ticket, .. }) = base.reads.remove(&ticket)
+        {
             self.on_wake(task, ticket, response);
         }
     }

@@ -11,7 +11,7 @@ use aurora_proto::{NodeId, NodeSet};
 use aurora_redo::PgId;
 use aurora_store::{ScanPage, StoreError};
 
-use crate::database::reads::{ASK_AGAIN_US_MAX, NoPage, READ_US_MAX};
+use crate::database::reads::{NoPage, READ_US_MAX, choose_copy};
 use crate::database::session::{Response, Session};
 use crate::database::{Base, TaskId};
 use crate::env::net::InstanceId;
@@ -68,17 +68,7 @@ impl World {
         let writer = scanning.session.volume.writer();
         let (candidates, epoch) = (writer.readable(pg, scanning.at), writer.epoch());
         drop(writer);
-        let node = base.router.choose(candidates.difference(scanning.asked));
-        let delay = match node {
-            Some(node) => {
-                scanning.asked.insert(node);
-                base.router.hedge_after_us(node).min(ASK_AGAIN_US_MAX)
-            }
-            None => {
-                scanning.asked = NodeSet::EMPTY;
-                ASK_AGAIN_US_MAX
-            }
-        };
+        let (node, delay) = choose_copy(&mut base.router, candidates, &mut scanning.asked);
         let (from, at) = (scanning.session.id, scanning.at);
         self.queue.after(delay, Event::AskAgain(ticket));
         if let Some(node) = node {

@@ -6,11 +6,11 @@
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
-use std::future::Future;
+use std::future::{Future, poll_fn};
 use std::pin::Pin;
 use std::rc::Rc;
 use std::sync::Arc;
-use std::task::{Context, Poll};
+use std::task::Poll;
 
 use aurora_engine::{
     Attempt, Commit, Engine, EngineError, ErrorClass, Isolation, LoadPart, LockWait, LockWaker,
@@ -31,6 +31,7 @@ use crate::storage::blobs::Sealed;
 use crate::writer::volume::SimVolume;
 
 /// One engine over one opening of the volume. Clients of a writer that was overtaken go on with theirs until they notice.
+#[derive(Clone)]
 pub struct Session {
     /// The instance.
     pub id: InstanceId,
@@ -61,15 +62,10 @@ impl Session {
 
     /// The same opening, by way of one of its members.
     pub fn by(&self, seat: usize) -> Rc<Session> {
+        let seat = Some(seat);
         Rc::new(Session {
-            seat: Some(seat),
-            history: Arc::clone(&self.history),
-            volume: Arc::clone(&self.volume),
-            members: Rc::clone(&self.members),
-            granted: Arc::clone(&self.granted),
-            skew_us: Rc::clone(&self.skew_us),
-            alive: Rc::clone(&self.alive),
-            ..*self
+            seat,
+            ..self.clone()
         })
     }
 }
@@ -132,7 +128,7 @@ pub enum Response {
 }
 
 /// What the world and its clients share.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Hub {
     pub(crate) now_us: Cell<u64>,
     /// Counts what clients begin and end, so that real time has an order even within one microsecond.
@@ -177,31 +173,9 @@ impl Hub {
     /// Nothing has happened yet.
     pub fn new(rng: Rng) -> Rc<Hub> {
         Rc::new(Hub {
-            now_us: Cell::new(0),
-            order: Cell::new(0),
-            ending: Cell::new(false),
-            ready: Cell::new(false),
-            ready_at: Cell::new(Lsn::NONE),
-            rested: Cell::new(false),
-            verified: Cell::new(false),
             rng: RefCell::new(rng),
-            notes: RefCell::default(),
-            failure: RefCell::default(),
-            request: RefCell::default(),
-            response: Cell::new(None),
-            scanned: RefCell::default(),
-            newest: RefCell::default(),
             epoch: Cell::new(1),
-            tables: RefCell::default(),
-            blobs: RefCell::default(),
-            open_blobs: RefCell::default(),
-            commits: Cell::new(0),
-            in_doubt: Cell::new(0),
-            reads: Cell::new(0),
-            pages_scanned: Cell::default(),
-            lock_waits: Cell::new(0),
-            lock_fails: Cell::new(0),
-            occurred: RefCell::default(),
+            ..Hub::default()
         })
     }
 
@@ -239,33 +213,18 @@ pub struct Client {
     pub number: u32,
 }
 
-/// Asks the world once, and waits for its answer.
-struct Ask<'h> {
-    hub: &'h Hub,
-    request: Option<Request>,
-}
-
-impl Future for Ask<'_> {
-    type Output = Response;
-
-    fn poll(mut self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<Response> {
-        match self.request.take() {
+impl Client {
+    async fn ask(&self, request: Request) -> Response {
+        let mut request = Some(request);
+        // The first poll hands the request to the world, which polls again when it has the response.
+        poll_fn(|_| match request.take() {
             Some(request) => {
                 *self.hub.request.borrow_mut() = Some(request);
                 Poll::Pending
             }
             None => Poll::Ready(self.hub.response.take().unwrap_or(Response::Gone)),
-        }
-    }
-}
-
-impl Client {
-    fn ask(&self, request: Request) -> Ask<'_> {
-        let request = Some(request);
-        Ask {
-            hub: &self.hub,
-            request,
-        }
+        })
+        .await
     }
 
     /// Lets virtual time pass.
@@ -483,6 +442,25 @@ impl Client {
                 Err(Fail::InDoubt)
             }
         }
+    }
+
+    /// Waits for the acknowledgement of `commit`, if there is one.
+    pub async fn confirm(&self, session: &Rc<Session>, commit: Option<Commit>) -> Result<(), Fail> {
+        match commit {
+            Some(commit) => self.acknowledged(session, commit).await.map(drop),
+            None => Ok(()),
+        }
+    }
+
+    /// The table `name`, if `txn` sees one.
+    pub async fn find_table(
+        &self,
+        session: &Rc<Session>,
+        txn: &Txn,
+        name: &str,
+    ) -> Result<Option<Arc<Table>>, Fail> {
+        self.step(session, |engine| engine.table_in(txn, name))
+            .await
     }
 
     /// Pages of one extent for a scan, all of them.

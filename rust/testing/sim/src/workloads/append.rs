@@ -9,7 +9,7 @@ use aurora_page::{DataType, Value};
 
 use super::graph::{History, Transaction};
 use super::{
-    client, first, get, get_to_change, int, level, make_table, read_mode, rows, schema, table,
+    client, first, get, get_to_change, int, level, make_table, read_mode, rows, table, upsert,
 };
 use crate::database::session::{Client, Fail, Hub, Session, Task};
 
@@ -30,26 +30,18 @@ type Shared = Rc<RefCell<State>>;
 pub(super) fn start(hub: &Rc<Hub>) -> Vec<Task> {
     let shared = Shared::default();
     let seen = shared.clone();
-    let verify = move |client: Client, session: Rc<Session>| {
-        let seen = seen.clone();
-        async move { verify(&client, &session, &seen).await }
-    };
+    let verify =
+        async move |client: &Client, session: &Rc<Session>| verify(client, session, &seen).await;
     let mut tasks = vec![first(hub, setup, verify)];
-    for number in 1..=5 {
-        let shared = shared.clone();
-        tasks.push(client(hub, number, move |client| {
-            let shared = shared.clone();
-            async move { transaction(&client, &shared).await }
-        }));
-    }
+    let work = async move |client: &Client| transaction(client, &shared).await;
+    tasks.extend((1..=5).map(|number| client(hub, number, work.clone())));
     tasks
 }
 
-async fn setup(client: Client, session: Rc<Session>) -> Result<(), Fail> {
+async fn setup(client: &Client, session: &Rc<Session>) -> Result<(), Fail> {
     let columns = [("list", DataType::Text)];
-    make_table(&client, &session, "lists", schema(&columns))
-        .await
-        .map(drop)
+    make_table(client, session, "lists", &columns).await?;
+    Ok(())
 }
 
 fn parse(row: Option<&Vec<Value>>) -> Vec<i64> {
@@ -144,11 +136,8 @@ async fn run(
                 value
             };
             list.push(value);
-            client
-                .step(session, |engine| {
-                    engine.upsert(&mut txn, &lists, vec![Value::Int(key), show(&list)])
-                })
-                .await?;
+            let row = vec![Value::Int(key), show(&list)];
+            upsert(client, session, &mut txn, &lists, row).await?;
         }
         if client.chance(300) {
             client.pause(100, 60_000).await;

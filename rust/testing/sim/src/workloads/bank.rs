@@ -2,12 +2,12 @@
 
 use std::rc::Rc;
 
-use aurora_engine::{IndexSpec, Mode, TableSpec, Txn};
+use aurora_engine::{IndexSpec, TableSpec, Txn};
 use aurora_page::{DataType, Value};
 
 use super::{
-    client, first, get_to_change, int, level, make_table_with, read_mode, rows, rows_by_index,
-    schema, set, table,
+    clients, first, get_to_change, int, level, make_table_with, populate, read_mode, rows,
+    rows_by_index, schema, set, table,
 };
 use crate::database::session::{Client, Fail, Hub, Session, Task};
 
@@ -15,39 +15,24 @@ const ACCOUNTS: i64 = 12;
 const EACH: i64 = 1000;
 
 pub(super) fn start(hub: &Rc<Hub>) -> Vec<Task> {
-    let mut tasks = vec![first(hub, setup, |c, s| async move { look(&c, &s).await })];
-    for number in 1..=5 {
-        tasks.push(client(hub, number, move |client| async move {
-            let session = client.session().await;
-            let done = match client.chance(250) {
-                true => look(&client, &session).await,
-                false => transfer(&client, &session).await,
-            };
-            if let Err(Fail::Refused(error)) = done {
-                client.fail(format!("bank: refused: {error}"));
-            }
-        }));
-    }
+    let mut tasks = vec![first(hub, setup, look)];
+    let work = async |client: &Client, session: &Rc<Session>| match client.chance(250) {
+        true => look(client, session).await,
+        false => transfer(client, session).await,
+    };
+    tasks.extend(clients(hub, 1..=5, "bank", work));
     tasks
 }
 
-pub(super) async fn setup(client: Client, session: Rc<Session>) -> Result<(), Fail> {
+pub(super) async fn setup(client: &Client, session: &Rc<Session>) -> Result<(), Fail> {
     let by_balance = IndexSpec::by("by_balance", &[(1, false)], false);
     let spec = TableSpec {
         indexes: vec![by_balance],
         ..TableSpec::new(schema(&[("balance", DataType::Int64)]))
     };
-    let table = make_table_with(&client, &session, "bank", spec).await?;
-    let mut txn = client.begin(&session, Mode::ReadWrite).await?;
-    for id in 0..ACCOUNTS {
-        let row = vec![Value::Int(id), Value::Int(EACH)];
-        client
-            .step(&session, |engine| {
-                engine.upsert(&mut txn, &table, row.clone())
-            })
-            .await?;
-    }
-    client.commit(&session, &mut txn, None).await.map(drop)
+    let table = make_table_with(client, session, "bank", spec).await?;
+    let row = |id| vec![Value::Int(id), Value::Int(EACH)];
+    populate(client, session, &table, (0..ACCOUNTS).map(row)).await
 }
 
 pub(super) async fn transfer(client: &Client, session: &Rc<Session>) -> Result<(), Fail> {
@@ -69,24 +54,9 @@ pub(super) async fn transfer(client: &Client, session: &Rc<Session>) -> Result<(
         return Ok(());
     }
     let amount = client.below(100) as i64;
-    set(
-        client,
-        session,
-        &mut txn,
-        &bank,
-        from,
-        Value::Int(balances[0] - amount),
-    )
-    .await?;
-    set(
-        client,
-        session,
-        &mut txn,
-        &bank,
-        to,
-        Value::Int(balances[1] + amount),
-    )
-    .await?;
+    for (id, balance) in [(from, balances[0] - amount), (to, balances[1] + amount)] {
+        set(client, session, &mut txn, &bank, id, Value::Int(balance)).await?;
+    }
     client.commit(session, &mut txn, None).await.map(drop)
 }
 

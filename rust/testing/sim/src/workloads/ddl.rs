@@ -9,7 +9,7 @@ use std::rc::Rc;
 use aurora_engine::{EngineError, Mode};
 use aurora_page::{DataType, Value};
 
-use super::{client, first, int, make_table, rows, schema};
+use super::{check_refusal, client, first, int, make_table, rows, schema, upsert};
 use crate::database::session::{Client, Fail, Hub, Session, Task};
 
 const TABLES: u64 = 4;
@@ -29,52 +29,33 @@ pub(super) type Tables = Rc<RefCell<BTreeMap<String, Known>>>;
 pub(super) fn start(hub: &Rc<Hub>) -> Vec<Task> {
     let known = Tables::default();
     let seen = known.clone();
-    let verify = move |client: Client, session: Rc<Session>| {
-        let seen = seen.clone();
-        async move { verify(&client, &session, &seen).await }
-    };
+    let verify =
+        async move |client: &Client, session: &Rc<Session>| verify(client, session, &seen).await;
     let mut tasks = vec![first(hub, setup, verify)];
     tasks.extend(clients(hub, &known, 1..=3));
     tasks
 }
 
 /// Each client has tables of its own and knows what should be there; the catalogue and the extents are everybody's.
-pub(super) fn clients(
-    hub: &Rc<Hub>,
-    known: &Tables,
-    numbers: RangeInclusive<u32>,
-) -> impl Iterator<Item = Task> {
+pub(super) fn clients(hub: &Rc<Hub>, known: &Tables, numbers: RangeInclusive<u32>) -> Vec<Task> {
     let known = known.clone();
-    numbers.map(move |number| {
-        let known = known.clone();
-        client(hub, number, move |client| {
-            let known = known.clone();
-            async move {
-                let name = format!("t{number}_{}", client.below(TABLES));
-                let session = client.session().await;
-                let done = match client.below(10) {
-                    0..2 => create(&client, &session, &known, &name).await,
-                    2 => remove(&client, &session, &known, &name).await,
-                    3 => sweep(&client, &session).await,
-                    _ => fill(&client, &session, &known, &name).await,
-                };
-                if let Err(Fail::Refused(error)) = done {
-                    client.fail(format!("ddl: {name}: refused: {error}"));
-                }
-            }
-        })
-    })
+    let work = async move |client: &Client| {
+        let name = format!("t{}_{}", client.number, client.below(TABLES));
+        let session = client.session().await;
+        let done = match client.below(10) {
+            0..2 => create(client, &session, &known, &name).await,
+            2 => remove(client, &session, &known, &name).await,
+            3 => sweep(client, &session).await,
+            _ => fill(client, &session, &known, &name).await,
+        };
+        check_refusal(client, &format!("ddl: {name}"), done);
+    };
+    numbers.map(|n| client(hub, n, work.clone())).collect()
 }
 
-pub(super) async fn setup(client: Client, session: Rc<Session>) -> Result<(), Fail> {
-    make_table(
-        &client,
-        &session,
-        "other",
-        schema(&[("n", DataType::Int64)]),
-    )
-    .await
-    .map(drop)
+pub(super) async fn setup(client: &Client, session: &Rc<Session>) -> Result<(), Fail> {
+    make_table(client, session, "other", &[("n", DataType::Int64)]).await?;
+    Ok(())
 }
 
 async fn create(
@@ -90,19 +71,17 @@ async fn create(
         })
         .await?;
     known.borrow_mut().entry(name.to_owned()).or_default();
-    let entry = |change: &dyn Fn(&mut Known)| {
-        if let Some(entry) = known.borrow_mut().get_mut(name) {
-            change(entry);
-        }
-    };
     let Some(commit) = made.1 else {
         // It was there; whether for good is known once that is durable, by the next write.
         return Ok(());
     };
-    match client.acknowledged(session, commit).await {
-        Ok(_) => entry(&|known| known.exists = Some(true)),
-        Err(Fail::InDoubt) => entry(&|known| known.exists = None),
+    let exists = match client.acknowledged(session, commit).await {
+        Ok(_) => Some(true),
+        Err(Fail::InDoubt) => None,
         Err(fail) => return Err(fail),
+    };
+    if let Some(entry) = known.borrow_mut().get_mut(name) {
+        entry.exists = exists;
     }
     Ok(())
 }
@@ -170,9 +149,7 @@ async fn fill(
     name: &str,
 ) -> Result<(), Fail> {
     let mut txn = client.begin(session, Mode::ReadWrite).await?;
-    let found = client
-        .step(session, |engine| engine.table_in(&txn, name))
-        .await?;
+    let found = client.find_table(session, &txn, name).await?;
     let Some(table) = found else {
         return missing(client, session, known, name);
     };
@@ -180,15 +157,8 @@ async fn fill(
     for _ in 0..client.between(1, 6) {
         let id = client.below(1 << 20) as i64;
         let text = "x".repeat(client.below(120) as usize);
-        client
-            .step(session, |engine| {
-                engine.upsert(
-                    &mut txn,
-                    &table,
-                    vec![Value::Int(id), Value::Text(text.clone())],
-                )
-            })
-            .await?;
+        let row = vec![Value::Int(id), Value::Text(text)];
+        upsert(client, session, &mut txn, &table, row).await?;
         ids.insert(id);
     }
     let done = client.commit(session, &mut txn, None).await;
@@ -213,9 +183,7 @@ pub(super) async fn verify(
     let known: Vec<_> = known.borrow().clone().into_iter().collect();
     for (name, known) in known {
         let mut txn = client.begin(session, Mode::ReadWrite).await?;
-        let found = client
-            .step(session, |engine| engine.table_in(&txn, &name))
-            .await?;
+        let found = client.find_table(session, &txn, &name).await?;
         if known.exists.is_some_and(|exists| exists != found.is_some()) {
             let (expected, got) = (known.exists, found.is_some());
             client.fail(format!(

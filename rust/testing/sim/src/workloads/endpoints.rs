@@ -10,7 +10,7 @@ use aurora_engine::{Isolation, Mode};
 use aurora_page::{DataType, Lsn, Value};
 use aurora_proto::Volume;
 
-use super::{bank, client, first, get, int, make_table, schema, table};
+use super::{allow_read_only, bank, clients, first, get, int, make_table, table, upsert};
 use crate::database::reader_endpoint::{Connection, Endpoint};
 use crate::database::session::{Client, Fail, Hub, Session, Task};
 use crate::injected_bug::InjectedBug;
@@ -20,7 +20,7 @@ use crate::managed::Occurrence;
 const HEAD: i64 = 0;
 
 /// What a session has been shown. It outlives writers and their processes.
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct Shown {
     /// What the session goes by.
     lsn: Cell<Lsn>,
@@ -29,45 +29,28 @@ struct Shown {
 }
 
 pub(super) fn start(hub: &Rc<Hub>) -> Vec<Task> {
-    let verify =
-        |client: Client, session: Rc<Session>| async move { bank::look(&client, &session).await };
-    let mut tasks = vec![first(hub, setup, verify)];
-    tasks.push(client(hub, 1, |client| async move {
-        let session = client.session().await;
-        judge(&client, bank::transfer(&client, &session).await);
-    }));
-    tasks.push(client(hub, 2, |client| async move {
-        let session = client.session().await;
-        judge(&client, append(&client, &session).await);
-    }));
-    let endpoint = Rc::new(Endpoint::default());
-    for number in 3..=6 {
-        let (endpoint, shown) = (endpoint.clone(), Rc::new(Shown::default()));
-        tasks.push(client(hub, number, move |client| {
-            let (endpoint, shown) = (endpoint.clone(), shown.clone());
-            async move {
-                let session = client.session().await;
-                let reader = session.by(endpoint.pick(&client, &session));
-                judge(&client, view(&client, &reader, &shown).await);
-            }
-        }));
-    }
+    let mut tasks = vec![first(hub, setup, bank::look)];
+    let write = async |client: &Client, session: &Rc<Session>| {
+        allow_read_only(match client.number {
+            1 => bank::transfer(client, session).await,
+            _ => append(client, session).await,
+        })
+    };
+    tasks.extend(clients(hub, 1..=2, "endpoints", write));
+    // Each reader has its own copy of `shown`.
+    let (endpoint, shown) = (Rc::new(Endpoint::default()), Shown::default());
+    let work = async move |client: &Client, session: &Rc<Session>| {
+        let reader = session.by(endpoint.pick(client, session));
+        allow_read_only(view(client, &reader, &shown).await)
+    };
+    tasks.extend(clients(hub, 3..=6, "endpoints", work));
     tasks
 }
 
-fn judge(client: &Client, done: Result<(), Fail>) {
-    match done {
-        // A writer that has just been replaced says so.
-        Err(Fail::Refused(aurora_engine::EngineError::ReadOnlyInstance { .. })) => {}
-        Err(Fail::Refused(error)) => client.fail(format!("endpoints: refused: {error}")),
-        _ => {}
-    }
-}
-
-async fn setup(client: Client, session: Rc<Session>) -> Result<(), Fail> {
-    bank::setup(client.clone(), session.clone()).await?;
+async fn setup(client: &Client, session: &Rc<Session>) -> Result<(), Fail> {
+    bank::setup(client, session).await?;
     let columns = [("length", DataType::Int64), ("body", DataType::Bytes)];
-    let made = make_table(&client, &session, "journal", schema(&columns));
+    let made = make_table(client, session, "journal", &columns);
     made.await.map(drop)
 }
 
@@ -84,11 +67,7 @@ async fn append(client: &Client, session: &Rc<Session>) -> Result<(), Fail> {
     for (id, bytes) in [(HEAD, 0), (length, bytes as usize)] {
         let body = Value::Bytes(vec![length as u8; bytes]);
         let row = vec![Value::Int(id), Value::Int(length), body];
-        client
-            .step(session, |engine| {
-                engine.upsert(&mut txn, &journal, row.clone())
-            })
-            .await?;
+        upsert(client, session, &mut txn, &journal, row).await?;
     }
     client.commit(session, &mut txn, None).await.map(drop)
 }

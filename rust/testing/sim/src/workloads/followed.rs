@@ -6,7 +6,7 @@ use std::rc::Rc;
 
 use aurora_engine::{Isolation, Mode};
 
-use super::{client, ddl, first, load, rows};
+use super::{clients, ddl, first, load, rows};
 use crate::database::session::{Client, Fail, Hub, Session, Task};
 
 /// Clients whose tables come and go, and those who read, by their numbers: the first ones load.
@@ -16,24 +16,14 @@ const READERS: std::ops::RangeInclusive<u32> = 11..=12;
 pub(super) fn start(hub: &Rc<Hub>) -> Vec<Task> {
     let (loaded, made) = (load::Shared::default(), ddl::Tables::default());
     let (seen_loaded, seen_made) = (loaded.clone(), made.clone());
-    let verify = move |client: Client, session: Rc<Session>| {
-        let (loaded, made) = (seen_loaded.clone(), seen_made.clone());
-        async move {
-            load::verify(&client, &session, &loaded).await?;
-            ddl::verify(&client, &session, &made).await
-        }
+    let verify = async move |client: &Client, session: &Rc<Session>| {
+        load::verify(client, session, &seen_loaded).await?;
+        ddl::verify(client, session, &seen_made).await
     };
     let mut tasks = vec![first(hub, ddl::setup, verify)];
     tasks.extend(load::clients(hub, &loaded));
     tasks.extend(ddl::clients(hub, &made, MAKERS));
-    tasks.extend(READERS.map(|number| {
-        client(hub, number, |client| async move {
-            let session = client.session().await;
-            if let Err(Fail::Refused(error)) = compare(&client, &session).await {
-                client.fail(format!("followed: refused: {error}"));
-            }
-        })
-    }));
+    tasks.extend(clients(hub, READERS, "followed", compare));
     tasks
 }
 

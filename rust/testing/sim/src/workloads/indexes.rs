@@ -9,7 +9,10 @@ use std::sync::Arc;
 use aurora_engine::{EngineError, IndexSpec, Isolation, Mode, RangeSpec, Table, TableSpec, Txn};
 use aurora_page::{DataType, Value};
 
-use super::{client, first, int, level, make_table_with, read_mode, rows, schema, table};
+use super::{
+    check_refusal, client, clients, first, index_rows, int, level, make_table_with, read_mode,
+    rows, schema, table,
+};
 use crate::database::session::{Client, Fail, Hub, Session, Task};
 
 /// Keys in use, and values that may be in only one row each.
@@ -21,51 +24,42 @@ const UNIQUE: &str = "by_tag";
 const BUILT: &str = "by_owner";
 
 pub(super) fn start(hub: &Rc<Hub>) -> Vec<Task> {
-    let verify = |client: Client, session: Rc<Session>| async move {
-        let txn = client.begin(&session, Mode::ReadWrite).await?;
-        look(&client, &session, &txn).await.map(drop)
+    let verify = async |client: &Client, session: &Rc<Session>| {
+        let txn = client.begin(session, Mode::ReadWrite).await?;
+        look(client, session, &txn).await.map(drop)
     };
     let mut tasks = vec![first(hub, setup, verify)];
-    for number in 1..=4 {
-        tasks.push(client(hub, number, move |client| async move {
-            let session = client.session().await;
-            let done = match client.chance(200) {
-                true => read(&client, &session).await,
-                false => write(&client, &session).await,
-            };
-            allow(&client, done);
-        }));
-    }
-    tasks.push(client(hub, 5, |client| async move {
+    let work = async |client: &Client, session: &Rc<Session>| {
+        allow(match client.chance(200) {
+            true => read(client, session).await,
+            false => write(client, session).await,
+        })
+    };
+    tasks.extend(clients(hub, 1..=4, "indexes", work));
+    tasks.push(client(hub, 5, async |client| {
         let session = client.session().await;
-        let built = build(&client, &session).await;
-        allow(&client, built);
+        check_refusal(client, "indexes", allow(build(client, &session).await));
         client.pause(50_000, 3_000_000).await;
     }));
     tasks
 }
 
 /// What clients must reckon with: two want one value, and the index that is built comes and goes.
-fn allow(client: &Client, done: Result<(), Fail>) {
+fn allow(done: Result<(), Fail>) -> Result<(), Fail> {
     match done {
-        Err(Fail::Refused(EngineError::DuplicateKey { index, .. })) if index.is_some() => {}
-        Err(Fail::Refused(EngineError::UnknownIndex { index, .. })) if index == BUILT => {}
-        Err(Fail::Refused(error)) => client.fail(format!("indexes: refused: {error}")),
-        _ => {}
+        Err(Fail::Refused(EngineError::DuplicateKey { index, .. })) if index.is_some() => Ok(()),
+        Err(Fail::Refused(EngineError::UnknownIndex { index, .. })) if index == BUILT => Ok(()),
+        done => done,
     }
 }
 
-fn index(name: &str, columns: &[(u16, bool)], unique: bool) -> IndexSpec {
-    IndexSpec::by(name, columns, unique)
-}
-
-async fn setup(client: Client, session: Rc<Session>) -> Result<(), Fail> {
+async fn setup(client: &Client, session: &Rc<Session>) -> Result<(), Fail> {
     let columns = [("owner", DataType::Int64), ("tag", DataType::Int64)];
     let spec = TableSpec {
-        indexes: vec![index(UNIQUE, &[(2, false)], true)],
+        indexes: vec![IndexSpec::by(UNIQUE, &[(2, false)], true)],
         ..TableSpec::new(schema(&columns))
     };
-    make_table_with(&client, &session, "items", spec)
+    make_table_with(client, session, "items", spec)
         .await
         .map(drop)
 }
@@ -150,24 +144,12 @@ async fn compare(
                 engine.index_range(txn, items, &index, RangeSpec::default())
             })
             .await;
-        let mut cursor = match opened {
+        let cursor = match opened {
             // It is not there at this snapshot, or not ready.
             Err(Fail::Refused(EngineError::UnknownIndex { .. })) if name == BUILT => continue,
             opened => opened?,
         };
-        let mut found = Vec::new();
-        while let Some(block) = client
-            .step(session, |engine| match cursor.next_rows(engine, txn)? {
-                Some(rows) => {
-                    let values = rows.iter().map(|row| row.values());
-                    values.collect::<Result<Vec<_>, _>>().map(Some)
-                }
-                None => Ok(None),
-            })
-            .await?
-        {
-            found.extend(block);
-        }
+        let found = index_rows(client, session, txn, cursor).await?;
         let mut expected = all.clone();
         let descends = name == BUILT;
         expected.sort_by_key(|row| match descends {
@@ -196,7 +178,7 @@ async fn build(client: &Client, session: &Rc<Session>) -> Result<(), Fail> {
     if items.index(BUILT).is_some() {
         return drop_built(client, session, &items).await;
     }
-    let spec = index(BUILT, &[(1, false), (2, true)], false);
+    let spec = IndexSpec::by(BUILT, &[(1, false), (2, true)], false);
     let begun = client
         .step(session, |engine| engine.begin_index(&items, &spec, now()))
         .await;
@@ -223,10 +205,7 @@ async fn build(client: &Client, session: &Rc<Session>) -> Result<(), Fail> {
                 "gives up a build after {} rows",
                 progress.rows
             ));
-            if let Some(commit) = commit {
-                client.acknowledged(session, commit).await?;
-            }
-            return Ok(());
+            return client.confirm(session, commit).await;
         }
         client.pause(100, 60_000).await;
     }
@@ -234,10 +213,7 @@ async fn build(client: &Client, session: &Rc<Session>) -> Result<(), Fail> {
         .step(session, |engine| engine.finish_index(&build, now()))
         .await?;
     client.note(format_args!("has built an index"));
-    if let Some(commit) = commit {
-        client.acknowledged(session, commit).await?;
-    }
-    Ok(())
+    client.confirm(session, commit).await
 }
 
 async fn drop_built(
@@ -250,8 +226,5 @@ async fn drop_built(
             engine.drop_index(items, BUILT, client.now_us(session))
         })
         .await?;
-    if let Some(commit) = dropped {
-        client.acknowledged(session, commit).await?;
-    }
-    Ok(())
+    client.confirm(session, dropped).await
 }

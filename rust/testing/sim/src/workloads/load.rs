@@ -12,7 +12,7 @@ use std::sync::Arc;
 use aurora_engine::{EngineError, Load, Mode, Table};
 use aurora_page::{DataType, Value};
 
-use super::{client, first, int, make_table, rows, schema, table};
+use super::{first, make_table, note_seeds, rows, seeds, table};
 use crate::database::session::{Client, Fail, Hub, Session, Task};
 
 /// Loaders; each has tables of its own.
@@ -59,41 +59,36 @@ pub(super) fn start(hub: &Rc<Hub>) -> Vec<Task> {
 /// The same clients, for who wants to know what there is.
 pub(super) fn start_with(hub: &Rc<Hub>, known: &Shared) -> Vec<Task> {
     let seen = known.clone();
-    let verify = move |client: Client, session: Rc<Session>| {
-        let seen = seen.clone();
-        async move { verify(&client, &session, &seen).await }
-    };
-    let mut tasks = vec![first(hub, |_, _| async { Ok(()) }, verify)];
+    let verify =
+        async move |client: &Client, session: &Rc<Session>| verify(client, session, &seen).await;
+    let mut tasks = vec![first(hub, async |_, _| Ok(()), verify)];
     tasks.extend(clients(hub, known));
     tasks
 }
 
 /// Those who load, and one who changes rows.
-pub(super) fn clients(hub: &Rc<Hub>, known: &Shared) -> impl Iterator<Item = Task> {
+pub(super) fn clients(hub: &Rc<Hub>, known: &Shared) -> Vec<Task> {
     let known = known.clone();
-    (1..=LOADERS + 1).map(move |number| {
-        let known = known.clone();
-        client(hub, number, move |client| {
-            let known = known.clone();
-            async move {
-                let session = client.session().await;
-                let done = match number {
-                    1..=LOADERS => act(&client, &session, &known, number).await,
-                    _ => change(&client, &session, &known).await,
-                };
-                match done {
-                    Ok(()) | Err(Fail::Gone | Fail::InDoubt | Fail::Retry(_) | Fail::TooOld) => {}
-                    // Rows came into an empty table, or the table went, while it was being loaded.
-                    Err(Fail::Refused(
-                        EngineError::TableNotEmpty { .. }
-                        | EngineError::TableDropped { .. }
-                        | EngineError::UnknownTable { .. },
-                    )) => {}
-                    Err(Fail::Refused(error)) => client.fail(format!("load: refused: {error}")),
-                }
+    super::clients(
+        hub,
+        1..=LOADERS + 1,
+        "load",
+        async move |client, session| {
+            let done = match client.number {
+                1..=LOADERS => act(client, session, &known).await,
+                _ => change(client, session, &known).await,
+            };
+            match done {
+                // Rows came into an empty table, or the table went, while it was being loaded.
+                Err(Fail::Refused(
+                    EngineError::TableNotEmpty { .. }
+                    | EngineError::TableDropped { .. }
+                    | EngineError::UnknownTable { .. },
+                )) => Ok(()),
+                done => done,
             }
-        })
-    })
+        },
+    )
 }
 
 /// Looks at every table.
@@ -109,20 +104,10 @@ pub(super) async fn verify(
 }
 
 /// What a loader does next: something with one of its tables, or with a new one.
-async fn act(
-    client: &Client,
-    session: &Rc<Session>,
-    known: &Shared,
-    number: u32,
-) -> Result<(), Fail> {
-    let own = format!("load{number}_");
-    let names: Vec<String> = known
-        .borrow()
-        .tables
-        .keys()
-        .filter(|name| name.starts_with(&own))
-        .cloned()
-        .collect();
+async fn act(client: &Client, session: &Rc<Session>, known: &Shared) -> Result<(), Fail> {
+    let own = format!("load{}_", client.number);
+    let mut names = Known::names(known);
+    names.retain(|name| name.starts_with(&own));
     let chosen = names.get(client.below(names.len() as u64) as usize);
     match (chosen, client.below(10)) {
         (Some(name), 0) if names.len() >= TABLES => drop_table(client, session, known, name).await,
@@ -137,7 +122,7 @@ async fn act(
             };
             let name = format!("{own}{count}");
             let columns = [("seed", DataType::Int64), ("body", DataType::Bytes)];
-            make_table(client, session, &name, schema(&columns)).await?;
+            make_table(client, session, &name, &columns).await?;
             let empty = Contents {
                 whole: vec![Rows::new()],
                 odd: BTreeMap::new(),
@@ -160,10 +145,7 @@ async fn drop_table(
             engine.drop_table(name, client.now_us(session))
         })
         .await?;
-    if let Some(commit) = dropped {
-        client.acknowledged(session, commit).await?;
-    }
-    Ok(())
+    client.confirm(session, dropped).await
 }
 
 /// What the seed of a version says its value is: some are longer than a page.
@@ -239,13 +221,8 @@ async fn fill_and_link(
     };
     let stored = match &txn {
         Some(txn) => {
-            seeds(
-                client,
-                session,
-                rows(client, session, txn, table).await?,
-                txn.snapshot(),
-            )
-            .await?
+            let all = rows(client, session, txn, table).await?;
+            seeds(client, session, (all, txn.snapshot()), ("load", body)).await?
         }
         None => Rows::new(),
     };
@@ -329,39 +306,6 @@ async fn link(
     Ok(())
 }
 
-/// The versions of rows, each with the value that belongs to it.
-async fn seeds(
-    client: &Client,
-    session: &Rc<Session>,
-    rows: Vec<Vec<Value>>,
-    at: aurora_page::Lsn,
-) -> Result<Rows, Fail> {
-    let mut found = Rows::new();
-    for row in rows {
-        let (id, seed) = (int(&row, 0), int(&row, 1));
-        let value = match row.get(2) {
-            Some(Value::Bytes(bytes)) => bytes.clone(),
-            Some(Value::Overflow(reference)) => {
-                client
-                    .step(session, |engine| engine.read_overflow(at, *reference))
-                    .await?
-            }
-            other => {
-                client.fail(format!("load: row {id} at {at} holds {other:?}"));
-                continue;
-            }
-        };
-        if value != body(id, seed) {
-            let len = value.len();
-            client.fail(format!(
-                "load: row {id} of version {seed} at {at} has {len} bytes that are not its own"
-            ));
-        }
-        found.insert(id, seed);
-    }
-    Ok(found)
-}
-
 /// Rows with odd keys come, change and go by transactions, whatever is loaded meanwhile.
 async fn change(client: &Client, session: &Rc<Session>, known: &Shared) -> Result<(), Fail> {
     let names = Known::names(known);
@@ -369,9 +313,7 @@ async fn change(client: &Client, session: &Rc<Session>, known: &Shared) -> Resul
         return Ok(());
     };
     let mut txn = client.begin(session, Mode::ReadWrite).await?;
-    let found = client
-        .step(session, |engine| engine.table_in(&txn, name))
-        .await?;
+    let found = client.find_table(session, &txn, name).await?;
     // Dropped a moment ago.
     let Some(table) = found else { return Ok(()) };
     let mut after = BTreeMap::new();
@@ -395,14 +337,7 @@ async fn change(client: &Client, session: &Rc<Session>, known: &Shared) -> Resul
     let Some(contents) = known.tables.get_mut(name) else {
         return Ok(());
     };
-    for (id, seed) in after {
-        let may_be = contents.odd.entry(id).or_insert_with(|| vec![0]);
-        match &done {
-            Ok(_) => *may_be = vec![seed],
-            Err(Fail::InDoubt) => may_be.push(seed),
-            Err(_) => {}
-        }
-    }
+    note_seeds(&mut contents.odd, after, &done);
     done.map(drop)
 }
 
@@ -418,7 +353,7 @@ async fn look(
     let at = txn.snapshot();
     let table = table(client, session, &txn, name).await?;
     let all = rows(client, session, &txn, &table).await?;
-    let found = seeds(client, session, all, at).await?;
+    let found = seeds(client, session, (all, at), ("load", body)).await?;
     client.commit(session, &mut txn, None).await?;
     let (even, odd): (Rows, Rows) = found.into_iter().partition(|(id, _)| id % 2 == 0);
     let mut known = known.borrow_mut();

@@ -19,12 +19,16 @@ mod scans;
 mod snapshots;
 mod undo;
 
-use std::future::Future;
+use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
 use std::rc::Rc;
 use std::sync::Arc;
 
-use aurora_engine::{Isolation, LockWaiting, Mode, RangeSpec, Table, TableSpec, Txn};
-use aurora_page::{Column, DataType, KeyPart, Schema, Value};
+use aurora_engine::{
+    Attempt, Commit, EngineError, IndexCursor, Isolation, LockWaiting, Mode, RangeSpec, RowView,
+    Table, TableSpec, Txn,
+};
+use aurora_page::{Column, DataType, KeyPart, Lsn, Schema, Value};
 
 use crate::database::session::{Client, Fail, Hub, Session, Task};
 
@@ -112,11 +116,7 @@ impl Workload {
 }
 
 /// A client that begins once the setup is done, and does its work until the world ends.
-fn client<F: Future<Output = ()> + 'static>(
-    hub: &Rc<Hub>,
-    number: u32,
-    work: impl Fn(Client) -> F + 'static,
-) -> Task {
+fn client(hub: &Rc<Hub>, number: u32, work: impl AsyncFn(&Client) + 'static) -> Task {
     let client = Client {
         hub: hub.clone(),
         number,
@@ -124,20 +124,45 @@ fn client<F: Future<Output = ()> + 'static>(
     Box::pin(async move {
         client.when_ready().await;
         while !client.ending() {
-            work(client.clone()).await;
+            work(&client).await;
             client.pause(5_000, 150_000).await;
         }
     })
 }
 
-/// The first client: makes what the others need, and waits for the end to look at everything once more.
-fn first<
-    F: Future<Output = Result<(), Fail>> + 'static,
-    G: Future<Output = Result<(), Fail>> + 'static,
->(
+/// A [`client`] for each of `numbers`, which does `work` in the newest session. A refusal fails the workload `name`.
+fn clients(
     hub: &Rc<Hub>,
-    setup: impl Fn(Client, Rc<Session>) -> F + 'static,
-    verify: impl Fn(Client, Rc<Session>) -> G + 'static,
+    numbers: RangeInclusive<u32>,
+    name: &'static str,
+    work: impl AsyncFn(&Client, &Rc<Session>) -> Result<(), Fail> + Clone + 'static,
+) -> Vec<Task> {
+    let turn = async move |client: &Client| {
+        let session = client.session().await;
+        check_refusal(client, name, work(client, &session).await);
+    };
+    numbers.map(|n| client(hub, n, turn.clone())).collect()
+}
+
+fn check_refusal(client: &Client, name: &str, done: Result<(), Fail>) {
+    if let Err(Fail::Refused(error)) = done {
+        client.fail(format!("{name}: refused: {error}"));
+    }
+}
+
+/// Accepts the refusal of an instance that is not the writer, or is no longer.
+fn allow_read_only(done: Result<(), Fail>) -> Result<(), Fail> {
+    match done {
+        Err(Fail::Refused(EngineError::ReadOnlyInstance { .. })) => Ok(()),
+        done => done,
+    }
+}
+
+/// The first client: makes what the others need, and waits for the end to look at everything once more.
+fn first(
+    hub: &Rc<Hub>,
+    setup: impl AsyncFn(&Client, &Rc<Session>) -> Result<(), Fail> + 'static,
+    verify: impl AsyncFn(&Client, &Rc<Session>) -> Result<(), Fail> + 'static,
 ) -> Task {
     let client = Client {
         hub: hub.clone(),
@@ -154,7 +179,7 @@ fn first<
                 {
                     client.durable(&session, commit.lsn).await?;
                 }
-                setup(client.clone(), session.clone()).await
+                setup(&client, &session).await
             };
             match done.await {
                 Ok(()) => break,
@@ -176,7 +201,7 @@ fn first<
             }
             let session = client.session().await;
             let done = async {
-                verify(client.clone(), session.clone()).await?;
+                verify(&client, &session).await?;
                 list_extents(&client, &session).await
             };
             match done.await {
@@ -238,9 +263,9 @@ async fn make_table(
     client: &Client,
     session: &Rc<Session>,
     name: &str,
-    schema: Schema,
+    columns: &[(&str, DataType)],
 ) -> Result<Arc<Table>, Fail> {
-    make_table_with(client, session, name, TableSpec::new(schema)).await
+    make_table_with(client, session, name, TableSpec::new(schema(columns))).await
 }
 
 /// The same with indexes.
@@ -266,6 +291,104 @@ async fn make_table_with(
     Ok(table)
 }
 
+/// Commits `rows` to `table` in one transaction.
+async fn populate(
+    client: &Client,
+    session: &Rc<Session>,
+    table: &Arc<Table>,
+    rows: impl Iterator<Item = Vec<Value>>,
+) -> Result<(), Fail> {
+    let mut txn = client.begin(session, Mode::ReadWrite).await?;
+    for row in rows {
+        upsert(client, session, &mut txn, table, row).await?;
+    }
+    client.commit(session, &mut txn, None).await.map(drop)
+}
+
+async fn upsert(
+    client: &Client,
+    session: &Rc<Session>,
+    txn: &mut Txn,
+    table: &Arc<Table>,
+    row: Vec<Value>,
+) -> Result<(), Fail> {
+    client
+        .step(session, |engine| engine.upsert(txn, table, row.clone()))
+        .await
+}
+
+fn values(rows: Vec<RowView>) -> Attempt<Vec<Vec<Value>>> {
+    rows.iter().map(RowView::values).collect()
+}
+
+/// The remaining rows of `cursor`.
+async fn index_rows(
+    client: &Client,
+    session: &Rc<Session>,
+    txn: &Txn,
+    mut cursor: IndexCursor,
+) -> Result<Vec<Vec<Value>>, Fail> {
+    let mut all = Vec::new();
+    while let Some(block) = client
+        .step(session, |engine| {
+            cursor.next_rows(engine, txn)?.map(values).transpose()
+        })
+        .await?
+    {
+        all.extend(block);
+    }
+    Ok(all)
+}
+
+/// The seed of each of `rows` (id, seed, body), by id. Checks that its body is the one that `body` gives for the two.
+async fn seeds(
+    client: &Client,
+    session: &Rc<Session>,
+    (rows, at): (Vec<Vec<Value>>, Lsn),
+    (name, body): (&str, fn(i64, i64) -> Vec<u8>),
+) -> Result<BTreeMap<i64, i64>, Fail> {
+    let mut found = BTreeMap::new();
+    for row in rows {
+        let (id, seed) = (int(&row, 0), int(&row, 1));
+        let value = match row.get(2) {
+            Some(Value::Bytes(bytes)) => bytes.clone(),
+            Some(Value::Overflow(reference)) => {
+                client
+                    .step(session, |engine| engine.read_overflow(at, *reference))
+                    .await?
+            }
+            other => {
+                client.fail(format!("{name}: row {id} at {at} holds {other:?}"));
+                continue;
+            }
+        };
+        if value != body(id, seed) {
+            let len = value.len();
+            client.fail(format!(
+                "{name}: row {id} of version {seed} at {at} has {len} bytes that are not its own"
+            ));
+        }
+        found.insert(id, seed);
+    }
+    Ok(found)
+}
+
+/// Updates the seeds that each row may have, after a commit that wrote `written` has ended with `done`. Seed 0 is no row.
+fn note_seeds(
+    known: &mut BTreeMap<i64, Vec<i64>>,
+    written: BTreeMap<i64, i64>,
+    done: &Result<Commit, Fail>,
+) {
+    for (id, seed) in written {
+        let may_be = known.entry(id).or_insert_with(|| vec![0]);
+        match done {
+            Ok(_) => *may_be = vec![seed],
+            Err(Fail::InDoubt) => may_be.push(seed),
+            Err(_) => {}
+        }
+    }
+}
+
 /// A table that must be there.
 async fn table(
     client: &Client,
@@ -273,9 +396,7 @@ async fn table(
     txn: &Txn,
     name: &str,
 ) -> Result<Arc<Table>, Fail> {
-    let found = client
-        .step(session, |engine| engine.table_in(txn, name))
-        .await?;
+    let found = client.find_table(session, txn, name).await?;
     if found.is_none() {
         let at = txn.snapshot();
         client.fail(format!("[10] table {name} is not there at {at}"));
@@ -354,13 +475,7 @@ async fn rows(
     loop {
         let block = client
             .step(session, |engine| match cursor.next_block(engine)? {
-                Some(block) => {
-                    let rows = block.rows()?;
-                    rows.iter()
-                        .map(|row| row.values())
-                        .collect::<Result<Vec<_>, _>>()
-                        .map(Some)
-                }
+                Some(block) => values(block.rows()?).map(Some),
                 None => Ok(None),
             })
             .await?;
@@ -382,26 +497,12 @@ async fn rows_by_index(
         client.fail(format!("[10] an index of table {} is gone", table.name));
         return Err(Fail::Gone);
     };
-    let mut cursor = client
+    let cursor = client
         .step(session, |engine| {
             engine.index_range(txn, table, &index, RangeSpec::default())
         })
         .await?;
-    let mut all = Vec::new();
-    loop {
-        let block = client
-            .step(session, |engine| match cursor.next_rows(engine, txn)? {
-                Some(rows) => {
-                    let values = rows.iter().map(|row| row.values());
-                    values.collect::<Result<Vec<_>, _>>().map(Some)
-                }
-                None => Ok(None),
-            })
-            .await?;
-        let Some(block) = block else { break };
-        all.extend(block);
-    }
-    Ok(all)
+    index_rows(client, session, txn, cursor).await
 }
 
 /// Changes one column of one row.

@@ -1,14 +1,14 @@
 //! Counters. Each increment carries a token; where its outcome is unknown, the token tells. In the end each counter is the number
 //! of increments that happened, no more and no less.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
 use aurora_engine::{EngineError, Mode};
 use aurora_page::{DataType, Value};
 
-use super::{client, first, get_to_change, int, level, make_table, rows, schema, set, table};
+use super::{client, first, get_to_change, int, level, make_table, populate, rows, set, table};
 use crate::database::session::{Client, Fail, Hub, Session, Task};
 
 const COUNTERS: i64 = 4;
@@ -19,45 +19,31 @@ pub(super) type Counts = Rc<RefCell<BTreeMap<i64, i64>>>;
 pub(super) fn start(hub: &Rc<Hub>) -> Vec<Task> {
     let counts = Counts::default();
     let seen = counts.clone();
-    let verify = move |client: Client, session: Rc<Session>| {
-        let seen = seen.clone();
-        async move { verify(&client, &session, &seen).await }
-    };
+    let verify =
+        async move |client: &Client, session: &Rc<Session>| verify(client, session, &seen).await;
     let mut tasks = vec![first(hub, setup, verify)];
-    for number in 1..=4 {
-        let (counts, turn) = (counts.clone(), Rc::new(RefCell::new(0u64)));
-        tasks.push(client(hub, number, move |client| {
-            let counts = counts.clone();
-            *turn.borrow_mut() += 1;
-            let token = format!("c{number}-{}", turn.borrow());
-            async move { increment(&client, &token, &counts).await }
-        }));
-    }
+    tasks.extend((1..=4).map(|number| incrementer(hub, number, 'c', &counts)));
     tasks
 }
 
-pub(super) async fn setup(client: Client, session: Rc<Session>) -> Result<(), Fail> {
-    let table = make_table(
-        &client,
-        &session,
-        "counters",
-        schema(&[("n", DataType::Int64)]),
-    )
-    .await?;
-    let mut txn = client.begin(&session, Mode::ReadWrite).await?;
-    for id in 0..COUNTERS {
-        let row = vec![Value::Int(id), Value::Int(0)];
-        client
-            .step(&session, |engine| {
-                engine.upsert(&mut txn, &table, row.clone())
-            })
-            .await?;
-    }
-    client.commit(&session, &mut txn, None).await.map(drop)
+/// A client that increments counters. Its tokens start with `prefix`.
+pub(super) fn incrementer(hub: &Rc<Hub>, number: u32, prefix: char, counts: &Counts) -> Task {
+    let (counts, turn) = (counts.clone(), Cell::new(0u64));
+    client(hub, number, async move |client| {
+        turn.set(turn.get() + 1);
+        let token = format!("{prefix}{number}-{}", turn.get());
+        increment(client, &token, &counts).await;
+    })
+}
+
+pub(super) async fn setup(client: &Client, session: &Rc<Session>) -> Result<(), Fail> {
+    let table = make_table(client, session, "counters", &[("n", DataType::Int64)]).await?;
+    let row = |id| vec![Value::Int(id), Value::Int(0)];
+    populate(client, session, &table, (0..COUNTERS).map(row)).await
 }
 
 /// Tries until it has happened, once.
-pub(super) async fn increment(client: &Client, token: &str, counts: &Counts) {
+async fn increment(client: &Client, token: &str, counts: &Counts) {
     let id = client.below(COUNTERS as u64) as i64;
     loop {
         let session = client.session().await;
@@ -96,15 +82,8 @@ async fn attempt(client: &Client, session: &Rc<Session>, id: i64, token: &str) -
     if client.chance(300) {
         client.pause(100, 60_000).await;
     }
-    set(
-        client,
-        session,
-        &mut txn,
-        &table,
-        id,
-        Value::Int(n.wrapping_add(1)),
-    )
-    .await?;
+    let next = Value::Int(n.wrapping_add(1));
+    set(client, session, &mut txn, &table, id, next).await?;
     client
         .commit(session, &mut txn, Some(token))
         .await

@@ -4,13 +4,14 @@
 //! waits until a replica shows that LSN finds it there; increments happen once, by their tokens, whoever writes. Whoever is not
 //! the writer refuses to write.
 
-use std::cell::RefCell;
 use std::rc::Rc;
 
 use aurora_engine::{Isolation, Mode};
 use aurora_page::{DataType, Value};
 
-use super::{bank, client, first, get, int, make_table, register, schema, set, table};
+use super::{
+    allow_read_only, bank, clients, first, get, int, make_table, populate, register, set, table,
+};
 use crate::database::session::{Client, Fail, Hub, Session, Task};
 
 /// Clients that write and read their own rows.
@@ -21,57 +22,23 @@ const LOOKS_MAX: u32 = 40;
 pub(super) fn start(hub: &Rc<Hub>) -> Vec<Task> {
     let counts = register::Counts::default();
     let seen = counts.clone();
-    let verify = move |client: Client, session: Rc<Session>| {
-        let seen = seen.clone();
-        async move {
-            bank::look(&client, &session).await?;
-            register::verify(&client, &session, &seen).await
-        }
+    let verify = async move |client: &Client, session: &Rc<Session>| {
+        bank::look(client, session).await?;
+        register::verify(client, session, &seen).await
     };
     let mut tasks = vec![first(hub, setup, verify)];
-    for number in 1..=3 {
-        tasks.push(client(hub, number, |client| async move {
-            let session = client.session().await;
-            // Somebody has not heard yet who writes.
-            let session = match client.chance(100) {
-                true => anyone(&client, &session),
-                false => session,
-            };
-            judge(&client, bank::transfer(&client, &session).await);
-        }));
-    }
-    for number in 4..=5 {
-        let (counts, turn) = (counts.clone(), Rc::new(RefCell::new(0u64)));
-        tasks.push(client(hub, number, move |client| {
-            let counts = counts.clone();
-            *turn.borrow_mut() += 1;
-            let token = format!("r{number}-{}", turn.borrow());
-            async move { register::increment(&client, &token, &counts).await }
-        }));
-    }
-    for number in 6..=7 {
-        tasks.push(client(hub, number, |client| async move {
-            let session = client.session().await;
-            let reader = anyone(&client, &session);
-            judge(&client, look(&client, &reader).await);
-        }));
-    }
-    for number in 0..OWNERS {
-        tasks.push(client(hub, 8 + number as u32, move |client| async move {
-            let session = client.session().await;
-            judge(&client, read_own(&client, &session, number).await);
-        }));
-    }
+    let work = async |client: &Client, session: &Rc<Session>| {
+        allow_read_only(match client.number {
+            1..=3 if client.chance(100) => bank::transfer(client, &anyone(client, session)).await,
+            1..=3 => bank::transfer(client, session).await,
+            6..=7 => look(client, &anyone(client, session)).await,
+            owner => read_own(client, session, i64::from(owner) - 8).await,
+        })
+    };
+    tasks.extend(clients(hub, 1..=3, "replicas", work));
+    tasks.extend((4..=5).map(|number| register::incrementer(hub, number, 'r', &counts)));
+    tasks.extend(clients(hub, 6..=7 + OWNERS as u32, "replicas", work));
     tasks
-}
-
-fn judge(client: &Client, done: Result<(), Fail>) {
-    match done {
-        // A replica says so.
-        Err(Fail::Refused(aurora_engine::EngineError::ReadOnlyInstance { .. })) => {}
-        Err(Fail::Refused(error)) => client.fail(format!("replicas: refused: {error}")),
-        _ => {}
-    }
 }
 
 /// The same opening by way of one of its members, whoever that is.
@@ -79,21 +46,13 @@ fn anyone(client: &Client, session: &Rc<Session>) -> Rc<Session> {
     session.by(client.below(session.members.count() as u64) as usize)
 }
 
-async fn setup(client: Client, session: Rc<Session>) -> Result<(), Fail> {
-    bank::setup(client.clone(), session.clone()).await?;
-    register::setup(client.clone(), session.clone()).await?;
+async fn setup(client: &Client, session: &Rc<Session>) -> Result<(), Fail> {
+    bank::setup(client, session).await?;
+    register::setup(client, session).await?;
     let columns = [("n", DataType::Int64)];
-    let own = make_table(&client, &session, "own", schema(&columns)).await?;
-    let mut txn = client.begin(&session, Mode::ReadWrite).await?;
-    for id in 0..OWNERS {
-        let row = vec![Value::Int(id), Value::Int(0)];
-        client
-            .step(&session, |engine| {
-                engine.upsert(&mut txn, &own, row.clone())
-            })
-            .await?;
-    }
-    client.commit(&session, &mut txn, None).await.map(drop)
+    let own = make_table(client, session, "own", &columns).await?;
+    let row = |id| vec![Value::Int(id), Value::Int(0)];
+    populate(client, session, &own, (0..OWNERS).map(row)).await
 }
 
 /// Looks at the bank where it is connected, at what is durable there.

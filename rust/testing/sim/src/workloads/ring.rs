@@ -3,51 +3,29 @@
 
 use std::rc::Rc;
 
-use aurora_engine::Mode;
 use aurora_page::{DataType, Value};
 
 use super::{
-    client, first, get_to_change, int, level, make_table, read_mode, rows, schema, set, table,
+    clients, first, get_to_change, int, level, make_table, populate, read_mode, rows, set, table,
 };
 use crate::database::session::{Client, Fail, Hub, Session, Task};
 
 const ROWS: i64 = 40;
 
 pub(super) fn start(hub: &Rc<Hub>) -> Vec<Task> {
-    let mut tasks = vec![first(hub, setup, |c, s| async move { look(&c, &s).await })];
-    for number in 1..=4 {
-        tasks.push(client(hub, number, move |client| async move {
-            let session = client.session().await;
-            let done = match client.chance(250) {
-                true => look(&client, &session).await,
-                false => swap(&client, &session).await,
-            };
-            if let Err(Fail::Refused(error)) = done {
-                client.fail(format!("ring: refused: {error}"));
-            }
-        }));
-    }
+    let mut tasks = vec![first(hub, setup, look)];
+    let work = async |client: &Client, session: &Rc<Session>| match client.chance(250) {
+        true => look(client, session).await,
+        false => swap(client, session).await,
+    };
+    tasks.extend(clients(hub, 1..=4, "ring", work));
     tasks
 }
 
-async fn setup(client: Client, session: Rc<Session>) -> Result<(), Fail> {
-    let table = make_table(
-        &client,
-        &session,
-        "ring",
-        schema(&[("next", DataType::Int64)]),
-    )
-    .await?;
-    let mut txn = client.begin(&session, Mode::ReadWrite).await?;
-    for id in 0..ROWS {
-        let row = vec![Value::Int(id), Value::Int((id + 1) % ROWS)];
-        client
-            .step(&session, |engine| {
-                engine.upsert(&mut txn, &table, row.clone())
-            })
-            .await?;
-    }
-    client.commit(&session, &mut txn, None).await.map(drop)
+async fn setup(client: &Client, session: &Rc<Session>) -> Result<(), Fail> {
+    let table = make_table(client, session, "ring", &[("next", DataType::Int64)]).await?;
+    let row = |id| vec![Value::Int(id), Value::Int((id + 1) % ROWS)];
+    populate(client, session, &table, (0..ROWS).map(row)).await
 }
 
 async fn swap(client: &Client, session: &Rc<Session>) -> Result<(), Fail> {

@@ -12,7 +12,7 @@ use aurora_scan::{Aggregate, AggregateFunction, Counters, Job, Output, Partial, 
 use aurora_store::ScanPage;
 
 use super::load::{self, Known};
-use super::{client, rows};
+use super::{clients, rows};
 use crate::database::session::{Client, Fail, Hub, Session, Task};
 
 /// Clients that scan, and the number of the first.
@@ -21,30 +21,20 @@ const SCANNERS: std::ops::RangeInclusive<u32> = 11..=12;
 pub(super) fn start(hub: &Rc<Hub>) -> Vec<Task> {
     let known = load::Shared::default();
     let mut tasks = load::start_with(hub, &known);
-    for number in SCANNERS {
-        let known = known.clone();
-        tasks.push(client(hub, number, move |client| {
-            let known = known.clone();
-            async move {
-                let session = client.session().await;
-                let names = Known::names(&known);
-                let Some(name) = names.get(client.below(names.len() as u64) as usize) else {
-                    return;
-                };
-                if let Err(Fail::Refused(error)) = look(&client, &session, name).await {
-                    client.fail(format!("scans: refused: {error}"));
-                }
-            }
-        }));
-    }
+    let work = async move |client: &Client, session: &Rc<Session>| {
+        let names = Known::names(&known);
+        match names.get(client.below(names.len() as u64) as usize) {
+            Some(name) => look(client, session, name).await,
+            None => Ok(()),
+        }
+    };
+    tasks.extend(clients(hub, SCANNERS, "scans", work));
     tasks
 }
 
 async fn look(client: &Client, session: &Rc<Session>, name: &str) -> Result<(), Fail> {
     let txn = client.begin(session, Mode::ReadOnly { at: None }).await?;
-    let found = client
-        .step(session, |engine| engine.table_in(&txn, name))
-        .await?;
+    let found = client.find_table(session, &txn, name).await?;
     // Dropped a moment ago.
     let Some(table) = found else { return Ok(()) };
     let plan = plan(client).bind(&table.schema);

@@ -6,50 +6,27 @@ use std::rc::Rc;
 use aurora_engine::Mode;
 use aurora_page::{DataType, Value};
 
-use super::{client, first, make_table, rows, schema, set, table};
+use super::{clients, first, make_table, populate, rows, set, table};
 use crate::database::session::{Client, Fail, Hub, Session, Task};
 
 const ROWS: i64 = 60;
 
 pub(super) fn start(hub: &Rc<Hub>) -> Vec<Task> {
-    let verify =
-        |client: Client, session: Rc<Session>| async move { hold(&client, &session, 1).await };
+    let verify = async |client: &Client, session: &Rc<Session>| hold(client, session, 1).await;
     let mut tasks = vec![first(hub, setup, verify)];
-    for number in 1..=2 {
-        tasks.push(client(hub, number, |client| async move {
-            let session = client.session().await;
-            check(&client, change(&client, &session).await);
-        }));
-    }
-    for number in 3..=5 {
-        tasks.push(client(hub, number, |client| async move {
-            let session = client.session().await;
-            let times = client.between(2, 5);
-            check(&client, hold(&client, &session, times).await);
-        }));
-    }
+    tasks.extend(clients(hub, 1..=2, "snapshots", change));
+    let work = async |client: &Client, session: &Rc<Session>| {
+        hold(client, session, client.between(2, 5)).await
+    };
+    tasks.extend(clients(hub, 3..=5, "snapshots", work));
     tasks
 }
 
-fn check(client: &Client, done: Result<(), Fail>) {
-    if let Err(Fail::Refused(error)) = done {
-        client.fail(format!("snapshots: refused: {error}"));
-    }
-}
-
-async fn setup(client: Client, session: Rc<Session>) -> Result<(), Fail> {
+async fn setup(client: &Client, session: &Rc<Session>) -> Result<(), Fail> {
     let columns = [("n", DataType::Int64), ("pad", DataType::Text)];
-    let table = make_table(&client, &session, "snapshots", schema(&columns)).await?;
-    let mut txn = client.begin(&session, Mode::ReadWrite).await?;
-    for id in 0..ROWS {
-        let row = vec![Value::Int(id), Value::Int(0), Value::Text("p".repeat(40))];
-        client
-            .step(&session, |engine| {
-                engine.upsert(&mut txn, &table, row.clone())
-            })
-            .await?;
-    }
-    client.commit(&session, &mut txn, None).await.map(drop)
+    let table = make_table(client, session, "snapshots", &columns).await?;
+    let row = |id| vec![Value::Int(id), Value::Int(0), Value::Text("p".repeat(40))];
+    populate(client, session, &table, (0..ROWS).map(row)).await
 }
 
 async fn change(client: &Client, session: &Rc<Session>) -> Result<(), Fail> {

@@ -9,7 +9,7 @@ use aurora_engine::{Mode, Txn};
 use aurora_page::{DataType, Lsn, Value};
 use aurora_redo::History;
 
-use super::{client, first, int, make_table, read_mode, rows, schema, table};
+use super::{clients, first, int, make_table, read_mode, rows, table, upsert};
 use crate::database::session::{Client, Fail, Hub, Session, Task};
 use crate::world::ORIGIN;
 
@@ -24,35 +24,21 @@ type Done = Rc<RefCell<BTreeMap<Lsn, Vec<Left>>>>;
 pub(super) fn start(hub: &Rc<Hub>) -> Vec<Task> {
     let done = Done::default();
     let seen = done.clone();
-    let verify = move |client: Client, session: Rc<Session>| {
-        let seen = seen.clone();
-        async move { look(&client, &session, &seen).await }
-    };
+    let verify =
+        async move |client: &Client, session: &Rc<Session>| look(client, session, &seen).await;
     let mut tasks = vec![first(hub, setup, verify)];
-    for number in 1..=5 {
-        let done = done.clone();
-        tasks.push(client(hub, number, move |client| {
-            let done = done.clone();
-            async move {
-                let session = client.session().await;
-                let ended = match number {
-                    1..4 => change(&client, &session, &done).await,
-                    _ => look(&client, &session, &done).await,
-                };
-                if let Err(Fail::Refused(error)) = ended {
-                    client.fail(format!("undo: refused: {error}"));
-                }
-            }
-        }));
-    }
+    let work = async move |client: &Client, session: &Rc<Session>| match client.number {
+        1..4 => change(client, session, &done).await,
+        _ => look(client, session, &done).await,
+    };
+    tasks.extend(clients(hub, 1..=5, "undo", work));
     tasks
 }
 
-async fn setup(client: Client, session: Rc<Session>) -> Result<(), Fail> {
+async fn setup(client: &Client, session: &Rc<Session>) -> Result<(), Fail> {
     let columns = [("n", DataType::Int64), ("pad", DataType::Text)];
-    make_table(&client, &session, NAME, schema(&columns))
-        .await
-        .map(drop)
+    make_table(client, session, NAME, &columns).await?;
+    Ok(())
 }
 
 async fn change(client: &Client, session: &Rc<Session>, done: &Done) -> Result<(), Fail> {
@@ -69,11 +55,7 @@ async fn change(client: &Client, session: &Rc<Session>, done: &Done) -> Result<(
             Some(n) => {
                 let pad = "u".repeat(client.below(60) as usize);
                 let row = vec![Value::Int(id), Value::Int(n), Value::Text(pad)];
-                client
-                    .step(session, |engine| {
-                        engine.upsert(&mut txn, &table, row.clone())
-                    })
-                    .await?;
+                upsert(client, session, &mut txn, &table, row).await?;
             }
             None => {
                 let key = table.key(&[Value::Int(id)]).map_err(Fail::Refused)?;

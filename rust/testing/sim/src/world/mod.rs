@@ -13,7 +13,7 @@ use std::sync::Arc;
 use aurora_control::Placement;
 use aurora_page::{Lsn, PageId, VolumeId};
 use aurora_proto::{Manifest, MetaStore, NewCluster, NodeId, NodeInfo, NodeSet};
-use aurora_redo::PgId;
+use aurora_redo::{History, PgId};
 
 use crate::backup::{Backup, BackupEvent};
 use crate::check::model::{Model, Table};
@@ -33,7 +33,7 @@ use crate::storage::machine::{CLUSTER, Machine, node_dir};
 use crate::world::budget::Effort;
 use crate::world::messages::Event;
 use crate::world::trace::Trace;
-use crate::writer::instance::{Instance, Phase, Step};
+use crate::writer::instance::{Instance, Phase, Step, Writing};
 use crate::writer::loads::Loads;
 use crate::writer::rebalance::Regrouping;
 
@@ -410,6 +410,18 @@ impl World {
         open.map(|instance| instance.id)
     }
 
+    /// The open writer, with its VDL and its history.
+    pub(crate) fn writer_position(&self) -> Option<(InstanceId, Lsn, Arc<History>)> {
+        let id = self.writer()?;
+        let writing = self.instances[&id].written()?;
+        Some((id, writing.writer().vdl(), Arc::clone(&writing.history)))
+    }
+
+    /// The state of instance `id`, if it is writing.
+    pub(crate) fn writing_of(&mut self, id: InstanceId) -> Option<&mut Writing> {
+        self.instances.get_mut(&id)?.writing()
+    }
+
     pub(crate) fn rest_deadline(&self) -> u64 {
         self.config.end_us + REST_US_MAX * self.config.pace.min(15)
     }
@@ -422,7 +434,7 @@ impl World {
 }
 
 /// What a panic says, as the failure of a world.
-fn caught<T>(run: impl FnOnce() -> T) -> Result<T, String> {
+pub fn caught<T>(run: impl FnOnce() -> T) -> Result<T, String> {
     std::panic::catch_unwind(std::panic::AssertUnwindSafe(run)).map_err(|panic| {
         let text = panic.downcast_ref::<String>().cloned();
         let text = text.or_else(|| panic.downcast_ref::<&str>().map(|s| (*s).to_owned()));

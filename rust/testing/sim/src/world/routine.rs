@@ -130,10 +130,7 @@ impl World {
 
     pub(crate) fn append(&mut self, id: InstanceId) {
         let (segment_pages, clock_us) = (self.config.segment_pages, self.clock_us());
-        let Some(instance) = self.instances.get_mut(&id) else {
-            return;
-        };
-        let Some(writing) = instance.writing() else {
+        let Some(writing) = self.instances.get_mut(&id).and_then(Instance::writing) else {
             return;
         };
         let pages = writing.writer().pgs() as u64 * segment_pages;

@@ -3,7 +3,7 @@
 use aurora_proto::NodeId;
 
 use crate::env::net::{InstanceId, Way};
-use crate::storage::machine::{Machine, Out};
+use crate::storage::machine::Out;
 use crate::world::World;
 use crate::world::messages::{Event, ToInstance, ToNode};
 use crate::writer::instance::{Send, Step};
@@ -28,19 +28,11 @@ impl World {
     }
 
     pub(crate) fn schedule_sync(&mut self, machine: usize) {
-        let Machine {
-            pending,
-            boot,
-            syncing,
-            ..
-        } = &mut self.machines[machine];
-        if !pending.is_empty() && !*syncing {
-            *syncing = true;
-            let event = Event::Sync {
-                machine,
-                boot: *boot,
-            };
-            let running = &self.machines[machine];
+        let running = &mut self.machines[machine];
+        if !running.pending.is_empty() && !running.syncing {
+            running.syncing = true;
+            let boot = running.boot;
+            let event = Event::Sync { machine, boot };
             let busy_us = running.busy_until_us.saturating_sub(self.queue.now_us());
             let delay = self.work.between(20, 400) * running.slow;
             self.queue.after(busy_us + delay, event);
@@ -97,18 +89,7 @@ impl World {
                     if sender.is_some_and(|node| self.net.is_cut(node)) {
                         continue;
                     }
-                    self.trace.sent_to_node(&message);
-                    for delay in self.net.arrivals(to, Way::In) {
-                        let message = message.clone();
-                        self.queue.after(
-                            late_us + delay,
-                            Event::ToNode {
-                                node: to,
-                                from,
-                                message,
-                            },
-                        );
-                    }
+                    self.send_late(from, (to, message), late_us);
                 }
                 Out::Violation(what) => self.fail(what),
                 Out::Note(what) => self.note(format_args!("{what}")),
@@ -125,19 +106,21 @@ impl World {
         if self.net.is_isolated(from) {
             return;
         }
-        for (node, message) in sends {
-            self.trace.sent_to_node(&message);
-            for delay in self.net.arrivals(node, Way::In) {
-                let message = message.clone();
-                self.queue.after(
-                    delay,
-                    Event::ToNode {
-                        node,
-                        from,
-                        message,
-                    },
-                );
-            }
+        for send in sends {
+            self.send_late(from, send, 0);
+        }
+    }
+
+    fn send_late(&mut self, from: InstanceId, (node, message): Send, late_us: u64) {
+        self.trace.sent_to_node(&message);
+        for delay in self.net.arrivals(node, Way::In) {
+            let message = message.clone();
+            let event = Event::ToNode {
+                node,
+                from,
+                message,
+            };
+            self.queue.after(late_us + delay, event);
         }
     }
 

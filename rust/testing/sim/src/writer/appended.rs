@@ -8,7 +8,6 @@ use aurora_redo::{History, Record};
 use crate::check::model::{Change, Numbered};
 use crate::storage::blobs::reference;
 use crate::world::{ORIGIN, World};
-use crate::writer::instance::Instance;
 
 impl World {
     /// What engines have numbered goes to the model, and to the copies.
@@ -56,11 +55,7 @@ impl World {
                 }
             }
             let mut sends = Vec::new();
-            if let Some(writing) = self
-                .instances
-                .get_mut(&session.id)
-                .and_then(Instance::writing)
-            {
+            if let Some(writing) = self.writing_of(session.id) {
                 writing.send(&mut sends);
             }
             self.send(session.id, sends);

@@ -104,9 +104,7 @@ impl World {
         if self.base.as_ref().is_some_and(|base| !base.hub.ready.get()) {
             return None;
         }
-        let id = self.writer()?;
-        let writing = self.instances.get_mut(&id).and_then(Instance::writing)?;
-        let vdl = writing.writer().vdl();
+        let (_, vdl, _) = self.writer_position()?;
         Some((self.meta.latest(), vdl))
     }
 

@@ -27,9 +27,10 @@ const COPYING_US_MAX: u64 = 200_000;
 pub type Send = (NodeId, ToNode);
 
 /// What an instance is doing.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub enum Phase {
     /// About to take the next epoch.
+    #[default]
     Start,
     /// Fencing, since then.
     Fencing(Recovery, u64),
@@ -93,7 +94,7 @@ pub enum Step {
 }
 
 /// One instance.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Instance {
     /// Its name.
     pub id: InstanceId,
@@ -116,15 +117,10 @@ impl Instance {
     /// An instance that will recover the volume.
     pub fn new(id: InstanceId, bug: Option<InjectedBug>, pace: u64) -> Instance {
         Instance {
-            pace,
             id,
-            phase: Phase::Start,
-            epoch: 0,
-            awaits_quorum: false,
             bug,
-            answered: BTreeSet::new(),
-            tails: NodeSet::EMPTY,
-            incarnations: BTreeMap::new(),
+            pace,
+            ..Instance::default()
         }
     }
 

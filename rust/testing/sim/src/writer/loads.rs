@@ -27,7 +27,7 @@ const LOADS_MAX: usize = 2;
 const PAGES_MAX: u64 = 4;
 
 /// The loads of a world.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct Loads {
     rng: Rng,
     begun: u128,
@@ -46,8 +46,7 @@ impl Loads {
     pub(crate) fn new(rng: Rng) -> Loads {
         Loads {
             rng,
-            begun: 0,
-            open: BTreeMap::new(),
+            ..Loads::default()
         }
     }
 
