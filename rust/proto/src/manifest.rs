@@ -253,13 +253,6 @@ impl Manifest {
             .fold(NodeSet::EMPTY, |set, pg| set.union(pg.nodes()))
     }
 
-    /// A node id that no node has: where a replacement comes beside the node that it replaces.
-    pub fn free_node_id(&self) -> Option<NodeId> {
-        (0..NodeId::LIMIT)
-            .map(NodeId)
-            .find(|&id| self.node(id).is_none())
-    }
-
     /// Every kept History, the present one first.
     pub fn histories(&self) -> impl Iterator<Item = &History> {
         std::iter::once(&self.history)

@@ -290,38 +290,6 @@ impl Quorum {
                 .unwrap_or(Lsn::NONE),
         }
     }
-
-    /// A picture of who has answered, for people: one line per group, `+` before a node that has.
-    pub fn picture(&self, nodes: NodeSet) -> String {
-        let mut out = String::new();
-        self.draw(nodes, 0, &mut out);
-        out
-    }
-
-    fn draw(&self, nodes: NodeSet, depth: usize, out: &mut String) {
-        let mark = if self.satisfied(nodes) { "yes" } else { "no " };
-        out.push_str(&format!("{}{mark} ", "  ".repeat(depth)));
-        match self {
-            Quorum::AtLeast { k, of } => {
-                out.push_str(&format!("{k}/{}", of.len()));
-                for node in *of {
-                    let sign = if nodes.contains(node) { '+' } else { '-' };
-                    out.push_str(&format!(" {sign}{node}"));
-                }
-                out.push('\n');
-            }
-            Quorum::All(parts) | Quorum::Any(parts) => {
-                out.push_str(if matches!(self, Quorum::All(_)) {
-                    "all of\n"
-                } else {
-                    "any of\n"
-                });
-                for part in parts {
-                    part.draw(nodes, depth + 1, out);
-                }
-            }
-        }
-    }
 }
 
 impl fmt::Display for Quorum {
@@ -392,15 +360,9 @@ mod tests {
     }
 
     #[test]
-    fn the_picture_of_a_joint_quorum() {
+    fn the_text_of_a_joint_quorum() {
         let of = set(&[0, 1, 2, 3, 4, 6]);
         let joint = Quorum::All(vec![four_of_six(), Quorum::AtLeast { k: 4, of }]);
-        let golden = "\
-no  all of
-  yes 4/6 +n0 +n1 -n2 -n3 +n4 +n5
-  no  4/6 +n0 +n1 -n2 -n3 +n4 -n6
-";
-        assert_eq!(joint.picture(set(&[0, 1, 4, 5])), golden);
         assert_eq!(
             joint.to_string(),
             "(4/6 {n0 n1 n2 n3 n4 n5} AND 4/6 {n0 n1 n2 n3 n4 n6})"

@@ -99,14 +99,6 @@ impl ReadRouter {
         Some(others.iter().nth(turn).unwrap_or(fastest))
     }
 
-    /// The next copy to ask when `asked` have been asked and did not answer in time, or failed.
-    pub fn choose_other(&self, candidates: NodeSet, asked: NodeSet) -> Option<NodeId> {
-        candidates
-            .difference(asked)
-            .iter()
-            .min_by_key(|node| self.latency(*node).mean_us)
-    }
-
     /// After how long without an answer a second copy should be asked: the 95th percentile of this one.
     pub fn hedge_after_us(&self, node: NodeId) -> u64 {
         self.latency(node).p95_us.max(HEDGE_US_MIN)
@@ -172,12 +164,8 @@ mod tests {
         assert_eq!(router.choose(set(&[0, 1])), Some(NodeId(1)));
         router.on_error(NodeId(1));
         assert_eq!(router.choose(set(&[0, 1])), Some(NodeId(0)));
-        assert_eq!(
-            router.choose_other(set(&[0, 1]), set(&[0])),
-            Some(NodeId(1))
-        );
+
         assert_eq!(router.choose(NodeSet::EMPTY), None);
-        assert_eq!(router.choose_other(set(&[0]), set(&[0])), None);
     }
 
     #[test]

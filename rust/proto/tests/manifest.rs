@@ -174,7 +174,6 @@ fn every_edit_is_a_new_version_and_wants_its_state() {
     ));
     assert_eq!(m.with_floor(Lsn::NONE), None);
     assert_eq!(m.closed().unwrap().state, VolumeState::Closed);
-    assert_eq!(m.free_node_id(), Some(NodeId(6)));
     assert_eq!(m.node(NodeId(3)).unwrap().path, "az2/node4");
     assert_eq!(m.config, BTreeMap::new());
 }

@@ -55,6 +55,13 @@ fn bits_of(mask: &[u8; 64]) -> u64 {
     })
 }
 
+/// Whether bit `at` of a bitmap is set. Those past its end are not.
+#[inline]
+pub(crate) fn is_set(bits: &[u8], at: usize) -> bool {
+    bits.get(at / 8)
+        .is_some_and(|byte| byte >> (at % 8) & 1 == 1)
+}
+
 for_each_processor! {
     /// Takes what is not within `start..=start + span` out of the mask; with `flip` 1, what is.
     fn within_1(mask: &mut [u8], lanes: &[[u8; 1]], start: u8, span: u8, flip: u8) {

@@ -25,6 +25,7 @@ const USAGE: &str =
   --keep-going     do not stop at the first failure
   --verbose        a line for each world";
 
+#[derive(Default)]
 struct Arguments {
     seeds: Range<u64>,
     kind: Option<Kind>,
@@ -44,17 +45,7 @@ impl Arguments {
     fn parse(arguments: impl Iterator<Item = String>) -> Result<Arguments, String> {
         let mut parsed = Arguments {
             seeds: 0..100,
-            kind: None,
-            bug: None,
-            mutations: false,
-            scale: false,
-            beyond: false,
-            faults: None,
-            end_us: None,
-            jobs: 0,
-            trace: false,
-            keep_going: false,
-            verbose: false,
+            ..Arguments::default()
         };
         let mut arguments = arguments;
         while let Some(argument) = arguments.next() {
