@@ -84,6 +84,10 @@ pub enum Node {
 }
 
 impl Typed {
+    pub(super) fn new(kind: Kind, node: Node) -> Typed {
+        Typed { kind, node }
+    }
+
     /// Calls `visit` for each node directly below this one.
     pub(crate) fn each_below<'t>(&'t self, visit: &mut dyn FnMut(&'t Typed)) {
         let mut visit = |below: &'t Typed| recurse(|| visit(below));
@@ -163,11 +167,7 @@ impl BoundExpr {
     pub fn expect_condition(&self) -> Result<(), ExprError> {
         match self.root.kind {
             Kind::Bool | Kind::Null => Ok(()),
-            other => Err(ExprError::Types {
-                expression: self.expr.to_string(),
-                expected: "a condition (bool)".into(),
-                got: other.to_string(),
-            }),
+            other => Err(ExprError::types(&self.expr, "a condition (bool)", other)),
         }
     }
 
@@ -185,10 +185,6 @@ impl BoundExpr {
         if fits {
             return Ok(());
         }
-        Err(ExprError::Types {
-            expression: self.expr.to_string(),
-            expected: column.data_type.to_string(),
-            got: self.root.kind.to_string(),
-        })
+        Err(ExprError::types(&self.expr, column.data_type, self.kind()))
     }
 }
