@@ -267,7 +267,10 @@ impl DirMetaStore {
     /// The places that exist and lack an intact copy of this version.
     pub(crate) fn places_without(&self, manifest: &Manifest) -> Vec<PathBuf> {
         let lacks = |place: &&PathBuf| {
-            let mut held = versions_in(&self.disk, place).into_iter().flatten();
+            let mut held = versions_in(&self.disk, place)
+                .into_iter()
+                .flatten()
+                .flatten();
             self.disk.exists(place) && !held.any(|held| held == *manifest)
         };
         self.places.iter().filter(lacks).cloned().collect()

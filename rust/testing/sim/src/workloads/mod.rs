@@ -345,7 +345,7 @@ async fn seeds(
     client: &Client,
     session: &Rc<Session>,
     (rows, at): (Vec<Vec<Value>>, Lsn),
-    (name, body): (&str, fn(i64, i64) -> Vec<u8>),
+    (name, body): (&str, impl Fn(i64, i64) -> Vec<u8>),
 ) -> Result<BTreeMap<i64, i64>, Fail> {
     let mut found = BTreeMap::new();
     for row in rows {
