@@ -81,7 +81,7 @@ from aurora_engine.cluster.drop import drop_cluster
 from aurora_engine.cluster.open import open  # noqa: A004 - `au.open` is meant
 from aurora_engine.cluster.restore import RestoredCluster, RestoreProof, restore
 from aurora_engine.endpoints import Endpoint, Failover, Reader
-from aurora_engine.exceptions import AuroraError, EnvironmentFault, OutcomeUnknown, Retryable, UsageError
+from aurora_engine.exceptions import AuroraError, BackupWarning, EnvironmentFault, OutcomeUnknown, Retryable, UsageError
 from aurora_engine.history import Backtrack, BacktrackWindow, Change, Changes, Snapshot
 from aurora_engine.status import Event, InstanceStatus, NodeStatus, Status
 
@@ -97,6 +97,7 @@ __all__ = [
     "BacktrackWindow",
     "BackupSnapshot",
     "BackupStatus",
+    "BackupWarning",
     "Backups",
     "Change",
     "Changes",

@@ -41,7 +41,8 @@ def main(arguments: Sequence[str] | None = None) -> int:
 def _verify(options: argparse.Namespace) -> int:
     key = file_path(options.key_file).read_bytes() if options.key_file else None
     at = None if options.at is None else _moment(options.at)
-    report = verify(options.url, key, at=at, tables=options.tables, progress=None if not options.quiet else False)
+    progress = False if options.quiet else None
+    report = verify(options.url, key, at=at, cluster=options.cluster, tables=options.tables, progress=progress)
     with report:
         print(report)  # noqa: T201 - a command talks
         return 0 if report.ok else _DAMAGED
@@ -116,6 +117,7 @@ def _parser() -> argparse.ArgumentParser:
     command.add_argument(
         "--at", help="an LSN, a time with a UTC offset (2026-01-31T12:00:00+00:00), or a snapshot name"
     )
+    command.add_argument("--cluster", metavar="ID", help="the history to verify, if the backup holds several")
     command.add_argument("--table", dest="tables", action="append", help="rebuild this table only; may be repeated")
     command.add_argument("--key-file", help="a file that contains the backup's 32-byte encryption key")
     command.add_argument("--quiet", action="store_true", help="do not show a progress bar")

@@ -509,7 +509,7 @@ class SnapshotExists(UsageError):
 
 
 class OutsideWindow(UsageError, LookupError):
-    """The requested LSN or time is older than the retention window, or is in the future."""
+    """The requested LSN or time is older than the retention window or in the future, or the clock was wrong then."""
 
     what: str
     expected: str
@@ -648,3 +648,10 @@ class ForkedProcess(EnvironmentFault):
 
 class InternalError(EnvironmentFault):
     """A bug in aurora-engine. Please report it, and include the message."""
+
+
+# ---------------------------------------------------------------------------------------- warnings
+
+
+class BackupWarning(RuntimeWarning):
+    """A backup is failing, refused, paused or incomplete, or a restore had to choose between histories."""

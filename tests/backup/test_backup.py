@@ -101,18 +101,21 @@ def test_places_that_are_none_say_what_is_wrong(s3: S3, tmp_path: Path, monkeypa
             au.restore(url, memory=True)
         with pytest.raises(ex.BackupFailed, match=words):
             au.backups(url)
-    with au.open(memory=True, backup=f"s3://missing/x?endpoint={s3.endpoint}") as db:
-        table = db.create_table("readings", Reading)
-        put(db, table, {1: 1})
+    with pytest.warns(au.BackupWarning):
+        db = au.open(memory=True, backup=f"s3://missing/x?endpoint={s3.endpoint}")
+    table = db.create_table("readings", Reading)
+    put(db, table, {1: 1})
 
-        def failure() -> str:
-            with pytest.raises(ex.BackupFailed) as caught:
-                db.backup_now(timeout=0.5)
-            return str(caught.value)
+    def failure() -> str:
+        with pytest.raises(ex.BackupFailed) as caught:
+            db.backup_now(timeout=0.5)
+        return str(caught.value)
 
-        assert eventually(lambda: "no such bucket" in failure())
-        put(db, table, {1: 2})
-        assert any(event.what == "backup failed" for event in db.events())
+    assert eventually(lambda: "no such bucket" in failure())
+    put(db, table, {1: 2})
+    assert any(event.what == "backup failed" for event in db.events())
+    with pytest.warns(au.BackupWarning, match="no such bucket"):
+        db.close()
     for name in ("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"):
         monkeypatch.delenv(name)
     # Without keys the client asks a metadata service. This port is the test's own, and refuses connections.
@@ -158,12 +161,6 @@ def test_what_cannot_be_restored_says_why(tmp_path: Path) -> None:
         au.restore(place, memory=True, key=KEY)
     with pytest.raises(ex.InvalidOption):
         au.restore(place)
-    with au.open(memory=True, backup=place) as other:
-        with pytest.raises(ex.BackupFailed, match="another cluster's backup"):
-            other.backup_now()
-        status = other.status().backup
-        assert status is not None
-        assert status.state == "refused"
 
 
 def test_every_byte_of_a_backup_counts(tmp_path: Path) -> None:

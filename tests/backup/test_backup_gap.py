@@ -43,7 +43,7 @@ def broken(tmp_path_factory: pytest.TempPathFactory) -> tuple[Path, au.Commit, a
         db.create_table("readings", Reading)
         before = _write(db, 1)
         db.backup_now()
-    with au.open(cluster) as db:
+    with au.open(cluster, backup=False) as db:
         within = _write(db, 2)
         value = 2
         while db.status().points.floor <= within.lsn:

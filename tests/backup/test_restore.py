@@ -277,7 +277,8 @@ def test_ctrl_c_ends_what_waits_for_a_silent_store(
 
 def test_ctrl_c_ends_the_wait_of_a_cluster_that_closes(silent: str, tmp_path: Path) -> None:
     """Closing waits up to ten seconds for the last commits to be in the backup; it did not hear Ctrl-C meanwhile."""
-    db = au.open(tmp_path / "db", backup=silent)
+    with pytest.warns(au.BackupWarning, match="has not answered"):
+        db = au.open(tmp_path / "db", backup=silent)
     table = db.create_table("blobs", Blob)
     with db.transaction() as tx:
         tx.insert(table, Blob(1, b"one"))

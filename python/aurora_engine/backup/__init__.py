@@ -1,7 +1,7 @@
 """Backups in an object store: their status, contents and restore plans.
 
-``digest`` computes table digests, and ``verify`` runs the independent verifier. ``aurora_engine.restore`` and
-``aurora_engine.drill`` create clusters, so they are in the ``cluster`` package.
+``alerts`` reports a faulty backup, ``digest`` computes table digests, and ``verify`` runs the independent verifier.
+``aurora_engine.restore`` and ``aurora_engine.drill`` create clusters, so they are in the ``cluster`` package.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from typing import Any, Literal, Protocol
 
 from aurora_engine import _engine
-from aurora_engine._util.arguments import invalid_option, path_of
+from aurora_engine._util.arguments import invalid_option, path_of, seconds_of
 from aurora_engine._util.progress import byte_progress
 from aurora_engine._util.text import plural
 from aurora_engine.exceptions import InvalidOption
@@ -22,11 +22,19 @@ from aurora_engine.history import Moment, plain
 Key = bytes | Callable[[], bytes]
 """A 32-byte encryption key, or a function that returns it."""
 
-RETENTION_DAYS = 7
+Place = tuple[str, int | None, bytes | None, int | None, float | None]
+"""URL, retention days, key, upload rate and interval, as the binding takes them."""
+
+
+class _Default(int):
+    """A default that yields to the cluster's stored setting, unlike the same number from the caller."""
+
+
+RETENTION_DAYS: int = _Default(7)
 """The default retention period."""
 RETENTION_DAYS_MAX = 35
 """The longest retention period, as in Aurora."""
-BYTES_PER_S = 64 << 20
+BYTES_PER_S: int = _Default(64 << 20)
 """The default upload rate limit for base backups."""
 KEY_BYTES = 32
 _TIMEOUT_S = 60.0
@@ -110,8 +118,12 @@ class BackupStatus:
 
     url: str
     """The backup's location."""
-    state: Literal["starting", "running", "failing", "refused"]
-    """``failing`` is retried. ``refused`` is permanent: the backup belongs to another cluster, or the key is wrong."""
+    state: Literal["starting", "running", "failing", "refused", "paused", "stopped"]
+    """``failing`` is retried. ``refused`` is permanent: the backup belongs to another cluster, or the key is wrong.
+
+    ``paused`` lasts until the cluster is reopened with its key or credentials. ``stopped`` is the state in a read-only
+    open, which shows the backup as of the last clean close.
+    """
     last_error: str | None
     """The latest error, or ``None`` once the problem has cleared."""
     restorable_lsn: int | None
@@ -136,10 +148,16 @@ class BackupStatus:
     """The names of the restorable snapshots. Snapshots that are still being copied are not listed."""
     drill: DrillReport | None = None
     """The report of the latest scheduled restore drill, or ``None`` before the first."""
+    interval_s: float = 1.0
+    """The pause between two uploads: ``backup_interval``."""
 
     def __str__(self) -> str:
-        if self.state in ("failing", "refused"):
+        if self.last_error is not None:
             return f"{self.url}: {self.state}: {self.last_error}"
+        if self.state == "stopped":
+            latest = self.latest_restorable_time
+            known = "" if latest is None else f", restorable up to {latest:%Y-%m-%d %H:%M:%S} at the last clean close"
+            return f"{self.url}: stopped{known}"
         if self.latest_restorable_time is None:
             return f"{self.url}: {self.state}, uploading the first base backup"
         return (
@@ -210,6 +228,8 @@ class Backups:
     """The number of days for which every commit can be restored."""
     encrypted: bool
     """Whether the backup is encrypted, so that reading it needs a key."""
+    clusters: tuple[str, ...] = ()
+    """The IDs that ``cluster=`` accepts for this location, the default first. Only ``cluster`` if one was chosen."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -246,6 +266,10 @@ class RestorePlan:
     """All objects that the restore reads."""
     tables: tuple[TableDigest, ...] | None
     """The source's table digests at this commit. Only snapshots taken with ``proof=True`` have them."""
+    cluster: str = ""
+    """The ID of the cluster whose history is restored."""
+    alternatives: tuple[str, ...] = ()
+    """Other clusters whose history in the same location could have been meant."""
 
     @property
     def bytes(self) -> int:
@@ -313,14 +337,24 @@ def status_of(raw: dict[str, Any] | None, drill: DrillReport | None = None) -> B
 
 
 def place_of(
-    url: str | os.PathLike[str] | None, retention_days: int, key: Key | None, bytes_per_s: int
-) -> tuple[str, int, bytes | None, int] | None:
-    """Validates the backup options and converts them for the binding."""
+    url: str | os.PathLike[str] | None,
+    retention_days: int,
+    key: Key | None,
+    bytes_per_s: int,
+    interval: dt.timedelta | float | None = None,
+) -> Place:
+    """Validates the backup options and converts them for the binding. An empty URL means the stored location."""
     if not isinstance(retention_days, int) or not 1 <= retention_days <= RETENTION_DAYS_MAX:
         raise invalid_option("backup_retention_days", f"1 to {RETENTION_DAYS_MAX} days", repr(retention_days))
-    if url is None:
-        return None
-    return path_of("backup", url), retention_days, key_of(key), bytes_per_s
+    if url is not None and not (isinstance(url, str | bytes | os.PathLike) and os.fsdecode(url)):
+        raise invalid_option("backup", "a directory, file:///directory, s3://bucket/prefix, or False", repr(url))
+    return (
+        "" if url is None else path_of("backup", url),
+        None if isinstance(retention_days, _Default) else retention_days,
+        key_of(key),
+        None if isinstance(bytes_per_s, _Default) else bytes_per_s,
+        None if interval is None else seconds_of("backup_interval", interval),
+    )
 
 
 def rest_of(url: str | os.PathLike[str] | None, key: Key | None) -> tuple[str, bytes | None] | None:
@@ -342,14 +376,17 @@ def key_of(key: Key | None) -> bytes | None:
     return found
 
 
-def backups(url: str | os.PathLike[str], *, key: Key | None = None) -> Backups:
+def backups(url: str | os.PathLike[str], *, key: Key | None = None, cluster: str | None = None) -> Backups:
     """Describes a backup: the period in which every commit is restorable, and its snapshots.
+
+    ``cluster`` selects a history, as in ``restore``.
 
     Raises:
         BackupFailed: The backup does not exist or cannot be read, or the key is wrong.
     """
-    raw = _engine.backups(path_of("url", url), key_of(key))
-    return Backups(**{**raw, "snapshots": tuple(BackupSnapshot(**found) for found in raw["snapshots"])})
+    raw = _engine.backups(path_of("url", url), key_of(key), cluster)
+    snapshots = tuple(BackupSnapshot(**found) for found in raw["snapshots"])
+    return Backups(**{**raw, "snapshots": snapshots, "clusters": tuple(raw["clusters"])})
 
 
 def copy_snapshot(
@@ -360,6 +397,7 @@ def copy_snapshot(
     key: Key | None = None,
     to_key: Key | None = None,
     private: bool = True,
+    cluster: str | None = None,
     progress: bool | None = None,
 ) -> RestorePlan:
     """Copies a snapshot from a backup into a new, independent backup that never expires.
@@ -374,6 +412,7 @@ def copy_snapshot(
         key: The source backup's encryption key.
         to_key: The encryption key for the copy. Without a key the copy is not encrypted.
         private: Let only this user read a new directory ``to``. If false, the umask decides.
+        cluster: The ID of the cluster whose history has the snapshot, as in ``restore``.
         progress: Whether to show a progress bar. By default it appears after a second if stderr is a terminal.
 
     Returns:
@@ -385,12 +424,13 @@ def copy_snapshot(
     """
     source, target = path_of("url", url), path_of("to", to)
     with byte_progress("copy", shown=progress) as report:
-        return plan_of(
-            source, _engine.copy_snapshot((source, key_of(key)), name, (target, key_of(to_key), private), report)
-        )
+        copied = _engine.copy_snapshot((source, key_of(key), cluster), name, (target, key_of(to_key), private), report)
+    return plan_of(source, copied)
 
 
-def explain_restore(url: str | os.PathLike[str], at: Moment | None = None, *, key: Key | None = None) -> RestorePlan:
+def explain_restore(
+    url: str | os.PathLike[str], at: Moment | None = None, *, key: Key | None = None, cluster: str | None = None
+) -> RestorePlan:
     """Returns the objects that a restore to ``at`` would read, without restoring anything.
 
     Raises:
@@ -398,11 +438,12 @@ def explain_restore(url: str | os.PathLike[str], at: Moment | None = None, *, ke
         BackupFailed: The backup cannot be read.
     """
     place = path_of("url", url)
-    return plan_of(place, _engine.explain_restore(place, key_of(key), None if at is None else plain(at)))
+    return plan_of(place, _engine.explain_restore(place, key_of(key), None if at is None else plain(at), cluster))
 
 
 def plan_of(url: str, raw: dict[str, Any]) -> RestorePlan:
     """Converts the binding's dictionary to a ``RestorePlan``."""
     objects = tuple(BackupObject(*found) for found in raw["objects"])
     tables = None if raw["tables"] is None else tuple(TableDigest(*found) for found in raw["tables"])
-    return RestorePlan(**{**raw, "url": url, "log": tuple(raw["log"]), "objects": objects, "tables": tables})
+    converted = {"log": tuple(raw["log"]), "alternatives": tuple(raw["alternatives"]), "objects": objects}
+    return RestorePlan(**{**raw, **converted, "url": url, "tables": tables})

@@ -26,6 +26,7 @@ def verify(
     key: bytes | Callable[[], bytes] | None = None,
     *,
     at: Commit | int | dt.datetime | Snapshot | str | None = None,
+    cluster: str | None = None,
     tables: Iterable[str] | None = None,
     progress: bool | Told | None = None,
 ) -> Report:
@@ -47,6 +48,8 @@ def verify(
         key: The backup's 32-byte encryption key, or a function that returns it.
         at: The point in time at which to rebuild the tables: a commit, an LSN, a timezone-aware datetime, a snapshot or
             a snapshot name. Defaults to the latest commit.
+        cluster: The ID of the cluster whose history to verify, if the backup holds several. The default is the one
+            that ``restore`` takes.
         tables: The names of the tables to rebuild. Defaults to all; ``[]`` rebuilds none.
         progress: Whether to show a progress bar, which by default is shown if stderr is a terminal. Or a callback
             ``progress(done, total, description)``.
@@ -67,7 +70,7 @@ def verify(
         raise MissingExtra(f"missing library {expected}", expected=expected) from error
     names = None if tables is None else bounded("tables", tables)
     with _told(progress) as told:
-        return Verification(location(url), key, at, names, told).run()
+        return Verification(location(url), key, at, names, told, cluster=cluster).run()
 
 
 @contextmanager

@@ -44,7 +44,13 @@ class Cluster(Writing, Tables, Definitions, Indexing, TimeTravel, BackupControl)
     _metrics_servers: tuple[MetricsServer, ...] = ()
 
     def close(self) -> None:
-        """Closes the cluster and releases its directory lock. Acknowledged commits are already durable."""
+        """Closes the cluster and releases its directory lock. Acknowledged commits are already durable.
+
+        It waits up to ten seconds for the backup, and issues a ``BackupWarning`` if that is faulty or lacks commits.
+        """
+        alerts, self._backup_alerts = self._backup_alerts, None
+        if alerts is not None:
+            alerts.stop()
         if self._drills is not None:
             self._drills.stop()
         if self._status_server is not None:
@@ -57,6 +63,8 @@ class Cluster(Writing, Tables, Definitions, Indexing, TimeTravel, BackupControl)
             self._faults._forget_intervals()  # noqa: SLF001 - its timers end with it
         # These refer back to the cluster. The cycle would hold memory and files until garbage collection.
         self._aio = self._endpoints = self._faults = self._status_server = None
+        if alerts is not None:
+            alerts.warn_after_close()
 
     @property
     def parallel_query(self) -> str:

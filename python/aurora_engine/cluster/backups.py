@@ -10,6 +10,7 @@ from aurora_engine._util.arguments import path_of
 from aurora_engine._util.progress import byte_progress
 from aurora_engine.backup import Backup, DrillReport, RestorePlan, key_of, plan_of
 from aurora_engine.backup import Key as BackupKey
+from aurora_engine.backup.alerts import Alerts
 
 
 class _DrillSchedule(Protocol):
@@ -24,6 +25,15 @@ class BackupControl(_engine.Cluster):
     """The backup methods of ``Cluster``."""
 
     _drills: _DrillSchedule | None = None
+    _backup_alerts: Alerts | None = None
+
+    def _watch_backup(self) -> None:
+        """Warns if the backup of the cluster that has just opened does not work, and keeps watching it."""
+        status = self._backup_status()
+        if status is not None and status["state"] != "stopped":
+            alerts = Alerts(self)
+            alerts.start(answered=self._backup_await_start())
+            self._backup_alerts = alerts
 
     @property
     def last_drill(self) -> DrillReport | None:
@@ -32,7 +42,7 @@ class BackupControl(_engine.Cluster):
 
     @property
     def backup(self) -> Backup:
-        """The continuous backup of a cluster that was opened with ``backup=``."""
+        """The continuous backup of a cluster that has one."""
         return Backup(self)
 
     def backup_now(self, *, timeout: float = 60.0) -> int:

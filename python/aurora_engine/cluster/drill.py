@@ -14,7 +14,7 @@ from tempfile import TemporaryDirectory
 
 from aurora_engine._files.paths import StrPath
 from aurora_engine._util.arguments import path_of
-from aurora_engine.backup import DrillReport, Key, RestorePlan, TableDigest, TableProof, key_of
+from aurora_engine.backup import DrillReport, Key, RestorePlan, TableDigest, TableProof, backups, key_of
 from aurora_engine.backup.digest import digest_of
 from aurora_engine.cluster import Cluster
 from aurora_engine.cluster.restore import RestoredCluster, restore_watched
@@ -29,6 +29,7 @@ def drill(
     *,
     at: Moment | None = None,
     key: Key | None = None,
+    cluster: str | None = None,
     source: Cluster | None = None,
     memory: bool = False,
     directory: StrPath | None = None,
@@ -42,11 +43,12 @@ def drill(
         url: The backup's location.
         at: A commit, an LSN, a timezone-aware datetime, a snapshot or a snapshot name. Defaults to the latest commit.
         key: The backup's encryption key, or a function that returns it.
+        cluster: The ID of the cluster whose history to test, as in ``restore``. Defaults to that of ``source``.
         source: The open source cluster to compare against.
         memory: Restore into memory instead of a temporary directory.
         directory: The parent of the temporary directory. Defaults to the system's temporary directory.
     """
-    run = _Run(path_of("url", url), key_of(key), source, lambda _done, _total: None)
+    run = _Run(path_of("url", url), key_of(key), source, lambda _done, _total: None, cluster)
     return run.through(at, memory=memory, directory=directory)
 
 
@@ -58,6 +60,7 @@ class _Run:
     key: bytes | None
     source: Cluster | None
     told: Report
+    cluster: str | None = None
     began: dt.datetime = field(default_factory=lambda: dt.datetime.now(dt.UTC))
     begun: float = field(default_factory=time.monotonic)
     plan: RestorePlan | None = None
@@ -69,15 +72,23 @@ class _Run:
     def through(self, at: Moment | None, *, memory: bool, directory: StrPath | None) -> DrillReport:
         """Restores, and reads every row."""
         try:
+            history = self.cluster or self._history_of_source()
             if memory:
-                self._read(restore_watched(self.url, None, at, self.key, self.told))
+                self._read(restore_watched(self.url, None, at, self.key, self.told, source_cluster=history))
             else:
                 with TemporaryDirectory(prefix="aurora-drill-", dir=directory) as scratch:
                     path = str(Path(scratch) / "restored")
-                    self._read(restore_watched(self.url, path, at, self.key, self.told))
+                    self._read(restore_watched(self.url, path, at, self.key, self.told, source_cluster=history))
         except (AuroraError, OSError) as error:
             self.error = f"{type(error).__name__}: {error}"
         return self.report()
+
+    def _history_of_source(self) -> str | None:
+        """The source's ID, unless it has no history here, as a clone has not."""
+        if self.source is None:
+            return None
+        own = self.source.status().cluster
+        return own if own in backups(self.url, key=self.key).clusters else None
 
     def _read(self, db: RestoredCluster) -> None:
         self.plan, self.restore_seconds = db.plan, time.monotonic() - self.begun
@@ -149,7 +160,7 @@ class Drills:
             if cluster is None or cluster.closed:
                 return
             try:
-                run = _Run(self._url, self._key, cluster, self._check)
+                run = _Run(self._url, self._key, cluster, self._check, cluster.status().cluster)
                 self.last = run.through(None, memory=False, directory=None)
                 cluster._note_drill(self.last.ok, str(self.last), self.last.seconds)  # noqa: SLF001 - made for this
             except (_Stopped, AuroraError):

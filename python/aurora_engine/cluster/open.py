@@ -22,7 +22,7 @@ from aurora_engine._util.arguments import (
     invalid_option,
 )
 from aurora_engine._util.paths import node_path
-from aurora_engine.backup import BYTES_PER_S, RETENTION_DAYS, place_of, rest_of
+from aurora_engine.backup import BYTES_PER_S, RETENTION_DAYS, Place, place_of, rest_of
 from aurora_engine.backup import Key as BackupKey
 from aurora_engine.cluster import Cluster
 from aurora_engine.cluster.drill import Drills
@@ -63,10 +63,11 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
     detection: dt.timedelta = DETECTION,
     conflict_bytes: int = 16 * MIB,
     volume_bytes_max: int = 128 * TIB,
-    backup: str | os.PathLike[str] | None = None,
+    backup: str | os.PathLike[str] | Literal[False] | None = None,
     backup_retention_days: int = RETENTION_DAYS,
     backup_key: BackupKey | None = None,
     backup_bytes_per_s: int = BYTES_PER_S,
+    backup_interval: dt.timedelta | float | None = None,
     backup_drill: dt.timedelta | None = None,
     restore_key: BackupKey | None = None,
     restore_url: str | os.PathLike[str] | None = None,
@@ -120,10 +121,14 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
         volume_bytes_max: The maximum volume size, at most 128 TiB. Writes that need more raise ``VolumeFull``. The
             limit applies until the cluster closes.
         backup: The destination of a continuous backup: a directory or ``s3://bucket/prefix``. Commits never wait for
-            the backup. Its errors appear in ``status().backup`` and in the events.
+            the backup. The cluster stores the location, retention, rate and interval, and uses them at later opens
+            until you pass ``False``. A backup that does not work issues a ``BackupWarning``.
         backup_retention_days: The number of days for which every commit can be restored, from 1 to 35.
-        backup_key: The backup's 32-byte encryption key, or a function that returns it.
+        backup_key: The backup's 32-byte encryption key, or a function that returns it. It is not stored: pass it at
+            every open, or the backup pauses.
         backup_bytes_per_s: The upload rate limit for base backups.
+        backup_interval: The pause between two uploads, in seconds or as a ``timedelta``: 0.1 seconds to 24 hours.
+            Defaults to one second. A longer pause makes fewer requests, and the backup lags by that much more.
         backup_drill: The interval between restore drills. A drill restores the backup into a temporary directory and
             compares every row with the cluster; see ``drill``. Each drill is logged as an event, and the latest report
             is in ``status().backup.drill``.
@@ -166,9 +171,10 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
         raise invalid_option("detection", f"a datetime.timedelta of at least {DETECTION_MIN}", repr(detection))
     if not isinstance(replicas, int) or isinstance(replicas, bool) or not 0 <= replicas <= REPLICAS_MAX:
         raise invalid_option("replicas", f"0 to {REPLICAS_MAX}", repr(replicas))
-    _check_drill(backup_drill, backup)
+    _check_drill(backup_drill)
     placed = None if nodes is None else _placements(directory, nodes)
-    place = place_of(backup, backup_retention_days, backup_key, backup_bytes_per_s)
+    url = None if backup is False else backup
+    place = place_of(url, backup_retention_days, backup_key, backup_bytes_per_s, backup_interval)
     cluster = Cluster(
         directory,
         create=create,
@@ -193,6 +199,7 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
         conflict_bytes=conflict_bytes,
         volume_bytes_max=volume_bytes_max,
         backup=place,
+        backup_off=backup is False,
         restore_rest=rest_of(restore_url, restore_key),
         restore_bytes_per_s=restore_bytes_per_s,
     )
@@ -202,8 +209,13 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
         if _resolved(directory, there) != _resolved(directory, placed):
             cluster.close()
             raise invalid_option("nodes", f"None or the cluster's current nodes {there}", placed)
-    if backup_drill is not None and place is not None:
-        cluster._drills = Drills(cluster, place[0], place[2], backup_drill)  # noqa: SLF001
+    try:
+        _start_drills(cluster, place, backup_drill)
+        cluster._watch_backup()  # noqa: SLF001
+    except BaseException:
+        # The warning may have been turned into an error.
+        cluster.close()
+        raise
     if directory is not None and not read_only:
         # The cluster also works in a directory that cannot hold a socket.
         with contextlib.suppress(OSError):
@@ -211,14 +223,23 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
     return cluster
 
 
-def _check_drill(every: object, backup: object) -> None:
+def _check_drill(every: object) -> None:
+    if every is not None and (not isinstance(every, dt.timedelta) or every <= dt.timedelta()):
+        raise invalid_option("backup_drill", "a datetime.timedelta above 0", repr(every))
+
+
+def _start_drills(cluster: Cluster, place: Place, every: dt.timedelta | None) -> None:
     if every is None:
         return
-    if not isinstance(every, dt.timedelta) or every <= dt.timedelta():
-        raise invalid_option("backup_drill", "a datetime.timedelta above 0", repr(every))
-    if backup is None:
+    status = cluster.status()
+    if status.backup is None:
         message = "option backup_drill requires a backup; also pass backup="
         raise InvalidOption(message, option="backup_drill", expected="backup=", got="none")
+    # A paused backup makes no requests.
+    if status.backup.state != "paused":
+        # The status has a directory as an absolute path, but omits the password of a URL.
+        url = place[0] if place[0].startswith("s3://") else status.backup.url
+        cluster._drills = Drills(cluster, url, place[2], every)  # noqa: SLF001
 
 
 def _placements(directory: str | None, nodes: Any) -> list[tuple[str, str]]:

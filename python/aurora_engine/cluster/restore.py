@@ -16,16 +16,20 @@ from aurora_engine.backup import (
     BYTES_PER_S,
     RETENTION_DAYS,
     Key,
+    Place,
     RestorePlan,
     TableProof,
     key_of,
     place_of,
     plan_of,
 )
+from aurora_engine.backup.alerts import warn_of_alternatives
 from aurora_engine.backup.digest import digests
 from aurora_engine.cluster import Cluster
 from aurora_engine.exceptions import InvalidOption, OutsideWindow
 from aurora_engine.history import Moment, plain
+
+_Source = tuple[str, bytes | None, str | None]
 
 
 @dataclass(frozen=True, slots=True)
@@ -77,6 +81,7 @@ def restore(
     at: Moment | None = None,
     token: str | None = None,
     key: Key | None = None,
+    cluster: str | None = None,
     cache_bytes: int = 256 * MIB,
     backup: str | os.PathLike[str] | None = None,
     backup_key: Key | None = None,
@@ -104,8 +109,10 @@ def restore(
         token: Instead of ``at``, the token of a commit from the last 24 hours. To find that commit, the latest state is
             first restored temporarily, next to ``path`` or in memory.
         key: The backup's encryption key, or a function that returns it.
+        cluster: The ID of the cluster whose history to restore, if restored clusters have also backed up to ``url``.
+            ``backups(url).clusters`` lists them. Defaults to the history that changed last, of those that have ``at``.
         cache_bytes: The size of the buffer pool.
-        backup: The backup destination of the new cluster. It must differ from ``url``.
+        backup: The backup destination of the new cluster, which inherits none. It may be ``url``.
         backup_key: The encryption key of that new backup.
         wait: Download and verify every object before opening. If one is missing or corrupt, leave nothing behind.
         bytes_per_s: The background download rate limit. Unlimited by default. Fetches for reads are never limited.
@@ -126,8 +133,8 @@ def restore(
     directory = cluster_path(path)
     with byte_progress("restore", shown=progress) as report:
         if token is not None:
-            at = _time_of(token, (place, secret), directory, report)
-        return restore_watched(
+            at = _time_of(token, (place, secret, cluster), directory, report)
+        restored = restore_watched(
             place,
             directory,
             at,
@@ -138,7 +145,16 @@ def restore(
             at_once=not wait,
             bytes_per_s=bytes_per_s,
             private=private,
+            source_cluster=cluster,
         )
+    try:
+        warn_of_alternatives(restored.plan)
+        restored._watch_backup()  # noqa: SLF001
+    except BaseException:
+        # The warning may have been turned into an error.
+        restored.close()
+        raise
+    return restored
 
 
 def restore_watched(
@@ -149,16 +165,17 @@ def restore_watched(
     report: Callable[[int, int], None],
     *,
     cache_bytes: int = 64 * MIB,
-    backup: tuple[str, int, bytes | None, int] | None = None,
+    backup: Place | None = None,
     at_once: bool = False,
     bytes_per_s: int | None = None,
     private: bool = True,
+    source_cluster: str | None = None,
 ) -> RestoredCluster:
     """Restores a cluster and calls ``report`` with the progress. An exception from ``report`` cancels the restore."""
     cluster = RestoredCluster(
         path,
         cache_bytes=cache_bytes,
-        restore_from=(url, key),
+        restore_from=(url, key, source_cluster),
         restore_at=None if at is None else plain(at),
         restore_report=report,
         restore_at_once=at_once,
@@ -173,9 +190,7 @@ def restore_watched(
     return cluster
 
 
-def _time_of(
-    token: str, source: tuple[str, bytes | None], path: str | None, report: Callable[[int, int], None]
-) -> dt.datetime:
+def _time_of(token: str, source: _Source, path: str | None, report: Callable[[int, int], None]) -> dt.datetime:
     """The time of the commit with this token, which no other commit has.
 
     Tokens are rows: they are read in a restore of the latest state that is thrown away.
@@ -193,9 +208,7 @@ def _time_of(
     return found.time
 
 
-def _committed(
-    token: str, source: tuple[str, bytes | None], path: str | None, report: Callable[[int, int], None]
-) -> Commit | None:
+def _committed(token: str, source: _Source, path: str | None, report: Callable[[int, int], None]) -> Commit | None:
     with Cluster(path, restore_from=source, restore_report=report) as latest:
         return latest.committed(token)
 

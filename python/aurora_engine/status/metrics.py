@@ -14,6 +14,7 @@ from dataclasses import dataclass, replace
 from threading import Thread
 from typing import TYPE_CHECKING, Any, Self
 
+from aurora_engine.backup import BackupStatus
 from aurora_engine.exceptions import AuroraError, InvalidOption
 from aurora_engine.status import Monitored
 
@@ -24,6 +25,7 @@ INSTANCE = "DBInstanceIdentifier"
 """The label that names an instance."""
 _MINUTE_S = 60
 _NODE_STATES = ("healthy", "repairing", "lost", "silent", "unreachable")
+_BACKUP_STATES = ("starting", "running", "failing", "refused", "paused", "stopped")
 _PQ_GAUGES = ("Aurora_pq_request_in_progress", "Aurora_pq_scan_cache_bytes")
 _ALIASES = {
     "aurora_engine_repaired_parts": "aurora_engine_mended_parts",
@@ -100,6 +102,7 @@ def metrics_of(cluster: Monitored) -> list[Metric]:
         one("aurora_engine_repairs_pending", "Copies waiting for repair", float(status.background.repairs_pending)),
         one("aurora_engine_moves_pending", "Copies waiting to move", float(status.background.moves_pending)),
         one("aurora_engine_nodes_unresponsive", "Storage nodes whose disks do not respond", states["silent"]),
+        *_backup(status.backup),
         *(one(*figure) for figure in (*_rates(cluster), *_backtrack_window(cluster))),
         *(
             one(name, "Parallel query: see parallel_query_counters()", float(count), total=name not in _PQ_GAUGES)
@@ -108,6 +111,15 @@ def metrics_of(cluster: Monitored) -> list[Metric]:
     ]  # fmt: skip
     found += [replace(metric, name=_ALIASES[metric.name]) for metric in found if metric.name in _ALIASES]
     return [metric for metric in found if metric.values]
+
+
+def _backup(backup: BackupStatus | None) -> Iterator[Metric]:
+    if backup is None:
+        return
+    states = {state: float(state == backup.state) for state in _BACKUP_STATES}
+    yield Metric("aurora_engine_backup_state", "1 for the backup's current state, else 0", "state", states)
+    text = "Age of the oldest commit that is not yet restorable, at most, seconds"
+    yield Metric("aurora_engine_backup_lag_seconds", text, None, {"": backup.lag_s})
 
 
 def _rates(cluster: Monitored) -> Iterator[tuple[str, str, float]]:

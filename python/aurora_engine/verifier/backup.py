@@ -46,11 +46,11 @@ _KEY_INFO: Final = b"aurora-engine backup 1 key check"
 
 def is_backup(path: Path) -> bool:
     """Whether a directory is that of a backup, and not of a cluster or a node."""
-    return (path / FORMAT).exists() or (path / _MANIFESTS).is_dir()
+    return (path / FORMAT).exists() or (path / _MANIFESTS).is_dir() or any(path.glob(f"clusters/*/{FORMAT}"))
 
 
 class Backup:
-    """A backup, checked object by object as it is opened. What is large is unpacked into a temporary directory.
+    """One history of a backup. Opening it checks the manifests. What is large is unpacked into a temporary directory.
 
     Args:
         store: Where the objects are.
@@ -68,6 +68,9 @@ class Backup:
         self._blobs: dict[int, Blob] = {}
         self._key = self._read_format(key)
         self.manifest = self._read_manifests()
+
+    def check_objects(self) -> None:
+        """Checks every object that the manifest lists, and keeps it for reading."""
         self._open_objects()
         self._check_log()
 
@@ -103,18 +106,18 @@ class Backup:
                 check(all(isinstance(size, int) and size > 0 for size in sizes), "sizes of pages and segments", sizes)
         except Damaged as error:
             problems = [Problem.of(error)]
-        self._format = found or {}
+        self.format = found or {}
         self._checks.add(FORMAT, "format", len(data), problems)
         return self._find_key(key)
 
     def _find_key(self, key: Key) -> bytes | None:
-        if self._format.get("encryption") is None:
+        if self.format.get("encryption") is None:
             return None
         found = key() if callable(key) else key
         if found is None or len(found) != KEY_BYTES:
             got = "none" if found is None else f"{len(found)} bytes"
             raise _wrong_key(f"the backup's {KEY_BYTES}-byte encryption key", got)
-        if hkdf(found, b"", _KEY_INFO, 16).hex() != self._format.get("key_check"):
+        if hkdf(found, b"", _KEY_INFO, 16).hex() != self.format.get("key_check"):
             raise _wrong_key("the backup's encryption key", "a different key")
         return bytes(found)
 
@@ -166,8 +169,8 @@ class Backup:
         check(form == 1, "manifest format 1", form)
         check(found.get("number") == number, f"manifest {number}", found.get("number"))
         check(
-            found.get("cluster") == self._format.get("cluster"),
-            f"cluster {self._format.get('cluster')}",
+            found.get("cluster") == self.format.get("cluster"),
+            f"cluster {self.format.get('cluster')}",
             found.get("cluster"),
         )
 
@@ -260,7 +263,7 @@ class Backup:
                 self._check_known(history, found.lsn - 1, upto, str(at))
             return found
 
-        return moment(at, self.manifest.eras, self.manifest.snapshots, newest, self.manifest.covered)
+        return moment(at, self.manifest, newest, self.manifest.covered)
 
     def _check_known(self, history: History, above: int, upto: int, what: str) -> None:
         """Raises where neither the log nor a base has everything that a History has above one LSN and up to another."""

@@ -12,6 +12,7 @@ from typing import Any, TypeVar
 
 from aurora_engine.exceptions import Damaged
 from aurora_engine.verifier.damage import check, damaged
+from aurora_engine.verifier.doubtful_times import DoubtfulTimes, read_doubtful_times
 from aurora_engine.verifier.history import History
 from aurora_engine.verifier.manifest import Era, Snapshot
 from aurora_engine.verifier.records import Commit
@@ -69,6 +70,10 @@ class BackupManifest:
     bases: list[Base]
     log: list[LogRange]
     objects: dict[str, Size]
+    doubtful_times: list[DoubtfulTimes]
+    earliest_lsn: int
+    latest_us: int
+    """The time of the last commit or backtrack."""
 
 
 def read_manifest(found: dict[int, dict[str, Any]], number: int) -> BackupManifest:
@@ -111,6 +116,9 @@ def _read(found: dict[int, dict[str, Any]], number: int) -> BackupManifest:
         _each(list(bases.values()), _base),
         _each(list(log.values()), _log_range),
         {name: Size(raw["bytes"], raw["raw"], raw["sha256"]) for name, raw in objects.items()},
+        read_doubtful_times(volume.get("config", {})),
+        newest["restorable"]["from_lsn"],
+        max(newest["restorable"]["time_us"], newest["eras"][-1]["since_us"]),
     )
 
 

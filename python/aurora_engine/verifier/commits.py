@@ -6,13 +6,15 @@ ascend with LSNs within a History.
 
 from __future__ import annotations
 
+import contextlib
 import datetime as dt
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
-from typing import Any, Final
+from typing import Any, Final, Protocol
 
 from aurora_engine.exceptions import InvalidOption, OutsideWindow, UnknownSnapshot
 from aurora_engine.verifier.cursor import U64_MAX
+from aurora_engine.verifier.doubtful_times import DoubtfulTimes, check_reliable
 from aurora_engine.verifier.history import History
 from aurora_engine.verifier.layer import Layer
 from aurora_engine.verifier.manifest import Era, Snapshot
@@ -83,21 +85,37 @@ def commits_of(records: Iterable[Record]) -> list[Commit]:
     return [Commit(record.lsn, record.origin, record.time_us) for record in records if record.time_us is not None]
 
 
-def moment(at: Any, eras: Sequence[Era], snapshots: Sequence[Snapshot], newest: Newest, upto: int) -> Moment:
+class Timelines(Protocol):
+    """The part of a cluster's or a backup's manifest that resolves a point in time."""
+
+    @property
+    def eras(self) -> Sequence[Era]: ...  # noqa: D102
+    @property
+    def snapshots(self) -> Sequence[Snapshot]: ...  # noqa: D102
+    @property
+    def doubtful_times(self) -> list[DoubtfulTimes]: ...  # noqa: D102
+
+
+def microseconds(at: dt.datetime) -> int:
+    """Converts an aware time to microseconds since 1970."""
+    return (at - _EPOCH) // dt.timedelta(microseconds=1)
+
+
+def moment(at: Any, manifest: Timelines, newest: Newest, upto: int) -> Moment:
     """The moment that ``at`` means: ``None`` for the latest, an LSN, an aware time, a commit, a snapshot or its name.
 
     Args:
         at: What was asked for.
-        eras: Which History was active when, oldest first.
-        snapshots: What is kept by name.
+        manifest: Which History was active when, and what is kept by name.
         newest: Finds commits.
         upto: The latest LSN that can be read.
     """
+    eras, snapshots = manifest.eras, manifest.snapshots
     if at is None:
         present = eras[-1].history
         return _at(present, newest(present, upto, _FOREVER_US), "the latest commit")
     if isinstance(at, dt.datetime):
-        return _at_time(at, eras, newest, upto)
+        return _at_time(at, manifest, newest, upto)
     if isinstance(at, str):
         for snapshot in snapshots:
             if snapshot.name == at:
@@ -114,13 +132,26 @@ def moment(at: Any, eras: Sequence[Era], snapshots: Sequence[Snapshot], newest: 
     raise _outside(f"LSN {lsn}", f"an LSN of {' or '.join(str(era.history) for era in eras)}, at most {upto}")
 
 
-def _at_time(at: dt.datetime, eras: Sequence[Era], newest: Newest, upto: int) -> Moment:
+def _at_time(at: dt.datetime, manifest: Timelines, newest: Newest, upto: int) -> Moment:
     if at.utcoffset() is None:
         expected = "an aware datetime (with tzinfo)"
         raise InvalidOption(f"option at: expected {expected}, got {at!r}", option="at", expected=expected, got=at)
-    time_us = (at - _EPOCH) // dt.timedelta(microseconds=1)
+    time_us, eras = microseconds(at), manifest.eras
     era = next((era for era in reversed(eras) if era.since_us <= time_us), eras[0])
-    return _at(era.history, newest(era.history, upto, time_us), str(at))
+    found = newest(era.history, upto, time_us)
+
+    def known(history: History, lsn: int, upto_us: int) -> Commit | None:
+        # A gap in the log elsewhere does not concern the time that was asked for.
+        with contextlib.suppress(OutsideWindow):
+            return newest(history, lsn, upto_us)
+        return None
+
+    last = known(eras[-1].history, upto, _FOREVER_US)
+    latest_us = max(eras[-1].since_us, last.time_us if last else 0)
+    # A commit's own time identifies it, however wrong the clock was.
+    if found is None or found.time_us != time_us:
+        check_reliable(time_us, str(at), manifest.doubtful_times, latest_us, lambda us: known(era.history, upto, us))
+    return _at(era.history, found, str(at))
 
 
 def _at(history: History, commit: Commit | None, what: str) -> Moment:

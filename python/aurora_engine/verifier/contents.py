@@ -60,7 +60,7 @@ class Contents:
         def newest(history: Any, upto: int, upto_us: int) -> Any:
             return newest_commit(self.layers, recent, history, upto, upto_us)
 
-        found = moment(at, self.manifest.eras, self.manifest.snapshots, newest, self._complete_upto())
+        found = moment(at, self.manifest, newest, self._complete_upto())
         floor = max([self.floor, *(layer.footer.floor for layer in self.layers)])
         following = found.history.next_after(found.lsn) if found.lsn < floor else None
         if following is not None and following <= floor:

@@ -30,6 +30,7 @@ from typing import Final
 from aurora_engine.exceptions import NewerFormat
 from aurora_engine.verifier.crc import expect_crc
 from aurora_engine.verifier.damage import check
+from aurora_engine.verifier.doubtful_times import DoubtfulTimes, read_doubtful_times
 from aurora_engine.verifier.extents import Geometry
 from aurora_engine.verifier.history import History
 from aurora_engine.verifier.postcard import Postcard
@@ -85,6 +86,7 @@ class Manifest:
     also: dict[str, list[int]]
     tails: frozenset[int]
     is_spread: bool
+    doubtful_times: list[DoubtfulTimes]
 
     @classmethod
     def decode(cls, data: bytes) -> Manifest:
@@ -125,7 +127,22 @@ class Manifest:
         )
         tails = frozenset(map(int, settings.get("tails", "").split()))
         is_spread = "spread" in settings
-        return cls(cluster, version, eras, snapshots, geometry, nodes, members, logs, zone_logs, also, tails, is_spread)
+        doubtful = read_doubtful_times(settings)
+        return cls(
+            cluster,
+            version,
+            eras,
+            snapshots,
+            geometry,
+            nodes,
+            members,
+            logs,
+            zone_logs,
+            also,
+            tails,
+            is_spread,
+            doubtful,
+        )
 
     @property
     def history(self) -> History:

@@ -14,6 +14,7 @@ from aurora_engine.verifier.checked import Checks, Told
 from aurora_engine.verifier.commits import Moment
 from aurora_engine.verifier.damage import Problem
 from aurora_engine.verifier.directory import Directory
+from aurora_engine.verifier.histories import choose_history
 from aurora_engine.verifier.objects import Key, open_store
 from aurora_engine.verifier.rebuild import Rebuild, Recorded
 from aurora_engine.verifier.report import Report, TableReport
@@ -43,18 +44,21 @@ class Verification:
         at: The moment at which tables are rebuilt.
         names: The tables to rebuild; all where it is ``None``.
         told: Told of progress.
+        cluster: Whose history in a backup is verified.
     """
 
-    def __init__(self, url: str, key: Key, at: Any, names: Iterable[str] | None, told: Told) -> None:
+    def __init__(
+        self, url: str, key: Key, at: Any, names: Iterable[str] | None, told: Told, *, cluster: str | None = None
+    ) -> None:
         self._started = time.monotonic()
         self._url, self._at, self._told = url, at, told
         self._names = None if names is None else list(names)
         self._checks = Checks()
         self._notes: list[str] = []
         self._close: Callable[[], object] = lambda: None
-        self._kind, self._source = self._open(key)
+        self._kind, self._source = self._open(key, cluster)
 
-    def _open(self, key: Key) -> tuple[str, Source | None]:
+    def _open(self, key: Key, cluster: str | None) -> tuple[str, Source | None]:
         path = _local(self._url)
         if path is not None and not is_backup(path):
             directory = Directory(path, self._checks, self._told)
@@ -65,7 +69,10 @@ class Verification:
             self._notes += [f"tables were rebuilt from node {best.name}", *notes] if best else notes
             return "cluster", best
         try:
-            backup = Backup(open_store(self._url), key, self._checks, self._told)
+            store, notes = choose_history(open_store(self._url), key, cluster, self._at)
+            self._notes += notes
+            backup = Backup(store, key, self._checks, self._told)
+            backup.check_objects()
         except Damaged as error:
             self._checks.problems.append(Problem.of(error))
             return "backup", None

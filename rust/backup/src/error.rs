@@ -4,6 +4,7 @@ use std::io;
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 
+use aurora_control::clock::DoubtfulTimes;
 use aurora_page::Lsn;
 use aurora_store::{Shortage, StoreError};
 
@@ -32,6 +33,12 @@ pub enum Error {
     TimeOutsideWindow {
         time_us: i64,
         window_us: RangeInclusive<i64>,
+    },
+    #[error("time {time_us} is unreliable because the clock was ahead; use an LSN up to {last}")]
+    DoubtfulTime {
+        time_us: i64,
+        period: DoubtfulTimes,
+        last: Lsn,
     },
     #[error("backup at {url}: {detail}")]
     Backup { url: String, detail: String },

@@ -8,12 +8,14 @@
 //! | Module | Purpose (bottom layer first) |
 //! |---|---|
 //! | `error` | the crate's error type |
+//! | `redact` | removes passwords from URLs |
 //! | `sync` | locks that the concurrency tests replace |
 //! | `format` | the stored formats: manifests and packed objects |
 //! | `object_store` | the object store interface, for directories and S3 |
 //! | `options` | the location, key and retention of a backup |
 //! | `objects` | verified reads and idempotent writes of objects |
 //! | `upload` | the uploader: base backups, log ranges, manifests, garbage collection |
+//! | `setting` | the backup setting that a cluster stores, and when a backup pauses |
 //! | `task` | long calls that report progress and can be cancelled |
 //! | `lazy_restore` | serves a restored cluster while its objects are still downloading |
 //! | `restore` | the catalog of a backup, restores and snapshot copies |
@@ -24,7 +26,9 @@ mod lazy_restore;
 mod object_store;
 mod objects;
 mod options;
+mod redact;
 mod restore;
+mod setting;
 mod sync;
 mod task;
 mod upload;
@@ -35,10 +39,13 @@ pub use error::Error;
 pub use format::manifest::TableProof;
 pub use lazy_restore::{Destination, LazyRestore, NodeDir, RestoreStatus, remove_restore_plan};
 pub use options::{BackupKey, BackupOptions};
+pub use redact::redact;
 pub use restore::catalog::{BackupList, BackupSnapshot, PlannedObject, RestoreAt, RestorePlan};
 pub use restore::copy::copy_snapshot;
 pub use restore::job::{Restore, explain_restore, list_backup, restore};
+pub use setting::{BackupSetup, Opening, record_backup_status};
 pub use task::RestoreProgress;
+pub use upload::claim::{record_clone, record_restore};
 pub use upload::lineage::record_writer_end;
 pub use upload::source::{BackupSource, SealedBase, SourceNode, known_as};
 pub use upload::state::{BackupState, BackupStatus};

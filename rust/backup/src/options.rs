@@ -9,26 +9,38 @@ use aurora_control::backup::{RETENTION_DAYS_MAX, RETENTION_DAYS_MIN};
 use crate::error::Error;
 use crate::format::pack::{self, Key};
 use crate::object_store::address::{Address, address, directory};
+use crate::object_store::prefixed::below;
 use crate::object_store::probe::probe;
 use crate::object_store::s3::{CredentialKind, credential_kind};
 use crate::object_store::{ObjectPlace, PlaceError, PlaceFault, Retries, connect};
+use crate::redact::redact;
 
+const RETENTION_DAYS_DEFAULT: u32 = 7;
+const INTERVAL_DEFAULT: Duration = Duration::from_secs(1);
+const INTERVAL_MIN: Duration = Duration::from_millis(100);
+const INTERVAL_MAX: Duration = Duration::from_secs(24 * 3600);
 /// What the upload of a base may use, unless the caller says otherwise.
 const BYTES_PER_S_DEFAULT: u64 = 64 << 20;
 /// No restore should read for longer than this from a manifest that is not the newest any more.
 const DELETE_AFTER_DEFAULT: Duration = Duration::from_secs(3600);
 
-/// Where backups go, and how.
+/// Where backups go, and how. At an open, the cluster's stored setting supplies what is `None`.
 #[derive(Clone, Debug)]
 pub struct BackupOptions {
-    /// A directory, `file:///directory`, or `s3://bucket/prefix`.
+    /// A directory, `file:///directory`, or `s3://bucket/prefix`. At an open, empty means the stored location.
     pub url: String,
     /// For how many days every commit can be restored: 1 to 35.
-    pub retention_days: u32,
+    pub retention_days: Option<u32>,
     /// 32 bytes with which everything is encrypted.
     pub key: Option<BackupKey>,
     /// What the upload of a base may use. Log goes as it comes.
-    pub bytes_per_s: u64,
+    pub bytes_per_s: Option<u64>,
+    /// The pause between two upload rounds. Commits made meanwhile are uploaded together.
+    pub interval: Option<Duration>,
+    /// The cluster whose history is read. `None` takes the history that changed last.
+    pub cluster: Option<String>,
+    /// The prefix of that history in the location. A restore sets it.
+    pub prefix: String,
     /// An object that is needed no more stays for so long: a restore that has begun may still read it.
     pub delete_after: Duration,
     /// Whether only the owner may read a new backup directory (modes 0700 and 0600). Otherwise the umask decides.
@@ -62,32 +74,58 @@ impl BackupOptions {
     pub fn new(url: impl Into<String>) -> BackupOptions {
         BackupOptions {
             url: url.into(),
-            retention_days: 7,
+            retention_days: None,
             key: None,
-            bytes_per_s: BYTES_PER_S_DEFAULT,
+            bytes_per_s: None,
+            interval: None,
+            cluster: None,
+            prefix: String::new(),
             delete_after: DELETE_AFTER_DEFAULT,
             private: true,
             place: None,
         }
     }
 
+    pub(crate) fn retention_days(&self) -> u32 {
+        self.retention_days.unwrap_or(RETENTION_DAYS_DEFAULT)
+    }
+
+    pub(crate) fn bytes_per_s(&self) -> u64 {
+        self.bytes_per_s.unwrap_or(BYTES_PER_S_DEFAULT)
+    }
+
+    /// The pause between two upload rounds.
+    pub fn interval(&self) -> Duration {
+        self.interval.unwrap_or(INTERVAL_DEFAULT)
+    }
+
     /// Validates the options.
     pub fn check(&self) -> Result<(), Error> {
-        if !(RETENTION_DAYS_MIN..=RETENTION_DAYS_MAX).contains(&self.retention_days) {
+        if !(RETENTION_DAYS_MIN..=RETENTION_DAYS_MAX).contains(&self.retention_days()) {
             return Err(Error::InvalidOption {
                 option: "backup_retention_days",
                 expected: format!("{RETENTION_DAYS_MIN} to {RETENTION_DAYS_MAX}"),
-                got: self.retention_days.to_string(),
+                got: self.retention_days().to_string(),
             });
         }
-        if self.bytes_per_s == 0 {
+        if !(INTERVAL_MIN..=INTERVAL_MAX).contains(&self.interval()) {
+            return Err(Error::InvalidOption {
+                option: "backup_interval",
+                expected: "0.1 seconds to 24 hours".into(),
+                got: format!("{:?}", self.interval()),
+            });
+        }
+        if self.bytes_per_s() == 0 {
             return Err(Error::InvalidOption {
                 option: "backup_bytes_per_s",
                 expected: "at least 1".into(),
                 got: "0".into(),
             });
         }
-        address(&self.url).map(drop)
+        match self.url.is_empty() {
+            true => Ok(()),
+            false => address(&self.url).map(drop),
+        }
     }
 
     /// Rejects a backup directory that overlaps the cluster's: losing one must not lose the other.
@@ -148,11 +186,12 @@ impl BackupOptions {
     }
 
     fn connect(&self, create: bool, retries: Retries) -> Result<Arc<dyn ObjectPlace>, Error> {
-        match &self.place {
-            Some(place) => Ok(place.clone()),
+        let root = match &self.place {
+            Some(place) => place.clone(),
             None => connect(&address(&self.url)?, create, self.private, retries)
-                .map_err(|e| self.failed(e)),
-        }
+                .map_err(|e| self.failed(e))?,
+        };
+        Ok(below(root, &self.prefix))
     }
 
     /// These options bound to an open object store, so that all their users share it.
@@ -170,8 +209,8 @@ impl BackupOptions {
     /// An error that names this backup.
     pub(crate) fn failed(&self, detail: impl ToString) -> Error {
         Error::Backup {
-            url: self.url.clone(),
-            detail: detail.to_string(),
+            url: redact(&self.url),
+            detail: redact(&detail.to_string()),
         }
     }
 }

@@ -4,6 +4,7 @@
 //! | Module | What it decides |
 //! |---|---|
 //! | `backup` | which backup objects a restore needs, and which may be deleted |
+//! | `clock` | which times are unreliable because the wall clock was wrong |
 //! | `covering_sets` | which nodes together hold every protection group |
 //! | `growth` | when the volume gets its next segment |
 //! | `health` | how many healthy copies each protection group has |
@@ -18,6 +19,7 @@
 //! | `moves` | which copies start to move next, and how moves end |
 
 pub mod backup;
+pub mod clock;
 mod covering_sets;
 pub mod degraded_quorum;
 pub mod displaced;

@@ -99,7 +99,10 @@ pub struct OpenOptions {
     /// The volume is not to become larger than this.
     pub volume_bytes_max: u64,
     /// Where backups go; without one, the loss of every copy is the loss of everything.
+    /// The cluster stores the setting, and `None` keeps what is stored.
     pub backup: Option<BackupOptions>,
+    /// Turns the backup off and removes the stored setting.
+    pub backup_off: bool,
     /// Where the rest of a restore comes from that is not complete: another address than that where it began, and the key of an
     /// encrypted backup. An empty address is that where it began.
     pub restore: Option<BackupOptions>,
@@ -138,6 +141,7 @@ impl OpenOptions {
             narrow_after: NARROW_AFTER_DEFAULT,
             volume_bytes_max: VOLUME_BYTES_MAX,
             backup: None,
+            backup_off: false,
             restore: None,
             restore_bytes_per_s: None,
         }

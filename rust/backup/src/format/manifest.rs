@@ -28,6 +28,22 @@ pub(crate) fn manifest_number(name: &str) -> Option<u64> {
     (digits.len() == 20).then(|| digits.parse().ok()).flatten()
 }
 
+/// Before the ids of the restored clusters that have a history in a backup location.
+pub(crate) const CLUSTERS: &str = "clusters";
+
+/// The prefix of the objects of a restored cluster's history.
+pub(crate) fn history_prefix(cluster: &str) -> String {
+    format!("{CLUSTERS}/{cluster}/")
+}
+
+/// The restored cluster that has a manifest of this name.
+pub(crate) fn history_of_manifest(name: &str) -> Option<&str> {
+    let below = name.strip_prefix(CLUSTERS)?.strip_prefix('/')?;
+    let (cluster, name) = below.split_once('/')?;
+    let is_id = cluster.len() == 32 && cluster.bytes().all(|b| b.is_ascii_hexdigit());
+    manifest_number(name).filter(|_| is_id).map(|_| cluster)
+}
+
 /// What the file of a layer is called in a base that is of one node.
 pub(crate) const LAYER: &str = "layer";
 /// And in one of several nodes, whose layers may have the same numbers: releases that know no such bases refuse the name.

@@ -31,6 +31,7 @@ use parking_lot::{Condvar, Mutex, RwLock};
 use crate::error::Error;
 use crate::format::manifest::ObjectEntry;
 use crate::options::BackupOptions;
+use crate::redact::redact;
 use crate::task::in_parallel;
 use object::{FetchError, PendingObject, Source, Turn, WHOLE_BYTES};
 use plan::{Plan, PlanObject};
@@ -156,7 +157,11 @@ impl LazyRestore {
         plan.objects = needed.into_iter().map(object).collect();
         let dirs = to.page_dirs();
         check_room(to, &dirs, plan.objects.iter().map(|o| o.entry.raw).sum())?;
-        Ok(LazyRestore::of(to, plan, from.clone(), &dirs, bytes_per_s))
+        let from = BackupOptions {
+            url: plan.url.clone(),
+            ..from.clone()
+        };
+        Ok(LazyRestore::of(to, plan, from, &dirs, bytes_per_s))
     }
 
     /// Resumes the restore of an earlier process. `None` if there is no unfinished restore.
@@ -177,6 +182,7 @@ impl LazyRestore {
         if from.url.is_empty() {
             from.url.clone_from(&plan.url);
         }
+        from.prefix.clone_from(&plan.prefix);
         if plan.encrypted != from.key.is_some() {
             let named = |key| match key {
                 true => "the key of the backup being restored",
@@ -441,11 +447,13 @@ impl LazyRestore {
             return Ok(());
         }
         self.unsaved.store(0, Ordering::Relaxed);
+        let url = &self.source.options.url;
         let mut plan = Plan::new(
-            self.source.options.url.clone(),
+            redact(url),
             self.source.options.key.is_some(),
             self.cluster.clone(),
         );
+        plan.prefix.clone_from(&self.source.options.prefix);
         plan.nodes.clone_from(&self.nodes);
         // In this order: what comes meanwhile is synced or not, and is written down the next time.
         let seen = |pending: &Arc<PendingObject>| (pending.is_whole(), pending.spans());

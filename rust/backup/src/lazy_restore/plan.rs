@@ -29,6 +29,9 @@ pub(super) struct Plan {
     pub(super) format: u32,
     /// Where it comes from; a directory as an absolute path.
     pub(super) url: String,
+    /// The prefix of the history in that location.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub(super) prefix: String,
     /// Whether it needs a key.
     pub(super) encrypted: bool,
     /// The cluster that is restored, 32 hex digits.
@@ -62,6 +65,7 @@ impl Plan {
         Plan {
             format: FORMAT,
             url,
+            prefix: String::new(),
             encrypted,
             cluster,
             nodes: Vec::new(),

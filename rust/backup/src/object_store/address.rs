@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use crate::error::Error;
+use crate::redact::redact;
 
 /// An address of a backup.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -26,7 +27,7 @@ pub(crate) fn address(url: &str) -> Result<Address, Error> {
     let invalid = |got: &str| Error::InvalidOption {
         option: "backup",
         expected: "a directory, file:///directory, or s3://bucket/prefix".into(),
-        got: format!("{got:?}"),
+        got: format!("{:?}", redact(got)),
     };
     if let Some(rest) = url.strip_prefix("s3://") {
         let (rest, query) = rest.split_once('?').unwrap_or((rest, ""));

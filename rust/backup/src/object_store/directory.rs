@@ -125,8 +125,8 @@ impl ObjectPlace for Directory {
         if_found(self.run(self.store.delete(&Path::from(name)))).map(drop)
     }
 
-    fn clear_unfinished(&self) -> Result<(), PlaceError> {
-        let directory = self.path.clone();
+    fn clear_unfinished(&self, prefix: &str) -> Result<(), PlaceError> {
+        let directory = self.path.join(prefix);
         self.run(async {
             let cleared = spawn_blocking(move || temp_uploads::clear(&directory)).await?;
             cleared.map_err(|error| object_store::Error::Generic {

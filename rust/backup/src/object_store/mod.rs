@@ -6,6 +6,7 @@
 pub(crate) mod address;
 mod directory;
 mod permissions;
+pub(crate) mod prefixed;
 pub(crate) mod probe;
 mod runner;
 pub(crate) mod s3;
@@ -122,7 +123,8 @@ pub trait ObjectPlace: Send + Sync + fmt::Debug {
     /// Removes an object; one that is not there is removed.
     fn delete(&self, name: &str) -> Result<(), PlaceError>;
     /// Removes what uploads have left whose process was killed, where the store has no rules that do so. None of the caller's is under way.
-    fn clear_unfinished(&self) -> Result<(), PlaceError> {
+    /// It touches only the history at `prefix`.
+    fn clear_unfinished(&self, _prefix: &str) -> Result<(), PlaceError> {
         Ok(())
     }
     /// Whether the store was found to lack atomic create-only writes, so that they are emulated.

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use aurora_control::backup::{self as decide, BaseFacts, Era, Lacks, Parts, RangeFacts};
+use aurora_control::clock::{DoubtfulTimes, is_ahead};
 use aurora_page::{Lsn, VolumeId};
 use aurora_redo::History;
 use aurora_store::{CommitPoint, LogRange};
@@ -51,6 +52,8 @@ pub struct BackupSnapshot {
 pub struct BackupList {
     /// The cluster that it is of.
     pub cluster: String,
+    /// The clusters that have a history in this location, the one that changed last first.
+    pub clusters: Vec<String>,
     /// The earliest commit of the window, and its time.
     pub earliest: Option<(Lsn, i64)>,
     /// The latest commit, and its time.
@@ -83,6 +86,10 @@ pub struct PlannedObject {
 /// What a restore to a moment would read.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RestorePlan {
+    /// The cluster whose history is restored.
+    pub cluster: String,
+    /// Other clusters whose history in this location the caller may have meant.
+    pub alternatives: Vec<String>,
     /// The commit.
     pub lsn: Lsn,
     /// Its time.
@@ -116,6 +123,8 @@ pub(crate) struct Found {
     pub(crate) history: History,
     pub(crate) lsn: Lsn,
     pub(crate) time_us: i64,
+    /// As [`RestorePlan::alternatives`].
+    pub(crate) alternatives: Vec<String>,
 }
 
 /// The objects that a moment is made from.
@@ -241,6 +250,7 @@ impl Catalog {
         });
         BackupList {
             cluster: manifest.cluster.clone(),
+            clusters: vec![manifest.cluster.clone()],
             earliest: usable.then_some((Lsn(window.from_lsn), window.from_us)),
             latest: usable.then_some((Lsn(window.lsn), window.time_us)),
             snapshots: snapshots.collect(),
@@ -281,7 +291,7 @@ impl Catalog {
     }
 
     /// The commit that a moment means, and the History that it lies in.
-    pub(crate) fn find(&self, target: &RestoreAt) -> Result<Found, Error> {
+    pub(crate) fn find(&self, target: &RestoreAt, now_us: i64) -> Result<Found, Error> {
         let window = &self.manifest.restorable;
         if self.bases.is_empty() {
             return Err(self
@@ -293,20 +303,10 @@ impl Catalog {
                 history: self.present()?,
                 lsn: Lsn(window.lsn),
                 time_us: window.time_us,
+                alternatives: Vec::new(),
             }),
             RestoreAt::Snapshot(name) => self.find_snapshot(name),
-            RestoreAt::Time(time_us) => {
-                let newest = self.newest_us();
-                if !(window.from_us..=newest).contains(time_us) && !self.logs(*time_us) {
-                    return Err(Error::TimeOutsideWindow {
-                        time_us: *time_us,
-                        window_us: window.from_us..=newest,
-                    });
-                }
-                let era = decide::era_at(&self.eras, *time_us);
-                let era = era.ok_or_else(|| self.options.failed("the manifest has no timeline"))?;
-                self.newest_commit(&era.history, |commit| commit.time_us <= *time_us)
-            }
+            RestoreAt::Time(time_us) => self.find_time(*time_us, now_us),
             RestoreAt::Lsn(lsn) => {
                 let holds = |era: &&Era| era.history.origin_of(*lsn).is_some();
                 let era = self.eras.iter().rev().find(holds);
@@ -325,6 +325,49 @@ impl Catalog {
                 }
             }
         }
+    }
+
+    /// The newest commit at or before a time, unless a wrong clock has made that time unreliable.
+    fn find_time(&self, time_us: i64, now_us: i64) -> Result<Found, Error> {
+        let found = self.newest_at_time(time_us, now_us);
+        // A commit's own time identifies it, however wrong the clock was.
+        if found.as_ref().is_ok_and(|found| found.time_us == time_us) {
+            return found;
+        }
+        let mut periods = DoubtfulTimes::read(&self.manifest.volume.config);
+        // The source may have ended before its clock was corrected.
+        if is_ahead(self.latest_us(), now_us) {
+            let reliable = match self.newest_at_time(now_us, now_us) {
+                Err(Error::TimeOutsideWindow { .. }) => None,
+                found => found.map(|found| Some((found.lsn, found.time_us)))?,
+            };
+            periods.push(DoubtfulTimes::new(reliable, self.latest_us()));
+        }
+        let Some(period) = periods.into_iter().find(|it| it.contains(time_us)) else {
+            return found;
+        };
+        let last = self.newest_at_time(period.until_us, period.until_us);
+        Err(Error::DoubtfulTime {
+            time_us,
+            period,
+            last: last.map_or(self.manifest.covered(), |last| last.lsn),
+        })
+    }
+
+    fn newest_at_time(&self, time_us: i64, now_us: i64) -> Result<Found, Error> {
+        let window_us = self.manifest.restorable.from_us..=self.newest_us().max(now_us);
+        if !window_us.contains(&time_us) && !self.logs(time_us) {
+            return Err(Error::TimeOutsideWindow { time_us, window_us });
+        }
+        let era = decide::era_at(&self.eras, time_us);
+        let era = era.ok_or_else(|| self.options.failed("the manifest has no timeline"))?;
+        self.newest_commit(&era.history, |commit| commit.time_us <= time_us)
+    }
+
+    /// The time of the last commit or backtrack.
+    pub(crate) fn latest_us(&self) -> i64 {
+        let since_us = self.eras.last().map_or(i64::MIN, |era| era.since_us);
+        self.manifest.restorable.time_us.max(since_us)
     }
 
     /// Whether the log says which commit was the newest at a time: also before a gap, where the window begins only after it.
@@ -362,6 +405,7 @@ impl Catalog {
             history: history.map_err(|error| self.options.failed(error))?,
             lsn: Lsn(snapshot.lsn),
             time_us: snapshot.time_us,
+            alternatives: Vec::new(),
         })
     }
 
@@ -388,6 +432,7 @@ impl Catalog {
             history: history.clone(),
             lsn: commit.lsn,
             time_us: commit.time_us,
+            alternatives: Vec::new(),
         })
     }
 
@@ -499,6 +544,8 @@ impl Catalog {
             });
         }
         Ok(RestorePlan {
+            cluster: self.manifest.cluster.clone(),
+            alternatives: found.alternatives.clone(),
             lsn: found.lsn,
             time_us: found.time_us,
             base_lsn: Lsn(wanted.base.lsn),

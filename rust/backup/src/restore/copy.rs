@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use super::catalog::{Catalog, RestoreAt, RestorePlan, Wanted};
 use super::download::Content;
+use super::histories;
 use crate::error::Error;
 use crate::format::manifest::{
     BackupManifest, EraEntry, FormatObject, ObjectEntry, Restorable, SnapshotEntry, manifest_name,
@@ -30,8 +31,8 @@ pub fn copy_snapshot(
     let (source, target) = (from.patient_place(false)?, to.patient_place(true)?);
     let (from, to) = (from.bound_to(&source), to.bound_to(&target));
     watched(&[&source, &target], watch, |task| {
-        let catalog = Catalog::open(&from)?;
-        let found = catalog.find(&RestoreAt::Snapshot(name.into()))?;
+        // Finding a snapshot does not depend on the current time.
+        let (catalog, found) = histories::find(&from, &RestoreAt::Snapshot(name.into()), 0)?;
         let plan = catalog.plan(&found)?;
         task.expect(plan.objects.iter().map(|object| object.bytes).sum());
         let copy = Copy {
@@ -84,7 +85,7 @@ impl Copy<'_> {
             }
         }
         // What earlier copies have left that were killed. This one is a backup, whether that goes or not.
-        let _ = self.place.clear_unfinished();
+        let _ = self.place.clear_unfinished("");
         Ok(())
     }
 

@@ -12,6 +12,7 @@ use aurora_store::{CommitPoint, blob_path, layer_path};
 
 use super::catalog::{BackupList, Catalog, RestoreAt, RestorePlan, Wanted};
 use super::download::{Copies, download};
+use super::histories;
 use crate::error::Error;
 use crate::lazy_restore::{Destination, LazyRestore, Needed};
 use crate::options::BackupOptions;
@@ -22,17 +23,19 @@ pub fn list_backup(
     from: &BackupOptions,
     interrupt: &dyn Fn() -> bool,
 ) -> Result<BackupList, Error> {
-    with_catalog(from, &|_| interrupt(), |catalog, _| Ok(catalog.list()))
+    as_task(from, &|_| interrupt(), |from, _| histories::list(from))
 }
 
 /// Lists the objects that a restore to a point in time would read.
 pub fn explain_restore(
     from: &BackupOptions,
     to: &RestoreAt,
+    now_us: i64,
     interrupt: &dyn Fn() -> bool,
 ) -> Result<RestorePlan, Error> {
-    with_catalog(from, &|_| interrupt(), |catalog, _| {
-        catalog.plan(&catalog.find(to)?)
+    as_task(from, &|_| interrupt(), |from, _| {
+        let (catalog, found) = histories::find(from, to, now_us)?;
+        catalog.plan(&found)
     })
 }
 
@@ -44,11 +47,12 @@ pub fn explain_restore(
 pub fn restore<T: Send>(
     from: &BackupOptions,
     to: &RestoreAt,
+    now_us: i64,
     watch: &dyn Fn(RestoreProgress) -> bool,
     create: impl Fn(&Restore<'_>) -> Result<T, Error> + Send,
 ) -> Result<(T, RestorePlan), Error> {
-    with_catalog(from, watch, move |mut catalog, task| {
-        let found = catalog.find(to)?;
+    as_task(from, watch, move |from, task| {
+        let (mut catalog, found) = histories::find(from, to, now_us)?;
         loop {
             let plan = catalog.plan(&found)?;
             let created = create(&Restore {
@@ -67,15 +71,15 @@ pub fn restore<T: Send>(
     })
 }
 
-/// Opens the catalog and runs `work` as a task that the caller can cancel.
-fn with_catalog<T: Send>(
+/// Connects to the store and runs `work` as a task that the caller can cancel.
+fn as_task<T: Send>(
     from: &BackupOptions,
     watch: &dyn Fn(RestoreProgress) -> bool,
-    work: impl FnOnce(Catalog, &Task) -> Result<T, Error> + Send,
+    work: impl FnOnce(&BackupOptions, &Task) -> Result<T, Error> + Send,
 ) -> Result<T, Error> {
     let place = from.patient_place(false)?;
     let from = from.bound_to(&place);
-    watched(&[&place], watch, |task| work(Catalog::open(&from)?, task))
+    watched(&[&place], watch, |task| work(&from, task))
 }
 
 /// One attempt to restore a point in a backup.

@@ -4,4 +4,5 @@
 pub(crate) mod catalog;
 pub(crate) mod copy;
 mod download;
+mod histories;
 pub(crate) mod job;

@@ -224,7 +224,7 @@ impl Uploader<'_> {
             url: self.options.url.clone(),
             key: self.options.key().cloned(),
             stop: stop.clone(),
-            bytes_per_s: self.options.bytes_per_s,
+            bytes_per_s: self.options.bytes_per_s(),
             source: source.clone(),
         };
         let run = move || {

@@ -1,11 +1,12 @@
 //! Keeps the backup of a running cluster up to date.
 //!
 //! ```text
-//!   aurora-backup   every second: new records --> log/...; changes --> manifests/N+1; garbage collection
+//!   aurora-backup   each interval:new records --> log/...; changes --> manifests/N+1; garbage collection
 //!   aurora-base     when a base is due: the layers of one complete node --> base/...
 //! ```
 
 mod base;
+pub(crate) mod claim;
 mod expiry;
 mod gc;
 pub(crate) mod lineage;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use aurora_page::Lsn;
 use aurora_redo::History;
@@ -11,6 +11,7 @@ use parking_lot::Mutex;
 use super::progress::{Progress, State};
 use crate::format::manifest::TableProof;
 use crate::options::BackupOptions;
+use crate::redact::redact;
 
 /// How a backup is doing.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -18,6 +19,7 @@ pub struct BackupStatus {
     /// Where it lies.
     pub url: String,
     /// `starting`, `running`, `failing`, or `refused`: whatever is there is not this cluster's.
+    /// Nothing is uploaded while it is `paused`, for lack of a secret, or `stopped`, in a read-only open.
     pub state: &'static str,
     /// What went wrong last, if it still does.
     pub last_error: Option<String>,
@@ -35,6 +37,8 @@ pub struct BackupStatus {
     pub manifest: u64,
     /// Days that every commit can be restored for.
     pub retention_days: u32,
+    /// The pause between two upload rounds.
+    pub interval: Duration,
     /// Whether a base is on its way.
     pub base_in_progress: bool,
     /// Snapshots that can be restored.
@@ -44,6 +48,7 @@ pub struct BackupStatus {
 /// The state that a cluster shares with the threads of its backup.
 pub struct BackupState {
     pub(super) progress: Progress,
+    opened: Instant,
     pub(super) uploaded: AtomicU64,
     /// Row counts and digests of the snapshots taken since the cluster was opened.
     pub(super) proofs: Mutex<BTreeMap<(String, Lsn), Vec<TableProof>>>,
@@ -54,6 +59,7 @@ impl BackupState {
     pub fn new(wake: impl Fn() + Send + Sync + 'static) -> BackupState {
         BackupState {
             progress: Progress::new(wake),
+            opened: Instant::now(),
             uploaded: AtomicU64::new(0),
             proofs: Mutex::default(),
         }
@@ -92,7 +98,7 @@ impl BackupState {
     /// The status of the backup, given the cluster's VDL and timeline.
     pub fn status(&self, options: &BackupOptions, vdl: Lsn, history: &History) -> BackupStatus {
         self.progress.read(|reached| BackupStatus {
-            url: options.url.clone(),
+            url: redact(&options.url),
             state: match reached.state {
                 State::Starting => "starting",
                 State::Running => "running",
@@ -102,14 +108,15 @@ impl BackupState {
             last_error: reached.last_error.clone(),
             restorable: reached.restorable,
             earliest: reached.earliest,
-            lag: match reached.caught_up {
-                Some(at) if !reached.covers(vdl, history) => at.elapsed(),
-                _ => Duration::ZERO,
+            lag: match reached.covers(vdl, history) {
+                true => Duration::ZERO,
+                false => reached.caught_up.unwrap_or(self.opened).elapsed(),
             },
             uploaded_bytes: self.uploaded.load(Ordering::Relaxed),
             stored_bytes: reached.stored_bytes,
             manifest: reached.manifest,
-            retention_days: options.retention_days,
+            retention_days: options.retention_days(),
+            interval: options.interval(),
             base_in_progress: reached.base_in_progress,
             snapshots: reached.snapshots.clone(),
         })

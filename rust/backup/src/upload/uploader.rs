@@ -11,21 +11,20 @@ use aurora_redo::History;
 use aurora_store::CommitPoint;
 
 use super::base::BaseJob;
+use super::claim::claim;
 use super::expiry::Expiry;
 use super::lineage;
 use super::progress::{MetadataVersion, State};
 use super::source::BackupSource;
 use crate::format::manifest::{
-    BackupManifest, CHANGES_MAX, EraEntry, FORMAT_NAME, Restorable, SnapshotEntry, VolumeFacts,
-    is_object_name, manifest_name,
+    BackupManifest, CHANGES_MAX, EraEntry, Restorable, SnapshotEntry, VolumeFacts, is_object_name,
+    manifest_name,
 };
 use crate::format::pack::{pack, random_id};
-use crate::object_store::{ObjectPlace, PlaceFault};
-use crate::objects::{
-    StepError, at, begin, check_arrived, check_format, check_present, format_object, newest,
-    read_format, read_manifest,
-};
+use crate::object_store::ObjectPlace;
+use crate::objects::{StepError, at, check_arrived, check_present, newest, read_manifest};
 use crate::options::BackupOptions;
+use crate::redact::redact;
 
 /// After a failure, twice as long each time.
 const BACK_OFF: Duration = Duration::from_millis(500);
@@ -104,9 +103,6 @@ pub struct UploadLoop<'a> {
 }
 
 impl<'a> UploadLoop<'a> {
-    /// The pause between two rounds. Commits made meanwhile are uploaded together.
-    pub const INTERVAL: Duration = Duration::from_secs(1);
-
     /// A loop that has not contacted the object store yet.
     pub fn new(source: &'a Arc<dyn BackupSource>, options: &'a BackupOptions) -> UploadLoop<'a> {
         UploadLoop {
@@ -125,11 +121,11 @@ impl<'a> UploadLoop<'a> {
         }
         let back_off = BACK_OFF_MAX.min(BACK_OFF * 2_u32.saturating_pow(self.failures.min(16)));
         let (state, pause) = match &done {
-            Ok(()) => (State::Running, Some(Self::INTERVAL)),
+            Ok(()) => (State::Running, Some(self.options.interval())),
             Err(StepError::Refused(_)) => (State::Refused, None),
             Err(_) => (State::Failing, Some(back_off)),
         };
-        self.publish(state, done.err().map(|error| error.to_string()));
+        self.publish(state, done.err().map(|error| redact(&error.to_string())));
         pause
     }
 
@@ -178,22 +174,16 @@ impl<'a> Uploader<'a> {
         source: &'a Arc<dyn BackupSource>,
         options: &'a BackupOptions,
     ) -> Result<Uploader<'a>, StepError> {
-        let place = options.place(true)?;
+        let root = options.place(true)?;
         let progress = &source.state().progress;
-        progress.work_at(&place, || source.is_closed());
+        progress.work_at(&root, || source.is_closed());
         let cluster = ClusterState::of(&**source);
-        let wanted = format_object(&cluster.manifest, options, source.now_us());
-        let found = match place.get(FORMAT_NAME) {
-            Ok(bytes) => read_format(&bytes)?,
-            Err(error) if error.what == PlaceFault::NotFound => begin(&*place, &wanted)?,
-            Err(error) => return Err(at(FORMAT_NAME)(error)),
-        };
-        check_format(&found, &wanted)?;
+        let place = claim(root, &cluster.manifest, options, source.now_us())?;
         let mut uploader = Uploader {
             source,
             options,
             place,
-            known: BackupManifest::begin(wanted.cluster, facts(&cluster.manifest)),
+            known: BackupManifest::begin(String::new(), facts(&cluster.manifest)),
             metadata: MetadataVersion::default(),
             whole: BackupManifest::begin(String::new(), facts(&cluster.manifest)),
             base: None,
@@ -358,7 +348,7 @@ impl<'a> Uploader<'a> {
         let manifest = &cluster.manifest;
         next.volume = facts(manifest);
         next.epoch = manifest.epoch;
-        next.retention_days = self.options.retention_days;
+        next.retention_days = self.options.retention_days();
         let era = |history: &History, since_us, until_us| Era {
             history: history.clone(),
             since_us,
@@ -560,7 +550,7 @@ impl<'a> Uploader<'a> {
         }
         // Nobody but this thread uploads now: no base is on its way.
         let unfinished = "unfinished uploads";
-        self.place.clear_unfinished().map_err(at(unfinished))?;
+        self.place.clear_unfinished("").map_err(at(unfinished))?;
         self.swept = true;
         Ok(())
     }

@@ -63,6 +63,16 @@ impl BackupWait<'_> {
         })
     }
 
+    /// Waits until the uploader has read the backup, or has failed to.
+    pub fn contact(&self) -> Result<(), Error> {
+        self.until(|reached| reached.caught_up.is_some() || reached.rounds > 0)
+    }
+
+    /// Waits for the end of the first upload round, whatever its outcome.
+    pub fn first_round(&self) -> Result<(), Error> {
+        self.until(|reached| reached.rounds > 0)
+    }
+
     fn everything(&self) -> (Lsn, MetadataVersion) {
         let now = ClusterState::of(self.source);
         (now.vdl, now.metadata)

@@ -208,6 +208,11 @@ impl<V: Volume> Engine<V> {
         self.geometry
     }
 
+    /// The latest commit time of any timeline. The next commit's time is above it.
+    pub fn last_commit_us(&self) -> i64 {
+        self.committing.lock().last_time_us
+    }
+
     /// The newest state that is numbered and whole in memory: what read-write transactions read.
     pub fn published(&self) -> Lsn {
         inject_bug!("what is numbered is taken for published" => return self.volume.numbered());

@@ -21,17 +21,37 @@ use crate::interpreter::signals::signalled;
 
 const TIME: DataType = DataType::Timestamp { zoned: true };
 
-/// Address, days, key and bytes per second.
-pub type Place = (String, u32, Option<Vec<u8>>, u64);
+/// URL, retention days, key, bytes per second and interval in seconds. The cluster's stored setting
+/// supplies an empty URL and the numbers that are `None`.
+pub type Place = (
+    String,
+    Option<u32>,
+    Option<Vec<u8>>,
+    Option<u64>,
+    Option<f64>,
+);
+
+/// URL and key of a backup that is read, and the cluster whose history is wanted.
+pub type Source = (String, Option<Vec<u8>>, Option<String>);
 
 /// Where backups go.
 pub fn options(py: Python<'_>, place: Place) -> PyResult<BackupOptions> {
-    let (url, retention_days, key, bytes_per_s) = place;
-    let mut options = BackupOptions::new(url);
-    options.retention_days = retention_days;
-    options.bytes_per_s = bytes_per_s;
-    options.key = backup_key(py, key)?;
-    Ok(options)
+    let (url, retention_days, key, bytes_per_s, interval_s) = place;
+    let interval = interval_s.map(|seconds| duration(py, "backup_interval", seconds));
+    Ok(BackupOptions {
+        retention_days,
+        bytes_per_s,
+        interval: interval.transpose()?,
+        key: backup_key(py, key)?,
+        ..BackupOptions::new(url)
+    })
+}
+
+fn history(py: Python<'_>, (url, key, cluster): Source) -> PyResult<BackupOptions> {
+    Ok(BackupOptions {
+        cluster,
+        ..source(py, url, key)?
+    })
 }
 
 fn backup_key(py: Python<'_>, key: Option<Vec<u8>>) -> PyResult<Option<BackupKey>> {
@@ -76,11 +96,11 @@ fn time(py: Python<'_>, at: Option<(Lsn, i64)>) -> PyResult<Option<Bound<'_, PyA
 pub fn restore(
     py: Python<'_>,
     options: OpenOptions,
-    (url, key): (String, Option<Vec<u8>>),
+    from: Source,
     at: Option<&Bound<'_, PyAny>>,
     (at_once, report): (bool, Option<&Bound<'_, PyAny>>),
 ) -> PyResult<(Cluster, RestorePlan)> {
-    let (from, to) = (source(py, url, key)?, moment(at)?);
+    let (from, to) = (history(py, from)?, moment(at)?);
     watched(py, report, |watch| match at_once {
         true => Cluster::restore_at_once(options, &from, &to, watch),
         false => Cluster::restore_watched(options, &from, &to, watch),
@@ -169,12 +189,12 @@ pub fn copy_of<'py>(
 #[pyo3(signature = (source, name, to, report))]
 pub fn copy_snapshot<'py>(
     py: Python<'py>,
-    source: (String, Option<Vec<u8>>),
+    source: Source,
     name: String,
     to: CopyTarget,
     report: Option<&Bound<'py, PyAny>>,
 ) -> PyResult<Bound<'py, PyDict>> {
-    let (from, to) = (self::source(py, source.0, source.1)?, copy_target(py, to)?);
+    let (from, to) = (history(py, source)?, copy_target(py, to)?);
     let copied = watched(py, report, |watch| {
         aurora_runtime::copy_snapshot(&from, &name, &to, watch)
     })?;
@@ -195,6 +215,7 @@ pub fn status<'py>(py: Python<'py>, status: &BackupStatus) -> PyResult<Bound<'py
     out.set_item("stored_bytes", status.stored_bytes)?;
     out.set_item("manifest", status.manifest)?;
     out.set_item("retention_days", status.retention_days)?;
+    out.set_item("interval_s", status.interval.as_secs_f64())?;
     out.set_item("base_in_progress", status.base_in_progress)?;
     out.set_item("snapshots", &status.snapshots)?;
     Ok(out)
@@ -212,6 +233,12 @@ pub fn wait(py: Python<'_>, db: &Db, lsn: Option<u64>, seconds: f64) -> PyResult
         cluster.backup_wait(lsn.map(Lsn), limit, interrupt)
     })?;
     Ok(done.0)
+}
+
+/// Waits briefly for the first upload round. Returns false if the store has not answered.
+pub fn await_start(py: Python<'_>, db: &Db) -> PyResult<bool> {
+    let cluster = db.cluster(py)?;
+    interruptible(py, |interrupt| cluster.backup_await_start(interrupt))
 }
 
 /// Takes a base and waits for it.
@@ -247,6 +274,8 @@ pub fn plan<'py>(py: Python<'py>, plan: &RestorePlan) -> PyResult<Bound<'py, PyD
         )
     };
     let out = PyDict::new(py);
+    out.set_item("cluster", &plan.cluster)?;
+    out.set_item("alternatives", &plan.alternatives)?;
     out.set_item("lsn", plan.lsn.0)?;
     out.set_item("time", timestamp_to_py(py, plan.time_us, TIME)?)?;
     out.set_item("base_lsn", plan.base_lsn.0)?;
@@ -284,6 +313,7 @@ fn snapshot<'py>(py: Python<'py>, snapshot: &BackupSnapshot) -> PyResult<Bound<'
 fn list<'py>(py: Python<'py>, list: &BackupList) -> PyResult<Bound<'py, PyDict>> {
     let out = PyDict::new(py);
     out.set_item("cluster", &list.cluster)?;
+    out.set_item("clusters", &list.clusters)?;
     out.set_item("earliest_lsn", list.earliest.map(|(lsn, _)| lsn.0))?;
     out.set_item("earliest", time(py, list.earliest)?)?;
     out.set_item("latest_lsn", list.latest.map(|(lsn, _)| lsn.0))?;
@@ -299,14 +329,15 @@ fn list<'py>(py: Python<'py>, list: &BackupList) -> PyResult<Bound<'py, PyDict>>
 
 /// Describes what a restore to a point in time would read.
 #[pyfunction]
-#[pyo3(signature = (url, key, at))]
+#[pyo3(signature = (url, key, at, cluster=None))]
 pub fn explain_restore<'py>(
     py: Python<'py>,
     url: String,
     key: Option<Vec<u8>>,
     at: Option<&Bound<'py, PyAny>>,
+    cluster: Option<String>,
 ) -> PyResult<Bound<'py, PyDict>> {
-    let (from, to) = (source(py, url, key)?, moment(at)?);
+    let (from, to) = (history(py, (url, key, cluster))?, moment(at)?);
     let found = interruptible(py, |interrupt| {
         Cluster::explain_restore(&from, &to, interrupt)
     })?;
@@ -315,9 +346,14 @@ pub fn explain_restore<'py>(
 
 /// Lists the points in time and snapshots that a backup can restore.
 #[pyfunction]
-#[pyo3(signature = (url, key))]
-pub fn backups(py: Python<'_>, url: String, key: Option<Vec<u8>>) -> PyResult<Bound<'_, PyDict>> {
-    let from = source(py, url, key)?;
+#[pyo3(signature = (url, key, cluster=None))]
+pub fn backups(
+    py: Python<'_>,
+    url: String,
+    key: Option<Vec<u8>>,
+    cluster: Option<String>,
+) -> PyResult<Bound<'_, PyDict>> {
+    let from = history(py, (url, key, cluster))?;
     let found = interruptible(py, |interrupt| Cluster::backups(&from, interrupt))?;
     list(py, &found)
 }

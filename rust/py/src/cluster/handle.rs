@@ -65,7 +65,7 @@ impl Cluster {
     #[pyo3(signature = (
         path, *, create=true, read_only=false, takeover=false, region=None, cache_bytes=None, scan_cache_bytes=None,
         page_bytes=None, segment_bytes=None, window_s=None, nodes=None, background_bytes_per_s=None, repair_bytes_per_s=None, replicas=0, detection_s=None,
-        conflict_bytes=None, volume_bytes_max=None, clone_of=None, clone_at=None, backup=None, restore_from=None,
+        conflict_bytes=None, volume_bytes_max=None, clone_of=None, clone_at=None, backup=None, backup_off=false, restore_from=None,
         restore_at=None, restore_report=None, restore_at_once=false, restore_rest=None, restore_bytes_per_s=None,
         tails=None, repair_across_zones=false, private=true, shared_wal=None, salvage=false
     ))]
@@ -91,7 +91,8 @@ impl Cluster {
         clone_of: Option<&Bound<'_, Cluster>>,
         clone_at: Option<&Bound<'_, PyAny>>,
         backup: Option<backup::Place>,
-        restore_from: Option<(String, Option<Vec<u8>>)>,
+        backup_off: bool,
+        restore_from: Option<backup::Source>,
         restore_at: Option<&Bound<'_, PyAny>>,
         restore_report: Option<&Bound<'_, PyAny>>,
         restore_at_once: bool,
@@ -145,6 +146,7 @@ impl Cluster {
         if let Some(backup) = &mut options.backup {
             backup.private = private;
         }
+        options.backup_off = backup_off;
         let rest = restore_rest.map(|(url, key)| backup::source(py, url, key));
         options.restore = rest.transpose()?;
         options.restore_bytes_per_s = restore_bytes_per_s;
@@ -458,6 +460,10 @@ impl Cluster {
     #[pyo3(signature = (lsn, seconds))]
     fn _backup_wait(&self, py: Python<'_>, lsn: Option<u64>, seconds: f64) -> PyResult<u64> {
         backup::wait(py, &self.db, lsn, seconds)
+    }
+
+    fn _backup_await_start(&self, py: Python<'_>) -> PyResult<bool> {
+        backup::await_start(py, &self.db)
     }
 
     fn _backup_base(&self, py: Python<'_>, seconds: f64) -> PyResult<u64> {

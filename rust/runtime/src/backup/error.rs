@@ -28,6 +28,11 @@ impl From<BackupError> for Error {
                 expected: format!("{} to {}", utc(*window_us.start()), utc(*window_us.end())),
                 got: utc(time_us),
             },
+            BackupError::DoubtfulTime {
+                time_us,
+                period,
+                last,
+            } => Error::doubtful_time(time_us, &period, last),
             BackupError::Backup { url, detail } => Error::Backup { url, detail },
             BackupError::Incomplete { url, detail } => Error::Incomplete { url, detail },
             BackupError::Corrupt { detail } => Error::Corrupt { detail },

@@ -5,22 +5,35 @@ mod error;
 pub(crate) mod restore;
 mod source;
 
-use std::sync::Arc;
+use std::path::Path;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use aurora_backup::{
-    BackupOptions, BackupSource, BackupState, BackupWait, RestorePlan, RestoreProgress, UploadLoop,
+    BackupOptions, BackupSetup, BackupSource, BackupState, BackupStatus, BackupWait, Opening,
+    RestorePlan, RestoreProgress, UploadLoop,
 };
+use aurora_page::Lsn;
+use aurora_proto::{Manifest, Volume};
 
 use crate::error::Error;
+use crate::meta::manifest_store::DirMetaStore;
+use crate::options::OpenOptions;
 use crate::repair::Repair;
 use crate::storage::Storage;
+use crate::storage::site::Site;
 use crate::timeline::Timeline;
+use crate::util::clock::wall_us;
 use crate::util::worker::Rounds;
 use crate::volume::EmbeddedVolume;
 
 /// How long a close waits for the last commits to reach the backup.
 const CLOSE_WAIT: Duration = Duration::from_secs(10);
+/// How long an open waits for the store's first answer, and then for the first upload.
+const CONTACT_WAIT: Duration = Duration::from_secs(5);
+const FIRST_ROUND_WAIT: Duration = Duration::from_secs(1);
+/// How often the backup thread checks whether a lazy restore has ended.
+const RESTORE_POLL: Duration = Duration::from_secs(1);
 
 /// The backup thread and the state that it shares with the cluster.
 pub(crate) struct Backups {
@@ -28,8 +41,36 @@ pub(crate) struct Backups {
     volume: Arc<EmbeddedVolume>,
     repair: Arc<Repair>,
     timeline: Arc<Timeline>,
+    setup: BackupSetup,
+    /// The VDL when the close began. Maintenance may commit after it, which the backup does not need.
+    closed_at: OnceLock<Lsn>,
     pub(crate) state: BackupState,
     rounds: Arc<Rounds>,
+}
+
+/// Combines the caller's backup options with the setting in the cluster's manifest.
+pub(crate) fn setup_of(
+    options: &OpenOptions,
+    site: &Site,
+    manifest: &Manifest,
+    read_only: bool,
+) -> Result<BackupSetup, Error> {
+    if options.backup_off {
+        return Ok(BackupSetup::default());
+    }
+    let is_also_at = |dir: &Path| {
+        let found = DirMetaStore::discover(&site.disk, dir).ok().flatten();
+        // After a move, the old path may be a link to the new one.
+        let is_link = dir.canonicalize().is_ok_and(|dir| dir == site.dir);
+        !is_link && found.is_some_and(|found| found.cluster == manifest.cluster)
+    };
+    let opening = Opening {
+        manifest,
+        dir: &site.dir,
+        read_only,
+        is_also_at: &is_also_at,
+    };
+    Ok(BackupSetup::new(options.backup.as_ref(), &opening)?)
 }
 
 /// Copies a snapshot from one backup to a new one. An interrupted copy can be repeated.
@@ -51,6 +92,7 @@ impl Backups {
         storage: Arc<Storage>,
         repair: Arc<Repair>,
         timeline: Arc<Timeline>,
+        setup: BackupSetup,
     ) -> Backups {
         let rounds = Arc::new(Rounds::default());
         let woken = rounds.clone();
@@ -60,14 +102,74 @@ impl Backups {
             storage,
             repair,
             timeline,
+            setup,
+            closed_at: OnceLock::new(),
             state,
             rounds,
         }
     }
 
+    /// Stores the backup setting in the manifest, if this open has changed it.
+    pub(crate) fn store_setting(&self) -> Result<(), Error> {
+        let mut meta = self.storage.meta.lock();
+        match self.setup.stored_in(&meta.manifest) {
+            Some(next) if self.storage.read_only.is_none() => Ok(meta.advance(next)?),
+            _ => Ok(()),
+        }
+    }
+
+    /// The options of the backup, if the cluster has one.
+    pub(crate) fn options(&self) -> Option<&BackupOptions> {
+        self.setup.options.as_ref()
+    }
+
+    /// The same, unless the backup is paused or stopped.
+    pub(crate) fn active(&self) -> Option<&BackupOptions> {
+        self.options().filter(|_| self.setup.is_active())
+    }
+
+    /// Garbage collection should keep the records above this LSN. An inactive backup holds none back.
+    pub(crate) fn pinned(&self) -> Option<Lsn> {
+        self.active().map(|_| self.state.pinned())
+    }
+
+    /// The status of the backup, if the cluster has one.
+    pub(crate) fn status(&self) -> Option<BackupStatus> {
+        let vdl = self.closed_at.get().copied();
+        let (vdl, history) = (vdl.unwrap_or(self.volume.vdl()), self.volume.history());
+        let live = self.state.status(self.options()?, vdl, &history);
+        let Some(inactive) = self.setup.inactive.clone() else {
+            return Some(live);
+        };
+        let age = |time_us: i64| Duration::from_micros((wall_us() - time_us).max(1).unsigned_abs());
+        let lag = match inactive.restorable {
+            Some((lsn, _)) if lsn == vdl => Duration::ZERO,
+            Some((_, time_us)) => age(time_us),
+            None => live.lag,
+        };
+        Some(BackupStatus { lag, ..inactive })
+    }
+
+    /// Waits briefly for the first upload round, so that the status shows its outcome. Returns false
+    /// if the store has not answered.
+    pub(crate) fn await_start(&self, interrupt: &dyn Fn() -> bool) -> Result<bool, Error> {
+        let Some(options) = self.active().filter(|_| !self.storage.is_restoring()) else {
+            return Ok(true);
+        };
+        match self.await_backup(options, CONTACT_WAIT, interrupt, |wait| wait.contact()) {
+            Err(Error::Backup { .. }) => return Ok(false),
+            waited => waited?,
+        }
+        match self.await_backup(options, FIRST_ROUND_WAIT, interrupt, |w| w.first_round()) {
+            // A large backlog makes the round long, which is no fault.
+            Err(Error::Backup { .. }) => Ok(true),
+            waited => waited.map(|()| true),
+        }
+    }
+
     /// The body of the backup thread.
     pub(crate) fn back_up(self: &Arc<Self>) {
-        let Some(options) = &self.storage.options.backup else {
+        let Some(options) = self.active() else {
             return;
         };
         let source: Arc<dyn BackupSource> = self.clone();
@@ -78,7 +180,7 @@ impl Backups {
             }
             // The first base needs every file, so it waits for the end of a lazy restore.
             match self.storage.is_restoring() {
-                true => Some(UploadLoop::INTERVAL),
+                true => Some(RESTORE_POLL),
                 false => uploads.round(),
             }
         });
@@ -86,16 +188,14 @@ impl Backups {
 
     /// Uploads the last commits before a close. Returns false if the caller interrupted the wait.
     pub(crate) fn finish_backup(&self, interrupt: &dyn Fn() -> bool) -> bool {
-        let Some(options) = &self.storage.options.backup else {
+        let Some(options) = self.active() else {
             return true;
         };
-        if self.storage.is_restoring()
-            || self.storage.read_only.is_some()
-            || self.volume.failure().is_some()
-        {
+        if self.volume.failure().is_some() {
             return true;
         }
-        // A failed upload does not fail the close: the commits are durable here, and the next owner's status reports it.
+        self.closed_at.get_or_init(|| self.volume.vdl());
+        // A failed upload does not fail the close: the commits are durable here, and the status reports it.
         let waited = self.await_backup(options, CLOSE_WAIT, interrupt, |wait| wait.last_commits());
         !matches!(waited, Err(Error::Interrupted))
     }

@@ -18,6 +18,7 @@ use crate::startup::create::announce;
 use crate::startup::open::{Opened, prepare_site, site_on};
 use crate::storage::site::Site;
 use crate::timeline::clone::{Branch, Seed, begin_branch, check_new, clone_manifest, expects_new};
+use crate::util::clock::wall_us;
 
 /// Whether the download ends before the cluster opens, or after.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -75,7 +76,8 @@ fn create_nodes(
         tails: vec![restore.lsn; parent.pgs.len()],
         sources: Vec::new(),
     };
-    let manifest = clone_manifest(site, options, &parent, &seed)?;
+    let mut manifest = clone_manifest(site, options, &parent, &seed)?;
+    aurora_backup::record_restore(&mut manifest, wall_us());
     let to = site.restore_destination(&manifest);
     match mode {
         Mode::Full => restore.download(&to, options.path.is_none())?,

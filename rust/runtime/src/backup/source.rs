@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use aurora_backup::{BackupSource, BackupState, Error, SealedBase, SourceNode, known_as};
+use aurora_backup::{BackupSource, BackupState, Error, SealedBase, SourceNode, known_as, redact};
 use aurora_control::backup::knows_left;
 use aurora_page::Lsn;
 use aurora_proto::{Manifest, NodeInfo, Snapshot, Volume};
@@ -117,7 +117,9 @@ impl BackupSource for Backups {
     }
 
     fn event(&self, kind: &'static str, subject: &str, detail: Option<String>) {
-        self.storage.events.note(kind, subject, detail, None);
+        let detail = detail.as_deref().map(redact);
+        let events = &self.storage.events;
+        events.note(kind, &redact(subject), detail, None);
     }
 
     fn now_us(&self) -> i64 {

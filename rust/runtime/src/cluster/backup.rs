@@ -5,10 +5,9 @@ use std::time::Duration;
 
 use aurora_backup::{
     BackupList, BackupOptions, BackupStatus, RestoreAt, RestorePlan, RestoreProgress,
-    RestoreStatus, TableProof,
+    RestoreStatus, TableProof, redact,
 };
 use aurora_page::Lsn;
-use aurora_proto::Volume;
 use aurora_store::Disk;
 
 use crate::backup::copy_snapshot;
@@ -16,14 +15,21 @@ use crate::backup::restore::{Mode, create};
 use crate::cluster::Cluster;
 use crate::error::Error;
 use crate::options::OpenOptions;
+use crate::util::clock::wall_us;
 
 impl Cluster {
     /// The status of the backup, or `None` if the cluster has no backup.
     pub fn backup_status(&self) -> Option<BackupStatus> {
-        let parts = self.parts();
-        let options = parts.storage.options.backup.as_ref()?;
-        let (vdl, history) = (parts.volume.vdl(), parts.volume.history());
-        Some(parts.backups.state.status(options, vdl, &history))
+        self.parts().backups.status()
+    }
+
+    /// Waits a few seconds at most for the first upload round after an open, so that
+    /// [`Cluster::backup_status`] shows its outcome. Returns false if the store has not answered.
+    ///
+    /// # Errors
+    /// [`Error::Interrupted`], [`Error::Closed`].
+    pub fn backup_await_start(&self, interrupt: &dyn Fn() -> bool) -> Result<bool, Error> {
+        self.parts().backups.await_start(interrupt)
     }
 
     /// Waits until every commit up to `lsn` can be restored. Without `lsn`, waits for all current
@@ -37,7 +43,7 @@ impl Cluster {
         limit: Duration,
         interrupt: &dyn Fn() -> bool,
     ) -> Result<Lsn, Error> {
-        let (parts, options) = (self.parts(), self.backup_options()?);
+        let (parts, options) = (self.parts(), self.active_backup()?);
         parts
             .backups
             .await_backup(options, limit, interrupt, |wait| wait.commits(lsn))
@@ -48,7 +54,7 @@ impl Cluster {
     /// # Errors
     /// As [`Cluster::backup_wait`].
     pub fn backup_base(&self, limit: Duration, interrupt: &dyn Fn() -> bool) -> Result<Lsn, Error> {
-        let (parts, options) = (self.parts(), self.backup_options()?);
+        let (parts, options) = (self.parts(), self.active_backup()?);
         parts
             .backups
             .await_backup(options, limit, interrupt, |wait| wait.base())
@@ -79,7 +85,12 @@ impl Cluster {
             false => "restore drill failed",
         };
         let events = &self.parts().storage.events;
-        events.note(what, &options.url, Some(detail), Some(took));
+        events.note(
+            what,
+            &redact(&options.url),
+            Some(redact(&detail)),
+            Some(took),
+        );
         Ok(())
     }
 
@@ -94,19 +105,37 @@ impl Cluster {
         limit: Duration,
         watch: &dyn Fn(RestoreProgress) -> bool,
     ) -> Result<RestorePlan, Error> {
-        let (parts, from) = (self.parts(), self.backup_options()?);
+        let (parts, from) = (self.parts(), self.active_backup()?);
         self.snapshot_lsn(name)?;
         let interrupt = || watch(RestoreProgress::default());
         parts
             .backups
             .await_backup(from, limit, &interrupt, |wait| wait.snapshot(name))?;
-        copy_snapshot(from, name, to, watch)
+        let own = BackupOptions {
+            cluster: Some(parts.storage.manifest().cluster.to_string()),
+            ..from.clone()
+        };
+        copy_snapshot(&own, name, to, watch)
+    }
+
+    /// Fails if the cluster is closed, or has no backup that uploads.
+    fn active_backup(&self) -> Result<&BackupOptions, Error> {
+        let (backups, options) = (&self.parts().backups, self.backup_options()?);
+        backups.active().ok_or_else(|| {
+            let paused = backups.status().filter(|status| status.state == "paused");
+            let detail = match paused.and_then(|status| status.last_error) {
+                Some(reason) => format!("paused: {reason}"),
+                None => "a read-only cluster uploads nothing; open it for writing".into(),
+            };
+            let url = redact(&options.url);
+            Error::Backup { url, detail }
+        })
     }
 
     /// Fails if the cluster is closed or has no backup.
     fn backup_options(&self) -> Result<&BackupOptions, Error> {
         self.check_open()?;
-        let options = self.parts().storage.options.backup.as_ref();
+        let options = self.parts().backups.options();
         options.ok_or(Error::Unavailable {
             option: "backup",
             fault: "the cluster has no backup; open it with backup=...",
@@ -215,7 +244,12 @@ impl Cluster {
         to: &RestoreAt,
         interrupt: &dyn Fn() -> bool,
     ) -> Result<RestorePlan, Error> {
-        Ok(aurora_backup::explain_restore(from, to, interrupt)?)
+        Ok(aurora_backup::explain_restore(
+            from,
+            to,
+            wall_us(),
+            interrupt,
+        )?)
     }
 
     /// Lists the window and the snapshots that a backup can restore.
@@ -239,7 +273,7 @@ fn restore(
     disk: Option<Arc<dyn Disk>>,
 ) -> Result<(Cluster, RestorePlan), Error> {
     options.check()?;
-    let (opened, plan) = aurora_backup::restore(from, to, watch, |restore| {
+    let (opened, plan) = aurora_backup::restore(from, to, wall_us(), watch, |restore| {
         Ok(create(&options, disk.clone(), restore, mode)?)
     })?;
     let cluster = Cluster::start(options, opened)?;

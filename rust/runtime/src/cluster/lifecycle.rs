@@ -4,13 +4,14 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use aurora_backup::{BackupSetup, record_backup_status};
 use aurora_engine::{Engine, EngineConfig};
 use aurora_page::Geometry;
 use aurora_proto::{Job, Volume, Writer};
 use aurora_redo::History;
 use parking_lot::Mutex;
 
-use crate::backup::Backups;
+use crate::backup::{Backups, setup_of};
 use crate::cluster::{Cluster, Handle, Parts, threads};
 use crate::error::Error;
 use crate::failover::Supervisor;
@@ -40,6 +41,8 @@ use crate::volume::{EmbeddedVolume, Failure};
 impl Cluster {
     pub(crate) fn start(options: OpenOptions, opened: open::Opened) -> Result<Cluster, Error> {
         let manifest = opened.manifest;
+        let read_only = opened.read_only.is_some();
+        let backup = setup_of(&options, &opened.site, &manifest, read_only)?;
         let mut writer = Writer::new(opened.writer);
         first_acks(&mut writer, &opened.nodes);
         let answers = |id| {
@@ -119,7 +122,8 @@ impl Cluster {
             growth: Growth::default(),
         });
         let instances = Arc::new(Instances::new(storage.clone(), writer, registry));
-        let parts = Parts::new(storage, instances, opened.jobs, opened.borrowed);
+        let parts = Parts::new(storage, instances, opened.jobs, opened.borrowed, backup);
+        parts.backups.store_setting()?;
         parts.instances.prefetcher.serve(&parts.instances.writer());
         if !parts.storage.in_memory {
             let writes = parts.storage.read_only.is_none();
@@ -159,6 +163,7 @@ impl Cluster {
                 cluster.wait_durable(made.lsn, &|| false)?;
             }
             let parts = cluster.parts();
+            parts.timeline.check_clock();
             parts.instances.start_kept_replicas();
             for _ in parts.instances.replicas().len()..replicas {
                 parts.instances.add_replica(ReplicaSpec::default(), false)?;
@@ -187,6 +192,7 @@ impl Handle {
         }
         parts.return_unused_numbers();
         volume.flush_pending();
+        parts.timeline.check_clock();
         let finished = parts.backups.finish_backup(interrupt);
         if storage.stop.swap(true, Ordering::AcqRel) {
             return Ok(());
@@ -270,6 +276,7 @@ impl Parts {
         instances: Arc<Instances>,
         jobs: Vec<Job>,
         borrowed: Option<CloneLinks>,
+        backup: BackupSetup,
     ) -> Parts {
         let query = Arc::new(Query::new(storage.clone(), instances.clone()));
         let faults = Arc::new(Faults::new(storage.clone(), instances.clone()));
@@ -291,6 +298,7 @@ impl Parts {
             storage.clone(),
             repair.clone(),
             timeline.clone(),
+            backup,
         ));
         let maintenance = Arc::new(Maintenance::new(
             storage.clone(),
@@ -319,6 +327,7 @@ impl Parts {
         if self.storage.read_only.is_some() || self.storage.in_memory {
             return Ok(());
         }
+        let backup = self.backups.status();
         let mut meta = self.storage.meta.lock();
         let kept = match self.instances.registry.is_in(&meta.manifest) {
             true => Ok(()),
@@ -332,6 +341,9 @@ impl Parts {
         };
         clean_shutdown::note(&mut next, self.volume.vdl());
         self.storage.note_log_end(&mut next);
+        if let Some(status) = &backup {
+            record_backup_status(&mut next, status);
+        }
         match kept.and_then(|()| meta.advance(next)) {
             Ok(()) => {}
             // With so many directories gone every write has been refused already, and why is known.

@@ -51,7 +51,7 @@ fn bodies(parts: &Parts) -> Vec<(&'static str, Body)> {
         ),
         ("aurora-control", Box::new(move || supervisor.control())),
     ];
-    if parts.storage.options.backup.is_some() && parts.storage.read_only.is_none() {
+    if parts.backups.active().is_some() {
         let backups = parts.backups.clone();
         bodies.push(("aurora-backup", Box::new(move || backups.back_up())));
     }

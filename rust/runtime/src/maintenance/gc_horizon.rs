@@ -84,12 +84,7 @@ impl Maintenance {
         let Some(window_start) = points.map(|point| point.lsn).max() else {
             return Ok(());
         };
-        let waits = self
-            .storage
-            .options
-            .backup
-            .as_ref()
-            .map(|_| self.backups.state.pinned());
+        let waits = self.backups.pinned();
         let kept = waits.map(|waits| waits.max(space.lowest(FOR_CHOSEN)));
         let roots = retention::Roots {
             vdl: self.volume.vdl(),
@@ -166,14 +161,14 @@ impl Maintenance {
 
     /// Tells that log was given up before the backup had it.
     fn report_backup_gap(&self) {
-        let Some(options) = &self.storage.options.backup else {
+        let Some(status) = self.backups.status() else {
             return;
         };
         let detail = "disk space ran out, so log records were discarded before they were uploaded; new commits can be \
                       restored after the next base backup, and commits in the gap only if that base still contains \
                       them";
         self.storage
-            .note_event("backup has a gap", &options.url, detail);
+            .note_event("backup has a gap", &status.url, detail);
     }
 }
 

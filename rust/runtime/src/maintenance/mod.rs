@@ -159,6 +159,7 @@ impl Maintenance {
             self.faults.resend();
             return false;
         }
+        self.timeline.check_clock();
         self.repair.rebuild_lost(false);
         let adjusted = self.repair.adjust_quorum();
         let rebalanced = adjusted.and_then(|()| self.repair.rebalance());

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use aurora_backup::{LazyRestore, remove_restore_plan};
+use aurora_backup::{BackupSetup, LazyRestore, Opening, remove_restore_plan};
 use aurora_proto::{
     Job, Manifest, ManifestError, MetaError, MetaStore, NodeInfo, NodeSet, WriterStart,
 };
@@ -48,10 +48,31 @@ pub(crate) struct Opened {
 /// Opens the cluster that the options name, making it if there is none and they allow it.
 pub(crate) fn open(options: &OpenOptions) -> Result<Opened, Error> {
     options.check()?;
-    if let Some(backup) = options.backup.as_ref().filter(|_| !options.read_only) {
-        backup.check_store()?;
-    }
+    probe_backup(options)?;
     open_site(prepare_site(options)?, options)
+}
+
+/// Probes the backup location that the caller has named, unless the backup is going to pause.
+fn probe_backup(options: &OpenOptions) -> Result<(), Error> {
+    let named = options.backup.as_ref().filter(|it| !it.url.is_empty());
+    let Some(backup) = named.filter(|_| !options.read_only && !options.backup_off) else {
+        return Ok(());
+    };
+    let disk: Arc<dyn Disk> = Arc::new(OsDisk);
+    if let Some(dir) = &options.path
+        && let Ok(Some(manifest)) = DirMetaStore::discover(&disk, dir)
+    {
+        let opening = Opening {
+            manifest: &manifest,
+            dir,
+            read_only: false,
+            is_also_at: &|_| false,
+        };
+        if !BackupSetup::new(Some(backup), &opening)?.is_active() {
+            return Ok(());
+        }
+    }
+    Ok(backup.check_store()?)
 }
 
 /// The same on a disk that is handed in. Who does so sees to it that there is one owner.

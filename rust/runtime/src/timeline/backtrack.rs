@@ -74,6 +74,7 @@ impl Timeline {
         interrupt: &dyn Fn() -> bool,
     ) -> Result<Backtracked, Error> {
         let (begun, requested_us) = (Instant::now(), wall_us());
+        self.check_clock();
         // Asked once before anything stands still, and once more when it does.
         self.resolve(&self.storage.manifest(), to, use_earliest)?;
         let branching = self.begin_branch(interrupt)?;
@@ -155,6 +156,7 @@ impl Timeline {
     }
 
     pub(crate) fn find(&self, target: &Target) -> Result<(Lsn, i64), Error> {
+        self.check_clock();
         let manifest = self.storage.manifest();
         let (place, lsn) = self.resolve(&manifest, target, false)?;
         let history = history_of(&manifest, &place);

@@ -52,6 +52,7 @@ impl Timeline {
         site: impl FnOnce(&OpenOptions) -> Result<Site, Error>,
     ) -> Result<Opened, Error> {
         self.check_outside(options)?;
+        self.check_clock();
         // No layer comes or goes, no branch and no growth happens meanwhile.
         let _work = self.storage.begin_work()?;
         if options.path.is_some() {
@@ -70,7 +71,8 @@ impl Timeline {
         check_new(&site, options)?;
         announce(&site, options)?;
         site.sync_at_once(options);
-        let manifest = clone_manifest(&site, options, parent, &seed)?;
+        let mut manifest = clone_manifest(&site, options, parent, &seed)?;
+        aurora_backup::record_clone(&mut manifest);
         let borrowed = match &options.path {
             Some(_) => None,
             None => self.lend(&mut seed.sources)?,
@@ -212,6 +214,7 @@ pub(crate) fn clone_manifest(
     if let Some(window) = parent.config.get(WINDOW_KEY) {
         config.insert(WINDOW_KEY.into(), window.clone());
     }
+    config.extend(super::doubtful_times::inherited(parent, seed.at));
     let members: Vec<NodeId> = nodes.iter().map(|node| node.id).collect();
     let mut manifest = Manifest::create(NewCluster {
         cluster: ClusterId(u128::from(random_u64()?) << 64 | u128::from(random_u64()?)),

@@ -57,6 +57,25 @@ impl Timeline {
         time_us: i64,
         use_earliest: bool,
     ) -> Result<(Place, Lsn), Error> {
+        let found = self.newest_at_time(manifest, time_us, use_earliest);
+        let Err(doubtful) = self.check_reliable(manifest, time_us) else {
+            return found;
+        };
+        // A commit's own time identifies it, however wrong the clock was.
+        match found {
+            Ok((place, lsn)) if self.time_of(lsn, history_of(manifest, &place))? == time_us => {
+                Ok((place, lsn))
+            }
+            _ => Err(doubtful),
+        }
+    }
+
+    fn newest_at_time(
+        &self,
+        manifest: &Manifest,
+        time_us: i64,
+        use_earliest: bool,
+    ) -> Result<(Place, Lsn), Error> {
         let now_us = wall_us();
         let (earliest, earliest_us) = self.earliest(manifest)?;
         let outside = || Error::OutsideWindow {
@@ -158,6 +177,7 @@ impl Timeline {
 
     /// The last commit at or before a time, if it can be read now.
     pub(crate) fn lsn_at(&self, time_us: i64) -> Result<Lsn, Error> {
+        self.check_clock();
         let manifest = self.storage.manifest();
         match self.resolve_time(&manifest, time_us, false)? {
             (Place::Present, lsn) => Ok(lsn),
@@ -202,7 +222,7 @@ impl Timeline {
     }
 
     /// The time of the newest commit.
-    fn last_us(&self, manifest: &Manifest) -> Result<i64, Error> {
+    pub(super) fn last_us(&self, manifest: &Manifest) -> Result<i64, Error> {
         let last = self.commit_at(self.volume.vdl(), &manifest.history)?;
         Ok(last.map_or(manifest.created_us, |commit| commit.time_us))
     }
@@ -244,7 +264,7 @@ impl Timeline {
     }
 
     /// The newest of what the living nodes answer: a copy that is damaged or behind knows less than the others.
-    fn ask(
+    pub(super) fn ask(
         &self,
         question: impl Fn(&Node) -> Result<Option<CommitPoint>, StoreError>,
     ) -> Result<Option<CommitPoint>, Error> {

@@ -3,6 +3,7 @@
 pub(crate) mod backtrack;
 pub(crate) mod branch;
 pub(crate) mod clone;
+mod doubtful_times;
 pub(crate) mod lookup;
 pub(crate) mod space_budget;
 
@@ -16,6 +17,7 @@ use crate::instance::set::Instances;
 use crate::repair::Repair;
 use crate::startup::clone_links::CloneLinks;
 use crate::storage::Storage;
+use crate::timeline::doubtful_times::Clocks;
 use crate::volume::EmbeddedVolume;
 
 /// Reads and changes the cluster's position in time.
@@ -27,6 +29,7 @@ pub(crate) struct Timeline {
     repair: Arc<Repair>,
     /// The backtrack window that the caller chose, which overrides the manifest's.
     window_set: Mutex<Option<Duration>>,
+    clocks: Mutex<Clocks>,
     /// In an in-memory clone: the hard links to its parent's files, until it is closed.
     pub(crate) borrowed: Mutex<Option<CloneLinks>>,
 }
@@ -42,6 +45,7 @@ impl Timeline {
         Timeline {
             volume: storage.volume.clone(),
             window_set: Mutex::new(storage.options.window),
+            clocks: Mutex::new(Clocks::new()),
             storage,
             instances,
             faults,

@@ -139,6 +139,11 @@ fn read_certificates(path: &str) -> Result<Vec<Certificate>, Box<dyn std::error:
     }
 }
 
+/// The endpoint that the environment or the profile gives to a URL without one.
+pub(crate) fn configured_endpoint() -> Option<String> {
+    endpoint(&BucketAddress::default(), &Environment::current())
+}
+
 fn endpoint(address: &BucketAddress, env: &Environment) -> Option<String> {
     let variables = ["AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL", "AWS_ENDPOINT"];
     let given = address.endpoint.clone().or_else(|| env.first(&variables));

@@ -28,6 +28,7 @@ use super::address::BucketAddress;
 use super::transfer::{self, Parts, check_length, if_found};
 use super::{ObjectPlace, Pieces, PlaceError, PlaceFault, Retries};
 use crate::format::manifest::FORMAT_NAME;
+pub(crate) use clients::configured_endpoint;
 pub use credentials::CredentialKind;
 pub(crate) use credentials::credential_kind;
 use environment::Environment;

@@ -1,0 +1,125 @@
+//! Chooses among the histories in a backup location: the first cluster's, and those of the
+//! clusters that were restored from it.
+//!
+//! The history that changed last is taken. A time considers only the histories that had begun by
+//! then, and an LSN or a snapshot only those that have it.
+
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
+
+use super::catalog::{BackupList, Catalog, Found, RestoreAt};
+use crate::error::Error;
+use crate::format::manifest::{CLUSTERS, FORMAT_NAME, history_of_manifest, history_prefix};
+use crate::objects::at;
+use crate::options::BackupOptions;
+
+/// Describes the history that a restore of the latest commit would take.
+pub(super) fn list(from: &BackupOptions) -> Result<BackupList, Error> {
+    let catalogs = open(from)?;
+    let ids = catalogs.iter().map(|it| it.manifest.cluster.clone());
+    Ok(BackupList {
+        clusters: ids.collect(),
+        ..catalogs[0].list()
+    })
+}
+
+/// Finds a point in time, and the history that it belongs to.
+pub(super) fn find(
+    from: &BackupOptions,
+    to: &RestoreAt,
+    now_us: i64,
+) -> Result<(Catalog, Found), Error> {
+    let mut catalogs = open(from)?;
+    if let RestoreAt::Time(time_us) = to
+        && catalogs.iter().any(|it| begun_us(it) <= *time_us)
+    {
+        catalogs.retain(|it| begun_us(it) <= *time_us);
+    }
+    let (catalog, mut found, others) = first_with(catalogs, to, now_us)?;
+    let differs = |other: &Catalog| {
+        let theirs = other.find(to, now_us);
+        theirs.is_ok_and(|theirs| theirs.time_us != found.time_us)
+    };
+    let is_alternative = |other: &&Catalog| match to {
+        RestoreAt::Lsn(_) | RestoreAt::Snapshot(_) => differs(other),
+        // A history that ended before this one began was replaced by it.
+        RestoreAt::Latest | RestoreAt::Time(_) => changed_us(other) > begun_us(&catalog),
+    };
+    let alternatives = others.iter().filter(is_alternative);
+    found.alternatives = alternatives.map(|it| it.manifest.cluster.clone()).collect();
+    Ok((catalog, found))
+}
+
+/// The first catalog that has the point, the point, and the catalogs after it.
+fn first_with(
+    mut catalogs: Vec<Catalog>,
+    to: &RestoreAt,
+    now_us: i64,
+) -> Result<(Catalog, Found, Vec<Catalog>), Error> {
+    let mut first_error = None;
+    loop {
+        let catalog = catalogs.remove(0);
+        let error = match catalog.find(to, now_us) {
+            Ok(found) => return Ok((catalog, found, catalogs)),
+            Err(error @ (Error::LsnOutsideWindow { .. } | Error::UnknownSnapshot { .. })) => {
+                first_error.take().unwrap_or(error)
+            }
+            Err(error) => return Err(error),
+        };
+        if catalogs.is_empty() {
+            return Err(error);
+        }
+        first_error = Some(error);
+    }
+}
+
+/// The catalog of the chosen cluster, or else of all, the one that changed last first. Never empty.
+fn open(from: &BackupOptions) -> Result<Vec<Catalog>, Error> {
+    let root = from.place(false)?;
+    let names = root.list(CLUSTERS);
+    let names = names.map_err(|error| at(CLUSTERS)(error).of(from))?;
+    let ids = names.iter().filter_map(|name| history_of_manifest(name));
+    let restored: BTreeSet<&str> = ids.collect();
+    let open_restored = |id: &str| {
+        Catalog::open(&BackupOptions {
+            prefix: history_prefix(id),
+            ..from.clone()
+        })
+    };
+    if let Some(id) = from.cluster.as_deref().filter(|id| restored.contains(id)) {
+        return Ok(vec![open_restored(id)?]);
+    }
+    // The first cluster's objects may have been deleted once it was retired.
+    let has_first = restored.is_empty() || !matches!(root.size(FORMAT_NAME), Ok(None));
+    let first = has_first.then(|| Catalog::open(from)).transpose()?;
+    let mut catalogs: Vec<Catalog> = first.into_iter().collect();
+    if let Some(id) = &from.cluster {
+        if catalogs.iter().any(|it| it.manifest.cluster == *id) {
+            return Ok(catalogs);
+        }
+        let first = catalogs.iter().map(|it| it.manifest.cluster.as_str());
+        let known = first.chain(restored).collect::<Vec<_>>().join(", ");
+        return Err(from.failed(format!(
+            "there is no history of cluster {id:?}; pass one of these as cluster=: {known}"
+        )));
+    }
+    for id in restored {
+        catalogs.push(open_restored(id)?);
+    }
+    // A history without a base has nothing to restore yet.
+    catalogs.sort_by_key(|it| Reverse((!it.manifest.bases.is_empty(), changed_us(it))));
+    Ok(catalogs)
+}
+
+/// When the cluster was restored. The first cluster's history has no beginning.
+fn begun_us(catalog: &Catalog) -> i64 {
+    match catalog.options.prefix.is_empty() {
+        true => i64::MIN,
+        false => catalog.format.created_us,
+    }
+}
+
+/// The time of the last commit, backtrack or restore.
+fn changed_us(catalog: &Catalog) -> i64 {
+    catalog.latest_us().max(begun_us(catalog))
+}

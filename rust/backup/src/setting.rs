@@ -1,0 +1,334 @@
+//! The backup setting that a cluster stores in its manifest, and what it means for an open.
+//!
+//! The setting has no secrets, only enough about them to notice that one is missing. The backup then
+//! pauses, because going on would send plaintext or ask for credentials in another place.
+
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use aurora_page::Lsn;
+use aurora_proto::Manifest;
+use serde::{Deserialize, Serialize};
+
+use crate::error::Error;
+use crate::format::pack::Key;
+use crate::object_store::address::{Address, address, directory};
+use crate::object_store::s3::{CredentialKind, configured_endpoint};
+use crate::options::BackupOptions;
+use crate::redact::redact;
+use crate::upload::state::BackupStatus;
+
+/// The setting's key in the manifest. Clones and restores do not copy it.
+const SETTING_KEY: &str = "backup";
+const SET_UP_AGAIN: &str = "or open the cluster with backup=False and set the backup up again";
+
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+struct Setting {
+    /// Without user and password. A directory is absolute.
+    url: String,
+    url_had_password: bool,
+    key_fingerprint: Option<String>,
+    credentials: Option<CredentialKind>,
+    /// The endpoint that the environment supplied, if the URL has none.
+    endpoint: Option<String>,
+    retention_days: Option<u32>,
+    bytes_per_s: Option<u64>,
+    interval: Option<Duration>,
+    /// The cluster's directory, which tells a copy from the original.
+    home: String,
+    /// The location has refused this setting, so its key may be the wrong one.
+    refused: bool,
+    at_close: AtClose,
+}
+
+/// The backup's status at the last clean close.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+struct AtClose {
+    epoch: u64,
+    last_error: Option<String>,
+    restorable: Option<(u64, i64)>,
+    earliest: Option<(u64, i64)>,
+    stored_bytes: u64,
+    manifest: u64,
+    snapshots: Vec<String>,
+}
+
+/// The cluster that is being opened.
+pub struct Opening<'a> {
+    /// Its manifest.
+    pub manifest: &'a Manifest,
+    /// Its directory.
+    pub dir: &'a Path,
+    /// Whether it accepts no writes, and so uploads nothing.
+    pub read_only: bool,
+    /// Whether another directory holds a cluster with the same id.
+    pub is_also_at: &'a dyn Fn(&Path) -> bool,
+}
+
+/// The backup of one open of a cluster. The default is no backup.
+#[derive(Debug, Default)]
+pub struct BackupSetup {
+    /// The caller's options, completed from the stored setting.
+    pub options: Option<BackupOptions>,
+    /// The status of a backup that uploads nothing during this open: `paused` or `stopped`.
+    pub inactive: Option<BackupStatus>,
+    setting: Option<Setting>,
+}
+
+impl BackupSetup {
+    /// Combines the caller's options with the stored setting. Makes no request.
+    pub fn new(given: Option<&BackupOptions>, cluster: &Opening<'_>) -> Result<BackupSetup, Error> {
+        let mut options = given.cloned().unwrap_or_else(|| BackupOptions::new(""));
+        let is_explicit = !options.url.is_empty();
+        let stored = match Setting::read(cluster.manifest) {
+            _ if options.place.is_some() => None,
+            Err(_) if is_explicit => None,
+            stored => stored?,
+        };
+        options.url = match &stored {
+            _ if is_explicit => absolute(&options.url)?,
+            Some(stored) => stored.url.clone(),
+            None => return Ok(BackupSetup::default()),
+        };
+        let stored = stored.filter(|stored| is_same_location(&stored.url, &redact(&options.url)));
+        if let Some(stored) = &stored {
+            options.retention_days = options.retention_days.or(stored.retention_days);
+            options.bytes_per_s = options.bytes_per_s.or(stored.bytes_per_s);
+            options.interval = options.interval.or(stored.interval);
+        }
+        let mut wanted = Setting::of(&options, cluster.dir);
+        let mut pause = None;
+        if let Some(stored) = &stored {
+            wanted.at_close = stored.at_close.clone();
+            pause = match is_explicit {
+                true => stored.lacks_secret(&wanted),
+                false => stored.cannot_resume(&wanted, cluster),
+            };
+            if !is_explicit {
+                (wanted.credentials, wanted.refused) = (stored.credentials, stored.refused);
+            }
+        }
+        let inactive = match &pause {
+            _ if cluster.read_only => {
+                let is_current = wanted.at_close.epoch == cluster.manifest.epoch;
+                let error = wanted.at_close.last_error.clone().filter(|_| is_current);
+                Some(wanted.status(&options, "stopped", error))
+            }
+            Some(_) => Some(wanted.status(&options, "paused", pause.clone())),
+            None => None,
+        };
+        // A store that is handed in cannot be found again from its URL.
+        let wanted = options.place.is_none().then_some(wanted);
+        Ok(BackupSetup {
+            setting: if pause.is_some() { stored } else { wanted },
+            options: Some(options),
+            inactive,
+        })
+    }
+
+    /// Whether the backup makes requests during this open.
+    pub fn is_active(&self) -> bool {
+        self.options.is_some() && self.inactive.is_none()
+    }
+
+    /// The next manifest, if the stored setting has to change.
+    pub fn stored_in(&self, manifest: &Manifest) -> Option<Manifest> {
+        let text = self.setting.as_ref().map(Setting::encode);
+        if text.as_ref() == manifest.config.get(SETTING_KEY) {
+            return None;
+        }
+        let mut next = manifest.with_config(SETTING_KEY, text.as_deref().unwrap_or_default());
+        if text.is_none() {
+            next.config.remove(SETTING_KEY);
+        }
+        Some(next)
+    }
+}
+
+/// Adds the backup's status to the manifest of a close, for read-only opens to show.
+pub fn record_backup_status(closed: &mut Manifest, status: &BackupStatus) {
+    let Ok(Some(mut setting)) = Setting::read(closed) else {
+        return;
+    };
+    let plain = |point: Option<(Lsn, i64)>| point.map(|(lsn, time_us)| (lsn.0, time_us));
+    // An uploader that has not reached the store knows less than the previous one did.
+    if status.manifest > 0 {
+        setting.at_close = AtClose {
+            restorable: plain(status.restorable),
+            earliest: plain(status.earliest),
+            stored_bytes: status.stored_bytes,
+            manifest: status.manifest,
+            snapshots: status.snapshots.clone(),
+            ..AtClose::default()
+        };
+    }
+    match status.state {
+        "refused" => setting.refused = true,
+        "running" => setting.refused = false,
+        _ => {}
+    }
+    setting.at_close.epoch = closed.epoch;
+    setting.at_close.last_error.clone_from(&status.last_error);
+    closed.config.insert(SETTING_KEY.into(), setting.encode());
+}
+
+impl Setting {
+    fn read(manifest: &Manifest) -> Result<Option<Setting>, Error> {
+        let text = manifest.config.get(SETTING_KEY);
+        let read = text.map(|text| serde_json::from_str(text)).transpose();
+        read.map_err(|error| Error::InvalidOption {
+            option: "backup",
+            expected: "a location or False, because the stored setting is unreadable".into(),
+            got: format!("none ({error})"),
+        })
+    }
+
+    fn encode(&self) -> String {
+        serde_json::to_string(self).expect("strings and numbers are valid JSON")
+    }
+
+    fn of(options: &BackupOptions, dir: &Path) -> Setting {
+        let url = redact(&options.url);
+        Setting {
+            url_had_password: url != options.url,
+            key_fingerprint: options.key().map(Key::check),
+            credentials: options.credentials(),
+            endpoint: endpoint_from_environment(&url),
+            retention_days: options.retention_days,
+            bytes_per_s: options.bytes_per_s,
+            interval: options.interval,
+            home: dir.to_string_lossy().into(),
+            url,
+            ..Setting::default()
+        }
+    }
+
+    /// Why the backup pauses although the caller has named its location again.
+    fn lacks_secret(&self, now: &Setting) -> Option<String> {
+        if self.key_fingerprint.is_some()
+            && !self.refused
+            && let Some(reason) = self.lacks_key(now)
+        {
+            return Some(reason);
+        }
+        // The client falls back on the metadata service when the environment has no credentials.
+        let is_fallback = matches!(
+            now.credentials,
+            Some(CredentialKind::InstanceMetadata | CredentialKind::Missing)
+        );
+        let had_some = self.credentials != Some(CredentialKind::Missing);
+        self.lacks_credentials(now)
+            .filter(|_| is_fallback && had_some)
+    }
+
+    /// Why the backup pauses when the caller has not named its location.
+    fn cannot_resume(&self, now: &Setting, cluster: &Opening<'_>) -> Option<String> {
+        if self.home != now.home && (cluster.is_also_at)(Path::new(&self.home)) {
+            return Some(format!(
+                "this directory is a copy of the cluster in {}, which owns the backup; pass another location as backup=, or backup=False",
+                self.home
+            ));
+        }
+        if self.url_had_password {
+            return Some(
+                "the URL had a password, which is not stored; pass the full URL as backup=".into(),
+            );
+        }
+        let other_endpoint = || {
+            let endpoint = self.endpoint.as_deref().unwrap_or("Amazon S3");
+            (self.endpoint != now.endpoint).then(|| {
+                format!(
+                    "the backup was set up for {endpoint}, but the environment selects another endpoint; correct AWS_ENDPOINT_URL, or pass backup= again"
+                )
+            })
+        };
+        self.lacks_key(now)
+            .or_else(|| self.lacks_credentials(now))
+            .or_else(other_endpoint)
+    }
+
+    fn lacks_key(&self, now: &Setting) -> Option<String> {
+        let fault = match (&self.key_fingerprint, &now.key_fingerprint) {
+            (expected, got) if expected == got => return None,
+            (None, _) => "the backup is not encrypted; omit backup_key=".into(),
+            (Some(_), None) => "the encryption key is missing; pass it as backup_key=".into(),
+            (Some(expected), Some(_)) => {
+                format!("wrong encryption key; pass the key with fingerprint {expected}")
+            }
+        };
+        Some(format!("{fault}, {SET_UP_AGAIN}"))
+    }
+
+    fn lacks_credentials(&self, now: &Setting) -> Option<String> {
+        // Keys in the environment are always deliberate, and finding them takes no request.
+        let is_fine = [self.credentials, Some(CredentialKind::Keys)].contains(&now.credentials);
+        if is_fine {
+            return None;
+        }
+        let kind = self
+            .credentials
+            .map_or("unsigned requests".into(), |kind| kind.to_string());
+        Some(format!(
+            "the credentials that the backup was set up with ({kind}) are missing; provide them and reopen the cluster, {SET_UP_AGAIN}"
+        ))
+    }
+
+    fn status(
+        &self,
+        options: &BackupOptions,
+        state: &'static str,
+        last_error: Option<String>,
+    ) -> BackupStatus {
+        let typed = |point: Option<(u64, i64)>| point.map(|(lsn, time_us)| (Lsn(lsn), time_us));
+        BackupStatus {
+            url: self.url.clone(),
+            state,
+            last_error,
+            restorable: typed(self.at_close.restorable),
+            earliest: typed(self.at_close.earliest),
+            lag: Duration::ZERO,
+            uploaded_bytes: 0,
+            stored_bytes: self.at_close.stored_bytes,
+            manifest: self.at_close.manifest,
+            retention_days: options.retention_days(),
+            interval: options.interval(),
+            base_in_progress: false,
+            snapshots: self.at_close.snapshots.clone(),
+        }
+    }
+}
+
+/// Makes a relative directory absolute, so that it survives a change of the working directory.
+fn absolute(url: &str) -> Result<String, Error> {
+    let Address::Directory(path) = address(url)? else {
+        return Ok(url.into());
+    };
+    if path.is_absolute() {
+        return Ok(url.into());
+    }
+    let path = directory(url).and_then(|path| path.into_os_string().into_string().ok());
+    path.ok_or_else(|| Error::InvalidOption {
+        option: "backup",
+        expected: "an absolute path, because the working directory is gone or not UTF-8".into(),
+        got: format!("{url:?}"),
+    })
+}
+
+fn is_same_location(stored: &str, given: &str) -> bool {
+    let real = |path: PathBuf| path.canonicalize().unwrap_or(path);
+    match (directory(stored), directory(given)) {
+        (Some(stored), Some(given)) => stored == given || real(stored) == real(given),
+        _ => stored == given || address(stored).ok() == address(given).ok(),
+    }
+}
+
+fn endpoint_from_environment(url: &str) -> Option<String> {
+    match address(url) {
+        Ok(Address::Bucket(bucket)) if bucket.endpoint.is_none() => {
+            configured_endpoint().as_deref().map(redact)
+        }
+        _ => None,
+    }
+}
