@@ -56,7 +56,7 @@ pub(super) fn claim(
     };
     if may_be_restored && first.cluster != wanted.cluster {
         // One key for the location, so that encrypted data never continues in plaintext.
-        check_key(&first, wanted.key_check.as_deref()).map_err(StepError::Refused)?;
+        check_key(&first, wanted.key_check.as_deref(), "backup_key").map_err(StepError::Refused)?;
         let source = newest(&*root, options)?.map(|(source, _)| source.volume.origin);
         if origins().any(|origin| Some(origin.0) == source) {
             let restored_us = branched.and_then(|time| time.parse().ok());
