@@ -3,7 +3,11 @@
 from __future__ import annotations
 
 import datetime as dt
+import os
 import shutil
+import subprocess
+import sys
+import tempfile
 import time
 from pathlib import Path
 
@@ -11,6 +15,7 @@ import pytest
 
 import aurora_engine as au
 from aurora_engine import exceptions as ex
+from tests.support import eventually
 
 KEY = bytes(range(32))
 
@@ -140,3 +145,81 @@ def test_drills_by_schedule(tmp_path: Path) -> None:
             au.open(memory=True, backup=place, backup_drill=wrong)  # type: ignore[arg-type]
     with pytest.raises(ex.InvalidOption):
         au.open(memory=True, backup_drill=dt.timedelta(hours=1))
+
+
+def run_a_drill(db: au.Cluster) -> au.DrillReport:
+    """Waits for a scheduled drill that began after the backup had caught up."""
+    db.backup_now()
+    now = dt.datetime.now(dt.UTC)
+    assert eventually(lambda: db.last_drill is not None and db.last_drill.began > now)
+    assert db.last_drill is not None
+    return db.last_drill
+
+
+@pytest.mark.parametrize("where", ["cluster", "chosen", "memory"])
+def test_scheduled_drills_stay_out_of_the_temporary_directory(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, where: str
+) -> None:
+    monkeypatch.setattr(tempfile, "tempdir", str(tmp_path / "missing"))
+    chosen = tmp_path / "chosen"
+    chosen.mkdir()
+    os.utime(chosen, (0, 0))
+    with au.open(
+        None if where == "memory" else tmp_path / "cluster",
+        memory=where == "memory",
+        backup=tmp_path / "backup",
+        backup_drill=dt.timedelta(seconds=0.05),
+        backup_drill_directory=chosen if where == "chosen" else None,
+    ) as db:
+        put(db, db.create_table("readings", Reading), {1: 1})
+        report = run_a_drill(db)
+        assert report.ok, str(report)
+    assert (chosen.stat().st_mtime > 0) == (where == "chosen")
+    assert list(tmp_path.rglob("aurora-drill-*")) == []
+    with pytest.raises(ex.InvalidOption, match="backup_drill_directory"):
+        au.open(memory=True, backup_drill_directory=tmp_path / "missing")
+
+
+def test_a_scheduled_drill_leaves_half_of_the_free_space(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    with au.open(tmp_path / "db", backup=tmp_path / "backup", backup_drill=dt.timedelta(seconds=0.05)) as db:
+        for name in ("one", "two"):
+            db.create_table(name, Reading)
+        usage, shrinking = shutil.disk_usage(tmp_path), (3**power for power in range(10_000, 0, -1))
+        monkeypatch.setattr(shutil, "disk_usage", lambda _: usage._replace(free=next(shrinking)))
+        assert "more than half of the free space" in str(run_a_drill(db).error)
+
+
+DRILL_FOREVER = """
+import datetime, sys, threading
+import aurora_engine as au
+
+class Reading(au.Row, key="id"):
+    id: int
+
+def hang(_):
+    print("restored", flush=True)
+    threading.Event().wait()
+
+with au.open(sys.argv[1], backup=sys.argv[2]) as db:
+    db.create_table("readings", Reading)
+    print(db.status().cluster, flush=True)
+au.RestoredCluster.tables = hang
+db = au.open(sys.argv[1], backup=sys.argv[2], backup_drill=datetime.timedelta(seconds=0.05))
+threading.Event().wait()
+"""
+
+
+@pytest.mark.crash
+def test_what_a_killed_drill_leaves_is_removed(tmp_path: Path) -> None:
+    command = [sys.executable, "-c", DRILL_FOREVER, str(tmp_path / "db"), str(tmp_path / "backup")]
+    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as process:
+        assert process.stdout is not None
+        try:
+            cluster = process.stdout.readline().strip()
+            assert process.stdout.readline() == "restored\n"
+        finally:
+            process.kill()
+    assert list((tmp_path / "db").glob("aurora-drill-*"))
+    with au.open(tmp_path / "db") as db:
+        assert db.status().cluster == cluster
+        assert list((tmp_path / "db").glob("aurora-drill-*")) == []

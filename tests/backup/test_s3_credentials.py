@@ -105,7 +105,7 @@ def test_an_expired_token_is_replaced(s3: S3, aws: Path, monkeypatch: pytest.Mon
     assert restored(s3.url()) == ROWS | {100: 1}
 
 
-@pytest.mark.filterwarnings("ignore:.*backup")
+@pytest.mark.filterwarnings("ignore::aurora_engine.BackupWarning")
 def test_keys_that_disappear_are_not_replaced_by_the_role_of_the_machine(s3: S3, aws: Path) -> None:
     (aws / "credentials").write_text(f"[default]\n{keys('first')}")
     with au.open(memory=True, backup=s3.url()) as db:
@@ -124,7 +124,7 @@ def test_the_metadata_service_is_the_last_resort(s3: S3, metadata: MetadataServi
     assert signers(s3) == {metadata.key_id}
 
 
-@pytest.mark.filterwarnings("ignore:.*backup")
+@pytest.mark.filterwarnings("ignore::aurora_engine.BackupWarning")
 def test_the_metadata_service_can_be_disabled(s3: S3, aws: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("AWS_EC2_METADATA_DISABLED", "true")
     with pytest.raises(ex.BackupFailed, match="no credentials were found, and AWS_EC2_METADATA_DISABLED is set"):

@@ -9,6 +9,7 @@ import time
 import weakref
 from collections.abc import Callable
 from dataclasses import dataclass, field
+from functools import partial
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
@@ -17,6 +18,7 @@ from aurora_engine._util.arguments import path_of
 from aurora_engine.backup import DrillReport, Key, RestorePlan, TableDigest, TableProof, backups, key_of
 from aurora_engine.backup.digest import digest_of
 from aurora_engine.cluster import Cluster
+from aurora_engine.cluster.drill_space import PREFIX, DrillSpace
 from aurora_engine.cluster.restore import RestoredCluster, restore_watched
 from aurora_engine.exceptions import AuroraError
 from aurora_engine.history import Moment
@@ -76,8 +78,10 @@ class _Run:
             if memory:
                 self._read(restore_watched(self.url, None, at, self.key, self.told, source_cluster=history))
             else:
-                with TemporaryDirectory(prefix="aurora-drill-", dir=directory) as scratch:
-                    path = str(Path(scratch) / "restored")
+                with TemporaryDirectory(prefix=PREFIX, dir=directory) as scratch:
+                    # An open finds manifests down to two levels below a cluster's directory, so this one is deeper.
+                    (Path(scratch) / "copy").mkdir()
+                    path = str(Path(scratch) / "copy" / "restored")
                     self._read(restore_watched(self.url, path, at, self.key, self.told, source_cluster=history))
         except (AuroraError, OSError) as error:
             self.error = f"{type(error).__name__}: {error}"
@@ -140,10 +144,11 @@ class _Stopped(Exception):  # noqa: N818 - nobody sees it
 class Drills:
     """Runs restore drills for an open cluster at a fixed interval, in a background thread."""
 
-    def __init__(self, cluster: Cluster, url: str, key: bytes | None, every: dt.timedelta) -> None:
+    def __init__(self, cluster: Cluster, url: str, key: bytes | None, every: dt.timedelta, space: DrillSpace) -> None:
         self.last: DrillReport | None = None
         self._cluster = weakref.ref(cluster)
         self._url, self._key, self._every_s = url, key, every.total_seconds()
+        self._space = space
         self._stop = threading.Event()
         self._thread = threading.Thread(target=self._run, name="aurora-drill", daemon=True)
         self._thread.start()
@@ -160,13 +165,15 @@ class Drills:
             if cluster is None or cluster.closed:
                 return
             try:
-                run = _Run(self._url, self._key, cluster, self._check, cluster.status().cluster)
-                self.last = run.through(None, memory=False, directory=None)
+                check, directory = partial(self._check, self._space.guard()), self._space.directory
+                run = _Run(self._url, self._key, cluster, check, cluster.status().cluster)
+                self.last = run.through(None, memory=directory is None, directory=directory)
                 cluster._note_drill(self.last.ok, str(self.last), self.last.seconds)  # noqa: SLF001 - made for this
             except (_Stopped, AuroraError):
                 return
             del cluster, run
 
-    def _check(self, _done: int, _total: int) -> None:
+    def _check(self, check_space: Callable[[], None], _done: int, _total: int) -> None:
         if self._stop.is_set():
             raise _Stopped
+        check_space()

@@ -26,6 +26,7 @@ from aurora_engine.backup import BYTES_PER_S, RETENTION_DAYS, Place, place_of, r
 from aurora_engine.backup import Key as BackupKey
 from aurora_engine.cluster import Cluster
 from aurora_engine.cluster.drill import Drills
+from aurora_engine.cluster.drill_space import DrillSpace, check_drill_directory, remove_killed_drills
 from aurora_engine.cluster.instance_classes import instance
 from aurora_engine.exceptions import InvalidOption
 from aurora_engine.status.server import StatusServer
@@ -69,6 +70,7 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
     backup_bytes_per_s: int = BYTES_PER_S,
     backup_interval: dt.timedelta | float | None = None,
     backup_drill: dt.timedelta | None = None,
+    backup_drill_directory: str | os.PathLike[str] | None = None,
     restore_key: BackupKey | None = None,
     restore_url: str | os.PathLike[str] | None = None,
     restore_bytes_per_s: int | None = None,
@@ -132,6 +134,9 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
         backup_drill: The interval between restore drills. A drill restores the backup into a temporary directory and
             compares every row with the cluster; see ``drill``. Each drill is logged as an event, and the latest report
             is in ``status().backup.drill``.
+        backup_drill_directory: Where those temporary directories go. Defaults to the cluster's directory, to its parent
+            with ``read_only``, and to memory for a cluster in memory. A drill fails instead of using more than half of
+            the free disk space.
         restore_key: For an unfinished restore into this directory (see ``status().restore``): the encryption key of the
             source backup, or a function that returns it.
         restore_url: For an unfinished restore: the new location of the source backup, if it has moved.
@@ -172,6 +177,7 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
     if not isinstance(replicas, int) or isinstance(replicas, bool) or not 0 <= replicas <= REPLICAS_MAX:
         raise invalid_option("replicas", f"0 to {REPLICAS_MAX}", repr(replicas))
     _check_drill(backup_drill)
+    drill_directory = check_drill_directory(backup_drill_directory)
     placed = None if nodes is None else _placements(directory, nodes)
     url = None if backup is False else backup
     place = place_of(url, backup_retention_days, backup_key, backup_bytes_per_s, backup_interval)
@@ -210,7 +216,10 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
             cluster.close()
             raise invalid_option("nodes", f"None or the cluster's current nodes {there}", placed)
     try:
-        _start_drills(cluster, place, backup_drill)
+        if directory is not None and not read_only:
+            remove_killed_drills(Path(directory))
+        space = DrillSpace.choose(drill_directory, cluster.path, read_only=read_only)
+        _start_drills(cluster, place, backup_drill, space)
         cluster._watch_backup()  # noqa: SLF001
     except BaseException:
         # The warning may have been turned into an error.
@@ -228,7 +237,7 @@ def _check_drill(every: object) -> None:
         raise invalid_option("backup_drill", "a datetime.timedelta above 0", repr(every))
 
 
-def _start_drills(cluster: Cluster, place: Place, every: dt.timedelta | None) -> None:
+def _start_drills(cluster: Cluster, place: Place, every: dt.timedelta | None, space: DrillSpace) -> None:
     if every is None:
         return
     status = cluster.status()
@@ -239,7 +248,7 @@ def _start_drills(cluster: Cluster, place: Place, every: dt.timedelta | None) ->
     if status.backup.state != "paused":
         # The status has a directory as an absolute path, but omits the password of a URL.
         url = place[0] if place[0].startswith("s3://") else status.backup.url
-        cluster._drills = Drills(cluster, url, place[2], every)  # noqa: SLF001
+        cluster._drills = Drills(cluster, url, place[2], every, space)  # noqa: SLF001
 
 
 def _placements(directory: str | None, nodes: Any) -> list[tuple[str, str]]:
