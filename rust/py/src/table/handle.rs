@@ -24,7 +24,6 @@ use crate::table::arguments::wrong_type;
 use crate::table::defaults;
 use crate::table::definition::row_class;
 use crate::table::index::{PyIndex, head};
-use crate::table::input::row_values;
 use crate::table::preview::{self, Preview};
 
 /// A table of rows of one class.

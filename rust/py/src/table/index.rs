@@ -12,7 +12,7 @@ use pyo3::types::PyTuple;
 use crate::convert::scalars::is_null;
 use crate::exceptions::{Raise, describe};
 use crate::session::{Gil, OrRaise};
-use crate::table::arguments::{type_mismatch, wrong_type};
+use crate::table::arguments::type_mismatch;
 use crate::table::handle::{PyTable, encode_prefix};
 
 /// An index of a table.
