@@ -358,6 +358,21 @@ def test_a_block_of_the_log_that_differs_is_named(grown: dict[str, Any], tmp_pat
     assert report.tables["t"].rows == 20, "the other blocks of the stripe have it"
 
 
+def test_indexes_on_expressions_and_on_columns_that_became_not_null_are_no_problem(tmp_path: Path) -> None:
+    class Person(au.Row, key="id", indexes=[au.index("by_name", au.col("name").str.to_lowercase())]):
+        id: int
+        name: str
+        age: int | None
+
+    with au.open(tmp_path / "c") as db:
+        people = db.create_table("people", Person)
+        db.insert_many(people, [Person(number, f"Name {number}", number % 7) for number in range(50)])
+        db.create_index(people, "by_age", au.desc("age"))
+        db.set_not_null(people, "age")
+    report = au.verify(tmp_path / "c")
+    assert (report.problems, report.tables["people"].indexes) == ([], ("by_age",))
+
+
 def test_what_is_missing_is_named(copied: Path) -> None:
     node = copied / "az3" / "node5"
     layer = sorted(node.glob("layers/layer-*"))[-1]

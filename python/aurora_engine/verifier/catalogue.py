@@ -9,12 +9,13 @@
 
     definition      format u8 = 1 | sections: tag u8 | length u32 | content
     tag 1           an index: id u64 | root u64 | unique u8 | state u8 | ready after u64 | name | parts u16
-                    | per part: column id u16 | descending u8
+                    | per part: column id u16 | flags u8: 1 descending, 2 with a mark for null,
+                    4 an expression, which follows: length u32 | bytes
     other tags      checks, the auto-increment column, foreign keys, defaults, statistics: nothing that rows depend on
     name            length u16 | UTF-8
 
 An index is a tree of its own. Its columns are those that it is by and then those of the table's key that it lacks; all
-of them are its key.
+of them are its key. An index on an expression is left out, because the verifier evaluates none.
 """
 
 from __future__ import annotations
@@ -34,6 +35,7 @@ TABLES: Final = 1
 FIRST_USER_OBJECT: Final = 16
 _LIVE: Final = 1
 _INDEX: Final = 1
+_DESCENDING, _NULL_MARK, _EXPRESSION = 1, 2, 4
 _KNOWN_TAGS: Final = frozenset((1, 2, 3, 4, 5, 6, 32))
 _COLUMNS: Final = 8
 
@@ -107,25 +109,30 @@ def _indexes(schema: Schema, data: bytes) -> tuple[Index, ...]:
         at, tag = cursor.at, cursor.u8()
         content = cursor.take(cursor.u32())
         check(tag in _KNOWN_TAGS, "a known tag", tag, at)
-        if tag == _INDEX:
-            found.append(_index(schema, Cursor(content, "an index")))
+        if tag == _INDEX and (index := _index(schema, Cursor(content, "an index"))):
+            found.append(index)
     return tuple(found)
 
 
-def _index(schema: Schema, cursor: Cursor) -> Index:
+def _index(schema: Schema, cursor: Cursor) -> Index | None:
     number, root, unique, ready, _ = cursor.u64(), cursor.u64(), cursor.flag(), cursor.flag(), cursor.u64()
     name = cursor.name(2)
     places = {column.id: place for place, column in enumerate(schema.columns)}
-    parts = []
+    parts, marked = [], {column.id for column in schema.columns if column.nullable}
     for _ in range(cursor.u16()):
-        of, descending = cursor.u16(), cursor.flag()
+        of, flags = cursor.u16(), cursor.u8()
+        check(flags <= _DESCENDING | _NULL_MARK | _EXPRESSION, "known flags", flags)
+        if flags & _EXPRESSION:
+            return None
+        if flags & _NULL_MARK:
+            marked.add(of)
         check(of in places, "the id of a column", of)
-        parts.append(KeyPart(places[of], descending))
+        parts.append(KeyPart(places[of], bool(flags & _DESCENDING)))
     cursor.end()
     by = [part.column for part in parts]
     parts += [part for part in schema.key if part.column not in by]
     columns = tuple(part.column for part in parts)
     named = enumerate(schema.columns[column] for column in columns)
-    own = tuple(Column(place, column.name, column.type, column.nullable) for place, column in named)
+    own = tuple(Column(place, column.name, column.type, column.id in marked) for place, column in named)
     key = tuple(KeyPart(place, part.descending) for place, part in enumerate(parts))
     return Index(name, number, root, unique, ready, columns, Schema(1, own, key))
