@@ -119,12 +119,6 @@ pub(crate) fn decimal(text: &str, precision: u8, scale: u8) -> Result<i128, Miss
     if let Some(unscaled) = short_decimal(text.as_bytes(), precision, scale) {
         return Ok(unscaled.into());
     }
-    // The parser's arithmetic on exponents has no room for one near the limits of 64 bits.
-    if text.len() > 19
-        && (text.split_once(['e', 'E'])).is_some_and(|(_, it)| it.parse::<i32>().is_err())
-    {
-        return Err(Miss::Invalid);
-    }
     parse_decimal(text, precision, scale).map_err(|error| match error {
         // The parser stops at its first objection, which may come before a character that is no digit.
         _ if text.parse::<f64>().is_err() => Miss::Invalid,

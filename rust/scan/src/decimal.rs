@@ -62,8 +62,9 @@ fn split_exponent(text: &str) -> Result<(&str, i64), DecimalError> {
         None => Ok((text, 0)),
         Some((mantissa, exponent)) => {
             // Decimal's own exponents fit; anything else is the E of a word such as "NaN" or "Infinity".
-            let exponent = exponent.parse().map_err(|_| DecimalError::NotFinite)?;
-            Ok((mantissa, exponent))
+            let exponent: i64 = exponent.parse().map_err(|_| DecimalError::NotFinite)?;
+            // Far beyond any precision, and small enough to compute with.
+            Ok((mantissa, exponent.clamp(-(1 << 40), 1 << 40)))
         }
     }
 }
@@ -87,6 +88,8 @@ mod tests {
             ("1E+3", 2, Ok(100_000)),
             ("12E-4", 4, Ok(12)),
             ("0E-10", 2, Ok(0)),
+            ("1e-9223372036854775808", 2, Err(DecimalError::Scale)),
+            ("1e9223372036854775807", 2, Err(DecimalError::Precision)),
             ("0E+900000", 2, Ok(0)),
             ("0.005", 2, Err(DecimalError::Scale)),
             ("1E-400", 2, Err(DecimalError::Scale)),
