@@ -305,6 +305,7 @@ def test_ctrl_c_ends_a_load(db: au.Cluster, table: au.Table[Line]) -> None:
         for shift in range(50_000, 5_000_000, 50_000):
             moved = pa.array([value + shift for value in range(batch.num_rows)], pa.int64())
             yield batch.set_column(0, "number", moved)
+        timer.join()
 
     timer = threading.Timer(0.5, os.kill, (os.getpid(), signal.SIGINT))
     timer.start()

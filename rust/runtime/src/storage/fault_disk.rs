@@ -12,7 +12,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use aurora_store::{Disk, DiskFile, OpenMode, forward};
-use parking_lot::RwLock;
+use parking_lot::{Condvar, Mutex};
 
 use crate::io::watchdog_disk::{Watchdogs, WatchedDisk};
 use crate::meta::layout::LOG_DIR;
@@ -31,7 +31,8 @@ pub(crate) struct DiskRule {
 #[derive(Debug, Default)]
 pub(crate) struct DiskFaults {
     on: AtomicBool,
-    rules: RwLock<Vec<DiskRule>>,
+    rules: Mutex<Vec<DiskRule>>,
+    changed: Condvar,
     pub(crate) rng: Rng,
     /// They find the fault that nobody has injected: a disk that hangs.
     pub(crate) watchdogs: Arc<Watchdogs>,
@@ -40,9 +41,10 @@ pub(crate) struct DiskFaults {
 impl DiskFaults {
     /// From now on these hold, and no others.
     pub(crate) fn set(&self, rules: Vec<DiskRule>) {
-        let mut place = self.rules.write();
+        let mut place = self.rules.lock();
         self.on.store(!rules.is_empty(), Ordering::Release);
         *place = rules;
+        self.changed.notify_all();
     }
 
     fn check(&self, path: &Path, writes: bool) -> io::Result<()> {
@@ -59,13 +61,19 @@ impl DiskFaults {
             Ok(inside) => !inside.starts_with(LOG_DIR),
             Err(_) => false,
         };
-        // Copied out: nobody waits for the rules while a slow disk is slow.
-        let Some(rule) = self.rules.read().iter().find(of).cloned() else {
+        let mut rules = self.rules.lock();
+        let Some(rule) = rules.iter().find(of).cloned() else {
             return Ok(());
         };
         if let Some(delay) = rule.delay {
-            std::thread::sleep(self.rng.between(delay));
+            // The delay ends early with its fault.
+            let is_slow = |rules: &mut Vec<DiskRule>| {
+                rules.iter().filter(of).any(|rule| rule.delay.is_some())
+            };
+            self.changed
+                .wait_while_for(&mut rules, is_slow, self.rng.between(delay));
         }
+        drop(rules);
         if rule.full && writes {
             return Err(io::ErrorKind::StorageFull.into());
         }

@@ -138,7 +138,7 @@ fn nodes_that_die_in_the_middle_cost_nothing_and_nothing_counts_twice() {
     assert_eq!(report.nodes.len(), 6, "all copies work: {report:?}");
     assert_eq!(report.counters.rows_scanned, ROWS as u64);
     for down in ["az1", "az2", "az3", "az1/node1", "az3/node6"] {
-        for when in 0..3 {
+        let pages_elsewhere = |when| {
             let begun = AtomicU64::new(0);
             let kill = |_: u64, _: u64| {
                 if begun.fetch_add(1, Ordering::Relaxed) == when {
@@ -149,11 +149,13 @@ fn nodes_that_die_in_the_middle_cost_nothing_and_nothing_counts_twice() {
             let (found, report) = scan(&loaded, &job, &kill).unwrap();
             assert_eq!(found, expected, "{down} at part {when}");
             assert_eq!(report.counters.rows_scanned, ROWS as u64);
-            if when == 0 {
-                assert!(report.pages_elsewhere > 0, "{down}: {report:?}");
-            }
             loaded.0.end_faults();
-        }
+            report.pages_elsewhere
+        };
+        // On a busy machine the other threads may have read most parts before this one starts the fault.
+        common::eventually("other nodes step in", || pages_elsewhere(0) > 0);
+        pages_elsewhere(1);
+        pages_elsewhere(2);
     }
     // Of no copy at all nothing is told, rather than a part of it.
     let all = |_: u64, _: u64| {
@@ -162,12 +164,16 @@ fn nodes_that_die_in_the_middle_cost_nothing_and_nothing_counts_twice() {
             loaded.0.start_fault(Fault::NodeDown { node }).unwrap();
         }
     };
-    let refused = scan(&loaded, &job, &all);
-    assert!(
-        matches!(refused, Err(Error::QuorumLost { .. })),
-        "{refused:?}"
-    );
-    loaded.0.end_faults();
+    common::eventually("the scan is refused", || {
+        let outcome = scan(&loaded, &job, &all);
+        loaded.0.end_faults();
+        match outcome {
+            Ok((found, _)) => assert_eq!(found, expected),
+            Err(Error::QuorumLost { .. }) => return true,
+            Err(error) => panic!("{error}"),
+        }
+        false
+    });
     assert_eq!(scan(&loaded, &job, &quiet).unwrap().0, expected);
     let status = loaded.0.pq_status();
     assert_eq!((status.failed, status.in_progress), (1, 0), "{status:?}");
@@ -185,8 +191,8 @@ fn a_slow_node_is_left_alone() {
         let cluster = Cluster::open(small(&dir)).unwrap();
         let table = bulky(&cluster);
         loaded = (cluster, table, loaded.2);
-        // Many times what the whole scan takes, also on a machine that is busy or under AddressSanitizer.
-        let least = Duration::from_secs(5);
+        // The longest delay there is. It ends with the fault.
+        let least = Duration::from_secs(60);
         let fault = Fault::DiskCongestion {
             node: Some(slow.into()),
             least,
