@@ -55,6 +55,7 @@ nav:
       - reference/status-events-metrics.md
       - reference/cli-and-verify.md
       - reference/benchmarks.md
+      - reference/upgrading.md
       - reference/glossary.md
       - Python API:
           - reference/api/cluster.md

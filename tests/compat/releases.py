@@ -6,6 +6,8 @@ from pathlib import Path
 import pytest
 
 RELEASES = sorted((Path(__file__).parents[1] / "data" / "releases").iterdir())
+# Clusters of format version 2, which has a WAL for each zone.
+FORMAT_2 = Path(__file__).parents[1] / "data" / "formats" / "2"
 each_release = pytest.mark.parametrize("release", RELEASES, ids=lambda path: path.name)
 
 

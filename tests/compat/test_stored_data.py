@@ -1,5 +1,6 @@
 """The clusters and backups that a release stored open whole. A cluster from a later release is refused untouched."""
 
+import os
 import struct
 from pathlib import Path
 
@@ -9,7 +10,7 @@ import aurora_engine as au
 from aurora_engine import exceptions as ex
 from aurora_engine.verifier.crc import crc32c
 from tests.compat import sample
-from tests.compat.releases import RELEASES, each_release, unpack
+from tests.compat.releases import FORMAT_2, RELEASES, each_release, unpack
 from tests.compat.sample import Order
 from tests.verifier.make_backups import Account
 
@@ -66,8 +67,28 @@ def test_a_stored_cluster_opens_whole_and_takes_writes(release, name, level, tmp
         with db.clone(at=sample.SNAPSHOT, memory=True) as clone, clone.view() as view:
             assert list(view.range(clone.table("accounts", Account))) == sample.ACCOUNTS_AT_SNAPSHOT
         new = check_writes(db)
+    assert not list(path.glob("log/log-*")), "the shared WAL was not converted"
     with au.open(path, create=False) as db:
         assert db.get(db.table("orders", Order), new.id) == new
+
+
+@pytest.mark.parametrize("name", ["closed", "killed"])
+def test_a_stored_cluster_with_a_wal_for_each_zone_opens_whole(name, tmp_path):
+    path = unpack(FORMAT_2, name, tmp_path)
+    assert struct.unpack_from("<I", newest_manifests(path)[0].read_bytes(), 8) == (5,)
+    with au.verify(path, progress=False) as report:
+        assert report.ok, report
+    with au.open(path, create=False) as db:
+        check_rows(db)
+        check_writes(db)
+
+
+@pytest.mark.parametrize("length", [0, 300_000])
+def test_a_truncated_wal_of_the_first_release_is_refused(tmp_path, length):
+    path = unpack(RELEASES[0], "killed", tmp_path)
+    os.truncate(path / "log" / "log-00000000", length)
+    with pytest.raises(ex.Corrupt, match="truncated"):
+        au.open(path)
 
 
 @each_release
