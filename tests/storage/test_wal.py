@@ -218,6 +218,25 @@ def test_a_salvage_opens_a_single_zone(written):
         assert keys(db) == list(range(COMMITS + 1))
 
 
+def test_a_salvaged_cluster_leaves_its_backup_alone(written, tmp_path):
+    """After an opening without commits, the salvaged cluster continued the backup and so emptied it."""
+    path, old, new = written(), tmp_path / "old", tmp_path / "new"
+    with au.open(path, backup=old) as db:
+        db.backup_now()
+    au.open(path).close()
+    for zone in ZONES:
+        shutil.rmtree(path / zone / "log")
+    with pytest.warns(au.BackupWarning, match="salvaged"), au.open(path, salvage=True) as db:
+        db.create_table("items", Item, exist_ok=True)
+        commit(db, COMMITS)
+        left = keys(db)
+    with au.open(path, backup=new) as db:
+        db.backup_now()
+    for backup, expected in [(old, list(range(COMMITS))), (new, left)]:
+        with au.restore(backup, memory=True) as db:
+            assert keys(db) == expected
+
+
 def test_a_salvage_changes_nothing_in_a_sound_cluster(written):
     path = written()
     with au.open(path, salvage=True) as db:

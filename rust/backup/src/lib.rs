@@ -46,7 +46,7 @@ pub use restore::job::{Restore, explain_restore, list_backup, restore};
 pub use setting::{BackupSetup, Opening, record_backup_status};
 pub use task::RestoreProgress;
 pub use upload::claim::{record_clone, record_restore};
-pub use upload::lineage::record_writer_end;
+pub use upload::lineage::{record_salvage, record_writer_end};
 pub use upload::source::{BackupSource, SealedBase, SourceNode, known_as};
 pub use upload::state::{BackupState, BackupStatus};
 pub use upload::uploader::UploadLoop;

@@ -91,6 +91,11 @@ pub fn record_writer_end(opened: &mut Manifest, found: &Manifest, vdl: Lsn) {
     }
 }
 
+/// Keeps a cluster that may have lost commits from continuing any backup that it has written: that backup may still have them.
+pub fn record_salvage(manifest: &mut Manifest) {
+    manifest.config.remove(WRITERS_KEY);
+}
+
 /// Refuses a backup that has anything which is not of this cluster's past.
 pub(super) fn check(manifest: &Manifest, backup: &BackupManifest) -> Result<(), StepError> {
     let Some(id) = last_writer(backup) else {
@@ -104,7 +109,7 @@ pub(super) fn check(manifest: &Manifest, backup: &BackupManifest) -> Result<(), 
     }
     Err(StepError::Refused(format!(
         "the backup has diverged from this cluster (it continues to LSN {covered} of epoch {}): the \
-         cluster was replaced by an older copy, or a copy of it has written here; choose another \
+         cluster was salvaged or replaced by an older copy, or a copy of it has written here; choose another \
          location, or restore from this backup",
         backup.epoch
     )))

@@ -10,8 +10,7 @@ use crate::startup::wals::{self, OpenWals};
 use crate::storage::site::Site;
 
 /// The last resort, as errors name it.
-const SALVAGE: &str =
-    "or pass salvage=True to open what is left, which may lack the newest commits";
+const SALVAGE: &str = "or pass salvage=True to open what is left, which may lack many commits";
 
 /// The losses that the user has accepted.
 #[derive(Clone, Copy)]
@@ -23,19 +22,19 @@ pub(crate) struct Consent {
 }
 
 impl Consent {
-    /// Refuses to open with less than there was at the close, unless the user has accepted that.
+    /// Refuses to open with less than there was at the close, unless the user has accepted that. Returns whether there is less.
     pub(crate) fn check_closed(
         self,
         site: &mut Site,
         manifest: &Manifest,
         vdl: Lsn,
-    ) -> Result<(), Error> {
+    ) -> Result<bool, Error> {
         match clean_shutdown::check(manifest, vdl) {
             Err(loss) if self.fewer_commits => {
                 note_salvage(site, &loss);
-                Ok(())
+                Ok(true)
             }
-            checked => checked,
+            checked => checked.map(|()| false),
         }
     }
 }
@@ -115,6 +114,10 @@ pub(crate) fn too_few(manifest: &Manifest, living: NodeSet) -> Error {
     // Of the group that has the fewest.
     let left = |pg: &Membership| (pg.nodes().intersection(living).len(), pg.places.len());
     let (have, of) = manifest.pgs.iter().map(left).min().unwrap_or_default();
+    let last_resort = match have {
+        0 => "or restore a backup",
+        _ => SALVAGE,
+    };
     Error::QuorumLost {
         have,
         of,
@@ -126,7 +129,7 @@ pub(crate) fn too_few(manifest: &Manifest, living: NodeSet) -> Error {
             .map(|info| info.path.clone())
             .collect(),
         hint: format!(
-            "bring the directories back (mount their disks or restore them) and reopen the cluster, {SALVAGE}"
+            "bring the directories back (mount their disks or restore them) and reopen the cluster, {last_resort}"
         ),
     }
 }

@@ -5,7 +5,7 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use aurora_backup::record_writer_end;
+use aurora_backup::{record_salvage, record_writer_end};
 use aurora_control::{Opening, Policy, opening};
 use aurora_proto::{
     Copy, Inventory, Job, Manifest, MetaStore, NodeInfo, NodeSet, Plan, Recovery, RecoveryError,
@@ -89,6 +89,9 @@ pub(crate) fn recover(
             "its copy of the manifest was missing or damaged",
         );
     }
+    if accept_loss {
+        record_salvage(&mut recovering);
+    }
     wals::prepare(&mut site, &mut recovering, &mut logs, options.wal)?;
     meta.cas(manifest.version, &recovering)?;
     wals::remove_unused(&site, &recovering);
@@ -123,7 +126,7 @@ pub(crate) fn recover(
     tell_released(&mut recovery, &recovering, &nodes);
     let planned = recovery.plan();
     let mut plan = planned.map_err(|error| failed.take().unwrap_or_else(|| refused(error)))?;
-    consent.check_closed(&mut site, &recovering, plan.vdl())?;
+    let has_lost = consent.check_closed(&mut site, &recovering, plan.vdl())?;
     if !plan.can_open() {
         if let Some(error) = failed {
             return Err(error);
@@ -149,6 +152,9 @@ pub(crate) fn recover(
     stale_copy::note_opened(&mut opened, &site.dir, &devices, ids(&nodes));
     mounts::note(&mut opened, &*site.disk, &site.dir, ids(&nodes));
     record_writer_end(&mut opened, &manifest, plan.vdl());
+    if has_lost {
+        record_salvage(&mut opened);
+    }
     meta.cas(recovering.version, &opened)?;
     install(&opened, &nodes, &devices)?;
     let writer = plan.writer_start(&opened, BYTES_IN_FLIGHT_MAX);
