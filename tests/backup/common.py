@@ -23,7 +23,7 @@ def add(db: au.Cluster, number: int) -> au.Commit:
 
 
 def numbers(db: au.Cluster) -> list[int]:
-    return [row.id for row in db.range(db.table("numbers", Number))]
+    return sorted(row.id for row in db.scan(db.table("numbers", Number)))
 
 
 def restored(url: str | Path, **options: Any) -> list[int]:

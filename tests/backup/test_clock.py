@@ -108,6 +108,20 @@ def backtracked_while_ahead(home: Path) -> None:
         assert numbers(db) == [1, 3]
 
 
+def ahead_for_longer_than_its_error(home: Path) -> None:
+    with au.open(home / "db") as db:
+        reliable = add(db, 1)
+        # Each lookup by time reads the clocks, so that no jump passes unseen on a busy machine.
+        assert viewed(db, now()) == 1
+        shift_clock(2)
+        last = add(db, 2)
+        between = last.time - dt.timedelta(seconds=1)
+        assert viewed(db, now()) == 2
+        assert eventually(lambda: now() > last.time + dt.timedelta(seconds=2))
+        shift_clock(0)
+        assert_refused(f"LSN from {reliable.lsn} to {last.lsn}", lambda: viewed(db, between))
+
+
 @pytest.fixture(scope="module")
 def shifted_clock(tmp_path_factory: pytest.TempPathFactory) -> Path:
     library = tmp_path_factory.mktemp("clock") / "shifted_clock.so"
@@ -115,7 +129,9 @@ def shifted_clock(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return library
 
 
-@pytest.mark.parametrize("scenario", [ahead_for_one_commit, closed_while_ahead, backtracked_while_ahead])
+@pytest.mark.parametrize(
+    "scenario", [ahead_for_one_commit, closed_while_ahead, backtracked_while_ahead, ahead_for_longer_than_its_error]
+)
 def test_doubtful_times_are_refused(scenario: Callable[[Path], None], shifted_clock: Path, tmp_path: Path) -> None:
     command = [sys.executable, "-W", "error", "-m", __name__, scenario.__name__, tmp_path]
     environment = os.environ | {"LD_PRELOAD": str(shifted_clock)}

@@ -45,10 +45,10 @@ def test_a_restored_cluster_replaces_a_source_that_has_ended(tmp_path: Path) -> 
         with pytest.raises(ex.AuroraError, match=source):
             read(place, cluster="0" * 32)
     assert main(["verify", str(place), "--cluster", source, "--quiet"]) == 0
-    with au.restore(place, tmp_path / "third", backup=place, wait=True) as db:
+    with au.restore(place, tmp_path / "third", backup=place) as db:
         add(db, 4)
-    for name in ("format", "manifests", "base", "log"):
-        shutil.move(place / name, tmp_path)
+    for entry in set(place.iterdir()) - {place / "clusters"}:
+        shutil.move(entry, tmp_path)
     with au.open(tmp_path / "third") as db:
         add(db, 5)
     assert restored(place) == verified(place) == [1, 3, 4, 5], "a history needs no object of another"
@@ -98,7 +98,7 @@ def test_clones_and_plaintext_are_refused(tmp_path: Path) -> None:
     before = files(place)
     with pytest.warns(au.BackupWarning, match="another cluster's backup"):
         au.open(tmp_path / "clone", backup=place, backup_key=KEY).close()
-    with pytest.warns(au.BackupWarning, match="wrong encryption key"):
+    with pytest.warns(au.BackupWarning, match="the backup is encrypted"):
         au.restore(place, memory=True, key=KEY, backup=place).close()
     assert files(place) == before
 

@@ -181,14 +181,16 @@ def test_the_interval_sets_the_number_of_requests(s3: S3) -> None:
         db.backup_now()
         add(db, 0)
         db.backup_now()
-        # A wake-up that arrived during the last round starts one more.
-        time.sleep(0.2)
+        before = db.backup.status().manifest
         s3.requests.clear()
         for number in range(1, 16):
             add(db, number)
             time.sleep(0.1)
         db.backup_now()
-        assert sorted(request.method for request in s3.requests) == ["HEAD", "PUT", "PUT"]
+        # A wake-up that arrived during an earlier round may start one more.
+        rounds = db.backup.status().manifest - before
+        assert rounds <= 2
+        assert sorted(request.method for request in s3.requests) == sorted(["HEAD", "PUT", "PUT"] * rounds)
 
 
 @pytest.mark.parametrize(
