@@ -178,16 +178,16 @@ impl DirMetaStore {
         let zones = below(dir).into_iter().filter(|zone| !has(zone, LOCK_FILE));
         let nodes = zones.flat_map(|zone| below(&zone));
         let mut held = versions_in(disk, dir)?;
-        for place in nodes.filter(|place| has(place, IDENTITY_FILE)) {
+        for place in nodes {
             // The nodes of another cluster may lie here too.
             let is_here = |info: &NodeInfo| {
                 layout::node_dir(dir, info) == place
                     && (Path::new(&info.path).is_relative() || has(dir, LOCK_FILE))
             };
             let mut versions = versions_in(disk, &place).unwrap_or_default();
-            versions.retain(|held| {
-                held.as_ref()
-                    .map_or(true, |found| found.nodes.iter().any(is_here))
+            versions.retain(|held| match held {
+                Ok(found) => found.nodes.iter().any(is_here),
+                Err(_) => has(&place, IDENTITY_FILE),
             });
             held.append(&mut versions);
         }
