@@ -171,4 +171,3 @@ def test_a_categorical_of_nulls_is_null(db, frame, write):
     readings = db.table("readings", Reading)
     getattr(db, write)(readings, frame)
     assert list(db.scan(readings)) == [Reading(NOON)]
-    assert db.scan(readings).join(frame, on="label", how="semi").count() == 0

@@ -89,7 +89,7 @@ def test_indexes_foreign_keys_and_joins(db):
     db.drop_index("notes", "by_text")
     assert [index.name for index in notes.indexes] == ["id_fk"]
     for other in ("notes", notes, db.scan("notes")):
-        assert values(db.scan("items").join(other, on="id", how="semi")) == [(2, 20)]
+        assert db.scan("items").join(other, on="id", how="semi").to_dicts() == [{"id": 2, "n": 20}]
 
 
 def test_a_name_follows_schema_changes_and_the_past_keeps_its_own(db):

@@ -96,8 +96,9 @@ def test_restored_rows_are_whole(db, users):
 
 
 def test_a_load_does_not_replace_rows_that_it_knows_in_part(db, users):
-    with pytest.raises(ex.SchemaMismatch, match='lacks column "mail"'):
-        db.load(users, [User(1, "Anna")], on_conflict="replace")
+    for table in (users, "users"):
+        with pytest.raises(ex.SchemaMismatch, match='lacks column "mail"'):
+            db.load(table, [User(1, "Anna")], on_conflict="replace")
     assert db.get("users", 1).mail == LONG
 
 

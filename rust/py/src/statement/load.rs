@@ -10,6 +10,7 @@ use aurora_scan::{BatchRows, FromArrowError};
 use parking_lot::Mutex;
 use pyo3::intern;
 use pyo3::prelude::*;
+use pyo3::types::PyType;
 use pyo3_arrow::PyRecordBatchReader;
 
 use crate::convert::errors::{raise, raise_engine, raise_rows};
@@ -21,7 +22,7 @@ use crate::interpreter::signals::signalled;
 use crate::table::arguments::wrong_type;
 use crate::table::arrow_rows::LeftOut;
 use crate::table::handle::PyTable;
-use crate::table::input::row_values;
+use crate::table::input::{kept_columns, row_values};
 
 /// How often progress is reported.
 const REPORT_EVERY: Duration = Duration::from_millis(100);
@@ -89,8 +90,13 @@ pub fn load(
     options: LoadOptions,
 ) -> PyResult<(u64, u64, u64)> {
     let cluster = db.cluster(py)?;
-    if matches!(options.on_conflict, OnConflict::Replace) {
-        check_knows_all_columns(py, table)?;
+    let replaces = matches!(options.on_conflict, OnConflict::Replace);
+    if replaces && !table.shape.is_whole() {
+        return Err(would_erase(
+            table,
+            table.shape.class(py),
+            table.known_columns(),
+        ));
     }
     let (report, parts) = (report.clone().unbind(), parts.try_iter()?.unbind());
     let pending = Mutex::new(None);
@@ -100,6 +106,7 @@ pub fn load(
         let interrupt = || signalled(&pending);
         let mut job = Job {
             table,
+            replaces,
             load: cluster.ingest(&table.table, options, &interrupt)?,
             report: &report,
             reported: Instant::now(),
@@ -131,20 +138,20 @@ pub fn load(
 }
 
 /// A load replaces whole rows, so with an older row class it would erase the columns that were added since.
-fn check_knows_all_columns(py: Python<'_>, table: &PyTable) -> PyResult<()> {
-    let Some(added) = table.columns().get(table.known_columns()) else {
-        return Ok(());
-    };
-    let (name, class) = (&table.table.name, table.shape.class(py).name()?);
+fn would_erase(table: &PyTable, class: &Bound<'_, PyType>, column: usize) -> PyErr {
+    let (name, column) = (&table.table.name, &table.columns()[column].name);
+    let got = class
+        .name()
+        .map(|name| name.to_string())
+        .unwrap_or_default();
     let message = format!(
-        "row class {class} lacks column {:?} of table {name:?}, which on_conflict=\"replace\" would erase; use upsert_many, or a class with all columns",
-        added.name
+        "row class {got} lacks column {column:?} of table {name:?}, which on_conflict=\"replace\" would erase; use upsert_many, or a class with all columns"
     );
-    Err(Raise::new(py, "SchemaMismatch", message)
+    Raise::new(class.py(), "SchemaMismatch", message)
         .with("table", name)
         .with("expected", "a row class with all columns")
-        .with("got", class.to_string())
-        .err())
+        .with("got", got)
+        .err()
 }
 
 /// Rows from one place.
@@ -183,6 +190,8 @@ fn no_source(got: &Bound<'_, PyAny>) -> PyErr {
 
 struct Job<'a> {
     table: &'a PyTable,
+    /// Whether its rows replace those with the same keys.
+    replaces: bool,
     load: Ingest,
     report: &'a Py<PyAny>,
     reported: Instant,
@@ -255,8 +264,8 @@ impl Job<'_> {
         let mut rows: Vec<(KeyBuf, Vec<u8>)> = Vec::new();
         loop {
             rows.clear();
-            let (table, first) = (self.table, self.load.rows());
-            attached(|py| encode_some(py, table, objects, first, &mut rows))
+            let (table, replaces, first) = (self.table, self.replaces, self.load.rows());
+            attached(|py| encode_some(py, table, replaces, objects, first, &mut rows))
                 .map_err(Failure::Python)?;
             if rows.is_empty() {
                 return Ok(());
@@ -296,6 +305,7 @@ fn call_report(report: &Py<PyAny>, phase: LoadPhase, rows: u64, bytes: u64) -> P
 fn encode_some(
     py: Python<'_>,
     table: &PyTable,
+    replaces: bool,
     objects: &Py<PyAny>,
     first: u64,
     rows: &mut Vec<(KeyBuf, Vec<u8>)>,
@@ -311,7 +321,11 @@ fn encode_some(
             let error = at_row(py, error, first + rows.len() as u64);
             in_table(py, error, &table.table.name, None)
         };
-        let mut values = row_values(table, &object?).map_err(at)?;
+        let object = object?;
+        let mut values = row_values(table, &object).map_err(at)?;
+        if replaces && let Some(&column) = kept_columns(table, &object)?.first() {
+            return Err(would_erase(table, &object.get_type(), column.into()));
+        }
         if table.table.auto.is_some() {
             let now_us = table.db.cluster(py)?.now_us();
             table.db.run(py, |engine| {
