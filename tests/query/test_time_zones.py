@@ -85,6 +85,19 @@ def test_the_zone_survives_arithmetic_and_aggregates(db):
     assert scan.select(day=naive.dt.date()).to_dicts() == [{"day": day}]
 
 
+def test_a_date_starts_at_midnight_in_the_zone(db):
+    midnight, day = dt.datetime(2024, 3, 31, 22, tzinfo=dt.UTC), dt.date(2024, 4, 1)
+    db.insert_many("events", [(n, midnight + dt.timedelta(minutes=90 * n)) for n in (-1, 0, 1, 2)])
+
+    def ids(condition):
+        return [row.id for row in db.scan("events").filter(condition)]
+
+    assert ids(BERLIN >= day) == ids(au.lit(day) <= BERLIN) == ids(BERLIN.dt.date() >= day) == [0, 1, 2]  # noqa: SIM300
+    assert ids(BERLIN.is_between(day, dt.date(2024, 4, 2))) == [0, 1, 2]
+    assert ids(BERLIN.is_in([day])) == [0]
+    assert ids(col("at") >= day) == [2]
+
+
 def test_refusals(db):
     db.insert_many("events", [(1, dt.datetime(9999, 12, 31, 23, 30, tzinfo=dt.UTC))])
     with pytest.raises(ex.UsageError, match=r"IANA time zone .* got \"Europe/Bonn\""):

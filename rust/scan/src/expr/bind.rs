@@ -216,7 +216,8 @@ impl Binder<'_> {
         }
     }
 
-    /// Both operands; a duration is counted as the other one is, and a date beside a moment is its beginning.
+    /// Both operands; a duration is counted as the other one is, and a date beside a moment is its beginning
+    /// in the moment's time zone.
     fn pair(
         &mut self,
         expr: &Expr,
@@ -227,8 +228,15 @@ impl Binder<'_> {
         let right = counted(expr, right, &left)?;
         let left = counted(expr, left, &right)?;
         Ok(match (left.kind, right.kind) {
-            (kind @ Kind::Timestamp { .. }, Kind::Date) => (left, coerce(right, kind)),
-            (Kind::Date, kind @ Kind::Timestamp { .. }) => (coerce(left, kind), right),
+            (Kind::Timestamp { .. }, Kind::Date) => {
+                let left = left.into_local_time();
+                let right = coerce(right, left.kind);
+                (left, right)
+            }
+            (Kind::Date, Kind::Timestamp { .. }) => {
+                let right = right.into_local_time();
+                (coerce(left, right.kind), right)
+            }
             _ => (left, right),
         })
     }
@@ -362,6 +370,9 @@ impl Binder<'_> {
             .any(|literal| matches!(literal, Literal::Float(_)));
         if value.kind == Kind::Int && floats {
             value = coerce(value, Kind::Float);
+        }
+        if list.iter().any(|literal| literal.datum().0 == Kind::Date) {
+            value = value.into_local_time();
         }
         let (mut data, mut has_null) = (Vec::with_capacity(list.len()), false);
         for literal in list {
