@@ -29,7 +29,7 @@ class CsvFile(TextFile):
         """Reads the header. ``first_row`` is the position of the file's first row in the load."""
         super().__init__(file, into, options)
         has_binary = any(kind == "bytes" for kind, _ in into.types.values())
-        self._text = Text(file.path, options.get("encoding"), has_binary=has_binary)
+        self._text = Text(file, options.get("encoding"), has_binary=has_binary)
         self._first_row = first_row
         self._header = header = find_header(self._text, into, options, self.partitions)
         self.delimiter = header.delimiter

@@ -8,13 +8,11 @@ import logging
 import re
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, suppress
-from pathlib import Path
 
 from aurora_engine._files.errors import bad_file
+from aurora_engine._files.paths import DECOMPRESSORS, File
 
 BLOCK_BYTES = 1 << 20
-DECOMPRESSORS = {".gz": "gzip", ".bz2": "bz2", ".xz": "lzma"}
-"""The module of the standard library for each suffix."""
 LINE_END = re.compile(rb"\r\n?|\n")
 
 _WESTERN = "cp1252"
@@ -46,11 +44,10 @@ _log = logging.getLogger("aurora_engine")
 class Text:
     """A text file that can be read several times."""
 
-    def __init__(self, path: Path, encoding: str | None, *, has_binary: bool = False) -> None:
+    def __init__(self, file: File, encoding: str | None, *, has_binary: bool = False) -> None:
         """With ``has_binary``, bytes that are not UTF-8 are passed on, because a column of bytes takes them."""
-        self.path = path
+        self.path, self._warnings = file.path, file.warnings
         self._encoding, self._has_binary = encoding, has_binary
-        self._has_warned = False
 
     def blocks(self, on_read: Callable[[int], None] | None = None) -> Iterator[bytes]:
         """Yields the text as UTF-8 without a byte order mark. No block ends between a CR and its LF.
@@ -121,8 +118,8 @@ class Text:
     def _check_western(self, text: str) -> None:
         if foreign := _NOT_WESTERN.search(text):
             raise _Undecodable("the text is not valid UTF-8, and its encoding is ambiguous", text[: foreign.start()])
-        if not self._has_warned:
-            self._has_warned = True
+        if "encoding" not in self._warnings:
+            self._warnings.add("encoding")
             _log.warning("%s is not UTF-8 and is read as Windows-1252; pass encoding= to confirm or change", self.path)
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
@@ -15,7 +16,12 @@ from aurora_engine.exceptions import StreamFailed
 
 PLAIN = "plain"
 """In place of a decimal mark: numbers have a point and no digit groups."""
+DECIMAL = re.compile(r"decimal\((\d+), (\d+)\)")
+"""A stored decimal type, with its digits and its scale."""
+DECIMAL_DIGITS_MAX = 38
 
+_PLACES = re.compile(r"(?:[.,](\d*))?(?:[eE]([-+]?\d{1,9}))?$")
+_SHORT_YEAR = re.compile(r"\d\d?([-/.])\d\d?\1\d\d(?!\d)")
 _DATE_TYPES = ("date", "timestamp")
 _NUMBER_TYPES = ("int", "float", "decimal")
 _REASONS = {
@@ -148,7 +154,7 @@ class Converter:
 
     def _error(self, miss: str, column: str, text: str, line: int, row: int) -> StreamFailed:
         kind, got = self._file.into.types[column][0], shown(text)
-        option, remedy = self._remedy(miss, column, kind)
+        option, remedy = self._remedy(miss, column, kind, text.strip())
         fault = f"{got} is ambiguous" if miss == "unsettled" else f"expected {kind}, got {got}"
         if miss in _REASONS:
             fault = f"{fault}: {_REASONS[miss]}"
@@ -156,19 +162,41 @@ class Converter:
         # The row of partition folders is on no line.
         return bad_file(self._file.path, fault, line or None, column, row=row, expected=kind, got=got, option=option)
 
-    def _remedy(self, miss: str, column: str, kind: str) -> tuple[str | None, str | None]:
+    def _remedy(self, miss: str, column: str, kind: str, text: str) -> tuple[str | None, str | None]:
         """The option that would make a field readable, and advice on it."""
         if miss == "encoding":
             return "encoding", "the field is not UTF-8, so pass the file's encoding="
         if miss in _REASONS:
-            return None, None
+            return None, self._more_places(column, kind, text) if miss == "scale" else None
         convention = self._settled.get(column)
         others = f"other values in the file are written with {convention!r}, so " if convention else ""
         nulls = "" if miss == "unsettled" else ", or null_values= if it stands for null"
         if kind.startswith(_DATE_TYPES):
-            return "date_format", f'{others}pass date_format="DMY", "MDY" or a pattern such as "%d/%m/%y"{nulls}'
+            usual = f'{others}pass date_format="DMY", "MDY" or a pattern such as "%d/%m/%y"{nulls}'
+            return "date_format", self._short_year(column, text) or usual
         if kind.startswith(_NUMBER_TYPES) and (miss == "unsettled" or convention):
             return "decimal", f'{others}pass the decimal mark as decimal="." or decimal=","{nulls}'
         if kind == "bool":
             return "true_values", f"pass true_values= and false_values={nulls}"
         return "null_values", "correct the field, or pass null_values= if it stands for null"
+
+    def _short_year(self, column: str, text: str) -> str | None:
+        """Advice on a date whose order is given and whose year has two digits."""
+        order, short = date_format_of(self._file.options, column), _SHORT_YEAR.match(text)
+        if order not in ("DMY", "MDY") or short is None:
+            return None
+        pattern = short[1].join(["%d", "%m", "%y"] if order == "DMY" else ["%m", "%d", "%y"])
+        return f'a year of two digits needs a pattern; date_format="{pattern}" reads 1969 to 2068'
+
+    def _more_places(self, column: str, kind: str, text: str) -> str:
+        """Advice on a column type that holds all the decimal places of a number."""
+        as_float = f'create the table with types={{"{column}": float}}'
+        into, decimal, number = self._file.into, DECIMAL.fullmatch(kind), _PLACES.search(text)
+        if decimal is None or number is None or column in into.key:
+            return as_float
+        places = len((number[1] or "").rstrip("0")) - int(number[2] or 0)
+        digits = int(decimal[1]) - int(decimal[2]) + places
+        if digits > DECIMAL_DIGITS_MAX:
+            return as_float
+        wider = f"Annotated[Decimal, au.precision({digits}, {places})]"
+        return f'widen the column with db.alter_column("{into.table}", "{column}", {wider}), or {as_float}'

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any
 
@@ -10,8 +9,8 @@ from aurora_engine._engine import Schema, TypeGuess
 from aurora_engine._files.columns import Destination
 from aurora_engine._files.csv_file import CsvFile
 from aurora_engine._files.errors import reading
-from aurora_engine._files.fields import PLAIN, TextFile
-from aurora_engine._files.json_text import Number
+from aurora_engine._files.fields import DECIMAL, DECIMAL_DIGITS_MAX, PLAIN, TextFile
+from aurora_engine._files.json_text import NotFinite, Number
 from aurora_engine._files.options import FileOptions
 from aurora_engine._files.parquet import open_parquet
 from aurora_engine._files.paths import File
@@ -20,8 +19,6 @@ from aurora_engine._schema.types import stored_type
 from aurora_engine.exceptions import SchemaError
 
 _WIDENING = (("int8", "int16", "int32", "int64"), ("float32", "float64"))
-_DECIMAL = re.compile(r"decimal\((\d+), (\d+)\)")
-_DECIMAL_DIGITS_MAX = 38
 
 
 class Inference:
@@ -35,6 +32,7 @@ class Inference:
         """Every column, with the types that Arrow schemas state for it."""
         self._guesses: dict[str, TypeGuess] = {}
         self._json_types: dict[str, set[type]] = {}
+        self._has_csv = False
 
     def add_fields(self, fields: Iterable[tuple[str, str | None, str]]) -> None:
         """Adds columns as ``arrow_columns`` describes them."""
@@ -66,7 +64,9 @@ class Inference:
         for name in (*key, *self._given):
             if name not in self._stated:
                 found = ", ".join(self._stated) or "none"
-                remedy = "correct the name, or describe a CSV file with delimiter=, skip_rows= or header="
+                remedy = "correct the name"
+                if self._has_csv:
+                    remedy += ", or describe the CSV file with delimiter=, skip_rows= or header="
                 raise self._error(name, f"the source has no such column; it has {found}; {remedy}")
         return Schema([(name, self._type_of(name), name not in key) for name in self._stated], self._key)
 
@@ -74,6 +74,7 @@ class Inference:
         """Observes each block, and yields its number of rows."""
         nameless: set[str] = set()
         if isinstance(text, CsvFile):
+            self._has_csv = True
             if text.options.get("header", True) is True:
                 nameless = {text.columns[index] or "" for index in text.nameless} - {*self._stated, *self._given}
             self._stated |= {name: set() for name in text.columns if name is not None and name not in self._stated}
@@ -108,6 +109,9 @@ class Inference:
             return self._given[name]
         json_types = self._json_types.get(name, set())
         guess = self._guesses[name].stored_type if name in self._guesses else None
+        if json_types == {NotFinite}:
+            guess = "float64"
+        json_types = {Number if kind is NotFinite else kind for kind in json_types}
         is_scalar = len(json_types) <= 1 and json_types <= {str, bool, Number}
         if not is_scalar or (json_types == {Number} and guess == "text"):
             guess = "json"
@@ -128,9 +132,9 @@ def _common_type(kinds: set[str]) -> str | None:
     for family in _WIDENING:
         if kinds <= set(family):
             return max(kinds, key=family.index)
-    decimals = [(int(match[1]), int(match[2])) for kind in kinds if (match := _DECIMAL.fullmatch(kind))]
+    decimals = [(int(match[1]), int(match[2])) for kind in kinds if (match := DECIMAL.fullmatch(kind))]
     if len(decimals) < len(kinds):
         return None
     scale = max(scale for _, scale in decimals)
     digits = max(digits - scale for digits, scale in decimals) + scale
-    return f"decimal({digits}, {scale})" if digits <= _DECIMAL_DIGITS_MAX else None
+    return f"decimal({digits}, {scale})" if digits <= DECIMAL_DIGITS_MAX else None

@@ -13,13 +13,16 @@ from aurora_engine._files.columns import Destination, check_columns, match_colum
 from aurora_engine._files.decoding import Text
 from aurora_engine._files.errors import bad_file, shown
 from aurora_engine._files.fields import Block, TextFile
-from aurora_engine._files.json_text import Number, Pairs, json_text
+from aurora_engine._files.json_text import NotFinite, Number, Pairs, json_text
 from aurora_engine._files.options import FileOptions
 from aurora_engine._files.paths import File
 
-_decode = json.JSONDecoder(object_pairs_hook=Pairs, parse_float=Number, parse_int=Number, parse_constant=Number).decode
+_decode = json.JSONDecoder(
+    object_pairs_hook=Pairs, parse_float=Number, parse_int=Number, parse_constant=NotFinite
+).decode
 _BLOCK_ROWS = 4096
 _ONE_OBJECT = "JSON Lines has one complete object on each line"
+_READ_ARRAY = "load the frame that polars.read_json or pandas.read_json returns for it"
 
 _Row = tuple[int, dict[str | None, Any]]
 """A line, and its values by column."""
@@ -30,7 +33,7 @@ class JsonLinesFile(TextFile):
 
     def __init__(self, file: File, into: Destination, options: FileOptions) -> None:
         super().__init__(file, into, options)
-        self._text = Text(file.path, options.get("encoding"))
+        self._text = Text(file, options.get("encoding"))
         self._implied = {*into.defaulted, *self.partitions}
 
     def own_blocks(self, on_read: Callable[[int], None] | None) -> Iterator[Block]:
@@ -40,6 +43,9 @@ class JsonLinesFile(TextFile):
         for lines in self._lines(on_read):
             rows: list[_Row] = []
             for line, text in lines:
+                if checked is None and text.lstrip().startswith(b"["):
+                    fault = f"the file starts with a JSON array, but {_ONE_OBJECT}; {_READ_ARRAY}"
+                    raise bad_file(self.path, fault, line)
                 pairs = self._object(text, line)
                 columns = match(tuple([key for key, _ in pairs]))
                 if columns is not checked:
@@ -81,6 +87,8 @@ class JsonLinesFile(TextFile):
         present = dict.fromkeys(name for _, row in rows for name in row) | dict.fromkeys(required)
         names = [name for name in present if name is not None]
         columns = [[row.get(name) for _, row in rows] for name in names]
+        if nulls := self.options.get("null_values"):
+            columns = [[None if isinstance(it, NotFinite) and it in nulls else it for it in its] for its in columns]
         types = [set(map(type, values)) - {type(None)} for values in columns]
         texts = [self._texts(*column, rows) for column in zip(names, columns, types, strict=True)]
         fields = list(itertools.chain.from_iterable(zip(*texts, strict=True)))
@@ -94,10 +102,16 @@ class JsonLinesFile(TextFile):
 
     def _texts(self, column: str, values: list[Any], types: set[type], rows: list[_Row]) -> list[str | None]:
         if self.into.kind(column) == "json":
+            if NotFinite in types:
+                row = next(row for row, value in enumerate(values) if isinstance(value, NotFinite))
+                fault = (
+                    f'a json column cannot hold {values[row]}; pass null_values=["{values[row]}"] to load it as null'
+                )
+                raise bad_file(self.path, fault, rows[row][0], column, option="null_values")
             if self.into.types[column][1]:
                 return [None if value is None else json_text(value) for value in values]
             # A required column takes JSON's null as a document, but a missing key is still missing.
             return [json_text(row[column]) if column in row else None for _, row in rows]
-        if types <= {str, Number}:
+        if types <= {str, Number, NotFinite}:
             return values
         return [value if isinstance(value, str | None) else json_text(value) for value in values]

@@ -17,6 +17,12 @@ class Number(str):
     __slots__ = ()
 
 
+class NotFinite(Number):
+    """``NaN`` or an infinity, which JSON lacks and Python writes."""
+
+    __slots__ = ()
+
+
 class Pairs(list[tuple[Any, Any]]):
     """The keys and values of a JSON object or an Arrow map, in order."""
 

@@ -13,9 +13,12 @@ def flat_arrow(data: Any) -> Any:
     """Returns a pyarrow table whose nested columns are JSON text."""
     arrow = library("pyarrow")
     for index, field in enumerate(data.schema):
-        if arrow.types.is_nested(field.type):
-            plain = _marking_maps(arrow, field.type)
-            texts = [None if value is None else json_text(plain(value)) for value in data.column(index).to_pylist()]
+        values = data.column(index)
+        if isinstance(field.type, arrow.BaseExtensionType):
+            values = arrow.chunked_array([chunk.storage for chunk in values.chunks], field.type.storage_type)
+        if arrow.types.is_nested(values.type):
+            plain = _marking_maps(arrow, values.type)
+            texts = [None if value is None else json_text(plain(value)) for value in values.to_pylist()]
             data = data.set_column(index, field.name, arrow.array(texts, arrow.large_string()))
     return data
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import re
 from abc import ABC, abstractmethod
 from collections.abc import Iterator
@@ -10,6 +11,7 @@ from typing import Any
 from aurora_engine._engine import Batches, arrow_columns
 from aurora_engine._files.columns import Destination, check_columns, match_columns
 from aurora_engine._files.errors import bad_file
+from aurora_engine._files.extensions import extension_faults, pandas_faults
 from aurora_engine._files.fields import Converter, PartitionFolders
 from aurora_engine._files.libraries import library, parquet_library
 from aurora_engine._files.nested import flat_arrow, flat_polars
@@ -42,6 +44,10 @@ class ParquetFile(ABC):
         ]
         check_columns(columns, into, self.path)
         self._columns = {name: column for name, column in zip(names, columns, strict=True) if column is not None}
+        for name, fault in self._faults(schema).items():
+            if name in self._columns:
+                remedy = f"or pass columns={{{name!r}: None}} to leave the column out"
+                raise bad_file(self.path, f"{fault}, {remedy}", column=self._columns[name], option="columns")
         self.folders = PartitionFolders(file, into, options)
         self.folders.partitions = {name: it for name, it in self.folders.partitions.items() if name not in columns}
 
@@ -57,6 +63,10 @@ class ParquetFile(ABC):
     @abstractmethod
     def _footer(self) -> tuple[int, Any]:
         """Returns the number of rows and the Arrow schema."""
+
+    @abstractmethod
+    def _faults(self, schema: Any) -> dict[str, str]:
+        """Returns why a field's extension type cannot be loaded, by the field's name."""
 
     @abstractmethod
     def _parts(self, constants: Batches) -> Iterator[Any]:
@@ -77,6 +87,9 @@ class _WithPyarrow(ParquetFile):
     def _footer(self) -> tuple[int, Any]:
         with self._open() as file:
             return file.metadata.num_rows, file.schema_arrow
+
+    def _faults(self, schema: Any) -> dict[str, str]:
+        return extension_faults(schema)
 
     def _parts(self, constants: Batches) -> Iterator[Any]:
         arrow = library("pyarrow")
@@ -118,6 +131,11 @@ class _WithPolars(ParquetFile):
     def _footer(self) -> tuple[int, Any]:
         polars, scan = library("polars"), self._scan()
         return scan.select(polars.len()).collect().item(), scan.collect_schema()
+
+    def _faults(self, schema: Any) -> dict[str, str]:  # noqa: ARG002 - Polars may have dropped the extension types
+        read = getattr(library("polars"), "read_parquet_metadata", None)  # older versions lack it
+        described = read(self.path).get("pandas") if read else None
+        return pandas_faults(json.loads(described)) if described else {}
 
     def _parts(self, constants: Batches) -> Iterator[Any]:
         polars = library("polars")

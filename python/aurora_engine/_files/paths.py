@@ -5,11 +5,10 @@ from __future__ import annotations
 import glob
 import os
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 from urllib.parse import unquote
 
-from aurora_engine._files.decoding import DECOMPRESSORS
 from aurora_engine._files.options import FileOptions, Format
 from aurora_engine._util.paths import file_path
 from aurora_engine.exceptions import InvalidOption
@@ -26,6 +25,8 @@ _FORMATS: dict[str, Format] = {
     ".ndjson": "jsonl",
     ".json": "jsonl",
 }
+DECOMPRESSORS = {".gz": "gzip", ".bz2": "bz2", ".xz": "lzma"}
+"""The module of the standard library for each suffix."""
 _HIVE_NULL = "__HIVE_DEFAULT_PARTITION__"
 
 
@@ -35,6 +36,8 @@ class File:
 
     path: Path
     format: Format
+    warnings: set[str] = field(default_factory=set, compare=False)
+    """What this load has logged about the file, which it reads more than once."""
 
     @property
     def partitions(self) -> dict[str, str | None]:

@@ -10,6 +10,7 @@ from typing import Any
 
 from aurora_engine._engine import Schema, arrow_columns
 from aurora_engine._files.columns import Destination
+from aurora_engine._files.extensions import extension_faults
 from aurora_engine._files.libraries import library, library_of
 from aurora_engine._files.nested import flat_arrow, flat_polars
 from aurora_engine._files.options import FileOptions
@@ -19,7 +20,7 @@ from aurora_engine._query.load_arrays import arrow_table, is_arrays
 from aurora_engine._schema.rows import AnyRow, ArrowRows, RowInput
 from aurora_engine._util.arguments import invalid_option
 from aurora_engine._util.progress import Totals
-from aurora_engine.exceptions import AuroraError, StreamFailed
+from aurora_engine.exceptions import AuroraError, SchemaError, StreamFailed
 
 LoadSource = ArrowRows | Iterable[AnyRow | RowInput] | Mapping[str, Any] | StrPath | Sequence[StrPath]
 """The sources that ``load`` accepts."""
@@ -62,7 +63,7 @@ def source_of(
         reader = Reader(files, into, options)
         rows = reader.count_rows()
         size = None if rows is not None else sum(file.path.stat().st_size for file in files)
-        return Source(reader.parts(), rows, size, reader.position, [file.path for file in files], reader.locate)
+        return Source(reader.parts(), rows, size, reader.position, files, reader.locate)
     data = in_arrow(data, list(types))
     rows = row_count(data)
     # Readers of these libraries do not know their rows; what others count may be gone once it is read.
@@ -72,6 +73,8 @@ def source_of(
 
 def files_of(data: Any, options: FileOptions) -> list[File]:
     """Returns the files that the argument of ``load`` names, or none if it is not paths."""
+    if isinstance(data, list) and data and isinstance(data[0], File):
+        return data  # an earlier pass of this load found them
     paths = [data] if isinstance(data, str | PathLike) else data
     if isinstance(paths, list | tuple) and paths and all(isinstance(path, str | PathLike) for path in paths):
         return find_files(paths, options)
@@ -80,20 +83,28 @@ def files_of(data: Any, options: FileOptions) -> list[File]:
     return []
 
 
-def in_arrow(data: Any, columns: Sequence[str]) -> Any:
-    """Returns frames, arrays and datasets as Arrow streams, and other data as it is."""
+def in_arrow(data: Any, columns: Sequence[str] | None = None) -> Any:
+    """Returns frames, arrays and datasets as Arrow streams, and other data as it is.
+
+    ``columns`` are those of the table, or ``None`` if the table is yet to be created.
+    """
     if is_arrays(data):
         return arrow_table(data)
     return plain_stream(data if hasattr(data, "__arrow_c_stream__") else _as_stream(data), columns)
 
 
-def arrow_schema_of(data: Any, columns: Sequence[str] = ()) -> Any:
-    """Returns the Arrow schema of a schema, a frame or arrays, or ``None`` if it has none."""
-    if hasattr(data, "__arrow_c_schema__"):
-        return data
+def arrow_schema_of(data: Any) -> Any:
+    """Returns the Arrow schema of a schema, a frame or arrays, or ``None`` if it has none.
+
+    Raises:
+        SchemaError: A column has an extension type whose stored values would mislead.
+    """
     if is_arrays(data) or library_of(data) == "pandas":
-        data = in_arrow(data, columns)
-    schema = getattr(data, "schema", None)
+        data = in_arrow(data)
+    schema = data if hasattr(data, "__arrow_c_schema__") else getattr(data, "schema", None)
+    if library_of(schema) == "pyarrow" and hasattr(schema, "names"):
+        for name, fault in extension_faults(schema).items():
+            raise SchemaError(f'column "{name}": {fault}', column=name)
     return schema if hasattr(schema, "__arrow_c_schema__") else None
 
 
@@ -115,8 +126,8 @@ def _flat_batches(arrow: Any, data: Any) -> Iterable[Any]:
         raise StreamFailed(f"the Arrow stream failed: {error}; nothing was loaded") from error
 
 
-def plain_stream(data: Any, columns: Sequence[str]) -> Any:
-    """Converts a data frame for Arrow. Index levels of a pandas frame are kept if they match a column's name."""
+def plain_stream(data: Any, columns: Sequence[str] | None) -> Any:
+    """Converts a data frame for Arrow."""
     if library_of(data) == "polars" and hasattr(data, "height"):
         polars = library("polars")
         # A column without a type is exported with a buffer, which Arrow refuses.
@@ -124,7 +135,7 @@ def plain_stream(data: Any, columns: Sequence[str]) -> Any:
     if library_of(data) != "pandas" or not hasattr(data, "columns"):
         return data
     arrow = library("pyarrow")
-    levels = [name for name in data.index.names if name in columns and name not in data.columns]
+    levels = _index_levels(data, columns)
     try:
         data = data.reset_index(levels) if levels else data
         return arrow.Table.from_pandas(data, preserve_index=False)
@@ -132,6 +143,16 @@ def plain_stream(data: Any, columns: Sequence[str]) -> Any:
         said = "; ".join(map(str, error.args))
         unread = StreamFailed(f"the data frame could not be read: {said}; nothing was loaded")
         raise _odd_value(arrow, data) or unread from error
+
+
+def _index_levels(frame: Any, columns: Sequence[str] | None) -> list[Any]:
+    """The levels of a pandas index that are loaded: those that the table has, or all named ones for a new table."""
+    named = [name for name in frame.index.names if name is not None and (columns is None or name in columns)]
+    for name in named if columns is None else ():
+        if name in frame.columns and not frame.index.get_level_values(name).equals(frame.set_index(name).index):
+            fault = "an index level of this name has other values; rename it, or drop it with .reset_index(drop=True)"
+            raise SchemaError(f'column "{name}": {fault}', column=str(name))
+    return [name for name in named if name not in frame.columns]
 
 
 def _odd_value(arrow: Any, frame: Any) -> StreamFailed | None:

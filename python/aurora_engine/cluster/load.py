@@ -149,8 +149,7 @@ def _infer(  # noqa: PLR0917
     """Returns the schema of a new table, and a source that still has all the rows."""
     if key is None:
         raise UnknownTable(f'table "{name}" does not exist; pass key= to create it from the source', table=name)
-    parts = key_parts(key, f'table "{name}"')
-    inference = Inference(name, parts, types)
+    inference = Inference(name, key_parts(key, f'table "{name}"'), types)
     if files := files_of(source, options):
         with row_progress(f"infer {name}", shown=shown) as report:
 
@@ -159,8 +158,8 @@ def _infer(  # noqa: PLR0917
                 report(rows)
 
             inference.add_files(files, options, on_rows)
-        return inference.schema(), [file.path for file in files]
-    source = in_arrow(source, [*(column for column, _ in parts), *types])
+        return inference.schema(), files
+    source = in_arrow(source)
     if not hasattr(source, "__arrow_c_stream__"):
         expected, got = "files, a data frame, arrays or an Arrow stream", type(source).__name__
         message = f'table "{name}": types are inferred from {expected}, not from {got}; call create_table first'

@@ -291,7 +291,7 @@ def _schema_and_class(name: str, row: Any, key: Key | None) -> tuple[_engine.Sch
             raise SchemaError(f'table "{name}": {row.__name__} has no primary key; pass key=')
         return model_schema(row, key), row
     parts = [] if key is None else key_parts(key, f'table "{name}"')
-    arrow = arrow_schema_of(row, [column for column, _ in parts])
+    arrow = arrow_schema_of(row)
     if arrow is None:
         got = row.__name__ if isinstance(row, type) else type(row).__name__
         expected = "a Row class, a pydantic model or an Arrow schema"

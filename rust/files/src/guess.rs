@@ -3,7 +3,7 @@
 use aurora_page::{DECIMAL_PRECISION_MAX, DataType};
 
 use crate::cells::Cells;
-use crate::moment::{moment, time};
+use crate::moment::{moment, time, with_short_year};
 use crate::number;
 use crate::style::{Dates, Mark, Miss, Style, is_among};
 
@@ -113,9 +113,18 @@ impl Guess {
         let moment = self.moments.first().and_then(|(_, data_type)| *data_type);
         let boolean = self.booleans.filter(|seen| seen.is_convincing());
         let found = (boolean.map(|_| DataType::Bool).or(moment))
-            .or_else(|| self.numbers.iter().find_map(Numbers::data_type))
+            .or_else(|| self.number_type())
             .or(self.may_be_time.then_some(DataType::Time));
         Some(found.unwrap_or(DataType::Text))
+    }
+
+    /// `1,234` may still turn out to have a decimal comma, so a type that holds both readings comes first.
+    fn number_type(&self) -> Option<DataType> {
+        let readings = self.numbers.iter();
+        let typed = readings.filter_map(|it| Some((it.are_grouped_integers(), it.data_type()?)));
+        typed
+            .min_by_key(|(are_grouped, _)| *are_grouped)
+            .map(|(_, data_type)| data_type)
     }
 
     fn is_text(&self) -> bool {
@@ -130,7 +139,7 @@ impl Guess {
         self.booleans = self.booleans.and_then(|seen| seen.with(text, &self.style));
         self.numbers.retain_mut(|seen| seen.observe(text).is_some());
         self.moments.retain_mut(|(dates, seen)| {
-            *seen = moment_type(text, dates, *seen);
+            *seen = moment_type(text, dates, &self.style.dates, *seen);
             seen.is_some()
         });
         // Without seconds, 12:30 may as well be a score or a duration.
@@ -138,14 +147,20 @@ impl Guess {
     }
 }
 
-/// The type that holds this date or timestamp and those `seen` before it.
-fn moment_type(text: &str, dates: &Dates, seen: Option<DataType>) -> Option<DataType> {
+/// The type that holds this date or timestamp and those `seen` before it. `given` is the caller's layout.
+fn moment_type(
+    text: &str,
+    dates: &Dates,
+    given: &Dates,
+    seen: Option<DataType>,
+) -> Option<DataType> {
     let is_compact =
         matches!(dates, Dates::Pattern(pattern) if pattern.split('%').all(|part| part.len() <= 1));
     if !is_compact && text.bytes().all(|byte| byte.is_ascii_digit()) {
         return None;
     }
-    let moment = moment(text, dates).ok()?;
+    // A caller who gives an order expects dates. The load then asks for a pattern, where text would hide the fault.
+    let moment = (moment(text, dates).ok()).or_else(|| with_short_year(text, given))?;
     let zoned = moment.offset_s.is_some();
     let own = moment
         .time_us
@@ -191,6 +206,8 @@ struct Numbers {
     whole_digits: usize,
     places: usize,
     has_groups: bool,
+    /// Whether some groups cannot be those of a telephone number or an IP address.
+    has_thousands: bool,
     has_exponent: bool,
     has_digits: bool,
     are_finite: bool,
@@ -205,6 +222,7 @@ impl Numbers {
             whole_digits: 0,
             places: 0,
             has_groups: false,
+            has_thousands: false,
             has_exponent: false,
             has_digits: false,
             are_finite: true,
@@ -243,16 +261,22 @@ impl Numbers {
             .places
             .max(fraction.len().saturating_add_signed(-shift));
         self.has_digits = true;
-        self.has_groups |= plain.len() != text.len();
+        if plain.len() != text.len() {
+            self.has_groups = true;
+            self.has_thousands |= !text.contains(' ') && !is_ip_address(text);
+        }
         self.has_exponent |= !exponent.is_empty();
         self.fit_int64 = self.fit_int64 && plain.parse::<i64>().is_ok();
         self.fit_float64 = self.fit_float64 && survives_float(&plain, whole, fraction);
         Some(())
     }
 
+    fn are_grouped_integers(&self) -> bool {
+        self.has_groups && self.places == 0
+    }
+
     fn data_type(&self) -> Option<DataType> {
-        // Groups without any fraction may be a telephone number or an IP address.
-        if !self.has_digits || (self.has_groups && self.places == 0) {
+        if !self.has_digits || (self.are_grouped_integers() && !self.has_thousands) {
             return None;
         }
         if self.fit_int64 {
@@ -272,6 +296,10 @@ impl Numbers {
             scale: self.places as u8,
         })
     }
+}
+
+fn is_ip_address(text: &str) -> bool {
+    text.split('.').count() == 4 && text.split('.').all(|part| part.parse::<u8>().is_ok())
 }
 
 /// Whether the nearest float has all the digits that were written.

@@ -76,6 +76,16 @@ pub(crate) fn time(text: &str) -> Result<i64, Miss> {
         .ok_or(Miss::Invalid)
 }
 
+/// Reads a date such as `3/14/24`, which [`moment`] refuses because its century is a guess.
+pub(crate) fn with_short_year(text: &str, dates: &Dates) -> Option<Moment> {
+    let patterns = match dates {
+        Dates::DayFirst => ["%d/%m/%y", "%d.%m.%y", "%d-%m-%y"],
+        Dates::MonthFirst => ["%m/%d/%y", "%m.%d.%y", "%m-%d-%y"],
+        Dates::Unsettled | Dates::Pattern(_) => return None,
+    };
+    (patterns.iter()).find_map(|pattern| by_pattern(text, pattern).ok())
+}
+
 /// `%Y` would read the 24 of `1 Mar 24` as the year 24, so early years need a pattern of the caller.
 fn with_full_year(text: &str, pattern: &str) -> Option<Moment> {
     let year_1900 = -25_567;

@@ -159,7 +159,7 @@ fn times_of_other_units() {
     );
     assert_eq!(
         message(naive, Arc::new(ns(vec![1]))),
-        "row 100, column \"c\": expected timestamp, got 1 ns, which is out of range or not a whole number of microseconds"
+        "row 100, column \"c\": expected timestamp, got 1 ns, which is not a whole number of microseconds; round the column first, in pandas with .dt.floor(\"us\")"
     );
     assert!(
         message(naive, Arc::new(TimestampSecondArray::from(vec![i64::MAX])))

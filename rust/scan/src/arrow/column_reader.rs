@@ -328,8 +328,11 @@ fn microseconds(count: i64, unit: TimeUnit) -> Result<i64, String> {
         TimeUnit::Microsecond => (Some(count), "us"),
         TimeUnit::Nanosecond => ((count % 1_000 == 0).then_some(count / 1_000), "ns"),
     };
-    us.ok_or_else(|| {
-        format!("{count} {name}, which is out of range or not a whole number of microseconds")
+    us.ok_or_else(|| match unit {
+        TimeUnit::Nanosecond => format!(
+            "{count} ns, which is not a whole number of microseconds; round the column first, in pandas with .dt.floor(\"us\")"
+        ),
+        _ => format!("{count} {name}, which is out of range"),
     })
 }
 

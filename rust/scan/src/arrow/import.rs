@@ -326,6 +326,14 @@ fn check_names(schema: &Schema, batch: &RecordBatch) -> Result<(), FromArrowErro
 }
 
 fn bind<'a>(column: &Column, batch: &'a RecordBatch) -> Result<Source<'a>, FromArrowError> {
+    let field = batch.schema_ref().fields().find(&column.name);
+    if field.is_some_and(|(_, field)| super::schema::is_period(field)) {
+        return Err(FromArrowError::Type {
+            column: column.name.clone(),
+            expected: column.data_type.to_string(),
+            got: "pandas periods; convert them with .dt.to_timestamp() or .astype(str)".to_owned(),
+        });
+    }
     match batch.column_by_name(&column.name) {
         None if column.nullable => Ok(Source::nothing()),
         None => Err(FromArrowError::MissingColumn {

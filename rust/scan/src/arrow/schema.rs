@@ -26,6 +26,7 @@ const EXTENSION_NAME: &str = "ARROW:extension:name";
 const EXTENSION_METADATA: &str = "ARROW:extension:metadata";
 const UUID_EXTENSION: &str = "arrow.uuid";
 const JSON_EXTENSION: &str = "arrow.json";
+const PERIOD_EXTENSION: &str = "pandas.period";
 
 /// Decimal digits that hold every unsigned 64-bit integer.
 const UINT64_DIGITS: u8 = 20;
@@ -172,6 +173,11 @@ fn key_part(
         column: index as u16,
         descending,
     })
+}
+
+/// Whether a field holds pandas periods. Their integers count from 1970 in a unit that only the metadata names.
+pub(super) fn is_period(field: &Field) -> bool {
+    (field.metadata().get(EXTENSION_NAME)).is_some_and(|name| name == PERIOD_EXTENSION)
 }
 
 /// Our type for the values of an Arrow field.
