@@ -285,7 +285,7 @@ def test_ctrl_c_ends_the_wait_of_a_cluster_that_closes(silent: str, tmp_path: Pa
     with ctrl_c(once=lambda: db.closed, before_s=CLOSE_WAIT_S):
         db.close()
     assert db.closed
-    with au.open(tmp_path / "db") as db:
+    with au.open(tmp_path / "db", backup=False) as db:
         row = db.get(db.table("blobs", Blob), 1)
         assert row is not None
         assert row.content == b"one"

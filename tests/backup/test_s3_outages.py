@@ -100,8 +100,7 @@ def test_large_objects_wait_out_503s(s3: S3, tmp_path: Path) -> None:
 
 def test_a_restore_waits_for_a_store_that_has_answered_before(s3: S3) -> None:
     back_up(s3.url())
-    s3.fault = outage(lambda _: len(s3.requests) > 1, hang_up)
-    s3.requests.clear()
+    s3.fault = outage(lambda request: request.method == "GET" and "/base/" in request.path, hang_up)
     assert restored(s3.url()) == ROWS
 
 

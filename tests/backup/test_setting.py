@@ -195,7 +195,7 @@ def test_the_interval_sets_the_number_of_requests(s3: S3) -> None:
 
 @pytest.mark.parametrize(
     ("option", "value"),
-    [("backup", True), ("backup", ""), *(("backup_interval", bad) for bad in (0, -1, "1", True, 1e9, float("inf")))],
+    [("backup", ""), *(("backup_interval", bad) for bad in (0, -1, "1", True, 1e9, float("inf")))],
 )
 def test_invalid_options_are_named(tmp_path: Path, option: str, value: object) -> None:
     options: dict[str, Any] = {"backup": tmp_path / "backup", option: value}

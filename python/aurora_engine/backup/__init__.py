@@ -346,10 +346,11 @@ def place_of(
     """Validates the backup options and converts them for the binding. An empty URL means the stored location."""
     if not isinstance(retention_days, int) or not 1 <= retention_days <= RETENTION_DAYS_MAX:
         raise invalid_option("backup_retention_days", f"1 to {RETENTION_DAYS_MAX} days", repr(retention_days))
-    if url is not None and not (isinstance(url, str | bytes | os.PathLike) and os.fsdecode(url)):
+    location = "" if url is None else path_of("backup", url)
+    if url is not None and not location:
         raise invalid_option("backup", "a directory, file:///directory, s3://bucket/prefix, or False", repr(url))
     return (
-        "" if url is None else path_of("backup", url),
+        location,
         None if isinstance(retention_days, _Default) else retention_days,
         key_of(key),
         None if isinstance(bytes_per_s, _Default) else bytes_per_s,

@@ -144,11 +144,13 @@ class _Stopped(Exception):  # noqa: N818 - nobody sees it
 class Drills:
     """Runs restore drills for an open cluster at a fixed interval, in a background thread."""
 
-    def __init__(self, cluster: Cluster, url: str, key: bytes | None, every: dt.timedelta, space: DrillSpace) -> None:
+    def __init__(
+        self, cluster: Cluster, url: str, key: bytes | None, every: dt.timedelta, space: DrillSpace | None = None
+    ) -> None:
         self.last: DrillReport | None = None
         self._cluster = weakref.ref(cluster)
         self._url, self._key, self._every_s = url, key, every.total_seconds()
-        self._space = space
+        self._space = space or DrillSpace.choose(None, cluster.path, read_only=False)
         self._stop = threading.Event()
         self._thread = threading.Thread(target=self._run, name="aurora-drill", daemon=True)
         self._thread.start()

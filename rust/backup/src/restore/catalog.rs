@@ -355,7 +355,18 @@ impl Catalog {
     }
 
     fn newest_at_time(&self, time_us: i64, now_us: i64) -> Result<Found, Error> {
-        let window_us = self.manifest.restorable.from_us..=self.newest_us().max(now_us);
+        // The timeline of a copied snapshot ends with it, although its source went on.
+        let is_open = |era: &Era| {
+            era.history
+                .intervals()
+                .last()
+                .is_some_and(|it| it.is_open())
+        };
+        let newest_us = match self.eras.last().is_some_and(is_open) {
+            true => self.newest_us().max(now_us),
+            false => self.newest_us(),
+        };
+        let window_us = self.manifest.restorable.from_us..=newest_us;
         if !window_us.contains(&time_us) && !self.logs(time_us) {
             return Err(Error::TimeOutsideWindow { time_us, window_us });
         }
