@@ -1,6 +1,7 @@
 """The clusters and backups that a release stored open whole. A cluster from a later release is refused untouched."""
 
 import os
+import shutil
 import struct
 from pathlib import Path
 
@@ -89,6 +90,18 @@ def test_a_truncated_wal_of_the_first_release_is_refused(tmp_path, length):
     os.truncate(path / "log" / "log-00000000", length)
     with pytest.raises(ex.Corrupt, match="truncated"):
         au.open(path)
+
+
+def test_a_wal_of_the_first_release_that_is_cut_between_two_stripes_is_refused(tmp_path):
+    """Its first file grew as it was filled, so not every short one is damaged. Half of a full one is whole stripes."""
+    path = unpack(RELEASES[0], "killed", tmp_path)
+    with au.open(path, wal="shared") as db:
+        orders = db.table("orders", Order)
+        db.insert_many(orders, [Order(1, f"{number:>500}") for number in range(400)])
+        copy = shutil.copytree(path, tmp_path / "copy", ignore=shutil.ignore_patterns("*.sock"))
+    os.truncate(copy / "log" / "log-00000000", 50 * 6 * 4096)
+    with pytest.raises(ex.Corrupt, match="truncated"):
+        au.open(copy)
 
 
 @each_release

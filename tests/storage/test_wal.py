@@ -237,6 +237,19 @@ def test_a_salvaged_cluster_leaves_its_backup_alone(written, tmp_path):
             assert keys(db) == expected
 
 
+def test_a_salvage_works_with_nodes_outside_the_directory(cluster_dir, tmp_path):
+    with au.open(cluster_dir, nodes=[(f"az{n % 3}", tmp_path / f"node{n}") for n in range(6)]) as db:
+        db.create_table("items", Item)
+        for key in range(100):
+            commit(db, key)
+    for wal in (cluster_dir / "log").iterdir():
+        zero_end(newest(wal))
+    with pytest.raises(ex.Corrupt, match="salvage=True"):
+        au.open(cluster_dir)
+    with au.open(cluster_dir, salvage=True) as db:
+        assert 0 < len(keys(db)) < 100
+
+
 def test_a_salvage_changes_nothing_in_a_sound_cluster(written):
     path = written()
     with au.open(path, salvage=True) as db:

@@ -59,6 +59,12 @@ pub enum LogError {
         /// Its length now.
         got: u64,
     },
+    /// A salvage was replacing the WAL and did not finish.
+    #[error("{path}: a salvage of the WAL was interrupted")]
+    Salvaging {
+        /// The WAL's directory.
+        path: PathBuf,
+    },
     /// The WAL ends before a write that it is known to have had.
     #[error("{path}: the WAL ends early: expected {expected} writes, got {got}")]
     Short {

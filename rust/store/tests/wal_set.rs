@@ -54,6 +54,13 @@ fn open(disk: &MemDisk, wals: u16) -> FoundWals {
     WalSet::open(layout(disk, wals), KnownEnd::default()).unwrap()
 }
 
+/// Some of three WALs, opened without the others.
+fn part(disk: &MemDisk, range: std::ops::Range<usize>) -> WalSet {
+    let mut part = layout(disk, 3);
+    part.places = part.places[range].to_vec();
+    WalSet::open(part, KnownEnd::default()).unwrap().set
+}
+
 fn lsns(found: &FoundWals) -> Vec<u64> {
     let batches = batches(&found.entries);
     batches.iter().map(|batch| batch.last_lsn().0).collect()
@@ -238,13 +245,8 @@ fn appends_go_on_without_one_wal_and_stop_without_two() {
 #[test]
 fn a_wal_that_was_left_out_does_not_bring_back_an_abandoned_group() {
     let disk = written(3);
-    let part = |range: std::ops::Range<usize>| {
-        let mut part = layout(&disk, 3);
-        part.places = part.places[range].to_vec();
-        WalSet::open(part, KnownEnd::default()).unwrap().set
-    };
-    append(&part(0..1), 999).unwrap();
-    let others = part(1..3);
+    append(&part(&disk, 0..1), 999).unwrap();
+    let others = part(&disk, 1..3);
     (GROUPS + 1..=GROUPS + 2).for_each(|lsn| append(&others, lsn).unwrap());
     repair(&open(&disk, 3).set).unwrap();
     zero_all(&disk, "/3/wal1");
@@ -253,18 +255,74 @@ fn a_wal_that_was_left_out_does_not_bring_back_an_abandoned_group() {
 }
 
 #[test]
-fn a_salvage_keeps_the_readable_part_and_the_damaged_files() {
+fn a_salvage_keeps_the_readable_part_and_the_damaged_files_whenever_it_crashes() {
+    for wals in [1, 3] {
+        let original = written(wals);
+        let before = files(&original, &format!("/{wals}/wal0"));
+        for wal in 0..wals {
+            let files = files(&original, &format!("/{wals}/wal{wal}"));
+            truncate(&original, &files[files.len() - 2], 3 * 8192);
+        }
+        let salvage = |disk: &MemDisk| {
+            let layout = layout(disk, wals);
+            let entries = layout.readable_entries();
+            layout.salvage(&entries)?.layout().end_salvage()
+        };
+        let readable = batches(&layout(&original, wals).readable_entries());
+        let last = readable.last().unwrap().last_lsn().0;
+        assert!((22..GROUPS).contains(&last));
+        for step in 0.. {
+            let disk = original.crash(0);
+            disk.stop_after(step);
+            let is_done = salvage(&disk).is_ok();
+            let disk = disk.crash(step);
+            if !open(&disk, wals).is_complete {
+                salvage(&disk).unwrap();
+            }
+            assert_whole(&open(&disk, wals), last);
+            if is_done {
+                let kept = files(&disk, &format!("/{wals}/wal0/damaged-1"));
+                assert_eq!(kept.len(), before.len());
+                break;
+            }
+        }
+    }
+}
+
+/// An opening that was refused had cut the first half of a group whose second half was in a file that was away.
+#[test]
+fn an_inspection_changes_nothing() {
     let disk = written(1);
-    let before = files(&disk, "/");
-    truncate(&disk, &before[before.len() - 2], 3 * 6 * 4096);
-    let layout = layout(&disk, 1);
-    let entries = layout.readable_entries();
-    layout.salvage(&entries).unwrap();
-    let found = open(&disk.crash(0), 1);
-    let last = *lsns(&found).last().unwrap();
-    assert!((22..GROUPS).contains(&last));
-    assert_whole(&found, last);
-    assert_eq!(files(&disk, "/1/wal0/damaged-1").len(), before.len());
+    let set = open(&disk, 1).set;
+    set.append(&[entry(payload_batch(GROUPS + 1, 40_000), 6)])
+        .unwrap();
+    let (newest, away) = (files(&disk, "/").pop().unwrap(), Path::new("/1/away"));
+    disk.rename(&newest, away).unwrap();
+    let found = WalSet::inspect(layout(&disk, 1), KnownEnd::default()).unwrap();
+    assert_whole(&found, GROUPS);
+    disk.rename(away, &newest).unwrap();
+    assert_whole(&open(&disk, 1), GROUPS + 1);
+}
+
+#[test]
+fn an_abandoned_group_loses_to_the_one_that_most_wals_have() {
+    for len in [10, 2_000, 5_000] {
+        let disk = written(3);
+        let abandoned = [entry(payload_batch(999, len), 6)];
+        part(&disk, 2..3).append(&abandoned).unwrap();
+        append(&part(&disk, 0..2), GROUPS + 1).unwrap();
+        assert_whole(&open(&disk, 3), GROUPS + 1);
+    }
+}
+
+#[test]
+fn a_spare_file_does_not_pass_for_an_empty_wal() {
+    let disk = MemDisk::new();
+    let set = WalSet::create(layout(&disk, 1)).unwrap();
+    append(&set, 1).unwrap();
+    while set.prepare().unwrap() {}
+    disk.remove_file(&files(&disk, "/")[0]).unwrap();
+    assert!(!open(&disk, 1).is_complete);
 }
 
 #[test]

@@ -33,8 +33,9 @@ impl Repair {
         }
         let wals = device.log();
         wals.check();
+        // Also without a fault: a committer may have marked nodes just after their WAL was repaired.
+        self.volume.update_wal_faults(device);
         for (index, reason) in wals.faults() {
-            self.volume.update_wal_faults(device);
             let dir = &wals.layout().places[index].dir;
             let (events, who) = (&self.storage.events, name_in(&self.storage.dir, dir));
             let mut known = self.wal_faults.0.lock();

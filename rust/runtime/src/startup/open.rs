@@ -250,9 +250,9 @@ pub(crate) fn clear_unfinished(site: &Site) -> Result<(), Error> {
 fn open_existing(mut site: Site, known: Manifest, options: &OpenOptions) -> Result<Opened, Error> {
     check_against(&known, options)?;
     let (meta, manifest) = match options.salvage {
-        true => salvage_manifest(&site, known, options.read_only)?,
+        true => salvage_manifest(&site, known, options)?,
         false => {
-            refuse_copy(&site, &known, options.read_only)?;
+            refuse_copy(&site, &known, options)?;
             newest(&site, known, options.read_only)?
         }
     };
@@ -266,7 +266,7 @@ fn open_existing(mut site: Site, known: Manifest, options: &OpenOptions) -> Resu
 }
 
 /// Keeps a copy of the cluster's directory away from the nodes that it shares with the original. Writes nothing.
-fn refuse_copy(site: &Site, known: &Manifest, read_only: bool) -> Result<(), Error> {
+fn refuse_copy(site: &Site, known: &Manifest, options: &OpenOptions) -> Result<(), Error> {
     if !stale_copy::is_spread(&site.dir, known) {
         return Ok(());
     }
@@ -275,11 +275,11 @@ fn refuse_copy(site: &Site, known: &Manifest, read_only: bool) -> Result<(), Err
         let nodes = peek()?.nodes;
         lock.cover(nodes.iter().map(|info| layout::node_dir(&site.dir, info)))?;
     }
-    match read_only {
+    match options.read_only {
         // A reader loses nothing, and a copy may be all that is left.
         true => Ok(()),
         // Read again: until the nodes were locked, another owner may have written.
-        false => stale_copy::check(site, &peek()?),
+        false => stale_copy::check(site, &peek()?, options.salvage),
     }
 }
 
@@ -313,10 +313,10 @@ fn newest(
 fn salvage_manifest(
     site: &Site,
     known: Manifest,
-    read_only: bool,
+    options: &OpenOptions,
 ) -> Result<(DirMetaStore, Manifest), Error> {
-    match refuse_copy(site, &known, read_only).and_then(|()| newest(site, known.clone(), read_only))
-    {
+    let read_only = options.read_only;
+    match refuse_copy(site, &known, options).and_then(|()| newest(site, known.clone(), read_only)) {
         Err(Error::QuorumLost { .. }) => {}
         outcome => return outcome,
     }
@@ -327,7 +327,7 @@ fn salvage_manifest(
     for place in places.iter().filter(|place| place.starts_with(&site.dir)) {
         layout::make_dir(&*site.disk, place).map_err(|source| Error::io(place, source))?;
     }
-    refuse_copy(site, &known, read_only)?;
+    refuse_copy(site, &known, options)?;
     newest(site, known, read_only)
 }
 

@@ -33,14 +33,13 @@ pub(crate) fn open_all(site: &mut Site, manifest: &Manifest) -> Result<Vec<OpenW
         for place in &wals.places {
             check_access(&*site.disk, &place.dir)?;
         }
-        let found = WalSet::open(site.wal_layout(manifest, &wals), known)?;
+        let mut found = WalSet::inspect(site.wal_layout(manifest, &wals), known)?;
+        // A node's own disk that takes no writes loses its node. The others wait until the opening is certain.
+        if !wals.is_home && found.heal().is_err() {
+            (found.is_complete, found.is_sound) = (false, vec![false]);
+        }
         for (index, reason) in found.set.faults() {
             site.note("WAL damaged", &wals.places[index].dir, reason);
-        }
-        let healed = wals.places.iter().zip(&found.healed_blocks);
-        for (place, blocks) in healed.filter(|(_, blocks)| **blocks > 0) {
-            let detail = format!("damaged blocks, replaced by other nodes' blocks: {blocks}");
-            site.note("WAL repaired", &place.dir, detail);
         }
         all.push(OpenWals {
             wals,
@@ -86,8 +85,9 @@ pub(crate) fn prepare(
     wal_layout::choose_mode(recovering, chosen);
     for open in all {
         let layout = open.found.set.layout();
-        let is_mounted = open.wals.is_home || has_place(site, recovering, &layout.places[0].dir);
-        if open.is_salvaged && is_mounted {
+        if !open.is_salvaged {
+            open.heal(site)?;
+        } else if open.wals.is_home || has_place(site, recovering, &layout.places[0].dir) {
             open.found.set = layout.clone().salvage(&open.found.entries)?;
         }
         if open.wals.is_home {
@@ -103,8 +103,7 @@ pub(crate) fn prepare(
 fn convert(site: &mut Site, recovering: &mut Manifest, open: &mut OpenWals) {
     let mode = wal_layout::chosen_mode(recovering).unwrap_or(WalMode::PerZone);
     let next = wal_layout::with_mode(recovering, mode);
-    let is_whole = open.found.is_complete || open.is_salvaged;
-    let is_due = is_whole && next.has_zone_wals() != recovering.has_zone_wals();
+    let is_due = open.found.is_complete && next.has_zone_wals() != recovering.has_zone_wals();
     let Some(wals) = wal_layout::home(&site.dir, &next).filter(|_| is_due) else {
         return;
     };
@@ -159,6 +158,10 @@ pub(crate) fn make_devices(
         } else {
             open.repair(site).map(|()| open.into_device())
         };
+        let made = made.and_then(|device| {
+            device.log().layout().end_salvage()?;
+            Ok(device)
+        });
         match made {
             Ok(device) => devices.push(device),
             Err(_) if has_others => {}
@@ -183,6 +186,16 @@ pub(crate) fn devices_as_found(all: Vec<OpenWals>) -> Vec<Arc<Device>> {
 impl OpenWals {
     fn is_lost(&self) -> bool {
         self.found.set.faults().len() == self.wals.places.len()
+    }
+
+    fn heal(&mut self, site: &mut Site) -> Result<(), Error> {
+        self.found.heal()?;
+        let healed = self.wals.places.iter().zip(&self.found.healed_blocks);
+        for (place, blocks) in healed.filter(|(_, blocks)| **blocks > 0) {
+            let detail = format!("damaged blocks, replaced by other nodes' blocks: {blocks}");
+            site.note("WAL repaired", &place.dir, detail);
+        }
+        Ok(())
     }
 
     /// Repairs the WALs that do not count before those that do, so that a crash in between leaves no fewer that count.

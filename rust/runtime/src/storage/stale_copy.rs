@@ -136,7 +136,7 @@ pub(crate) fn is_spread(dir: &Path, manifest: &Manifest) -> bool {
 fn survey(site: &Site, dir: &Path, manifest: &Manifest, noted: Mark) -> Option<Mark> {
     let mut layout = site.wal_layout(manifest, &wal_layout::home(dir, manifest)?);
     layout.disk = Arc::new(ReadOnlyDisk(layout.disk));
-    let found = WalSet::open(layout, KnownEnd::default()).ok()?;
+    let found = WalSet::inspect(layout, KnownEnd::default()).ok()?;
     let epochs = found.entries.iter().filter_map(LogEntry::epoch);
     found.is_complete.then(|| Mark {
         epoch: epochs.max().unwrap_or(noted.epoch),
@@ -155,7 +155,7 @@ fn serves_one_zone(dir: &Path, manifest: &Manifest) -> bool {
 }
 
 /// Refuses a home whose shared log is known not to be the newest. Writes nothing. A log that is lost is left to recovery.
-pub(crate) fn check(site: &Site, manifest: &Manifest) -> Result<(), Error> {
+pub(crate) fn check(site: &Site, manifest: &Manifest, salvage: bool) -> Result<(), Error> {
     let Some((noted, last)) = read(manifest) else {
         return Ok(());
     };
@@ -169,12 +169,17 @@ pub(crate) fn check(site: &Site, manifest: &Manifest) -> Result<(), Error> {
     // What is behind the mark there is an older state itself.
     let there = there.flatten().filter(|there| !there.is_behind(noted));
     let expected = there.unwrap_or(noted);
-    if !here.is_behind(expected) || !has_rival && serves_one_zone(&site.dir, manifest) {
+    if !here.is_behind(expected) || !has_rival && (salvage || serves_one_zone(&site.dir, manifest))
+    {
         return Ok(());
     }
+    let remedy = match has_rival {
+        true => "",
+        false => ", or pass salvage=True if this is that directory and its WAL is damaged",
+    };
     Err(Error::corrupt(format!(
         "{} is a stale copy of the cluster's directory, and opening it would lose commits (expected a \
-             WAL with {expected}, got {here}); open the directory that was used last, which was at {}",
+             WAL with {expected}, got {here}); open the directory that was used last, which was at {}{remedy}",
         site.dir.display(),
         last.display()
     )))

@@ -173,14 +173,8 @@ impl EmbeddedVolume {
         let nodes = self.nodes();
         let here = nodes.iter().filter(|node| of_device.contains(node.id()));
         let changed = here.filter(|node| node.set_wal_faulty(faulty.contains(node.id())));
-        if changed.count() == 0 {
-            return;
-        }
-        self.update_lost();
-        if !faulty.is_empty() && self.is_blocked_without(self.gone().union(faulty)) {
-            let faults = device.log().faults().into_iter().map(|(_, why)| why);
-            let detail = faults.collect::<Vec<_>>().join("; ");
-            self.fail(Failure::LogFailed { detail });
+        if changed.count() > 0 {
+            self.update_lost();
         }
     }
 

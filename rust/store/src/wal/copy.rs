@@ -11,6 +11,12 @@ use crate::error::LogError;
 const STRIPES_AT_ONCE: u64 = 64;
 
 impl LogDevice {
+    /// The fragments of the last stripe, which are equal in WALs that end alike.
+    pub(super) fn last_bytes(&self) -> Vec<u8> {
+        let tail = self.tail.lock();
+        tail.buf[HEADER_BYTES..tail.at].to_vec()
+    }
+
     /// Whether this WAL ends with the same bytes that `source` has at that place. A group that was never acknowledged may differ.
     pub(super) fn is_prefix_of(&self, source: &LogDevice) -> bool {
         let tail = self.tail.lock();

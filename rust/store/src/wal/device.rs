@@ -186,6 +186,17 @@ impl LogDevice {
         dir: &Path,
         shape: Shape,
     ) -> Result<(LogDevice, Replay), LogError> {
+        let (log, mut replay) = LogDevice::inspect(disk, dir, shape)?;
+        std::mem::take(&mut replay.healing).apply()?;
+        Ok((log, replay))
+    }
+
+    /// Opens a log without changing a record. It must not be written before the replay's healing is applied.
+    pub(super) fn inspect(
+        disk: Arc<dyn Disk>,
+        dir: &Path,
+        shape: Shape,
+    ) -> Result<(LogDevice, Replay), LogError> {
         let files = shape.files(disk, dir);
         let (tail, trimmed, replay) = replay::replay(&files, &shape)?;
         Ok((LogDevice::with(dir, shape, files, tail, trimmed), replay))

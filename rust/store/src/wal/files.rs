@@ -25,6 +25,8 @@ const FILL_BYTES: u64 = 1 << 20;
 const UNFILLED: &[u8; 8] = b"unfilled";
 /// Format version 1 gave its first file this name and grew it as it filled it. No other file may be short.
 const GROWING: &str = "log-00000000";
+/// The first file of a WAL that is made today. Number 1 is skipped: format version 1 gave it to its first spare.
+const FIRST: &str = "log-00000002";
 
 #[derive(Clone, Debug)]
 pub(super) struct LogFile {
@@ -138,9 +140,9 @@ impl LogFiles {
             return Ok(());
         }
         if file.path.ends_with(GROWING) && len >= FILL_BYTES {
-            // A stripe is written only where the file has room for all of it.
-            let mut partial = vec![0; (len % stripe_bytes) as usize];
-            let offset = len - len % stripe_bytes;
+            // A stripe is written only where whole steps of zeros have made room for all of it.
+            let unused = (len % stripe_bytes).max(len % FILL_BYTES);
+            let (mut partial, offset) = (vec![0; unused as usize], len - unused);
             file.file
                 .read_exact_at(&mut partial, offset)
                 .map_err(io())?;
@@ -153,6 +155,17 @@ impl LogFiles {
             expected: self.file_bytes,
             got: len,
         })
+    }
+
+    /// For a WAL without records: fails if its first file is gone, and only a spare is left.
+    pub(super) fn check_first_is_there(&self, files: &[LogFile]) -> Result<(), LogError> {
+        let is_first = |file: &LogFile| file.path.ends_with(FIRST) || file.path.ends_with(GROWING);
+        match files.iter().any(is_first) {
+            true => Ok(()),
+            false => Err(LogError::Missing {
+                path: self.dir.join(FIRST),
+            }),
+        }
     }
 
     /// Fails if a file was removed, moved or truncated since it was opened.
@@ -170,6 +183,7 @@ impl LogFiles {
 
     /// Makes the first file of a new log.
     pub(super) fn begin(&self) -> Result<(), LogError> {
+        self.state.lock().last_name = 1;
         let file = self.make(FILL_BYTES.min(self.file_bytes), FILL_BYTES)?;
         self.state.lock().free.push(file);
         Ok(())
@@ -208,7 +222,7 @@ impl LogFiles {
 
     /// Fills a file with zeros up to an offset at least, before anything is written there.
     pub(super) fn fill(&self, file: &LogFile, upto: u64) -> Result<(), LogError> {
-        while file.filled() < upto {
+        while file.filled() < upto.min(self.file_bytes) {
             // For one step at a time: an append may wait for it.
             let _filling = file.filled.filling.lock();
             let at = file.filled();

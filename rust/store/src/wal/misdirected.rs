@@ -15,6 +15,7 @@ use super::Position;
 use super::block::{self, BLOCK_BYTES, HEADER_BYTES, Header, Place};
 use super::device::Shape;
 use super::files::LogFile;
+use super::heal::Healing;
 use crate::error::LogError;
 
 /// A block in a wrong place.
@@ -142,19 +143,18 @@ impl Astray {
         shape: &Shape,
         trimmed: Position,
         kept: &BTreeMap<u64, LogFile>,
-    ) -> Result<(), LogError> {
+        healing: &mut Healing,
+    ) {
         for stray in &self.blocks {
-            let LogFile { path, file, .. } = &stray.file;
+            let path = &stray.file.path;
             let generation = kept.iter().find(|(_, file)| file.path == *path);
             let index = stray.offset / shape.stripe_bytes() as u64;
             let was_read = generation.is_some_and(|(generation, _)| {
                 generation * shape.stripes_per_file + index >= trimmed.stripe
             });
             if !was_read {
-                file.write_durable_at(&[0; BLOCK_BYTES], stray.offset)
-                    .map_err(LogError::io(path))?;
+                healing.push([(stray.file.clone(), stray.offset, vec![0; BLOCK_BYTES])]);
             }
         }
-        Ok(())
     }
 }

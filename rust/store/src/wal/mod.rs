@@ -30,9 +30,11 @@ mod copy;
 mod device;
 mod files;
 mod frame;
+mod heal;
 mod recovery;
 mod replay;
 mod rollback;
+mod salvage;
 mod set;
 
 pub use append::Appended;

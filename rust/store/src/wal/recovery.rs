@@ -3,13 +3,13 @@
 //! Zeros over the end of one WAL look like its normal end. Only a witness shows the loss: a longer WAL, or the end that the manifest
 //! recorded. A crash leaves the WALs at most one group apart, so a WAL that is further behind is damaged, and does not count.
 
-use std::path::PathBuf;
 use std::sync::Arc;
 
 use aurora_page::inject_bug;
 
 use super::device::LogDevice;
-use super::replay::{self, Replay};
+use super::heal::Healing;
+use super::replay::Replay;
 use super::set::{Member, WalLayout, WalSet, check_end};
 use super::{LogEntry, Position};
 use crate::error::{LogError, is_full};
@@ -36,29 +36,70 @@ pub struct FoundWals {
     pub is_sound: Vec<bool>,
     /// How many blocks of each WAL were rewritten from the other blocks of their stripes.
     pub healed_blocks: Vec<u64>,
+    healing: Vec<Healing>,
+}
+
+impl FoundWals {
+    /// Accepts the WALs: repairs their blocks and cuts torn tails. A WAL that refuses those writes becomes faulty.
+    ///
+    /// # Errors
+    /// If that leaves no healthy WAL, or says nothing about the WAL's state.
+    pub fn heal(&mut self) -> Result<(), LogError> {
+        for (index, healing) in std::mem::take(&mut self.healing).into_iter().enumerate() {
+            if let Err(error) = healing.apply() {
+                self.set.fail(index, &error);
+                if !is_damage(&error) || self.set.healthy().is_empty() {
+                    return Err(error);
+                }
+            }
+        }
+        Ok(())
+    }
 }
 
 impl WalSet {
-    /// Opens and replays the WALs.
+    /// [`WalSet::inspect`] and [`FoundWals::heal`] in one.
+    pub fn open(layout: WalLayout, known: KnownEnd) -> Result<FoundWals, LogError> {
+        let mut found = WalSet::inspect(layout, known)?;
+        found.heal()?;
+        Ok(found)
+    }
+
+    /// Replays the WALs without changing a record. They must be healed before they are written or copied.
     ///
     /// # Errors
     /// Only what says nothing about the WALs' state: a newer format, missing permissions, exhausted resources.
-    pub fn open(layout: WalLayout, known: KnownEnd) -> Result<FoundWals, LogError> {
+    pub fn inspect(layout: WalLayout, known: KnownEnd) -> Result<FoundWals, LogError> {
         let mut opened = Vec::new();
         for (index, place) in layout.places.iter().enumerate() {
-            match LogDevice::open_as(layout.disk.clone(), &place.dir, layout.shape(index)) {
+            let inspect =
+                || LogDevice::inspect(layout.disk.clone(), &place.dir, layout.shape(index));
+            match layout.check_not_salvaging(index).and_then(|()| inspect()) {
                 Err(error) if !is_damage(&error) => return Err(error),
                 outcome => opened.push(outcome.map(|(log, replay)| (Arc::new(log), replay))),
             }
         }
+        let take = |(_, replay): &mut (_, Replay)| std::mem::take(&mut replay.healing);
+        let healing = opened
+            .iter_mut()
+            .map(|wal| wal.as_mut().map(take).unwrap_or_default());
+        let healing = healing.collect();
         let healed = |(_, replay): &(_, Replay)| replay.healed.values().sum::<u64>();
         let healed_blocks = opened.iter().map(|wal| wal.as_ref().map_or(0, healed));
         let healed_blocks = healed_blocks.collect();
-        // An interrupted recovery may have put its fence where another WAL has an unacknowledged group.
+        // A WAL that dropped out may have an abandoned group where the others have its retry, or the fence of a recovery.
+        let ends: Vec<_> = opened
+            .iter()
+            .flatten()
+            .map(|(log, _)| log.last_bytes())
+            .collect();
         let rank = |(log, replay): &&mut (Arc<LogDevice>, Replay)| {
-            inject_bug!(ShortestWalWins => return (u64::MAX - log.position().groups(), None, 0));
+            let (end, own) = (log.position(), log.last_bytes());
+            let groups = end.groups();
+            inject_bug!(ShortestWalWins => let groups = u64::MAX - groups);
+            let votes = ends.iter().filter(|other| **other == own).count();
             let epoch = replay.entries.iter().filter_map(LogEntry::epoch).max();
-            (log.position().groups(), epoch, log.tail.lock().at)
+            (groups, votes, epoch, end, own.len())
         };
         let longest = opened.iter_mut().flatten().max_by_key(rank);
         let (longest, entries) = longest
@@ -88,6 +129,7 @@ impl WalSet {
             entries: entries.unwrap_or_default(),
             is_sound,
             healed_blocks,
+            healing,
         })
     }
 }
@@ -96,7 +138,7 @@ fn compare(log: Arc<LogDevice>, longest: &LogDevice) -> Member {
     if !log.is_prefix_of(longest) {
         let dir = log.dir().display();
         Member::Failed(format!("{dir}: the WAL ends with an abandoned write"))
-    } else if log.position() == longest.position() && log.tail.lock().at == longest.tail.lock().at {
+    } else if log.position() == longest.position() && log.last_bytes() == longest.last_bytes() {
         Member::Healthy(log)
     } else {
         Member::Behind(log)
@@ -110,31 +152,5 @@ fn is_damage(error: &LogError) -> bool {
             !is_full(source) && source.kind() != std::io::ErrorKind::PermissionDenied
         }
         _ => true,
-    }
-}
-
-impl WalLayout {
-    /// The longest run of intact groups that any WAL has after its trim mark, whatever is damaged behind it. Changes no record.
-    pub fn readable_entries(&self) -> Vec<LogEntry> {
-        let read = |(index, dir)| {
-            let shape = self.shape(index);
-            replay::readable_part(&shape.files(self.disk.clone(), dir), &shape).ok()
-        };
-        let dirs = self.places.iter().map(|place| place.dir.as_path());
-        let longest = dirs.enumerate().filter_map(read).max_by_key(|part| part.1);
-        longest.unwrap_or_default().0
-    }
-
-    /// Replaces WALs that cannot be trusted with new ones that hold `entries`. The old files stay in a subdirectory of each WAL, where
-    /// the next salvage does not look.
-    pub fn salvage(self, entries: &[LogEntry]) -> Result<WalSet, LogError> {
-        for place in &self.places {
-            let mut names = (1..).map(|n| place.dir.join(format!("damaged-{n}")));
-            let kept: PathBuf = names.find(|dir| !self.disk.exists(dir)).unwrap_or_default();
-            super::files::link_all(&*self.disk, &place.dir, &kept)?;
-        }
-        let set = WalSet::create(self)?;
-        set.append(entries)?;
-        Ok(set)
     }
 }

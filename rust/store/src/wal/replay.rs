@@ -10,6 +10,7 @@ use super::block::{
 };
 use super::device::{Shape, Tail};
 use super::files::{LogFile, LogFiles};
+use super::heal::Healing;
 use super::misdirected::{Astray, Stray, is_astray};
 use super::{LogEntry, Position, frame};
 use crate::error::LogError;
@@ -25,6 +26,7 @@ pub struct Replay {
     pub astray: u64,
     /// Whether the remains of an append that never finished were cut off.
     pub cut: bool,
+    pub(super) healing: Healing,
 }
 
 /// A file as the first look finds it.
@@ -96,10 +98,15 @@ pub(super) fn replay(
     let sorted = Sorted::new(all.clone(), shape)?;
     all.iter()
         .try_for_each(|file| files.check_length(file, stripe_bytes))?;
+    if sorted.kept.is_empty() {
+        files.check_first_is_there(&all)?;
+    }
     let mut scan = Scan::new(shape, sorted.trimmed, &sorted.astray);
     sorted.read(&mut scan)?;
-    let (tail, replay) = scan.finish(&sorted.kept)?;
-    sorted.astray.clear(shape, sorted.trimmed, &sorted.kept)?;
+    let (tail, mut replay) = scan.finish(&sorted.kept)?;
+    sorted
+        .astray
+        .clear(shape, sorted.trimmed, &sorted.kept, &mut replay.healing);
     // Files behind the end hold nothing any more.
     let end = shape.generation(tail.stripe);
     let (used, behind): (Vec<_>, Vec<_>) = sorted.kept.into_iter().partition(|(g, _)| *g <= end);
@@ -405,10 +412,10 @@ impl<'a> Scan<'a> {
         while let Some(stripe) = self.astray.next_to_place(&rescued, self.shape, files) {
             rescued.remove(&stripe);
             if let Some(bytes) = writes.remove(&stripe) {
-                self.write(&BTreeMap::from([(stripe, bytes)]), files)?;
+                self.write(BTreeMap::from([(stripe, bytes)]), files);
             }
         }
-        self.write(&writes, files)?;
+        self.write(writes, files);
         let buf = self.tail.take().unwrap_or_else(|| {
             let mut empty = Vec::new();
             block::push_stripe(
@@ -467,29 +474,14 @@ impl<'a> Scan<'a> {
         }
     }
 
-    fn write(
-        &self,
-        writes: &BTreeMap<u64, Vec<u8>>,
-        files: &BTreeMap<u64, LogFile>,
-    ) -> Result<(), LogError> {
-        let mut touched = BTreeMap::new();
-        for (stripe, bytes) in writes {
-            let generation = self.shape.generation(*stripe);
-            let Some(target) = files.get(&generation) else {
-                continue;
-            };
-            target
-                .file
-                .write_all_at(bytes, self.shape.offset(*stripe))
-                .map_err(LogError::io(&target.path))?;
-            touched.insert(generation, target);
-        }
-        for target in touched.values() {
-            target
-                .file
-                .sync_data()
-                .map_err(LogError::io(&target.path))?;
-        }
-        Ok(())
+    fn write(&mut self, writes: BTreeMap<u64, Vec<u8>>, files: &BTreeMap<u64, LogFile>) {
+        let shape = self.shape;
+        let place = |(stripe, bytes)| {
+            let file = files.get(&shape.generation(stripe))?;
+            Some((file.clone(), shape.offset(stripe), bytes))
+        };
+        self.replay
+            .healing
+            .push(writes.into_iter().filter_map(place));
     }
 }

@@ -118,7 +118,7 @@ impl WalSet {
         members.iter().enumerate().filter_map(healthy).collect()
     }
 
-    fn fail(&self, index: usize, error: &LogError) {
+    pub(super) fn fail(&self, index: usize, error: &LogError) {
         self.members.write()[index] = Member::Failed(error.to_string());
     }
 
