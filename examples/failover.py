@@ -67,7 +67,7 @@ def picture(times: list[float], marks: dict[str, float], path: Path) -> None:
 
 def lose_zone(db: au.Cluster, zone: Path) -> list[str]:
     """Delete a zone's disks, and return its nodes once they are reported lost. They are rebuilt automatically."""
-    nodes = {f"{zone.name}/{node.name}" for node in zone.iterdir()}
+    nodes = {node.path for node in db.status().nodes if node.az == zone.name}
     # Rename it first, because the nodes may still be creating files in it.
     shutil.rmtree(zone.rename(zone.with_suffix(".gone")))
     while not nodes <= (lost := {event.who for event in db.events() if event.what == "node lost"}):

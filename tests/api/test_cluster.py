@@ -124,8 +124,8 @@ def test_a_data_frame_makes_a_table(frame: Any) -> None:
         assert au.astuple(db.get(table, 1)) == (1, 2)
         with pytest.raises(ex.SchemaError, match=r"invalid key: expected .*, got int 3"):
             db.create_table("others", frame, key=3)  # type: ignore[call-overload]
-        with pytest.raises(ex.SchemaError, match="expected a Row class, a pydantic model or an Arrow schema, got dict"):
-            db.create_table("others", {"id": [1]}, key="id")  # type: ignore[call-overload]
+        with pytest.raises(ex.SchemaError, match="expected a Row class, a pydantic model or an Arrow schema, got int"):
+            db.create_table("others", 7, key="id")  # type: ignore[call-overload]
 
 
 @pytest.mark.parametrize(

@@ -226,7 +226,9 @@ def test_a_salvaged_cluster_leaves_its_backup_alone(written, tmp_path):
     au.open(path).close()
     for zone in ZONES:
         shutil.rmtree(path / zone / "log")
-    with pytest.warns(au.BackupWarning, match="salvaged"), au.open(path, salvage=True) as db:
+    with pytest.warns(au.BackupWarning, match="salvaged"):
+        au.open(path, salvage=True).close()
+    with au.open(path, backup=False) as db:
         db.create_table("items", Item, exist_ok=True)
         commit(db, COMMITS)
         left = keys(db)

@@ -141,7 +141,7 @@ def test_what_is_cut_short_is_noticed() -> None:
 
 
 def test_the_hot_log(tmp_path: Path) -> None:
-    (tmp_path / "log-00000000").write_bytes(golden("store", "log-v1"))
+    (tmp_path / "log-00000000").write_bytes(golden("store", "log-v1").ljust(1 << 20, b"\0"))
     log = read_log(tmp_path, [0, 1], 42, tmp_path)
     assert [len(log.batches_of(node)) for node in (0, 1)] == [2, 2]
     assert log.problems == []

@@ -213,6 +213,7 @@ mod tests {
 
     #[test]
     fn the_machine_says_what_memory_it_has() {
-        assert!(free_memory().is_some_and(|bytes| (1 << 20..1 << 50).contains(&bytes)));
+        let free = crate::io::memory::available_bytes("/".as_ref());
+        assert!(free.is_some_and(|bytes| (1 << 20..1 << 50).contains(&bytes)));
     }
 }
