@@ -316,9 +316,10 @@ def test_any_text_survives_any_block_boundary(load, monkeypatch, seed):
     writer.writerows([("text", "id"), *((note.text, note.id) for note in notes)])
     monkeypatch.setattr(decoding, "BLOCK_BYTES", rng.randint(4, 40))
     encoding = rng.choice(["utf-8", "utf-16"])
-    assert load(text.getvalue().encode(encoding), Note) == notes
+    # Some of the random texts look like rows, which is ambiguous without the option.
+    assert load(text.getvalue().encode(encoding), Note, quote='"') == notes
     with pytest.raises(ex.StreamFailed) as caught:
-        load((text.getvalue() + "x,y").encode(encoding), Note)
+        load((text.getvalue() + "x,y").encode(encoding), Note, quote='"')
     assert caught.value.line == len(text.getvalue().encode().splitlines()) + 1
 
 

@@ -26,6 +26,7 @@ _DATE_TYPES = ("date", "timestamp")
 _NUMBER_TYPES = ("int", "float", "decimal")
 _REASONS = {
     "scale": "it has too many decimal places, and a load never rounds",
+    "rounded": "the column would round this integer; use an integer or decimal column",
     "range": "it is out of range",
     "nanoseconds": "it has digits beyond microseconds",
     "no zone": "expected a zone offset, such as Z or +01:00",
@@ -125,7 +126,8 @@ class Converter:
                 raise self._error(miss, name, text, block.cells.line(row, at), first_row + row)
 
     def _settle(self, column: str, text: str) -> bool:
-        is_date = self._file.into.types[column][0].startswith(_DATE_TYPES)
+        kind = self._file.into.types[column][0]
+        is_date = kind.startswith(_DATE_TYPES)
         evidence = self._evidence[is_date]
         if column not in evidence and is_date not in self._searched_to_end:
             self._search(column, is_date=is_date)
@@ -136,6 +138,8 @@ class Converter:
             self._settled[column] = shown_by_file.pop()
         elif is_date and "." in text.strip()[:3]:
             self._settled[column] = "DMY"  # no country writes the month first with points
+        elif kind.startswith("int"):
+            return False  # among integers, 25.000 is as likely to be 25000 as 25
         elif not is_date and self._file.presumes_point and not shown_by_file and "." in text:
             self._settled[column] = "."
         return column in self._settled

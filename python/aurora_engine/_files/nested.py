@@ -7,6 +7,7 @@ from typing import Any
 
 from aurora_engine._files.json_text import Pairs, json_text
 from aurora_engine._files.libraries import library
+from aurora_engine.exceptions import StreamFailed
 
 
 def flat_arrow(data: Any) -> Any:
@@ -17,6 +18,8 @@ def flat_arrow(data: Any) -> Any:
         if isinstance(field.type, arrow.BaseExtensionType):
             values = arrow.chunked_array([chunk.storage for chunk in values.chunks], field.type.storage_type)
         if arrow.types.is_nested(values.type):
+            if any(_arrow_loses_digits(arrow, chunk) for chunk in values.chunks):
+                raise _nanoseconds(field.name)
             plain = _marking_maps(arrow, values.type)
             texts = [None if value is None else json_text(plain(value)) for value in values.to_pylist()]
             data = data.set_column(index, field.name, arrow.array(texts, arrow.large_string()))
@@ -26,11 +29,49 @@ def flat_arrow(data: Any) -> Any:
 def flat_polars(frame: Any) -> Any:
     """Returns a Polars frame whose nested columns are JSON text."""
     polars = library("polars")
+    for values in frame.get_columns():
+        if values.dtype.is_nested() and _polars_loses_digits(polars, values):
+            raise _nanoseconds(values.name)
     return frame.with_columns(
         polars.Series(name, [None if it is None else json_text(it) for it in frame[name].to_list()], polars.String)
         for name, kind in frame.schema.items()
         if kind.is_nested()
     )
+
+
+def _arrow_loses_digits(arrow: Any, values: Any) -> bool:
+    """Whether the array has a time of day with nanoseconds, which ``datetime.time`` cannot hold."""
+    kind = values.type
+    if kind == arrow.time64("ns"):
+        return any(nanos % 1000 for nanos in values.drop_null().cast("int64").to_pylist())
+    if arrow.types.is_map(kind):
+        parts = [values.keys, values.items]
+    elif arrow.types.is_struct(kind):
+        parts = values.flatten()
+    elif arrow.types.is_dictionary(kind):
+        parts = [values.dictionary]
+    else:
+        parts = [values.flatten()] if hasattr(values, "flatten") else []
+    return any(_arrow_loses_digits(arrow, part) for part in parts)
+
+
+def _polars_loses_digits(polars: Any, values: Any) -> bool:
+    """Whether the series has nanoseconds, which Polars drops from Python objects."""
+    kind = values.dtype
+    if kind == polars.Struct:
+        return any(_polars_loses_digits(polars, values.struct.field(field.name)) for field in kind.fields)
+    if kind in (polars.List, polars.Array):
+        return _polars_loses_digits(polars, values.explode())
+    if kind.is_nested():  # a map
+        entries = polars.List(polars.Struct({"key": kind.key, "value": kind.value}))
+        return _polars_loses_digits(polars, values.cast(entries))
+    in_nanoseconds = kind == polars.Time or getattr(kind, "time_unit", None) == "ns"
+    return in_nanoseconds and bool((values.to_physical() % 1000 != 0).any())
+
+
+def _nanoseconds(column: str) -> StreamFailed:
+    fault = "a nested time has digits beyond microseconds, and a load never rounds; round it or cast it to text first"
+    return StreamFailed(f'column "{column}": {fault}; nothing was loaded', column=column)
 
 
 def _marking_maps(arrow: Any, kind: Any) -> Callable[[Any], Any]:

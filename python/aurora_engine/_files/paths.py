@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import glob
+import itertools
 import os
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
@@ -27,6 +28,7 @@ _FORMATS: dict[str, Format] = {
 }
 DECOMPRESSORS = {".gz": "gzip", ".bz2": "bz2", ".xz": "lzma"}
 """The module of the standard library for each suffix."""
+_OTHER_COMPRESSIONS = (".zst", ".zstd", ".lz4", ".lzo", ".snappy", ".br", ".deflate", ".zip", ".7z")
 _HIVE_NULL = "__HIVE_DEFAULT_PARTITION__"
 
 
@@ -36,13 +38,15 @@ class File:
 
     path: Path
     format: Format
+    outer_folders: int
+    """How many leading parts of the path lie above the data set, and so are no partitions."""
     warnings: set[str] = field(default_factory=set, compare=False)
     """What this load has logged about the file, which it reads more than once."""
 
     @property
     def partitions(self) -> dict[str, str | None]:
         """The values in Hive partition folders, such as ``year=2024``, by name."""
-        pairs = (folder.partition("=") for folder in self.path.parent.parts)
+        pairs = (folder.partition("=") for folder in self.path.parent.parts[self.outer_folders :])
         return {
             unquote(name): None if value == _HIVE_NULL else unquote(value)
             for name, equals, value in pairs
@@ -52,7 +56,21 @@ class File:
 
 def find_files(sources: Sequence[StrPath], options: FileOptions) -> list[File]:
     """Returns the files of each source in turn, in the order of their names."""
-    return [File(path, _format(path, options)) for source in sources for path in _matching(file_path(source), options)]
+    files: list[File] = []
+    for source in map(file_path, sources):
+        outer = _outer_folders(source)
+        files += (File(path, _format(path, options), outer) for path in _matching(source, options))
+    return files
+
+
+def _outer_folders(source: Path) -> int:
+    """Counts the folders down to the data set's own. A source may name a partition, or a file in one."""
+    folders = list((source if source.is_dir() else source.parent).parts)
+    if not source.exists():
+        folders = list(itertools.takewhile(lambda name: glob.escape(name) == name, folders))
+    while folders and "=" in folders[-1]:
+        folders.pop()
+    return len(folders)
 
 
 def _matching(source: Path, options: FileOptions) -> list[Path]:
@@ -82,6 +100,10 @@ def _in_folder(folder: Path, options: FileOptions, above: tuple[Path, ...] = ())
 
 
 def _is_data(path: Path, options: FileOptions) -> bool:
+    if path.suffix.lower() in _OTHER_COMPRESSIONS:
+        # Such data is refused later, unless it has been unpacked beside itself.
+        unpacked = path.with_suffix("")
+        return _is_data(unpacked, options) and not unpacked.exists()
     suffix = _suffix(path)
     if suffix not in _FORMATS or path.name.startswith("._"):
         return False
@@ -97,6 +119,8 @@ def _format(path: Path, options: FileOptions) -> Format:
     if not path.is_file():
         # Detection reads a file more than once.
         expected = "a regular file"
+    elif path.suffix.lower() in _OTHER_COMPRESSIONS:
+        expected = f"a file that is uncompressed or compressed as {', '.join(DECOMPRESSORS)}"
     elif found := options.get("format") or _FORMATS.get(_suffix(path)):
         return found
     else:

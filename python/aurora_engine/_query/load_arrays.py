@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from aurora_engine._files.libraries import library, library_of
+from aurora_engine._query.load_times import check_times
 from aurora_engine.exceptions import StreamFailed
 
 
@@ -29,6 +30,8 @@ def arrow_table(data: Any) -> Any:
         except (arrow.ArrowException, ValueError, TypeError, OverflowError) as error:
             message = f'column "{name}": the array could not be read: {error}; nothing was loaded'
             raise StreamFailed(message, column=name) from error
+        if library_of(data[name]) not in ("pyarrow", "polars"):
+            check_times(name, data[name], columns[name].type)
         first = next(iter(columns))
         if len(columns[name]) != len(columns[first]):
             expected, got = f'{len(columns[first])} values as in "{first}"', str(len(columns[name]))
@@ -38,6 +41,8 @@ def arrow_table(data: Any) -> Any:
 
 
 def _array(arrow: Any, values: Any) -> Any:
+    if library_of(values) == "polars":
+        return values.to_arrow()  # as Python objects, its times would lose their nanoseconds
     if library_of(values) != "numpy":
         return values if isinstance(values, arrow.Array | arrow.ChunkedArray) else arrow.array(values)
     # Arrow would end a fixed-width string at its first zero, and has no arrays of several dimensions.

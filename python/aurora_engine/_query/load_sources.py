@@ -17,6 +17,7 @@ from aurora_engine._files.options import FileOptions
 from aurora_engine._files.paths import File, StrPath, find_files
 from aurora_engine._files.reader import Reader
 from aurora_engine._query.load_arrays import arrow_table, is_arrays
+from aurora_engine._query.load_times import check_times
 from aurora_engine._schema.rows import AnyRow, ArrowRows, RowInput
 from aurora_engine._util.arguments import invalid_option
 from aurora_engine._util.progress import Totals
@@ -138,11 +139,14 @@ def plain_stream(data: Any, columns: Sequence[str] | None) -> Any:
     levels = _index_levels(data, columns)
     try:
         data = data.reset_index(levels) if levels else data
-        return arrow.Table.from_pandas(data, preserve_index=False)
+        table = arrow.Table.from_pandas(data, preserve_index=False)
     except (arrow.ArrowException, ValueError, OverflowError) as error:
         said = "; ".join(map(str, error.args))
         unread = StreamFailed(f"the data frame could not be read: {said}; nothing was loaded")
         raise _odd_value(arrow, data) or unread from error
+    for (_, values), field in zip(data.items(), table.schema, strict=True):
+        check_times(field.name, values, field.type)
+    return table
 
 
 def _index_levels(frame: Any, columns: Sequence[str] | None) -> list[Any]:

@@ -56,7 +56,7 @@ class Loading(Tables):
                 pydantic models. Or a path, directory or glob pattern of CSV, JSON Lines or Parquet files, or a list of
                 these; Parquet needs pyarrow (the ``files`` extra) or Polars. Columns are matched by name.
             key: The primary key of the table to create. Its types are inferred so that no value changes, and a failed
-                load drops it again. If the table exists, it must have this key.
+                load drops it again unless others have put rows in it. An existing table must have this key.
             types: Annotations for columns of the new table, in place of the inferred types: ``{"zip": str}``.
             on_conflict: The action when a key exists in the table or earlier in the load: fail the load, replace the
                 old row, or skip the new row.
@@ -121,19 +121,14 @@ class Loading(Tables):
                 try:
                     return fill(created, source, sort)
                 except BaseException:
-                    self._drop_if_empty(created)
+                    # If the cluster has failed too, the load's own error says so.
+                    with suppress(AuroraError):
+                        self._drop_if_empty(created)
                     raise
         handle = self.table(table) if isinstance(table, str) else table
         _engine.check_owner(self, handle)
         _check_definition(handle, key, types or {})
         return fill(handle, source, sort)
-
-    def _drop_if_empty(self, table: _engine.Table[Any]) -> None:
-        """Removes the table of a failed load, unless somebody has committed rows to it."""
-        # If the cluster has failed too, the load's own error says so.
-        with suppress(AuroraError):
-            if not self.scan(table).count():
-                self.drop_table(table.name)
 
 
 def _infer(  # noqa: PLR0917

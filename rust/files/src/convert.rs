@@ -85,7 +85,9 @@ fn array(cells: &Cells, target: &Target<'_>) -> Converted<ArrayRef> {
         DataType::Int32 => integers(32),
         DataType::Int64 => integers(64),
         DataType::Float32 | DataType::Float64 => {
-            let parse = |text: &str| number::read(text, mark, number::float);
+            let is_narrow = target.data_type == DataType::Float32;
+            let parse =
+                |text: &str| number::read(text, mark, |plain| number::float(plain, is_narrow));
             primitives::<Float64Type>(cells, target, Arrow::Float64, parse)
         }
         DataType::Decimal { precision, scale } => {

@@ -250,17 +250,33 @@ impl Splitter {
         let delimiter = self.dialect.delimiter;
         let lines = || {
             let lines = record.split(|byte| matches!(byte, b'\r' | b'\n'));
-            let lines = lines.filter(|line| !line.is_empty());
+            let lines = lines.filter(|line| line.iter().any(|byte| *byte != b' '));
             lines.map(move |line| line.split(move |byte| *byte == delimiter))
         };
-        let is_number = |field: &[u8]| !field.is_empty() && field.iter().all(u8::is_ascii_digit);
+        if !self.dialect.doubts_quotes {
+            return false;
+        }
+        let all = lines().count();
+        let rows = lines()
+            .map(Iterator::count)
+            .filter(|it| *it == width)
+            .count();
+        if rows >= 3 {
+            // One ragged line must not hide the rows around it. Doubled quotes show deliberate quoting.
+            let quotes = record
+                .iter()
+                .filter(|byte| Some(**byte) == self.dialect.quote);
+            return rows == all || (rows * 4 >= all * 3 && quotes.count() == 2);
+        }
+        let is_number = |field: &[u8]| {
+            field.iter().any(u8::is_ascii_digit)
+                && field.iter().all(|byte| b"0123456789+-.,".contains(byte))
+        };
         let has_numbers = |column| lines().all(|mut line| line.nth(column).is_some_and(is_number));
-        // Commas are common in quoted text, so those lines must also agree in a column of numbers.
-        self.dialect.doubts_quotes
+        // An address often has two lines with commas, so those must also agree in a column of numbers.
+        rows == all
             && width > 1
-            && lines().all(|line| line.count() == width)
-            && (delimiter == b'\t'
-                || (width.max(lines().count()) > 2 && (0..width).any(has_numbers)))
+            && (delimiter == b'\t' || (width > 2 && (0..width).any(has_numbers)))
     }
 }
 

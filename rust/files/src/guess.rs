@@ -65,6 +65,8 @@ pub struct Guess {
     booleans: Option<Booleans>,
     numbers: Vec<Numbers>,
     moments: Vec<(Dates, Option<DataType>)>,
+    /// Whether only dates in ISO 8601 count. The JSON string "1.2.2024" may be a version.
+    needs_iso_dates: bool,
     may_be_time: bool,
 }
 
@@ -77,6 +79,7 @@ impl Guess {
             given => vec![(given.clone(), None)],
         };
         Guess {
+            needs_iso_dates: marks.is_empty() && style.dates == Dates::Unsettled,
             style,
             has_fields: false,
             has_values: false,
@@ -138,6 +141,14 @@ impl Guess {
         self.has_values = true;
         self.booleans = self.booleans.and_then(|seen| seen.with(text, &self.style));
         self.numbers.retain_mut(|seen| seen.observe(text).is_some());
+        if self.needs_iso_dates
+            && !matches!(
+                text.as_bytes(),
+                [b'0'..=b'9', _, _, b'0'..=b'9', b'-', _, _, b'-', _, _, ..]
+            )
+        {
+            self.moments.clear();
+        }
         self.moments.retain_mut(|(dates, seen)| {
             *seen = moment_type(text, dates, &self.style.dates, *seen);
             seen.is_some()

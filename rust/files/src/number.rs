@@ -103,14 +103,30 @@ pub(crate) fn integer(text: &str, bits: u32) -> Result<i64, Miss> {
     }
 }
 
+/// A float for a column of 32 bits if `is_narrow`, or else of 64.
 #[inline]
-pub(crate) fn float(text: &str) -> Result<f64, Miss> {
+pub(crate) fn float(text: &str, is_narrow: bool) -> Result<f64, Miss> {
     match text.parse::<f64>() {
         Ok(value) if value.is_infinite() && text.contains(|it: char| it.is_ascii_digit()) => {
             Err(Miss::Range)
         }
+        Ok(value) if is_narrow && rounds_integer(text, value as f32, f32::DIGITS) => {
+            Err(Miss::Rounded)
+        }
+        Ok(value) if !is_narrow && rounds_integer(text, value, f64::DIGITS) => Err(Miss::Rounded),
         parsed => parsed.map_err(|_| Miss::Invalid),
     }
+}
+
+/// Whether the text is an integer that is neither the float's exact value nor the way it is printed.
+#[inline]
+fn rounds_integer(text: &str, value: impl std::fmt::Display, safe_digits: u32) -> bool {
+    let digits = text.trim_start_matches(['-', '+', '0']);
+    digits.len() > safe_digits as usize
+        && digits.bytes().all(|byte| byte.is_ascii_digit())
+        && [format!("{value:.0}"), value.to_string()]
+            .iter()
+            .all(|printed| printed.trim_start_matches('-') != digits)
 }
 
 /// The unscaled value of a decimal.

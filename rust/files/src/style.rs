@@ -44,6 +44,8 @@ pub enum Miss {
     Scale,
     /// The number is too large for the column.
     Range,
+    /// The integer is not exactly a value of the float column.
+    Rounded,
     /// The time has digits beyond microseconds.
     Nanoseconds,
     /// The timestamp lacks the zone offset that the column needs.

@@ -144,6 +144,7 @@ fn miss_name(miss: Miss) -> &'static str {
         Miss::Invalid => "invalid",
         Miss::Unsettled => "unsettled",
         Miss::Scale => "scale",
+        Miss::Rounded => "rounded",
         Miss::Range => "range",
         Miss::Nanoseconds => "nanoseconds",
         Miss::NoZone => "no zone",

@@ -22,7 +22,7 @@ use crate::schema::index::{Index, IndexSpec};
 use crate::schema::table::{
     FIRST_USER_OBJECT, RESERVED_PREFIX, Table, same_definition, schema_changed, tables_column,
 };
-use crate::storage::btree::{Pages, descend, descend_to, first_layout, format_op};
+use crate::storage::btree::{Pages, descend, descend_to, first_layout, format_op, is_empty_leaf};
 use crate::storage::edit::{Edit, View};
 use crate::storage::extents::Run;
 use crate::storage::overflow::{Chains, read_chain, spill};
@@ -179,6 +179,23 @@ impl<V: Volume> Engine<V> {
     /// Drops a table; `None` if there is none. Its extents are given back at once, or by [`Engine::sweep`] if they
     /// are very many.
     pub fn drop_table(&self, name: &str, now_us: i64) -> Attempt<Option<Commit>> {
+        self.drop_table_if(name, now_us, |_, _| Ok(true))
+    }
+
+    /// Drops this very table if it has no rows, in one step that no commit can interrupt. Otherwise returns `None`.
+    pub fn drop_if_empty(&self, table: &Table, now_us: i64) -> Attempt<Option<Commit>> {
+        self.drop_table_if(&table.name, now_us, |edit, found| {
+            let root = edit.page(found.root)?;
+            Ok(found.id == table.id && is_empty_leaf(&root))
+        })
+    }
+
+    fn drop_table_if(
+        &self,
+        name: &str,
+        now_us: i64,
+        condition: impl Fn(&Edit<'_>, &Table) -> Attempt<bool>,
+    ) -> Attempt<Option<Commit>> {
         check_name(name)?;
         let mut chains = Chains::default();
         let drop = |edit: &mut Edit<'_>, _: &_| {
@@ -186,6 +203,9 @@ impl<V: Volume> Engine<V> {
                 return Ok(None);
             };
             let table = edit.read_table(name)?;
+            if !condition(edit, &table)? {
+                return Ok(None);
+            }
             let parents = edit.without_child(&table)?;
             edit.delete_entry(name, &mut chains)?;
             for object in table.objects() {

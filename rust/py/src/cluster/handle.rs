@@ -268,6 +268,20 @@ impl Cluster {
         }
     }
 
+    /// Drops the table of this handle, atomically and only if it has no rows.
+    #[pyo3(name = "_drop_if_empty")]
+    fn drop_if_empty(&self, py: Python<'_>, table: &PyTable) -> PyResult<()> {
+        let now_us = self.writable(py)?.now_us();
+        let table = &table.table;
+        match self
+            .db
+            .run(py, |engine| engine.drop_if_empty(table, now_us))?
+        {
+            None => Ok(()),
+            commit => self.db.confirm(py, commit),
+        }
+    }
+
     /// The names of the tables.
     fn tables(&self, py: Python<'_>) -> PyResult<Vec<String>> {
         let tables = self.db.run(py, |engine| engine.tables(engine.readable()))?;
