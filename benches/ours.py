@@ -56,3 +56,12 @@ class Ours:
 
     def close(self) -> None:
         self.db.close()
+
+
+class SharedWal(Ours):
+    """The same cluster with one WAL for all zones, which shows what a WAL for each costs."""
+
+    name = 'aurora-engine, wal="shared"'
+
+    def __init__(self, folder: Path) -> None:
+        super().__init__(folder, wal="shared")

@@ -6,7 +6,7 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from benches.measure import interleave, median, paired_ratio, run_one
-from benches.ours import Ours
+from benches.ours import Ours, SharedWal
 from benches.peers.probe_peer import ProbePeer
 from benches.peers.sqlite_peer import SqlitePeer
 from benches.report import Budget, Row
@@ -19,7 +19,12 @@ if TYPE_CHECKING:
 
 def run(context: Context) -> Iterator[Row]:
     """Compare latency with the probe and rate with SQLite."""
-    engines = [Ours(context.folder / "ours"), ProbePeer(context.folder), SqlitePeer(context.folder)]
+    engines = [
+        Ours(context.folder / "ours"),
+        ProbePeer(context.folder),
+        SqlitePeer(context.folder),
+        SharedWal(context.folder / "shared"),
+    ]
     try:
         steps = {engine.name: engine.committer(0, 1) for engine in engines}
         slots = {name: partial(run_one, step, context.seconds) for name, step in steps.items()}
@@ -27,7 +32,7 @@ def run(context: Context) -> Iterator[Row]:
     finally:
         for engine in engines:
             engine.close()
-    ours, probe, sqlite = (results[engine.name] for engine in engines)
+    ours, probe, sqlite, shared = (results[engine.name] for engine in engines)
     for what, field, budget in (
         ("median", "p50_us", Budget("<=", 1.25)),
         ("p99", "p99_us", Budget("<=", 2.0)),
@@ -38,3 +43,5 @@ def run(context: Context) -> Iterator[Row]:
     a, b = ([sample.rate for sample in samples] for samples in (ours, sqlite))
     what, ratio, budget = "durable commits, 1 thread", paired_ratio(a, b), Budget(">=", 0.9)
     yield Row("commit1", what, median(a), "/s", SqlitePeer.name, median(b), ratio, budget, headline=True)
+    b = [sample.rate for sample in shared]
+    yield Row("commit1", what, median(a), "/s", SharedWal.name, median(b), paired_ratio(a, b), Budget(">=", 0.67))

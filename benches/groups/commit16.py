@@ -6,7 +6,7 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from benches.measure import interleave, median, paired_ratio, run_threads
-from benches.ours import Ours
+from benches.ours import Ours, SharedWal
 from benches.peers.lmdb_peer import LmdbPeer
 from benches.peers.probe_peer import ProbePeer
 from benches.peers.rocksdb_peer import RocksdbPeer
@@ -23,7 +23,7 @@ THREADS = 16
 
 def run(context: Context) -> Iterator[Row]:
     """Compare the rate with the probe's, and with that of the fastest engine."""
-    kinds = (Ours, ProbePeer, LmdbPeer, RocksdbPeer, SqlitePeer, SqliteTurnsPeer)
+    kinds = (Ours, SharedWal, ProbePeer, LmdbPeer, RocksdbPeer, SqlitePeer, SqliteTurnsPeer)
     engines = [kind(context.folder / kind.__name__) for kind in kinds]
     try:
         steps = {engine.name: [engine.committer(i, THREADS) for i in range(THREADS)] for engine in engines}
@@ -34,8 +34,10 @@ def run(context: Context) -> Iterator[Row]:
             engine.close()
     rates = {name: [sample.rate for sample in samples] for name, samples in results.items()}
     ours = rates.pop(Ours.name)
-    best = max((name for name in rates if name != ProbePeer.name), key=lambda name: median(rates[name]))
-    budgets = {ProbePeer.name: Budget(">=", 0.8), best: Budget(">=", 3.0)}
+    best = max(
+        (name for name in rates if name not in (ProbePeer.name, SharedWal.name)), key=lambda name: median(rates[name])
+    )
+    budgets = {ProbePeer.name: Budget(">=", 0.8), SharedWal.name: Budget(">=", 0.8), best: Budget(">=", 3.0)}
     what, p99 = f"durable commits, {THREADS} threads", median([sample.p99_us for sample in results[Ours.name]])
     for name, peer in rates.items():
         compared = name, median(peer), paired_ratio(ours, peer), budgets.get(name)
