@@ -274,7 +274,7 @@ impl LazyRestore {
                 .sum()
         };
         RestoreStatus {
-            url: self.source.options.url.clone(),
+            url: redact(&self.source.options.url),
             bytes: if complete { bytes_in_all } else { here() },
             bytes_in_all,
             complete,
@@ -433,7 +433,7 @@ impl LazyRestore {
         self.ensure(pending, wanted).map_err(|error| match error {
             FetchError::Disk(_, error) | FetchError::Copy(_, error) => error,
             FetchError::Store(_) => io::Error::other(NotHere {
-                from: self.source.options.url.clone(),
+                from: redact(&self.source.options.url),
                 detail: error.detail(),
             }),
         })
@@ -501,7 +501,7 @@ impl LazyRestore {
         let some = || -> Result<(), Error> {
             while let Some(pending) = fresh.get(next.fetch_add(1, Ordering::Relaxed)) {
                 self.with_files(pending, |file| file.sync_data())
-                    .map_err(|error| error.into_error(&self.source.options.url))?;
+                    .map_err(|error| error.into_error(&redact(&self.source.options.url)))?;
             }
             Ok(())
         };

@@ -17,6 +17,7 @@ use crate::format::pack::{Damaged, TAIL_BYTES, Tail};
 use crate::object_store::{ObjectPlace, PlaceFault};
 use crate::objects::{StepError, at, read_object};
 use crate::options::BackupOptions;
+use crate::redact::redact;
 
 /// An object up to here is asked for at once, which also tells whether its SHA-256 is right.
 pub(super) const WHOLE_BYTES: u64 = 512 << 10;
@@ -56,8 +57,8 @@ impl FetchError {
 
     pub(super) fn detail(&self) -> String {
         match self {
-            FetchError::Store(failed) if is_gone(failed) => format!("{failed}: {GONE}"),
-            FetchError::Store(failed) => failed.to_string(),
+            FetchError::Store(failed) if is_gone(failed) => redact(&format!("{failed}: {GONE}")),
+            FetchError::Store(failed) => redact(&failed.to_string()),
             FetchError::Disk(path, error) | FetchError::Copy(path, error) => {
                 format!("{}: {error}", path.display())
             }
