@@ -4,7 +4,10 @@ from __future__ import annotations
 
 import datetime as dt
 import json
+import os
 import shutil
+import subprocess
+import sys
 import time
 from pathlib import Path
 from typing import Any
@@ -78,6 +81,40 @@ def test_a_moved_cluster_keeps_its_backup_and_a_copy_leaves_it_alone(tmp_path: P
     with au.open((tmp_path / "db").rename(tmp_path / "moved")) as db:
         add(db, 3)
     assert restored(tmp_path / "backup") == [1, 3]
+
+
+@pytest.mark.parametrize("leaves_directory", [False, True])
+@pytest.mark.parametrize("end", ["db.close()", "os._exit(0)"])
+def test_a_backup_that_has_disappeared_is_not_created_again(tmp_path: Path, end: str, leaves_directory: bool) -> None:
+    path, place = tmp_path / "db", tmp_path / "backup"
+    code = f"import os, aurora_engine as au; db = au.open('db', backup='backup'); db.backup_now(); {end}"
+    subprocess.run([sys.executable, "-c", code], cwd=tmp_path, check=True)
+    place.rename(tmp_path / "away")
+    if leaves_directory:
+        place.mkdir()
+    with pytest.warns(au.BackupWarning, match="is failing: .*has disappeared"):
+        db = au.open(path)
+    with db:
+        add(db, 1)
+        assert (place.exists(), list(place.glob("*"))) == (leaves_directory, [])
+        (tmp_path / "away").rename(place)
+        db.backup_now()
+        assert eventually(lambda: db.backup.status().state == "running")
+    assert restored(place) == [1]
+    shutil.rmtree(place)
+    au.open(path, backup=place).close()
+    assert restored(place) == [1]
+
+
+def test_a_location_that_was_never_reached_is_created_later(s3: S3, tmp_path: Path) -> None:
+    with au.open(tmp_path / "db", backup=tmp_path / "earlier") as db:
+        add(db, 1)
+    s3.fault = lambda _: s3_error(403, "AccessDenied")
+    with pytest.warns(au.BackupWarning, match="is failing"):
+        au.open(tmp_path / "db", backup=s3.url()).close()
+    s3.fault = lambda _: None
+    au.open(tmp_path / "db").close()
+    assert restored(s3.url()) == [1]
 
 
 def test_without_its_key_the_backup_pauses(tmp_path: Path) -> None:
@@ -161,6 +198,18 @@ def test_a_password_in_the_url_is_neither_stored_nor_shown(s3: S3, tmp_path: Pat
     assert "hunter2" not in f"{shown} {[str(warning.message) for warning in caught]}"
     assert b"hunter2" not in b"".join(files(path).values())
     add_while_paused(path, 1, "password")
+
+
+def test_a_lazy_restore_does_not_show_the_password(s3: S3, tmp_path: Path) -> None:
+    url = s3.url().replace("http://", "http://someone:hunter2@")
+    with au.open(memory=True, backup=url) as db:
+        db.load("large", {"id": list(range(3000)), "data": [os.urandom(1000) for _ in range(3000)]}, key="id")
+    with au.restore(url, tmp_path / "lazy", bytes_per_s=1) as db:
+        assert s3.url() in repr(db.status().restore)
+        s3.fault = lambda _: s3_error(403, "AccessDenied")
+        with pytest.raises(ex.RestoreIncomplete) as caught:
+            list(db.scan("large"))
+        assert "hunter2" not in f"{caught.value} {vars(caught.value)} {db.status()!r} {db.events()}"
 
 
 def test_the_status_of_a_closed_cluster_shows_its_backup(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:

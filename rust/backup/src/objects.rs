@@ -108,12 +108,16 @@ pub(crate) fn begin(
 
 pub(crate) fn check_format(found: &FormatObject, wanted: &FormatObject) -> Result<(), StepError> {
     if found.cluster != wanted.cluster {
-        return Err(StepError::Refused(format!(
-            "the location holds another cluster's backup (expected cluster {}, got {}); choose another location",
-            wanted.cluster, found.cluster
-        )));
+        return Err(of_another_cluster(found, wanted));
     }
     check_key(found, wanted.key_check.as_deref(), "backup_key").map_err(StepError::Refused)
+}
+
+pub(crate) fn of_another_cluster(found: &FormatObject, wanted: &FormatObject) -> StepError {
+    StepError::Refused(format!(
+        "the location holds another cluster's backup (expected cluster {}, got {}); choose another location",
+        wanted.cluster, found.cluster
+    ))
 }
 
 /// Checks the fingerprint of the key that was passed as `option` against the backup's.
@@ -184,12 +188,13 @@ pub(crate) fn check_present(place: &dyn ObjectPlace) -> Result<(), StepError> {
     if place.size(FORMAT_NAME).map_err(at(FORMAT_NAME))?.is_some() {
         return Ok(());
     }
-    let detail =
-        "the backup has disappeared; bring it back, or reopen the cluster to start a new backup";
-    Err(at(FORMAT_NAME)(PlaceError::new(
-        PlaceFault::NoPlace,
-        detail,
-    )))
+    Err(disappeared())
+}
+
+/// The error for a backup that this cluster has written and that is gone. It may come back.
+pub(crate) fn disappeared() -> StepError {
+    let detail = "the backup has disappeared; bring it back, or reopen the cluster with backup= to start a new backup";
+    at(FORMAT_NAME)(PlaceError::new(PlaceFault::NoPlace, detail))
 }
 
 /// Checks that what was uploaded is in the backup, before a manifest names it: what a directory took while it was away is not. A bucket

@@ -41,6 +41,8 @@ pub struct BackupOptions {
     pub cluster: Option<String>,
     /// The prefix of that history in the location. A restore sets it.
     pub prefix: String,
+    /// The uploader may only continue a backup, and creates none. An open sets it.
+    pub must_exist: bool,
     /// An object that is needed no more stays for so long: a restore that has begun may still read it.
     pub delete_after: Duration,
     /// Whether only the owner may read a new backup directory (modes 0700 and 0600). Otherwise the umask decides.
@@ -80,6 +82,7 @@ impl BackupOptions {
             interval: None,
             cluster: None,
             prefix: String::new(),
+            must_exist: false,
             delete_after: DELETE_AFTER_DEFAULT,
             private: true,
             place: None,

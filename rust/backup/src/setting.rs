@@ -16,6 +16,7 @@ use crate::object_store::address::{Address, address, directory};
 use crate::object_store::s3::{CredentialKind, configured_endpoint};
 use crate::options::BackupOptions;
 use crate::redact::redact;
+use crate::upload::lineage::newest_writer;
 use crate::upload::state::BackupStatus;
 
 /// The setting's key in the manifest. Clones and restores do not copy it.
@@ -39,6 +40,8 @@ struct Setting {
     home: String,
     /// The location has refused this setting, so its key may be the wrong one.
     refused: bool,
+    /// The cluster's newest backup writer when this location was chosen. Any later one wrote here.
+    writer_before: Option<u64>,
     at_close: AtClose,
 }
 
@@ -99,8 +102,13 @@ impl BackupSetup {
             options.interval = options.interval.or(stored.interval);
         }
         let mut wanted = Setting::of(&options, cluster.dir);
+        let writer = newest_writer(cluster.manifest);
+        wanted.writer_before = stored.as_ref().map_or(writer, |it| it.writer_before);
         let mut pause = None;
         if let Some(stored) = &stored {
+            // The location may be on a disk that is not mounted, so only the caller starts it again.
+            let has_written = writer != stored.writer_before || stored.at_close.manifest > 0;
+            options.must_exist = has_written && !is_explicit;
             wanted.at_close = stored.at_close.clone();
             pause = match is_explicit {
                 true => stored.lacks_secret(&wanted),

@@ -10,11 +10,12 @@ use std::sync::Arc;
 
 use aurora_proto::Manifest;
 
-use crate::format::manifest::{FORMAT_NAME, FormatObject, history_prefix};
+use crate::format::manifest::{CLUSTERS, FORMAT_NAME, FormatObject, history_prefix};
 use crate::object_store::prefixed::below;
 use crate::object_store::{ObjectPlace, PlaceFault};
 use crate::objects::{
-    StepError, at, begin, check_format, check_key, format_object, newest, read_format,
+    StepError, at, begin, check_format, check_key, disappeared, format_object, newest,
+    of_another_cluster, read_format,
 };
 use crate::options::BackupOptions;
 
@@ -42,32 +43,73 @@ pub(super) fn claim(
 ) -> Result<Arc<dyn ObjectPlace>, StepError> {
     let wanted = format_object(manifest, options, now_us);
     let own = below(root.clone(), &history_prefix(&wanted.cluster));
-    let origins = || manifest.history.intervals().iter().map(|it| it.origin);
+    // A clone is an experiment: its history must not become the one that a restore takes. A cluster
+    // without the mark may be a clone too.
     let branched = manifest.config.get(BRANCHED_KEY);
-    // A clone is an experiment: its history must not become the one that a restore takes.
-    let may_be_restored =
-        origins().any(|origin| origin != manifest.origin) && branched.is_none_or(|it| it != CLONE);
-    if may_be_restored && let Some(found) = format_in(&*own)? {
+    let restored_us: Option<i64> = branched.and_then(|time| time.parse().ok());
+    if restored_us.is_some()
+        && let Some(found) = format_in(&*own)?
+    {
         return check_format(&found, &wanted).map(|()| own);
     }
-    let first = match format_in(&*root)? {
-        Some(found) => found,
-        None => begin(&*root, &wanted)?,
+    let others = match format_in(&*root)? {
+        Some(first) if first.cluster == wanted.cluster => {
+            return check_format(&first, &wanted).map(|()| root);
+        }
+        _ if options.must_exist && restored_us.is_some() => return Err(disappeared()),
+        Some(first) => vec![(first, root.clone())],
+        None if options.must_exist => return Err(disappeared()),
+        // The first cluster's objects may have been deleted once it was retired.
+        None => restored_histories(&root)?,
     };
-    if may_be_restored && first.cluster != wanted.cluster {
-        // One key for the location, so that encrypted data never continues in plaintext.
-        check_key(&first, wanted.key_check.as_deref(), "backup_key").map_err(StepError::Refused)?;
-        let source = newest(&*root, options)?.map(|(source, _)| source.volume.origin);
-        if origins().any(|origin| Some(origin.0) == source) {
-            let restored_us = branched.and_then(|time| time.parse().ok());
-            let wanted = FormatObject {
-                created_us: restored_us.unwrap_or(now_us),
-                ..wanted
-            };
-            return check_format(&begin(&*own, &wanted)?, &wanted).map(|()| own);
+    let Some((other, _)) = others.first() else {
+        return check_format(&begin(&*root, &wanted)?, &wanted).map(|()| root);
+    };
+    if let Some(created_us) = restored_us
+        && descends_from(manifest, &others, options, &wanted)?
+    {
+        let wanted = FormatObject {
+            created_us,
+            ..wanted
+        };
+        return check_format(&begin(&*own, &wanted)?, &wanted).map(|()| own);
+    }
+    Err(of_another_cluster(other, &wanted))
+}
+
+/// The `format` object and the store of one history.
+type StoredHistory = (FormatObject, Arc<dyn ObjectPlace>);
+
+/// The histories below `clusters/`, including those that have no manifest yet.
+fn restored_histories(root: &Arc<dyn ObjectPlace>) -> Result<Vec<StoredHistory>, StepError> {
+    let names = root.list(CLUSTERS).map_err(at(CLUSTERS))?;
+    let mut histories = Vec::new();
+    for prefix in names.iter().filter_map(|it| it.strip_suffix(FORMAT_NAME)) {
+        let place = below(root.clone(), prefix);
+        histories.extend(format_in(&*place)?.map(|format| (format, place)));
+    }
+    Ok(histories)
+}
+
+/// Whether the cluster descends from one of these histories. Fails if any of them has another key.
+fn descends_from(
+    manifest: &Manifest,
+    histories: &[StoredHistory],
+    options: &BackupOptions,
+    wanted: &FormatObject,
+) -> Result<bool, StepError> {
+    // One key for the location, so that encrypted data never continues in plaintext.
+    for (format, _) in histories {
+        check_key(format, wanted.key_check.as_deref(), "backup_key").map_err(StepError::Refused)?;
+    }
+    let intervals = manifest.history.intervals();
+    for (_, place) in histories {
+        let source = newest(&**place, options)?.map(|(source, _)| source.volume.origin);
+        if intervals.iter().any(|it| Some(it.origin.0) == source) {
+            return Ok(true);
         }
     }
-    check_format(&first, &wanted).map(|()| root)
+    Ok(false)
 }
 
 fn format_in(place: &dyn ObjectPlace) -> Result<Option<FormatObject>, StepError> {

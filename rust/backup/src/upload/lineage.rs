@@ -65,6 +65,11 @@ fn last_writer(backup: &BackupManifest) -> Option<u64> {
     last.filter(|_| backup.number > 0).map(|writer| writer.id)
 }
 
+/// The last owner of a cluster that has reached any backup.
+pub(crate) fn newest_writer(manifest: &Manifest) -> Option<u64> {
+    read(&manifest.config).pop().map(|writer| writer.id)
+}
+
 /// The next manifest of a cluster whose owner, with this number, is about to write to a backup.
 pub(super) fn with_writer(manifest: &Manifest, backup: &BackupManifest, id: u64) -> Manifest {
     let mut writers = read(&manifest.config);

@@ -1,6 +1,7 @@
 //! The upload loop: each round uploads new data, writes a manifest and deletes garbage.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -22,7 +23,10 @@ use crate::format::manifest::{
 };
 use crate::format::pack::{pack, random_id};
 use crate::object_store::ObjectPlace;
-use crate::objects::{StepError, at, check_arrived, check_present, newest, read_manifest};
+use crate::object_store::address::directory;
+use crate::objects::{
+    StepError, at, check_arrived, check_present, disappeared, newest, read_manifest,
+};
 use crate::options::BackupOptions;
 use crate::redact::redact;
 
@@ -174,7 +178,11 @@ impl<'a> Uploader<'a> {
         source: &'a Arc<dyn BackupSource>,
         options: &'a BackupOptions,
     ) -> Result<Uploader<'a>, StepError> {
-        let root = options.place(true)?;
+        let is_gone = |path: PathBuf| matches!(path.try_exists(), Ok(false));
+        if options.must_exist && directory(&options.url).is_some_and(is_gone) {
+            return Err(disappeared());
+        }
+        let root = options.place(!options.must_exist)?;
         let progress = &source.state().progress;
         progress.work_at(&root, || source.is_closed());
         let cluster = ClusterState::of(&**source);
