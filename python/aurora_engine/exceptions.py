@@ -654,4 +654,4 @@ class InternalError(EnvironmentFault):
 
 
 class BackupWarning(RuntimeWarning):
-    """A backup is failing, refused, paused or incomplete, or a restore had to choose between histories."""
+    """A backup is failing, refused, paused or incomplete, or a restore may lack commits that were wanted."""

@@ -14,7 +14,7 @@ import pytest
 
 import aurora_engine as au
 from aurora_engine import exceptions as ex
-from tests.backup.common import add, numbers, restored, verified
+from tests.backup.common import KEY, add, numbers, restored, verified
 from tests.support import eventually
 
 HOUR_S = 3600
@@ -122,6 +122,20 @@ def ahead_for_longer_than_its_error(home: Path) -> None:
         assert_refused(f"LSN from {reliable.lsn} to {last.lsn}", lambda: viewed(db, between))
 
 
+def paused_for_an_hour(home: Path) -> None:
+    path, place = home / "db", home / "backup"
+    with au.open(path, backup=place, backup_key=KEY) as db:
+        add(db, 1)
+    shift_clock(HOUR_S)
+    with pytest.warns(au.BackupWarning, match="is paused"), au.open(path) as db:
+        add(db, 2)
+    with pytest.warns(au.BackupWarning, match="last up to date"):
+        assert restored(place, key=KEY, at=now()) == [1]
+    assert restored(place, key=KEY) == [1]
+    au.open(path, backup_key=KEY).close()
+    assert restored(place, key=KEY, at=now()) == [1, 2]
+
+
 @pytest.fixture(scope="module")
 def shifted_clock(tmp_path_factory: pytest.TempPathFactory) -> Path:
     library = tmp_path_factory.mktemp("clock") / "shifted_clock.so"
@@ -129,13 +143,21 @@ def shifted_clock(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return library
 
 
+def run(scenario: Callable[[Path], None], shifted_clock: Path, home: Path) -> None:
+    command = [sys.executable, "-W", "error", "-m", __name__, scenario.__name__, home]
+    environment = os.environ | {"LD_PRELOAD": str(shifted_clock)}
+    subprocess.run(command, env=environment, cwd=Path(__file__).parents[2], check=True)
+
+
 @pytest.mark.parametrize(
     "scenario", [ahead_for_one_commit, closed_while_ahead, backtracked_while_ahead, ahead_for_longer_than_its_error]
 )
 def test_doubtful_times_are_refused(scenario: Callable[[Path], None], shifted_clock: Path, tmp_path: Path) -> None:
-    command = [sys.executable, "-W", "error", "-m", __name__, scenario.__name__, tmp_path]
-    environment = os.environ | {"LD_PRELOAD": str(shifted_clock)}
-    subprocess.run(command, env=environment, cwd=Path(__file__).parents[2], check=True)
+    run(scenario, shifted_clock, tmp_path)
+
+
+def test_a_time_long_after_the_last_upload_warns(shifted_clock: Path, tmp_path: Path) -> None:
+    run(paused_for_an_hour, shifted_clock, tmp_path)
 
 
 def test_a_time_between_the_last_commit_and_now_restores_that_commit(tmp_path: Path) -> None:

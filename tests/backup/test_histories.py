@@ -5,6 +5,7 @@ from __future__ import annotations
 import datetime as dt
 import os
 import shutil
+import struct
 from pathlib import Path
 
 import pytest
@@ -12,6 +13,7 @@ import pytest
 import aurora_engine as au
 from aurora_engine import exceptions as ex
 from aurora_engine.__main__ import main
+from aurora_engine.verifier.crc import crc32c
 from tests.backup.common import KEY, add, files, numbers, restored, verified
 from tests.s3 import S3
 
@@ -31,21 +33,24 @@ def test_a_restored_cluster_replaces_a_source_that_has_ended(tmp_path: Path) -> 
     au.restore(place, tmp_path / "second", at=good, wait=True).close()
     with au.open(tmp_path / "second", backup=place) as db:
         second = db.status().cluster
-    assert restored(place) == verified(place) == [1], "the restore is the latest change"
+    with pytest.warns(au.BackupWarning, match=source):
+        assert restored(place) == verified(place) == [1], "the restore is the latest change"
     with au.open(tmp_path / "second") as db:
         add(db, 3)
         db.backup.base()
     assert files(place).items() >= before.items()
     assert au.backups(place).clusters == (second, source)
     assert (au.explain_restore(place).cluster, au.backups(place, cluster=source).cluster) == (second, source)
+    with pytest.warns(au.BackupWarning, match=source):
+        assert restored(place) == verified(place) == [1, 3]
     for read in (restored, verified):
-        assert read(place) == read(place, cluster=second) == [1, 3]
+        assert read(place, cluster=second) == [1, 3]
         assert read(place, cluster=source) == [1, 2]
         assert [read(place, at=at) for at in (between, mistake, "mistake")] == [[1, 2]] * 3
         with pytest.raises(ex.AuroraError, match=source):
             read(place, cluster="0" * 32)
     assert main(["verify", str(place), "--cluster", source, "--quiet"]) == 0
-    with au.restore(place, tmp_path / "third", backup=place) as db:
+    with au.restore(place, tmp_path / "third", cluster=second, backup=place) as db:
         add(db, 4)
     for entry in set(place.iterdir()) - {place / "clusters"}:
         shutil.move(entry, tmp_path)
@@ -101,6 +106,59 @@ def test_clones_and_plaintext_are_refused(tmp_path: Path) -> None:
     with pytest.warns(au.BackupWarning, match="the backup is encrypted"):
         au.restore(place, memory=True, key=KEY, backup=place).close()
     assert files(place) == before
+
+
+def test_a_location_keeps_its_key_and_lineage_without_its_first_history(tmp_path: Path) -> None:
+    place = tmp_path / "backup"
+    with au.open(memory=True, backup=place, backup_key=KEY) as db:
+        add(db, 1)
+    with au.restore(place, memory=True, key=KEY, backup=place, backup_key=KEY) as db:
+        add(db, 2)
+    for entry in set(place.iterdir()) - {place / "clusters"}:
+        shutil.move(entry, tmp_path)
+    before = files(place)
+    with pytest.warns(au.BackupWarning, match="the backup is encrypted"):
+        au.restore(place, memory=True, key=KEY, backup=place).close()
+    with pytest.warns(au.BackupWarning, match="another cluster's backup"):
+        au.open(memory=True, backup=place, backup_key=KEY).close()
+    au.open(memory=True, backup=tmp_path / "unrelated").close()
+    with pytest.warns(au.BackupWarning, match="another cluster's backup"):
+        au.restore(tmp_path / "unrelated", memory=True, backup=place, backup_key=KEY).close()
+    assert files(place) == before
+    with au.restore(place, memory=True, key=KEY, backup=place, backup_key=KEY) as db:
+        add(db, 3)
+    assert list(place.iterdir()) == [place / "clusters"]
+    assert restored(place, key=KEY) == [1, 2, 3]
+
+
+def test_a_clone_of_the_first_release_is_refused(tmp_path: Path) -> None:
+    place = tmp_path / "backup"
+    with au.open(tmp_path / "db", backup=place) as db:
+        add(db, 1)
+        db.clone(tmp_path / "clone").close()
+    # That release did not mark clones. Readers ignore a setting with an unknown name.
+    for path in (tmp_path / "clone").rglob("manifest-*"):
+        data = path.read_bytes()
+        assert b"branched" in data
+        body = data[24:].replace(b"branched", b"branchee")
+        header = data[:16] + struct.pack("<I", crc32c(body))
+        path.write_bytes(header + struct.pack("<I", crc32c(header)) + body)
+    before = files(place)
+    with pytest.warns(au.BackupWarning, match="another cluster's backup"):
+        au.open(tmp_path / "clone", backup=place).close()
+    assert files(place) == before
+
+
+def test_a_restore_warns_of_commits_that_only_an_idle_source_has(tmp_path: Path) -> None:
+    with au.open(memory=True, backup=tmp_path) as db:
+        source, first = db.status().cluster, add(db, 1)
+        add(db, 2)
+        db.backup_now()
+        au.restore(tmp_path, memory=True, at=first, backup=tmp_path).close()
+        for at in (None, dt.datetime.now(dt.UTC)):
+            with pytest.warns(au.BackupWarning, match=f"take one of {source}"):
+                assert restored(tmp_path, at=at) == [1]
+        assert restored(tmp_path, cluster=source) == [1, 2]
 
 
 def test_a_backup_of_the_first_release_takes_a_second_history(tmp_path: Path) -> None:

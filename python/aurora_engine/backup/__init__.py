@@ -270,6 +270,8 @@ class RestorePlan:
     """The ID of the cluster whose history is restored."""
     alternatives: tuple[str, ...] = ()
     """Other clusters whose history in the same location could have been meant."""
+    stale_since: dt.datetime | None = None
+    """When the backup was last up to date, if the requested time is more than two minutes later."""
 
     @property
     def bytes(self) -> int:

@@ -82,12 +82,17 @@ class Alerts:
             state = status.state
 
 
-def warn_of_alternatives(plan: RestorePlan) -> None:
-    """Warns if the caller may have meant the history of another cluster in the same location."""
+def warn_of_doubts(plan: RestorePlan) -> None:
+    """Warns if the caller may have meant another history in the same location, or commits that it lacks."""
     if plan.alternatives:
         warn(
             f"the backup holds overlapping histories, and that of cluster {plan.cluster} was taken;"
             f" pass cluster= to confirm it, or to take one of {', '.join(plan.alternatives)}"
+        )
+    if plan.stale_since is not None:
+        warn(
+            f"the backup was last up to date at {plan.stale_since}, so the restore lacks any commit that the source"
+            " made between then and the requested time; omit at= to confirm the backup's latest commit"
         )
 
 

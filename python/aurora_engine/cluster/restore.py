@@ -23,7 +23,7 @@ from aurora_engine.backup import (
     place_of,
     plan_of,
 )
-from aurora_engine.backup.alerts import warn_of_alternatives
+from aurora_engine.backup.alerts import warn_of_doubts
 from aurora_engine.backup.digest import digests
 from aurora_engine.cluster import Cluster
 from aurora_engine.exceptions import InvalidOption, OutsideWindow
@@ -148,7 +148,7 @@ def restore(
             source_cluster=cluster,
         )
     try:
-        warn_of_alternatives(restored.plan)
+        warn_of_doubts(restored.plan)
         restored._watch_backup()  # noqa: SLF001
     except BaseException:
         # The warning may have been turned into an error.

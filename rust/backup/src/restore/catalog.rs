@@ -19,6 +19,9 @@ use crate::object_store::{ObjectPlace, PlaceFault};
 use crate::objects::{StepError, at, check_key, newest, read_format, read_object};
 use crate::options::BackupOptions;
 
+/// A running backup writes a manifest every minute. After this long without one, it has stopped.
+const SILENCE_US: i64 = 120_000_000;
+
 /// The moment that a restore is to.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum RestoreAt {
@@ -90,6 +93,8 @@ pub struct RestorePlan {
     pub cluster: String,
     /// Other clusters whose history in this location the caller may have meant.
     pub alternatives: Vec<String>,
+    /// When the backup was last up to date, if the requested time is well after that.
+    pub stale_since_us: Option<i64>,
     /// The commit.
     pub lsn: Lsn,
     /// Its time.
@@ -125,6 +130,8 @@ pub(crate) struct Found {
     pub(crate) time_us: i64,
     /// As [`RestorePlan::alternatives`].
     pub(crate) alternatives: Vec<String>,
+    /// As [`RestorePlan::stale_since_us`].
+    pub(crate) stale_since_us: Option<i64>,
 }
 
 /// The objects that a moment is made from.
@@ -304,9 +311,17 @@ impl Catalog {
                 lsn: Lsn(window.lsn),
                 time_us: window.time_us,
                 alternatives: Vec::new(),
+                stale_since_us: None,
             }),
             RestoreAt::Snapshot(name) => self.find_snapshot(name),
-            RestoreAt::Time(time_us) => self.find_time(*time_us, now_us),
+            RestoreAt::Time(time_us) => {
+                let known_us = self.newest_us();
+                Ok(Found {
+                    stale_since_us: (time_us.saturating_sub(known_us) > SILENCE_US)
+                        .then_some(known_us),
+                    ..self.find_time(*time_us, now_us)?
+                })
+            }
             RestoreAt::Lsn(lsn) => {
                 let holds = |era: &&Era| era.history.origin_of(*lsn).is_some();
                 let era = self.eras.iter().rev().find(holds);
@@ -417,6 +432,7 @@ impl Catalog {
             lsn: Lsn(snapshot.lsn),
             time_us: snapshot.time_us,
             alternatives: Vec::new(),
+            stale_since_us: None,
         })
     }
 
@@ -444,6 +460,7 @@ impl Catalog {
             lsn: commit.lsn,
             time_us: commit.time_us,
             alternatives: Vec::new(),
+            stale_since_us: None,
         })
     }
 
@@ -557,6 +574,7 @@ impl Catalog {
         Ok(RestorePlan {
             cluster: self.manifest.cluster.clone(),
             alternatives: found.alternatives.clone(),
+            stale_since_us: found.stale_since_us,
             lsn: found.lsn,
             time_us: found.time_us,
             base_lsn: Lsn(wanted.base.lsn),

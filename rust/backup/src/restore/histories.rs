@@ -40,10 +40,17 @@ pub(super) fn find(
         let theirs = other.find(to, now_us);
         theirs.is_ok_and(|theirs| theirs.time_us != found.time_us)
     };
+    let has_other_commits = |other: &Catalog| {
+        other.find(to, now_us).is_ok_and(|theirs| {
+            found.history.origin_of(theirs.lsn) != theirs.history.origin_of(theirs.lsn)
+        })
+    };
     let is_alternative = |other: &&Catalog| match to {
         RestoreAt::Lsn(_) | RestoreAt::Snapshot(_) => differs(other),
-        // A history that ended before this one began was replaced by it.
-        RestoreAt::Latest | RestoreAt::Time(_) => changed_us(other) > begun_us(&catalog),
+        // Only a history that this one contains in full was replaced by it.
+        RestoreAt::Latest | RestoreAt::Time(_) => {
+            changed_us(other) > begun_us(&catalog) || has_other_commits(other)
+        }
     };
     let alternatives = others.iter().filter(is_alternative);
     found.alternatives = alternatives.map(|it| it.manifest.cluster.clone()).collect();

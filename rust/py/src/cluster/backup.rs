@@ -276,6 +276,8 @@ pub fn plan<'py>(py: Python<'py>, plan: &RestorePlan) -> PyResult<Bound<'py, PyD
     let out = PyDict::new(py);
     out.set_item("cluster", &plan.cluster)?;
     out.set_item("alternatives", &plan.alternatives)?;
+    let stale_since = plan.stale_since_us.map(|us| timestamp_to_py(py, us, TIME));
+    out.set_item("stale_since", stale_since.transpose()?)?;
     out.set_item("lsn", plan.lsn.0)?;
     out.set_item("time", timestamp_to_py(py, plan.time_us, TIME)?)?;
     out.set_item("base_lsn", plan.base_lsn.0)?;
