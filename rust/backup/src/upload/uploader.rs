@@ -121,6 +121,10 @@ impl<'a> UploadLoop<'a> {
     pub fn round(&mut self) -> Option<Duration> {
         let done = self.step();
         if self.source.is_closed() {
+            // The close itself may have caused a failure. A success must show, or the close would warn of an old one.
+            if done.is_ok() {
+                self.publish(State::Running, None);
+            }
             return None;
         }
         let back_off = BACK_OFF_MAX.min(BACK_OFF * 2_u32.saturating_pow(self.failures.min(16)));

@@ -28,7 +28,7 @@ const KNOWN: [Known; 104] = [
     known(
         InjectedBug::In(Bug::ShortestWalWins),
         Kind::ZoneWals,
-        0,
+        1,
         "[12] n# promised",
     ),
     known(
