@@ -15,8 +15,8 @@ use smallvec::SmallVec;
 use crate::io::direct_io::{aligned, is_direct};
 use crate::io::priority::LOG_WRITES;
 
-/// Requests in one batch: one for each zone.
-const BATCH_MAX: usize = aurora_control::placement::ZONES;
+/// Requests in one batch: one for each WAL of a device.
+const BATCH_MAX: usize = 4;
 const IOCB_CMD_PWRITE: u16 = 1;
 
 /// Contexts that no thread is using. Destroying one takes milliseconds, so they live as long as the process.

@@ -2,7 +2,8 @@
 //!
 //! ```text
 //!   zone-log:az1/log = 0,1        the WAL of one zone's nodes on the cluster directory's device
-//!   log:log = 0,1,2,3,4,5         the one WAL of that device, with `wal="shared"` or nodes of only one zone
+//!   zone-log:az1/log_b = 1        a zone's second WAL, where that device has fewer than three zones
+//!   log:log = 0,1,2,3,4,5         the one WAL of that device, with `wal="shared"` or only one node
 //!   log:<node>/log = 3            the WAL of a node on another device
 //!   also:<directory> = 6,7        further nodes of a WAL, which have no block of their own in its stripes
 //! ```
@@ -158,25 +159,37 @@ fn home_settings(
             }
         }
     };
-    if mode == WalMode::Shared || zones.len() < 2 {
+    if mode == WalMode::Shared || at_home.len() < 2 {
         add(LOG_KEY, LOG_DIR, at_home, ZONES * COPIES_PER_ZONE);
+        return settings;
+    }
+    // After the loss of a zone, a WAL still needs another on its device to show that its end was zeroed.
+    let suffixes: &[&str] = if zones.len() < ZONES {
+        &["", "_b"]
     } else {
-        for (number, nodes) in (1..).zip(zones.values()) {
-            let path = beside_nodes(nodes[0], all);
-            let path = path.unwrap_or_else(|| Path::new(LOG_DIR).join(format!("zone{number}")));
+        &[""]
+    };
+    for (number, nodes) in (1..).zip(zones.values()) {
+        for (nodes, suffix) in nodes
+            .chunks(nodes.len().div_ceil(suffixes.len()))
+            .zip(suffixes)
+        {
+            let path = beside_nodes(nodes[0], all, &format!("{LOG_DIR}{suffix}"));
+            let path =
+                path.unwrap_or_else(|| Path::new(LOG_DIR).join(format!("zone{number}{suffix}")));
             add(ZONE_KEY, &path.to_string_lossy(), nodes, COPIES_PER_ZONE);
         }
     }
     settings
 }
 
-/// `az1/log` for `az1/node1`, if that directory belongs to the node's zone alone. The WAL is then lost and moved with its zone.
-fn beside_nodes(node: &NodeInfo, all: &[NodeInfo]) -> Option<PathBuf> {
+/// `az1/<name>` for `az1/node1`, if that directory belongs to the node's zone alone. The WAL is then lost and moved with its zone.
+fn beside_nodes(node: &NodeInfo, all: &[NodeInfo], name: &str) -> Option<PathBuf> {
     let parts: Vec<Component<'_>> = Path::new(&node.path).components().collect();
     let [Component::Normal(zone), Component::Normal(_)] = parts[..] else {
         return None;
     };
-    let wal = Path::new(zone).join(LOG_DIR);
+    let wal = Path::new(zone).join(name);
     let is_in_the_way = |other: &NodeInfo| {
         let path = Path::new(&other.path);
         path.starts_with(&wal) || other.az != node.az && path.starts_with(zone)

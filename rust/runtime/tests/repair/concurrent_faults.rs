@@ -143,6 +143,7 @@ fn a_batch_on_its_way_reaches_the_nodes_that_were_made_anew_meanwhile() {
     let fifth = moody(fourth.clone(), fifth);
     let quick = OpenOptions {
         rebuild_after: Duration::ZERO,
+        wal: Some(aurora_runtime::WalMode::Shared),
         ..options(&dir.0, &shm.0)
     };
     let cluster = Cluster::open_on(quick, fifth.clone()).unwrap();
@@ -190,6 +191,7 @@ fn nothing_is_set_aside_while_the_log_cannot_say_that_a_node_begins() {
     let open = || {
         let quick = OpenOptions {
             rebuild_after: Duration::ZERO,
+            wal: Some(aurora_runtime::WalMode::Shared),
             ..options(&dir.0, &shm.0)
         };
         Cluster::open_on(quick, disk.clone()).unwrap()

@@ -65,7 +65,8 @@ fn commits_and_reopens_over_two_devices() {
         }
     }
     let log = |path: PathBuf| assert!(path.is_dir(), "{}", path.display());
-    log(dir.0.join("log"));
+    log(dir.0.join("az1/log"));
+    log(dir.0.join("az1/log_b"));
     log(shm.0.join("az3/node5/log"));
 }
 
