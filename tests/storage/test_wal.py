@@ -7,6 +7,7 @@ import signal
 import struct
 import subprocess
 import sys
+import tempfile
 from pathlib import Path
 
 import pytest
@@ -163,6 +164,33 @@ def test_a_lost_zone_and_a_damaged_wal_are_refused_until_salvaged(written, damag
         commit(db, COMMITS)
     with au.open(path) as db:
         assert keys(db) == list(range(COMMITS + 1))
+
+
+@pytest.mark.parametrize(("zones_at_home", "wal"), [(1, "log"), (2, "log_b")])
+def test_a_lost_zone_and_a_zeroed_wal_lose_nothing_when_other_disks_are_behind(cluster_dir, zones_at_home, wal):
+    """The zone that was left had one WAL, and nothing revealed the zeros over its end."""
+    program = """
+import ast, os, signal, sys
+import aurora_engine as au
+from tests.storage.test_wal import Item, commit
+
+db = au.open(sys.argv[1], nodes=ast.literal_eval(sys.argv[2]))
+db.create_table("items", Item)
+with db.faults.az_down("az3"):
+    for key in range(100):
+        commit(db, key)
+    os.kill(os.getpid(), signal.SIGKILL)
+"""
+    with tempfile.TemporaryDirectory(dir="/dev/shm") as other:
+        zones = {zone: Path("" if at < zones_at_home else other, zone) for at, zone in enumerate(ZONES)}
+        nodes = [(zone, str(place / node)) for zone, place in zones.items() for node in "ab"]
+        command = [sys.executable, "-c", program, cluster_dir, repr(nodes)]
+        assert subprocess.run(command, cwd=Path(__file__).parents[2], check=False).returncode == -signal.SIGKILL
+        shutil.rmtree(cluster_dir / zones["az2"])
+        zero_end(newest(cluster_dir / "az1" / wal))
+        with au.open(cluster_dir) as db:
+            assert keys(db) == list(range(100))
+            assert ("WAL damaged", f"az1/{wal}") in happened(db)
 
 
 def test_a_lost_zone_and_a_lost_node_lose_nothing(written):

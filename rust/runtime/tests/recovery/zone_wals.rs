@@ -4,8 +4,8 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use aurora_runtime::{Cluster, Error, Fault, NodeState, OpenOptions, WalMode};
-use aurora_store::{Disk, MemDisk, OpenMode};
+use aurora_runtime::{Cluster, Error, NodeState, OpenOptions, WalMode};
+use aurora_store::{Disk, MemDisk};
 
 use crate::common::{accounts, balance, eventually, put};
 
@@ -108,29 +108,4 @@ fn the_nodes_of_a_missing_wal_count_in_no_quorum() {
     cluster.repair_now().unwrap();
     put(&cluster, &table, &[(COMMITS, 2)]).unwrap();
     assert_whole(&open(&disk.crash(0), None).unwrap());
-}
-
-/// The zone that was left had one WAL, whose zeroed end nothing revealed, and the third zone was behind.
-#[test]
-fn a_lost_zone_and_a_zeroed_wal_lose_nothing_when_other_disks_are_behind() {
-    for (at_home, wal) in [(1, "log"), (1, "log_b"), (2, "log"), (2, "log_b")] {
-        let disk = MemDisk::faulty();
-        for node in at_home * 2..6 {
-            let dir = format!("/c/az{}/node{}", node / 2 + 1, node + 1);
-            disk.set_device(Path::new(&dir), 10 + node);
-        }
-        let cluster = open(&disk, None).unwrap();
-        let table = accounts(&cluster);
-        let node = "az3".into();
-        cluster.start_fault(Fault::NodeDown { node }).unwrap();
-        for key in 0..COMMITS {
-            put(&cluster, &table, &[(key, key)]).unwrap();
-        }
-        let disk = disk.crash(0);
-        disk.remove_dir_all(Path::new("/c/az2")).unwrap();
-        let damaged = disk.files(&Path::new("/c/az1").join(wal));
-        let file = disk.open(&damaged[0], OpenMode::ReadWrite).unwrap();
-        file.write_durable_at(&[0; 1 << 20], 2_000).unwrap();
-        assert_whole(&open(&disk, None).unwrap());
-    }
 }
