@@ -55,6 +55,8 @@ pub(super) struct BaseJob {
     entry: BaseEntry,
     thread: JoinHandle<Result<BTreeMap<String, ObjectEntry>, StepError>>,
     stop: Arc<AtomicBool>,
+    /// Set before the thread wakes the uploader, which may look before the thread has exited.
+    is_done: Arc<AtomicBool>,
 }
 
 impl BaseJob {
@@ -85,7 +87,7 @@ impl Uploader<'_> {
         if self
             .base
             .as_ref()
-            .is_some_and(|base| base.thread.is_finished())
+            .is_some_and(|base| base.is_done.load(Ordering::Acquire) || base.thread.is_finished())
         {
             self.end_base(next)?;
         }
@@ -227,10 +229,13 @@ impl Uploader<'_> {
             bytes_per_s: self.options.bytes_per_s(),
             source: source.clone(),
         };
+        let is_done = Arc::new(AtomicBool::new(false));
+        let ended = is_done.clone();
         let run = move || {
             // It compresses for minutes, and commits want the same cores. A system that refuses leaves it as it is.
             let _ = rustix::process::nice(NICE);
             let done = upload.all(items, &source.state().uploaded);
+            ended.store(true, Ordering::Release);
             source.state().wake();
             done
         };
@@ -242,6 +247,7 @@ impl Uploader<'_> {
             entry,
             thread,
             stop,
+            is_done,
         })
     }
 }
