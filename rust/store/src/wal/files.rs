@@ -225,6 +225,10 @@ impl LogFiles {
         while file.filled() < upto.min(self.file_bytes) {
             // For one step at a time: an append may wait for it.
             let _filling = file.filled.filling.lock();
+            // Zeros would restore the length of a truncated file, and hide the damage.
+            if !file.path.ends_with(GROWING) {
+                self.check_length(file, 1)?;
+            }
             let at = file.filled();
             let step = FILL_BYTES.min(self.file_bytes.saturating_sub(at));
             let fill = || {
