@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from aurora_engine.verifier.catalogue import Index, Table
-from aurora_engine.verifier.damage import within
+from aurora_engine.verifier.damage import check, within
 from aurora_engine.verifier.schema import sources
 from aurora_engine.verifier.tree import long_value, walk
 from aurora_engine.verifier.types import Cell, Overflow, widen
@@ -30,6 +30,9 @@ def batches(volume: Volume, table: Table | Index) -> Iterator[Batch]:
             else:
                 batch.append(leaf.columns[source.column])
         for column, kind in zip(batch, table.schema.columns, strict=True):
+            # A leaf may be older than the column's NOT NULL, so its layout does not prove it.
+            with within(f"table {table.name}"):
+                check(kind.nullable or None not in column, f"column {kind}", "a null")
             if kind.type.width is None:
                 _fetch(volume, table.id, column)
         yield batch

@@ -120,9 +120,8 @@ def sources(schema: Schema, stored: list[tuple[int, DataType, bool]]) -> list[So
             check(initial is not None or column.nullable, f"column {column}, or a value for it", "neither")
             found.append(Source(None, column.type, column.type, initial))
             continue
-        _, have, nullable = stored[place]
+        _, have, _ = stored[place]
         if have != column.type and not widens(have, column.type):
             raise damaged(f"column {column}, or a narrower type", have)
-        check(column.nullable or not nullable, f"column {column}", "a nullable column")
         found.append(Source(place, have, column.type))
     return found
