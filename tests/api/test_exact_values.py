@@ -62,6 +62,14 @@ def test_nanoseconds_are_refused_in_rows_keys_and_filters(db, kind):
     assert (row.at, row.n) == (NOON.replace(microsecond=1), 1)
 
 
+@pytest.mark.parametrize(("text", "scale"), [("0.0000000", 7), ("0.00000010", 8), ("1.50", 2), ("1E+2", 0)])
+def test_a_decimal_constant_keeps_the_scale_that_it_is_written_with(text, scale):
+    with au.open(memory=True) as db:
+        db.load("numbers", {"id": [1]}, key="id")
+        total = db.scan("numbers").agg(total=(au.col("id") * Decimal(text)).sum()).to_arrow()
+    assert total.schema.field("total").type.scale == scale
+
+
 def test_nanoseconds_are_refused_in_an_aware_timestamp(db):
     berlin = pd.Timestamp("2024-05-01 14:00", tz="Europe/Berlin")
     assert stored(db, instant=berlin).instant == NOON.replace(tzinfo=dt.UTC)

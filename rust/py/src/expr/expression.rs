@@ -867,11 +867,13 @@ fn duration(object: &Bound<'_, PyAny>) -> PyResult<Literal> {
 fn exact(object: &Bound<'_, PyAny>) -> PyResult<Literal> {
     let text = object.str()?;
     let text = text.to_str()?;
-    let written = text.split_once('.').map_or(0, |(_, digits)| digits.len());
-    let least = match text.contains('E') {
-        true => 0,
-        false => u8::try_from(written).unwrap_or(u8::MAX),
-    };
+    // Python prints `Decimal("0.0000000")` as 0E-7.
+    let (mantissa, exponent) = text.split_once('E').unwrap_or((text, "0"));
+    let places = mantissa
+        .split_once('.')
+        .map_or(0, |(_, digits)| digits.len());
+    let written = (places as i64).saturating_sub(exponent.parse().unwrap_or(0));
+    let least = written.clamp(0, POW10_MAX.into()) as u8;
     // Where the zeros at its end are too many, fewer hold it too.
     let found = (least..=POW10_MAX)
         .chain((0..least).rev())
