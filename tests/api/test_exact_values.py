@@ -62,7 +62,7 @@ def test_nanoseconds_are_refused_in_rows_keys_and_filters(db, kind):
     assert (row.at, row.n) == (NOON.replace(microsecond=1), 1)
 
 
-@pytest.mark.parametrize(("text", "scale"), [("0.0000000", 7), ("0.00000010", 8), ("1.50", 2), ("1E+2", 0)])
+@pytest.mark.parametrize(("text", "scale"), [("0.0000000", 7), ("0.00000010", 8), ("1.50", 2), ("1.25E+1", 1)])
 def test_a_decimal_constant_keeps_the_scale_that_it_is_written_with(text, scale):
     with au.open(memory=True) as db:
         db.load("numbers", {"id": [1]}, key="id")
