@@ -268,6 +268,11 @@ impl Node {
         (states, copies.iter().filter_map(Copy::unsettled).min())
     }
 
+    /// The current acknowledgement of each copy.
+    pub(crate) fn acks(&self) -> Vec<Ack> {
+        self.copies.lock().iter().map(Copy::ack).collect()
+    }
+
     /// Runs `f` on the copies, for opening, repair and status.
     pub(crate) fn with_copies<T>(&self, f: impl FnOnce(&mut Copies) -> T) -> T {
         f(&mut self.copies.lock())

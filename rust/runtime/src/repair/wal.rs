@@ -5,7 +5,6 @@ use std::path::PathBuf;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
-use aurora_proto::Copy;
 use parking_lot::Mutex;
 
 use crate::error::Error;
@@ -73,8 +72,7 @@ impl Repair {
         drop(io);
         self.volume.update_wal_faults(device);
         for node in faulty.iter().filter_map(|id| self.volume.node(id)) {
-            let acks: Vec<_> = node.with_copies(|copies| copies.iter().map(Copy::ack).collect());
-            for ack in acks {
+            for ack in node.acks() {
                 self.volume.acknowledge_one(&node, ack);
             }
         }

@@ -339,12 +339,7 @@ impl EmbeddedVolume {
 /// The first acknowledgements of a writer: what every copy has, so that reads find their copies.
 pub(crate) fn first_acks(writer: &mut Writer, nodes: &[Arc<Node>]) {
     for node in nodes.iter().filter(|node| node.counts()) {
-        for ack in node.with_copies(|copies| {
-            copies
-                .iter()
-                .map(aurora_proto::Copy::ack)
-                .collect::<Vec<_>>()
-        }) {
+        for ack in node.acks() {
             writer.on_ack(
                 ack.node,
                 &Ack {

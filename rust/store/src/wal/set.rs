@@ -81,8 +81,8 @@ pub(super) enum Member {
 /// One append or repair at a time; `used_bytes`, `position`, `trim` and `prepare` never wait for one.
 #[derive(Debug)]
 pub struct WalSet {
-    pub(super) layout: WalLayout,
-    pub(super) members: RwLock<Vec<Member>>,
+    layout: WalLayout,
+    members: RwLock<Vec<Member>>,
     end: Mutex<Position>,
     /// Held for a whole append or repair.
     writing: Mutex<()>,
