@@ -14,7 +14,7 @@
 
 Format 2 has places that are out, format 3 the setting ``tails``: ids of nodes that keep no pages. Format 4 is that of a
 volume with the setting ``spread``, whose nodes have some groups each. The setting ``log:<directory>`` lists the nodes
-whose blocks a hot log has, ``also:<directory>`` others whose log it is too. Format 5 has
+whose blocks a WAL has, ``also:<directory>`` others whose log it is too. Format 5 has
 ``zone-log:<directory>`` in the place of ``log:log``: one WAL for each zone, all with the same records.
 
 It lies in seven places, the cluster's directory and those of the first two nodes of each zone, as ``manifest-`` and 20

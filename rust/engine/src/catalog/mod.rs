@@ -666,7 +666,7 @@ impl Edit<'_> {
         self.free_values(outside, chains)
     }
 
-    /// Writes the rows of `tables` anew, in this order.
+    /// Rewrites the catalog entries of `tables`, in this order.
     pub(crate) fn replace_entries<'t>(
         &mut self,
         tables: impl IntoIterator<Item = &'t Arc<Table>>,
