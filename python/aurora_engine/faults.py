@@ -24,6 +24,7 @@ from types import TracebackType
 from typing import ClassVar, Literal, Self
 
 from aurora_engine import _engine
+from aurora_engine._util.text import plural
 from aurora_engine.exceptions import AuroraError, ClusterClosed, ForkedProcess, InvalidOption
 
 SECONDS_MAX = threading.TIMEOUT_MAX
@@ -466,7 +467,7 @@ class Schedule:
 
     def __repr__(self) -> str:
         names = ", ".join(step.kind for step in self._steps)
-        return f"<Schedule of {names}, seed {self._seed}: {len(self.done)} faults so far>"
+        return f"<Schedule of {names}, seed {self._seed}: {plural(len(self.done), 'fault')} so far>"
 
     def _draw(self) -> Iterator[Step]:
         dice = random.Random(self._seed)

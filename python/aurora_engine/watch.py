@@ -71,7 +71,7 @@ def _head(view: dict[str, Any]) -> Text:
 def _copies(view: dict[str, Any]) -> str:
     """How many healthy copies the groups have."""
     copies = ", ".join(f"{healthy} in {groups:,}" for healthy, groups in view["copies"].items())
-    return f"healthy copies: {copies} of {sum(view['copies'].values()):,} protection groups"
+    return f"healthy copies: {copies} of {plural(sum(view['copies'].values()), 'protection group')}"
 
 
 def _table(*columns: Column | str) -> Table:

@@ -274,7 +274,7 @@ def test_explain_says_where_and_why(db: au.Cluster, orders: au.Table[Order]) -> 
         return rows.group_by("status").agg(n=au.count())
 
     text = query("force").explain()
-    assert "Using parallel query (2 columns, 1 filters, 0 exprs; 0 extra)" in text
+    assert "Using parallel query (2 columns, 1 filter, 0 exprs; 0 extra)" in text
     assert "filter: (id < 100)" in text
     assert "group by: status" in text
     analyzed = query("force").explain(analyze=True)

@@ -70,7 +70,7 @@ def test_the_view_shows_what_is_repaired(cluster_dir: Path) -> None:
         counters = db.create_table("counters", Counter)
         db.insert_many(counters, [Counter(n, n) for n in range(1000)])
         before = drawn(cluster_dir, looks=3)
-        assert "healthy copies: 6 in 1 of 1 protection groups" in before
+        assert "healthy copies: 6 in 1 of 1 protection group" in before
         assert "instance-2" in before
         shutil.rmtree(cluster_dir / "az2" / "node3")
         assert eventually(lambda: "node lost" in drawn(cluster_dir))
@@ -141,7 +141,7 @@ def test_watching_ends_after_its_looks(cluster_dir: Path) -> None:
     with au.open(cluster_dir, detection=dt.timedelta(milliseconds=50)):
         done = status(str(cluster_dir), "--watch", "--looks", "2", "--interval", "0.01")
     assert done.returncode == 0, done.stderr
-    assert "healthy copies: 6 in 1 of 1 protection groups" in done.stdout
+    assert "healthy copies: 6 in 1 of 1 protection group" in done.stdout
 
 
 @pytest.mark.filterwarnings("ignore:This process .* is multi-threaded:DeprecationWarning")

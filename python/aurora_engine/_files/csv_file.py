@@ -13,6 +13,7 @@ from aurora_engine._files.errors import bad_file, shown
 from aurora_engine._files.fields import Block, TextFile
 from aurora_engine._files.options import FileOptions
 from aurora_engine._files.paths import File
+from aurora_engine._util.text import plural
 from aurora_engine.exceptions import StreamFailed
 
 RECORD_BYTES_MAX = 256 << 20
@@ -117,8 +118,8 @@ class CsvFile(TextFile):
             f"quote='\"' if they are one field, or {no_quotes}",
             "too long": f"the row is longer than {RECORD_BYTES_MAX >> 20} MiB; close the quote that opens in it, or "
             f"pass {no_quotes}",
-            "width": f"expected {len(self.columns)} fields, got {count}; correct the line, or pass delimiter= if the "
-            f"fields are not separated by {self.delimiter!r}",
+            "width": f"expected {plural(len(self.columns), 'field')}, got {count}; correct the line, or pass "
+            f"delimiter= if the fields are not separated by {self.delimiter!r}",
         }[flaw]
         column = self.columns[index] if index is not None and index < len(self.columns) else None
         return bad_file(self.path, fault, line, column, row=row, option="delimiter" if flaw == "width" else "quote")

@@ -7,6 +7,7 @@ from typing import Any
 
 from aurora_engine._files.libraries import library, library_of
 from aurora_engine._query.load_times import check_times
+from aurora_engine._util.text import plural
 from aurora_engine.exceptions import StreamFailed
 
 
@@ -34,7 +35,7 @@ def arrow_table(data: Any) -> Any:
             check_times(name, data[name], columns[name].type)
         first = next(iter(columns))
         if len(columns[name]) != len(columns[first]):
-            expected, got = f'{len(columns[first])} values as in "{first}"', str(len(columns[name]))
+            expected, got = f'{plural(len(columns[first]), "value")} as in "{first}"', str(len(columns[name]))
             message = f'column "{name}": expected {expected}, got {got}; nothing was loaded'
             raise StreamFailed(message, column=name, expected=expected, got=got)
     return arrow.table(columns)

@@ -444,7 +444,7 @@ pub enum EngineError {
         index: String,
     },
     /// A change names a column that is not there.
-    #[error("table {table:?} has no column at position {got}: it has {columns} columns")]
+    #[error("table {table:?} has no column at position {got} (column count: {columns})")]
     UnknownColumn {
         /// The table.
         table: String,

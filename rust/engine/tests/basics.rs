@@ -109,7 +109,7 @@ fn bad_calls_get_errors_that_say_what_is_wrong() {
         failed(text),
         "table \"people\": column \"id\": expected int64 (-9223372036854775808 to 9223372036854775807), got text of 1 bytes"
     );
-    assert!(failed(vec![Value::Int(1)]).contains("expected a row of 3 values, got 1"));
+    assert!(failed(vec![Value::Int(1)]).contains("values in a row: expected 3, got 1"));
     let error = db
         .run(|engine| engine.update(&mut txn, &table, &key(1), vec![(0, Value::Int(2))]))
         .unwrap_err();
@@ -125,7 +125,7 @@ fn bad_calls_get_errors_that_say_what_is_wrong() {
     assert!(
         error
             .to_string()
-            .contains("has no column at position 7: it has 3 columns"),
+            .contains("has no column at position 7 (column count: 3)"),
         "{error}"
     );
     let mut reader = db.run(|engine| engine.begin(RO)).unwrap();

@@ -112,7 +112,7 @@ pub enum SchemaError {
     NoKey,
     /// A key that names a column which is not there, or one twice.
     #[error(
-        "key part {part}: column position {column} is repeated or out of range (the table has {columns} columns)"
+        "key part {part}: column position {column} is repeated or out of range (column count: {columns})"
     )]
     BadKey {
         /// Index of the key part.
@@ -138,7 +138,7 @@ pub enum SchemaError {
 #[derive(Clone, PartialEq, Eq, Debug, Error)]
 pub enum ValueError {
     /// The row has another number of values than the schema has columns.
-    #[error("expected a row of {expected} values, got {got}")]
+    #[error("wrong number of values in a row: expected {expected}, got {got}")]
     Count {
         /// Columns of the schema.
         expected: usize,

@@ -158,7 +158,7 @@ fn rows_are_checked() {
     assert!(with(3, Value::Time(TIME_US_END)).contains("below 24 hours"));
     assert!(with(3, Value::Time(-1)).contains("below 24 hours"));
     let short = schema.check_row(&good[1..]).unwrap_err().to_string();
-    assert_eq!(short, "expected a row of 4 values, got 3");
+    assert_eq!(short, "wrong number of values in a row: expected 4, got 3");
 }
 
 proptest! {

@@ -103,7 +103,7 @@ pub enum Error {
     /// Bytes on disk are not what was written, on every copy that could be asked.
     #[error("corrupt: {detail}")]
     Corrupt {
-        /// File, offset, expected and got, for each copy tried.
+        /// The file, the offset and the fault, for each copy tried.
         detail: String,
     },
     /// A newer epoch owns the volume; this handle can never write again.

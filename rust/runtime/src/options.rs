@@ -11,6 +11,7 @@ use crate::error::Error;
 use crate::meta::layout::NodePlacement;
 use crate::meta::placement::ALL_HOLD;
 use crate::meta::wal_layout::WalMode;
+use crate::util::text::plural;
 
 /// The longest window, as in Aurora [UG].
 pub const WINDOW_MAX: Duration = Duration::from_secs(72 * 3600);
@@ -267,7 +268,7 @@ impl OpenOptions {
         if !(ALL_HOLD..=NODES_MAX).contains(&nodes.len()) || zones.len() != ZONES || few.is_some() {
             let got = match few {
                 Some(az) if nodes.len() >= ALL_HOLD => format!("{} in {az}", count_in(az)),
-                _ => format!("{} in {} zones", nodes.len(), zones.len()),
+                _ => format!("{} in {}", nodes.len(), plural(zones.len(), "zone")),
             };
             let accepts = format!(
                 "{ALL_HOLD} to {NODES_MAX} placements, at least two in each of {ZONES} zones"

@@ -308,7 +308,7 @@ fn foreign_rows_are_refused() {
     let error = BatchBuilder::new(&schema, Some(&[2]), 10).err().unwrap();
     assert_eq!(
         error.to_string(),
-        "there is no column at position 2: the table has 2 columns"
+        "there is no column at position 2 (column count: 2)"
     );
 }
 

@@ -38,7 +38,7 @@ pub enum LogError {
         reason: String,
     },
     /// Bytes in the middle of the log are damaged in every copy.
-    #[error("{path}: corrupt at byte {offset}: expected {expected}, got {got}")]
+    #[error("{path}: the WAL is corrupt at byte {offset}: expected {expected}, got {got}")]
     Damaged {
         /// The file.
         path: PathBuf,
@@ -66,7 +66,7 @@ pub enum LogError {
         path: PathBuf,
     },
     /// The WAL ends before a write that it is known to have had.
-    #[error("{path}: the WAL ends early: expected {expected} writes, got {got}")]
+    #[error("{path}: the WAL ends early: its last write is number {got}, not {expected}")]
     Short {
         /// The WAL's directory.
         path: PathBuf,
@@ -131,16 +131,14 @@ pub struct NotHere {
 #[derive(Debug, thiserror::Error)]
 pub enum StoreError {
     /// Bytes on disk are not what was written. The caller reads another copy and has this one repaired.
-    #[error("{path}: corrupt at byte {offset}: expected {expected}, got {got}")]
+    #[error("{path}: corrupt at byte {offset}: {fault}")]
     Corrupt {
         /// The file.
         path: PathBuf,
         /// Where in the file.
         offset: u64,
-        /// What should be there.
-        expected: String,
-        /// What is there.
-        got: String,
+        /// What is wrong there.
+        fault: String,
     },
     /// Records of a page are missing here: the caller reads another copy and has this one repaired.
     #[error(
@@ -191,7 +189,9 @@ pub enum StoreError {
         blob: BlobId,
     },
     /// The directory is not this node's, or not a node's at all.
-    #[error("{path}: wrong node directory: expected {expected}, got {got}")]
+    #[error(
+        "{path}: wrong node directory: expected {expected}, got {got}; put the right directory back"
+    )]
     Identity {
         /// The file.
         path: PathBuf,
@@ -321,17 +321,11 @@ impl StoreError {
         matches!(self, StoreError::Away { .. })
     }
 
-    pub(crate) fn corrupt(
-        path: &Path,
-        offset: u64,
-        expected: impl ToString,
-        got: impl ToString,
-    ) -> StoreError {
+    pub(crate) fn corrupt(path: &Path, offset: u64, fault: impl ToString) -> StoreError {
         StoreError::Corrupt {
             path: path.to_path_buf(),
             offset,
-            expected: expected.to_string(),
-            got: got.to_string(),
+            fault: fault.to_string(),
         }
     }
 

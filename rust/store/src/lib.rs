@@ -28,7 +28,7 @@
 //! | `backup` | export for a backup, and import from one |
 //!
 //! No clock, threads or randomness: the shell calls, with a budget of bytes where work could be long. Bytes from disk are
-//! never trusted: what fails its checksum is an error that says the file, the place, expected and got [7], and the shell
+//! never trusted: what fails its checksum is an error that names the file, the place and the fault [7], and the shell
 //! reads another copy. `docs/design/storage-node.md` is the long form.
 
 pub mod atomic_file;

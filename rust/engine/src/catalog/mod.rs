@@ -573,7 +573,7 @@ fn index_difference(table: &Table, spec: &TableSpec) -> Option<String> {
 fn schema_difference(have: &Schema, want: &Schema) -> Option<String> {
     if have.columns().len() != want.columns().len() {
         return Some(format!(
-            "it has {} columns, not {}",
+            "its number of columns is {}, not {}",
             have.columns().len(),
             want.columns().len()
         ));

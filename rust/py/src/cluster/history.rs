@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use aurora_runtime::{Backtracked, SnapshotInfo};
+use aurora_runtime::{Backtracked, SnapshotInfo, plural};
 use pyo3::prelude::*;
 use pyo3::types::PyDict;
 
@@ -72,7 +72,7 @@ pub fn window<'py>(py: Python<'py>, db: &Db) -> PyResult<Bound<'py, PyDict>> {
 
 /// Sets how far back there shall be.
 pub fn set_window(py: Python<'_>, db: &Db, seconds: f64) -> PyResult<()> {
-    let hours = || format!("{} hours", seconds / 3600.0);
+    let hours = || plural(seconds / 3600.0, "hour");
     let window = Duration::try_from_secs_f64(seconds)
         .map_err(|_| invalid_option(py, "window", "0 to 72 hours", &hours()))?;
     db.detached(py, |cluster| cluster.set_backtrack_window(window))

@@ -3,7 +3,7 @@
 use aurora_engine::{EngineError, LockName, WaitsFor};
 use aurora_page::{DataType, EvolveError, KEY_BYTES_MAX, KeyError, Lsn, ValueError};
 use aurora_proto::Refused;
-use aurora_runtime::Error;
+use aurora_runtime::{Error, plural};
 use aurora_scan::{FromArrowError, VALUE_BYTES_MAX};
 use pyo3::exceptions::PyKeyboardInterrupt;
 use pyo3::prelude::*;
@@ -237,7 +237,7 @@ fn raise_value(py: Python<'_>, message: &str, error: &ValueError) -> PyErr {
         (py, message, error)
         classes {
             ValueError::Count { expected, got } =>
-                TypeMismatch { expected: format!("{expected} values"), got: got.to_string() },
+                TypeMismatch { expected: plural(expected, "value"), got: got.to_string() },
             ValueError::Null { column, expected } => NullViolation { column, expected, got: "null" },
             ValueError::Mismatch { column, expected, got } => ValueOutOfRange { column, expected, got },
         }
@@ -280,7 +280,7 @@ pub fn raise_key(py: Python<'_>, message: &str, error: &KeyError) -> PyErr {
             KeyError::TooLong { got } => KeyTooLong { limit: KEY_BYTES_MAX, got: got.to_string() },
             KeyError::Overflow { column, .. } => KeyTooLong { column, limit: KEY_BYTES_MAX },
             KeyError::Count { expected, got } =>
-                TypeMismatch { expected: format!("at most {expected} key values"), got: got.to_string() },
+                TypeMismatch { expected: format!("at most {}", plural(expected, "key value")), got: got.to_string() },
             KeyError::Encoding { .. } => Corrupt {},
         }
     }

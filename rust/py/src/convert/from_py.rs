@@ -3,6 +3,7 @@
 use aurora_page::{
     Column, DataType, KEY_BYTES_MAX, KeyBuf, TIMESTAMP_US, Value, ValueRef, encode_part,
 };
+use aurora_runtime::plural;
 use aurora_scan::VALUE_BYTES_MAX;
 use aurora_scan::decimal::{DecimalError, parse_decimal};
 use pyo3::exceptions::{PyRecursionError, PyValueError};
@@ -249,9 +250,14 @@ fn decimal(column: &Column, object: &Bound<'_, PyAny>, precision: u8, scale: u8)
     parse_decimal(text.to_str()?, precision, scale).map_err(|error| {
         let expected = match error {
             DecimalError::NotFinite => "a finite Decimal".to_owned(),
-            DecimalError::Scale => format!("a Decimal of at most {scale} decimal places"),
+            DecimalError::Scale => {
+                format!("a Decimal of at most {}", plural(scale, "decimal place"))
+            }
             DecimalError::Precision => {
-                format!("a Decimal of at most {} integer digits", precision - scale)
+                format!(
+                    "a Decimal of at most {}",
+                    plural(precision - scale, "integer digit")
+                )
             }
         };
         out_of_range(column, object, &expected)

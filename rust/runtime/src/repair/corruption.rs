@@ -381,8 +381,7 @@ impl Repair {
         let refused = damage.map(|damage| StoreError::Corrupt {
             path: damage.path,
             offset: damage.offset,
-            expected: "intact log records".into(),
-            got: "corrupt data".into(),
+            fault: "log records are damaged".into(),
         });
         self.drop_if_unrepairable(node, refused);
     }

@@ -117,7 +117,10 @@ impl Fetcher {
             .iter()
             .map(|(node, error)| format!("{node}: {error}"))
             .collect();
-        Error::corrupt(format!("page {page} at {at}: {}", tried.join("; ")))
+        Error::corrupt(format!(
+            "no copy of page {page} is readable at LSN {at} ({}); bring back any missing nodes, or restore a backup",
+            tried.join("; ")
+        ))
     }
 
     /// Has damaged pages be there for the next call of [`Fetcher::take_damaged`].

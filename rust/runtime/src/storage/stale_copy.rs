@@ -20,6 +20,7 @@ use crate::io::readonly_disk::ReadOnlyDisk;
 use crate::meta::{layout, wal_layout};
 use crate::storage::Storage;
 use crate::storage::site::Site;
+use crate::util::text::plural;
 use crate::volume::log_device::Device;
 
 const HOME_KEY: &str = "home";
@@ -39,7 +40,12 @@ impl Mark {
 
 impl fmt::Display for Mark {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} writes up to epoch {}", self.groups, self.epoch)
+        write!(
+            f,
+            "{} up to epoch {}",
+            plural(self.groups, "write"),
+            self.epoch
+        )
     }
 }
 

@@ -23,7 +23,7 @@ const VAR_BYTES_MAX: usize = 1 << 30;
 #[derive(Debug, Error)]
 pub enum ToArrowError {
     /// A projection names a column that is not there.
-    #[error("there is no column at position {got}: the table has {columns} columns")]
+    #[error("there is no column at position {got} (column count: {columns})")]
     NoSuchColumn {
         /// Columns of the table.
         columns: usize,

@@ -108,10 +108,10 @@ impl Query {
             Some(why) => writeln!(out, "  Not using parallel query: {why}"),
             None => writeln!(
                 out,
-                "  Using parallel query ({} columns, {} filters, {} exprs; {} extra): {}",
-                prepared.job.plan().columns().len(),
-                self.filter.len() + prepared.joins.len(),
-                self.expressions(),
+                "  Using parallel query ({}, {}, {}; {} extra): {}",
+                plural(prepared.job.plan().columns().len(), "column"),
+                plural(self.filter.len() + prepared.joins.len(), "filter"),
+                plural(self.expressions(), "expr"),
                 self.extra(),
                 match choice.mode {
                     PqMode::Force => "parallel_query is \"force\"",

@@ -209,7 +209,7 @@ impl Scan {
         self.check_ungrouped("join")?;
         if on.left.is_empty() || on.left.len() != on.right.len() {
             let expected = "the same number of key columns on both sides, at least one";
-            let got = format!("{} and {} columns", on.left.len(), on.right.len());
+            let got = format!("{} and {}", on.left.len(), plural(on.right.len(), "column"));
             return Err(Error::invalid("join", expected, got));
         }
         Ok(())
@@ -381,7 +381,11 @@ impl Join {
                 false => "an exact set",
             };
             let (count, bytes) = (keys.len(), keys.pushed_bytes());
-            text += &format!(": {count} keys as {form} of {bytes} bytes");
+            text += &format!(
+                ": {} as {form} of {}",
+                plural(count, "key"),
+                plural(bytes, "byte")
+            );
         }
         text
     }

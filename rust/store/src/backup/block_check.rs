@@ -97,13 +97,18 @@ impl BlockCheck {
     /// As [`BlockCheck::pass`].
     pub fn finish(self) -> Result<(), StoreError> {
         if !matches!(self.part, Part::Back) || self.at != self.len {
-            let expected = format!("{} bytes of whole blocks", self.len);
-            return Err(self.corrupt(0, expected, format!("the end after {}", self.at)));
+            let fault = format!(
+                "the file is incomplete: expected {} bytes of whole blocks, got {}",
+                self.len, self.at
+            );
+            return Err(self.corrupt(0, fault));
         }
         let behind = self.held.len();
         match self.kind {
             SealedKind::Blob if behind == 0 => Ok(()),
-            SealedKind::Blob => Err(self.corrupt(0, "no bytes after the table", behind)),
+            SealedKind::Blob => {
+                Err(self.corrupt(0, "the file has extra bytes after its page table"))
+            }
             SealedKind::Layer => {
                 let content = behind.saturating_sub(8);
                 let (content, end) = self.held.split_at(content);
@@ -111,7 +116,7 @@ impl BlockCheck {
                 let sound = end.len() == 8 && [u32_at(end, 0), u32_at(end, 4)] == expected;
                 match sound {
                     true => Ok(()),
-                    false => Err(self.corrupt(0, "a valid footer at the end", "an invalid one")),
+                    false => Err(self.corrupt(0, "the footer fails its checksum")),
                 }
             }
         }
@@ -127,7 +132,7 @@ impl BlockCheck {
     fn hold(&mut self, bytes: &[u8], wanted: usize) -> Result<usize, StoreError> {
         let taken = bytes.len().min(wanted - self.held.len());
         if self.held.len() + taken > FRONT_BYTES {
-            return Err(self.corrupt(0, "a footer of at most 512 bytes", "a longer one"));
+            return Err(self.corrupt(0, "the footer is too long"));
         }
         self.held.extend_from_slice(&bytes[..taken]);
         Ok(taken)
@@ -155,9 +160,7 @@ impl BlockCheck {
                 let from = self.at - FRAME_BYTES as u64;
                 let left = u64::from(u32_at(&self.held, 4));
                 if self.at + left > self.blocks_end {
-                    let room = self.blocks_end - self.at;
-                    let expected = format!("a block of at most {room} bytes");
-                    return Err(self.corrupt(from, expected, left));
+                    return Err(self.corrupt(from, "a block extends past the end of the data"));
                 }
                 self.part = Part::Body {
                     from,
@@ -181,7 +184,7 @@ impl BlockCheck {
         };
         match (self.at..=self.len).contains(&end) {
             true => Ok(end),
-            false => Err(self.corrupt(0, format!("blocks up to {}", self.len), end)),
+            false => Err(self.corrupt(0, "the header places the last block outside the file")),
         }
     }
 
@@ -194,8 +197,7 @@ impl BlockCheck {
                 expected,
             } => {
                 if crc != expected {
-                    let (expected, got) = (format!("crc {expected:08x}"), format!("crc {crc:08x}"));
-                    return Err(self.corrupt(from, expected, got));
+                    return Err(self.corrupt(from, "a block fails its checksum"));
                 }
                 self.between()
             }
@@ -212,8 +214,8 @@ impl BlockCheck {
         Ok(())
     }
 
-    fn corrupt(&self, at: u64, expected: impl ToString, got: impl ToString) -> StoreError {
-        StoreError::corrupt(&self.path, at, expected, got)
+    fn corrupt(&self, at: u64, fault: impl ToString) -> StoreError {
+        StoreError::corrupt(&self.path, at, fault)
     }
 }
 

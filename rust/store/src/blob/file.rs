@@ -69,8 +69,7 @@ impl Head {
             return Err(StoreError::corrupt(
                 path,
                 0,
-                format!("AUbl, crc {stored:08x}"),
-                format!("crc {got:08x}"),
+                "the header of the blob file fails its checksum",
             ));
         }
         let format = u16::from_le_bytes([bytes[8], bytes[9]]);
@@ -108,25 +107,20 @@ impl Blob {
         let mut bytes = [0; HEAD_BYTES];
         let len = file.len().map_err(StoreError::io(&path))?;
         if len < HEAD_BYTES as u64 {
-            return Err(StoreError::corrupt(
-                &path,
-                0,
-                format!("{HEAD_BYTES} bytes"),
-                len,
-            ));
+            let fault = format!(
+                "the blob file is truncated: expected at least {HEAD_BYTES} bytes, got {len}"
+            );
+            return Err(StoreError::corrupt(&path, 0, fault));
         }
         file.read_exact_at(&mut bytes, 0)
             .map_err(StoreError::io(&path))?;
         let head = Head::decode(&bytes, &path)?;
         let table = frame::read_block(&*file, &path, head.table_offset, head.table_len as usize)?;
         if table.len() != head.pages as usize * TABLE_ENTRY_BYTES {
-            let expected = format!("a table of {} pages", head.pages);
-            return Err(StoreError::corrupt(
-                &path,
-                head.table_offset,
-                expected,
-                format!("{} bytes", table.len()),
-            ));
+            let (expected, got) = (head.pages as usize * TABLE_ENTRY_BYTES, table.len());
+            let fault =
+                format!("the page table has the wrong size: expected {expected} bytes, got {got}");
+            return Err(StoreError::corrupt(&path, head.table_offset, fault));
         }
         Ok(Blob {
             path,

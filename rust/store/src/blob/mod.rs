@@ -284,7 +284,8 @@ impl Blobs {
             opened => opened,
         }?;
         if blob.head.id != id {
-            return Err(StoreError::corrupt(&blob.path, 16, id, blob.head.id));
+            let fault = format!("the file holds blob {} instead of {id}", blob.head.id);
+            return Err(StoreError::corrupt(&blob.path, 16, fault));
         }
         Ok(blob)
     }
@@ -311,12 +312,8 @@ impl Blobs {
             got => got?,
         };
         blob.page(index).unwrap_or_else(|| {
-            Err(StoreError::corrupt(
-                &blob.path,
-                0,
-                format!("a page {index}"),
-                format!("{} pages", blob.head.pages),
-            ))
+            let fault = format!("the blob has no page {index}");
+            Err(StoreError::corrupt(&blob.path, 0, fault))
         })
     }
 
@@ -372,11 +369,11 @@ impl Blobs {
             bytes += page.len() as u64;
         }
         if checked.digest != blob.head.digest {
-            let (expected, got) = (
-                format!("digest {:08x}", blob.head.digest),
-                format!("digest {:08x}", checked.digest),
-            );
-            return Err(StoreError::corrupt(&blob.path, 52, expected, got));
+            return Err(StoreError::corrupt(
+                &blob.path,
+                52,
+                "the pages of the blob fail their checksum",
+            ));
         }
         Ok((bytes, true))
     }

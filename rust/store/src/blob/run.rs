@@ -140,6 +140,6 @@ mod tests {
         let (mut bytes, places) = file_of(&[50; 4]);
         bytes[2 * 66 + 30] ^= 1;
         let told = runs(&bytes, &places, usize::MAX).unwrap_err();
-        assert!(told.contains("132") && told.contains("crc"), "{told}");
+        assert!(told.contains("132") && told.contains("checksum"), "{told}");
     }
 }

@@ -98,12 +98,10 @@ impl Footer {
     pub(crate) fn read(file: &dyn DiskFile, path: &Path) -> Result<Footer, StoreError> {
         let len = file.len().map_err(StoreError::io(path))?;
         if len < FRONT_BYTES as u64 {
-            return Err(StoreError::corrupt(
-                path,
-                0,
-                "a layer of at least 512 bytes",
-                len,
-            ));
+            let fault = format!(
+                "the layer file is truncated: expected at least {FRONT_BYTES} bytes, got {len}"
+            );
+            return Err(StoreError::corrupt(path, 0, fault));
         }
         let mut back = vec![0; FRONT_BYTES];
         let at = len - FRONT_BYTES as u64;
@@ -130,8 +128,7 @@ impl Footer {
         Err(StoreError::corrupt(
             path,
             at,
-            "a footer at the back or front",
-            "neither",
+            "both copies of the footer are damaged",
         ))
     }
 
@@ -144,8 +141,7 @@ impl Footer {
             None => Err(StoreError::corrupt(
                 path,
                 0,
-                "a valid footer",
-                "an invalid one",
+                "the footer fails its checksum",
             )),
         }
     }
@@ -160,8 +156,7 @@ impl Footer {
             return Err(StoreError::corrupt(
                 path,
                 at,
-                "magic AUly",
-                format!("{:02x?}", content.get(0..4)),
+                "the file is not a layer file",
             ));
         }
         let format = u16::from_le_bytes([content[4], content[5]]);
@@ -175,21 +170,23 @@ impl Footer {
         let kind = match content[6] {
             1 => LayerKind::Delta,
             2 => LayerKind::Image,
-            got => return Err(StoreError::corrupt(path, at, "kind 1 or 2", got)),
+            got => {
+                return Err(StoreError::corrupt(
+                    path,
+                    at,
+                    format!("unknown layer type {got}"),
+                ));
+            }
         };
-        let footer = Footer::numbers(kind, &content[7..])
-            .map_err(|e| StoreError::corrupt(path, at, "valid footer fields", e))?;
+        let footer = Footer::numbers(kind, &content[7..]).map_err(|e| {
+            StoreError::corrupt(path, at, format!("the footer cannot be decoded: {e}"))
+        })?;
         if footer.blocks_end() > file_len {
-            let expected = format!(
-                "meta of {} bytes at {}",
-                footer.meta_len, footer.meta_offset
+            let fault = format!(
+                "the layer file is truncated: expected at least {} bytes, got {file_len}",
+                footer.blocks_end()
             );
-            return Err(StoreError::corrupt(
-                path,
-                at,
-                expected,
-                format!("a file of {file_len}"),
-            ));
+            return Err(StoreError::corrupt(path, at, fault));
         }
         Ok(footer)
     }

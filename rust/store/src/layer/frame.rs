@@ -53,8 +53,14 @@ pub(crate) fn read_block(
         PLAIN => Ok(stored),
         LZ4 => lz4_flex::block::decompress(&stored, raw_len)
             .map(Bytes::from)
-            .map_err(|e| StoreError::corrupt(path, offset, format!("{raw_len} bytes of LZ4"), e)),
-        other => Err(StoreError::corrupt(path, offset, "codec 0 or 1", other)),
+            .map_err(|e| {
+                StoreError::corrupt(path, offset, format!("a block cannot be decompressed: {e}"))
+            }),
+        other => Err(StoreError::corrupt(
+            path,
+            offset,
+            format!("unknown compression method {other}"),
+        )),
     }
 }
 
@@ -70,14 +76,10 @@ pub(crate) fn read_stretch(
         return Err(StoreError::corrupt(
             path,
             offset,
-            "a valid block length",
-            format!("{len} bytes"),
+            format!("invalid block length {len}"),
         ));
     }
-    let cut = || {
-        let expected = format!("a block of {len} bytes");
-        StoreError::corrupt(path, offset, expected, "the end of the file")
-    };
+    let cut = || StoreError::corrupt(path, offset, "the file ends in the middle of a block");
     if len > UNDOUBTED_BYTES_MAX {
         let room = file.len().map_err(StoreError::io(path))?;
         if offset.saturating_add(len as u64) > room {
@@ -98,7 +100,11 @@ pub(crate) fn read_stretch(
 pub(crate) fn check_plain(block: &[u8], path: &Path, offset: u64) -> Result<(), StoreError> {
     match check_block(block, path, offset)? {
         (PLAIN, _) => Ok(()),
-        (other, _) => Err(StoreError::corrupt(path, offset, "codec 0", other)),
+        _ => Err(StoreError::corrupt(
+            path,
+            offset,
+            "a block that must be uncompressed is compressed",
+        )),
     }
 }
 
@@ -117,13 +123,18 @@ fn check_block(bytes: &[u8], path: &Path, offset: u64) -> Result<(u32, usize), S
     let differs = got != expected;
     inject_bug!(CrcIgnored => let differs = false);
     if differs || stored_len != len - FRAME_BYTES {
-        let (expected, got) = (format!("crc {expected:08x}"), format!("crc {got:08x}"));
-        return Err(StoreError::corrupt(path, offset, expected, got));
+        return Err(StoreError::corrupt(
+            path,
+            offset,
+            "a block fails its checksum",
+        ));
     }
     let raw_max = BLOCK_BYTES_MAX.min(stored_len.saturating_mul(LZ4_TIMES_MAX));
     if raw_len > raw_max {
-        let expected = format!("at most {raw_max} bytes in a block of {len}");
-        return Err(StoreError::corrupt(path, offset, expected, raw_len));
+        let fault = format!(
+            "a block's uncompressed size is too large: expected at most {raw_max} bytes, got {raw_len}"
+        );
+        return Err(StoreError::corrupt(path, offset, fault));
     }
     Ok((codec, raw_len))
 }
@@ -154,8 +165,8 @@ mod tests {
         let crc = crc32c_append(crc32c(&block[..12]), &block[FRAME_BYTES..]);
         block[12..16].copy_from_slice(&crc.to_le_bytes());
         let told = refused(&block, block.len());
-        assert!(told.contains("bytes in a block of"), "{told}");
+        assert!(told.contains("uncompressed size is too large"), "{told}");
         let told = refused(&block, 250 << 20);
-        assert!(told.contains("the end of the file"), "{told}");
+        assert!(told.contains("the file ends in the middle"), "{told}");
     }
 }

@@ -26,7 +26,7 @@ pub(crate) struct LayerSet {
 impl Damage {
     /// The error of a read that needs a layer which cannot be opened.
     pub(crate) fn unreadable(&self) -> StoreError {
-        StoreError::corrupt(&self.path, 0, "a readable layer", "damage")
+        StoreError::corrupt(&self.path, 0, "the layer file cannot be opened")
     }
 }
 
@@ -136,7 +136,7 @@ impl LayerMap {
         if let Some(number) = missing.first() {
             // What is left would look whole and be wrong: the copy is lost, and its peers have theirs.
             let path = map.dir.path(*number);
-            return Err(StoreError::corrupt(&path, 0, "a layer", "no file"));
+            return Err(StoreError::corrupt(&path, 0, "the layer file is missing"));
         }
         for number in &replaced {
             map.reserve(*number);

@@ -87,8 +87,7 @@ impl Layer {
             false => Err(StoreError::corrupt(
                 &self.path,
                 0,
-                "two intact footers",
-                "others",
+                "a copy of the footer is damaged",
             )),
         }
     }
@@ -129,7 +128,11 @@ impl Layer {
 
     /// Bytes that passed their checksum and do not parse.
     pub(crate) fn unreadable(&self, offset: u64, error: &RedoError) -> StoreError {
-        StoreError::corrupt(&self.path, offset, "a block of this layer", error)
+        StoreError::corrupt(
+            &self.path,
+            offset,
+            format!("a block cannot be decoded: {error}"),
+        )
     }
 
     /// A block, past the cache: for what reads everything once.

@@ -92,7 +92,10 @@ impl NodeIdentity {
     ) -> Result<(NodeIdentity, Arc<dyn DiskFile>), StoreError> {
         let path = dir.join(IDENTITY_FILE);
         if !disk.exists(&path) {
-            let (expected, got) = ("a node's directory".into(), "no identity file".into());
+            let (expected, got) = (
+                "a node's directory".into(),
+                "one without an identity file".into(),
+            );
             return Err(StoreError::Identity {
                 path,
                 expected,
@@ -104,19 +107,18 @@ impl NodeIdentity {
             .map_err(StoreError::io(&path))?;
         let len = file.len().map_err(StoreError::io(&path))?;
         if len != BYTES as u64 {
-            return Err(StoreError::corrupt(&path, 0, format!("{BYTES} bytes"), len));
+            let fault = format!("the file has the wrong size: expected {BYTES} bytes, got {len}");
+            return Err(StoreError::corrupt(&path, 0, fault));
         }
         let mut bytes = [0; BYTES];
         file.read_exact_at(&mut bytes, 0)
             .map_err(StoreError::io(&path))?;
         let stored = u32::from_le_bytes([bytes[4], bytes[5], bytes[6], bytes[7]]);
         if bytes[0..4] != *MAGIC || crc32c(&bytes[8..]) != stored {
-            let got = format!("crc {stored:08x}");
             return Err(StoreError::corrupt(
                 &path,
                 0,
-                format!("AUid, crc {:08x}", crc32c(&bytes[8..])),
-                got,
+                "the node's identity file fails its checksum",
             ));
         }
         let format = u16::from_le_bytes([bytes[8], bytes[9]]);

@@ -52,8 +52,7 @@ pub(crate) fn read(disk: &dyn Disk, layers: &Path) -> Result<BTreeSet<u64>, Stor
         return Err(StoreError::corrupt(
             &path,
             0,
-            "the list of layers",
-            "no file",
+            "the list of layer files is missing",
         ));
     }
     let file = disk
@@ -84,8 +83,7 @@ fn decode(path: &Path, bytes: &[u8]) -> Result<BTreeSet<u64>, StoreError> {
         return Err(StoreError::corrupt(
             path,
             0,
-            "magic AUll",
-            format!("{} bytes", bytes.len()),
+            "the file is not a list of layer files",
         ));
     }
     let stored = u32::from_le_bytes([bytes[4], bytes[5], bytes[6], bytes[7]]);
@@ -94,8 +92,7 @@ fn decode(path: &Path, bytes: &[u8]) -> Result<BTreeSet<u64>, StoreError> {
         return Err(StoreError::corrupt(
             path,
             0,
-            format!("crc {stored:08x}"),
-            format!("crc {got:08x}"),
+            "the list of layer files fails its checksum",
         ));
     }
     let format = u16::from_le_bytes([bytes[8], bytes[9]]);
@@ -117,8 +114,13 @@ fn decode(path: &Path, bytes: &[u8]) -> Result<BTreeSet<u64>, StoreError> {
         reader.finish()?;
         Ok::<_, aurora_redo::RedoError>(numbers)
     };
-    body()
-        .map_err(|error| StoreError::corrupt(path, HEADER_BYTES as u64, "a list of layers", error))
+    body().map_err(|error| {
+        StoreError::corrupt(
+            path,
+            HEADER_BYTES as u64,
+            format!("the list cannot be decoded: {error}"),
+        )
+    })
 }
 
 #[cfg(test)]

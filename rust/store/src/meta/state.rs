@@ -203,8 +203,7 @@ impl State {
             return Err(StoreError::corrupt(
                 &path,
                 0,
-                "magic AUst",
-                format!("{} bytes", bytes.len()),
+                "the file is not a node's state file",
             ));
         }
         let (stored, got) = (
@@ -215,8 +214,7 @@ impl State {
             return Err(StoreError::corrupt(
                 &path,
                 0,
-                format!("crc {stored:08x}"),
-                format!("crc {got:08x}"),
+                "the node's state file fails its checksum",
             ));
         }
         let format = u16::from_le_bytes([bytes[8], bytes[9]]);
@@ -227,7 +225,13 @@ impl State {
                 got: format,
             });
         }
-        State::decode(&bytes[10..]).map_err(|e| StoreError::corrupt(&path, 10, "a node's state", e))
+        State::decode(&bytes[10..]).map_err(|e| {
+            StoreError::corrupt(
+                &path,
+                10,
+                format!("the node's state cannot be decoded: {e}"),
+            )
+        })
     }
 }
 

@@ -285,8 +285,11 @@ fn check_image(
     if (lsn, origin) == (image.lsn, image.origin) {
         return Ok(());
     }
-    let (path, expected) = (&layer.path, format!("page {} at {}", image.page, image.lsn));
-    Err(StoreError::corrupt(path, image.offset, expected, lsn))
+    let fault = format!(
+        "the image of page {} at LSN {lsn} does not match its index entry at LSN {}",
+        image.page, image.lsn
+    );
+    Err(StoreError::corrupt(&layer.path, image.offset, fault))
 }
 
 /// Sorts, drops what did not happen and what came twice.

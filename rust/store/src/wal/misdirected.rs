@@ -129,8 +129,8 @@ impl Astray {
                 return Err(LogError::Damaged {
                     path: stray.file.path.clone(),
                     offset: stray.offset,
-                    expected: "a block of this file".into(),
-                    got: format!("stripe {}", stray.stripe),
+                    expected: "a block of this WAL file".into(),
+                    got: "one of a later file, which is missing".into(),
                 });
             }
         }

@@ -78,8 +78,8 @@ impl Sorted {
                 return Err(LogError::Damaged {
                     path: file.path.clone(),
                     offset: 0,
-                    expected: format!("generation {expected}, whose file is missing"),
-                    got: format!("generation {generation}"),
+                    expected: format!("WAL file number {expected}, which is missing"),
+                    got: format!("number {generation}"),
                 });
             }
             scan.file(expected, file)?;
@@ -357,8 +357,8 @@ impl<'a> Scan<'a> {
                 LogError::Damaged {
                     path: file.path.clone(),
                     offset: self.shape.offset(stripe),
-                    expected: format!("the entries of group {}", self.group),
-                    got: error.to_string(),
+                    expected: format!("the records of write {}", self.group),
+                    got: format!("bytes that cannot be decoded ({error})"),
                 }
             })?;
             self.group += 1;
@@ -397,8 +397,8 @@ impl<'a> Scan<'a> {
             return Err(LogError::Damaged {
                 path: file.path,
                 offset,
-                expected: format!("group {} fragment {} before it", self.group, self.index),
-                got: format!("group {}", self.highest),
+                expected: format!("part {} of write {}", self.index, self.group),
+                got: format!("damaged data, followed by write {}", self.highest),
             });
         }
         self.astray.check_taken(self.group, self.shape, files)?;
