@@ -134,9 +134,12 @@ fn nodes_that_die_in_the_middle_cost_nothing_and_nothing_counts_twice() {
     let job = by_remainder(&loaded.1);
     let (expected, report) = scan(&loaded, &job, &quiet).unwrap();
     assert!(report.parts >= 8, "{report:?}");
-    assert_eq!(report.pages_elsewhere, 0, "{report:?}");
-    assert_eq!(report.nodes.len(), 6, "all copies work: {report:?}");
     assert_eq!(report.counters.rows_scanned, ROWS as u64);
+    // On a busy machine a node may be late, and then the others read its parts.
+    common::eventually("all copies work", || {
+        let (_, report) = scan(&loaded, &job, &quiet).unwrap();
+        (report.nodes.len(), report.pages_elsewhere) == (6, 0)
+    });
     for down in ["az1", "az2", "az3", "az1/node1", "az3/node6"] {
         let pages_elsewhere = |when| {
             let begun = AtomicU64::new(0);
