@@ -166,31 +166,74 @@ def test_a_lost_zone_and_a_damaged_wal_are_refused_until_salvaged(written, damag
         assert keys(db) == list(range(COMMITS + 1))
 
 
-@pytest.mark.parametrize(("zones_at_home", "wal"), [(1, "log"), (2, "log_b")])
-def test_a_lost_zone_and_a_zeroed_wal_lose_nothing_when_other_disks_are_behind(cluster_dir, zones_at_home, wal):
-    """The zone that was left had one WAL, and nothing revealed the zeros over its end."""
+def kill_with_az3_behind(path):
+    """Makes 100 commits that az3 misses, in a process that is then killed."""
     program = """
-import ast, os, signal, sys
+import os, signal, sys
 import aurora_engine as au
 from tests.storage.test_wal import Item, commit
 
-db = au.open(sys.argv[1], nodes=ast.literal_eval(sys.argv[2]))
+db = au.open(sys.argv[1])
 db.create_table("items", Item)
 with db.faults.az_down("az3"):
     for key in range(100):
         commit(db, key)
     os.kill(os.getpid(), signal.SIGKILL)
 """
+    command = [sys.executable, "-c", program, path]
+    assert subprocess.run(command, cwd=Path(__file__).parents[2], check=False).returncode == -signal.SIGKILL
+
+
+@pytest.mark.parametrize(("zones_at_home", "wal"), [(1, "log"), (2, "log_b")])
+def test_a_lost_zone_and_a_zeroed_wal_lose_nothing_when_other_disks_are_behind(cluster_dir, zones_at_home, wal):
+    """The zone that was left had one WAL, and nothing revealed the zeros over its end."""
     with tempfile.TemporaryDirectory(dir="/dev/shm") as other:
         zones = {zone: Path("" if at < zones_at_home else other, zone) for at, zone in enumerate(ZONES)}
         nodes = [(zone, str(place / node)) for zone, place in zones.items() for node in "ab"]
-        command = [sys.executable, "-c", program, cluster_dir, repr(nodes)]
-        assert subprocess.run(command, cwd=Path(__file__).parents[2], check=False).returncode == -signal.SIGKILL
+        au.open(cluster_dir, nodes=nodes).close()
+        kill_with_az3_behind(cluster_dir)
         shutil.rmtree(cluster_dir / zones["az2"])
         zero_end(newest(cluster_dir / "az1" / wal))
         with au.open(cluster_dir) as db:
             assert keys(db) == list(range(100))
             assert ("WAL damaged", f"az1/{wal}") in happened(db)
+
+
+def replace_node(db, zone, old, new):
+    db.add_node(zone, new)
+    db.drain_node(str(old))
+    assert eventually(lambda: ("node drained", str(old)) in happened(db))
+    db.remove_node(str(old))
+
+
+@pytest.mark.parametrize("is_zeroed", [False, True])
+def test_the_wal_of_a_zone_that_moved_away_still_reveals_zeros(cluster_dir, is_zeroed):
+    with tempfile.TemporaryDirectory(dir="/dev/shm") as other:
+        with au.open(cluster_dir) as db:
+            for node in ("node5", "node6"):
+                replace_node(db, "az3", f"az3/{node}", Path(other, node))
+        kill_with_az3_behind(cluster_dir)
+        shutil.rmtree(cluster_dir / "az2")
+        if is_zeroed:
+            zero_end(newest(cluster_dir / "az1/log"))
+            with pytest.raises(ex.QuorumLost, match="az1/log"):
+                au.open(cluster_dir)
+        with au.open(cluster_dir, salvage=is_zeroed) as db:
+            assert keys(db) == list(range(100))
+
+
+def test_a_node_does_not_join_a_wal_that_has_no_witness(cluster_dir):
+    with tempfile.TemporaryDirectory(dir="/dev/shm") as other:
+        at_home = ("az1/a", "az2/a", "az2/b")
+        paths = [f"{zone}/{node}" for zone in ZONES for node in "ab"]
+        nodes = [(path[:3], path if path in at_home else f"{other}/{path}") for path in paths]
+        with au.open(cluster_dir, nodes=nodes) as db:
+            replace_node(db, "az1", f"{other}/az1/b", "az1/b")
+        kill_with_az3_behind(cluster_dir)
+        shutil.rmtree(cluster_dir / "az2")
+        zero_end(newest(cluster_dir / "az1/log"))
+        with au.open(cluster_dir) as db:
+            assert keys(db) == list(range(100))
 
 
 def test_a_lost_zone_and_a_lost_node_lose_nothing(written):

@@ -35,7 +35,7 @@ pub enum WalMode {
 /// The WALs of one device.
 pub(crate) struct DeviceWals {
     pub(crate) places: Vec<WalPlace>,
-    /// The nodes of each WAL. Its blocks may also have the names of nodes that were removed.
+    /// The nodes of each WAL. Its blocks may also have the names of nodes that were removed, and it may have no node left.
     pub(crate) nodes: Vec<NodeSet>,
     /// Whether it is the cluster directory's device.
     pub(crate) is_home: bool,
@@ -51,6 +51,9 @@ impl DeviceWals {
 }
 
 /// The WALs of a cluster, by device.
+///
+/// A WAL whose nodes were all removed stays in use while its device has other nodes. After the loss of a zone, it may be the only one
+/// that shows that the end of another was zeroed.
 pub(crate) fn devices(dir: &Path, manifest: &Manifest) -> Vec<DeviceWals> {
     let members: NodeSet = manifest.nodes.iter().map(|info| info.id).collect();
     let mut devices: Vec<DeviceWals> = Vec::new();
@@ -60,9 +63,6 @@ pub(crate) fn devices(dir: &Path, manifest: &Manifest) -> Vec<DeviceWals> {
         let blocks = parse(list);
         let nodes = blocks.union(also.map(|list| parse(list)).unwrap_or_default());
         let nodes = nodes.intersection(members);
-        if nodes.is_empty() {
-            continue;
-        }
         let is_zone = key.starts_with(ZONE_KEY);
         let mut config = LogConfig::default();
         // Together they take the space of one shared WAL.
@@ -84,6 +84,7 @@ pub(crate) fn devices(dir: &Path, manifest: &Manifest) -> Vec<DeviceWals> {
             }),
         }
     }
+    devices.retain(|device| !device.all_nodes().is_empty());
     devices
 }
 
@@ -198,12 +199,16 @@ fn beside_nodes(node: &NodeInfo, all: &[NodeInfo], name: &str) -> Option<PathBuf
 }
 
 /// The directory, as the settings name it, of the WAL that a new node of zone `az` on the cluster directory's device joins.
+///
+/// A WAL that was made for one node may have no witness after the loss of a zone. Zeros over its end must then cost only one copy, so
+/// it takes no second node unless the user has chosen a shared WAL.
 pub(crate) fn to_join(manifest: &Manifest, az: &str) -> Option<PathBuf> {
     let home = home(Path::new(""), manifest)?;
     let is_of_zone = |id| manifest.node(id).is_some_and(|node| node.az == az);
     let fits = |nodes: &NodeSet| !manifest.has_zone_wals() || nodes.iter().any(is_of_zone);
-    let index = home.nodes.iter().position(fits)?;
-    Some(home.places[index].dir.clone())
+    let place = &home.places[home.nodes.iter().position(fits)?];
+    let is_for_several = place.blocks.len() > 1 || chosen_mode(manifest).is_some();
+    is_for_several.then(|| place.dir.clone())
 }
 
 /// An id that no node has, and no WAL names.
