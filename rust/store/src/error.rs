@@ -114,6 +114,15 @@ impl LogError {
             source,
         }
     }
+
+    /// Whether this failure to open a WAL means that its files are missing or damaged.
+    pub fn is_damage(&self) -> bool {
+        match self {
+            LogError::NewerFormat { .. } | LogError::Full { .. } => false,
+            LogError::Io { source, .. } => !is_refusal(source),
+            _ => true,
+        }
+    }
 }
 
 /// What is to come from elsewhere and cannot be had now. A [`Disk`](crate::Disk) whose files are still on their way wraps it into
@@ -301,6 +310,15 @@ pub fn is_full(source: &io::Error) -> bool {
     is_kind || Shortage::of(source) == Shortage::Descriptors
 }
 
+/// Whether a failure is due to the process or the host, and says nothing about the file.
+pub fn is_refusal(source: &io::Error) -> bool {
+    let is_kind = matches!(
+        source.kind(),
+        io::ErrorKind::PermissionDenied | io::ErrorKind::OutOfMemory
+    );
+    is_kind || is_full(source)
+}
+
 impl StoreError {
     pub(crate) fn io(path: &Path) -> impl FnOnce(io::Error) -> StoreError {
         move |source| {
@@ -347,6 +365,16 @@ impl StoreError {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_wal_that_the_host_refuses_is_not_damaged() {
+        let is_damage =
+            |errno| LogError::io(Path::new("log"))(io::Error::from_raw_os_error(errno)).is_damage();
+        // ENOMEM, EACCES, EMFILE and ENOSPC.
+        assert_eq!([12, 13, 24, 28].map(is_damage), [false; 4]);
+        // ENOENT and EIO.
+        assert_eq!([2, 5].map(is_damage), [true; 2]);
+    }
 
     #[test]
     fn errors_of_a_disk_say_what_can_be_done_about_them() {

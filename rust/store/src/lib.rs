@@ -54,7 +54,7 @@ pub use compact::flush::{Flush, Frozen, flush_together};
 pub use disk::link::is_unlinkable;
 pub use disk::mem_disk::MemDisk;
 pub use disk::{Disk, DiskFile, DurableWrite, OpenMode, is_placeholder, one_by_one};
-pub use error::{LogError, NotHere, Shortage, StoreError, is_full};
+pub use error::{LogError, NotHere, Shortage, StoreError, is_full, is_refusal};
 pub use fork::{Fork, fork_linked};
 pub use layer::shared_images::SharedImages;
 pub use meta::identity::{IDENTITY_FILE, NodeIdentity};

@@ -3,17 +3,11 @@
 //! A node that counts as lost is set aside and rebuilt. That must not happen to a sound one because the process lacks a permission,
 //! file descriptors or memory.
 
-use std::io::{self, ErrorKind};
 use std::path::Path;
 
-use aurora_store::{Disk, is_full};
+use aurora_store::{Disk, is_refusal};
 
 use crate::error::Error;
-
-/// Whether a failure is due to the process or the host, and says nothing about the file.
-pub(crate) fn is_refusal(error: &io::Error) -> bool {
-    is_full(error) || [ErrorKind::PermissionDenied, ErrorKind::OutOfMemory].contains(&error.kind())
-}
 
 /// Fails if the process cannot look into a directory, where every file would seem to be missing.
 pub(crate) fn check_access(disk: &dyn Disk, dir: &Path) -> Result<(), Error> {

@@ -17,11 +17,10 @@ use std::sync::Arc;
 use std::thread::ScopedJoinHandle;
 
 use aurora_proto::{Manifest, ManifestError, MetaError, MetaStore, NodeInfo};
-use aurora_store::{Disk, IDENTITY_FILE, atomic_file, is_unlinkable};
+use aurora_store::{Disk, IDENTITY_FILE, atomic_file, is_refusal, is_unlinkable};
 use parking_lot::Mutex;
 
 use crate::error::Error;
-use crate::io::access::is_refusal;
 use crate::io::dir_lock::LOCK_FILE;
 use crate::meta::layout;
 

@@ -12,7 +12,7 @@ use super::heal::Healing;
 use super::replay::Replay;
 use super::set::{Member, WalLayout, WalSet, check_end};
 use super::{LogEntry, Position};
-use crate::error::{LogError, is_full};
+use crate::error::LogError;
 
 /// What the manifest knows about the end of the log.
 #[derive(Clone, Copy, Debug, Default)]
@@ -48,7 +48,7 @@ impl FoundWals {
         for (index, healing) in std::mem::take(&mut self.healing).into_iter().enumerate() {
             if let Err(error) = healing.apply() {
                 self.set.fail(index, &error);
-                if !is_damage(&error) || self.set.healthy().is_empty() {
+                if !error.is_damage() || self.set.healthy().is_empty() {
                     return Err(error);
                 }
             }
@@ -75,7 +75,7 @@ impl WalSet {
             let inspect =
                 || LogDevice::inspect(layout.disk.clone(), &place.dir, layout.shape(index));
             match layout.check_not_salvaging(index).and_then(|()| inspect()) {
-                Err(error) if !is_damage(&error) => return Err(error),
+                Err(error) if !error.is_damage() => return Err(error),
                 outcome => opened.push(outcome.map(|(log, replay)| (Arc::new(log), replay))),
             }
         }
@@ -142,15 +142,5 @@ fn compare(log: Arc<LogDevice>, longest: &LogDevice) -> Member {
         Member::Healthy(log)
     } else {
         Member::Behind(log)
-    }
-}
-
-fn is_damage(error: &LogError) -> bool {
-    match error {
-        LogError::NewerFormat { .. } => false,
-        LogError::Io { source, .. } => {
-            !is_full(source) && source.kind() != std::io::ErrorKind::PermissionDenied
-        }
-        _ => true,
     }
 }
