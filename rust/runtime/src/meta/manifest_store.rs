@@ -177,6 +177,7 @@ impl DirMetaStore {
         let zones = below(dir).into_iter().filter(|zone| !has(zone, LOCK_FILE));
         let nodes = zones.flat_map(|zone| below(&zone));
         let mut held = versions_in(disk, dir)?;
+        let own = held.iter().flatten().next().map(|newest| newest.cluster);
         for place in nodes {
             // The nodes of another cluster may lie here too.
             let is_here = |info: &NodeInfo| {
@@ -185,7 +186,9 @@ impl DirMetaStore {
             };
             let mut versions = versions_in(disk, &place).unwrap_or_default();
             versions.retain(|held| match held {
-                Ok(found) => found.nodes.iter().any(is_here),
+                Ok(found) => {
+                    own.is_none_or(|id| id == found.cluster) && found.nodes.iter().any(is_here)
+                }
                 Err(_) => has(&place, IDENTITY_FILE),
             });
             held.append(&mut versions);
@@ -596,6 +599,22 @@ mod tests {
             DirMetaStore::new(disk, places()).read_latest().unwrap(),
             Some(second)
         );
+    }
+
+    #[test]
+    fn a_node_of_another_cluster_does_not_pass_for_the_directorys_own() {
+        let disk: Arc<dyn Disk> = Arc::new(MemDisk::new());
+        let (home, place) = (Path::new("/c"), Path::new("/c/guests/node"));
+        let meta = store(&disk);
+        meta.cas(0, &first()).unwrap();
+        disk.open(&home.join(LOCK_FILE), OpenMode::Create).unwrap();
+        let mut guest = first().recovering();
+        guest.cluster = ClusterId(8);
+        guest.nodes[0].path = place.to_str().unwrap().into();
+        disk.create_dir_all(place).unwrap();
+        meta.write_one(place, guest.version, &guest.encode())
+            .unwrap();
+        assert_eq!(DirMetaStore::discover(&disk, home).unwrap(), Some(first()));
     }
 
     #[test]
