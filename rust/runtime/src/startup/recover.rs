@@ -42,6 +42,7 @@ pub(crate) fn recover(
 ) -> Result<Opened, Error> {
     let mut logs = wals::open_all(&mut site, &manifest)?;
     let mut found = survey(&site, &manifest, &logs)?;
+    wals::check_refusals(&mut logs, &manifest, ids(&found))?;
     let accept_loss = !is_read_quorum(&manifest, ids(&found));
     if accept_loss {
         let loss = too_much_lost(&site, &manifest, &logs, ids(&found));

@@ -3,8 +3,8 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use aurora_proto::{Manifest, NodeId};
-use aurora_store::{FoundWals, KnownEnd, LogEntry, WalSet};
+use aurora_proto::{Manifest, NodeId, NodeSet};
+use aurora_store::{FoundWals, KnownEnd, LogEntry, LogError, WalSet};
 
 use crate::error::Error;
 use crate::io::access::check_access;
@@ -20,6 +20,8 @@ pub(crate) struct OpenWals {
     found: FoundWals,
     /// The user has accepted that `found.entries` may end early.
     is_salvaged: bool,
+    /// Why a node's own WAL could not be healed, if the host is to blame and not the WAL.
+    refusal: Option<LogError>,
 }
 
 /// Opens and replays the WALs of every device.
@@ -35,8 +37,12 @@ pub(crate) fn open_all(site: &mut Site, manifest: &Manifest) -> Result<Vec<OpenW
         }
         let mut found = WalSet::inspect(site.wal_layout(manifest, &wals), known)?;
         // A node's own disk that takes no writes loses its node. The others wait until the opening is certain.
-        if !wals.is_home && found.heal().is_err() {
+        let mut refusal = None;
+        if !wals.is_home
+            && let Err(error) = found.heal()
+        {
             (found.is_complete, found.is_sound) = (false, vec![false]);
+            refusal = Some(error).filter(|error| !error.is_damage());
         }
         for (index, reason) in found.set.faults() {
             site.note("WAL damaged", &wals.places[index].dir, reason);
@@ -45,9 +51,25 @@ pub(crate) fn open_all(site: &mut Site, manifest: &Manifest) -> Result<Vec<OpenW
             wals,
             found,
             is_salvaged: false,
+            refusal,
         });
     }
     Ok(all)
+}
+
+/// Fails if the host has refused an intact WAL and the `living` nodes are no write quorum. A full disk may cost a node that the cluster
+/// can spare, but it is no reason to rebuild more, or to salvage.
+pub(crate) fn check_refusals(
+    all: &mut [OpenWals],
+    manifest: &Manifest,
+    living: NodeSet,
+) -> Result<(), Error> {
+    let mut groups = manifest.pgs.iter();
+    if groups.all(|pg| pg.write_quorum().satisfied(living)) {
+        return Ok(());
+    }
+    let refusal = all.iter_mut().find_map(|open| open.refusal.take());
+    refusal.map_or(Ok(()), |error| Err(error.into()))
 }
 
 /// What the WALs hold for a node; `None` if they may have lost something that it acknowledged.

@@ -1,11 +1,12 @@
 //! One WAL for each zone: the conversion of a cluster, and what a faulty WAL does to the quorum.
 
+use std::io;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use aurora_runtime::{Cluster, Error, NodeState, OpenOptions, WalMode};
-use aurora_store::{Disk, MemDisk};
+use aurora_runtime::{Cluster, Error, NodePlacement, NodeState, OpenOptions, WalMode};
+use aurora_store::{Disk, DiskFile, MemDisk, OpenMode, forward};
 
 use crate::common::{accounts, balance, eventually, put};
 
@@ -108,4 +109,59 @@ fn the_nodes_of_a_missing_wal_count_in_no_quorum() {
     cluster.repair_now().unwrap();
     put(&cluster, &table, &[(COMMITS, 2)]).unwrap();
     assert_whole(&open(&disk.crash(0), None).unwrap());
+}
+
+/// A copy-on-write disk that has no room to overwrite the WALs of nodes.
+#[derive(Debug)]
+struct Full<T>(T);
+
+impl Disk for Full<MemDisk> {
+    forward!(0: create_dir_all, rename, link, remove_file, remove_dir_all);
+    forward!(0: list, exists, sync_dir, free_bytes, device_of);
+
+    fn open(&self, path: &Path, mode: OpenMode) -> io::Result<Arc<dyn DiskFile>> {
+        let file = self.0.open(path, mode)?;
+        let is_wal = path.parent().is_some_and(|dir| dir.ends_with("log"));
+        Ok(if is_wal { Arc::new(Full(file)) } else { file })
+    }
+}
+
+impl DiskFile for Full<Arc<dyn DiskFile>> {
+    forward!(0: read_exact_at, sync_data, len, set_len, is_linked);
+
+    fn write_all_at(&self, _buf: &[u8], _offset: u64) -> io::Result<()> {
+        Err(io::ErrorKind::StorageFull.into())
+    }
+}
+
+#[test]
+fn full_disks_under_the_nodes_own_wals_are_reported_and_not_salvaged() {
+    let disk = MemDisk::faulty();
+    let place = |n: u64| {
+        let (az, path) = (format!("az{}", n / 2), format!("/nodes/{n}"));
+        disk.set_device(Path::new(&path), 10 + n);
+        NodePlacement {
+            az,
+            path: path.into(),
+        }
+    };
+    let options = OpenOptions {
+        nodes: Some((0..6).map(place).collect()),
+        ..OpenOptions::at("/c")
+    };
+    let cluster = Cluster::open_on(options, Arc::new(disk.clone())).unwrap();
+    let table = accounts(&cluster);
+    for key in 0..COMMITS {
+        put(&cluster, &table, &[(key, key)]).unwrap();
+    }
+    let left = disk.crash(0);
+    for salvage in [false, true] {
+        let options = OpenOptions {
+            salvage,
+            ..OpenOptions::at("/c")
+        };
+        let error = Cluster::open_on(options, Arc::new(Full(left.clone()))).err();
+        assert!(matches!(error, Some(Error::DiskFull { .. })), "{error:?}");
+    }
+    assert_whole(&open(&left, None).unwrap());
 }
