@@ -272,9 +272,4 @@ impl LogDevice {
     pub(super) fn check(&self) -> Result<(), LogError> {
         self.files.check(self.shape.stripe_bytes() as u64)
     }
-
-    /// Why the device takes nothing more, if it does not. Waits for an append in progress.
-    pub fn poisoned(&self) -> Option<String> {
-        self.tail.lock().poison.clone()
-    }
 }
