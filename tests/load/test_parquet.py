@@ -3,6 +3,7 @@
 import datetime as dt
 from decimal import Decimal
 
+import pandas as pd
 import polars as pl
 import pyarrow as pa
 import pyarrow.parquet as pq
@@ -124,3 +125,29 @@ def test_nested_columns_load_as_json(db, tmp_path, library):
 def test_nested_columns_of_frames_load_as_json(db, form):
     db.load("nested", form(NESTED), key="id")
     assert rows(db, "nested") == AS_JSON
+
+
+@pytest.mark.parametrize("index", [range(70_000), range(9, 0, -2)])
+def test_a_named_range_index_is_a_column(db, tmp_path, library, index):
+    path = tmp_path / "a.parquet"
+    pd.DataFrame({"id": range(len(index))}, index=pd.RangeIndex(index, name="n")).to_parquet(path, engine="pyarrow")
+    assert pq.read_schema(path).names == ["id"]
+    db.load("made", path, key="id")
+    assert rows(db, "made") == [{"id": at, "n": n} for at, n in enumerate(index)]
+    db.load("keyed", path, key="n")
+    assert [row["n"] for row in rows(db, "keyed")] == sorted(index)
+
+
+def test_a_named_range_index_is_left_out_on_request_or_if_the_table_lacks_it(db, tmp_path, library):
+    path = tmp_path / "a.parquet"
+    pd.DataFrame({"id": [7]}).rename_axis("n").to_parquet(path, engine="pyarrow")
+    db.load("made", path, key="id", columns={"n": None})
+    db.load(db.create_table("narrow", {"id": [0]}, key="id"), path)
+    db.load(db.create_table("wide", {"id": [0], "n": [0]}, key="id"), path)
+    assert [rows(db, name) for name in ("made", "narrow", "wide")] == [[{"id": 7}], [{"id": 7}], [{"id": 7, "n": 0}]]
+
+
+def test_a_range_index_that_describes_other_rows_is_ignored(db, tmp_path, library):
+    pq.write_table(pa.table(pd.DataFrame({"id": [7, 8]}).rename_axis("n")).slice(1), tmp_path / "a.parquet")
+    db.load("made", tmp_path / "a.parquet", key="id")
+    assert rows(db, "made") == [{"id": 8}]

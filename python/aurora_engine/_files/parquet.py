@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import re
 from abc import ABC, abstractmethod
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from typing import Any
 
 from aurora_engine._engine import Batches, arrow_columns
@@ -29,6 +29,17 @@ def open_parquet(file: File, into: Destination, options: FileOptions) -> Parquet
     return (_WithPyarrow if parquet_library() == "pyarrow" else _WithPolars)(file, into, options)
 
 
+def _named_ranges(metadata: dict[str, Any], rows: int, stored: Collection[str]) -> dict[str, range]:
+    """Returns the values of a named ``RangeIndex``, which pandas writes as metadata and not as a column."""
+    ranges = {
+        str(index["name"]): range(index["start"], index["stop"], index["step"])
+        for index in metadata.get("index_columns", ())
+        if isinstance(index, dict) and index.get("kind") == "range" and index.get("name") is not None
+    }
+    # The metadata outlives a filter or a partitioning, and then describes other rows. pandas ignores it too.
+    return {name: values for name, values in ranges.items() if len(values) == rows and name not in stored}
+
+
 class ParquetFile(ABC):
     """A Parquet file, with the columns of its partition folders."""
 
@@ -36,11 +47,13 @@ class ParquetFile(ABC):
         self.path, self._into = file.path, into
         self.rows, schema = self._footer()
         self._fields = arrow_columns(schema)
+        stored = {name for name, _, _ in self._fields}
+        self._ranges = _named_ranges(self._pandas_metadata(schema), self.rows, stored)
+        self._fields += [(name, "int64", "Int64") for name in self._ranges]
         names = [name for name, _, _ in self._fields]
         columns = [
-            # pandas stores a nameless index so. It counts only if the table has such a column.
-            None if column is not None and column not in into.names and _PANDAS_INDEX.fullmatch(column) else column
-            for column in match_columns(names, into, options)
+            None if column is not None and column not in into.names and self._is_optional(name, column) else column
+            for name, column in zip(names, match_columns(names, into, options), strict=True)
         ]
         check_columns(columns, into, self.path)
         self._columns = {name: column for name, column in zip(names, columns, strict=True) if column is not None}
@@ -65,12 +78,21 @@ class ParquetFile(ABC):
         """Returns the number of rows and the Arrow schema."""
 
     @abstractmethod
+    def _pandas_metadata(self, schema: Any) -> dict[str, Any]:
+        """Returns what pandas has recorded about the frame, if pandas wrote the file."""
+
+    @abstractmethod
     def _faults(self, schema: Any) -> dict[str, str]:
         """Returns why a field's extension type cannot be loaded, by the field's name."""
 
     @abstractmethod
     def _parts(self, constants: Batches) -> Iterator[Any]:
         """Yields the rows, each extended by the one row of ``constants``."""
+
+    def _is_optional(self, name: str, column: str) -> bool:
+        """Whether a field is a pandas index that is left out unless the table has a column for it."""
+        is_nameless = _PANDAS_INDEX.fullmatch(column) is not None
+        return is_nameless or (name in self._ranges and not self._into.is_new)
 
     def _nanoseconds(self, name: str) -> StreamFailed:
         fault = "a timestamp has digits beyond microseconds, and a load never rounds; round the column first"
@@ -88,6 +110,9 @@ class _WithPyarrow(ParquetFile):
         with self._open() as file:
             return file.metadata.num_rows, file.schema_arrow
 
+    def _pandas_metadata(self, schema: Any) -> dict[str, Any]:
+        return schema.pandas_metadata or {}
+
     def _faults(self, schema: Any) -> dict[str, str]:
         return extension_faults(schema)
 
@@ -99,9 +124,13 @@ class _WithPyarrow(ParquetFile):
             int96 = [leaf.path for leaf in leaves if leaf.physical_type == "INT96" and leaf.path in self._columns]
             self._check_int96(file, int96)
             zoned = [self._columns[name] for name in int96 if self._into.kind(self._columns[name]) == _ZONED]
+            row = 0
             for batch in file.iter_batches():
-                part = arrow.Table.from_batches([batch]).select(list(self._columns))
-                part = flat_arrow(part.rename_columns(list(self._columns.values())))
+                part = arrow.Table.from_batches([batch])
+                for name, index in self._ranges.items():
+                    part = part.append_column(name, arrow.array(index[row : row + batch.num_rows], arrow.int64()))
+                row += batch.num_rows
+                part = flat_arrow(part.select(list(self._columns)).rename_columns(list(self._columns.values())))
                 for name in zoned:  # INT96 has no zone, and its writers store UTC
                     instants = part[name].cast(arrow.timestamp("us", "UTC"))
                     part = part.set_column(part.column_names.index(name), name, instants)
@@ -132,16 +161,23 @@ class _WithPolars(ParquetFile):
         polars, scan = library("polars"), self._scan()
         return scan.select(polars.len()).collect().item(), scan.collect_schema()
 
-    def _faults(self, schema: Any) -> dict[str, str]:  # noqa: ARG002 - Polars may have dropped the extension types
+    def _pandas_metadata(self, schema: Any) -> dict[str, Any]:  # noqa: ARG002 - a Polars schema has no metadata
         read = getattr(library("polars"), "read_parquet_metadata", None)  # older versions lack it
         described = read(self.path).get("pandas") if read else None
-        return pandas_faults(json.loads(described)) if described else {}
+        return json.loads(described) if described else {}
+
+    def _faults(self, schema: Any) -> dict[str, str]:
+        # Polars may have dropped the extension types.
+        metadata = self._pandas_metadata(schema)
+        return pandas_faults(metadata) if metadata else {}
 
     def _parts(self, constants: Batches) -> Iterator[Any]:
         polars = library("polars")
         frame = self._scan().collect()
-        if clamped := [name for name in self._columns if self._is_clamped(frame[name])]:
+        if clamped := [name for name in self._columns if name in frame and self._is_clamped(frame[name])]:
             frame = self._scan(schema={**frame.schema, **dict.fromkeys(clamped, polars.Datetime("us"))}).collect()
+        for name, index in self._ranges.items():
+            frame = frame.with_columns(polars.int_range(index.start, index.stop, index.step).alias(name))
         frame = flat_polars(frame.select(frame[name].alias(column) for name, column in self._columns.items()))
         folders = polars.DataFrame(constants).get_columns() if self.folders.partitions else []
         yield frame.with_columns(values.new_from_index(0, frame.height) for values in folders)
