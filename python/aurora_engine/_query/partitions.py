@@ -94,9 +94,9 @@ class Partition:
 
         return pl.DataFrame(self.to_arrow())
 
-    def to_pandas(self) -> Any:
+    def to_pandas(self, *, nullable_integers: bool = True) -> Any:
         """The rows as a ``pandas.DataFrame``, with the dtypes of ``Scan.to_pandas``."""
-        return to_pandas(self.to_arrow())
+        return to_pandas(self.to_arrow(), nullable_integers)
 
 
 class Partitions(Sequence[Partition]):

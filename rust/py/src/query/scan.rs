@@ -311,9 +311,17 @@ impl Scan {
     }
 
     /// The result as a pandas data frame.
-    fn to_pandas<'py>(slf: Bound<'py, Self>) -> PyResult<Bound<'py, PyAny>> {
+    #[pyo3(signature = (*, nullable_integers = true))]
+    fn to_pandas<'py>(
+        slf: Bound<'py, Self>,
+        nullable_integers: bool,
+    ) -> PyResult<Bound<'py, PyAny>> {
         let py = slf.py();
-        hooks(py)?.to_pandas.bind(py).call1((Scan::to_arrow(slf)?,))
+        let table = Scan::to_arrow(slf)?;
+        hooks(py)?
+            .to_pandas
+            .bind(py)
+            .call1((table, nullable_integers))
     }
 
     /// The result as one NumPy array per column.
