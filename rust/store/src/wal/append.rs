@@ -11,7 +11,7 @@ use std::ops::Range;
 use parking_lot::MutexGuard;
 use smallvec::SmallVec;
 
-use super::block::{self, FRAGMENT_HEADER_BYTES, Fragment, HEADER_BYTES, Place};
+use super::block::{self, FRAGMENT_HEADER_BYTES, Fragment, FragmentHeader, HEADER_BYTES, Place};
 use super::device::{LogDevice, Tail};
 use super::files::LogFile;
 use super::token::PersistedToken;
@@ -24,6 +24,9 @@ const BUFFER_KEPT_BYTES: usize = 1 << 20;
 
 /// A value for each WAL of a disk.
 pub(super) type PerWal<T> = SmallVec<[T; 3]>;
+
+/// The headers of a group's fragments. The WALs of a disk have them at the same places, so the first computes the checksums for all.
+type Headers = SmallVec<[(Place, Fragment, FragmentHeader); 2]>;
 
 /// What an append gave.
 #[derive(Debug)]
@@ -105,8 +108,9 @@ pub(super) fn append_to_all(
                 outcome => part.outcome = outcome,
             }
         }
+        let mut headers = Headers::new();
         for part in parts.iter_mut().filter(|part| part.outcome.is_ok()) {
-            part.stage(&group);
+            part.stage(&group, &mut headers);
         }
         parts[0].tail.body = group;
         write(&mut parts, submit)?;
@@ -139,7 +143,7 @@ fn write(parts: &mut [Part<'_>], submit: Submit) -> Result<(), LogError> {
         }
         if let Some(full) = full {
             for part in parts.iter_mut().filter(|part| part.outcome.is_ok()) {
-                part.tail.restore(part.first);
+                part.tail.restore(part.first, part.log.shape.stripe_bytes());
             }
             return Err(full);
         }
@@ -174,10 +178,10 @@ impl<'a> Part<'a> {
         Ok(())
     }
 
-    fn stage(&mut self, group: &[u8]) {
+    fn stage(&mut self, group: &[u8], headers: &mut Headers) {
         let (was, trimmed) = (self.tail.stripe, self.log.points.lock().trimmed);
         self.tail.save();
-        self.log.lay_out(&mut self.tail, group, trimmed);
+        self.log.lay_out(&mut self.tail, group, trimmed, headers);
         self.mark = (self.tail.stripe > was).then_some(trimmed);
     }
 
@@ -237,7 +241,7 @@ impl LogDevice {
     }
 
     /// Cuts a group into fragments behind what the tail holds.
-    fn lay_out(&self, tail: &mut Tail, group: &[u8], trimmed: Position) {
+    fn lay_out(&self, tail: &mut Tail, group: &[u8], trimmed: Position, headers: &mut Headers) {
         let stripe_bytes = self.shape.stripe_bytes();
         let mut rest = group;
         let mut index = 0;
@@ -246,7 +250,7 @@ impl LogDevice {
             if len == 0 {
                 if index == 0 {
                     // The tail was full: it stays as it is on disk.
-                    tail.buf.clear();
+                    tail.set_aside();
                 }
                 tail.stripe += 1;
                 tail.at = HEADER_BYTES;
@@ -272,7 +276,14 @@ impl LogDevice {
                 last: behind.is_empty(),
                 len,
             };
-            block::put_fragment(&mut tail.buf[start..], place, fragment, body);
+            let header = match headers.get(index as usize) {
+                Some(&(at, of, header)) if (at, of) == (place, fragment) => header,
+                _ => block::fragment_header(place, fragment, body),
+            };
+            if headers.len() == index as usize {
+                headers.push((place, fragment, header));
+            }
+            block::put_with_header(&mut tail.buf[start..], place, &header, body);
             tail.at += FRAGMENT_HEADER_BYTES + len;
             index += 1;
             rest = behind;

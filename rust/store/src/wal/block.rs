@@ -114,7 +114,7 @@ pub(super) fn room(at: usize, body: usize) -> usize {
 }
 
 /// Where a fragment stands.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Place {
     pub(super) salt: u64,
     pub(super) stripe: u64,
@@ -142,6 +142,14 @@ pub(super) struct Fragment {
 
 /// Writes a fragment at its place into every block of a stripe: checksummed once, copied k times.
 pub(super) fn put_fragment(stripe: &mut [u8], place: Place, fragment: Fragment, body: &[u8]) {
+    put_with_header(stripe, place, &fragment_header(place, fragment, body), body);
+}
+
+/// The header of a fragment, with its checksums.
+pub(super) type FragmentHeader = [u8; FRAGMENT_HEADER_BYTES];
+
+/// Checksums a fragment for its place.
+pub(super) fn fragment_header(place: Place, fragment: Fragment, body: &[u8]) -> FragmentHeader {
     let seed = place.seed();
     let mut header = [0u8; FRAGMENT_HEADER_BYTES];
     header[4..8].copy_from_slice(&crc32c_append(seed, body).to_le_bytes());
@@ -151,9 +159,19 @@ pub(super) fn put_fragment(stripe: &mut [u8], place: Place, fragment: Fragment, 
     header[16..24].copy_from_slice(&fragment.group.to_le_bytes());
     let crc = crc32c_append(seed, &header[4..]);
     header[0..4].copy_from_slice(&crc.to_le_bytes());
+    header
+}
+
+/// Copies a checksummed fragment into every block of a stripe.
+pub(super) fn put_with_header(
+    stripe: &mut [u8],
+    place: Place,
+    header: &FragmentHeader,
+    body: &[u8],
+) {
     let start = place.at + FRAGMENT_HEADER_BYTES;
     for block in stripe.chunks_exact_mut(BLOCK_BYTES) {
-        block[place.at..start].copy_from_slice(&header);
+        block[place.at..start].copy_from_slice(header);
         block[start..start + body.len()].copy_from_slice(body);
     }
 }

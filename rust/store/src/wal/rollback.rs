@@ -11,12 +11,14 @@
 
 use std::ops::Range;
 
+use super::block::BLOCK_BYTES;
 use super::device::{LogDevice, Tail};
 use crate::error::{LogError, is_full};
 
 /// A tail as it was before the latest group.
 #[derive(Debug, Default)]
 pub(super) struct Rollback {
+    /// Its bytes, if it was full and the group began in the next stripe.
     buf: Vec<u8>,
     stripe: u64,
     at: usize,
@@ -29,15 +31,28 @@ impl Tail {
     /// Remembers the tail, before a group is laid out behind it.
     pub(super) fn save(&mut self) {
         let saved = &mut self.rollback;
-        saved.buf.clone_from(&self.buf);
         (saved.stripe, saved.at, saved.group) = (self.stripe, self.at, self.group);
     }
 
+    /// Empties the buffer for a group that begins in the next stripe, and keeps the full one for a rollback.
+    pub(super) fn set_aside(&mut self) {
+        std::mem::swap(&mut self.buf, &mut self.rollback.buf);
+        self.buf.clear();
+    }
+
     /// Forgets the latest group, which was to be written from stripe `first` on.
-    pub(super) fn restore(&mut self, first: u64) {
+    pub(super) fn restore(&mut self, first: u64, stripe_bytes: usize) {
         let saved = &mut self.rollback;
         saved.dirty = first..self.stripe + 1;
-        self.buf.clone_from(&saved.buf);
+        if first == saved.stripe {
+            // The group only added fragments where there were zeros.
+            self.buf.truncate(stripe_bytes);
+            for block in self.buf.chunks_exact_mut(BLOCK_BYTES) {
+                block[saved.at..].fill(0);
+            }
+        } else {
+            std::mem::swap(&mut self.buf, &mut saved.buf);
+        }
         (self.stripe, self.at, self.group) = (saved.stripe, saved.at, saved.group);
     }
 }
