@@ -274,13 +274,10 @@ with db.transaction() as tx:
 
 {prepare}
 
-def ready():
-    os.write(1, b"ready\\n")
-
 interrupted = False
 try:
-    ready()
     while True:
+        os.write(1, b"calling\\n")
         {call}
 except KeyboardInterrupt:
     interrupted = True
@@ -321,12 +318,14 @@ with db.transaction() as tx:
     "a load": (
         """
 import pyarrow as pa
+from tests.interrupts import with_ctrl_c_between
 loaded = db.create_table("loaded", Item, exist_ok=True)
 schema = pa.schema([pa.field("id", pa.int64(), False), pa.field("n", pa.int64(), False)])
 numbers = pa.array(range(4_000_000), pa.int64())
 table = pa.table([numbers, numbers], schema=schema)
+batches = with_ctrl_c_between(table[:1_000_000].to_batches(), table[1_000_000:].to_batches())
 """,
-        "db.load(loaded, table, show_progress=False)",
+        "db.load(loaded, pa.RecordBatchReader.from_batches(schema, batches), show_progress=False)",
         "assert db.scan(loaded).count() == 0",
     ),
 }
@@ -345,39 +344,52 @@ def test_ctrl_c_ends_a_long_call(cluster_dir: Path, what: str):
     )  # fmt: skip
     try:
         assert child.stdout is not None
-        assert child.stdout.readline() == b"ready\n", child.communicate()[1].decode()
-        time.sleep(0.7)
-        child.send_signal(signal.SIGINT)
+        # A load cannot be repeated until the signal comes, so its source sends the signal.
+        if what != "a load":
+            for _ in range(3):
+                assert child.stdout.readline() == b"calling\n", child.communicate()[1].decode()
+            child.send_signal(signal.SIGINT)
         out, err = child.communicate(timeout=PATIENCE_S)
     finally:
         child.kill()
         child.wait()
     assert child.returncode == 0, err.decode()
-    assert out == b"usable\n"
+    assert out.replace(b"calling\n", b"") == b"usable\n"
 
 
 def test_ctrl_c_at_any_moment_of_a_commit(cluster_dir: Path):
     """Between two statements, in a commit, in a wait for its durability: the token tells what came of it."""
     program = """
-    import os, signal, sys, threading
+    import os, signal, sys, threading, time
     import aurora_engine as au
 
     class Item(au.Row, key="id"):
         id: int
         n: int
 
+    def press(committing, pressed, turn):
+        committing.acquire()
+        # The delay only varies the moment; any moment will do.
+        time.sleep(0.0005 * (turn % 8))
+        signal.raise_signal(signal.SIGINT)
+        pressed.append(True)
+
     db = au.open(sys.argv[1])
     items = db.create_table("items", Item)
     ends = 0
     for turn in range(200):
-        timer = threading.Timer(0.0005 * (turn % 8), signal.raise_signal, [signal.SIGINT])
+        committing, pressed = threading.Lock(), []
+        committing.acquire()
+        presser = threading.Thread(target=press, args=(committing, pressed, turn))
+        presser.start()
         try:
-            timer.start()
-            while timer.is_alive():
+            committing.release()
+            while not pressed:
                 db.run(lambda tx: tx.upsert(items, Item(turn, turn)), token=f"turn-{turn}")
-            timer.join()
+            presser.join()
         except KeyboardInterrupt:
             ends += 1
+        presser.join()
         # What was numbered before the interrupt becomes durable with whatever is committed next.
         db.run(lambda tx: tx.upsert(items, Item(-1, turn)))
         row, done = db.get(items, turn), db.committed(f"turn-{turn}")

@@ -5,15 +5,13 @@ from __future__ import annotations
 import asyncio
 import os
 import random
+import selectors
 import shutil
 import signal
 import socket
 import subprocess
 import sys
-import threading
-import time
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
@@ -21,7 +19,7 @@ import pytest
 import aurora_engine as au
 from aurora_engine import exceptions as ex
 from aurora_engine import progress
-from tests.support import PATIENCE_S, eventually
+from tests.interrupts import ctrl_c, is_running
 
 PART_BYTES = 8 << 20
 """What a restore asks for at once."""
@@ -159,38 +157,9 @@ def test_it_opens_before_everything_has_come(large: Path, tmp_path: Path) -> Non
         assert row.content == b"new"
 
 
-@contextmanager
-def ctrl_c(once: Callable[[], bool] = lambda: True, before_s: float = PATIENCE_S) -> Iterator[None]:
-    """Interrupts the block, which must notice that before its own time-out of ``before_s`` ends its wait."""
-    entered, noticed = threading.Event(), []
-
-    def press() -> None:
-        entered.wait()
-        eventually(once)
-        time.sleep(0.3)
-        os.kill(os.getpid(), signal.SIGINT)
-
-    def notice(*_: object) -> None:
-        noticed.append(time.monotonic())
-        raise KeyboardInterrupt
-
-    previous, presser = signal.signal(signal.SIGINT, notice), threading.Thread(target=press)
-    presser.start()
-    begun = time.monotonic()
-    try:
-        with pytest.raises(KeyboardInterrupt):  # noqa: PT012 - the signal must not come before this block
-            entered.set()
-            yield
-    finally:
-        signal.signal(signal.SIGINT, signal.SIG_IGN)
-        presser.join()
-        signal.signal(signal.SIGINT, previous)
-    assert noticed[0] - begun < before_s
-
-
 def test_ctrl_c_ends_the_wait_and_the_restore_goes_on(large: Path, tmp_path: Path) -> None:
     with au.restore(large, tmp_path / "restored", bytes_per_s=1) as db:
-        with ctrl_c():
+        with ctrl_c(once=lambda: is_running("wait_restored")):
             db.wait()
         assert db.get(db.table("blobs", Blob), 4_000) is not None
     with au.open(tmp_path / "restored", restore_bytes_per_s=1) as db:
@@ -249,12 +218,17 @@ def test_a_bar_shows_how_far_it_is(
 
 
 @pytest.fixture
-def silent(monkeypatch: pytest.MonkeyPatch) -> Iterator[str]:
+def listener() -> Iterator[socket.socket]:
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        yield server
+
+
+@pytest.fixture
+def silent(listener: socket.socket, monkeypatch: pytest.MonkeyPatch) -> str:
     """The address of an object store that takes connections and never answers."""
     for name, value in (("AWS_ACCESS_KEY_ID", "k"), ("AWS_SECRET_ACCESS_KEY", "s"), ("AWS_REGION", "us-east-1")):
         monkeypatch.setenv(name, value)
-    with socket.create_server(("127.0.0.1", 0)) as server:
-        yield f"s3://bucket/x?endpoint=http://127.0.0.1:{server.getsockname()[1]}"
+    return f"s3://bucket/x?endpoint=http://127.0.0.1:{listener.getsockname()[1]}"
 
 
 @pytest.mark.parametrize(
@@ -267,11 +241,13 @@ def silent(monkeypatch: pytest.MonkeyPatch) -> Iterator[str]:
     ids=["restore", "backups", "explain_restore"],
 )
 def test_ctrl_c_ends_what_waits_for_a_silent_store(
-    silent: str, tmp_path: Path, call: Callable[[str, Path], object]
+    silent: str, listener: socket.socket, tmp_path: Path, call: Callable[[str, Path], object]
 ) -> None:
     """A restore did not hear Ctrl-C before it had ended, and of a store that does not answer that was a minute."""
-    with ctrl_c(before_s=REQUEST_TIMEOUT_S):
-        call(silent, tmp_path / "restored")
+    with selectors.DefaultSelector() as connections:
+        connections.register(listener, selectors.EVENT_READ)
+        with ctrl_c(once=lambda: bool(connections.select(0)), before_s=REQUEST_TIMEOUT_S):
+            call(silent, tmp_path / "restored")
     assert not (tmp_path / "restored").exists()
 
 

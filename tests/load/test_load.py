@@ -3,9 +3,7 @@
 from __future__ import annotations
 
 import io
-import os
 import random
-import signal
 import sys
 import threading
 from collections.abc import Iterator
@@ -21,6 +19,7 @@ from hypothesis import strategies as st
 
 import aurora_engine as au
 from aurora_engine import exceptions as ex
+from tests.interrupts import with_ctrl_c_between
 
 
 class Line(au.Row, key=("number", "line")):
@@ -297,21 +296,10 @@ def test_progress_is_drawn_where_it_is_asked_for(
 
 
 def test_ctrl_c_ends_a_load(db: au.Cluster, table: au.Table[Line]) -> None:
-    source = lines(50_000)
-
-    # Far more than comes before the key is pressed, and not so much that a press without effect takes all memory.
-    def many() -> Iterator[pa.RecordBatch]:
-        batch = source.to_batches()[0]
-        for shift in range(50_000, 5_000_000, 50_000):
-            moved = pa.array([value + shift for value in range(batch.num_rows)], pa.int64())
-            yield batch.set_column(0, "number", moved)
-        timer.join()
-
-    timer = threading.Timer(0.5, os.kill, (os.getpid(), signal.SIGINT))
-    timer.start()
+    source = lines(100_000)
+    batches = with_ctrl_c_between(source[:50_000].to_batches(), source[50_000:].to_batches())
     with pytest.raises((KeyboardInterrupt, ex.StreamFailed)):
-        db.load(table, pa.RecordBatchReader.from_batches(source.schema, many()))
-    timer.join()
+        db.load(table, pa.RecordBatchReader.from_batches(source.schema, batches))
     assert db.scan(table).count() == 0
 
 

@@ -4,10 +4,9 @@ from __future__ import annotations
 
 import datetime as dt
 import multiprocessing
-import os
 import pickle
-import signal
 import threading
+import time
 import uuid
 from collections.abc import Iterator
 from decimal import Decimal
@@ -24,6 +23,8 @@ from aurora_engine import col
 from aurora_engine import exceptions as ex
 from aurora_engine.numpy_columns import to_numpy
 from aurora_engine.progress import late_bar
+from tests.interrupts import ctrl_c
+from tests.support import PATIENCE_S
 
 ROWS = 30_000
 
@@ -241,11 +242,12 @@ def test_ctrl_c_ends_queries_and_streams(db: au.Cluster) -> None:
     items = db.table("items")
 
     def stopped(run: Any) -> None:
-        timer = threading.Timer(0.2, os.kill, (os.getpid(), signal.SIGINT))
-        timer.start()
-        with pytest.raises(KeyboardInterrupt):
-            [run() for _ in range(10_000)]
-        timer.join()
+        finished = []
+        with ctrl_c(once=lambda: bool(finished)):
+            deadline = time.monotonic() + PATIENCE_S
+            while time.monotonic() < deadline:
+                run()
+                finished.append(True)
 
     for mode in ("off", "force"):
         scan = db.scan(items, parallel_query=mode)  # type: ignore[arg-type]
