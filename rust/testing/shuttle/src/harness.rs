@@ -14,6 +14,8 @@ use crate::sync;
 const ITERATIONS: usize = 2_000;
 /// So many times as many orders are tried until one shows a planted mistake: which they are changes with every step of the code.
 const SEARCHES: u64 = 5;
+/// Random orders that a search for a planted mistake tries before it changes the scheduler.
+const RANDOM_FIRST: usize = 60;
 /// Places at which the second scheduler changes its mind.
 const PCT_DEPTH: usize = 3;
 /// Steps of one run, of which the longest needs a tenth: whoever waits by looking again and again may wait for ever.
@@ -131,11 +133,7 @@ fn shows_mistakes(scenario: &Scenario, arguments: &Arguments) -> bool {
         // A failure is what is hoped for: nothing is told of it.
         let hook = take_hook();
         set_hook(Box::new(|_| {}));
-        let found = (0..SEARCHES).find_map(|search| {
-            let before = search as usize * arguments.iterations;
-            let order = first_failure(scenario, arguments.iterations, arguments.seed + search);
-            order.map(|order| before + order)
-        });
+        let found = find_mistake(scenario, arguments);
         set_hook(hook);
         sync::plant(None);
         match found {
@@ -145,6 +143,26 @@ fn shows_mistakes(scenario: &Scenario, arguments: &Arguments) -> bool {
         all &= found.is_some();
     }
     all
+}
+
+/// The order that showed the planted mistake, counted from 1.
+///
+/// Random orders show a mistake at once or hardly ever, so the PCT orders come after the first few of them.
+fn find_mistake(scenario: &Scenario, arguments: &Arguments) -> Option<usize> {
+    let half = arguments.iterations.div_ceil(2);
+    let seeds = arguments.seed..arguments.seed + SEARCHES;
+    let mut tried = 0;
+    let mut search = |scheduler: Box<dyn Scheduler + Send>| {
+        let failed = failure_under(scheduler, scenario.run).is_some();
+        tried += ORDERS.get();
+        failed
+    };
+    let random = |seed, orders| Box::new(RandomScheduler::new_from_seed(seed, orders));
+    let pct = |seed| Box::new(PctScheduler::new_from_seed(seed, PCT_DEPTH, half));
+    let found = search(random(arguments.seed, half.min(RANDOM_FIRST)))
+        || seeds.clone().any(|seed| search(pct(seed)))
+        || seeds.clone().any(|seed| search(random(seed, half)));
+    found.then_some(tried)
 }
 
 /// The order in which the scenario failed first, counted from 1.
