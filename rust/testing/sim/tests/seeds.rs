@@ -438,7 +438,11 @@ fn one_seed_is_one_history() {
 #[test]
 fn copies_give_up_groups_that_nobody_uses() {
     // Few worlds come to it, and which ones changes with whatever changes a history.
-    let mut worlds = (8..64).map(|seed| run(Config::database(seed, Workload::Load)));
+    // The quick tier starts at a seed that is known to.
+    let is_quick = std::env::var("AURORA_TEST_TIER").as_deref() == Ok("quick");
+    let first = if is_quick { 19 } else { 8 };
+    let seeds = (first..64).chain(8..first);
+    let mut worlds = seeds.map(|seed| run(Config::database(seed, Workload::Load)));
     let is_seen = worlds.any(|report| report.vacated > 0);
     assert!(is_seen, "no page was found given up");
 }
