@@ -51,6 +51,8 @@ RUST_SOURCES := $(shell find rust -name '*.rs' -o -name Cargo.toml) Cargo.toml C
 EXTENSION := python/aurora_engine/_engine.abi3.so
 # Naming any test makes cargo resolve features as `make build` does, so nothing is compiled a second time.
 AS_IN_TESTS := --workspace --test scale
+# The tests start many interpreters. Where PYTHONDONTWRITEBYTECODE is set, each would compile all its imports again.
+CACHE_BYTECODE := PYTHONDONTWRITEBYTECODE= PYTHONPYCACHEPREFIX="$(CARGO_TARGET_DIR)/pycache"
 PROBE := benches/peers/probe
 PROBE_SOURCES := $(wildcard $(PROBE)/src/*.rs) $(PROBE)/Cargo.toml $(PROBE)/Cargo.lock $(PROBE)/pyproject.toml
 PYTHON_PATHS := $(wildcard python tests tools examples benches)
@@ -72,9 +74,11 @@ demo: $(VENV)/.engine ## Load TPC-H data, commit from threads, lose an AZ, kill 
 	$(PY) examples/demo.py $(DEMO_ARGS)
 
 ##@ Check it
+# Each kind of test leaves cores idle while it waits for disks, timers or its last case, so they run side by side.
+# The steps that compile share a side, because cargo locks the build directory.
 .PHONY: test
-test: ## Lints and every test, the random ones with small, seeded counts (what CI runs)
-	@tools/run_steps.sh build lint test-rust sim test-python
+test: | $(PY) ## Lints and every test, the random ones with small, seeded counts (what CI runs)
+	@tools/run_steps.sh build+dev-tools lint,test-rust,sim+test-python
 
 .PHONY: test-full
 test-full: ## The same tests with the full counts of random cases
@@ -88,7 +92,7 @@ test-long: ## Hours: 10,000 simulator seeds, a 30-minute soak, fuzzing, thread i
 # One build serves the Rust tests, the simulator and the Python tests. The simulator's injected bugs are compiled into
 # it, switched off. `make setup` and the wheel build the binding alone, so they have none.
 .PHONY: build
-build: $(VENV)/.dev ## Debug build of the workspace and its tests
+build: | $(PY) ## Debug build of the workspace and its tests
 	cargo build --workspace --locked --lib --bins --tests
 
 .PHONY: test-rust
@@ -97,7 +101,7 @@ test-rust: $(VENV)/.dev ## Rust tests; CRATE=store for one crate, TEST_ARGS=name
 
 .PHONY: test-python
 test-python: debug-engine ## Python tests, examples and docs; PYTEST_ARGS="tests/query -k name"
-	$(PY) -m pytest --numprocesses=3 --dist=worksteal $(PYTEST_ARGS)
+	$(CACHE_BYTECODE) $(PY) -m pytest --numprocesses=3 --dist=worksteal $(PYTEST_ARGS)
 
 .PHONY: test-scans
 test-scans: debug-engine ## CASES=n new random tables and queries against DuckDB and pyarrow; SEED=n draws the same again
@@ -216,8 +220,11 @@ $(VENV)/.engine: $(VENV)/.package $(RUST_SOURCES)
 	install target/release/lib_engine.so $(EXTENSION)
 	@touch $@
 
+.PHONY: dev-tools
+dev-tools: $(VENV)/.dev $(VENV)/.package
+
 .PHONY: debug-engine
-debug-engine: $(VENV)/.dev $(VENV)/.package
+debug-engine: dev-tools
 	cargo build --locked $(AS_IN_TESTS) --lib
 	install target/debug/lib_engine.so $(EXTENSION)
 	@rm -f $(VENV)/.engine
