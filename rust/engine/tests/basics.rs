@@ -107,7 +107,7 @@ fn bad_calls_get_errors_that_say_what_is_wrong() {
     let text = vec![Value::Text("1".into()), Value::Null, Value::Int(1)];
     assert_eq!(
         failed(text),
-        "table \"people\": column \"id\": expected int64 (-9223372036854775808 to 9223372036854775807), got text of 1 bytes"
+        "table \"people\": column \"id\": expected int64 (-9223372036854775808 to 9223372036854775807), got 1-byte text"
     );
     assert!(failed(vec![Value::Int(1)]).contains("values in a row: expected 3, got 1"));
     let error = db

@@ -415,10 +415,10 @@ pub(crate) fn describe(value: ValueRef<'_>) -> String {
         ValueRef::Date(days) => format!("date {days} (days)"),
         ValueRef::Time(us) => format!("time {us} (us)"),
         ValueRef::Timestamp(us) => format!("timestamp {us} (us)"),
-        ValueRef::Text(text) => format!("text of {} bytes", text.len()),
+        ValueRef::Text(text) => format!("{}-byte text", text.len()),
         ValueRef::Bytes(bytes) => format!("bytes of length {}", bytes.len()),
         ValueRef::Uuid(_) => "uuid".to_owned(),
-        ValueRef::Json(json) => format!("json of {} bytes", json.len()),
+        ValueRef::Json(json) => format!("{}-byte json", json.len()),
         ValueRef::Overflow(overflow) => format!("an overflow value of {} bytes", overflow.len),
     }
 }
