@@ -23,7 +23,7 @@ from aurora_engine.backup.verify import verify
 from aurora_engine.cluster.open import open as open_cluster
 from aurora_engine.exceptions import AuroraError, MissingExtra
 from aurora_engine.status import standard_event
-from aurora_engine.status.server import fetch_status, view_of
+from aurora_engine.status.server import live_status, view_of
 
 _DAMAGED, _NOT_DONE = 1, 2
 
@@ -51,16 +51,18 @@ def _verify(options: argparse.Namespace) -> int:
 def _status(options: argparse.Namespace) -> int:
     if options.watch:
         return _watch(options)
-    view = fetch_status(options.directory)
+    view = live_status(options.directory, open_cluster)
     if view is None:
-        # Nobody has it open: it is read, and nothing in it is changed.
+        # Nobody has it open, or a shared cluster is between two owners. A read-only open changes nothing either way.
         with open_cluster(options.directory, read_only=True) as db:
             view = json.loads(json.dumps(view_of(db), default=str))
             kept = db._kept_replicas()  # noqa: SLF001 - made for this
-        view["kept_replicas"] = [dict(zip(("name", "tier", "instance_class"), one, strict=True)) for one in kept]
-        named = ", ".join(f"{name} (tier {tier}, {size})" for name, tier, size in kept)
-        waiting = f" Replicas that start when it is opened: {named}." if kept else ""
-        view["text"] = f"The cluster is not open.{waiting} Status from a read-only open:\n{view['text']}"
+            is_open = db._is_member  # noqa: SLF001
+        if not is_open:
+            view["kept_replicas"] = [dict(zip(("name", "tier", "instance_class"), one, strict=True)) for one in kept]
+            named = ", ".join(f"{name} (tier {tier}, {size})" for name, tier, size in kept)
+            waiting = f" Replicas that start when it is opened: {named}." if kept else ""
+            view["text"] = f"The cluster is not open.{waiting} Status from a read-only open:\n{view['text']}"
     if options.json:
         print(json.dumps(view, indent=2))  # noqa: T201 - a command talks
         return 0
@@ -77,7 +79,7 @@ def _load(options: argparse.Namespace) -> int:
         described["columns"] = {name: column or None for name, column in described["columns"]}
     if not options.key and not Path(options.directory).is_dir():
         raise NotADirectoryError(f"{options.directory} is not a directory; pass --key to create a cluster and a table")
-    with open_cluster(options.directory) as db:
+    with open_cluster(options.directory, shared=options.shared) as db:
         rows = db.load(
             options.table, options.files, key=tuple(options.key) if options.key else None, types=dict(options.types),
             on_conflict=options.on_conflict, show_progress=False if options.quiet else None, **described,
@@ -146,6 +148,7 @@ def _add_load_arguments(command: argparse.ArgumentParser) -> None:
     add("--key", action="extend", type=_names, metavar="NAMES", help="create the table with these key columns")
     add("--type", dest="types", action="append", default=[], type=_typed, metavar="NAME=TYPE", help="such as zip=text")
     add("--on-conflict", choices=["error", "replace", "skip"], default="error", help="what to do if a key exists")
+    add("--shared", action="store_true", help="join the processes that have the cluster open with shared=True")
     add("--quiet", action="store_true", help="do not show a progress bar")
     add("--format", choices=["csv", "jsonl", "parquet"], help="the format, whatever the file's name")
     add("--recursive", action=either, help="whether subfolders are read")

@@ -1391,12 +1391,17 @@ class Cluster:
         shared_wal: bool | None = None,
         salvage: bool = False,
         repair_across_zones: bool = False,
+        shared: tuple[str, str | None, int | None, int | None, float | None] | None = None,
+        timeout_s: float | None = None,
     ) -> Self: ...
     def close(self) -> None:
         """Closes the cluster and releases its directory lock. Acknowledged commits are already durable."""
     @property
     def closed(self) -> bool:
         """Whether the cluster is closed."""
+    @property
+    def _is_member(self) -> bool:
+        """Whether the cluster is shared, or this process reads it beside its owner."""
     @property
     def path(self) -> str | None:
         """The cluster's directory, or ``None`` for a cluster in memory."""

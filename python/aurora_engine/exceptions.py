@@ -80,6 +80,8 @@ class WriteConflict(Retryable):
     key: str
     snapshot: int
     by: int
+    writer: str | None
+    """The instance that made the other change, in a shared cluster."""
 
 
 class HistoryChanged(Retryable):
@@ -155,6 +157,12 @@ class WriterMoved(Retryable):
     """This instance is no longer the writer: another instance has taken over, or is about to."""
 
     writer: str | None
+
+
+class OwnerUnavailable(Retryable):
+    """The process that owns a shared cluster is stopped, or has gone and no other could take over."""
+
+    owner: str
 
 
 class ReplicaLag(Retryable):

@@ -16,8 +16,9 @@ from rich.table import Column, Table
 from rich.text import Text
 
 from aurora_engine._util.text import plural
+from aurora_engine.cluster.open import open as open_cluster
 from aurora_engine.status import size, standard_event, standard_state
-from aurora_engine.status.server import fetch_status
+from aurora_engine.status.server import live_status
 
 EVENTS_SHOWN = 12
 """How many of the latest events are drawn."""
@@ -41,7 +42,7 @@ def watch(directory: str | os.PathLike[str], *, every_s: float, looks: int | Non
 def _frames(directory: str | os.PathLike[str], every_s: float) -> Iterator[RenderableType]:
     before: dict[str, Any] | None = None
     while True:
-        view = fetch_status(directory)
+        view = live_status(directory, open_cluster)
         yield _nobody(directory) if view is None else draw(view, before, every_s)
         before = view
         time.sleep(every_s)
@@ -127,7 +128,8 @@ def _instances(view: dict[str, Any]) -> Table:
 
 def _background(view: dict[str, Any], before: dict[str, Any] | None, since_s: float) -> Text:
     now = view["background"]
-    was = now if before is None else before["background"]
+    # Each owner counts from zero.
+    was = now if before is None or before["pid"] != view["pid"] else before["background"]
     names = {"flushed_bytes": "flush", "compacted_bytes": "compaction", "scrubbed_bytes": "scrub"}
     rates = [f"{text} {size((now[name] - was[name]) / since_s)}/s" for name, text in names.items()]
     text = (

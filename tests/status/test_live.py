@@ -81,6 +81,33 @@ def test_the_view_shows_what_is_repaired(cluster_dir: Path) -> None:
     assert "the cluster is not open" in drawn(cluster_dir)
 
 
+def test_a_shared_cluster_is_shown_and_watched(cluster_dir: Path) -> None:
+    with au.open(cluster_dir, shared=True, name="first") as db, au.open(cluster_dir, shared=True, role="replica"):
+        db.create_table("counters", Counter)
+        done = status(str(cluster_dir), "--watch", "--count", "2", "--interval", "0.01")
+        assert done.returncode == 0, done.stderr
+        assert done.stdout.count("replica-1") == 2
+        assert "not open" not in done.stdout
+        seen = json.loads(status(str(cluster_dir), "--json").stdout)
+        assert seen["pid"] == os.getpid()
+        assert [one["name"] for one in seen["instances"]] == ["first", "replica-1"]
+        db.failover("replica-1")
+        assert "took over from first" in drawn(cluster_dir)
+    assert "the cluster is not open" in drawn(cluster_dir)
+
+
+def test_watching_does_not_open_a_cluster_that_has_no_owner(cluster_dir: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """A read-only open would keep a writer out."""
+    au.open(cluster_dir).close()
+    monkeypatch.setattr("aurora_engine.watch.open_cluster", lambda *_, **__: pytest.fail("the cluster was opened"))
+    assert "the cluster is not open" in drawn(cluster_dir)
+    # A killed owner leaves its socket.
+    program = "import aurora_engine as au, os, sys; db = au.open(sys.argv[1], shared=True); os.kill(os.getpid(), 9)"
+    subprocess.run([sys.executable, "-c", program, str(cluster_dir)], check=False)
+    assert (cluster_dir / "owner.sock").exists()
+    assert "the cluster is not open" in drawn(cluster_dir)
+
+
 def test_a_closed_cluster_is_read(cluster_dir: Path) -> None:
     with au.open(cluster_dir) as db:
         db.add_replica("second")
@@ -161,7 +188,7 @@ def test_watching_rests_between_its_looks_and_shows_each(
 ) -> None:
     """Without `--looks` it never rested, and took a core; into a file it wrote nothing until it was ended."""
     text, rests, looks = io.StringIO(), list[tuple[float, int]](), iter([None] * 3)
-    monkeypatch.setattr("aurora_engine.watch.fetch_status", lambda _: next(looks))
+    monkeypatch.setattr("aurora_engine.watch.live_status", lambda *_: next(looks))
 
     def rest(seconds: float) -> None:
         rests.append((seconds, text.getvalue().count("the cluster is not open")))

@@ -11,7 +11,7 @@ import weakref
 from typing import Any, Protocol
 
 from aurora_engine.backup import BackupStatus, RestorePlan
-from aurora_engine.exceptions import AuroraError, BackupWarning
+from aurora_engine.exceptions import AuroraError, BackupWarning, ClusterClosed, OwnerUnavailable
 
 _LOG = logging.getLogger("aurora_engine.backup")
 _POLL_S = 0.5
@@ -50,7 +50,11 @@ class Alerts:
     def warn_after_close(self) -> None:
         """Warns if the backup of the closed cluster is faulty or lacks commits."""
         # A forked child has closed nothing.
-        status = self._status() if os.getpid() == self._pid else None
+        try:
+            status = self._status() if os.getpid() == self._pid else None
+        except ClusterClosed:
+            # The backup of a shared cluster continues with its next owner.
+            return
         if status is None:
             return
         fault = _fault(status)
@@ -71,6 +75,8 @@ class Alerts:
         while not self._stop.wait(_POLL_S):
             try:
                 status = self._status()
+            except OwnerUnavailable:
+                continue
             except AuroraError:
                 return
             if status is None:

@@ -19,6 +19,7 @@ from aurora_engine.cluster.backups import BackupControl
 from aurora_engine.cluster.ddl import Definitions
 from aurora_engine.cluster.indexes import Indexing
 from aurora_engine.cluster.instance_classes import instance
+from aurora_engine.cluster.shared import TIER_MAX, check_number
 from aurora_engine.cluster.tables import Tables
 from aurora_engine.cluster.time_travel import TimeTravel
 from aurora_engine.cluster.writes import Writing
@@ -28,8 +29,6 @@ from aurora_engine.status import Event, NodeStatus, Status, status_of
 from aurora_engine.status.metrics import Metric, MetricsServer, metrics_of
 from aurora_engine.status.server import StatusServer
 
-TIER_MAX = 15
-"""The promotion tier with the lowest priority."""
 _MAKING = threading.Lock()
 """Guards attributes that are created on first use and shared by all threads."""
 
@@ -47,6 +46,7 @@ class Cluster(Writing, Tables, Definitions, Indexing, TimeTravel, BackupControl)
         """Closes the cluster and releases its directory lock. Acknowledged commits are already durable.
 
         It waits up to ten seconds for the backup, and issues a ``BackupWarning`` if that is faulty or lacks commits.
+        The owner of a shared cluster hands it over to another process.
         """
         alerts, self._backup_alerts = self._backup_alerts, None
         if alerts is not None:
@@ -156,8 +156,7 @@ class Cluster(Writing, Tables, Definitions, Indexing, TimeTravel, BackupControl)
             RegionMismatch: ``region`` is not the cluster's region.
         """
         check_name("name", name)
-        if not isinstance(tier, int) or isinstance(tier, bool) or not 0 <= tier <= TIER_MAX:
-            raise invalid_option("tier", f"0 to {TIER_MAX}", repr(tier))
+        check_number("tier", tier, 0, TIER_MAX)
         if exist_ok and name in self.instances:
             return name
         if instance_class.startswith("db."):
@@ -184,7 +183,9 @@ class Cluster(Writing, Tables, Definitions, Indexing, TimeTravel, BackupControl)
 
     @property
     def instances(self) -> tuple[str, ...]:
-        """The names of all instances, the writer first."""
+        """The names of all instances, the writer first. In shared mode these are its processes, the owner first."""
+        if self._is_member:
+            return tuple(instance.name for instance in self.status().instances)
         return tuple(instance.name for instance in self._instances())
 
     def failover(self, to: str | None = None, *, force: bool = False) -> Failover:
@@ -194,6 +195,8 @@ class Cluster(Writing, Tables, Definitions, Indexing, TimeTravel, BackupControl)
         the new writer without an error. A forced failover fences the old writer without its cooperation. A transaction
         that cannot tell whether its rows have changed then gets a ``Retryable`` error. If there is no replica, the
         writer is restarted.
+
+        In shared mode the owner hands over to another process, and ``force`` has no effect.
 
         Args:
             to: The replica to promote. By default the policy of ``set_choose`` picks one. The built-in rule prefers the

@@ -20,7 +20,7 @@ OF_NODE = re.compile(
 )
 """Matches the files and directories that a storage node creates."""
 OF_CLUSTER = re.compile(
-    r"(creating|restoring|events|warm)(\.new)?|log|sort|owner\.lock|status\.sock|manifest(-\d+|\.tmp)",
+    r"(creating|restoring|events|warm)(\.new)?|log|sort|members|owner\.(lock|sock)|status\.sock|manifest(-\d+|\.tmp)",
 )
 """Matches what a cluster creates in its directory, besides nodes."""
 

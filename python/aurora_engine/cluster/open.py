@@ -20,6 +20,7 @@ from aurora_engine._util.arguments import (
     cluster_path,
     describe,
     invalid_option,
+    seconds_of,
 )
 from aurora_engine._util.paths import node_path
 from aurora_engine.backup import BYTES_PER_S, RETENTION_DAYS, Place, place_of, rest_of
@@ -28,6 +29,7 @@ from aurora_engine.cluster import Cluster
 from aurora_engine.cluster.drill import Drills
 from aurora_engine.cluster.drill_space import DrillSpace, check_drill_directory, remove_killed_drills
 from aurora_engine.cluster.instance_classes import instance
+from aurora_engine.cluster.shared import Role, check_number, close_at_exit, shared_options
 from aurora_engine.exceptions import InvalidOption
 from aurora_engine.status.server import StatusServer
 
@@ -43,6 +45,13 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
     memory: bool = False,
     create: bool = True,
     read_only: bool = False,
+    shared: bool = False,
+    role: Role | None = None,
+    name: str | None = None,
+    tier: int | None = None,
+    writers: int | None = None,
+    lease: dt.timedelta | float | None = None,
+    timeout: dt.timedelta | float | None = None,
     takeover: bool = False,
     private: bool = True,
     salvage: bool = False,
@@ -81,8 +90,22 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
         path: The cluster's directory. It contains the six node directories, unless ``nodes`` places them elsewhere.
         memory: Keep the cluster in memory instead. It runs the same code, and its data is lost at ``close()``.
         create: Create the cluster if the directory is missing or empty. If false, raise ``NotACluster`` instead.
-        read_only: Do not take ownership of the volume, and reject writes.
-        takeover: Terminate the process that has the directory open, wait for it to exit, then open the cluster.
+        read_only: Do not take ownership of the volume, and reject writes. If another process has the cluster open,
+            attach to it and see its commits.
+        shared: Share the cluster with other processes that also pass ``shared=True``. One of them owns the storage, and
+            another takes over when it exits or dies. The handle also works in the child of a fork.
+        role: In a shared cluster: a ``"worker"`` reads and writes, and has no name. A ``"writer"`` does the same as a
+            named instance. A ``"replica"`` only reads, may lag, and takes writes once it is promoted. The default is
+            ``"writer"`` if ``name``, ``tier`` or ``writers`` is given, and ``"worker"`` otherwise.
+        name: The name of a writer or replica. Defaults to ``writer-N`` or ``replica-N``.
+        tier: Its promotion priority, from 0 (first) to 15. Writers take over before replicas, and workers last.
+        writers: How many named writers a shared cluster admits, from 1 (the default) to 4.
+        lease: How long a process of a shared cluster may be silent, in seconds or as a ``timedelta``. Then it loses its
+            locks, or, if it is the owner, the others raise ``OwnerUnavailable``. Defaults to 5 seconds.
+        timeout: How long to wait for a directory that another process has open. By default an exclusive open does not
+            wait, and a shared one waits 30 seconds for an owner that admits it.
+        takeover: Terminate the process that has the directory open, wait for it to exit, then open the cluster. In a
+            shared cluster: terminate an owner whenever it has been silent for a ``lease``.
         private: Let only this user read a new cluster and a new backup directory (modes 0700 and 0600). If false, the
             umask decides. Existing clusters and backups keep their modes.
         salvage: Open a cluster that has lost too many nodes or WAL files to be sure of its newest commits. It opens
@@ -145,7 +168,8 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
     Raises:
         InvalidOption: An option has an invalid value.
         NotACluster, NewerFormat, RegionMismatch: The directory has no cluster, a newer format or another region.
-        AlreadyOpen: The directory is already open.
+        AlreadyOpen: The directory is already open, and not both opens are shared.
+        OwnerUnavailable: The process that owns the cluster does not answer.
         RestoreIncomplete: A restore is unfinished, and data that is needed to open the cluster cannot be fetched.
         QuorumLost, ReadOnlyCluster, DiskFull, Corrupt: The storage is not usable. The message has the details.
     """
@@ -172,10 +196,9 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
     check_flag("repair_across_zones", repair_across_zones)
     if window is not None and not isinstance(window, dt.timedelta):
         raise invalid_option("window", "a datetime.timedelta", window)
-    if not isinstance(detection, dt.timedelta) or detection < DETECTION_MIN:
-        raise invalid_option("detection", f"a datetime.timedelta of at least {DETECTION_MIN}", repr(detection))
-    if not isinstance(replicas, int) or isinstance(replicas, bool) or not 0 <= replicas <= REPLICAS_MAX:
-        raise invalid_option("replicas", f"0 to {REPLICAS_MAX}", repr(replicas))
+    check_flag("shared", shared)
+    _check_replicas(replicas, detection, shared=shared)
+    sharing = shared_options(shared=shared, role=role, name=name, tier=tier, writers=writers, lease=lease)
     _check_drill(backup_drill)
     drill_directory = check_drill_directory(backup_drill_directory)
     placed = None if nodes is None else _placements(directory, nodes)
@@ -185,6 +208,8 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
         directory,
         create=create,
         read_only=read_only,
+        shared=sharing,
+        timeout_s=None if timeout is None else seconds_of("timeout", timeout),
         takeover=takeover,
         private=private,
         salvage=salvage,
@@ -216,7 +241,8 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
             cluster.close()
             raise invalid_option("nodes", f"None or the cluster's current nodes {there}", placed)
     try:
-        if directory is not None and not read_only:
+        # Another process of a shared cluster may be running its drill.
+        if directory is not None and not read_only and (not shared or len(cluster.instances) == 1):
             remove_killed_drills(Path(directory))
         space = DrillSpace.choose(drill_directory, cluster.path, read_only=read_only)
         _start_drills(cluster, place, backup_drill, space)
@@ -225,11 +251,22 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
         # The warning may have been turned into an error.
         cluster.close()
         raise
-    if directory is not None and not read_only:
+    if shared:
+        close_at_exit(cluster)
+    elif directory is not None and not read_only:
         # The cluster also works in a directory that cannot hold a socket.
         with contextlib.suppress(OSError):
             cluster._status_server = StatusServer(cluster, Path(directory))  # noqa: SLF001
     return cluster
+
+
+def _check_replicas(replicas: int, detection: dt.timedelta, *, shared: bool) -> None:
+    if not isinstance(detection, dt.timedelta) or detection < DETECTION_MIN:
+        raise invalid_option("detection", f"a datetime.timedelta of at least {DETECTION_MIN}", repr(detection))
+    check_number("replicas", replicas, 0, REPLICAS_MAX)
+    if shared and replicas:
+        message = 'a replica of a shared cluster is a process of its own; open it there with role="replica"'
+        raise InvalidOption(message, option="replicas", expected="0 with shared=True", got=str(replicas))
 
 
 def _check_drill(every: object) -> None:

@@ -121,7 +121,7 @@ class InstanceStatus:
     name: str
     """The instance's name."""
     role: str
-    """``writer``, ``replica``, ``fenced`` or ``crashed``."""
+    """``writer``, ``replica``, ``fenced`` or ``crashed``; in shared mode also ``worker`` or ``reader``."""
     tier: int
     """Its promotion priority. Tier 0 is promoted first."""
     instance_class: str

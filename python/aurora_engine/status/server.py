@@ -6,6 +6,8 @@ reads one JSON document with the status and the latest events.
 
 A socket left by a killed process refuses connections, and the next owner replaces it. The server does no work while no
 client is connected. It cannot answer while the owner never releases the GIL.
+
+A shared cluster has no such server, because its owner changes. A client attaches to it as a reader instead.
 """
 
 from __future__ import annotations
@@ -15,19 +17,22 @@ import dataclasses
 import json
 import os
 import socket
+import struct
 import threading
 import weakref
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
 
-from aurora_engine.exceptions import AuroraError
+from aurora_engine.exceptions import AlreadyOpen, AuroraError
 from aurora_engine.status import Monitored
 
 SOCKET = "status.sock"
 """The name of the socket in the cluster's directory."""
 EVENTS = 100
 """The number of recent events in a response."""
+_OWNER_SOCKET = "owner.sock"
+_CREDENTIALS = struct.Struct("iII")
 _PATIENCE_S = 5.0
 _PIECE_BYTES = 1 << 16
 
@@ -35,6 +40,9 @@ _PIECE_BYTES = 1 << 16
 def view_of(cluster: Monitored) -> dict[str, Any]:
     """Returns the response to a status request, as plain data."""
     status = cluster.status()
+    # A process that has attached only to ask does not list itself.
+    others = [one for one in status.instances if (one.role, one.name) != ("reader", f"reader-{os.getpid()}")]
+    status = dataclasses.replace(status, instances=tuple(others))
     return {
         **dataclasses.asdict(status),
         "text": repr(status),
@@ -43,8 +51,39 @@ def view_of(cluster: Monitored) -> dict[str, Any]:
     }
 
 
+def live_status(directory: str | os.PathLike[str], open_cluster: Callable[..., Any]) -> dict[str, Any] | None:
+    """Returns the status of an exclusive or shared cluster, or ``None`` if it has no owner at the moment.
+
+    ``open_cluster`` is ``au.open``. It is called only if an owner listens: a read-only open of a closed cluster would
+    keep writers out.
+
+    Raises:
+        AuroraError: The owner does not respond.
+    """
+    view = fetch_status(directory)
+    if view is not None or (pid := _owner_pid(Path(directory))) is None:
+        return view
+    # The owner may close the cluster at any time.
+    with contextlib.suppress(AlreadyOpen), open_cluster(directory, read_only=True) as db:
+        if db._is_member:  # noqa: SLF001
+            return {**json.loads(json.dumps(view_of(db), default=str)), "pid": pid}
+    return None
+
+
+def _owner_pid(directory: Path) -> int | None:
+    """The process to which a reader would attach."""
+    try:
+        with _address(directory, _OWNER_SOCKET) as address, socket.socket(socket.AF_UNIX) as caller:
+            caller.settimeout(_PATIENCE_S)
+            caller.connect(address)
+            credentials = caller.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, _CREDENTIALS.size)
+    except (FileNotFoundError, NotADirectoryError, ConnectionError):
+        return None
+    return int(_CREDENTIALS.unpack(credentials)[0])
+
+
 def fetch_status(directory: str | os.PathLike[str]) -> dict[str, Any] | None:
-    """Returns the status from the directory's owner, or ``None`` if no process has it open for writing.
+    """Returns the status from the directory's owner, or ``None`` if no process has it open exclusively.
 
     Raises:
         AuroraError: The owner did not respond within five seconds.
@@ -123,10 +162,10 @@ def _end(listener: socket.socket, directory: Path, pid: int) -> None:
 
 
 @contextlib.contextmanager
-def _address(directory: Path) -> Iterator[str]:
+def _address(directory: Path, name: str = SOCKET) -> Iterator[str]:
     """The socket's name, however long that of the directory is: a socket's may have 107 bytes."""
     place = os.open(directory, os.O_PATH | os.O_DIRECTORY)
     try:
-        yield f"/proc/self/fd/{place}/{SOCKET}"
+        yield f"/proc/self/fd/{place}/{name}"
     finally:
         os.close(place)

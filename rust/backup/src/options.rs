@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use aurora_control::backup::{RETENTION_DAYS_MAX, RETENTION_DAYS_MIN};
+use serde::{Deserialize, Serialize};
 
 use crate::error::Error;
 use crate::format::pack::{self, Key};
@@ -25,7 +26,7 @@ const BYTES_PER_S_DEFAULT: u64 = 64 << 20;
 const DELETE_AFTER_DEFAULT: Duration = Duration::from_secs(3600);
 
 /// Where backups go, and how. At an open, the cluster's stored setting supplies what is `None`.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct BackupOptions {
     /// A directory, `file:///directory`, or `s3://bucket/prefix`. At an open, empty means the stored location.
     pub url: String,
@@ -48,11 +49,12 @@ pub struct BackupOptions {
     /// Whether only the owner may read a new backup directory (modes 0700 and 0600). Otherwise the umask decides.
     pub private: bool,
     /// In place of what the address names: for tests.
+    #[serde(skip)]
     pub place: Option<Arc<dyn ObjectPlace>>,
 }
 
 /// The key of an encrypted backup.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BackupKey(pub(crate) Key);
 
 impl BackupKey {
@@ -89,11 +91,13 @@ impl BackupOptions {
         }
     }
 
-    pub(crate) fn retention_days(&self) -> u32 {
+    /// The days for which every commit can be restored.
+    pub fn retention_days(&self) -> u32 {
         self.retention_days.unwrap_or(RETENTION_DAYS_DEFAULT)
     }
 
-    pub(crate) fn bytes_per_s(&self) -> u64 {
+    /// The upload rate limit of base backups.
+    pub fn bytes_per_s(&self) -> u64 {
         self.bytes_per_s.unwrap_or(BYTES_PER_S_DEFAULT)
     }
 

@@ -324,6 +324,19 @@ fn absolute(url: &str) -> Result<String, Error> {
     })
 }
 
+impl BackupOptions {
+    /// Whether `url` names the same location.
+    pub fn is_at(&self, url: &str) -> bool {
+        is_same_location(url, &self.url)
+    }
+
+    /// Makes a relative directory absolute, so that it means the same in another process.
+    pub fn make_absolute(&mut self) -> Result<(), Error> {
+        self.url = absolute(&self.url)?;
+        Ok(())
+    }
+}
+
 fn is_same_location(stored: &str, given: &str) -> bool {
     let real = |path: PathBuf| path.canonicalize().unwrap_or(path);
     match (directory(stored), directory(given)) {

@@ -14,6 +14,7 @@ use std::sync::Arc;
 
 use aurora_page::{Column, KeyBuf, LeafRef, Lsn, Value};
 use aurora_proto::Volume;
+use serde::{Deserialize, Serialize};
 
 use crate::engine::Engine;
 use crate::error::{Attempt, EngineError, Stop};
@@ -43,7 +44,7 @@ const ROUNDS_MAX: usize = 100;
 const FIRST_WATCH: u64 = 1 << 63;
 
 /// A constraint that is to be added.
-#[derive(Clone, PartialEq, Debug)]
+#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub enum NewRule {
     /// A condition that no row may make false.
     Check(CheckSpec),

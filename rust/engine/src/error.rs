@@ -6,11 +6,13 @@
 
 use std::fmt::Display;
 
+use aurora_page::wire::{self, StaticText};
 use aurora_page::{
     EvolveError, KeyError, Lsn, ObjectId, PageError, PageId, SchemaError, ValueError,
 };
 use aurora_proto::Refused;
 use aurora_redo::RedoError;
+use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
 use crate::lock_wait::{LockWait, TxnId, WaitsFor};
@@ -30,6 +32,13 @@ pub enum Stop {
     },
     /// No extent is free: add a segment to the volume, call again.
     NeedSegment,
+    /// In a follower: have the sequencer reserve auto-increment values, `install_numbers` them, call again.
+    NeedNumbers {
+        /// The table.
+        table: ObjectId,
+        /// The smallest value that is of use.
+        least: i64,
+    },
     /// Wait until the VDL has reached this LSN, call again.
     WaitLsn(Lsn),
     /// Another transaction has locked the row: wait until the waker is told of this one, call again. Its place in the
@@ -53,12 +62,13 @@ pub enum ErrorClass {
 }
 
 /// What can go wrong, grouped by what the caller does next ([`EngineError::class`]).
-#[derive(Clone, PartialEq, Debug, Error)]
+#[derive(Clone, PartialEq, Debug, Error, Serialize, Deserialize)]
 pub enum EngineError {
     // Retry.
     /// Another transaction committed a change of the same row first.
     #[error(
-        "write conflict in table {table:?}: key {key} was modified at LSN {by}, after this transaction's snapshot at LSN {snapshot}; retry the transaction"
+        "write conflict in table {table:?}: key {key} was modified{} at LSN {by}, after this transaction's snapshot at LSN {snapshot}; retry the transaction",
+        writer.as_ref().map_or(String::new(), |writer| format!(" by {writer}"))
     )]
     WriteConflict {
         /// The table.
@@ -69,6 +79,8 @@ pub enum EngineError {
         snapshot: Lsn,
         /// The other change, or the newest of its page.
         by: Lsn,
+        /// The instance that made the other change, if the cluster is shared and that is known.
+        writer: Option<String>,
     },
     /// What the transaction or view reads was left by a backtrack, or the volume goes over to another branch.
     #[error(
@@ -142,9 +154,18 @@ pub enum EngineError {
     #[error("this instance {what}{}; retry the transaction", writer.as_ref().map_or(String::new(), |writer| format!(" to {writer}")))]
     WriterMoved {
         /// What became of the instance.
-        what: &'static str,
+        #[serde(with = "wire::static_text")]
+        what: StaticText,
         /// Who writes now, once that is known.
         writer: Option<String>,
+    },
+    /// The process that owns a shared cluster cannot be reached.
+    #[error("the cluster's owner, {owner}, {fault}")]
+    OwnerUnavailable {
+        /// The process.
+        owner: String,
+        /// What is wrong with it, and the remedy.
+        fault: String,
     },
 
     /// The table's definition has changed since the one at hand was looked up.
@@ -213,7 +234,8 @@ pub enum EngineError {
     #[error("invalid table name {got:?}: expected {expected}")]
     TableName {
         /// What a name must be.
-        expected: &'static str,
+        #[serde(with = "wire::static_text")]
+        expected: StaticText,
         /// The name.
         got: String,
     },
@@ -317,7 +339,8 @@ pub enum EngineError {
         /// The read point.
         at: Lsn,
         /// Why it cannot be used, as a predicate: "does not exist".
-        got: &'static str,
+        #[serde(with = "wire::static_text")]
+        got: StaticText,
     },
     /// An index of this name is there already.
     #[error("index {index:?} already exists on table {table:?}")]
@@ -497,7 +520,8 @@ pub enum EngineError {
     )]
     TransactionTooLarge {
         /// `bytes` or `changes`.
-        what: &'static str,
+        #[serde(with = "wire::static_text")]
+        what: StaticText,
         /// The limit.
         limit: u64,
         /// What the transaction would have.
@@ -507,13 +531,15 @@ pub enum EngineError {
     #[error("{operation} is not allowed in a read-only transaction")]
     ReadOnlyTransaction {
         /// What was attempted.
-        operation: &'static str,
+        #[serde(with = "wire::static_text")]
+        operation: StaticText,
     },
     /// The transaction has been committed.
     #[error("the transaction is closed, so {operation} is not allowed")]
     TransactionClosed {
         /// What was attempted.
-        operation: &'static str,
+        #[serde(with = "wire::static_text")]
+        operation: StaticText,
     },
     /// A savepoint that is not there: never made, released, or rolled back over.
     #[error("savepoint {name} does not exist in this transaction")]
@@ -593,9 +619,11 @@ pub enum EngineError {
         /// The table.
         table: String,
         /// The step that is due.
-        expected: &'static str,
+        #[serde(with = "wire::static_text")]
+        expected: StaticText,
         /// What was called.
-        got: &'static str,
+        #[serde(with = "wire::static_text")]
+        got: StaticText,
     },
 
     // Volume.
@@ -618,12 +646,6 @@ pub enum EngineError {
         /// What is there.
         got: String,
     },
-    /// A page is damaged.
-    #[error("corrupt page: {0}")]
-    Page(#[from] PageError),
-    /// A record does not fit its page.
-    #[error("corrupt page or redo record: {0}")]
-    Redo(#[from] RedoError),
     /// A page is not what the page that led to it says.
     #[error("page {page} is corrupt at LSN {at}: {fault}")]
     Corrupt {
@@ -634,6 +656,15 @@ pub enum EngineError {
         /// What is wrong with it.
         fault: String,
     },
+    // Serde numbers skipped variants only when it writes, so they come last.
+    /// A page is damaged.
+    #[error("corrupt page: {0}")]
+    #[serde(skip)]
+    Page(#[from] PageError),
+    /// A record does not fit its page.
+    #[error("corrupt page or redo record: {0}")]
+    #[serde(skip)]
+    Redo(#[from] RedoError),
 }
 
 impl EngineError {
@@ -651,6 +682,7 @@ impl EngineError {
             | LoadConflict { .. }
             | SchemaChanged { .. }
             | WriterMoved { .. }
+            | OwnerUnavailable { .. }
             | Volume(Refused::Branching) => ErrorClass::Retry,
             Volume(_) => ErrorClass::Volume,
             Definition { .. } | Page(_) | Redo(_) | Corrupt { .. } => ErrorClass::Corrupt,

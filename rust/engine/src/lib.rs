@@ -48,6 +48,7 @@
 //! | `constraint_build` | adding constraints to tables that have rows |
 //! | `analyze` | table statistics |
 //! | `load` | bulk load of sealed pages, bypassing the log |
+//! | `remote` | transactions of other processes: the follower's side and the sequencer's |
 
 mod analyze;
 mod catalog;
@@ -60,6 +61,7 @@ mod lock_wait;
 mod locks;
 mod pool;
 mod read;
+mod remote;
 mod schema;
 mod storage;
 mod sync;
@@ -71,6 +73,8 @@ pub use catalog::alter_table::Alter;
 pub use catalog::reclaim::Swept;
 pub use catalog::{TABLE_NAME_BYTES_MAX, TableSpec};
 pub use constraint_build::{NewRule, RuleBuild};
+pub use engine::counters::Range as NumberRange;
+pub use engine::feed::{BranchUpdate, MtrUpdate, Subscriber, Update};
 pub use engine::replica::{HandOver, Role};
 pub use engine::{Engine, EngineConfig, Prefetch};
 pub use error::{Attempt, EngineError, ErrorClass, Stop};
@@ -78,10 +82,14 @@ pub use index::build::{BuildProgress, IndexBuild};
 pub use index::cursor::IndexCursor;
 pub use load::{Load, LoadEntry, LoadPart};
 pub use lock_wait::{LockName, LockWait, TxnId, WaitsFor};
+pub use locks::remote::{HeldLocks, LockChannel, LockReply, LockRequest, RemoteLocks};
 pub use locks::{LockWaiting, LockWaker};
 pub use pool::CacheStats;
 pub use read::cursor::{Block, Cursor, RangeSpec};
 pub use read::leaf_walk::{LeafPlace, LeafWalk};
+pub use remote::follower::OldestPoints;
+pub use remote::sequencer::{Guest, Received, Violation};
+pub use remote::write_set::{CommitId, TableRef, WriteSet};
 pub use schema::constraints::{Check, CheckSpec, Reference, ReferenceSpec};
 pub use schema::definition::{
     CheckDef, DefaultDef, Definition, IndexDef, IndexPart, IndexState, OnDelete, ReferenceDef,

@@ -2,9 +2,26 @@
 
 use std::fmt;
 
+use serde::{Deserialize, Serialize};
+
 /// A transaction's number, given once in the life of an engine.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 pub struct TxnId(pub u64);
+
+/// The low bits of a [`TxnId`] count a follower's transactions, and the high bits name the follower.
+const TXN_BITS: u32 = 40;
+
+impl TxnId {
+    /// The id below all those of a follower's transactions.
+    pub(crate) fn base_of(follower: u32) -> TxnId {
+        TxnId(u64::from(follower) << TXN_BITS)
+    }
+
+    /// The number of the follower that runs the transaction; 0 in the sequencer's own engine.
+    pub fn follower(self) -> u32 {
+        (self.0 >> TXN_BITS) as u32
+    }
+}
 
 impl fmt::Display for TxnId {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -13,7 +30,7 @@ impl fmt::Display for TxnId {
 }
 
 /// What a lock is called in messages.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct LockName {
     /// The table.
     pub table: String,
@@ -22,7 +39,7 @@ pub struct LockName {
 }
 
 /// One edge of a circle: a transaction that waits, for which lock, and who holds it.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct WaitsFor {
     /// Who waits.
     pub txn: TxnId,

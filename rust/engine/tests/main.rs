@@ -15,6 +15,7 @@ mod load;
 mod load_over;
 mod model;
 mod more_than_fits;
+mod remote;
 mod replica;
 mod rules;
 mod space;

@@ -4,6 +4,7 @@
 //! that its rows were written with; so a leaf of any earlier version is read through a [`ColumnMap`]: a column that is
 //! there is taken as it is, or widened; one that is not there has its *initial* value in every row.
 
+use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
 use crate::leaf::LeafRef;
@@ -11,9 +12,10 @@ use crate::row::{Columns, encode_row_from, read_row};
 use crate::schema::{Column, Schema, SchemaError};
 use crate::types::DataType;
 use crate::value::{Value, ValueRef};
+use crate::wire::{self, StaticText};
 
 /// Why a schema cannot be changed so.
-#[derive(Clone, PartialEq, Debug, Error)]
+#[derive(Clone, PartialEq, Debug, Error, Serialize, Deserialize)]
 pub enum EvolveError {
     /// There is no column of the name.
     #[error("column {got:?} does not exist; the columns are {columns}")]
@@ -29,7 +31,8 @@ pub enum EvolveError {
         /// The column.
         column: String,
         /// What was to be done.
-        change: &'static str,
+        #[serde(with = "wire::static_text")]
+        change: StaticText,
     },
     /// A type that does not hold every value of the present one.
     #[error(

@@ -13,6 +13,8 @@
 
 use std::ops::Range;
 
+use serde::{Deserialize, Serialize};
+
 use crate::bytes_at::{put_u32, put_u64, u32_at, u64_at};
 use crate::error::PageError;
 use crate::header::HEADER_BYTES;
@@ -237,7 +239,7 @@ impl<'a> ExtentMut<'a> {
 }
 
 /// How a volume is divided: sizes of page, segment and extent.
-#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Geometry {
     /// Bytes of a page.
     pub page_bytes: usize,

@@ -17,12 +17,14 @@
 //! same column, so the bytes of the first values of a key are a prefix of exactly those keys that begin with
 //! these values: that is what a bound of a range is made of.
 
+use serde::{Deserialize, Serialize};
 use smallvec::SmallVec;
 use thiserror::Error;
 
 use crate::schema::{Column, Schema, ValueError};
 use crate::types::DataType;
 use crate::value::{Value, ValueRef};
+use crate::wire::{self, StaticText};
 
 /// Most bytes of an encoded key: four of the largest keys fit into the smallest inner page many times over.
 pub const KEY_BYTES_MAX: usize = 1024;
@@ -34,7 +36,7 @@ pub type KeyBuf = SmallVec<[u8; 32]>;
 const ESCAPED: u8 = 0xFF;
 
 /// Why there is no key.
-#[derive(Clone, PartialEq, Eq, Debug, Error)]
+#[derive(Clone, PartialEq, Eq, Debug, Error, Serialize, Deserialize)]
 pub enum KeyError {
     /// The encoded key is longer than a page can index.
     #[error("key too long: expected at most {KEY_BYTES_MAX} bytes when encoded, got {got}")]
@@ -71,7 +73,8 @@ pub enum KeyError {
         /// The column being read.
         column: String,
         /// What should be there.
-        expected: &'static str,
+        #[serde(with = "wire::static_text")]
+        expected: StaticText,
         /// What is there.
         got: String,
     },

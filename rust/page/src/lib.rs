@@ -41,6 +41,7 @@ mod shape;
 mod types;
 mod value;
 mod varint;
+pub mod wire;
 mod zone;
 
 pub use crc::{crc32c, crc32c_append};

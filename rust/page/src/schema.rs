@@ -13,11 +13,13 @@
 
 use std::collections::BTreeSet;
 
+use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
 use crate::shape::Shape;
 use crate::types::{DataType, TIME_US_END, decimal_max};
 use crate::value::{Value, ValueRef};
+use crate::wire::{self, StaticText};
 
 /// Most columns of a table: the column descriptors of a leaf must leave room for rows.
 pub const COLUMNS_MAX: usize = 1024;
@@ -65,7 +67,7 @@ pub struct Schema {
 }
 
 /// Why a schema is not one.
-#[derive(Clone, PartialEq, Eq, Debug, Error)]
+#[derive(Clone, PartialEq, Eq, Debug, Error, Serialize, Deserialize)]
 pub enum SchemaError {
     /// No columns, or too many.
     #[error("a table must have 1 to {COLUMNS_MAX} columns, got {got}")]
@@ -128,14 +130,15 @@ pub enum SchemaError {
         /// Where in the bytes.
         offset: usize,
         /// What should be there.
-        expected: &'static str,
+        #[serde(with = "wire::static_text")]
+        expected: StaticText,
         /// What is there.
         got: String,
     },
 }
 
 /// Why a value cannot be stored in a column.
-#[derive(Clone, PartialEq, Eq, Debug, Error)]
+#[derive(Clone, PartialEq, Eq, Debug, Error, Serialize, Deserialize)]
 pub enum ValueError {
     /// The row has another number of values than the schema has columns.
     #[error("wrong number of values in a row: expected {expected}, got {got}")]
@@ -164,6 +167,8 @@ pub enum ValueError {
         got: String,
     },
 }
+
+crate::serde_by_codec!(Schema);
 
 impl Schema {
     /// A schema of these columns with this key.

@@ -17,6 +17,8 @@
 use std::fmt;
 use std::ops::RangeInclusive;
 
+use serde::{Deserialize, Serialize};
+
 /// Most digits a decimal may have: what a signed 128-bit integer holds.
 pub const DECIMAL_PRECISION_MAX: u8 = 38;
 
@@ -31,7 +33,7 @@ pub const TIMESTAMP_US: RangeInclusive<i64> =
     *DATE_DAYS.start() as i64 * TIME_US_END..=(*DATE_DAYS.end() as i64 + 1) * TIME_US_END - 1;
 
 /// The type of a column.
-#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum DataType {
     /// True or false.
     Bool,

@@ -1,9 +1,12 @@
 //! Values: owned, and borrowed from a page or a row.
 
+use serde::{Deserialize, Serialize};
+
 use crate::ids::PageId;
+use crate::wire;
 
 /// Where a value too large for its page lies: a chain of overflow pages.
-#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct OverflowRef {
     /// First page of the chain.
     pub first: PageId,
@@ -39,7 +42,7 @@ impl OverflowRef {
 }
 
 /// One value of one column.
-#[derive(Clone, PartialEq, Debug)]
+#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub enum Value {
     /// No value.
     Null,
@@ -62,7 +65,7 @@ pub enum Value {
     /// UTF-8.
     Text(String),
     /// Any bytes.
-    Bytes(Vec<u8>),
+    Bytes(#[serde(with = "wire::bytes")] Vec<u8>),
     /// 16 bytes.
     Uuid([u8; 16]),
     /// A JSON document as UTF-8.

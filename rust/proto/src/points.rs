@@ -3,9 +3,10 @@
 //! `read point <= VDL <= VCL <= allocated <= LAL`, within one branch.
 
 use aurora_page::Lsn;
+use serde::{Deserialize, Serialize};
 
 /// The points of a healthy writer.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Points {
     /// Volume durable LSN: the highest CPL at or below the VCL. Read points are taken from here.
     pub vdl: Lsn,

@@ -2,6 +2,7 @@
 
 use aurora_page::{Geometry, Lsn, VolumeId};
 use aurora_redo::Mtr;
+use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
 use crate::quorum::NodeSet;
@@ -12,6 +13,10 @@ pub trait Volume: Send + Sync {
     fn origin(&self) -> VolumeId;
     /// The volume durable LSN: read-only work reads here.
     fn vdl(&self) -> Lsn;
+    /// The newest LSN as of which a page can be fetched. Storage has pages up to the VDL.
+    fn fetchable(&self) -> Lsn {
+        self.vdl()
+    }
     /// The newest LSN that was given out and belongs to a whole MTR; the VDL of the opening before any was.
     fn numbered(&self) -> Lsn;
     /// No LSN at or below it will be given out: above [`Volume::numbered`] where the volume was branched and nothing was numbered
@@ -33,7 +38,7 @@ pub trait Volume: Send + Sync {
 }
 
 /// The LSNs of an appended MTR: its records have `base`, `base + 1`, ... `last`.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Numbered {
     /// LSN of the first record.
     pub base: Lsn,
@@ -42,7 +47,7 @@ pub struct Numbered {
 }
 
 /// Why an MTR was not taken. Nothing has changed.
-#[derive(Clone, PartialEq, Eq, Debug, Error)]
+#[derive(Clone, PartialEq, Eq, Debug, Error, Serialize, Deserialize)]
 pub enum Refused {
     /// The durable point is too far behind: wait until it has moved.
     #[error(

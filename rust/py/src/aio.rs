@@ -151,6 +151,9 @@ impl Aio {
         key: &Bound<'py, PyAny>,
         columns: Option<&Bound<'py, PyAny>>,
     ) -> PyResult<Bound<'py, PyAny>> {
+        if !self.db.cluster(py)?.is_current() {
+            return self.in_pool(py, get_again(table, key, columns));
+        }
         let get = Get::new(table, key, columns, |table| readable(&self.db, table))?;
         match get.quick(py, &self.db.cluster(py)?.engine())? {
             Some(row) => Ready::with(py, row),
@@ -168,15 +171,20 @@ impl Aio {
         columns: Option<&Bound<'py, PyAny>>,
     ) -> PyResult<Bound<'py, PyAny>> {
         let keys = bounded("keys", keys)?;
-        let handle = readable(&self.db, table)?;
-        let get = GetMany::new(&handle, &keys, columns)?;
-        let (table, keys) = (table.clone().unbind(), keys.unbind());
-        let columns = columns.map(|columns| columns.clone().unbind());
-        self.read(py, get, move |py, cluster| {
-            let columns = columns.as_ref().map(|columns| columns.bind(py));
-            let rows = cluster.get_many(py, table.bind(py), keys.bind(py), columns);
-            rows.map(|rows| rows.into_any().unbind())
-        })
+        let again = {
+            let (table, keys) = (table.clone().unbind(), keys.clone().unbind());
+            let columns = columns.map(|columns| columns.clone().unbind());
+            move |py: Python<'_>, cluster: &Cluster| {
+                let columns = columns.as_ref().map(|columns| columns.bind(py));
+                let rows = cluster.get_many(py, table.bind(py), keys.bind(py), columns);
+                rows.map(|rows| rows.into_any().unbind())
+            }
+        };
+        if !self.db.cluster(py)?.is_current() {
+            return self.in_pool(py, again);
+        }
+        let get = GetMany::new(&readable(&self.db, table)?, &keys, columns)?;
+        self.read(py, get, again)
     }
 }
 
@@ -196,6 +204,16 @@ fn get_again(
 }
 
 impl Aio {
+    /// Reads in the loop's thread pool, because this process must first catch up with the cluster's owner.
+    fn in_pool<'py>(
+        &self,
+        py: Python<'py>,
+        read: impl FnOnce(Python<'_>, &Cluster) -> PyResult<Py<PyAny>> + Send + 'static,
+    ) -> PyResult<Bound<'py, PyAny>> {
+        let cluster = self.cluster.clone_ref(py);
+        later(py, move |py| read(py, cluster.get()))
+    }
+
     /// Reads what is durable now, in the pool if not at once. If the cluster goes back meanwhile, `again` asks it anew.
     fn read<'py>(
         &self,
@@ -260,7 +278,7 @@ impl AsyncTransaction {
             Progress::Lock(_) | Progress::Blocked => return slow(Progress::Blocked),
         };
         give_back_soon();
-        if core.db.cluster(py)?.is_told(submitted.durable_at()) {
+        if submitted.is_durable(core.db.cluster(py)?) {
             core.acknowledge(submitted, Ok(())).or_raise(py)?;
             return Ok(None);
         }

@@ -3,11 +3,10 @@
 use std::ops::Deref;
 use std::sync::{Arc, Weak};
 
-use aurora_engine::Commit;
 use aurora_page::Lsn;
 use aurora_runtime::{Cluster, Error};
 pub use aurora_session::Engine;
-use aurora_session::{Database, Halt, Waiter};
+use aurora_session::{Backend, Database, Halt, OwnerCall, Waiter};
 use pyo3::prelude::*;
 use pyo3::types::PyDict;
 
@@ -32,34 +31,54 @@ impl Deref for Db {
 }
 
 impl Db {
-    /// Shares a cluster that was opened in this process.
-    pub fn new(cluster: Cluster, named_tables: Weak<Py<PyDict>>) -> Arc<Db> {
+    /// Shares an open cluster.
+    pub fn new(session: Database, named_tables: Weak<Py<PyDict>>) -> Arc<Db> {
         Arc::new(Db {
-            session: Database::new(cluster),
+            session,
             named_tables,
         })
     }
 
-    /// The cluster, unless this is a fork or it is closed.
+    /// The cluster, unless it is closed, or this is a fork and it is not shared.
     #[inline]
-    pub fn cluster(&self, py: Python<'_>) -> PyResult<&Cluster> {
+    pub fn cluster(&self, py: Python<'_>) -> PyResult<&Backend> {
         protect_thread();
         self.session.cluster().or_raise(py)
     }
 
-    /// Runs `call` on the open cluster, detached from the interpreter.
+    /// The cluster, for what only an exclusive open can do.
+    pub fn local(&self, py: Python<'_>) -> PyResult<&Cluster> {
+        self.cluster(py)?.local().map_err(|error| raise(py, error))
+    }
+
+    /// Runs a call at the cluster's owner.
+    pub fn ask<C: OwnerCall>(&self, py: Python<'_>, call: C) -> PyResult<C::Reply> {
+        self.session.call(Gil(py), call).or_raise(py)
+    }
+
+    /// The cluster, once it has every acknowledged commit. See [`Database::catch_up`].
+    #[inline]
+    pub fn current(&self, py: Python<'_>) -> PyResult<&Backend> {
+        let cluster = self.cluster(py)?;
+        if !cluster.is_current() {
+            self.session.sync(Gil(py)).or_raise(py)?;
+        }
+        Ok(cluster)
+    }
+
+    /// Runs `call` on [`Db::local`], detached from the interpreter.
     pub fn detached<T: Send>(
         &self,
         py: Python<'_>,
         call: impl FnOnce(&Cluster) -> Result<T, Error> + Send,
     ) -> PyResult<T> {
-        let cluster = self.cluster(py)?;
+        let cluster = self.local(py)?;
         py.detach(|| call(cluster))
             .map_err(|error| raise(py, error))
     }
 
     /// The cluster, even if it is closed.
-    pub fn cluster_any(&self, py: Python<'_>) -> PyResult<&Cluster> {
+    pub fn cluster_any(&self, py: Python<'_>) -> PyResult<&Backend> {
         self.session.cluster_even_if_closed().or_raise(py)
     }
 
@@ -70,11 +89,6 @@ impl Db {
         step: impl FnMut(&Engine) -> Result<T, H>,
     ) -> PyResult<T> {
         self.session.step(Gil(py), step).or_raise(py)
-    }
-
-    /// See [`Database::confirm`].
-    pub fn confirm(&self, py: Python<'_>, commit: Option<Commit>) -> PyResult<()> {
-        self.session.confirm(Gil(py), commit).or_raise(py)
     }
 
     /// See [`Database::wait_durable`].

@@ -136,7 +136,7 @@ pub fn raise_session(py: Python<'_>, error: Error) -> PyErr {
             Error::Scan(error) => raise_scan(py, error),
         }
         classes {
-            Error::Forked { opened_by, pid } => ForkedProcess { opened_by, pid },
+            Error::Forked { opened_by, pid } | Error::Inherited { opened_by, pid } => ForkedProcess { opened_by, pid },
             Error::NotBegun | Error::AlreadyBegun | Error::Ended => TransactionClosed {},
             Error::ForeignTable { table } => InvalidOption {
                 option: "table", expected: "a table of this cluster", got: format!("table {table:?} of another cluster"),

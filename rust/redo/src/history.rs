@@ -40,6 +40,8 @@ impl Interval {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct History(Vec<Interval>);
 
+aurora_page::serde_by_codec!(History);
+
 impl History {
     /// The History of a new volume: everything from LSN 1 on, of its own origin.
     pub fn new(origin: VolumeId) -> Self {

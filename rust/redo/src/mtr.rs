@@ -4,13 +4,14 @@
 //! have LSNs. The last record is the consistency point (CPL) and carries the commit time; a transaction's visible
 //! changes are exactly one MTR [6].
 
-use aurora_page::{Lsn, PageId};
+use aurora_page::{Lsn, PageId, wire};
 use bytes::Bytes;
+use serde::{Deserialize, Serialize};
 
 use crate::RedoError;
 
 /// What the page's newest change is when this record is applied [5].
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Prev {
     /// A record numbered before, or [`Lsn::NONE`] where a page's life starts.
     Lsn(Lsn),
@@ -19,18 +20,26 @@ pub enum Prev {
 }
 
 /// One change of one page, not yet numbered.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MtrRecord {
     /// The page.
     pub page: PageId,
     /// What it follows.
     pub prev: Prev,
     /// The change, encoded ([`crate::Op`]).
+    #[serde(
+        serialize_with = "wire::bytes::serialize",
+        deserialize_with = "read_op"
+    )]
     pub op: Bytes,
 }
 
+fn read_op<'de, D: serde::Deserializer<'de>>(from: D) -> Result<Bytes, D::Error> {
+    <&[u8]>::deserialize(from).map(Bytes::copy_from_slice)
+}
+
 /// Changes that become visible, durable and lost together.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Mtr {
     /// In the order in which they are numbered and applied.
     pub records: Vec<MtrRecord>,

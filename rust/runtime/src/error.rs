@@ -5,12 +5,14 @@ use std::path::{Path, PathBuf};
 
 use aurora_engine::EngineError;
 use aurora_page::Lsn;
+use aurora_page::wire::{self, StaticText};
 use aurora_proto::MetaError;
 use aurora_store::{LogError, Shortage, StoreError, is_full};
+use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
 /// An error of the embedded cluster. Each message states the fault, then the remedy.
-#[derive(Debug, Error)]
+#[derive(Debug, Error, Serialize, Deserialize)]
 pub enum Error {
     /// The caller's interrupt asked to stop; nothing was lost, the call may be made again.
     #[error("interrupted")]
@@ -22,7 +24,8 @@ pub enum Error {
     #[error("option {option}: expected {expected}, got {got}")]
     InvalidOption {
         /// The option's name.
-        option: &'static str,
+        #[serde(with = "wire::static_text")]
+        option: StaticText,
         /// What it accepts.
         expected: String,
         /// What it got.
@@ -32,18 +35,30 @@ pub enum Error {
     #[error("{fault}")]
     Unavailable {
         /// The option that is at fault.
-        option: &'static str,
+        #[serde(with = "wire::static_text")]
+        option: StaticText,
         /// The message.
-        fault: &'static str,
+        #[serde(with = "wire::static_text")]
+        fault: StaticText,
         /// The cluster that the call needs.
-        expected: &'static str,
+        #[serde(with = "wire::static_text")]
+        expected: StaticText,
         /// The cluster that it was made on.
-        got: &'static str,
+        #[serde(with = "wire::static_text")]
+        got: StaticText,
     },
     /// Another process owns the directory.
     #[error("{} is already open in {}", path.display(), owner(*pid))]
     AlreadyOpen {
         /// The cluster's directory, or that of a node outside it.
+        path: PathBuf,
+        /// The owner, when its lock file says.
+        pid: Option<u32>,
+    },
+    /// Processes share the directory, and the caller wants it for itself.
+    #[error("{} is already open in shared mode; pass shared=True, or close it in every process", path.display())]
+    AlreadyShared {
+        /// The cluster's directory.
         path: PathBuf,
         /// The owner, when its lock file says.
         pid: Option<u32>,
@@ -125,13 +140,15 @@ pub enum Error {
         path: PathBuf,
         /// The system's error.
         #[source]
+        #[serde(with = "io_error")]
         source: io::Error,
     },
     /// The window does not reach back so far, or the time is not yet here.
     #[error("{what} {got} is outside the window; use {expected}")]
     OutsideWindow {
         /// `LSN` or `time`.
-        what: &'static str,
+        #[serde(with = "wire::static_text")]
+        what: StaticText,
         /// The window's limits.
         expected: String,
         /// What was asked for.
@@ -188,6 +205,11 @@ pub enum Error {
     /// The writer crashed, and what it had numbered and not confirmed may be there or not.
     #[error("the writer crashed before it confirmed the operation")]
     WriterCrashed,
+    /// The owner of a shared cluster stopped during a call that changes it.
+    #[error(
+        "the cluster's owner stopped during the call, which may or may not have taken effect; check, and repeat it if necessary"
+    )]
+    CallUnknown,
     /// A commit was numbered, and it could not be learnt whether it is durable: what it wrote is to be read back.
     #[error("the outcome of commit {lsn} is unknown ({source}); read the rows back to find out")]
     CommitUnknown {
@@ -311,6 +333,12 @@ impl Error {
         Error::Corrupt { detail }
     }
 
+    /// An [`Error::CommitUnknown`] for a forwarded commit, whose LSN only the owner knew.
+    pub(crate) fn unknown_commit(source: Error) -> Error {
+        let (lsn, source) = (Lsn::NONE, Box::new(source));
+        Error::CommitUnknown { lsn, source }
+    }
+
     /// An [`Error::OutsideWindow`] for an LSN that is not in `first..=last`.
     pub fn lsn_outside(lsn: Lsn, first: Lsn, last: Lsn) -> Error {
         Error::OutsideWindow {
@@ -335,6 +363,22 @@ impl Error {
     }
 }
 
+/// Carries a system error to another process: its number if it has one, or else its text.
+mod io_error {
+    use serde::{Deserializer, Serializer};
+
+    use super::*;
+
+    pub fn serialize<S: Serializer>(error: &io::Error, to: S) -> Result<S::Ok, S::Error> {
+        (error.raw_os_error(), error.to_string()).serialize(to)
+    }
+
+    pub fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<io::Error, D::Error> {
+        let (number, text) = <(Option<i32>, String)>::deserialize(from)?;
+        Ok(number.map_or_else(|| io::Error::other(text), io::Error::from_raw_os_error))
+    }
+}
+
 /// Missing nodes as a part of a sentence, if there are any.
 fn named(missing: &[String]) -> String {
     match missing {
@@ -347,10 +391,11 @@ fn named(missing: &[String]) -> String {
 fn owner(pid: Option<u32>) -> String {
     match pid {
         Some(pid) if pid == std::process::id() => {
-            "this process; use that cluster, or close it first".into()
+            "this process; use that cluster, close it first, or pass shared=True to both opens"
+                .into()
         }
         pid => format!(
-            "process {}; close it there, or open with takeover=True to end that process",
+            "process {}; pass shared=True in every process, close it there, or open with takeover=True to end that process",
             pid.map_or("(unknown)".into(), |pid| pid.to_string())
         ),
     }

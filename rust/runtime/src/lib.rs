@@ -40,6 +40,7 @@
 //! | `maintenance` | the maintenance thread: compaction, garbage collection, scrub | `Maintenance` |
 //! | `cluster` | the facade: builds the parts, delegates to them, shuts them down | [`Cluster`] |
 //! | `load` | bulk loads, as a client of the facade | |
+//! | `shared` | several processes on one cluster: the owner's server, and members that follow it | [`Owner`], [`Member`] |
 //!
 //! # Lock order
 //!
@@ -70,6 +71,7 @@ mod options;
 mod query;
 mod repair;
 mod scan_cache;
+mod shared;
 mod startup;
 mod storage;
 mod sync;
@@ -99,23 +101,30 @@ pub use faults::{Fault, FaultInfo};
 pub use instance::lock_wait::LOCK_TIMEOUT_DEFAULT;
 pub use instance::registry::EndpointRule;
 pub use instance::set::{Choose, ReplicaSpec};
+pub use instance::volume::InstanceVolume;
 pub use instance::{Connection, Instance, InstanceSpec, Progress};
-pub use io::dir_lock::release_in_fork;
 pub use io::os_disk::OsDisk;
 pub use load::bulk::BulkLoad;
 pub use load::{Ingest, LoadOptions, LoadPhase, Loaded, OnConflict};
 pub use meta::layout::NodePlacement;
 pub use meta::wal_layout::WalMode;
-pub use options::{OpenOptions, REPLICAS_MAX};
+pub use options::{MemberRole, OpenOptions, REPLICAS_MAX, SharedOptions};
 pub use query::ordered::{OrderedError, OrderedScan, Walk};
 pub use query::pushdown::{Estimate, NotChosen, PqMode, Returns};
 pub use query::spill::{RowSort, RowsInOrder, Scanned, Spill, SpilledGroups, spill_share};
 pub use query::stats::{NodeReport, PqStatus, ScanReport};
+pub use shared::member::Member;
+pub use shared::member::call::{Conversation, Heard};
+pub use shared::member::commit::ForwardedCommit;
+pub use shared::owner::Owner;
+pub use shared::owner::call::{Served, Service};
 pub use storage::nodes::NodeName;
 pub use telemetry::events::Event;
 pub use telemetry::metrics::Activity;
 pub use timeline::backtrack::{Backtracked, SnapshotInfo, Window};
 pub use timeline::lookup::Target;
+pub use util::clock::wall_us;
+pub use util::fork::{generation, watch_forks};
 pub use util::text::plural;
 pub use volume::EmbeddedVolume;
 pub use volume::completions::{Completion, CompletionQueue};

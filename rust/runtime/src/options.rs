@@ -5,7 +5,9 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use aurora_backup::BackupOptions;
+use aurora_control::TIER_MAX;
 use aurora_control::placement::{COPIES_PER_ZONE, ZONES};
+use serde::{Deserialize, Serialize};
 
 use crate::error::Error;
 use crate::meta::layout::NodePlacement;
@@ -18,6 +20,13 @@ pub const WINDOW_MAX: Duration = Duration::from_secs(72 * 3600);
 
 /// Most replicas of a cluster.
 pub const REPLICAS_MAX: usize = 15;
+
+/// Most named writers of a shared cluster.
+pub const WRITERS_MAX: usize = 4;
+/// Long enough that a busy machine does not end the lease of a healthy process.
+pub const LEASE_DEFAULT: Duration = Duration::from_secs(5);
+/// A shorter lease would not cover a few heartbeats.
+pub const LEASE_MIN: Duration = Duration::from_millis(500);
 
 /// Page sizes a volume may have, in bytes.
 pub const PAGE_BYTES_ALLOWED: [usize; 3] = [16 << 10, 32 << 10, 64 << 10];
@@ -55,6 +64,8 @@ pub struct OpenOptions {
     pub read_only: bool,
     /// End the process that holds the directory and take its place.
     pub takeover: bool,
+    /// Set where several processes share the cluster; see [`crate::Member`].
+    pub shared: Option<SharedOptions>,
     /// Whether only the owner may read a new cluster (modes 0700 and 0600). Otherwise the umask decides.
     pub private: bool,
     /// Open what is left of a cluster that has lost too much, though the newest commits may be missing.
@@ -111,6 +122,68 @@ pub struct OpenOptions {
     pub restore_bytes_per_s: Option<u64>,
 }
 
+/// What a process is in a shared cluster. The order is that of promotion.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum MemberRole {
+    /// A named instance that reads and writes.
+    Writer,
+    /// A named instance that only reads, unless it is promoted to be the owner.
+    Replica,
+    /// An anonymous process that reads and writes.
+    #[default]
+    Worker,
+    /// An anonymous process that only reads. It never becomes the owner.
+    Reader,
+}
+
+/// How a process takes part in a shared cluster.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct SharedOptions {
+    /// Its role.
+    pub role: MemberRole,
+    /// The name of a writer or replica; the owner picks one if none is given.
+    pub name: Option<String>,
+    /// The promotion tier of a writer or replica.
+    pub tier: Option<u8>,
+    /// How many writers the cluster may have; one by default.
+    pub writers: Option<usize>,
+    /// A process that is silent for so long loses its locks; [`LEASE_DEFAULT`] by default.
+    pub lease: Option<Duration>,
+}
+
+impl SharedOptions {
+    pub(crate) fn check(&self) -> Result<(), Error> {
+        if let Some(writers) = self
+            .writers
+            .filter(|writers| !(1..=WRITERS_MAX).contains(writers))
+        {
+            return Err(Error::invalid(
+                "writers",
+                format!("1 to {WRITERS_MAX}"),
+                writers,
+            ));
+        }
+        if let Some(tier) = self.tier.filter(|tier| *tier > TIER_MAX) {
+            return Err(Error::invalid("tier", format!("0 to {TIER_MAX}"), tier));
+        }
+        if let Some(name) = self
+            .name
+            .as_ref()
+            .filter(|name| !(1..=63).contains(&name.len()))
+        {
+            return Err(Error::invalid("name", "1 to 63 bytes", name.len()));
+        }
+        match self.lease.filter(|lease| *lease < LEASE_MIN) {
+            Some(lease) => Err(Error::invalid(
+                "lease",
+                format!("at least {LEASE_MIN:?}"),
+                format!("{lease:?}"),
+            )),
+            None => Ok(()),
+        }
+    }
+}
+
 impl OpenOptions {
     /// Options of a cluster on memory disks: the same code, nothing kept after close.
     pub fn memory() -> OpenOptions {
@@ -119,6 +192,7 @@ impl OpenOptions {
             create: true,
             read_only: false,
             takeover: false,
+            shared: None,
             private: true,
             salvage: false,
             wal: None,
@@ -162,6 +236,7 @@ impl OpenOptions {
     /// [`Error::InvalidOption`] naming the option, what it accepts and what it got.
     pub fn check(&self) -> Result<(), Error> {
         self.check_place()?;
+        self.shared.as_ref().map_or(Ok(()), SharedOptions::check)?;
         if self.cache_bytes < CACHE_BYTES_MIN {
             return Err(Error::invalid(
                 "cache_bytes",

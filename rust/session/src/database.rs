@@ -1,15 +1,16 @@
-//! An open cluster as sessions share it: runs steps outside of transactions and looks up commit tokens.
+//! An open cluster as sessions share it: runs steps outside of transactions, and rejoins a shared one in a fork.
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use aurora_engine::{EngineError, Stop};
+use aurora_engine::Stop;
 use aurora_page::Lsn;
 use aurora_runtime::{Cluster, Instance, LOCK_TIMEOUT_DEFAULT};
 
+use crate::backend::Backend;
 use crate::error::{Error, Result};
-use crate::fork::{ForkSafe, watch_forks};
+use crate::fork::{ForkSafe, generation, watch_forks};
 use crate::parallel_query::ParallelQuery;
 use crate::step::{Engine, Halt, Wait, Waiter};
 
@@ -24,30 +25,72 @@ pub struct Commit {
     pub token: Option<String>,
 }
 
+/// How long the child of a fork looks for the owner of a shared cluster.
+const REOPEN_TIMEOUT: Duration = Duration::from_secs(60);
+
 /// An open cluster. Clones share it.
 #[derive(Clone)]
-pub struct Database(Arc<Inner>);
+pub struct Database {
+    inner: Arc<Inner>,
+    /// Set for a transaction: it works only in the process of this fork generation.
+    only_in: Option<u32>,
+}
 
 struct Inner {
-    cluster: ForkSafe<Cluster>,
+    backends: Backends,
+    opened_by: u32,
     closed: AtomicBool,
     parallel_query: ParallelQuery,
 }
 
-impl Database {
-    /// Wraps a cluster that was opened in this process.
-    pub fn new(cluster: Cluster) -> Database {
-        watch_forks();
-        Database(Arc::new(Inner {
-            cluster: ForkSafe::new(cluster),
-            closed: AtomicBool::new(false),
-            parallel_query: ParallelQuery::default(),
-        }))
+/// The backend of the process that opened the cluster, then that of each fork which has rejoined it.
+struct Backends {
+    backend: ForkSafe<Backend>,
+    in_fork: OnceLock<Box<Backends>>,
+}
+
+impl Backends {
+    fn new(backend: Backend) -> Backends {
+        Backends {
+            backend: ForkSafe::new(backend),
+            in_fork: OnceLock::new(),
+        }
     }
 
-    /// The cluster. Fails in a fork and after [`Database::begin_close`].
+    fn last(&self) -> &Backends {
+        self.in_fork.get().map_or(self, |next| next.last())
+    }
+}
+
+impl Database {
+    /// Wraps a cluster that was opened in this process. No other process can attach to it.
+    pub fn new(cluster: Cluster) -> Database {
+        Database::on(Backend::Local(cluster, None))
+    }
+
+    pub(crate) fn on(backend: Backend) -> Database {
+        watch_forks();
+        let inner = Arc::new(Inner {
+            backends: Backends::new(backend),
+            opened_by: std::process::id(),
+            closed: AtomicBool::new(false),
+            parallel_query: ParallelQuery::default(),
+        });
+        Database {
+            inner,
+            only_in: None,
+        }
+    }
+
+    /// The same cluster, for work that a fork must not continue.
+    pub(crate) fn in_this_process(self) -> Database {
+        let only_in = self.only_in.or(Some(generation()));
+        Database { only_in, ..self }
+    }
+
+    /// The cluster. Fails after [`Database::begin_close`], and in a fork unless the cluster is shared.
     #[inline]
-    pub fn cluster(&self) -> Result<&Cluster> {
+    pub fn cluster(&self) -> Result<&Backend> {
         let cluster = self.cluster_even_if_closed()?;
         match self.is_closed() {
             true => Err(aurora_runtime::Error::Closed.into()),
@@ -55,41 +98,86 @@ impl Database {
         }
     }
 
-    /// The cluster, to read its status or to close it. Fails in a fork.
+    /// The cluster, to read its status or to close it.
     #[inline]
-    pub fn cluster_even_if_closed(&self) -> Result<&Cluster> {
-        if self.is_foreign() {
-            let (opened_by, pid) = (self.0.cluster.pid(), std::process::id());
-            return Err(Error::Forked { opened_by, pid });
+    pub fn cluster_even_if_closed(&self) -> Result<&Backend> {
+        let first = &self.inner.backends.backend;
+        match first.is_foreign() {
+            false => Ok(first),
+            true => self.cluster_in_fork(),
         }
-        Ok(&self.0.cluster)
+    }
+
+    fn cluster_in_fork(&self) -> Result<&Backend> {
+        let last = self.inner.backends.last();
+        let forked = || (self.inner.opened_by, std::process::id());
+        let Some(parent) = last.backend.member() else {
+            let (opened_by, pid) = forked();
+            return Err(Error::Forked { opened_by, pid });
+        };
+        if self.only_in.is_some_and(|only_in| only_in != generation()) {
+            let (opened_by, pid) = forked();
+            return Err(Error::Inherited { opened_by, pid });
+        }
+        if last.backend.is_foreign() {
+            if self.is_closed() {
+                return Err(aurora_runtime::Error::Closed.into());
+            }
+            let member = parent.reopen_in_fork(REOPEN_TIMEOUT)?;
+            // Of two threads that get here, one closes its member again.
+            let _ = last
+                .in_fork
+                .set(Box::new(Backends::new(Backend::Member(member))));
+        }
+        Ok(&last.last().backend)
+    }
+
+    /// Waits until a transaction that begins now would see every acknowledged commit [18].
+    #[inline]
+    pub fn catch_up(&self, waiter: impl Waiter) -> Result<()> {
+        match self.cluster()?.is_current() {
+            true => Ok(()),
+            false => self.sync(waiter),
+        }
+    }
+
+    /// Waits until this process has everything that is durable now, also if it is a replica.
+    pub fn sync(&self, waiter: impl Waiter) -> Result<()> {
+        let member = self.cluster()?.member();
+        member.map_or(Ok(()), |member| {
+            waiter.block(|interrupt| member.sync(interrupt))
+        })
     }
 
     /// The parallel query settings and counters.
     pub fn parallel_query(&self) -> &ParallelQuery {
-        &self.0.parallel_query
+        &self.inner.parallel_query
     }
 
-    /// Whether this is a fork of the process that opened the cluster.
-    #[inline]
+    /// Whether this is a fork that has nothing of the cluster open by itself.
     pub fn is_foreign(&self) -> bool {
-        self.0.cluster.is_foreign()
+        self.inner.backends.last().backend.is_foreign()
+    }
+
+    /// Whether a fork can use the cluster.
+    pub fn is_member(&self) -> bool {
+        self.inner.backends.backend.member().is_some()
     }
 
     /// Whether [`Database::begin_close`] was called.
     #[inline]
     pub fn is_closed(&self) -> bool {
-        self.0.closed.load(Ordering::Relaxed)
+        self.inner.closed.load(Ordering::Relaxed)
     }
 
     /// Rejects all further work. Returns true to the first caller, which then closes the cluster.
     pub fn begin_close(&self) -> bool {
-        !self.0.closed.swap(true, Ordering::AcqRel)
+        !self.inner.closed.swap(true, Ordering::AcqRel)
     }
 
     #[inline]
     pub(crate) fn is(&self, other: &Database) -> bool {
-        Arc::ptr_eq(&self.0, &other.0)
+        Arc::ptr_eq(&self.inner, &other.inner)
     }
 
     /// Tries a step once, at the pinned instance or else at the writer. It finishes or says what it waits for.
@@ -118,17 +206,17 @@ impl Database {
         let cluster = self.cluster()?;
         waiter.block(|interrupt| match wait {
             Wait::Lock(wait) => cluster.wait_lock(&wait, lock_timeout, interrupt),
-            Wait::Failure(held) => {
-                cluster.settle(&cluster.engine(), Stop::Failed(*held.error), interrupt)
-            }
+            Wait::Failure(held) => cluster.settle(
+                &cluster.engine(),
+                false,
+                Stop::Failed(*held.error),
+                interrupt,
+            ),
             Wait::Storage {
                 instance,
                 pinned,
                 stop,
-            } => match pinned {
-                true => cluster.settle_on(&instance, stop, interrupt),
-                false => cluster.settle(&instance, stop, interrupt),
-            },
+            } => cluster.settle(&instance, pinned, stop, interrupt),
         })
     }
 
@@ -170,7 +258,7 @@ impl Database {
         if cluster.is_told(commit.lsn) {
             return Ok(());
         }
-        waiter.block(|interrupt| cluster.confirm(&commit, interrupt))
+        waiter.block(|interrupt| cluster.local()?.confirm(&commit, interrupt))
     }
 
     /// Waits until an LSN is durable, for a caller that did not commit it.
@@ -180,34 +268,5 @@ impl Database {
             return Ok(());
         }
         waiter.block(|interrupt| cluster.wait_durable(lsn, interrupt))
-    }
-
-    /// The durable commit that was made with a token, if there is one.
-    pub fn committed(&self, waiter: impl Waiter, token: &str) -> Result<Option<Commit>> {
-        use aurora_runtime::Error::{Engine, WriterCrashed};
-        let cluster = self.cluster()?;
-        loop {
-            let found = match self.step(waiter, |engine| engine.token_status(token)) {
-                // The timeline changed during the lookup: ask the current one.
-                Err(Error::Cluster(Engine(EngineError::Branched { .. }))) => continue,
-                found => found?,
-            };
-            let Some(found) = found else { return Ok(None) };
-            let durable = waiter.block(|interrupt| {
-                cluster.wait_durable(found.lsn, interrupt)?;
-                // The engine knows only an upper bound of the LSN. Within the backtrack window, the time gives the exact one.
-                Ok(cluster.lsn_at(found.time_us).unwrap_or(found.lsn))
-            });
-            let lsn = match durable {
-                // The writer crashed before storage had the commit.
-                Err(Error::Cluster(WriterCrashed)) => continue,
-                lsn => lsn?,
-            };
-            return Ok(Some(Commit {
-                lsn,
-                time_us: found.time_us,
-                token: Some(token.to_owned()),
-            }));
-        }
     }
 }

@@ -21,10 +21,20 @@ pub enum Error {
     Caller(Box<dyn std::error::Error + Send + Sync>),
     /// The cluster was used in a fork of the process that opened it.
     #[error(
-        "the cluster was opened by process {opened_by} and cannot be used in its fork {pid}: open it in this process"
+        "the cluster was opened by process {opened_by} and cannot be used in its fork {pid}: pass shared=True, open it in this process"
     )]
     Forked {
         /// The parent process.
+        opened_by: u32,
+        /// This process.
+        pid: u32,
+    },
+    /// A transaction of a shared cluster was used in a fork of the process that made it.
+    #[error(
+        "the transaction, view or scan was inherited by the fork {pid}: start a new one in this process"
+    )]
+    Inherited {
+        /// The process that opened the cluster.
         opened_by: u32,
         /// This process.
         pid: u32,

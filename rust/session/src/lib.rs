@@ -39,34 +39,49 @@
 //! |---|---|
 //! | `error` | the crate's error type |
 //! | `fork` | fork detection |
+//! | `backend` | a cluster in this process, or a member of a shared one |
 //! | `step` | the outcomes of a step, and how a caller blocks |
 //! | `parallel_query` | a cluster's parallel query settings and counters |
-//! | `database` | the open cluster; steps outside of transactions; commit tokens |
+//! | `database` | the open cluster; steps outside of transactions |
+//! | `call` | calls that run at the cluster's owner |
+//! | `admin` | status, time travel, nodes, backups and faults, as such calls |
+//! | `tokens` | commit tokens |
 //! | `table` | table handles that follow schema changes; column defaults |
 //! | `statement` | reads and writes of rows |
 //! | `transaction` | begin, statements, savepoints and commit |
 //! | `retry` | the retry policy and its blocking driver |
 //! | `query` | query planning and execution; row cursors |
 //! | `ddl` | schema changes, online index and constraint builds, statistics |
+//! | `load` | bulk loads |
+//! | `open` | opening and cloning |
 
+pub mod admin;
+mod backend;
+mod call;
 mod database;
 mod ddl;
 mod error;
 mod fork;
+mod load;
+mod open;
 mod parallel_query;
 mod query;
 mod retry;
 mod statement;
 mod step;
 mod table;
+mod tokens;
 mod transaction;
 
+pub use backend::Backend;
+pub use call::OwnerCall;
 pub use database::{Commit, Database};
 pub use ddl::alter::column_position;
 pub use ddl::build::index_spec;
 pub use ddl::statistics::TableStatistics;
 pub use error::{Error, Result};
 pub use fork::{ForkSafe, watch_forks};
+pub use load::Load;
 pub use parallel_query::ParallelQuery;
 pub use query::answer::Answer;
 pub use query::cursor::{Filter, RowCursor};

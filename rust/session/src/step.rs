@@ -1,17 +1,18 @@
 //! The outcomes of a restartable step, and how a caller blocks.
 
+use std::cell::Cell;
 use std::sync::Arc;
 
 use aurora_engine::{EngineError, LockWait, Stop};
 use aurora_page::Lsn;
 use aurora_proto::Volume;
-use aurora_runtime::{Cluster, EmbeddedVolume, Instance};
+use aurora_runtime::Instance;
 use parking_lot::{Mutex, MutexGuard};
 
+use crate::backend::Backend;
 use crate::error::{Error, Result};
 
-/// The engine of an embedded cluster.
-pub type Engine = aurora_engine::Engine<EmbeddedVolume>;
+pub use crate::backend::Engine;
 
 /// Why a step did not finish.
 #[derive(Debug)]
@@ -66,7 +67,7 @@ impl HeldError {
     }
 
     /// The error to report, given the outcome that `Cluster::notify_durable` delivered. A blocking call reports the same.
-    pub fn release(self, cluster: &Cluster, outcome: Result<(), aurora_runtime::Error>) -> Error {
+    pub fn release(self, cluster: &Backend, outcome: Result<(), aurora_runtime::Error>) -> Error {
         match outcome {
             // The outcome is the committer's, who also gets an error if the writer crashed after the commit became durable.
             Err(failure) if !cluster.is_there(self.lsn) => failure.into(),
@@ -107,6 +108,26 @@ impl Waiter for Thread {
     }
 }
 
+/// [`Waiter::block`] for a call that returns this crate's errors.
+pub(crate) fn block<T: Send>(
+    waiter: impl Waiter,
+    call: impl FnOnce(&dyn Fn() -> bool) -> Result<T> + Send,
+) -> Result<T> {
+    waiter.block(|interrupt| {
+        let interrupted = Cell::new(false);
+        let result = call(&|| {
+            let now = interrupt();
+            interrupted.set(interrupted.get() || now);
+            now
+        });
+        // The scan kernel reports an interrupted read of a long value as an error of its own.
+        match result {
+            Err(_) if interrupted.get() => Err(aurora_runtime::Error::Interrupted),
+            result => Ok(result),
+        }
+    })?
+}
+
 /// What a halted step waits for.
 pub(crate) enum Wait {
     /// A row lock.
@@ -127,7 +148,7 @@ impl Wait {
     #[cold]
     pub(crate) fn of(
         halt: Halt,
-        cluster: &Cluster,
+        cluster: &Backend,
         instance: Arc<Instance>,
         pinned: bool,
     ) -> Result<Wait> {

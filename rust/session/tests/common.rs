@@ -57,7 +57,7 @@ impl Bank {
     }
 
     pub fn cluster(&self) -> &Cluster {
-        self.db.cluster().unwrap()
+        self.db.cluster().unwrap().local().unwrap()
     }
 
     /// A handle for the current definition of the table.

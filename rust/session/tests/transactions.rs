@@ -112,7 +112,9 @@ fn released(bank: &Bank, held: HeldError) -> EngineError {
     assert!(cluster.vdl() < held.durable_at());
     cluster.end_faults();
     let outcome = cluster.wait_told(held.durable_at(), &|| false);
-    engine_error(Err::<(), _>(held.release(cluster, outcome)))
+    engine_error(Err::<(), _>(
+        held.release(bank.db.cluster().unwrap(), outcome),
+    ))
 }
 
 /// Polls a statement that fails because of `cause`, and returns its error.
@@ -127,7 +129,7 @@ fn error_after(
     };
     let error = released(bank, held);
     assert!(bank.cluster().vdl() >= error.rests_on());
-    assert!(error.rests_on() <= cause.durable_at());
+    assert!(error.rests_on() <= cause.durable_at().unwrap());
     error
 }
 

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use aurora_page::{Lsn, PageError, PageId};
 use aurora_proto::NodeSet;
 use aurora_redo::{BlobId, RedoError};
+use serde::{Deserialize, Serialize};
 
 /// A log device failed.
 #[derive(Debug, thiserror::Error)]
@@ -264,7 +265,7 @@ pub enum StoreError {
 }
 
 /// What ran out when an operation failed as [full](is_full).
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Shortage {
     /// Room on the disk, or within the limits of the user or the process.
     #[default]

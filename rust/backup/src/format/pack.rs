@@ -16,6 +16,7 @@ use ring::aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
 use ring::digest::{self, SHA256};
 use ring::hkdf::{self, HKDF_SHA256};
 use ring::rand::{SecureRandom, SystemRandom};
+use serde::{Deserialize, Serialize};
 
 use crate::error::Error;
 
@@ -55,7 +56,7 @@ fn damaged(at: u64, expected: impl ToString, got: impl ToString) -> Damaged {
 }
 
 /// The key of a backup.
-#[derive(Clone)]
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Key([u8; KEY_BYTES]);
 
 impl std::fmt::Debug for Key {

@@ -35,6 +35,7 @@ use crate::redact::redact;
 use crate::task::in_parallel;
 use object::{FetchError, PendingObject, Source, Turn, WHOLE_BYTES};
 use plan::{Plan, PlanObject};
+use serde::{Deserialize, Serialize};
 use spans::Spans;
 use stream::Rounds;
 
@@ -93,7 +94,7 @@ pub(crate) struct Needed {
 }
 
 /// How a restore is doing whose cluster is open.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RestoreStatus {
     /// Where it comes from.
     pub url: String,

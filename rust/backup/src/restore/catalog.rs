@@ -8,6 +8,7 @@ use aurora_control::clock::{DoubtfulTimes, is_ahead};
 use aurora_page::{Lsn, VolumeId};
 use aurora_redo::History;
 use aurora_store::{CommitPoint, LogRange};
+use serde::{Deserialize, Serialize};
 
 use crate::error::Error;
 use crate::format::manifest::{
@@ -74,7 +75,7 @@ pub struct BackupList {
 }
 
 /// An object that a restore reads.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PlannedObject {
     /// Its name.
     pub name: String,
@@ -87,7 +88,7 @@ pub struct PlannedObject {
 }
 
 /// What a restore to a moment would read.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RestorePlan {
     /// The cluster whose history is restored.
     pub cluster: String,

@@ -5,8 +5,10 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use aurora_page::Lsn;
+use aurora_page::wire::{self, StaticText};
 use aurora_redo::History;
 use parking_lot::Mutex;
+use serde::{Deserialize, Serialize};
 
 use super::progress::{Progress, State};
 use crate::format::manifest::TableProof;
@@ -14,13 +16,14 @@ use crate::options::BackupOptions;
 use crate::redact::redact;
 
 /// How a backup is doing.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BackupStatus {
     /// Where it lies.
     pub url: String,
     /// `starting`, `running`, `failing`, or `refused`: whatever is there is not this cluster's.
     /// Nothing is uploaded while it is `paused`, for lack of a secret, or `stopped`, in a read-only open.
-    pub state: &'static str,
+    #[serde(with = "wire::static_text")]
+    pub state: StaticText,
     /// What went wrong last, if it still does.
     pub last_error: Option<String>,
     /// The latest commit that can be restored, and its time.

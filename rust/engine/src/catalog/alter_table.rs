@@ -17,9 +17,11 @@ use std::sync::atomic::Ordering;
 
 use aurora_page::{DataType, EvolveError, Lsn, ObjectId, PageId, Schema, Value, row_heap_max};
 use aurora_proto::Volume;
+use serde::{Deserialize, Serialize};
 
 use crate::catalog::{STATE_LIVE, check_name, plain};
 use crate::engine::Engine;
+use crate::engine::feed::{CatalogChange, StoredTable};
 use crate::error::{Attempt, EngineError};
 use crate::schema::definition::{IndexDef, IndexState};
 use crate::schema::index::Index;
@@ -30,7 +32,7 @@ use crate::storage::overflow::{Chains, var_bytes};
 use crate::txn::{Commit, Txn};
 
 /// A change of a table's definition.
-#[derive(Clone, PartialEq, Debug)]
+#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub enum Alter {
     /// One column more, the last.
     AddColumn {
@@ -226,6 +228,14 @@ impl<V: Volume> Engine<V> {
     pub(crate) fn note_altered(&self, was: ObjectId, table: &Arc<Table>) {
         self.names.write().alter(was, table);
         self.altered.fetch_max(table.since.0, Ordering::Release);
+        self.feed
+            .note_catalog(|| CatalogChange::Altered(was, StoredTable::of(table)));
+    }
+
+    /// Takes over a definition that the catalog has at `at`, but that an earlier branch or a parent process looked up.
+    /// Returns false if the engine may have missed later changes of it.
+    pub fn adopt(&self, table: &Table, at: Lsn) -> bool {
+        self.names.write().adopt(table, at)
     }
 
     /// The newest definition of a table, if that is not the one at hand: known for what this engine has changed itself.

@@ -12,8 +12,10 @@ use aurora_page::{
     encode_row, inject_bug,
 };
 use aurora_proto::Volume;
+use serde::{Deserialize, Serialize};
 
 use crate::engine::Engine;
+use crate::engine::feed::{CatalogChange, StoredTable};
 use crate::error::{Attempt, EngineError, Stop};
 use crate::schema::cache::Names;
 use crate::schema::constraints::{Check, CheckSpec, Reference, ReferenceSpec};
@@ -220,11 +222,7 @@ impl<V: Volume> Engine<V> {
         let forget = |_: &mut _, lsn: Lsn, dropped: &Option<(ObjectId, Vec<Arc<Table>>)>| {
             if let Some((id, parents)) = dropped {
                 parents.iter().for_each(|parent| self.note_defined(parent));
-                let mut names = self.names.write();
-                names.live.remove(id);
-                names.known.retain(|(table, _), _| table != id);
-                names.dropped.insert(*id);
-                names.mark(*id).set(lsn);
+                self.note_dropped(*id, lsn);
             }
         };
         Ok(self.mutate_system(now_us, drop, forget)?.1)
@@ -427,6 +425,14 @@ impl<V: Volume> Engine<V> {
     /// A commit has made or changed the table. Called under the commit lock.
     pub(crate) fn note_defined(&self, table: &Arc<Table>) {
         self.names.write().define(table);
+        self.feed
+            .note_catalog(|| CatalogChange::Defined(StoredTable::of(table)));
+    }
+
+    /// The commit at `lsn` has dropped the table. Called under the commit lock.
+    pub(crate) fn note_dropped(&self, id: ObjectId, lsn: Lsn) {
+        self.names.write().drop_table(id, lsn);
+        self.feed.note_catalog(|| CatalogChange::Dropped(id));
     }
 
     /// The table as it is defined at the head, at the commit and under its lock, for a transaction that looked before.
@@ -445,7 +451,7 @@ impl<V: Volume> Engine<V> {
 }
 
 /// What a table is asked to be.
-#[derive(Clone, PartialEq, Debug)]
+#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct TableSpec {
     /// Columns and key.
     pub schema: Schema,
@@ -509,14 +515,28 @@ fn read_table(
             table: name.to_owned(),
             source,
         })?;
-    let definition = Definition::decode(name, &bytes(tables_column::DEFINITION)?)?;
-    let table = Table {
+    let stored = StoredTable {
+        name: name.to_owned(),
+        id: entry.id,
+        root: entry.root,
+        schema,
+        version: entry.version,
+        definition: bytes(tables_column::DEFINITION)?,
         since: entry.since,
-        dropped: names.write().mark(entry.id),
-        ..plain(name, entry.id, entry.root, &schema)
     };
-    Ok(table.defined(entry.version, definition)?)
+    Ok(table_of(&stored, names)?)
 }
+
+pub(crate) fn table_of(stored: &StoredTable, names: &RwLock<Names>) -> Result<Table, EngineError> {
+    let definition = Definition::decode(&stored.name, &stored.definition)?;
+    let table = Table {
+        since: stored.since,
+        dropped: names.write().mark(stored.id),
+        ..plain(&stored.name, stored.id, stored.root, &stored.schema)
+    };
+    table.defined(stored.version, definition)
+}
+
 /// The error of a table that is not there at `at`.
 fn gone(table: &Table, at: Lsn) -> EngineError {
     let unknown = || EngineError::unknown_table(&table.name, at);

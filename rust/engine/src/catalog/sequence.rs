@@ -73,14 +73,20 @@ impl<V: Volume> Engine<V> {
 
     /// A row has this number.
     pub(crate) fn pass_number(&self, id: ObjectId, number: i64, now_us: i64) -> Attempt<()> {
-        let after = number.saturating_add(1);
-        if let Some(range) = self.sequences.lock().get_mut(&id)
-            && after <= range.end
-        {
-            range.next = range.next.max(after);
-            return Ok(());
+        match self.pass_reserved_number(id, number) {
+            true => Ok(()),
+            false => self.reserve(id, number.saturating_add(1), now_us),
         }
-        self.reserve(id, after, now_us)
+    }
+
+    /// The same within this engine's range. Returns false if the number lies beyond it.
+    pub(crate) fn pass_reserved_number(&self, id: ObjectId, number: i64) -> bool {
+        let after = number.saturating_add(1);
+        let mut ranges = self.sequences.lock();
+        let range = ranges.get_mut(&id).filter(|range| after <= range.end);
+        range
+            .map(|range| range.next = range.next.max(after))
+            .is_some()
     }
 
     /// Whether any numbers are reserved and unused.
@@ -123,22 +129,52 @@ impl<V: Volume> Engine<V> {
 
     /// Reserves a range of numbers from `least` on.
     fn reserve(&self, id: ObjectId, least: i64, now_us: i64) -> Attempt<()> {
+        if self.locks.remote.is_some() {
+            return Err(Stop::NeedNumbers { table: id, least });
+        }
+        let keep = |range| _ = self.sequences.lock().insert(id, range);
+        self.reserve_range(id, least, now_us, keep).map(drop)
+    }
+
+    /// Answers a follower's [`Stop::NeedNumbers`]. The follower may use the range once it is durable.
+    pub fn reserve_for_follower(&self, id: ObjectId, least: i64, now_us: i64) -> Attempt<Range> {
+        // This engine's own range is no longer the last one, so its rest must not be returned.
+        let forget = |_| _ = self.sequences.lock().remove(&id);
+        self.reserve_range(id, least, now_us, forget)
+    }
+
+    /// Takes the range that the sequencer reserved while [`Engine::branch`] was `branch`.
+    pub fn install_numbers(&self, branch: u64, id: ObjectId, range: Range) {
+        let committing = self.committing.lock();
+        let mut ranges = self.sequences.lock();
+        let is_newest = ranges.get(&id).is_none_or(|own| own.end <= range.next);
+        if committing.branch == branch && is_newest {
+            ranges.insert(id, range);
+        }
+    }
+
+    /// `noted` gets the range under the commit lock.
+    fn reserve_range(
+        &self,
+        id: ObjectId,
+        least: i64,
+        now_us: i64,
+        noted: impl FnOnce(Range),
+    ) -> Attempt<Range> {
         let reserve = |edit: &mut Edit<'_>, _: &_| {
             let next = edit.sequence(id)?.unwrap_or(1).max(least);
             let end = next.saturating_add(RANGE);
             edit.set_sequence(id, end)?;
             Ok((next, end))
         };
-        let note = |_: &mut _, reserved: Lsn, (next, end): &(i64, i64)| {
-            let range = Range {
-                next: *next,
-                end: *end,
-                reserved,
-            };
-            self.sequences.lock().insert(id, range);
+        let range = |reserved, (next, end)| Range {
+            next,
+            end,
+            reserved,
         };
-        self.mutate_system(now_us, reserve, note)?;
-        Ok(())
+        let note = |_: &mut _, lsn: Lsn, ends: &(i64, i64)| noted(range(lsn, *ends));
+        let (ends, commit) = self.mutate_system(now_us, reserve, note)?;
+        Ok(range(commit.map_or(Lsn::NONE, |commit| commit.lsn), ends))
     }
 }
 
@@ -186,4 +222,11 @@ impl Edit<'_> {
 
 fn key_of(table: &Table, id: ObjectId) -> Result<aurora_page::KeyBuf, EngineError> {
     table.key(&[Value::Int(id.0 as i64)])
+}
+
+impl Range {
+    /// The LSN of its reservation.
+    pub fn reserved(&self) -> Lsn {
+        self.reserved
+    }
 }

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use aurora_page::{Lsn, ObjectId};
 use rustc_hash::FxHashMap;
+use serde::{Deserialize, Serialize};
 
 use crate::sync::Mutex;
 
@@ -52,8 +53,9 @@ impl RowCounts {
 /// Numbers that are reserved and not given yet, by table.
 pub(crate) type Sequences = Mutex<FxHashMap<ObjectId, Range>>;
 
-#[derive(Clone, Copy)]
-pub(crate) struct Range {
+/// Reserved values of one auto-increment column.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub struct Range {
     pub(crate) next: i64,
     /// The first number after the range.
     pub(crate) end: i64,

@@ -1,6 +1,7 @@
 //! The state that all transactions share, and the commit lock under which every MTR is made.
 
 pub(crate) mod counters;
+pub(crate) mod feed;
 pub(crate) mod replica;
 
 use std::sync::{Arc, OnceLock};
@@ -10,8 +11,10 @@ use aurora_proto::Volume;
 use aurora_redo::History;
 
 use crate::engine::counters::{RowCounts, Sequences};
+use crate::engine::feed::{BranchUpdate, Feed};
 use crate::engine::replica::{Role, RoleCell};
 use crate::error::{Attempt, EngineError, Stop};
+use crate::locks::remote::RemoteLocks;
 use crate::locks::{Held, Locks};
 use crate::pool::read_points::{ReadPoint, ReadPoints};
 use crate::pool::{CacheStats, Pins, Pool};
@@ -92,6 +95,7 @@ struct Known {
     altered: Arc<AtomicU64>,
     branch: Arc<AtomicU64>,
     locks: Arc<Locks>,
+    feed: Arc<Feed>,
 }
 
 /// Pages kept at most for steps outside of transactions that wait for others, while steps that find nothing to do come through.
@@ -114,6 +118,7 @@ pub struct Engine<V: Volume> {
     pub(crate) altered: Arc<AtomicU64>,
     pub(crate) points: ReadPoints,
     pub(crate) locks: Arc<Locks>,
+    pub(crate) feed: Arc<Feed>,
     /// The last LSN whose commit, and every one before it, is in the pool as a whole.
     pub(crate) published: AtomicU64,
     /// The branch of the volume, of all its instances; raised last when it changes.
@@ -136,6 +141,26 @@ impl<V: Volume> Engine<V> {
         Engine::with(volume, config, Role::Writer, shared, (vdl, numbered))
     }
 
+    /// An engine that follows a sequencer in another process, from [`Volume::numbered`] on. It starts on `branch`, and
+    /// looks up again any table definition that was found on an earlier one.
+    pub fn follower(
+        volume: Arc<V>,
+        config: EngineConfig,
+        locks: RemoteLocks,
+        branch: u64,
+    ) -> Result<Engine<V>, EngineError> {
+        let at = volume.numbered();
+        let known = Known {
+            names: Arc::new(RwLock::new(Names::after_branches(branch, at))),
+            branch: Arc::new(AtomicU64::new(branch)),
+            locks: Arc::new(Locks::remote(locks)),
+            ..Known::default()
+        };
+        let made = Engine::with(volume, config, Role::Writer, known, (at, at))?;
+        made.pool.start_on(branch);
+        Ok(made)
+    }
+
     /// An engine over the volume of another one, which writes it under this name. It will be told of every MTR after `joined`,
     /// and of none before.
     pub fn replica(
@@ -154,6 +179,7 @@ impl<V: Volume> Engine<V> {
             altered: self.altered.clone(),
             branch: self.branch.clone(),
             locks: self.locks.clone(),
+            feed: self.feed.clone(),
         };
         let made = Engine::with(self.volume.clone(), config, role, known, (joined, readable))?;
         made.pool.join(&self.pool);
@@ -173,6 +199,7 @@ impl<V: Volume> Engine<V> {
             altered,
             branch,
             locks,
+            feed,
         } = known;
         let geometry = volume.geometry();
         let began = branch.load(Ordering::Acquire);
@@ -190,6 +217,7 @@ impl<V: Volume> Engine<V> {
             altered,
             points,
             locks,
+            feed,
             published: AtomicU64::new(published.0),
             branch,
             role: RoleCell::new(role),
@@ -308,7 +336,7 @@ impl<V: Volume> Engine<V> {
         at: Lsn,
     ) -> Result<(), EngineError> {
         self.pool
-            .install(page, version, at, self.volume.vdl(), branch)
+            .install(page, version, at, self.volume.fetchable(), branch)
     }
 
     /// Which branch of the volume this is: the number of [`Engine::rebranch`]es.
@@ -340,8 +368,15 @@ impl<V: Volume> Engine<V> {
         *committing = Committing::new(&self.config, numbered, committing.last_time_us, branch);
         // Not before the pools of all instances have gone over: whoever still reads what is left needs to know what became of its
         // tables, and whoever reads what stays, too. With it goes what was read before, and noted since.
-        let kept = kept.unwrap_or(Lsn::NONE);
-        self.names.write().rebranch(common, kept, at);
+        self.names
+            .write()
+            .rebranch(common, kept.unwrap_or(Lsn::NONE), at);
+        self.feed.publish_branch(BranchUpdate {
+            history: History::clone(history),
+            common,
+            kept,
+            at,
+        });
         // Reserved on a branch that was left: the catalogue of this one says where to go on.
         self.sequences.lock().clear();
         self.published.store(numbered.0, Ordering::Release);
@@ -364,7 +399,7 @@ impl<V: Volume> Engine<V> {
 
     /// Drops every page that may be dropped, to give memory back.
     pub fn evict_all(&self) {
-        self.pool.evict_all(self.volume.vdl());
+        self.pool.evict_all(self.volume.fetchable());
     }
 
     /// Whether the newest version of a page is in memory.
@@ -382,7 +417,7 @@ impl<V: Volume> Engine<V> {
         View {
             pool: &self.pool,
             at,
-            vdl: self.volume.vdl(),
+            vdl: self.volume.fetchable(),
         }
     }
 
@@ -450,11 +485,15 @@ impl<V: Volume> Engine<V> {
             time_us,
             branch: *branch,
         };
+        let mut fed = None;
         let made = make(&mut edit, conflicts).and_then(|made| {
             if edit.work.is_empty() {
                 return Ok((made, None));
             }
+            let mtr = self.feed.is_on().then(|| edit.work.mtr(time_us));
+            let mtr = mtr.transpose()?;
             let numbered = edit.work.append(&*self.volume, time_us)?;
+            fed = mtr.map(|mtr| (numbered, mtr));
             *last_time_us = time_us;
             counts.add(&edit.counted);
             Ok((
@@ -476,6 +515,9 @@ impl<V: Volume> Engine<V> {
         };
         if let Some(commit) = commit {
             noted(conflicts, commit.lsn, &made);
+            if let Some((numbered, mtr)) = fed {
+                self.feed.publish_mtr(numbered, self.volume.origin(), mtr);
+            }
             // From here on transactions begin after this commit: all its pages are in the pool.
             self.published.store(commit.lsn.0, Ordering::Release);
         }

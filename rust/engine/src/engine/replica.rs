@@ -13,6 +13,7 @@ use std::sync::Arc;
 use aurora_page::{KeyBuf, Lsn, PageId, inject_bug, skip_if_bug};
 use aurora_proto::{Redo, Volume};
 use aurora_redo::{History, Op, Record};
+use rustc_hash::FxHashMap;
 use smallvec::SmallVec;
 
 use crate::engine::{Committing, Engine};
@@ -212,6 +213,11 @@ impl<V: Volume> Engine<V> {
         self.set_writer(writer);
     }
 
+    /// Lets a follower in another process take read-write transactions, which it forwards.
+    pub fn accept_writes(&self) {
+        self.role.set_unless_crashed(Role::Writer);
+    }
+
     /// The writer that this engine follows has this name now.
     pub fn set_writer(&self, writer: &str) {
         self.role.set_unless_crashed(Role::Replica {
@@ -232,14 +238,16 @@ impl<V: Volume> Engine<V> {
     }
 
     /// Applies one MTR to the pages that are cached, then lets readers see it. MTRs come in order, each once, and none
-    /// before it is durable. Gives the number of pages that were changed.
+    /// before its pages can be fetched. Gives the number of pages that were changed.
     pub fn apply(&self, redo: &Redo) -> usize {
         let mut by_page: SmallVec<[(PageId, SmallVec<[Record; 2]>); 4]> = SmallVec::new();
+        let mut places = FxHashMap::default();
         for record in redo.records() {
-            match by_page.iter_mut().find(|(page, _)| *page == record.page) {
-                Some((_, records)) => records.push(record),
-                None => by_page.push((record.page, SmallVec::from_iter([record]))),
-            }
+            let place = *places.entry(record.page).or_insert_with(|| {
+                by_page.push((record.page, SmallVec::new()));
+                by_page.len() - 1
+            });
+            by_page[place].1.push(record);
         }
         let mut changed = 0;
         for (page, records) in by_page {

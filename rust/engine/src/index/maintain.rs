@@ -156,6 +156,7 @@ impl Edit<'_> {
                     && found.starts_with(&prefix)
                 {
                     return Err(EngineError::WriteConflict {
+                        writer: None,
                         table: child.name.clone(),
                         key: tree.show_key(&found),
                         snapshot,
@@ -244,6 +245,7 @@ impl Edit<'_> {
         }
         if index.is_readable(snapshot) && seen > snapshot {
             return Err(EngineError::WriteConflict {
+                writer: None,
                 table: table.name.clone(),
                 key: format!(
                     "{} of index {:?}",

@@ -5,6 +5,7 @@ use aurora_proto::Volume;
 
 use super::{Load, State};
 use crate::engine::Engine;
+use crate::engine::feed::CatalogChange;
 use crate::error::{Attempt, Stop};
 use crate::storage::btree::{Pages, is_empty_leaf};
 use crate::storage::edit::Edit;
@@ -65,8 +66,10 @@ impl<V: Volume> Engine<V> {
                 None => Ok(()),
             }
         };
-        let noted =
-            |conflicts: &mut Conflicts, lsn: Lsn, _: &()| conflicts.note_load(table.id, lsn);
+        let noted = |conflicts: &mut Conflicts, lsn: Lsn, _: &()| {
+            conflicts.note_load(table.id, lsn);
+            self.feed.note_catalog(|| CatalogChange::Loaded(table.id));
+        };
         let (_, commit) = self.mutate_system(now_us, link, noted)?;
         self.end_load(load);
         Ok(commit.unwrap_or(load.unchanged(now_us)))

@@ -6,6 +6,7 @@
 //! A step that must wait answers `Stop::WaitLock`, and has its place in the queue from then on. The shell blocks or awaits,
 //! and calls the step again when it is woken, or [`Engine::leave_lock`] when its patience is at an end.
 
+pub(crate) mod remote;
 mod table;
 #[cfg(test)]
 mod tests;
@@ -13,16 +14,18 @@ mod tests;
 use std::sync::{Arc, OnceLock};
 
 use aurora_page::inject_bug;
+use serde::{Deserialize, Serialize};
 
 use crate::error::{EngineError, Stop};
 use crate::lock_wait::{LockName, LockWait, TxnId};
+use crate::locks::remote::RemoteLocks;
 use crate::sync::Mutex;
 use crate::sync::atomic::{AtomicU64, Ordering};
 
 pub(crate) use table::{Asked, LockTable, Place};
 
 /// What to do about a row that another transaction has locked.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub enum LockWaiting {
     /// Wait for it.
     #[default]
@@ -46,15 +49,26 @@ pub trait LockWaker: Send + Sync {
 pub(crate) struct Locks {
     pub table: Mutex<LockTable>,
     pub waker: OnceLock<Arc<dyn LockWaker>>,
+    /// In the sequencer: hears of the locks that followers are granted.
+    pub guest_waker: OnceLock<Arc<dyn LockWaker>>,
+    /// In a follower: takes the place of `table`.
+    pub remote: Option<RemoteLocks>,
     next: AtomicU64,
 }
 
 impl Locks {
-    fn wake(&self, granted: &[TxnId]) {
-        if !granted.is_empty()
-            && let Some(waker) = self.waker.get()
-        {
-            waker.wake(granted);
+    pub fn remote(remote: RemoteLocks) -> Locks {
+        Locks {
+            next: AtomicU64::new(TxnId::base_of(remote.follower).0),
+            remote: Some(remote),
+            ..Locks::default()
+        }
+    }
+
+    pub fn wake(&self, granted: &[TxnId]) {
+        if !granted.is_empty() {
+            let wakers = self.waker.get().into_iter().chain(self.guest_waker.get());
+            wakers.for_each(|waker| waker.wake(granted));
         }
     }
 }
@@ -79,22 +93,33 @@ pub(crate) struct Held {
     waiting: Option<Place>,
     /// A lock that it waited for has come, and it has not looked at the newest state since.
     handed: bool,
+    /// Whether [`Locks::remote`] knows the transaction.
+    is_remote: bool,
 }
 
 impl Held {
     pub fn new(locks: &Arc<Locks>) -> Held {
+        Held::of(locks, TxnId(1 + locks.next.fetch_add(1, Ordering::Relaxed)))
+    }
+
+    /// The locks of a transaction that has its id already.
+    pub fn of(locks: &Arc<Locks>, txn: TxnId) -> Held {
         Held {
-            txn: TxnId(1 + locks.next.fetch_add(1, Ordering::Relaxed)),
+            txn,
             locks: locks.clone(),
             places: Vec::new(),
             waiting: None,
             handed: false,
+            is_remote: false,
         }
     }
 
     /// Whether a lock has come since the last time, for which the step that waited did not ask again first.
     pub fn take_handed(&mut self) -> bool {
-        std::mem::take(&mut self.handed)
+        match &self.locks.remote {
+            Some(remote) => remote.take_handed(self.txn),
+            None => std::mem::take(&mut self.handed),
+        }
     }
 
     pub fn txn(&self) -> TxnId {
@@ -108,6 +133,10 @@ impl Held {
         waiting: LockWaiting,
         name: impl Fn() -> LockName,
     ) -> Result<Taken, Stop> {
+        if let Some(remote) = &self.locks.remote {
+            self.is_remote = true;
+            return remote.take(self.txn, (place, waiting), name);
+        }
         inject_bug!(LockNotKept => self.give_back(None));
         let mut table = self.locks.table.lock();
         if let Some(earlier) = self.waiting.take_if(|earlier| *earlier != place) {
@@ -149,6 +178,9 @@ impl Held {
     /// Takes locks, one after the other, as long as nobody else holds them: how many the transaction has now, and whether one
     /// is new. While it waits for a lock it takes no others.
     pub fn take_free(&mut self, places: impl ExactSizeIterator<Item = Place>) -> (usize, bool) {
+        if self.locks.remote.is_some() {
+            return (self.expect(places), self.take_handed());
+        }
         inject_bug!(LockNotKept => return (0, false));
         if self.waiting.is_some() {
             return (0, false);
@@ -168,8 +200,23 @@ impl Held {
         (taken, self.places.len() > held)
     }
 
+    /// In a follower, has the next request take these locks too, which saves a round trip for each. Returns how many of
+    /// them, from the first on, are known to be held.
+    pub fn expect(&mut self, places: impl Iterator<Item = Place>) -> usize {
+        let Some(remote) = &self.locks.remote else {
+            return 0;
+        };
+        self.is_remote = true;
+        remote.expect(self.txn, places)
+    }
+
     /// Gives everything back.
     pub fn release(&mut self) {
+        if std::mem::take(&mut self.is_remote)
+            && let Some(remote) = &self.locks.remote
+        {
+            remote.release(self.txn);
+        }
         if self.places.is_empty() && self.waiting.is_none() {
             return;
         }

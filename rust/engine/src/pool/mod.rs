@@ -287,6 +287,13 @@ impl Pool {
         }
     }
 
+    /// Sets the branch of a new pool.
+    pub fn start_on(&self, branch: u64) {
+        for slot in &self.shards {
+            slot.shard.write().join(&(branch, None));
+        }
+    }
+
     /// Drops everything; everything up to `floor` may have been changed by someone else.
     pub fn restart(&self, floor: Lsn) {
         self.shards

@@ -168,7 +168,7 @@ impl LeafWalk {
 impl<V: Volume> Engine<V> {
     /// A page as of a read point, whatever it holds.
     pub fn page_at(&self, page: PageId, at: Lsn) -> Attempt<Arc<Page>> {
-        self.pool.at(page, at, self.volume.vdl())
+        self.pool.at(page, at, self.volume.fetchable())
     }
 
     /// Whether a page is in memory as of a read point. Asking does not count as a hit or a miss.
@@ -181,6 +181,6 @@ impl<V: Volume> Engine<V> {
         if !self.pool.has(page, at) {
             return None;
         }
-        self.pool.at(page, at, self.volume.vdl()).ok()
+        self.pool.at(page, at, self.volume.fetchable()).ok()
     }
 }

@@ -54,6 +54,10 @@ impl<V: Volume> Engine<V> {
             table: table.name.clone(),
             key: table.show_key(key),
         };
+        // A follower changes its branch when it loses its locks.
+        if self.locks.remote.is_some() && txn.branch != self.branch() {
+            return Err(EngineError::Branched { at: txn.snapshot() }.into());
+        }
         let taken = txn.locks.take(key_hash(table.id, key), waiting, name)?;
         let handed = txn.locks.take_handed();
         if (taken == Taken::Now || handed) && txn.reads_newest() {
@@ -169,7 +173,9 @@ impl<V: Volume> Engine<V> {
             Verdict::Unchanged => Ok(()),
             Verdict::Changed(by) => {
                 txn.point.note(newest);
-                Err(table.write_conflict(key, snapshot, by).into())
+                Err(conflicts
+                    .with_writer(table.write_conflict(key, snapshot, by))
+                    .into())
             }
             Verdict::Unknown(floor) => {
                 inject_bug!(ConflictFloorIgnored => return Ok(()));
@@ -188,7 +194,10 @@ impl<V: Volume> Engine<V> {
     /// Whether the lock is still to come. A shell asks after it has made itself known to its waker, so that no wake-up is
     /// lost between.
     pub fn is_lock_awaited(&self, wait: &LockWait) -> bool {
-        self.locks.table.lock().is_waiting(wait.txn)
+        match &self.locks.remote {
+            Some(remote) => remote.is_waiting(wait.txn),
+            None => self.locks.table.lock().is_waiting(wait.txn),
+        }
     }
 
     /// Ends a wait without the lock, and says what to tell the caller; `None` if the lock has come after all.

@@ -141,7 +141,7 @@ impl<V: Volume> Engine<V> {
 
     /// Goes on reading a value from its overflow pages.
     pub fn read_overflow_on(&self, reader: &mut OverflowReader) -> Attempt<Vec<u8>> {
-        reader.read(&self.pool, self.volume.vdl())
+        reader.read(&self.pool, self.volume.fetchable())
     }
 }
 

@@ -52,7 +52,7 @@ impl<V: Volume> Engine<V> {
         let Some(prefetch) = self.prefetch.get() else {
             return;
         };
-        let at = read_at.min(self.volume.vdl());
+        let at = read_at.min(self.volume.fetchable());
         pages.retain(|page| !self.pool.has(*page, read_at));
         if !pages.is_empty() {
             prefetch.prefetch(&pages, at);

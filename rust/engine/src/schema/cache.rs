@@ -22,6 +22,10 @@ pub(crate) struct Names {
     altered: FxHashMap<ObjectId, Vec<Arc<Table>>>,
     /// Tells those who have a table, in whichever version, that it was dropped.
     marks: FxHashMap<ObjectId, DropMark>,
+    /// The marks of tables that a forked process inherited.
+    adopted: Vec<(ObjectId, DropMark)>,
+    /// A follower has missed the feed up to here, so `altered` may lack definitions.
+    pub missed_upto: Lsn,
     /// For each branch that the volume went over to, up to where it is what the one before was.
     kept: Vec<Lsn>,
     /// For each branch gone over to, up to where it has the past of the one before.
@@ -35,6 +39,37 @@ pub(crate) struct Names {
 }
 
 impl Names {
+    /// The cache of a follower that starts at `at`, on a branch that keeps no definition of those before it.
+    pub fn after_branches(branch: u64, at: Lsn) -> Names {
+        Names {
+            kept: vec![Lsn::NONE; branch as usize],
+            common: vec![Lsn::MAX; branch as usize],
+            missed_upto: at,
+            ..Names::default()
+        }
+    }
+
+    /// See `Engine::adopt`.
+    pub fn adopt(&mut self, table: &Table, at: Lsn) -> bool {
+        let own = self.mark(table.id);
+        let is_known = |(_, mark): &(_, DropMark)| mark.is(&table.dropped);
+        if !own.is(&table.dropped) && !self.adopted.iter().any(is_known) {
+            table.dropped.set(own.get().unwrap_or(Lsn::NONE));
+            self.adopted.push((table.id, table.dropped.clone()));
+        }
+        at >= self.missed_upto
+    }
+
+    /// The commit at `lsn` has dropped a table.
+    pub fn drop_table(&mut self, id: ObjectId, lsn: Lsn) {
+        self.live.remove(&id);
+        self.known.retain(|(table, _), _| *table != id);
+        self.dropped.insert(id);
+        self.mark(id).set(lsn);
+        let adopted = self.adopted.iter().filter(|(table, _)| *table == id);
+        adopted.for_each(|(_, mark)| mark.set(lsn));
+    }
+
     /// The mark that all versions of a table share.
     pub fn mark(&mut self, id: ObjectId) -> DropMark {
         self.marks.entry(id).or_default().clone()
@@ -49,8 +84,9 @@ impl Names {
     /// `kept` nothing is different, so what became of tables until then stays known. Everything else is asked anew.
     pub fn rebranch(&mut self, common: Lsn, kept: Lsn, at: Lsn) {
         let mut known = std::mem::take(self);
-        for mark in known.marks.values() {
-            if mark.get().is_some_and(|dropped| dropped > at) {
+        let adopted = known.adopted.iter().map(|(_, mark)| mark);
+        for mark in known.marks.values().chain(adopted) {
+            if mark.get().is_some_and(|dropped| dropped > at.min(common)) {
                 mark.clear();
             }
         }
@@ -62,6 +98,7 @@ impl Names {
         known.common.push(common);
         (self.marks, self.altered) = (known.marks, known.altered);
         (self.kept, self.common) = (known.kept, known.common);
+        (self.adopted, self.missed_upto) = (known.adopted, known.missed_upto.min(at));
     }
 
     /// Whether a definition that was found on the branch of this number is there in the present one.

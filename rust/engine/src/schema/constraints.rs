@@ -9,6 +9,7 @@
 
 use aurora_page::Value;
 use aurora_scan::expr::{BoundExpr, EvalError, Expr};
+use serde::{Deserialize, Serialize};
 
 use crate::error::{Attempt, EngineError};
 use crate::schema::definition::{CheckDef, OnDelete, ReferenceDef};
@@ -20,7 +21,7 @@ pub(crate) const NO_TIME_ZONE: &str =
     "convert_time_zone, whose rules can change; store the local time in a column instead";
 
 /// A check that is asked for.
-#[derive(Clone, PartialEq, Debug)]
+#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct CheckSpec {
     /// Its name, unique within the table.
     pub name: String,
@@ -29,7 +30,7 @@ pub struct CheckSpec {
 }
 
 /// A foreign key that is asked for.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct ReferenceSpec {
     /// Its name, unique within the table, and that of its index.
     pub name: String,

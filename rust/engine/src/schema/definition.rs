@@ -20,6 +20,7 @@
 //! A tag that is not known belongs to a newer version: the table is not touched by this one.
 
 use aurora_page::{DataType, Lsn, ObjectId, PageId, decode_value};
+use serde::{Deserialize, Serialize};
 
 use crate::error::EngineError;
 use crate::schema::statistics::{ColumnStatistics, Statistics};
@@ -85,7 +86,7 @@ pub struct CheckDef {
 }
 
 /// What becomes of rows whose parent is deleted.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub enum OnDelete {
     /// The parent stays: deleting it is an error.
     Restrict,

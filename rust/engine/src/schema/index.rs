@@ -17,6 +17,7 @@ use aurora_page::{
     encode_key_values,
 };
 use aurora_scan::expr::{BoundExpr, Expr};
+use serde::{Deserialize, Serialize};
 
 use crate::error::{Attempt, EngineError};
 use crate::schema::definition::{IndexDef, IndexPart, IndexState};
@@ -29,7 +30,7 @@ pub const INDEX_NAME_BYTES_MAX: usize = 100;
 const EXPR_NAME_BYTES_MAX: usize = 200;
 
 /// What a column of an index is to be.
-#[derive(Clone, PartialEq, Debug)]
+#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub enum IndexOn {
     /// The column at this position in the table.
     Column(u16),
@@ -38,7 +39,7 @@ pub enum IndexOn {
 }
 
 /// What an index is asked to be.
-#[derive(Clone, PartialEq, Debug)]
+#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct IndexSpec {
     /// Its name, unique within the table.
     pub name: String,

@@ -75,6 +75,11 @@ impl DropMark {
         self.0.store(lsn.0, Ordering::Release);
     }
 
+    /// Whether both are one and the same mark.
+    pub fn is(&self, other: &DropMark) -> bool {
+        Arc::ptr_eq(&self.0, &other.0)
+    }
+
     /// It was not dropped after all.
     pub fn clear(&self) {
         self.0.store(0, Ordering::Release);
@@ -240,6 +245,7 @@ impl Table {
             key: self.show_key(key),
             snapshot,
             by,
+            writer: None,
         }
     }
 

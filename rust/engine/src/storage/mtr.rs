@@ -243,16 +243,18 @@ impl<'p> Work<'p> {
             .map(|draft| (&draft.page, draft.before.as_deref()))
     }
 
+    /// The records so far, as an MTR.
+    pub fn mtr(&mut self, time_us: i64) -> Attempt<Mtr> {
+        self.end_run()?;
+        let records = self.records.clone();
+        Ok(Mtr { records, time_us })
+    }
+
     /// Numbers the records, hands them to the volume and makes the new versions the heads of their pages.
     /// A refusal changes nothing.
     pub fn append<V: Volume + ?Sized>(&mut self, volume: &V, time_us: i64) -> Attempt<Numbered> {
-        self.end_run()?;
-        let mtr = Mtr {
-            records: self.records.clone(),
-            time_us,
-        };
         let numbered = volume
-            .append(mtr)
+            .append(self.mtr(time_us)?)
             .map_err(|refused| refusal(refused, volume))?;
         self.publish(numbered, volume.vdl(), time_us);
         Ok(numbered)

@@ -9,7 +9,10 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use aurora_page::{KeyBuf, Lsn, ObjectId};
+use aurora_proto::Numbered;
 use rustc_hash::{FxHashMap, FxHasher};
+
+use crate::error::EngineError;
 
 /// Bytes of an entry: once in the map, which is half empty at worst, and once in the log.
 const ENTRY_BYTES: u64 = 64;
@@ -34,6 +37,10 @@ pub(crate) struct Conflicts {
     entries_max: usize,
     /// Notes at or below it are gone although someone may ask.
     floor: Lsn,
+    /// Notes at or below it are gone because no open snapshot is older.
+    trimmed: Lsn,
+    /// In a follower: who made the latest commits.
+    writers: VecDeque<(Numbered, String)>,
     /// Tables that were loaded as a whole, and when.
     loads: FxHashMap<ObjectId, Lsn>,
     /// The same in key order, while serializable transactions are open.
@@ -42,6 +49,9 @@ pub(crate) struct Conflicts {
     watchers: Arc<()>,
     load_watches: Vec<LoadWatch>,
 }
+
+/// Commits whose writer a follower remembers.
+const WRITERS_MAX: usize = 4096;
 
 /// Most keys that are watched: more than one MTR should carry over.
 const WATCHED_MAX: usize = 10_000;
@@ -148,6 +158,31 @@ impl Conflicts {
         }
     }
 
+    /// Whether every change after `snapshot` is still noted. An open snapshot holds back [`Conflicts::trim`], but a
+    /// follower's does so only while the follower reports it.
+    pub fn covers(&self, snapshot: Lsn) -> bool {
+        self.floor.max(self.trimmed) <= snapshot
+    }
+
+    /// The commit with these LSNs came from this instance.
+    pub fn note_writer(&mut self, lsns: Numbered, writer: String) {
+        if self.writers.len() == WRITERS_MAX {
+            self.writers.pop_front();
+        }
+        self.writers.push_back((lsns, writer));
+    }
+
+    /// Names the other instance in a write conflict, if it is known.
+    pub fn with_writer(&self, mut error: EngineError) -> EngineError {
+        if let EngineError::WriteConflict { by, writer, .. } = &mut error {
+            // A conflict in an index names the LSN of a page, which may lie within a commit.
+            let at = self.writers.partition_point(|(lsns, _)| lsns.last < *by);
+            let found = self.writers.get(at).filter(|(lsns, _)| lsns.base <= *by);
+            *writer = found.map(|(_, name)| name.clone());
+        }
+        error
+    }
+
     /// The load of the table after `snapshot`, if there was one: it changed every key.
     pub fn load_since(&self, object: ObjectId, snapshot: Lsn) -> Option<Lsn> {
         self.loads
@@ -244,7 +279,7 @@ impl Conflicts {
     /// No snapshot below `oldest` is open or will be.
     pub fn trim(&mut self, oldest: Lsn) {
         while self.log.front().is_some_and(|(lsn, _)| *lsn <= oldest) {
-            self.drop_oldest();
+            self.trimmed = self.drop_oldest();
         }
         if let Some(ordered) = &mut self.ordered
             && ordered.keys.len() > 2 * ordered.swept.max(SWEEP_MIN)

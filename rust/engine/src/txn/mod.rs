@@ -9,6 +9,7 @@ use std::sync::Arc;
 
 use aurora_page::{KeyBuf, Lsn, ObjectId, PageId, Value};
 use rustc_hash::FxHashMap;
+use serde::{Deserialize, Serialize};
 
 use crate::error::EngineError;
 use crate::lock_wait::TxnId;
@@ -35,7 +36,7 @@ pub enum Mode {
 
 /// What a transaction is kept apart from. Every level reads only what is committed and never half of it: a commit is one
 /// MTR [6], and whatever is read at one time is read at one LSN. Rows are locked when they are written.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub enum Isolation {
     /// Each operation reads the newest state.
     ReadCommitted,
@@ -47,7 +48,7 @@ pub enum Isolation {
 }
 
 /// A committed transaction.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Commit {
     /// The LSN of its last record. It is durable once the VDL has reached this. For a transaction that changed
     /// nothing, the newest change that it read.
@@ -140,6 +141,8 @@ pub struct Txn {
     pub(crate) branch: u64,
     /// What it has read, if that is to be checked at the commit.
     pub(crate) reads: Option<Arc<Reads>>,
+    /// In the sequencer: set if a follower ran the transaction.
+    pub(crate) forwarded: Option<Box<Forwarded>>,
     /// Nothing was read through the read point, so that it may still move.
     unread: AtomicBool,
     closed: bool,
@@ -165,6 +168,7 @@ impl Txn {
             branch,
             locks,
             reads: None,
+            forwarded: None,
             unread: AtomicBool::new(true),
             closed: false,
         }
@@ -198,6 +202,14 @@ impl Txn {
         self.isolation == Isolation::ReadCommitted || self.is_unread()
     }
 
+    /// A load after this LSN conflicts with its writes.
+    pub(crate) fn loads_since(&self) -> Lsn {
+        match self.isolation {
+            Isolation::ReadCommitted => self.writes.since.unwrap_or(self.snapshot()),
+            Isolation::Snapshot | Isolation::Serializable => self.snapshot(),
+        }
+    }
+
     /// What it reads.
     pub fn snapshot(&self) -> Lsn {
         self.point.at
@@ -211,6 +223,11 @@ impl Txn {
     /// Rows that it has changed, and entries of indexes that follow from them.
     pub fn changes(&self) -> usize {
         self.writes.rows.len()
+    }
+
+    /// Whether its commit with this token would write nothing.
+    pub fn commits_nothing(&self, token: Option<&str>) -> bool {
+        !self.writable || (self.writes.is_empty() && token.is_none())
     }
 
     /// Bytes of its write buffer.
@@ -518,4 +535,18 @@ pub(crate) struct Gathering {
     pub(crate) come: usize,
     /// So many of them the shell was told of.
     pub(crate) told: usize,
+}
+
+/// What the sequencer validates and stores for a follower's transaction, beside its writes.
+pub(crate) struct Forwarded {
+    /// The follower has validated the transaction against every commit up to here.
+    pub validated: Lsn,
+    /// The hashes of the keys that it wrote, and at SERIALIZABLE of those that it read.
+    pub keys: Vec<u64>,
+    pub ranges: Vec<(ObjectId, Option<KeyBuf>, Option<KeyBuf>)>,
+    /// The token under which the commit's time is stored [17].
+    pub identity: String,
+    pub writer: String,
+    /// The auto-increment values of its rows, by table.
+    pub numbers: Vec<(ObjectId, i64)>,
 }

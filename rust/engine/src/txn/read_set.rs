@@ -93,6 +93,12 @@ impl Reads {
         Ok(())
     }
 
+    /// The hashes of the keys, and the ranges.
+    pub fn list(&self) -> (Vec<u64>, Vec<ReadRange>) {
+        let noted = self.noted.lock();
+        (noted.keys.keys().copied().collect(), noted.ranges.clone())
+    }
+
     /// Asks about every key with its hash, then about every range, until an answer is an error.
     pub fn check<E>(
         &self,

@@ -22,10 +22,13 @@ use crate::error::{Attempt, EngineError, Stop};
 use crate::index::buffered::{Contested, EntryWrites};
 use crate::lock_wait::TxnId;
 use crate::locks::LockWaiting;
+use crate::read::row_values;
 use crate::schema::table::Table;
 use crate::storage::btree::descend_with;
 use crate::storage::overflow::{spill, var_bytes};
-use crate::txn::{Row, Txn, Write, check_limits};
+use crate::storage::row::RowView;
+use crate::txn::conflicts::key_hash;
+use crate::txn::{Isolation, Row, Txn, Write, check_limits};
 
 /// Rows of one table that are to be written together. Made by [`Engine::new_rows`].
 pub struct NewRows {
@@ -384,6 +387,9 @@ impl<V: Volume> Engine<V> {
             }
             return Ok(());
         }
+        if self.locks.remote.is_some() && txn.isolation == Isolation::ReadCommitted {
+            self.expect_uniques(txn, table, rows);
+        }
         let mut undo = Vec::with_capacity(rows.len());
         let done = self.put_checked(txn, table, rows, new, &mut undo);
         self.keep_awaited_by(txn, &done);
@@ -398,6 +404,20 @@ impl<V: Volume> Engine<V> {
             }
         }
         Ok(())
+    }
+
+    /// Announces the locks of [`Engine::lock_uniques`]. Otherwise a follower would start over for each of them.
+    fn expect_uniques(&self, txn: &mut Txn, table: &Table, rows: &NewRows) {
+        let mut places = Vec::new();
+        for index in table.indexes.iter().filter(|index| index.def.unique) {
+            let place_of = |new: &NewRow| {
+                let row = RowView::own(row_values(table, &new.row).ok()?);
+                let entry = self.entry_of(txn, table, index, &row).ok()?;
+                Some(key_hash(index.tree.id, entry.unique_prefix()?))
+            };
+            places.extend(rows.rows.iter().filter_map(place_of));
+        }
+        txn.locks.expect(places.into_iter());
     }
 
     /// Buffers the rows as long as they keep the rules.

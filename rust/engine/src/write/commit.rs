@@ -19,6 +19,8 @@
 //! come through, and the attempt starts again. Before that all other pages that it will need are gathered, without the lock
 //! (`read::prefetch`): an attempt for each of them would cost the square of their number.
 
+use std::sync::Arc;
+
 use aurora_page::{
     KeyBuf, LeafRef, Lsn, ObjectId, PageError, Value, ValueRef, encode_changes, encode_row,
     inject_bug, read_row, skip_if_bug,
@@ -35,7 +37,7 @@ use crate::storage::edit::Edit;
 use crate::storage::overflow::Chains;
 use crate::txn::conflicts::{Conflicts, Verdict};
 use crate::txn::read_set::Reads;
-use crate::txn::{Commit, Isolation, Row, Txn, Write};
+use crate::txn::{Commit, Forwarded, Isolation, Row, Txn, Write, Writes};
 use crate::write::tokens;
 
 impl<V: Volume> Engine<V> {
@@ -45,7 +47,7 @@ impl<V: Volume> Engine<V> {
     /// After an error the transaction is as it was; its caller drops it, or tries again if the error was the volume's.
     pub fn commit(&self, txn: &mut Txn, now_us: i64, token: Option<&str>) -> Attempt<Commit> {
         txn.check_open("commit")?;
-        if !txn.writable || (txn.writes.is_empty() && token.is_none()) {
+        if txn.commits_nothing(token) {
             return Ok(self.close_unchanged(txn, now_us));
         }
         if txn.gathering.is_some() {
@@ -85,26 +87,18 @@ impl<V: Volume> Engine<V> {
         now_us: i64,
         token: Option<&str>,
     ) -> Attempt<Option<Commit>> {
-        let snapshot = txn.snapshot();
+        let (snapshot, since) = (txn.snapshot(), txn.loads_since());
         // Trimmed by what nobody can still ask about: read before the lock, so that it can only be too old.
         let oldest = self.points.oldest_writer(self.published());
         let (writes, chains, reads) = (&txn.writes, &mut txn.chains, &txn.reads);
         let (branch, isolation) = (txn.branch, txn.isolation);
-        let since = match isolation {
-            Isolation::ReadCommitted => writes.since.unwrap_or(snapshot),
-            Isolation::Snapshot | Isolation::Serializable => snapshot,
-        };
+        let forwarded = txn.forwarded.as_deref();
         let make = |edit: &mut Edit<'_>, conflicts: &Conflicts| {
             edit.check_branch(branch)?;
-            let heads = writes
-                .tables()
-                .filter(|table| table.index_of.is_none())
-                .map(|table| {
-                    let head = self.check_still_live(table, edit.at)?;
-                    same_definition(&head, table)?;
-                    Ok((table.id, head))
-                })
-                .collect::<Attempt<FxHashMap<_, _>>>()?;
+            if let Some(forwarded) = forwarded {
+                self.check_forwarded(forwarded, conflicts, edit.at)?;
+            }
+            let heads = self.heads_of(writes, edit.at)?;
             inject_bug!(ReadsNotChecked => let reads = &None);
             if let Some(reads) = reads {
                 self.check_reads(reads, conflicts, snapshot, edit.at)?;
@@ -159,6 +153,9 @@ impl<V: Volume> Engine<V> {
             if let Some(token) = token {
                 tokens::insert(edit, token)?;
             }
+            if let Some(forwarded) = forwarded {
+                tokens::stamp(edit, &forwarded.identity)?;
+            }
             Ok(noted)
         };
         let note = |conflicts: &mut Conflicts, lsn: Lsn, noted: &Vec<(ObjectId, KeyBuf)>| {
@@ -167,12 +164,56 @@ impl<V: Volume> Engine<V> {
                 conflicts.note(*object, key, lsn);
             }
             conflicts.trim(oldest);
+            self.feed.note_keys(noted, forwarded);
         };
         Ok(self.mutate(now_us, make, note)?.1)
     }
 
+    /// The newest definitions of the tables that were written. Fails if one has other columns by now.
+    pub(crate) fn heads_of(
+        &self,
+        writes: &Writes,
+        at: Lsn,
+    ) -> Attempt<FxHashMap<ObjectId, Arc<Table>>> {
+        let head_of = |table: &Arc<Table>| {
+            let head = self.check_still_live(table, at)?;
+            same_definition(&head, table)?;
+            Ok((table.id, head))
+        };
+        let tables = writes.tables().filter(|table| table.index_of.is_none());
+        tables.map(head_of).collect()
+    }
+
+    /// Refuses a follower's transaction as too old unless nothing that it rests on has changed since the follower
+    /// validated it [16]. The follower then validates it again, and so finds the exact error if there is one.
+    fn check_forwarded(
+        &self,
+        forwarded: &Forwarded,
+        conflicts: &Conflicts,
+        at: Lsn,
+    ) -> Attempt<()> {
+        let snapshot = forwarded.validated;
+        let key = |hash: &u64| conflicts.since(*hash, snapshot);
+        let range = |(tree, low, high): &(ObjectId, Option<KeyBuf>, Option<KeyBuf>)| {
+            conflicts.range_since(*tree, low.as_ref(), high.as_ref(), snapshot)
+        };
+        let mut verdicts =
+            (forwarded.keys.iter().map(key)).chain(forwarded.ranges.iter().map(range));
+        let is_valid = conflicts.covers(snapshot)
+            && self.feed.catalog_changed() <= snapshot
+            && verdicts.all(|verdict| verdict == Verdict::Unchanged);
+        match is_valid {
+            true => Ok(()),
+            false => Err(EngineError::SnapshotTooOld {
+                snapshot,
+                floor: at,
+            }
+            .into()),
+        }
+    }
+
     /// What a serializable transaction has read is still so: it might as well have read it now.
-    fn check_reads(
+    pub(crate) fn check_reads(
         &self,
         reads: &Reads,
         conflicts: &Conflicts,

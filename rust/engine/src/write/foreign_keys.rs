@@ -19,6 +19,7 @@ use crate::schema::definition::OnDelete;
 use crate::schema::table::Table;
 use crate::storage::overflow::Spill;
 use crate::storage::row::RowView;
+use crate::txn::conflicts::key_hash;
 use crate::txn::{Txn, Write, check_limits};
 
 /// What becomes of a row that loses its parent.
@@ -92,6 +93,9 @@ impl<V: Volume> Engine<V> {
         loop {
             let plan = self.plan(txn, table, key)?;
             let mut is_settled = true;
+            let rows = plan.iter().rev();
+            txn.locks
+                .expect(rows.map(|(table, key, _)| key_hash(table.id, key)));
             for (table, key, _) in plan.iter().rev() {
                 let taken = self.lock(txn, table, key, LockWaiting::Wait)?;
                 // Where the newest state is read, it may have had another parent by then.

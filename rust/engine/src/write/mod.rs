@@ -140,7 +140,7 @@ impl<V: Volume> Engine<V> {
         self.check_live(txn, table)
     }
 
-    fn check_row(&self, table: &Table, row: &[Value]) -> Attempt<KeyBuf> {
+    pub(crate) fn check_row(&self, table: &Table, row: &[Value]) -> Attempt<KeyBuf> {
         table
             .schema
             .check_row(row)
@@ -157,12 +157,7 @@ impl<V: Volume> Engine<V> {
         values: Vec<Value>,
         new: bool,
     ) -> Attempt<()> {
-        let spill = spill(table, &key, &values, self.geometry.page_bytes)?;
-        let row = if spill.is_empty() {
-            Row::Inline(encode_row(&table.schema, &values))
-        } else {
-            Row::Spilled { values, spill }
-        };
+        let row = buffered_row(table, &key, values, self.geometry.page_bytes)?;
         self.buffer(txn, table, key, Write::Put { row, new })
     }
 
@@ -224,6 +219,20 @@ impl<V: Volume> Engine<V> {
         txn.writes.put(table, key, write, limits)?;
         self.put_entries(txn, entries)
     }
+}
+
+/// A whole row as the write buffer keeps it.
+pub(crate) fn buffered_row(
+    table: &Table,
+    key: &[u8],
+    values: Vec<Value>,
+    page_bytes: usize,
+) -> Result<Row, EngineError> {
+    let spill = spill(table, key, &values, page_bytes)?;
+    Ok(match spill.is_empty() {
+        true => Row::Inline(encode_row(&table.schema, &values)),
+        false => Row::Spilled { values, spill },
+    })
 }
 
 fn apply(values: &mut [Value], changes: &[(u16, Value)]) {

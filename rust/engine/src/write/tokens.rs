@@ -3,7 +3,7 @@
 //! A token is a row of `aurora.tokens`, written in the MTR of its commit. Rows are purged by age, a part of the table
 //! at a time.
 
-use aurora_page::{KeyBuf, LeafRef, Lsn, Value, ValueRef, encode_row};
+use aurora_page::{KeyBuf, LeafRef, Lsn, Value, ValueRef, encode_changes, encode_row};
 use aurora_proto::Volume;
 
 use crate::engine::Engine;
@@ -50,6 +50,18 @@ pub(crate) fn insert(edit: &mut Edit<'_>, token: &str) -> Attempt<()> {
             .into())
         }
     }
+}
+
+/// Stores the commit's time under a token that a follower uses again and again [17].
+pub(crate) fn stamp(edit: &mut Edit<'_>, token: &str) -> Attempt<()> {
+    let table = edit.system.tokens.clone();
+    let key = key_of(&table, token)?;
+    let found = edit.find(&table, &key)?;
+    let Ok(rank) = found.rank else {
+        return insert(edit, token);
+    };
+    let changes = encode_changes(&table.schema, &[(TIME as u16, Value::Int(edit.time_us))]);
+    edit.update_at(&table, &key, &found, rank, &changes)
 }
 
 fn time_at(leaf: &LeafRef<'_>, rank: usize) -> i64 {
@@ -101,7 +113,10 @@ impl<V: Volume> Engine<V> {
             let mut deleted = 0;
             for key in &old {
                 let found = edit.find(&table, key)?;
-                if let Ok(rank) = found.rank {
+                // A follower may have used its token again meanwhile.
+                if let Ok(rank) = found.rank
+                    && time_at(&LeafRef::new(&*edit.page(found.leaf)?)?, rank) < before_us
+                {
                     edit.delete_at(&table, &found, rank)?;
                     deleted += 1;
                 }

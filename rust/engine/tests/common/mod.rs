@@ -337,6 +337,7 @@ impl Db {
                 self.volume.grow();
                 Ok(())
             }
+            Stop::NeedNumbers { .. } => unreachable!("only a follower asks for numbers"),
             Stop::WaitLsn(lsn) => {
                 self.volume.advance(lsn);
                 if self.volume.vdl() < lsn {

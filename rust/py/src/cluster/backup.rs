@@ -8,6 +8,7 @@ use aurora_runtime::{
     OpenOptions, PlannedObject, RestoreAt, RestorePlan, RestoreProgress, RestoreStatus, TableProof,
     Target,
 };
+use aurora_session::admin;
 use parking_lot::Mutex;
 use pyo3::prelude::*;
 use pyo3::types::PyDict;
@@ -129,7 +130,10 @@ pub fn restore_wait(
     report: Option<&Bound<'_, PyAny>>,
 ) -> PyResult<()> {
     let limit = seconds.map(|seconds| limit(py, seconds)).transpose()?;
-    let cluster = db.cluster(py)?;
+    if db.is_member() {
+        return db.ask(py, admin::RestoreWait { limit });
+    }
+    let cluster = db.local(py)?;
     watched(py, report, |watch| {
         let interrupt = || {
             let status = cluster.restore_status();
@@ -176,8 +180,14 @@ pub fn copy_of<'py>(
     seconds: f64,
     report: Option<&Bound<'py, PyAny>>,
 ) -> PyResult<Bound<'py, PyDict>> {
-    let (to, limit) = (copy_target(py, to)?, limit(py, seconds)?);
-    let cluster = db.cluster(py)?;
+    let (mut to, limit) = (copy_target(py, to)?, limit(py, seconds)?);
+    if db.is_member() {
+        to.make_absolute()
+            .map_err(|error| raise(py, error.into()))?;
+        let name = name.to_owned();
+        return plan(py, &db.ask(py, admin::CopySnapshot { name, to, limit })?);
+    }
+    let cluster = db.local(py)?;
     let copied = watched(py, report, |watch| {
         cluster.copy_snapshot(name, &to, limit, watch)
     })?;
@@ -227,26 +237,19 @@ fn limit(py: Python<'_>, seconds: f64) -> PyResult<Duration> {
 
 /// Waits until a commit, or all that are durable, can be restored.
 pub fn wait(py: Python<'_>, db: &Db, lsn: Option<u64>, seconds: f64) -> PyResult<u64> {
-    let limit = limit(py, seconds)?;
-    let cluster = db.cluster(py)?;
-    let done = interruptible(py, |interrupt| {
-        cluster.backup_wait(lsn.map(Lsn), limit, interrupt)
-    })?;
-    Ok(done.0)
+    let (lsn, limit) = (lsn.map(Lsn), limit(py, seconds)?);
+    Ok(db.ask(py, admin::BackupWait { lsn, limit })?.0)
 }
 
 /// Waits briefly for the first upload round. Returns false if the store has not answered.
 pub fn await_start(py: Python<'_>, db: &Db) -> PyResult<bool> {
-    let cluster = db.cluster(py)?;
-    interruptible(py, |interrupt| cluster.backup_await_start(interrupt))
+    db.ask(py, admin::BackupAwaitStart {})
 }
 
 /// Takes a base and waits for it.
 pub fn base(py: Python<'_>, db: &Db, seconds: f64) -> PyResult<u64> {
     let limit = limit(py, seconds)?;
-    let cluster = db.cluster(py)?;
-    let done = interruptible(py, |interrupt| cluster.backup_base(limit, interrupt))?;
-    Ok(done.0)
+    Ok(db.ask(py, admin::BackupBase { limit })?.0)
 }
 
 /// Keeps what the tables of a snapshot are: name, rows and digest of each.
@@ -258,9 +261,8 @@ pub fn record_tables(
 ) -> PyResult<()> {
     let table = |(name, rows, digest)| TableProof { name, rows, digest };
     let tables = tables.into_iter().map(table).collect();
-    let cluster = db.cluster(py)?;
-    let kept = py.detach(|| cluster.record_tables(snapshot, tables));
-    kept.map_err(|error| raise(py, error))
+    let snapshot = snapshot.to_owned();
+    db.ask(py, admin::RecordTables { snapshot, tables })
 }
 
 /// What a restore reads, or has read.

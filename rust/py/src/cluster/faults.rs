@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use aurora_runtime::{CommitCrash, Fault};
+use aurora_session::admin;
 use pyo3::prelude::*;
 
 use crate::cluster::handle::Cluster;
@@ -28,7 +29,7 @@ impl Faults {
 
     /// Name, Availability Zone and directory of every storage node.
     fn nodes(&self, py: Python<'_>) -> PyResult<Vec<(String, String, String)>> {
-        let names = self.db.cluster(py)?.node_names();
+        let names = self.db.ask(py, admin::NodeNames {})?;
         Ok(names.into_iter().map(|n| (n.name, n.az, n.path)).collect())
     }
 
@@ -44,7 +45,7 @@ impl Faults {
         most_ms: f64,
     ) -> PyResult<(u64, String)> {
         let fault = described(py, kind, node, percent, (least_ms, most_ms))?;
-        let info = self.db.detached(py, |cluster| cluster.start_fault(fault))?;
+        let info = self.db.ask(py, admin::StartFault { fault })?;
         Ok((info.id, info.text))
     }
 
@@ -60,41 +61,36 @@ impl Faults {
         most_ms: f64,
     ) -> PyResult<()> {
         let fault = described(py, kind, node, percent, (least_ms, most_ms))?;
-        let checked = self.db.cluster(py)?.check_fault(&fault);
-        checked.map_err(|error| raise(py, error))
+        self.db.ask(py, admin::CheckFault { fault })
     }
 
     /// Ends a fault. Returns False if it has already ended.
     fn end(&self, py: Python<'_>, number: u64) -> PyResult<bool> {
-        let cluster = self.db.cluster_any(py)?;
-        Ok(py.detach(|| cluster.end_fault(number)))
+        self.db.ask(py, admin::EndFault { id: number })
     }
 
     /// Ends every fault.
     fn end_all(&self, py: Python<'_>) -> PyResult<()> {
-        let cluster = self.db.cluster_any(py)?;
-        py.detach(|| cluster.end_faults());
-        Ok(())
+        self.db.ask(py, admin::EndFaults {})
     }
 
     /// The id and description of each active fault.
     fn active(&self, py: Python<'_>) -> PyResult<Vec<(u64, String)>> {
-        let faults = self.db.cluster_any(py)?.faults();
+        let faults = self.db.ask(py, admin::Faults {})?;
         Ok(faults.into_iter().map(|f| (f.id, f.text)).collect())
     }
 
     /// Whether a crash is scheduled for the next commit.
     #[getter]
     fn crash_is_armed(&self, py: Python<'_>) -> PyResult<bool> {
-        Ok(self.db.cluster_any(py)?.crash_is_armed())
+        self.db.ask(py, admin::CrashIsArmed {})
     }
 
     /// Crashes the writer now, or at the next commit (``"lost"``, ``"kept"``). A scheduled crash
     /// returns an id.
     #[pyo3(signature = (during_commit=None))]
     fn crash_writer(&self, py: Python<'_>, during_commit: Option<&str>) -> PyResult<Option<u64>> {
-        let cluster = self.db.cluster(py)?;
-        let crash = match during_commit {
+        let at_commit = match during_commit {
             None => None,
             Some("lost") => Some(CommitCrash::Lost),
             Some("kept") => Some(CommitCrash::Kept),
@@ -103,23 +99,17 @@ impl Faults {
                 return Err(invalid_option(py, "during_commit", expected, other));
             }
         };
-        let crashed = py.detach(|| match crash {
-            None => cluster.crash_writer().map(|()| None),
-            Some(crash) => cluster.crash_writer_at_commit(crash),
-        });
-        crashed.map_err(|error| raise(py, error))
+        self.db.ask(py, admin::CrashWriter { at_commit })
     }
 
     /// Cancels a scheduled crash, unless a commit has already triggered it.
     fn call_off_crash(&self, py: Python<'_>, number: u64) -> PyResult<()> {
-        let cluster = self.db.cluster_any(py)?;
-        py.detach(|| cluster.call_off_crash(number));
-        Ok(())
+        self.db.ask(py, admin::CallOffCrash { number })
     }
 
     /// Crashes a replica.
     fn crash_replica(&self, py: Python<'_>, name: &str) -> PyResult<()> {
-        let cluster = self.db.cluster(py)?;
+        let cluster = self.db.local(py)?;
         cluster
             .crash_replica(name)
             .map_err(|error| raise(py, error))
@@ -127,14 +117,13 @@ impl Faults {
 
     /// Corrupts a sector on a node's disk. Returns the file, the offset and the length in bytes.
     fn corrupt_page(&self, py: Python<'_>, node: &str) -> PyResult<(String, u64, u64)> {
-        let done = self.db.detached(py, |cluster| cluster.corrupt_page(node))?;
+        let done = self.db.ask(py, admin::CorruptPage { node: node.into() })?;
         Ok((done.path.display().to_string(), done.offset, done.bytes))
     }
 
     /// Seeds the random number generator of the faults.
     fn seed(&self, py: Python<'_>, seed: u64) -> PyResult<()> {
-        self.db.cluster(py)?.seed_faults(seed);
-        Ok(())
+        self.db.ask(py, admin::SeedFaults { seed })
     }
 }
 

@@ -10,25 +10,25 @@ use aurora_page::Lsn;
 use aurora_runtime::{
     EndpointRule, Error, NodePlacement, OpenOptions, ReplicaSpec, RestorePlan, WalMode,
 };
+use aurora_session::{Backend, Database, admin};
 use parking_lot::Mutex;
 use pyo3::prelude::*;
 use pyo3::types::{PyDict, PyList, PyType};
 
-use crate::cluster::backup;
 use crate::cluster::instance::Instance;
+use crate::cluster::{backup, shared};
 use crate::convert::errors::raise;
 use crate::convert::from_py::datetime_us;
 use crate::convert::iterable::bounded;
 use crate::convert::pytypes::types;
 use crate::convert::schema::PySchema;
-use crate::db::{Db, interruptible};
+use crate::db::Db;
 use crate::event_loop::in_flight::InFlight;
 use crate::exceptions::{both_given, duration};
 use crate::exceptions::{describe, invalid_option, is_a};
 use crate::interpreter::signals::signalled;
 use crate::query::options::{mode_name, parse_mode};
 use crate::query::scan::Scan;
-use crate::session::unknown_table;
 use crate::session::{Gil, OrRaise};
 use crate::statement::commit::PyCommit;
 use crate::statement::lookup::Get;
@@ -67,7 +67,7 @@ impl Cluster {
         page_bytes=None, segment_bytes=None, window_s=None, nodes=None, background_bytes_per_s=None, repair_bytes_per_s=None, replicas=0, detection_s=None,
         conflict_bytes=None, volume_bytes_max=None, clone_of=None, clone_at=None, backup=None, backup_off=false, restore_from=None,
         restore_at=None, restore_report=None, restore_at_once=false, restore_rest=None, restore_bytes_per_s=None,
-        tails=None, repair_across_zones=false, private=true, shared_wal=None, salvage=false
+        tails=None, repair_across_zones=false, private=true, shared_wal=None, salvage=false, shared=None, timeout_s=None
     ))]
     fn new(
         py: Python<'_>,
@@ -103,6 +103,8 @@ impl Cluster {
         private: bool,
         shared_wal: Option<bool>,
         salvage: bool,
+        shared: Option<shared::Options>,
+        timeout_s: Option<f64>,
     ) -> PyResult<Cluster> {
         let mut options = match &path {
             Some(path) => OpenOptions::at(path),
@@ -117,6 +119,9 @@ impl Cluster {
         options.segment_bytes = segment_bytes;
         options.tails = tails;
         options.salvage = salvage;
+        options.shared = shared
+            .map(|shared| shared::options(py, shared))
+            .transpose()?;
         options.wal = shared_wal.map(|is_shared| match is_shared {
             true => WalMode::Shared,
             false => WalMode::PerZone,
@@ -152,25 +157,26 @@ impl Cluster {
         options.restore_bytes_per_s = restore_bytes_per_s;
         let mut restored = None;
         let opened = match (clone_of, restore_from) {
-            (None, None) => py.detach(|| aurora_runtime::Cluster::open(options)),
+            (None, None) => {
+                let timeout = timeout_s.map(|seconds| duration(py, "timeout", seconds));
+                Database::open(Gil(py), options, timeout.transpose()?)
+            }
             (None, Some(from)) => {
                 let how = (restore_at_once, restore_report);
                 let opened = backup::restore(py, options, from, restore_at, how);
                 let (cluster, plan) = opened?;
                 restored = Some(plan);
-                Ok(cluster)
+                Ok(Database::serving(cluster))
             }
             (Some(parent), _) => {
                 let at = clone_at
                     .map(|at| crate::transaction::time_travel::target("at", at))
                     .transpose()?;
-                let parent = parent.get().db.cluster(py)?;
-                py.detach(|| parent.clone_to(options, at.as_ref()))
+                parent.get().db.clone_to(Gil(py), options, at)
             }
         };
-        let cluster = opened.map_err(|error| raise(py, error))?;
         let named_tables = Arc::new(PyDict::new(py).unbind());
-        let db = Db::new(cluster, Arc::downgrade(&named_tables));
+        let db = Db::new(opened.or_raise(py)?, Arc::downgrade(&named_tables));
         Ok(Cluster {
             _named_tables: named_tables,
             in_flight: Arc::new(InFlight::new(db.clone())),
@@ -183,7 +189,10 @@ impl Cluster {
     /// Closes the cluster: waits for commits in flight, saves state that speeds up the next open,
     /// and releases the directory lock.
     fn close(&self, py: Python<'_>) -> PyResult<()> {
-        if self.db.is_foreign() || !self.db.begin_close() {
+        let is_foreign = self.db.is_foreign();
+        // In a fork, a member is only marked as closed: its link and threads are the parent's.
+        let is_first = (!is_foreign || self.db.is_member()) && self.db.begin_close();
+        if !is_first || is_foreign {
             return Ok(());
         }
         let cluster = self.db.cluster_any(py)?;
@@ -203,6 +212,12 @@ impl Cluster {
         self.db.is_closed()
     }
 
+    /// Whether other processes may own the cluster: it is shared, or this process reads it beside its owner.
+    #[getter]
+    fn _is_member(&self) -> bool {
+        self.db.is_member()
+    }
+
     /// The cluster's directory; None in memory.
     #[getter]
     fn path(&self) -> Option<&str> {
@@ -212,7 +227,7 @@ impl Cluster {
     /// The volume durable LSN. Read-only work sees every commit up to it.
     #[getter]
     fn vdl(&self, py: Python<'_>) -> PyResult<u64> {
-        Ok(self.db.cluster(py)?.vdl().0)
+        Ok(self.db.current(py)?.vdl().0)
     }
 
     fn _create_table(
@@ -226,12 +241,9 @@ impl Cluster {
     ) -> PyResult<PyTable> {
         let (schema, (row, declared)) = (&schema.get().0, classes);
         let spec = extras.spec(py, name, schema)?;
-        let cluster = self.writable(py)?;
-        let (now_us, branch) = (cluster.now_us(), cluster.engine().branch());
-        let (table, commit) = self.db.run(py, |engine| {
-            engine.create_table_with(name, &spec, exist_ok, now_us)
-        })?;
-        self.db.confirm(py, commit)?;
+        let branch = self.writable(py)?.engine().branch();
+        let table = self.db.create_table(Gil(py), name, &spec, exist_ok);
+        let table = table.or_raise(py)?;
         PyTable::new(self.db.clone(), table, &row, &declared, branch)
     }
 
@@ -261,29 +273,18 @@ impl Cluster {
 
     /// Drops a table and frees its space.
     fn drop_table(&self, py: Python<'_>, name: &str) -> PyResult<()> {
-        let now_us = self.writable(py)?.now_us();
-        match self.db.run(py, |engine| engine.drop_table(name, now_us))? {
-            None => Err(unknown_table(py, name)),
-            commit => self.db.confirm(py, commit),
-        }
+        self.db.drop_table(Gil(py), name).or_raise(py)
     }
 
     /// Drops the table of this handle, atomically and only if it has no rows.
     #[pyo3(name = "_drop_if_empty")]
     fn drop_if_empty(&self, py: Python<'_>, table: &PyTable) -> PyResult<()> {
-        let now_us = self.writable(py)?.now_us();
-        let table = &table.table;
-        match self
-            .db
-            .run(py, |engine| engine.drop_if_empty(table, now_us))?
-        {
-            None => Ok(()),
-            commit => self.db.confirm(py, commit),
-        }
+        self.db.drop_if_empty(Gil(py), table).or_raise(py)
     }
 
     /// The names of the tables.
     fn tables(&self, py: Python<'_>) -> PyResult<Vec<String>> {
+        self.db.current(py)?;
         let tables = self.db.run(py, |engine| engine.tables(engine.readable()))?;
         Ok(tables.iter().map(|table| table.name.clone()).collect())
     }
@@ -437,37 +438,40 @@ impl Cluster {
 
     /// Deletes a snapshot.
     fn delete_snapshot(&self, py: Python<'_>, name: &str) -> PyResult<()> {
-        self.db
-            .detached(py, |cluster| cluster.delete_snapshot(name))
+        self.db.ask(py, admin::DeleteSnapshot { name: name.into() })
     }
 
     fn _add_node(&self, py: Python<'_>, az: String, path: PathBuf) -> PyResult<u16> {
         let place = NodePlacement { az, path };
-        Ok(self.db.detached(py, |cluster| cluster.add_node(&place))?.0)
+        self.db.ask(py, admin::AddNode { place })
     }
 
     /// Moves a storage node's copies to other nodes of its zone, in the background. The node keeps
     /// serving meanwhile.
     #[pyo3(signature = (node, *, undo = false))]
     fn drain_node(&self, py: Python<'_>, node: &str, undo: bool) -> PyResult<()> {
-        self.db
-            .detached(py, |cluster| cluster.drain_node(node, undo))
+        self.db.ask(
+            py,
+            admin::DrainNode {
+                node: node.into(),
+                undo,
+            },
+        )
     }
 
     /// Removes a drained storage node and empties its directory.
     fn remove_node(&self, py: Python<'_>, node: &str) -> PyResult<()> {
-        self.db.detached(py, |cluster| cluster.remove_node(node))
+        self.db.ask(py, admin::RemoveNode { node: node.into() })
     }
 
     /// Name, tier and class of each replica that belongs to the cluster.
     fn _kept_replicas(&self, py: Python<'_>) -> PyResult<Vec<(String, u8, String)>> {
-        let kept = self.db.cluster(py)?.kept_replicas().into_iter();
+        let kept = self.db.ask(py, admin::KeptReplicas {})?.into_iter();
         Ok(kept.map(|it| (it.name, it.tier, it.class)).collect())
     }
 
     fn _backup_status<'py>(&self, py: Python<'py>) -> PyResult<Option<Bound<'py, PyDict>>> {
-        let cluster = self.db.cluster_any(py)?;
-        let status = py.detach(|| cluster.backup_status());
+        let status = self.db.ask(py, admin::BackupStatus {})?;
         status.map(|status| backup::status(py, &status)).transpose()
     }
 
@@ -507,7 +511,7 @@ impl Cluster {
 
     /// The progress of a lazy restore.
     fn _restore_status<'py>(&self, py: Python<'py>) -> PyResult<Option<Bound<'py, PyDict>>> {
-        let status = self.db.cluster_any(py)?.restore_status();
+        let status = self.db.ask(py, admin::RestoreStatus {})?;
         status
             .map(|status| backup::restore_status(py, &status))
             .transpose()
@@ -533,8 +537,7 @@ impl Cluster {
         seconds: f64,
     ) -> PyResult<()> {
         let took = duration(py, "window", seconds)?;
-        let noted = self.db.cluster(py)?.note_drill(held, detail, took);
-        noted.map_err(|error| raise(py, error))
+        self.db.ask(py, admin::NoteDrill { held, detail, took })
     }
 
     /// The backup that the cluster was restored from, if any.
@@ -571,7 +574,7 @@ impl Cluster {
 
     /// The parallel query counters, under Aurora's names.
     fn _pq_counters(&self, py: Python<'_>) -> PyResult<BTreeMap<String, u64>> {
-        let status = self.db.cluster(py)?.pq_status();
+        let status = self.db.ask(py, admin::PqStatus {})?;
         let not_chosen = self.db.parallel_query().not_chosen();
         let mut counters = BTreeMap::from([
             ("request_attempted".to_owned(), status.attempted),
@@ -591,7 +594,8 @@ impl Cluster {
 
     /// The volume's activity over roughly the given number of recent seconds.
     fn _activity(&self, py: Python<'_>, seconds: u64) -> PyResult<BTreeMap<&'static str, f64>> {
-        let activity = self.db.cluster(py)?.activity(Duration::from_secs(seconds));
+        let period = Duration::from_secs(seconds);
+        let activity = self.db.ask(py, admin::Activity { period })?;
         Ok(BTreeMap::from([
             ("seconds", activity.period.as_secs_f64()),
             ("commits", activity.commits as f64),
@@ -625,30 +629,39 @@ impl Cluster {
     }
 
     fn _instances(&self, py: Python<'_>) -> PyResult<Vec<Instance>> {
-        let all = self.db.cluster(py)?.instances();
+        let cluster = self.db.cluster(py)?;
+        let all = cluster
+            .local()
+            .map_or_else(|_| vec![cluster.engine()], |local| local.instances());
         Ok(all.into_iter().map(|found| self.handle(found)).collect())
     }
 
     fn _instance(&self, py: Python<'_>, name: &str) -> PyResult<Instance> {
-        let found = self.db.cluster(py)?.instance(name);
+        let cluster = self.db.cluster(py)?;
+        let found = match cluster.member() {
+            Some(member) if member.engine().name() == name => Ok(member.engine()),
+            _ => cluster.local().and_then(|local| local.instance(name)),
+        };
         Ok(self.handle(found.map_err(|error| raise(py, error))?))
     }
 
     #[pyo3(signature = (names=None))]
     fn _reader(&self, py: Python<'_>, names: Option<Vec<String>>) -> PyResult<Instance> {
         let cluster = self.db.cluster(py)?;
-        let chosen = match names {
-            Some(names) => cluster
+        let chosen = match (cluster, names) {
+            (Backend::Member(member), _) => member.engine(),
+            (Backend::Local(cluster, _), Some(names)) => cluster
                 .reader_among(&names)
                 .map_err(|error| raise(py, error))?,
-            None => cluster.reader(),
+            (Backend::Local(cluster, _), None) => cluster.reader(),
         };
         Ok(self.handle(chosen))
     }
 
     /// The name, kind, listed instances and excluded instances of each custom endpoint.
     fn _endpoint_rules(&self, py: Python<'_>) -> PyResult<Vec<EndpointRule>> {
-        Ok(self.db.cluster_any(py)?.endpoints())
+        let local = self.db.cluster_any(py)?.local();
+        Ok(local.map(|local| local.endpoints()).unwrap_or_default())
     }
 
     fn _set_endpoint_rules(&self, py: Python<'_>, rules: Vec<EndpointRule>) -> PyResult<()> {
@@ -661,7 +674,11 @@ impl Cluster {
         to: Option<String>,
         forced: bool,
     ) -> PyResult<(String, String, f64)> {
-        let cluster = self.db.cluster(py)?;
+        if self.db.is_member() {
+            let done = self.db.hand_over(Gil(py), to).or_raise(py)?;
+            return Ok((done.from, done.to, done.gap.as_secs_f64()));
+        }
+        let cluster = self.db.local(py)?;
         let pending = Mutex::new(None);
         let done = py.detach(|| cluster.failover(to.as_deref(), forced, &|| signalled(&pending)));
         // One that came too late to end it is raised all the same: it was heard, and comes once.
@@ -673,19 +690,18 @@ impl Cluster {
     }
 
     fn _set_choose(&self, py: Python<'_>, choose: Option<Py<PyAny>>) -> PyResult<()> {
-        let cluster = self.db.cluster(py)?;
+        let cluster = self.db.local(py)?;
         cluster.set_choose(choose.map(crate::cluster::instance::policy));
         Ok(())
     }
 
     fn _events<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyList>> {
-        let events = self.db.cluster_any(py)?.events();
+        let events = self.db.ask(py, admin::Events {})?;
         crate::cluster::status::events(py, &events)
     }
 
     fn _status<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyDict>> {
-        let cluster = self.db.cluster_any(py)?;
-        let status = py.detach(|| cluster.status());
+        let status = self.db.ask(py, admin::Status {})?;
         let out = crate::cluster::status::status_dict(py, &status)?;
         out.set_item("backup", self._backup_status(py)?)?;
         out.set_item("restore", self._restore_status(py)?)?;
@@ -702,7 +718,7 @@ impl Cluster {
         self.db.find_table(Gil(py), name).or_raise(py)
     }
 
-    pub fn writable(&self, py: Python<'_>) -> PyResult<&aurora_runtime::Cluster> {
+    pub fn writable(&self, py: Python<'_>) -> PyResult<&Backend> {
         let cluster = self.db.cluster(py)?;
         cluster.check_writable().map_err(|error| raise(py, error))?;
         Ok(cluster)
@@ -736,14 +752,16 @@ pub fn moment_of(db: &Db, at: &Bound<'_, PyAny>) -> PyResult<Lsn> {
     if at.extract::<u64>().is_err() {
         return Ok(lsn);
     }
-    let cluster = db.cluster(py)?;
-    interruptible(py, |interrupt| cluster.whole(lsn, interrupt))
+    db.ask(py, admin::Whole { lsn })
 }
 
 /// Refuses an LSN that is no longer kept, or was not given out yet.
 pub fn within_window(py: Python<'_>, db: &Db, lsn: Lsn) -> PyResult<Lsn> {
     let cluster = db.cluster(py)?;
-    let floor = py.detach(|| cluster.floor());
+    let floor = db.ask(py, admin::Floor {})?;
+    if lsn > cluster.engine().published() {
+        db.sync(Gil(py)).or_raise(py)?;
+    }
     let newest = cluster.engine().published();
     if (floor..=newest).contains(&lsn) {
         return Ok(lsn);
@@ -768,7 +786,7 @@ pub fn lsn_of(db: &Db, object: &Bound<'_, PyAny>, times: bool) -> PyResult<Lsn> 
             return invalid("at", "an aware datetime (with tzinfo)");
         }
         let time_us = datetime_us(object, types, true)?;
-        return db.detached(py, |cluster| cluster.lsn_at(time_us));
+        return db.ask(py, admin::LsnAt { time_us });
     }
     match times {
         true => invalid("at", "a Commit, an LSN or an aware datetime"),

@@ -4,11 +4,12 @@
 use std::time::Duration;
 
 use aurora_runtime::{Backtracked, SnapshotInfo, plural};
+use aurora_session::admin;
 use pyo3::prelude::*;
 use pyo3::types::PyDict;
 
 use crate::convert::to_py::timestamp_to_py;
-use crate::db::{Db, interruptible};
+use crate::db::Db;
 use crate::exceptions::invalid_option;
 use crate::transaction::time_travel::{TIME, target};
 
@@ -19,11 +20,8 @@ pub fn backtrack<'py>(
     use_earliest: bool,
 ) -> PyResult<Bound<'py, PyDict>> {
     let py = to.py();
-    let target = target("to", to)?;
-    let cluster = db.cluster(py)?;
-    let done = interruptible(py, |interrupt| {
-        cluster.backtrack(&target, use_earliest, interrupt)
-    })?;
+    let to = target("to", to)?;
+    let done = db.ask(py, admin::Backtrack { to, use_earliest })?;
     backtracked(py, &done)
 }
 
@@ -41,12 +39,12 @@ fn backtracked<'py>(py: Python<'py>, done: &Backtracked) -> PyResult<Bound<'py, 
 
 /// Keeps the present moment under a name.
 pub fn snapshot<'py>(py: Python<'py>, db: &Db, name: &str) -> PyResult<Bound<'py, PyDict>> {
-    info(py, &db.detached(py, |cluster| cluster.snapshot(name))?)
+    info(py, &db.ask(py, admin::Snapshot { name: name.into() })?)
 }
 
 /// The snapshots.
 pub fn snapshots<'py>(py: Python<'py>, db: &Db) -> PyResult<Vec<Bound<'py, PyDict>>> {
-    let known = db.detached(py, |cluster| cluster.snapshots())?;
+    let known = db.ask(py, admin::Snapshots {})?;
     known.iter().map(|snapshot| info(py, snapshot)).collect()
 }
 
@@ -61,7 +59,7 @@ fn info<'py>(py: Python<'py>, snapshot: &SnapshotInfo) -> PyResult<Bound<'py, Py
 
 /// How far back there is.
 pub fn window<'py>(py: Python<'py>, db: &Db) -> PyResult<Bound<'py, PyDict>> {
-    let window = db.detached(py, |cluster| cluster.backtrack_window())?;
+    let window = db.ask(py, admin::BacktrackWindow {})?;
     let out = PyDict::new(py);
     out.set_item("target_s", window.target.as_secs_f64())?;
     out.set_item("allowed_s", window.allowed.as_secs_f64())?;
@@ -75,5 +73,5 @@ pub fn set_window(py: Python<'_>, db: &Db, seconds: f64) -> PyResult<()> {
     let hours = || plural(seconds / 3600.0, "hour");
     let window = Duration::try_from_secs_f64(seconds)
         .map_err(|_| invalid_option(py, "window", "0 to 72 hours", &hours()))?;
-    db.detached(py, |cluster| cluster.set_backtrack_window(window))
+    db.ask(py, admin::SetBacktrackWindow { window })
 }

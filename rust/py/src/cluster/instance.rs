@@ -136,7 +136,7 @@ impl Instance {
         key: &Bound<'py, PyAny>,
         columns: Option<&Bound<'py, PyAny>>,
     ) -> PyResult<Bound<'py, PyAny>> {
-        self.db.cluster(py)?;
+        self.db.current(py)?;
         let get = Get::new(table, key, columns, |table| {
             readable_on(&self.db, &self.instance, table)
         })?;
@@ -155,7 +155,7 @@ impl Instance {
         keys: &Bound<'py, PyAny>,
         columns: Option<&Bound<'py, PyAny>>,
     ) -> PyResult<Bound<'py, PyList>> {
-        self.db.cluster(py)?;
+        self.db.current(py)?;
         let get = GetMany::new(
             &readable_on(&self.db, &self.instance, table)?,
             keys,

@@ -5,4 +5,5 @@ pub(crate) mod faults;
 pub(crate) mod handle;
 pub(crate) mod history;
 pub(crate) mod instance;
-pub(crate) mod status;
+pub(crate) mod shared;
+mod status;

@@ -52,6 +52,8 @@ pub fn raise(py: Python<'_>, error: Error) -> PyErr {
             Error::InvalidOption { option, expected, got } => InvalidOption { option, expected, got },
             Error::Unavailable { option, expected, got, .. } => InvalidOption { option, expected, got },
             Error::AlreadyOpen { path, pid } => AlreadyOpen { path: text(path), pid },
+            Error::AlreadyShared { path, pid } => AlreadyOpen { path: text(path), pid },
+            Error::CallUnknown => CommitUnknown { lsn: 0, token: py.None() },
             Error::NotACluster { path, expected, got } => NotACluster { path: text(path), expected, got },
             Error::NewerFormat { path, expected, got } => NewerFormat { path: text(path), expected, got },
             Error::QuorumLost { have, of, need, missing, hint } => QuorumLost { have, of, need, missing, hint },
@@ -86,7 +88,12 @@ pub fn commit_unknown(py: Python<'_>, lsn: Lsn, token: Option<&str>, cause: Erro
         Some(token) => format!("call db.committed({token:?}) once the cluster is open again"),
         None => "read the rows back to find out, or use a commit token".to_owned(),
     };
-    let message = format!("the outcome of commit {lsn} is unknown ({cause}); {advice}");
+    // Only the owner of a shared cluster knew the LSN of a commit that it has not answered.
+    let commit = match lsn.is_none() {
+        true => "the commit".to_owned(),
+        false => format!("commit {lsn}"),
+    };
+    let message = format!("the outcome of {commit} is unknown ({cause}); {advice}");
     let error = Raise::new(py, "CommitUnknown", message)
         .with("lsn", lsn.0)
         .with("token", token)
@@ -117,8 +124,8 @@ pub fn raise_engine(py: Python<'_>, error: &EngineError) -> PyErr {
         }
         classes {
             // Transactions.
-            E::WriteConflict { table, key, snapshot, by } =>
-                WriteConflict { table, key, snapshot: snapshot.0, by: by.0 },
+            E::WriteConflict { table, key, snapshot, by, writer } =>
+                WriteConflict { table, key, snapshot: snapshot.0, by: by.0, writer: writer.clone() },
             E::SerializationFailure { table, what, snapshot, by } =>
                 SerializationFailure { table, what, snapshot: snapshot.0, by: by.0 },
             E::Branched { at } => HistoryChanged { lsn: at.0 },
@@ -128,6 +135,7 @@ pub fn raise_engine(py: Python<'_>, error: &EngineError) -> PyErr {
                 LockTimeout { table, key, holder: holder.0, waited_s: *waited_ms as f64 / 1000.0 },
             E::SnapshotTooOld { snapshot, floor } => SnapshotTooOld { snapshot: snapshot.0, floor: floor.0 },
             E::WriterMoved { writer, .. } => WriterMoved { writer: writer.clone() },
+            E::OwnerUnavailable { owner, .. } => OwnerUnavailable { owner },
             E::ReadOnlyInstance { writer } => ReadOnlyInstance { writer },
             E::UnknownSavepoint { name } => UnknownSavepoint { name },
             E::TransactionTooLarge { what, limit, got } => TransactionTooLarge { what, limit, got },

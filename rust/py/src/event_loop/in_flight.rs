@@ -9,7 +9,6 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use aurora_engine::LockWait;
-use aurora_page::Lsn;
 use aurora_runtime::Error;
 use aurora_session::{HeldError, Submitted};
 use parking_lot::Mutex;
@@ -106,13 +105,18 @@ impl InFlight {
         core: &Arc<Core>,
         submitted: Submitted,
     ) -> PyResult<()> {
-        let after = submitted.durable_at();
+        let (home, id) = (self.home(event_loop)?, self.new_id());
+        let cluster = self.db.cluster(event_loop.py())?;
+        // Under the lock, so that no loop drains the completion before its entry is there.
+        let mut waiting = self.waiting.lock();
+        submitted.notify(cluster, id);
         let what = What::Commit {
             submitted,
             core: core.clone(),
             future: future.clone().unbind(),
         };
-        self.wait_durable(event_loop, after, what)
+        waiting.insert(id, Waiting { what, home });
+        Ok(())
     }
 
     /// Fails the operation when the commit that caused its error is durable.
@@ -122,20 +126,10 @@ impl InFlight {
         pending: &Bound<'_, Pending>,
         held: HeldError,
     ) -> PyResult<()> {
-        let lsn = held.durable_at();
-        self.wait_durable(
-            event_loop,
-            lsn,
+        let (lsn, what) = (
+            held.durable_at(),
             What::Failure(pending.clone().unbind(), held),
-        )
-    }
-
-    fn wait_durable(
-        self: &Arc<Self>,
-        event_loop: &Bound<'_, PyAny>,
-        lsn: Lsn,
-        what: What,
-    ) -> PyResult<()> {
+        );
         let (home, id) = (self.home(event_loop)?, self.new_id());
         let cluster = self.db.cluster(event_loop.py())?;
         self.waiting.lock().insert(id, Waiting { what, home });

@@ -5,8 +5,9 @@ use std::time::{Duration, Instant};
 use arrow_array::RecordBatchReader;
 use arrow_schema::ArrowError;
 use aurora_page::KeyBuf;
-use aurora_runtime::{Error, Ingest, LoadOptions, LoadPhase, OnConflict};
+use aurora_runtime::{Error, LoadOptions, LoadPhase, OnConflict};
 use aurora_scan::{BatchRows, FromArrowError};
+use aurora_session::Load;
 use parking_lot::Mutex;
 use pyo3::intern;
 use pyo3::prelude::*;
@@ -107,7 +108,7 @@ pub fn load(
         let mut job = Job {
             table,
             replaces,
-            load: cluster.ingest(&table.table, options, &interrupt)?,
+            load: cluster.load(&table.table, options, &interrupt)?,
             report: &report,
             reported: Instant::now(),
             interrupt: &interrupt,
@@ -192,7 +193,7 @@ struct Job<'a> {
     table: &'a PyTable,
     /// Whether its rows replace those with the same keys.
     replaces: bool,
-    load: Ingest,
+    load: Load<'a>,
     report: &'a Py<PyAny>,
     reported: Instant,
     interrupt: &'a dyn Fn() -> bool,

@@ -40,7 +40,7 @@ pub fn handle_or_named<'py>(
 
 /// The handle for what is durable now. Here and below, `table` is a handle or a name.
 pub fn readable<'py>(db: &Arc<Db>, table: &Bound<'py, PyAny>) -> PyResult<Bound<'py, PyTable>> {
-    let engine = db.cluster(table.py())?.engine();
+    let engine = db.current(table.py())?.engine();
     let table = handle_or_named(db, table, || None)?;
     at(db, &engine, table, Engine::readable)
 }
@@ -57,7 +57,7 @@ pub fn readable_on<'py>(
 
 /// The handle for the newest state that has an LSN, which writes use.
 pub fn newest<'py>(db: &Arc<Db>, table: &Bound<'py, PyAny>) -> PyResult<Bound<'py, PyTable>> {
-    let engine = db.cluster(table.py())?.engine();
+    let engine = db.current(table.py())?.engine();
     let table = handle_or_named(db, table, || None)?;
     at(db, &engine, table, Engine::published)
 }

@@ -246,6 +246,7 @@ impl PyTable {
         let Ok(cluster) = this.db.session.cluster() else {
             return Ok(this.table.clone());
         };
+        this.db.current(slf.py())?;
         let head = cluster.engine().published();
         match this.definition_at(Gil(slf.py()), head) {
             Err(Error::UnknownTable { .. }) => Ok(this.table.clone()),

@@ -4,6 +4,7 @@ use std::sync::{Arc, Weak};
 
 use aurora_page::{DataType, Lsn};
 use aurora_runtime::{OpenOptions, Target};
+use aurora_session::admin;
 use pyo3::intern;
 use pyo3::prelude::*;
 
@@ -13,6 +14,7 @@ use crate::convert::to_py::timestamp_to_py;
 use crate::db::Db;
 use crate::exceptions::{describe, invalid_option, is_a};
 use crate::interpreter::hooks::hooks;
+use crate::session::{Gil, OrRaise};
 use crate::statement::commit::PyCommit;
 use crate::table::handle::PyTable;
 use crate::transaction::view::View;
@@ -53,7 +55,7 @@ pub fn target(option: &str, object: &Bound<'_, PyAny>) -> PyResult<Target> {
 pub fn find<'py>(db: &Db, to: &Bound<'py, PyAny>) -> PyResult<(u64, Bound<'py, PyAny>)> {
     let py = to.py();
     let target = target("at", to)?;
-    let (lsn, time_us) = db.detached(py, |cluster| cluster.find(&target))?;
+    let (lsn, time_us) = db.ask(py, admin::Find { target })?;
     Ok((lsn.0, timestamp_to_py(py, time_us, TIME)?))
 }
 
@@ -74,12 +76,8 @@ pub fn view_of<'py>(
         view => return Ok((view?, None)),
     }
     let target = target("at", at)?;
-    let clone = Db::new(
-        db.detached(py, |parent| {
-            parent.clone_to(OpenOptions::memory(), Some(&target))
-        })?,
-        Weak::new(),
-    );
+    let clone = db.clone_to(Gil(py), OpenOptions::memory(), Some(target));
+    let clone = Db::new(clone.or_raise(py)?, Weak::new());
     let branch = clone.cluster(py)?.engine().branch();
     let (definition, class) = (table.table.clone(), table.shape.class(py));
     let there = PyTable::new(clone.clone(), definition, class, class, branch)?;

@@ -7,8 +7,8 @@ use crate::error::Error;
 use crate::failover::crash::CommitCrash;
 use crate::faults::corrupt::Corruption;
 use crate::faults::{Fault, FaultInfo};
+use crate::instance::volume::InstanceVolume;
 use crate::storage::nodes::NodeName;
-use crate::volume::EmbeddedVolume;
 
 impl Cluster {
     /// How the storage nodes are called.
@@ -121,8 +121,8 @@ impl Cluster {
     #[inline]
     pub fn committing(
         &self,
-        engine: &Engine<EmbeddedVolume>,
-        commit: impl FnOnce(&Engine<EmbeddedVolume>) -> Attempt<Commit>,
+        engine: &Engine<InstanceVolume>,
+        commit: impl FnOnce(&Engine<InstanceVolume>) -> Attempt<Commit>,
     ) -> Attempt<Commit> {
         self.parts().supervisor.committing(engine, commit)
     }

@@ -19,6 +19,7 @@ use crate::faults::Faults;
 use crate::instance::Instance;
 use crate::instance::registry::Registry;
 use crate::instance::set::{Instances, ReplicaSpec, cache_bytes};
+use crate::instance::volume::InstanceVolume;
 use crate::maintenance::Maintenance;
 use crate::meta::clean_shutdown;
 use crate::meta::manifest_store::Meta;
@@ -40,6 +41,15 @@ use crate::volume::{EmbeddedVolume, Failure};
 
 impl Cluster {
     pub(crate) fn start(options: OpenOptions, opened: open::Opened) -> Result<Cluster, Error> {
+        Cluster::start_with(options, opened, |_, _| ())
+    }
+
+    /// `prepare` gets the writer's engine before anything can commit.
+    pub(crate) fn start_with(
+        options: OpenOptions,
+        opened: open::Opened,
+        prepare: impl FnOnce(&Engine<InstanceVolume>, &History),
+    ) -> Result<Cluster, Error> {
         let manifest = opened.manifest;
         let read_only = opened.read_only.is_some();
         let backup = setup_of(&options, &opened.site, &manifest, read_only)?;
@@ -92,7 +102,8 @@ impl Cluster {
             last_time_us,
             ..EngineConfig::default()
         };
-        let engine = Engine::new(volume.clone(), config)?;
+        let engine = Engine::new(Arc::new(InstanceVolume::Embedded(volume.clone())), config)?;
+        prepare(&engine, &history);
 
         let writer = Instance::new(0, first, engine, volume.numbered());
         let replicas = options.replicas;

@@ -28,6 +28,7 @@ use crate::faults::Faults;
 use crate::instance::Instance;
 use crate::instance::set::Instances;
 use crate::instance::steps::at_writer;
+use crate::instance::volume::InstanceVolume;
 use crate::io::dir_lock::DirectoryLock;
 use crate::maintenance::Maintenance;
 use crate::options::OpenOptions;
@@ -191,7 +192,7 @@ impl Cluster {
         &self,
         instance: &Instance,
         interrupt: &dyn Fn() -> bool,
-        mut step: impl FnMut(&Engine<EmbeddedVolume>) -> Attempt<T>,
+        mut step: impl FnMut(&Engine<InstanceVolume>) -> Attempt<T>,
     ) -> Result<T, Error> {
         loop {
             match step(instance) {
@@ -211,7 +212,7 @@ impl Cluster {
     pub fn run<T>(
         &self,
         interrupt: &dyn Fn() -> bool,
-        step: impl FnMut(&Engine<EmbeddedVolume>) -> Attempt<T>,
+        step: impl FnMut(&Engine<InstanceVolume>) -> Attempt<T>,
     ) -> Result<T, Error> {
         self.check_open()?;
         self.parts().instances.run(interrupt, step)

@@ -9,8 +9,10 @@ use aurora_control::displaced::displaced_groups;
 use aurora_control::health::{groups_by_health, groups_by_node, lowest_behind};
 use aurora_control::placement::{COPIES_PER_ZONE, without_spare};
 use aurora_page::Lsn;
+use aurora_page::wire::{self, StaticText};
 use aurora_proto::{Copy, Manifest, NodeId, NodeInfo, Points, Volume};
 use aurora_redo::{History, Interval, PgId};
+use serde::{Deserialize, Serialize};
 
 use crate::cluster::{Cluster, Parts};
 use crate::instance::Instance;
@@ -25,7 +27,7 @@ use crate::util::text::plural;
 const LAG_MAX: u64 = 10_000;
 
 /// How one storage node is.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum NodeState {
     /// It has everything that its peers have.
     Healthy,
@@ -40,7 +42,7 @@ pub enum NodeState {
 }
 
 /// One storage node.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct NodeStatus {
     /// The node's id.
     pub id: NodeId,
@@ -69,7 +71,7 @@ pub struct NodeStatus {
 }
 
 /// The buffer pool.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
 pub struct CacheStatus {
     /// Look-ups that found their page.
     pub hits: u64,
@@ -96,7 +98,7 @@ impl CacheStatus {
 }
 
 /// Work in the background since the cluster was opened.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct BackgroundStatus {
     /// Bytes written to delta layers.
     pub flushed_bytes: u64,
@@ -123,12 +125,13 @@ pub struct BackgroundStatus {
 }
 
 /// One instance.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct InstanceStatus {
     /// Its name.
     pub name: String,
     /// `writer`, `replica`, `fenced` or `crashed`.
-    pub role: &'static str,
+    #[serde(with = "wire::static_text")]
+    pub role: StaticText,
     /// Its promotion tier.
     pub tier: u8,
     /// Its class.
@@ -152,7 +155,7 @@ pub struct InstanceStatus {
 }
 
 /// A cluster at one moment.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Status {
     /// The cluster's id, 32 hexadecimal digits.
     pub cluster: String,

@@ -13,18 +13,19 @@ use std::time::{Duration, Instant};
 
 use aurora_engine::{Attempt, Commit, Engine};
 use aurora_proto::Volume;
+use serde::{Deserialize, Serialize};
 
 use crate::error::Error;
 use crate::failover::Supervisor;
 use crate::instance::Instance;
+use crate::instance::volume::InstanceVolume;
 use crate::timeline::branch::Branching;
-use crate::volume::EmbeddedVolume;
 
 /// How long the commit that a crash is bound to may take to become durable.
 const KEPT_MAX: Duration = Duration::from_secs(10);
 
 /// What becomes of the commit during which the writer crashes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum CommitCrash {
     /// It does not reach storage.
     Lost,
@@ -148,8 +149,8 @@ impl Supervisor {
     #[inline]
     pub(crate) fn committing(
         &self,
-        engine: &Engine<EmbeddedVolume>,
-        commit: impl FnOnce(&Engine<EmbeddedVolume>) -> Attempt<Commit>,
+        engine: &Engine<InstanceVolume>,
+        commit: impl FnOnce(&Engine<InstanceVolume>) -> Attempt<Commit>,
     ) -> Attempt<Commit> {
         let armed = &self.commit_crash;
         match armed.load(Ordering::Acquire) {
@@ -162,8 +163,8 @@ impl Supervisor {
     fn commit_and_crash(
         &self,
         armed: u8,
-        engine: &Engine<EmbeddedVolume>,
-        commit: impl FnOnce(&Engine<EmbeddedVolume>) -> Attempt<Commit>,
+        engine: &Engine<InstanceVolume>,
+        commit: impl FnOnce(&Engine<InstanceVolume>) -> Attempt<Commit>,
     ) -> Attempt<Commit> {
         let state = &self.commit_crash;
         let claimed = armed | CLAIMED;

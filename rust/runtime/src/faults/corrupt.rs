@@ -4,6 +4,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use aurora_store::{LayerInfo, OpenMode, layer_path};
+use serde::{Deserialize, Serialize};
 
 use crate::error::Error;
 use crate::faults::Faults;
@@ -13,7 +14,7 @@ use crate::node::Node;
 const SECTOR: usize = 512;
 
 /// What was spoilt.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Corruption {
     /// The file.
     pub path: PathBuf,

@@ -18,6 +18,7 @@ use std::time::Duration;
 
 use aurora_proto::NodeSet;
 use parking_lot::Mutex;
+use serde::{Deserialize, Serialize};
 
 use crate::error::Error;
 use crate::instance::set::Instances;
@@ -34,7 +35,7 @@ const DELAY_MAX: Duration = Duration::from_secs(60);
 
 /// A fault that lasts until it is ended. Nodes are named as in `Cluster::node_names`; an Availability Zone stands for its nodes,
 /// and `None` for all.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Fault {
     /// The process of the node is gone: it takes nothing and answers nobody.
     NodeDown {
@@ -80,7 +81,7 @@ pub enum Fault {
 }
 
 /// A fault that is on.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FaultInfo {
     /// Its number, by which it is ended.
     pub id: u64,

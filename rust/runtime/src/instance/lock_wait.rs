@@ -13,12 +13,13 @@ use crate::error::Error;
 use crate::instance::set::Instances;
 use crate::sync::{Instant, Mutex, planted};
 use crate::util::waiters::Parker;
-use crate::volume::{EmbeddedVolume, INTERRUPT_EVERY};
+use crate::volume::INTERRUPT_EVERY;
+use crate::volume::completions::CompletionQueue;
 
 /// How long a step waits for a lock unless its caller says otherwise.
 pub const LOCK_TIMEOUT_DEFAULT: Duration = Duration::from_secs(10);
 
-enum Waiter {
+pub(crate) enum Waiter {
     Thread(Arc<Parker>),
     /// The id of a completion.
     Event(u64),
@@ -26,24 +27,24 @@ enum Waiter {
 
 /// Who waits for a lock, by transaction.
 pub(crate) struct LockWaiters {
-    volume: Arc<EmbeddedVolume>,
+    completions: Arc<CompletionQueue>,
     waiting: Mutex<FxHashMap<TxnId, Waiter>>,
 }
 
 impl LockWaiters {
-    pub(crate) fn new(volume: Arc<EmbeddedVolume>) -> LockWaiters {
+    pub(crate) fn new(completions: Arc<CompletionQueue>) -> LockWaiters {
         LockWaiters {
-            volume,
+            completions,
             waiting: Mutex::default(),
         }
     }
 
-    fn register(&self, txn: TxnId, waiter: Waiter) {
+    pub(crate) fn register(&self, txn: TxnId, waiter: Waiter) {
         self.waiting.lock().insert(txn, waiter);
     }
 
     /// True if it was still registered: nobody has woken it or will.
-    fn unregister(&self, txn: TxnId) -> bool {
+    pub(crate) fn unregister(&self, txn: TxnId) -> bool {
         self.waiting.lock().remove(&txn).is_some()
     }
 
@@ -61,7 +62,7 @@ impl LockWaiters {
                 Waiter::Event(id) => events.push((id, outcome())),
             }
         }
-        self.volume.completions.push(events);
+        self.completions.push(events);
     }
 }
 

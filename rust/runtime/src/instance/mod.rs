@@ -6,6 +6,7 @@ pub(crate) mod registry;
 pub(crate) mod scan_budget;
 pub(crate) mod set;
 pub(crate) mod steps;
+pub(crate) mod volume;
 pub(crate) mod warmup;
 
 use std::ops::Deref;
@@ -19,8 +20,8 @@ use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
 use crate::error::Error;
+use crate::instance::volume::InstanceVolume;
 use crate::util::waiters::{Parker, Waiters};
-use crate::volume::EmbeddedVolume;
 
 /// How long a thread waits before it asks its interrupt again.
 const INTERRUPT_EVERY: Duration = Duration::from_millis(50);
@@ -79,7 +80,7 @@ pub struct Instance {
     /// Tells it from others that had its name.
     pub(crate) id: u64,
     spec: InstanceSpec,
-    engine: Engine<EmbeddedVolume>,
+    engine: Engine<InstanceVolume>,
     /// Its place in the redo stream: it has, or need not have, everything up to here.
     taken: AtomicU64,
     /// Held by whoever applies redo: the instance's thread, or a failover that cannot wait for it.
@@ -98,9 +99,9 @@ pub struct Instance {
 }
 
 impl Deref for Instance {
-    type Target = Engine<EmbeddedVolume>;
+    type Target = Engine<InstanceVolume>;
 
-    fn deref(&self) -> &Engine<EmbeddedVolume> {
+    fn deref(&self) -> &Engine<InstanceVolume> {
         &self.engine
     }
 }
@@ -109,7 +110,7 @@ impl Instance {
     pub(crate) fn new(
         id: u64,
         spec: InstanceSpec,
-        engine: Engine<EmbeddedVolume>,
+        engine: Engine<InstanceVolume>,
         joined: Lsn,
     ) -> Instance {
         Instance {

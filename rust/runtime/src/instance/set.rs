@@ -80,7 +80,7 @@ pub(crate) struct Instances {
 impl Instances {
     pub(crate) fn new(storage: Arc<Storage>, writer: Instance, registry: Registry) -> Instances {
         let volume = storage.volume.clone();
-        let locks = Arc::new(LockWaiters::new(volume.clone()));
+        let locks = Arc::new(LockWaiters::new(volume.completions.clone()));
         // All instances share one table of locks.
         writer.set_lock_waker(locks.clone());
         let warmup = match (&storage.options.path, &storage.read_only) {

@@ -13,9 +13,9 @@ use crate::error::Error;
 use crate::instance::Instance;
 use crate::instance::lock_wait::LOCK_TIMEOUT_DEFAULT;
 use crate::instance::set::Instances;
+use crate::instance::volume::InstanceVolume;
 use crate::storage::growth::{is_lately, segments_max};
 use crate::util::clock::wall_us;
-use crate::volume::EmbeddedVolume;
 
 /// A caller that waits for a page of a restore is asked this often whether it still does.
 const INTERRUPT_EVERY: Duration = Duration::from_millis(50);
@@ -26,7 +26,7 @@ impl Instances {
     pub(crate) fn run<T>(
         &self,
         interrupt: &dyn Fn() -> bool,
-        mut step: impl FnMut(&Engine<EmbeddedVolume>) -> Attempt<T>,
+        mut step: impl FnMut(&Engine<InstanceVolume>) -> Attempt<T>,
     ) -> Result<T, Error> {
         loop {
             let (seen, writer) = (self.volume.segments(), self.writer());
@@ -43,7 +43,7 @@ impl Instances {
     /// Runs a step of the background; it ends when the cluster closes.
     pub(crate) fn serve<T>(
         &self,
-        step: impl FnMut(&Engine<EmbeddedVolume>) -> Attempt<T>,
+        step: impl FnMut(&Engine<InstanceVolume>) -> Attempt<T>,
     ) -> Result<T, Error> {
         let done = self.run(&|| self.storage.is_closed(), step);
         done.map_err(|error| match error {
@@ -77,6 +77,9 @@ impl Instances {
                 Ok(instance.install_of(branch, page, found, at)?)
             }
             Stop::NeedSegment => self.grow(seen, interrupt),
+            Stop::NeedNumbers { .. } => {
+                Err(Error::corrupt("the owner's engine acted as a follower"))
+            }
             Stop::WaitLsn(lsn) if instance.is_writer() => self.volume.wait(lsn, interrupt),
             Stop::WaitLsn(lsn) => {
                 self.volume.wait(lsn, interrupt)?;
@@ -184,7 +187,7 @@ impl Instances {
         // The handler of a signal may write something, and find no room itself.
         let interrupt = || MutexGuard::unlocked(&mut given_back.borrow_mut(), interrupt);
         // One that asks for what it is to make has nothing to give.
-        let step = |engine: &Engine<EmbeddedVolume>| match engine.make_room(wall_us()) {
+        let step = |engine: &Engine<InstanceVolume>| match engine.make_room(wall_us()) {
             Err(Stop::NeedSegment) => Ok(Swept::default()),
             done => done,
         };

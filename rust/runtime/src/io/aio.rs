@@ -6,8 +6,6 @@
 
 use std::io;
 use std::os::fd::AsRawFd;
-use std::sync::LazyLock;
-use std::sync::atomic::{AtomicU32, Ordering};
 
 use aurora_store::{DurableWrite, one_by_one};
 use libc::c_long;
@@ -16,13 +14,14 @@ use smallvec::SmallVec;
 
 use crate::io::direct_io::{aligned, is_direct};
 use crate::io::priority::LOG_WRITES;
+use crate::util::fork::PerProcess;
 
 /// Requests in one batch: one for each WAL of a device.
 const BATCH_MAX: usize = 4;
 const IOCB_CMD_PWRITE: u16 = 1;
 
 /// Contexts that no thread is using. Destroying one takes milliseconds, so they live as long as the process.
-static IDLE: Mutex<Vec<Context>> = Mutex::new(Vec::new());
+static IDLE: PerProcess<Mutex<Vec<Context>>> = PerProcess::new(Mutex::default);
 
 /// The kernel's `struct iocb`.
 #[derive(Default)]
@@ -51,8 +50,6 @@ struct Completion {
 
 struct Context {
     id: libc::c_ulong,
-    /// A forked child cannot use its parent's context.
-    forks: u32,
     /// Holds aligned copies of the bytes.
     buffer: Vec<u8>,
 }
@@ -82,29 +79,16 @@ pub(crate) fn write_together(writes: &[DurableWrite<'_>]) -> Vec<io::Result<()>>
     writes.iter().zip(results).map(finish).collect()
 }
 
-/// A number that differs in a forked child. Unlike the process id, it costs no system call.
-fn forks() -> Option<u32> {
-    static FORKS: AtomicU32 = AtomicU32::new(0);
-    extern "C" fn count() {
-        FORKS.fetch_add(1, Ordering::Relaxed);
-    }
-    // SAFETY: the handler is async-signal-safe, and neither a program nor a Python extension is unloaded.
-    static IS_COUNTED: LazyLock<bool> =
-        LazyLock::new(|| unsafe { libc::pthread_atfork(None, None, Some(count)) } == 0);
-    IS_COUNTED.then(|| FORKS.load(Ordering::Relaxed))
-}
-
 impl Context {
     /// An idle context or a new one; `None` where the kernel offers none.
     fn take() -> Option<Context> {
-        let forks = forks()?;
-        let idle = IDLE.lock().pop().filter(|context| context.forks == forks);
+        let idle = IDLE.lock().pop();
         idle.or_else(|| {
             let mut id: libc::c_ulong = 0;
             // SAFETY: `id` is zero and writable, as io_setup(2) requires.
             let made = unsafe { libc::syscall(libc::SYS_io_setup, BATCH_MAX, &raw mut id) };
             let buffer = Vec::new();
-            (made == 0).then_some(Context { id, forks, buffer })
+            (made == 0).then_some(Context { id, buffer })
         })
     }
 

@@ -6,15 +6,14 @@
 //!
 //! A copy of the directory has a lock file of its own, so the directories of nodes that lie outside it are locked too.
 //!
-//! A lock belongs to the open file, which a forked child shares and would keep after its parent has died: [`release_in_fork`]
+//! A lock belongs to the open file, which a forked child shares and would keep after its parent has died: `ClosedInFork`
 //! closes the child's end.
 
 use std::fs::{File, Metadata, OpenOptions, metadata, read_dir};
 use std::io::{ErrorKind, Read, Seek, SeekFrom, Write};
-use std::os::fd::{AsRawFd, OwnedFd, RawFd};
+use std::os::fd::OwnedFd;
 use std::os::unix::fs::{MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicI32, Ordering};
 use std::time::Duration;
 
 use aurora_store::is_full;
@@ -26,6 +25,7 @@ use rustix::process::{Pid, PidfdFlags, Signal, kill_process, pidfd_open};
 
 use crate::error::Error;
 use crate::io::permissions::FileMode;
+use crate::util::fork::ClosedInFork;
 
 /// Name of the lock file in the cluster's directory.
 pub const LOCK_FILE: &str = "owner.lock";
@@ -53,42 +53,12 @@ pub struct DirectoryLock {
 
 /// A locked file that forks know of; closing it releases the lock.
 #[derive(Debug)]
-struct Held(File);
+struct Held(ClosedInFork<File>);
 
 /// Nodes that are locked, at most: two who open a cluster need only meet at one.
 const NODES_MAX: usize = 6;
 
-/// Descriptors of the locks that this process holds; -1 where there is none.
-static HELD: [AtomicI32; HELD_MAX] = [const { AtomicI32::new(NONE) }; HELD_MAX];
-/// Locks that can be told to a fork. A lock beyond that is held all the same; only a fork keeps it longer.
-const HELD_MAX: usize = 256;
-const NONE: RawFd = -1;
-
-/// To be called in the child of a fork, and nowhere else: closes the child's descriptors of its parent's locks, so that they end
-/// with the parent. Async-signal-safe.
-pub fn release_in_fork() {
-    for place in &HELD {
-        let fd = place.swap(NONE, Ordering::Relaxed);
-        if fd != NONE {
-            // SAFETY: the descriptor is the parent's lock file, which the child has by inheritance only: its handle is never
-            // dropped here, as the cluster that owns it is not used in a fork.
-            unsafe { rustix::io::close(fd) };
-        }
-    }
-}
-
 impl Held {
-    fn new(file: File) -> Held {
-        let fd = file.as_raw_fd();
-        let free = |place: &&AtomicI32| {
-            place
-                .compare_exchange(NONE, fd, Ordering::Relaxed, Ordering::Relaxed)
-                .is_ok()
-        };
-        let _ = HELD.iter().find(free);
-        Held(file)
-    }
-
     /// Whether this is the file that has the name now.
     fn is_at(&self, path: &Path) -> bool {
         let (ours, there) = (self.0.metadata(), metadata(path));
@@ -97,10 +67,10 @@ impl Held {
 }
 
 impl DirectoryLock {
-    fn hold(file: File, dir: &Path, mode: FlockOperation) -> DirectoryLock {
+    fn hold(file: ClosedInFork<File>, dir: &Path, mode: FlockOperation) -> DirectoryLock {
         DirectoryLock {
             nodes: Mutex::default(),
-            file: Held::new(file),
+            file: Held(file),
             mode,
             path: dir.join(LOCK_FILE),
         }
@@ -120,10 +90,10 @@ impl DirectoryLock {
         held.retain(|lock| outside.iter().any(|dir| lock.is_at(dir)));
         for path in outside {
             if !held.iter().any(|lock| lock.is_at(&path))
-                && let Ok(dir) = File::open(&path)
+                && let Ok(dir) = ClosedInFork::open(|| File::open(&path))
             {
-                match flock(&dir, self.mode) {
-                    Ok(()) => held.push(Held::new(dir)),
+                match flock(&*dir, self.mode) {
+                    Ok(()) => held.push(Held(dir)),
                     Err(Errno::WOULDBLOCK) => return Err(Error::AlreadyOpen { path, pid: None }),
                     Err(_) => {}
                 }
@@ -153,19 +123,20 @@ impl DirectoryLock {
         let mut options = OpenOptions::new();
         options.read(true).write(true).create(true).truncate(false);
         options.mode(permissions.0);
-        let mut file = options.open(&path).map_err(|source| match source.kind() {
-            ErrorKind::PermissionDenied => {
-                let reason = format!(
-                    "{} cannot be written ({source}); open it with read_only=True",
-                    path.display()
-                );
-                Error::ReadOnly { reason }
-            }
-            _ => Error::io(&path, source),
-        })?;
+        let file =
+            ClosedInFork::open(|| options.open(&path)).map_err(|source| match source.kind() {
+                ErrorKind::PermissionDenied => {
+                    let reason = format!(
+                        "{} cannot be written ({source}); open it with read_only=True",
+                        path.display()
+                    );
+                    Error::ReadOnly { reason }
+                }
+                _ => Error::io(&path, source),
+            })?;
         let mode = FlockOperation::NonBlockingLockExclusive;
         if !try_lock(&file, &path, mode)? {
-            let pid = owner(&mut file);
+            let pid = owner(&file);
             if !takeover || pid == Some(std::process::id()) {
                 return Err(Error::AlreadyOpen {
                     path: dir.to_path_buf(),
@@ -174,7 +145,7 @@ impl DirectoryLock {
             }
             end_owner(&file, dir, pid)?;
         }
-        write_owner(&mut file).map_err(|source| Error::io(&path, source))?;
+        write_owner(&file).map_err(|source| Error::io(&path, source))?;
         Ok(DirectoryLock::hold(file, dir, mode))
     }
 
@@ -185,7 +156,7 @@ impl DirectoryLock {
     pub fn share(dir: &Path) -> Result<Option<DirectoryLock>, Error> {
         // A cluster whose lock file is gone has no owner to keep away that a reader could see.
         let path = dir.join(LOCK_FILE);
-        let mut file = match File::open(&path) {
+        let file = match ClosedInFork::open(|| File::open(&path)) {
             Ok(file) => file,
             Err(error) if is_full(&error) => return Err(Error::io(&path, error)),
             Err(_) => return Ok(None),
@@ -194,31 +165,33 @@ impl DirectoryLock {
         if !try_lock(&file, &path, mode)? {
             return Err(Error::AlreadyOpen {
                 path: dir.to_path_buf(),
-                pid: owner(&mut file),
+                pid: owner(&file),
             });
         }
         Ok(Some(DirectoryLock::hold(file, dir, mode)))
     }
 }
 
-impl Drop for Held {
-    fn drop(&mut self) {
-        let fd = self.0.as_raw_fd();
-        let ours = |place: &&AtomicI32| {
-            place
-                .compare_exchange(fd, NONE, Ordering::Relaxed, Ordering::Relaxed)
-                .is_ok()
-        };
-        let _ = HELD.iter().find(ours);
+/// Whether nobody holds a directory, also where it has no lock file. Changes nothing.
+pub(crate) fn is_free(dir: &Path) -> bool {
+    match ClosedInFork::open(|| File::open(dir.join(LOCK_FILE))) {
+        Ok(file) => flock(&*file, FlockOperation::NonBlockingLockShared).is_ok(),
+        Err(error) => error.kind() == ErrorKind::NotFound,
     }
 }
 
-/// Whether nobody holds a directory, also where it has no lock file. Changes nothing.
-pub(crate) fn is_free(dir: &Path) -> bool {
-    match File::open(dir.join(LOCK_FILE)) {
-        Ok(file) => flock(&file, FlockOperation::NonBlockingLockShared).is_ok(),
-        Err(error) => error.kind() == ErrorKind::NotFound,
-    }
+/// The process that took the directory last.
+pub(crate) fn last_owner(dir: &Path) -> Option<u32> {
+    owner(&File::open(dir.join(LOCK_FILE)).ok()?)
+}
+
+/// Kills this process if it has the directory's lock file open, and returns whether it did. Its lock ends with it.
+pub(crate) fn kill_owner(dir: &Path, pid: u32) -> bool {
+    let target = Pid::from_raw(pid as i32).filter(|_| pid != std::process::id());
+    let (Some(target), Ok(file)) = (target, File::open(dir.join(LOCK_FILE))) else {
+        return false;
+    };
+    has_open(target, &file) && kill_process(target, Signal::KILL).is_ok()
 }
 
 /// Locks a file; false if another process holds it.
@@ -238,14 +211,14 @@ fn is_locked(answer: rustix::io::Result<()>, path: &Path) -> Result<bool, Error>
     }
 }
 
-fn owner(file: &mut File) -> Option<u32> {
+fn owner(mut file: &File) -> Option<u32> {
     let mut text = String::new();
     file.seek(SeekFrom::Start(0)).ok()?;
     file.read_to_string(&mut text).ok()?;
     text.trim().parse().ok()
 }
 
-fn write_owner(file: &mut File) -> std::io::Result<()> {
+fn write_owner(mut file: &File) -> std::io::Result<()> {
     file.set_len(0)?;
     file.seek(SeekFrom::Start(0))?;
     writeln!(file, "{}", std::process::id())
@@ -357,13 +330,8 @@ mod tests {
         std::fs::create_dir_all(&dir).expect("a directory");
         let lock = DirectoryLock::take(&dir, false, FileMode::PRIVATE).expect("nobody has it");
         let mut child = Command::new("true");
-        // SAFETY: what runs between fork and exec only swaps atomics and closes descriptors.
-        unsafe {
-            child.pre_exec(|| {
-                release_in_fork();
-                Ok(())
-            });
-        }
+        // SAFETY: the hook does nothing. It makes `spawn` call fork(2), which runs the fork handlers.
+        unsafe { child.pre_exec(|| Ok(())) };
         assert!(child.status().expect("the child ran").success());
         assert!(lock.is_held());
         assert!(matches!(

@@ -7,6 +7,7 @@ pub(crate) mod direct_io;
 pub(crate) mod external_sort;
 pub(crate) mod fault_domains;
 pub(crate) mod io_size;
+pub(crate) mod members_file;
 pub(crate) mod memory;
 pub(crate) mod mount_table;
 pub(crate) mod os_disk;

@@ -10,6 +10,7 @@ use parking_lot::{Condvar, Mutex};
 
 use crate::io::io_size::StepSize;
 use crate::io::throttle::Pace;
+use crate::util::fork::PerProcess;
 
 /// A log that takes longer is on a disk that hangs, and perhaps not on this one.
 const WAIT_MAX: Duration = Duration::from_millis(2);
@@ -19,7 +20,7 @@ const IDLE_AFTER: Duration = Duration::from_secs(1);
 const STEPS_END_AFTER: Duration = Duration::from_millis(50);
 
 /// The writes to all logs of the process: clusters share disks.
-pub(crate) static LOG_WRITES: LogWrites = LogWrites::new();
+pub(crate) static LOG_WRITES: PerProcess<LogWrites> = PerProcess::new(LogWrites::new);
 
 /// See the module.
 pub(crate) struct LogWrites {

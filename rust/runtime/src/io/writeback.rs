@@ -20,10 +20,12 @@ use std::sync::Arc;
 use parking_lot::{Mutex, MutexGuard};
 use rustix::fs::{Mode, OFlags, fstatfs};
 
+use crate::util::fork::PerProcess;
+
 type Turn = Arc<Mutex<()>>;
 
-/// Who may hand a device a step: clusters share disks. By process too, as a fork inherits turns that nobody gives back.
-static TURNS: Mutex<BTreeMap<(u32, u64), Turn>> = Mutex::new(BTreeMap::new());
+/// Who may hand a device a step: clusters share disks.
+static TURNS: PerProcess<Mutex<BTreeMap<u64, Turn>>> = PerProcess::new(Mutex::default);
 
 /// The way of one file to its disk.
 #[derive(Debug)]
@@ -37,7 +39,7 @@ pub(crate) struct WriteBack {
 impl WriteBack {
     /// That of a file in a directory.
     pub(crate) fn of(file: &File, dir: &Path) -> io::Result<WriteBack> {
-        let device = (std::process::id(), file.metadata()?.dev());
+        let device = file.metadata()?.dev();
         let turn = TURNS.lock().entry(device).or_default().clone();
         let flags = OFlags::TMPFILE | OFlags::WRONLY | OFlags::CLOEXEC;
         let open = || rustix::fs::open(dir, flags, Mode::RUSR | Mode::WUSR).ok();

@@ -13,12 +13,12 @@ use parking_lot::Mutex;
 
 use crate::cluster::Cluster;
 use crate::error::Error;
+use crate::instance::volume::InstanceVolume;
 use crate::io::external_sort::SortedRow;
 use crate::load::blob_upload::{OpenBlobs, PartOnItsWay};
 use crate::load::error_row::Blame;
 use crate::load::indexes::Following;
 use crate::util::clock::wall_us;
-use crate::volume::EmbeddedVolume;
 
 /// Threads that seal and store parts of blobs: while one waits for the disks, another seals.
 const STORING_THREADS: usize = 3;
@@ -305,7 +305,7 @@ impl BulkLoad {
         &mut self,
         number: Option<u64>,
         interrupt: &dyn Fn() -> bool,
-        step: impl FnMut(&Engine<EmbeddedVolume>, &mut Load) -> Result<(), Stop>,
+        step: impl FnMut(&Engine<InstanceVolume>, &mut Load) -> Result<(), Stop>,
     ) -> Result<(), Error> {
         if let Some(load) = self.load.as_mut().filter(|_| !self.blame.is_empty()) {
             load.only_check();
@@ -331,7 +331,7 @@ impl BulkLoad {
     fn step<T>(
         &mut self,
         interrupt: &dyn Fn() -> bool,
-        mut step: impl FnMut(&Engine<EmbeddedVolume>, &mut Load) -> Result<T, Stop>,
+        mut step: impl FnMut(&Engine<InstanceVolume>, &mut Load) -> Result<T, Stop>,
     ) -> Result<T, Error> {
         let load = self.load.as_mut().ok_or(Error::Closed)?;
         loop {

@@ -27,12 +27,13 @@ use aurora_page::{KeyBuf, Value};
 
 use crate::cluster::Cluster;
 use crate::error::Error;
+use crate::instance::volume::InstanceVolume;
 use crate::io::external_sort::{SortedRow, Sorter};
 use crate::load::bulk::BulkLoad;
 use crate::load::existing_rows::Stored;
 use crate::util::clock::wall_us;
-use crate::volume::EmbeddedVolume;
 use on_conflict::Unique;
+use serde::{Deserialize, Serialize};
 
 /// Rows that are looked at before it is taken that they come in order.
 const LOOK_ROWS: u64 = 50_000;
@@ -49,7 +50,7 @@ const TRIES: usize = 5;
 const TELL_ROWS: u64 = 4096;
 
 /// What becomes of a row whose key is taken, by a row of the table or an earlier one of the load.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub enum OnConflict {
     /// The load fails.
     #[default]
@@ -61,7 +62,7 @@ pub enum OnConflict {
 }
 
 /// How a load is done.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub struct LoadOptions {
     /// Whether rows are sorted; `None` to see for itself by the first of them.
     pub sort: Option<bool>,
@@ -91,7 +92,7 @@ pub enum LoadPhase {
 }
 
 /// What a load did.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Loaded {
     /// Rows that were put into the table.
     pub rows: u64,
@@ -201,7 +202,7 @@ impl Ingest {
     /// Whatever keeps the cluster from writing, or no number being left.
     pub fn number(&self, row: &mut [Value], interrupt: &dyn Fn() -> bool) -> Result<(), Error> {
         let number =
-            |engine: &Engine<EmbeddedVolume>| engine.number_row(&self.table, row, wall_us());
+            |engine: &Engine<InstanceVolume>| engine.number_row(&self.table, row, wall_us());
         self.cluster.run(interrupt, number)
     }
 

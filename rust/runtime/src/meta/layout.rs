@@ -2,6 +2,8 @@
 //!
 //! ```text
 //!   <cluster>/owner.lock                      who has it open
+//!   <cluster>/owner.sock                      where other processes reach the owner
+//!   <cluster>/members                         mapped and locked by the processes of a shared cluster
 //!   <cluster>/manifest-<version>              one of seven places
 //!   <cluster>/restoring                       what of a restore is still to come, until nothing is
 //!   <cluster>/events                          what happened to instances and copies
@@ -19,15 +21,18 @@ use std::path::{Path, PathBuf};
 use aurora_control::placement::COPIES_PER_ZONE;
 use aurora_proto::NodeInfo;
 use aurora_store::{Disk, IDENTITY_FILE, is_placeholder};
+use serde::{Deserialize, Serialize};
 
 /// Directory of a hot log.
 pub(crate) const LOG_DIR: &str = "log";
 
 /// What a cluster has in its directory, besides manifests and nodes.
-pub(crate) const OF_CLUSTER: [&str; 7] = [
+pub(crate) const OF_CLUSTER: [&str; 9] = [
     LOG_DIR,
     "sort",
     "owner.lock",
+    "owner.sock",
+    "members",
     "creating",
     "restoring",
     "events",
@@ -147,7 +152,7 @@ pub(crate) fn other_dirs(cluster: &Path, nodes: &[NodeInfo]) -> Vec<PathBuf> {
 }
 
 /// The Availability Zone and directory of one storage node.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NodePlacement {
     /// The name of the Availability Zone, such as `az1`.
     pub az: String,

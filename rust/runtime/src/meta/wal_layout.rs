@@ -14,6 +14,7 @@ use std::path::{Component, Path, PathBuf};
 use aurora_control::placement::{COPIES_PER_ZONE, ZONES};
 use aurora_proto::{Manifest, NodeId, NodeInfo, NodeSet};
 use aurora_store::{LogConfig, WalPlace};
+use serde::{Deserialize, Serialize};
 
 use crate::meta::layout::LOG_DIR;
 
@@ -24,7 +25,7 @@ const ALSO_KEY: &str = "also:";
 const SHARED_KEY: &str = "shared_wal";
 
 /// How the nodes on the cluster directory's device share WALs.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum WalMode {
     /// One WAL for each zone: no single file holds the only copy of a commit.
     PerZone,

@@ -58,6 +58,8 @@ pub enum NotChosen {
     FewRows,
     #[error("the filter limits the keys to a few pages of the B-tree")]
     KeyLookup,
+    #[error("in shared mode, and in an attached process, queries run in the caller's process")]
+    SharedMode,
     #[error("the table is small")]
     SmallTable,
     #[error("the pages are in the buffer pool, and the query returns all their rows")]
@@ -76,6 +78,7 @@ impl NotChosen {
             NotChosen::RowObjects => "row_objects",
             NotChosen::FewRows => "below_min_rows",
             NotChosen::KeyLookup => "key_lookup",
+            NotChosen::SharedMode => "shared_mode",
             NotChosen::SmallTable => "small_table",
             NotChosen::Pooled => "high_buffer_pool_pct",
         }

@@ -73,6 +73,14 @@ impl Spill {
         }
     }
 
+    /// Spills to the system's temporary directory.
+    pub fn temporary(job: &Arc<Job>) -> Spill {
+        Spill {
+            job: job.clone(),
+            sorter: Sorter::temporary(job.memory_max() / 4),
+        }
+    }
+
     /// Takes everything out of a partial result.
     ///
     /// # Errors
@@ -144,6 +152,11 @@ impl SpilledGroups {
 }
 
 impl RowSort {
+    /// Spills to the system's temporary directory.
+    pub fn temporary(memory_max: usize) -> RowSort {
+        RowSort(Sorter::temporary(memory_max / 4))
+    }
+
     /// Adds a row; rows of one key stay in the order in which they come.
     ///
     /// # Errors

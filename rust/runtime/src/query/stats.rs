@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use aurora_page::Lsn;
 use aurora_scan::Counters;
+use serde::{Deserialize, Serialize};
 
 use crate::query::Query;
 
@@ -58,7 +59,7 @@ pub(crate) struct PqCounters {
 }
 
 /// Counters of parallel query since the cluster was opened.
-#[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Default, Debug, Serialize, Deserialize)]
 pub struct PqStatus {
     /// Scans that were begun on the storage nodes.
     pub attempted: u64,

@@ -10,7 +10,8 @@ use aurora_proto::{
 use aurora_store::{Disk, MemDisk};
 
 use crate::error::Error;
-use crate::io::dir_lock::DirectoryLock;
+use crate::io::dir_lock::{DirectoryLock, last_owner};
+use crate::io::members_file::has_members;
 use crate::io::os_disk::OsDisk;
 use crate::io::permissions::{FileMode, ModeDisk};
 use crate::io::readonly_disk::ReadOnlyDisk;
@@ -48,7 +49,11 @@ pub(crate) struct Opened {
 /// Opens the cluster that the options name, making it if there is none and they allow it.
 pub(crate) fn open(options: &OpenOptions) -> Result<Opened, Error> {
     options.check()?;
-    probe_backup(options)?;
+    // An unreachable backup must not stop the takeover of a running cluster.
+    let is_takeover = options.shared.is_some() && options.path.as_deref().is_some_and(has_members);
+    if !is_takeover {
+        probe_backup(options)?;
+    }
     open_site(prepare_site(options)?, options)
 }
 
@@ -140,9 +145,16 @@ pub(crate) fn prepare_site(options: &OpenOptions) -> Result<Site, Error> {
         disk.create_dir_all(&dir)
             .map_err(|source| Error::io(&dir, source))?;
     }
+    // Members that have lost their owner are about to elect the next one.
+    if options.shared.is_none() && has_members(&dir) {
+        let pid = last_owner(&dir);
+        return Err(Error::AlreadyShared { path: dir, pid });
+    }
+    // A member ends an owner only once that one's lease has run out.
+    let takeover = options.takeover && options.shared.is_none();
     let lock = match options.read_only {
         true => DirectoryLock::share(&dir)?,
-        false => Some(DirectoryLock::take(&dir, options.takeover, mode)?),
+        false => Some(DirectoryLock::take(&dir, takeover, mode)?),
     };
     Ok(Site::new(disk, dir, lock))
 }
@@ -375,7 +387,7 @@ fn too_few_places(site: &Site, known: &Manifest, error: MetaError) -> Error {
 }
 
 /// Options that are fixed when a cluster is made must not contradict it.
-fn check_against(manifest: &Manifest, options: &OpenOptions) -> Result<(), Error> {
+pub(crate) fn check_against(manifest: &Manifest, options: &OpenOptions) -> Result<(), Error> {
     let fixed = |option: &'static str, expected: String, got: Option<String>| match got {
         Some(got) if got != expected => {
             let expected = format!("{expected} (fixed when the cluster was created)");

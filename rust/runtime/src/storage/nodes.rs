@@ -6,6 +6,7 @@ use std::sync::Arc;
 use aurora_page::Lsn;
 use aurora_proto::NodeId;
 use aurora_redo::PgId;
+use serde::{Deserialize, Serialize};
 
 use crate::error::Error;
 use crate::node::Node;
@@ -17,7 +18,7 @@ use crate::volume::log_device::device_of;
 pub(crate) type Cover = Vec<Arc<Node>>;
 
 /// How a storage node is called.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NodeName {
     /// `az1-a`: its zone and a letter.
     pub name: String,

@@ -11,6 +11,7 @@ use std::time::Duration;
 
 use aurora_store::Disk;
 use parking_lot::Mutex;
+use serde::{Deserialize, Serialize};
 
 use crate::telemetry::event_log::EventFile;
 use crate::util::clock::wall_us;
@@ -21,7 +22,7 @@ pub(crate) const EVENTS_MAX: usize = 1000;
 const RARELY_US: i64 = 60_000_000;
 
 /// One thing that happened.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Event {
     /// When, in microseconds since 1970.
     pub time_us: i64,

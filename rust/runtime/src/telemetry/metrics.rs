@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 
 use aurora_page::Lsn;
 use aurora_redo::PgBatch;
+use serde::{Deserialize, Serialize};
 
 /// How often the totals are remembered.
 const SAMPLE_EVERY: Duration = Duration::from_secs(1);
@@ -14,7 +15,7 @@ const SAMPLE_EVERY: Duration = Duration::from_secs(1);
 const SAMPLES_MAX: usize = 301;
 
 /// What a volume has done in a period.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Activity {
     /// How long the period is.
     pub period: Duration,

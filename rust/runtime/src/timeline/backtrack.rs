@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 
 use aurora_page::Lsn;
 use aurora_proto::Volume;
+use serde::{Deserialize, Serialize};
 
 use crate::error::Error;
 use crate::meta::manifest_store::WINDOW_KEY;
@@ -21,7 +22,7 @@ use crate::util::clock::{aged_us, wall_us};
 const WINDOW_DEFAULT: Duration = Duration::from_secs(24 * 3600);
 
 /// What a backtrack did.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Backtracked {
     /// The volume epoch that it began.
     pub epoch: u64,
@@ -40,7 +41,7 @@ pub struct Backtracked {
 }
 
 /// How far back the cluster can go.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Window {
     /// How far it should reach.
     pub target: Duration,
@@ -54,7 +55,7 @@ pub struct Window {
 }
 
 /// A moment that is kept by name.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SnapshotInfo {
     /// Its name.
     pub name: String,

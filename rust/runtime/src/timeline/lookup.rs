@@ -4,6 +4,7 @@ use aurora_page::Lsn;
 use aurora_proto::{Manifest, Membership, NodeId, Volume};
 use aurora_redo::History;
 use aurora_store::{CommitPoint, StoreError};
+use serde::{Deserialize, Serialize};
 
 use crate::error::Error;
 use crate::node::Node;
@@ -11,7 +12,7 @@ use crate::timeline::Timeline;
 use crate::util::clock::{utc, wall_us};
 
 /// A moment.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Target {
     /// The newest commit at or before a time, in microseconds since 1970.
     Time(i64),

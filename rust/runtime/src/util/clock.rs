@@ -4,8 +4,10 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use parking_lot::Mutex;
 
+use crate::util::fork::PerProcess;
+
 /// Microseconds since 1970. The engine makes commit times rise even when this falls.
-pub(crate) fn wall_us() -> i64 {
+pub fn wall_us() -> i64 {
     let since = SystemTime::now().duration_since(UNIX_EPOCH);
     since.map_or(0, |elapsed| {
         i64::try_from(elapsed.as_micros()).unwrap_or(i64::MAX)
@@ -15,7 +17,7 @@ pub(crate) fn wall_us() -> i64 {
 /// The time by which things grow old and are deleted. A wall clock that jumps ahead is not believed at once: what was deleted does not come back
 /// when the clock does.
 pub(crate) fn aged_us() -> i64 {
-    static AGE: Mutex<Option<Age>> = Mutex::new(None);
+    static AGE: PerProcess<Mutex<Option<Age>>> = PerProcess::new(Mutex::default);
     let (now, wall_us) = (Instant::now(), wall_us());
     AGE.lock()
         .get_or_insert(Age::new(now, wall_us))

@@ -121,7 +121,7 @@ pub struct EmbeddedVolume {
     /// Everything numbered up to here has been sent, or is being sent by whoever leads.
     polled: AtomicU64,
     waiters: Waiters,
-    pub(crate) completions: CompletionQueue,
+    pub(crate) completions: Arc<CompletionQueue>,
     /// What replicas follow.
     pub(crate) stream: Stream,
     failure: RwLock<Option<Failure>>,
@@ -176,7 +176,7 @@ impl EmbeddedVolume {
             lead: Mutex::default(),
             polled: AtomicU64::new(since.0),
             waiters: Waiters::default(),
-            completions,
+            completions: Arc::new(completions),
             failure: RwLock::new(None),
             failed: AtomicBool::new(false),
             changes: ChangeClock::new(since),

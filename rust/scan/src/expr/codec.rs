@@ -41,6 +41,8 @@ pub struct CodecError {
     pub got: String,
 }
 
+aurora_page::serde_by_codec!(Expr);
+
 impl Expr {
     /// The bytes of the expression.
     pub fn encode(&self) -> Vec<u8> {

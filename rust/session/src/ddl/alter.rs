@@ -2,10 +2,11 @@
 
 use std::sync::Arc;
 
-use aurora_engine::{Alter, Attempt, Table};
+use aurora_engine::{Alter, Attempt, Table, TableRef, TableSpec};
 use aurora_page::Schema;
 
 use crate::database::Database;
+use crate::ddl::calls;
 use crate::error::{Error, Result, column_names};
 use crate::step::{Engine, Waiter};
 use crate::table::handle::TableHandle;
@@ -13,18 +14,70 @@ use crate::table::handle::TableHandle;
 impl Database {
     /// The durable definition of a table.
     pub fn find_table(&self, waiter: impl Waiter, name: &str) -> Result<Arc<Table>> {
+        self.catch_up(waiter)?;
         let found = self.step(waiter, |engine| engine.table(name, engine.readable()))?;
         found.ok_or_else(|| Error::UnknownTable { table: name.into() })
     }
 
     /// The newest definition of a handle's table, including indexes that are still being built.
     pub fn head_table(&self, waiter: impl Waiter, table: &TableHandle) -> Result<Arc<Table>> {
+        self.catch_up(waiter)?;
         let seen = table.definition_at(waiter, self.cluster()?.engine().published())?;
         self.step(waiter, |engine| engine.head_table(&seen))
     }
 
+    /// Creates a table. With `exist_ok`, returns an equal one that exists instead.
+    pub fn create_table(
+        &self,
+        waiter: impl Waiter,
+        name: &str,
+        spec: &TableSpec,
+        exist_ok: bool,
+    ) -> Result<Arc<Table>> {
+        if self.is_member() {
+            let call = calls::CreateTable {
+                name: name.into(),
+                spec: spec.clone(),
+                exist_ok,
+            };
+            self.call(waiter, call)?;
+            return self.find_table(waiter, name);
+        }
+        let (table, commit) = self.ddl_step(waiter, |engine, now_us| {
+            engine.create_table_with(name, spec, exist_ok, now_us)
+        })?;
+        self.confirm(waiter, commit)?;
+        Ok(table)
+    }
+
+    /// Drops a table.
+    pub fn drop_table(&self, waiter: impl Waiter, name: &str) -> Result<()> {
+        if self.is_member() {
+            return self.call(waiter, calls::DropTable { name: name.into() });
+        }
+        match self.ddl_step(waiter, |engine, now_us| engine.drop_table(name, now_us))? {
+            None => Err(Error::UnknownTable { table: name.into() }),
+            commit => self.confirm(waiter, commit),
+        }
+    }
+
+    /// Drops the table of this handle, atomically and only if it has no rows.
+    pub fn drop_if_empty(&self, waiter: impl Waiter, table: &TableHandle) -> Result<()> {
+        let table = self.writable(table)?;
+        if self.is_member() {
+            let table = TableRef::of(table);
+            return self.call(waiter, calls::DropIfEmpty { table });
+        }
+        let commit = self.ddl_step(waiter, |engine, now_us| engine.drop_if_empty(table, now_us))?;
+        self.confirm(waiter, commit)
+    }
+
     /// Changes a table's definition.
     pub fn alter_table(&self, waiter: impl Waiter, table: &str, change: &Alter) -> Result<()> {
+        if self.is_member() {
+            let (table, change) = (table.into(), change.clone());
+            return self.call(waiter, calls::AlterTable { table, change });
+        }
         let (_, commit) = self.ddl_step(waiter, |engine, now_us| {
             engine.alter_table(table, change, now_us)
         })?;
@@ -33,6 +86,14 @@ impl Database {
 
     /// Removes all rows of a table.
     pub fn truncate_table(&self, waiter: impl Waiter, table: &str) -> Result<()> {
+        if self.is_member() {
+            return self.call(
+                waiter,
+                calls::TruncateTable {
+                    table: table.into(),
+                },
+            );
+        }
         let (_, commit) = self.ddl_step(waiter, |engine, now_us| {
             engine.truncate_table(table, now_us)
         })?;
@@ -41,6 +102,10 @@ impl Database {
 
     /// Drops an index.
     pub fn drop_index(&self, waiter: impl Waiter, table: &TableHandle, name: &str) -> Result<()> {
+        if self.is_member() {
+            let (table, name) = (self.head_ref(waiter, table)?, name.into());
+            return self.call(waiter, calls::DropIndex { table, name });
+        }
         let table = self.writable(table)?;
         let commit = self.ddl_step(waiter, |engine, now_us| {
             engine.drop_index(table, name, now_us)
@@ -56,11 +121,20 @@ impl Database {
         table: &TableHandle,
         name: &str,
     ) -> Result<()> {
+        if self.is_member() {
+            let (table, name) = (self.head_ref(waiter, table)?, name.into());
+            return self.call(waiter, calls::DropConstraint { table, name });
+        }
         let table = self.writable(table)?;
         let (_, commit) = self.long_step(waiter, |engine, now_us| {
             engine.drop_constraint(table, name, now_us)
         })?;
         self.confirm(waiter, commit)
+    }
+
+    fn head_ref(&self, waiter: impl Waiter, table: &TableHandle) -> Result<TableRef> {
+        self.writable(table)?;
+        Ok(TableRef::of(&*self.head_table(waiter, table)?))
     }
 
     /// Runs a step that writes the catalog. The step gets the current time.
@@ -90,7 +164,7 @@ impl Database {
                 let writer = cluster.engine();
                 match step(&writer, cluster.now_us()) {
                     Ok(done) => return Ok(done),
-                    Err(stop) => cluster.settle(&writer, stop, interrupt)?,
+                    Err(stop) => cluster.settle(&writer, false, stop, interrupt)?,
                 }
             }
         })

@@ -5,12 +5,13 @@
 
 use std::sync::Arc;
 
-use aurora_engine::{Index, IndexBuild, IndexOn, IndexSpec, NewRule, RuleBuild, Table};
+use aurora_engine::{Index, IndexBuild, IndexOn, IndexSpec, NewRule, RuleBuild, Table, TableRef};
 use aurora_page::Schema;
 use aurora_scan::expr::{ColumnName, Expr};
 
 use crate::database::Database;
 use crate::ddl::alter::column_position;
+use crate::ddl::calls;
 use crate::error::{Error, Result};
 use crate::step::Waiter;
 use crate::table::handle::TableHandle;
@@ -76,6 +77,15 @@ impl Database {
         progress: impl FnMut(u64) -> Result<()>,
     ) -> Result<Arc<Index>> {
         let of = self.writable(table)?;
+        if let Some(member) = self.cluster()?.member() {
+            let call = calls::CreateIndex {
+                table: TableRef::of(of),
+                spec: spec.clone(),
+                exist_ok,
+            };
+            self.call_reporting(waiter, member, call, progress)?;
+            return self.find_index(waiter, table, &spec.name);
+        }
         if exist_ok {
             let head = self.head_table(waiter, table)?;
             let mut indexes = head.indexes.iter();
@@ -134,6 +144,15 @@ impl Database {
         progress: impl FnMut(u64) -> Result<()>,
     ) -> Result<()> {
         let table = self.writable(table)?;
+        if let Some(member) = self.cluster()?.member() {
+            let (table, rule) = (TableRef::of(table), rule.clone());
+            return self.call_reporting(
+                waiter,
+                member,
+                calls::AddConstraint { table, rule },
+                progress,
+            );
+        }
         let mut build = self.long_step(waiter, |engine, _| engine.begin_rule(table, rule))?;
         self.validate(waiter, &mut build, progress)
             .inspect_err(|_| {

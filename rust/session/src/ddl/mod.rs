@@ -4,4 +4,5 @@
 
 pub(crate) mod alter;
 pub(crate) mod build;
+pub(crate) mod calls;
 pub(crate) mod statistics;

@@ -3,9 +3,10 @@
 use std::sync::Arc;
 
 use aurora_engine::{Analysis, Attempt, Table};
-use aurora_runtime::Cluster;
 
+use crate::backend::Backend;
 use crate::database::Database;
+use crate::ddl::calls;
 use crate::error::{Error, Result};
 use crate::step::{Engine, Waiter};
 
@@ -24,6 +25,14 @@ pub struct TableStatistics {
 impl Database {
     /// Reads a whole table and stores its column statistics in the catalog.
     pub fn analyze(&self, waiter: impl Waiter, table: &str) -> Result<()> {
+        if self.is_member() {
+            return self.call(
+                waiter,
+                calls::Analyze {
+                    table: table.into(),
+                },
+            );
+        }
         let cluster = self.cluster()?;
         cluster.check_writable()?;
         let (_, commit) = waiter.block(|interrupt| {
@@ -36,6 +45,17 @@ impl Database {
 
     /// The size of a table. If its number of rows is not known, this counts them.
     pub fn statistics(&self, waiter: impl Waiter, name: &str) -> Result<TableStatistics> {
+        if self.is_member() {
+            let (rows, bytes, index_bytes) =
+                self.call(waiter, calls::TableSize { table: name.into() })?;
+            let table = self.find_table(waiter, name)?;
+            return Ok(TableStatistics {
+                table,
+                rows,
+                bytes,
+                index_bytes,
+            });
+        }
         let found = self.step(waiter, |engine| -> Attempt<_> {
             let at = engine.readable();
             match engine.table(name, at)? {
@@ -63,7 +83,7 @@ impl Database {
 
 /// Runs an analysis to its end.
 fn read_all(
-    cluster: &Cluster,
+    cluster: &Backend,
     interrupt: &dyn Fn() -> bool,
     begin: impl FnMut(&Engine) -> Attempt<Analysis>,
 ) -> Result<Analysis, aurora_runtime::Error> {

@@ -1,6 +1,5 @@
 //! The result of a running query, read as record batches or as values.
 
-use std::cell::Cell;
 use std::collections::VecDeque;
 
 use arrow_array::RecordBatch;
@@ -11,6 +10,7 @@ use aurora_scan::each_row;
 use crate::error::{Error, Result};
 use crate::query::collect::Collected;
 use crate::query::stream::BatchReader;
+use crate::step::block;
 use crate::step::{Thread, Waiter};
 
 /// Rows of a batch that are converted to values per call.
@@ -118,24 +118,4 @@ impl Answer {
             count += more as u64;
         }
     }
-}
-
-/// [`Waiter::block`] for a call that returns this crate's errors.
-pub(super) fn block<T: Send>(
-    waiter: impl Waiter,
-    call: impl FnOnce(&dyn Fn() -> bool) -> Result<T> + Send,
-) -> Result<T> {
-    waiter.block(|interrupt| {
-        let interrupted = Cell::new(false);
-        let result = call(&|| {
-            let now = interrupt();
-            interrupted.set(interrupted.get() || now);
-            now
-        });
-        // The scan kernel reports an interrupted read of a long value as an error of its own.
-        match result {
-            Err(_) if interrupted.get() => Err(aurora_runtime::Error::Interrupted),
-            result => Ok(result),
-        }
-    })?
 }

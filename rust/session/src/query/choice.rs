@@ -8,14 +8,14 @@ use aurora_runtime::{Estimate, NotChosen, PqMode, Returns};
 use aurora_scan::{BatchBuilder, Job};
 
 use crate::error::{Error, Result};
-use crate::query::answer::{Answer, Rows, block};
+use crate::query::answer::{Answer, Rows};
 use crate::query::blocks::BlockSource;
 use crate::query::collect::{collect_here, collect_pushed};
 use crate::query::cursor::{Filter, RowCursor};
 use crate::query::plan::{BATCH_ROWS, Prepared};
 use crate::query::scan::{Order, Scan, ScanProgress};
 use crate::query::stream::BatchReader;
-use crate::step::Waiter;
+use crate::step::{Waiter, block};
 
 /// An open scan and where it runs.
 pub(super) struct Choice {
@@ -77,6 +77,7 @@ impl Scan {
             (PqMode::Force, Some(NotChosen::InstanceClass(class))) => {
                 Err(Error::ParallelQueryRefused { class })
             }
+            (_, None) if db.is_member() => Ok((mode, Some(NotChosen::SharedMode))),
             (_, ruled_out) => Ok((mode, ruled_out)),
         }
     }
@@ -151,7 +152,7 @@ impl Scan {
         waiter.block(|interrupt| {
             let mut step =
                 |walk: &mut LeafWalk| txn.scan_step(interrupt, |engine| walk.next_leaves(engine));
-            cluster.estimate(
+            cluster.local()?.estimate(
                 &txn.instance(cluster),
                 (walk, &mut step),
                 returns,
@@ -192,8 +193,9 @@ impl Scan {
             return Ok(Answer::new(schema, Rows::Collected(Box::new(collected))));
         }
         let builder = BatchBuilder::new(&schema, None, BATCH_ROWS).map_err(Error::internal)?;
-        let push =
-            |walk| waiter.block(|interrupt| cluster.ordered_scan(walk, job.clone(), interrupt));
+        let push = |walk| {
+            waiter.block(|interrupt| cluster.local()?.ordered_scan(walk, job.clone(), interrupt))
+        };
         let pushed = source
             .leaf_walk()
             .ok()

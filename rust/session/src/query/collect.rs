@@ -7,11 +7,10 @@ use arrow_array::RecordBatch;
 use aurora_engine::{RowView, Table};
 use aurora_page::{KeyBuf, LeafRef, OverflowRef, Value};
 use aurora_runtime::Error::{Corrupt, Interrupted};
-use aurora_runtime::{
-    Cluster, RowsInOrder, ScanReport, Scanned, Spill, SpilledGroups, spill_share,
-};
+use aurora_runtime::{RowsInOrder, ScanReport, Scanned, Spill, SpilledGroups, spill_share};
 use aurora_scan::{BatchBuilder, Partial, RowOrder, decode_row, encode_row, sort_key};
 
+use crate::backend::Backend;
 use crate::error::{Error, Result};
 use crate::query::blocks::BlockSource;
 use crate::query::plan::{BATCH_ROWS, Prepared};
@@ -24,7 +23,7 @@ const ROWS_AT_ONCE: usize = 8 << 10;
 
 /// Runs the query on the storage nodes. `source` keeps the read point pinned.
 pub(super) fn collect_pushed(
-    cluster: &Cluster,
+    cluster: &Backend,
     table: (&Arc<Table>, Option<&BTreeSet<u64>>),
     source: &BlockSource,
     prepared: &Arc<Prepared>,
@@ -37,13 +36,15 @@ pub(super) fn collect_pushed(
         return Err(Interrupted.into());
     }
     let (scanned, report) =
-        cluster.scan(table, &prepared.job, source.at(), (interrupt, progress))??;
+        cluster
+            .local()?
+            .scan(table, &prepared.job, source.at(), (interrupt, progress))??;
     Collected::new(cluster, prepared, scanned, report, interrupt)
 }
 
 /// Runs the query at this instance, over the rows of `source`.
 pub(super) fn collect_here(
-    cluster: &Cluster,
+    cluster: &Backend,
     txn: &Transaction,
     mut source: BlockSource,
     prepared: &Arc<Prepared>,
@@ -116,7 +117,7 @@ pub(super) struct Collected {
 
 impl Collected {
     fn new(
-        cluster: &Cluster,
+        cluster: &Backend,
         prepared: &Arc<Prepared>,
         scanned: Scanned,
         report: ScanReport,
@@ -209,7 +210,7 @@ impl Collected {
 
 /// Sorts groups that do not fit in memory.
 fn sort_groups(
-    cluster: &Cluster,
+    cluster: &Backend,
     prepared: &Prepared,
     order: &RowOrder,
     mut groups: SpilledGroups,

@@ -14,9 +14,8 @@ use aurora_scan::expr::{ColumnName, Expr, ExprError, Kind};
 use aurora_scan::{KeySet, KeySetBuilder, SemiJoin, each_row, from_arrow_field, join_key};
 
 use crate::error::{Error, Result, comma_separated};
-use crate::query::answer::block;
 use crate::query::scan::{Grouped, Scan};
-use crate::step::Waiter;
+use crate::step::{Waiter, block};
 
 /// A key set larger than this fraction of the memory limit stays at the instance, and only a Bloom
 /// filter of it is pushed down.

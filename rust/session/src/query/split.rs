@@ -5,6 +5,7 @@ use std::ops::Bound;
 use aurora_engine::RangeSpec;
 use aurora_page::KeyBuf;
 
+use crate::admin::SplitKeys;
 use crate::error::{Error, Result};
 use crate::query::scan::{Order, Scan};
 use crate::step::Waiter;
@@ -39,9 +40,10 @@ impl Scan {
                 "one with uncommitted changes",
             );
         }
-        let (cluster, table) = (self.txn.database().cluster()?, &self.table.table);
-        let keys = waiter.block(|interrupt| cluster.split_keys(table, at, n, interrupt))?;
-        let mut ends: Vec<Bound<KeyBuf>> = keys.into_iter().map(Bound::Excluded).collect();
+        let (table, lsn, parts) = (self.table.table.id, at, n);
+        let keys = (self.txn.database()).call(waiter, SplitKeys { table, lsn, parts })?;
+        let keys = keys.into_iter().map(KeyBuf::from_vec);
+        let mut ends: Vec<Bound<KeyBuf>> = keys.map(Bound::Excluded).collect();
         ends.push(Bound::Unbounded);
         let mut low = Bound::Unbounded;
         let mut parts = Vec::with_capacity(ends.len());

@@ -6,9 +6,10 @@ use arrow_array::RecordBatch;
 use aurora_engine::{Block, LeafWalk};
 use aurora_page::{LeafRef, OverflowRef, Value};
 use aurora_runtime::Error::{Closed, Interrupted};
-use aurora_runtime::{Cluster, OrderedError, OrderedScan, ScanReport};
+use aurora_runtime::{OrderedError, OrderedScan, ScanReport};
 use aurora_scan::{AppendError, BatchBuilder, Job, PageView};
 
+use crate::backend::Backend;
 use crate::error::{Error, Result};
 use crate::fork::ForkSafe;
 use crate::query::blocks::BlockSource;
@@ -262,7 +263,7 @@ impl BatchReader {
 }
 
 /// The cluster. A stream in a fork reports it as closed.
-fn cluster_of(txn: &Transaction) -> Result<&Cluster> {
+fn cluster_of(txn: &Transaction) -> Result<&Backend> {
     txn.database().cluster().or(Err(Closed.into()))
 }
 

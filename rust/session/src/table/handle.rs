@@ -41,6 +41,9 @@ impl TableHandle {
         name: &str,
         at: Option<Lsn>,
     ) -> Result<Option<TableHandle>> {
+        if at.is_none() {
+            db.catch_up(waiter)?;
+        }
         let branch = db.cluster()?.engine().branch();
         let table = db.step(waiter, |engine| {
             engine.table(name, at.unwrap_or_else(|| engine.readable()))
@@ -92,12 +95,13 @@ impl TableHandle {
 
     /// The handle that replaces this one at a read point; `None` if this one is valid there.
     pub fn replacement_at(&self, waiter: impl Waiter, at: Lsn) -> Result<Option<TableHandle>> {
-        let branch = self.db.cluster()?.engine().branch();
+        let engine = self.db.cluster()?.engine();
+        let branch = engine.branch();
         let seen = self.definition_at(waiter, at)?;
         if (seen.id, seen.since) != (self.table.id, self.table.since) {
             return Ok(Some(TableHandle::new(self.db.clone(), seen, branch)));
         }
-        if seen.since <= at {
+        if engine.adopt(&self.table, at) && seen.since <= at {
             self.branch.store(branch, Ordering::Release);
         }
         Ok(None)

@@ -2,25 +2,60 @@
 
 use aurora_engine::Txn;
 use aurora_page::Lsn;
+use aurora_runtime::ForwardedCommit;
 
+use crate::backend::Backend;
 use crate::database::Commit;
 use crate::error::{Error, Result};
 use crate::step::{Engine, Progress, Tried, Wait, Waiter};
 use crate::transaction::{State, Transaction};
 
-/// A commit that has its LSN and may not be durable yet.
+/// A commit that may not be durable yet.
 #[must_use = "a commit is acknowledged only once it is durable"]
 #[derive(Debug)]
-pub struct Submitted {
-    commit: aurora_engine::Commit,
-    snapshot: Lsn,
+pub struct Submitted(Stage);
+
+#[derive(Debug)]
+enum Stage {
+    /// It has its LSN.
+    Numbered {
+        commit: aurora_engine::Commit,
+        snapshot: Lsn,
+    },
+    /// It is on its way to the owner of a shared cluster, which replies once it is durable or has failed.
+    Forwarded(ForwardedCommit),
 }
 
 impl Submitted {
-    /// The LSN that must be durable before the commit is acknowledged.
-    pub fn durable_at(&self) -> Lsn {
-        self.commit.after.max(self.commit.lsn)
+    /// The LSN that must be durable before the commit is acknowledged; `None` if another process assigns it.
+    pub fn durable_at(&self) -> Option<Lsn> {
+        match &self.0 {
+            Stage::Numbered { commit, .. } => Some(durable_at(commit)),
+            Stage::Forwarded(_) => None,
+        }
     }
+
+    /// Whether the commit can be acknowledged without a wait.
+    pub fn is_durable(&self, cluster: &Backend) -> bool {
+        match &self.0 {
+            Stage::Numbered { commit, .. } => cluster.is_told(durable_at(commit)),
+            Stage::Forwarded(_) => false,
+        }
+    }
+
+    /// Has `id` appear in the cluster's completions when the commit can be acknowledged.
+    pub fn notify(&self, cluster: &Backend, id: u64) {
+        match (&self.0, cluster.member()) {
+            (Stage::Numbered { commit, .. }, _) => cluster.notify_durable(durable_at(commit), id),
+            (Stage::Forwarded(commit), member) => member
+                .iter()
+                .for_each(|member| member.notify_forwarded(commit, id)),
+        }
+    }
+}
+
+fn durable_at(commit: &aurora_engine::Commit) -> Lsn {
+    commit.after.max(commit.lsn)
 }
 
 impl Transaction {
@@ -36,6 +71,9 @@ impl Transaction {
             if matches!(*state, State::New) {
                 state.open(&self.db)?;
             }
+            if let Some(forwarded) = self.forward(&mut state) {
+                return Ok(forwarded);
+            }
             std::mem::replace(&mut *state, State::Ended)
         };
         let txn = ended.open(&self.db)?;
@@ -50,6 +88,9 @@ impl Transaction {
         let Some(mut state) = self.state.try_lock() else {
             return Ok(Progress::Blocked);
         };
+        if let Some(forwarded) = self.forward(&mut state) {
+            return Ok(Progress::Done(forwarded));
+        }
         let txn = state.open(&self.db)?;
         let outcome = match self.db.attempt(None, |engine| self.submit_at(engine, txn)) {
             Ok(Ok(submitted)) => Ok(Progress::Done(submitted)),
@@ -61,21 +102,45 @@ impl Transaction {
         outcome
     }
 
+    /// In a member, ends a transaction that has something to commit, and sends it to the owner.
+    #[inline]
+    fn forward(&self, state: &mut State) -> Option<Submitted> {
+        let member = self.db.cluster().ok()?.member()?;
+        if state
+            .open(&self.db)
+            .ok()?
+            .commits_nothing(self.token.as_deref())
+        {
+            return None;
+        }
+        let State::Open(txn) = std::mem::replace(state, State::Ended) else {
+            return None;
+        };
+        let forwarded = member.forward(txn.into_inner(), self.token.clone());
+        Some(Submitted(Stage::Forwarded(forwarded)))
+    }
+
     fn submit_at(&self, engine: &Engine, txn: &mut Txn) -> Tried<Submitted> {
         let cluster = self.db.cluster()?;
         let (now_us, snapshot) = (cluster.now_us(), txn.snapshot());
-        let commit = cluster.committing(engine, |engine| {
-            engine.commit(txn, now_us, self.token.as_deref())
-        })?;
-        Ok(Submitted { commit, snapshot })
+        let mut commit = |engine: &Engine| engine.commit(txn, now_us, self.token.as_deref());
+        let commit = match cluster {
+            Backend::Local(cluster, _) => cluster.committing(engine, commit)?,
+            Backend::Member(_) => commit(engine)?,
+        };
+        Ok(Submitted(Stage::Numbered { commit, snapshot }))
     }
 
     /// Waits until a submitted commit is durable, and acknowledges it.
     pub fn wait_committed(&self, waiter: impl Waiter, submitted: Submitted) -> Result<&Commit> {
-        let (cluster, lsn) = (self.db.cluster_even_if_closed()?, submitted.durable_at());
-        let outcome = match cluster.is_told(lsn) {
+        let cluster = self.db.cluster_even_if_closed()?;
+        let wait = |interrupt: &dyn Fn() -> bool| match &submitted.0 {
+            Stage::Numbered { commit, .. } => cluster.wait_told(durable_at(commit), interrupt),
+            Stage::Forwarded(commit) => commit.wait(interrupt),
+        };
+        let outcome = match submitted.is_durable(cluster) {
             true => Ok(()),
-            false => waiter.block(|interrupt| match cluster.wait_told(lsn, interrupt) {
+            false => waiter.block(|interrupt| match wait(interrupt) {
                 interrupted @ Err(aurora_runtime::Error::Interrupted) => interrupted.map(Ok),
                 outcome => Ok(outcome),
             })?,
@@ -83,17 +148,33 @@ impl Transaction {
         self.acknowledge(submitted, outcome)
     }
 
-    /// Completes a commit with the outcome of the wait for [`Submitted::durable_at`], as `Cluster::notify_durable` delivers it.
+    /// Completes a commit with the outcome of its wait, as [`Submitted::notify`] delivers it.
     pub fn acknowledge(
         &self,
-        Submitted { commit, snapshot }: Submitted,
+        submitted: Submitted,
         outcome: Result<(), aurora_runtime::Error>,
     ) -> Result<&Commit> {
-        outcome.map_err(|source| Error::CommitUnknown {
-            lsn: commit.lsn,
+        let unknown = |lsn, source| Error::CommitUnknown {
+            lsn,
             token: self.token.clone(),
-            source: Box::new(source),
-        })?;
+            source,
+        };
+        let (commit, snapshot) = match (submitted.0, outcome) {
+            (Stage::Numbered { commit, snapshot }, Ok(())) => (commit, snapshot),
+            // It wrote nothing, so it can simply run again.
+            (Stage::Numbered { .. }, Err(error)) if self.db.is_member() => return Err(error.into()),
+            (Stage::Numbered { commit, .. }, Err(source)) => {
+                return Err(unknown(commit.lsn, Box::new(source)));
+            }
+            (Stage::Forwarded(commit), _) => match commit.take_outcome() {
+                Some(Ok(commit)) => (commit, commit.lsn),
+                Some(Err(aurora_runtime::Error::CommitUnknown { lsn, source })) => {
+                    return Err(unknown(lsn, source));
+                }
+                Some(Err(error)) => return Err(error.into()),
+                None => return Err(unknown(Lsn::NONE, Box::new(aurora_runtime::Error::Closed))),
+            },
+        };
         // Without changes, the engine gives the newest record that was read, which may be in the
         // middle of another commit. Report the durable part of the snapshot instead.
         let lsn = match commit.lsn == commit.after {

@@ -1,6 +1,6 @@
 //! Runs statements and steps within a transaction, with or without blocking.
 
-use aurora_engine::{Attempt, EngineError, Txn};
+use aurora_engine::{Attempt, EngineError, Isolation, Txn};
 
 use crate::error::Result;
 use crate::statement::Statement;
@@ -36,9 +36,10 @@ impl Transaction {
         call: &mut Call,
         statement: &mut S,
     ) -> Result<Progress<S::Output>> {
-        self.db.cluster()?;
+        let cluster = self.db.cluster()?;
         self.admit(statement)?;
-        let Some(mut state) = self.state.try_lock() else {
+        let is_behind = !call.begun && self.reads_newest() && !cluster.is_current();
+        let Some(mut state) = self.state.try_lock().filter(|_| !is_behind) else {
             return Ok(Progress::Blocked);
         };
         let txn = state.open(&self.db)?;
@@ -64,6 +65,9 @@ impl Transaction {
     ) -> Result<Progress<S::Output>> {
         let mut state = waiter.lock(&self.state);
         let txn = state.open(&self.db)?;
+        if !call.begun && self.reads_newest() {
+            self.db.catch_up(waiter)?;
+        }
         loop {
             let step = |engine: &Engine| self.attempt(call, statement, engine, txn);
             match self.db.attempt(self.pinned(), step)? {
@@ -84,6 +88,9 @@ impl Transaction {
     ) -> Result<T> {
         let mut state = waiter.lock(&self.state);
         let txn = state.open(&self.db)?;
+        if self.reads_newest() {
+            self.db.catch_up(waiter)?;
+        }
         loop {
             match self.db.attempt(self.pinned(), |engine| step(engine, txn))? {
                 Ok(done) => return Ok(done),
@@ -117,6 +124,12 @@ impl Transaction {
             return Err(EngineError::TransactionClosed { operation: "scan" }.into());
         };
         self.scan_step(interrupt, |engine| step(engine, txn.get_mut()))
+    }
+
+    /// Whether each statement must see the commits that were acknowledged before it.
+    #[inline]
+    fn reads_newest(&self) -> bool {
+        self.options.isolation == Isolation::ReadCommitted
     }
 
     #[inline]

@@ -15,9 +15,11 @@ use std::time::Duration;
 
 use aurora_engine::{Attempt, Isolation, Mode, Txn};
 use aurora_page::Lsn;
-use aurora_runtime::{Cluster, Connection, Instance, LOCK_TIMEOUT_DEFAULT, PqMode};
+use aurora_runtime::{Connection, Instance, LOCK_TIMEOUT_DEFAULT, PqMode};
 use parking_lot::Mutex;
 
+use crate::admin::CheckReadable;
+use crate::backend::Backend;
 use crate::database::{Commit, Database};
 use crate::error::{Error, Result};
 use crate::fork::ForkSafe;
@@ -93,7 +95,7 @@ impl Transaction {
         Transaction {
             token,
             options,
-            db,
+            db: db.in_this_process(),
             state: Mutex::new(State::New),
             committed: OnceLock::new(),
             via,
@@ -118,14 +120,19 @@ impl Transaction {
         let view = Transaction::new(db, None, options, via);
         let txn = match at {
             // The cluster checks that the LSN is within the window.
-            Some(at) => {
-                let cluster = view.db.cluster()?;
+            Some(at) if !view.db.is_member() => {
+                let cluster = view.db.cluster()?.local()?;
                 let instance = view.via().map_or_else(|| cluster.engine(), Arc::clone);
                 waiter.block(|interrupt| cluster.begin_on(&instance, at, interrupt))?
             }
-            None => view.db.step_at(waiter, view.via(), |engine| {
-                engine.begin(Mode::ReadOnly { at: None })
-            })?,
+            at => {
+                if let Some(lsn) = at {
+                    view.db.call(waiter, CheckReadable { lsn })?;
+                }
+                view.db.catch_up(waiter)?;
+                let begin = |engine: &Engine| engine.begin(Mode::ReadOnly { at });
+                view.db.step_at(waiter, view.via(), begin)?
+            }
         };
         let lsn = txn.snapshot();
         *view.state.lock() = view.opened(txn);
@@ -136,6 +143,7 @@ impl Transaction {
     pub fn begin(&self, waiter: impl Waiter) -> Result<()> {
         let mut state = waiter.lock(&self.state);
         state.check_new()?;
+        self.db.catch_up(waiter)?;
         let begin = |engine: &Engine| self.begin_at(engine);
         *state = self.opened(self.db.step_at(waiter, self.via(), begin)?);
         Ok(())
@@ -147,6 +155,9 @@ impl Transaction {
             return Ok(false);
         };
         state.check_new()?;
+        if !self.db.cluster()?.is_current() {
+            return Ok(false);
+        }
         let begin = |engine: &Engine| self.begin_at(engine);
         let Ok(txn) = self.db.attempt(self.via(), begin)? else {
             return Ok(false);
@@ -207,7 +218,7 @@ impl Transaction {
     }
 
     /// The instance at which its statements run.
-    pub fn instance(&self, cluster: &Cluster) -> Arc<Instance> {
+    pub fn instance(&self, cluster: &Backend) -> Arc<Instance> {
         self.pinned().map_or_else(|| cluster.engine(), Arc::clone)
     }
 
@@ -265,6 +276,7 @@ impl State {
     #[inline]
     fn open(&mut self, db: &Database) -> Result<&mut Txn> {
         match self {
+            State::Open(txn) if txn.is_foreign() => db.cluster().and(Err(Error::Ended)),
             State::Open(txn) => Ok(txn.get_mut()),
             State::New => db.cluster().and(Err(Error::NotBegun)),
             State::Ended => db.cluster().and(Err(Error::Ended)),

@@ -60,7 +60,7 @@ impl World {
         let create = db.run(|engine| engine.create_table("t", people(), false, db.now()));
         let (table, _) = create.expect("a table");
         let volume = volume(1);
-        let locks = Arc::new(LockWaiters::new(volume.clone()));
+        let locks = Arc::new(LockWaiters::new(volume.completions.clone()));
         db.engine.set_lock_waker(locks.clone());
         let instances = Instances {
             db,

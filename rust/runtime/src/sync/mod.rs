@@ -2,7 +2,10 @@
 //! another `sync`, whose locks are a scheduler's: it decides which thread goes on wherever one takes a lock or parks, and tries
 //! thousands of such orders.
 
-pub(crate) use parking_lot::{Condvar, Mutex, MutexGuard, RwLock};
+mod condvar;
+
+pub(crate) use condvar::Condvar;
+pub(crate) use parking_lot::{Mutex, MutexGuard, RwLock};
 pub(crate) use std::sync::atomic;
 pub(crate) use std::thread;
 pub(crate) use std::thread_local;

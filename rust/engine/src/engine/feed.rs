@@ -1,0 +1,209 @@
+//! The feed: what engines in other processes must learn of each commit, in commit order.
+//!
+//! It has an MTR as soon as that is numbered, so that a follower's writes can build on a commit that is not durable
+//! yet, as the writer's own do. Redo names no keys and no tables, so the feed adds both.
+
+use std::sync::Arc;
+
+use aurora_page::{KeyBuf, Lsn, ObjectId, PageId, Schema, VolumeId, wire};
+use aurora_proto::{Numbered, Volume};
+use aurora_redo::{History, Mtr};
+use serde::{Deserialize, Serialize};
+
+use crate::engine::Engine;
+use crate::schema::table::Table;
+use crate::sync::Mutex;
+use crate::sync::atomic::{AtomicBool, Ordering};
+use crate::txn::Forwarded;
+
+/// Receives the feed. It is called under the commit lock, so it must not block.
+pub trait Subscriber: Send + Sync {
+    /// The feed starts after `at`, on this branch of the volume.
+    fn start(&self, at: Lsn, branch: u64);
+    /// The next update.
+    fn publish(&self, update: Update);
+}
+
+/// One step of the feed.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub enum Update {
+    /// An MTR was numbered.
+    Mtr(Box<MtrUpdate>),
+    /// The volume has switched to another branch.
+    Branch(BranchUpdate),
+}
+
+/// A numbered MTR, and what it means for transactions.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct MtrUpdate {
+    /// Its LSNs.
+    pub numbered: Numbered,
+    pub(crate) origin: VolumeId,
+    pub(crate) mtr: Mtr,
+    pub(crate) keys: Vec<TreeKey>,
+    pub(crate) catalog: Vec<CatalogChange>,
+    /// The auto-increment values of its rows, by table. One that a user chose may lie in another follower's range.
+    pub(crate) numbers: Vec<(ObjectId, i64)>,
+    /// The name of the follower whose transaction it is.
+    pub(crate) writer: Option<String>,
+}
+
+impl MtrUpdate {
+    /// Its commit time in microseconds.
+    pub fn time_us(&self) -> i64 {
+        self.mtr.time_us
+    }
+}
+
+/// The arguments of [`Engine::rebranch`].
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct BranchUpdate {
+    /// The new History.
+    pub history: History,
+    /// The old and the new History are equal up to here.
+    pub common: Lsn,
+    /// Cached pages up to here stay valid.
+    pub kept: Option<Lsn>,
+    /// The branch point.
+    pub at: Lsn,
+}
+
+/// A key of a table or of an index.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct TreeKey(pub ObjectId, #[serde(with = "wire::bytes")] pub KeyBuf);
+
+/// A change that affects a whole table.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) enum CatalogChange {
+    /// It was created, or its indexes, constraints or statistics changed.
+    Defined(StoredTable),
+    /// The table that had this id has other columns, another name or another id.
+    Altered(ObjectId, StoredTable),
+    Dropped(ObjectId),
+    Loaded(ObjectId),
+}
+
+/// A table's row in the catalog.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct StoredTable {
+    pub name: String,
+    pub id: ObjectId,
+    pub root: PageId,
+    pub schema: Schema,
+    pub version: u64,
+    #[serde(with = "wire::bytes")]
+    pub definition: Vec<u8>,
+    pub since: Lsn,
+}
+
+impl StoredTable {
+    pub fn of(table: &Table) -> StoredTable {
+        StoredTable {
+            name: table.name.clone(),
+            id: table.id,
+            root: table.root,
+            schema: table.schema.clone(),
+            version: table.version,
+            definition: table.definition.encode(),
+            since: table.since,
+        }
+    }
+}
+
+/// The feed of a volume, which all its instances in one process share. It changes only under the commit lock.
+#[derive(Default)]
+pub(crate) struct Feed {
+    on: AtomicBool,
+    state: Mutex<State>,
+}
+
+#[derive(Default)]
+struct State {
+    subscriber: Option<Arc<dyn Subscriber>>,
+    /// What the MTR that is being made has noted so far.
+    keys: Vec<TreeKey>,
+    catalog: Vec<CatalogChange>,
+    numbers: Vec<(ObjectId, i64)>,
+    writer: Option<String>,
+    /// The last MTR with a [`CatalogChange`], or the start of the feed.
+    catalog_changed: Lsn,
+}
+
+impl Feed {
+    #[inline]
+    pub fn is_on(&self) -> bool {
+        self.on.load(Ordering::Acquire)
+    }
+
+    pub fn note_keys(&self, keys: &[(ObjectId, KeyBuf)], forwarded: Option<&Forwarded>) {
+        if self.is_on() {
+            let mut state = self.state.lock();
+            let keys = keys.iter().map(|(tree, key)| TreeKey(*tree, key.clone()));
+            state.keys.extend(keys);
+            if let Some(forwarded) = forwarded {
+                state.writer = Some(forwarded.writer.clone());
+                state.numbers.clone_from(&forwarded.numbers);
+            }
+        }
+    }
+
+    pub fn note_catalog(&self, change: impl FnOnce() -> CatalogChange) {
+        if self.is_on() {
+            self.state.lock().catalog.push(change());
+        }
+    }
+
+    /// Nothing is known of catalog changes up to here, and there were none after it.
+    pub fn catalog_changed(&self) -> Lsn {
+        self.state.lock().catalog_changed
+    }
+
+    /// Publishes an MTR with what was noted since the last one.
+    pub fn publish_mtr(&self, numbered: Numbered, origin: VolumeId, mtr: Mtr) {
+        let mut state = self.state.lock();
+        if !state.catalog.is_empty() {
+            state.catalog_changed = numbered.last;
+        }
+        let update = MtrUpdate {
+            numbered,
+            origin,
+            mtr,
+            keys: std::mem::take(&mut state.keys),
+            catalog: std::mem::take(&mut state.catalog),
+            numbers: std::mem::take(&mut state.numbers),
+            writer: state.writer.take(),
+        };
+        let subscriber = state.subscriber.clone();
+        drop(state);
+        if let Some(subscriber) = subscriber {
+            subscriber.publish(Update::Mtr(Box::new(update)));
+        }
+    }
+
+    pub fn publish_branch(&self, update: BranchUpdate) {
+        let mut state = self.state.lock();
+        state.catalog_changed = update.at;
+        let subscriber = state.subscriber.clone();
+        drop(state);
+        if let Some(subscriber) = subscriber {
+            subscriber.publish(Update::Branch(update));
+        }
+    }
+}
+
+impl<V: Volume> Engine<V> {
+    /// Sends the feed to a subscriber from now on, or to nobody. To be called at the writer.
+    pub fn subscribe(&self, subscriber: Option<Arc<dyn Subscriber>>) {
+        let committing = self.committing.lock();
+        let at = self.published();
+        if let Some(subscriber) = &subscriber {
+            subscriber.start(at, committing.branch);
+        }
+        self.feed.on.store(subscriber.is_some(), Ordering::Release);
+        *self.feed.state.lock() = State {
+            subscriber,
+            catalog_changed: at,
+            ..State::default()
+        };
+    }
+}

@@ -1,0 +1,292 @@
+//! Row locks as a follower sees them: the lock table is at the sequencer, in another process.
+//!
+//! A step sends its request and stops with `Stop::WaitLock`, as if the lock were taken. The reply ends the wait, and the
+//! repeated step consumes it. The reply follows the feed, so a follower that has a lock also has the newest row.
+
+use std::sync::Arc;
+
+use rustc_hash::{FxHashMap, FxHashSet};
+use serde::{Deserialize, Serialize};
+
+use crate::error::{EngineError, Stop};
+use crate::lock_wait::{LockName, LockWait, TxnId};
+use crate::locks::{LockWaiting, Place, Taken};
+use crate::sync::Mutex;
+
+/// The most locks that one request takes ahead.
+const AHEAD_MAX: usize = 16 << 10;
+
+/// Carries requests to the sequencer, in order. It must not block. It may drop requests while there is no sequencer.
+pub trait LockChannel: Send + Sync {
+    /// Sends one request.
+    fn send(&self, request: LockRequest);
+}
+
+/// What a follower's transaction asks of the lock table.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct LockRequest {
+    pub(crate) txn: TxnId,
+    pub(crate) action: LockAction,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) enum LockAction {
+    Take(Take),
+    /// Ends the wait with a timeout after so many milliseconds, unless the lock was granted.
+    Leave(u64),
+    Release,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Take {
+    /// Tells the reply from that to an earlier request of the transaction.
+    pub number: u64,
+    pub place: Place,
+    pub waiting: LockWaiting,
+    pub name: LockName,
+    /// Locks that the statement needs next. They are taken in order for as long as they are free.
+    pub ahead: Vec<Place>,
+}
+
+/// The sequencer's reply to a request for a lock.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct LockReply {
+    pub(crate) txn: TxnId,
+    pub(crate) number: u64,
+    pub(crate) outcome: Outcome,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) enum Outcome {
+    /// With so many of the locks ahead.
+    Granted(usize),
+    Skipped,
+    Failed(Box<EngineError>),
+}
+
+/// The locks that a follower's transactions hold, for the next sequencer.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct HeldLocks(pub(crate) Vec<(TxnId, Vec<Place>)>);
+
+impl HeldLocks {
+    /// Whether no transaction holds a lock.
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+}
+
+#[derive(Default)]
+struct TxnLocks {
+    granted: FxHashSet<Place>,
+    /// See [`Take::ahead`].
+    expected: Vec<Place>,
+    /// A lock has come, and the transaction has not looked at the newest state since.
+    handed: bool,
+    requests: u64,
+    open: Option<OpenRequest>,
+}
+
+struct OpenRequest {
+    take: Take,
+    /// The wait has timed out after so many milliseconds.
+    left: Option<u64>,
+    outcome: Option<Outcome>,
+}
+
+/// The locks of a follower's transactions. Requests are sent under its mutex, which keeps them in order.
+pub struct RemoteLocks {
+    pub(crate) follower: u32,
+    channel: Arc<dyn LockChannel>,
+    txns: Mutex<FxHashMap<TxnId, TxnLocks>>,
+}
+
+impl RemoteLocks {
+    /// `follower` is below 2^24, and unique among the followers of a volume that write.
+    pub fn new(follower: u32, channel: Arc<dyn LockChannel>) -> RemoteLocks {
+        RemoteLocks {
+            follower,
+            channel,
+            txns: Mutex::default(),
+        }
+    }
+
+    fn send(&self, txn: TxnId, action: LockAction) {
+        self.channel.send(LockRequest { txn, action });
+    }
+
+    pub(crate) fn take(
+        &self,
+        txn: TxnId,
+        (place, waiting): (Place, LockWaiting),
+        name: impl Fn() -> LockName,
+    ) -> Result<Taken, Stop> {
+        let mut txns = self.txns.lock();
+        let locks = txns.entry(txn).or_default();
+        let is_same = |open: &OpenRequest| (open.take.place, open.take.waiting) == (place, waiting);
+        if let Some(open) = locks.open.as_mut().filter(|open| is_same(open)) {
+            let outcome = open
+                .outcome
+                .take()
+                .ok_or(Stop::WaitLock(LockWait { txn }))?;
+            locks.open = None;
+            return match outcome {
+                Outcome::Granted(_) => Ok(Taken::Now),
+                Outcome::Skipped => Ok(Taken::Skipped),
+                Outcome::Failed(error) => Err(Stop::Failed(*error)),
+            };
+        }
+        if locks.granted.contains(&place) {
+            return Ok(Taken::Before);
+        }
+        let mut ahead = std::mem::take(&mut locks.expected);
+        ahead.retain(|other| *other != place);
+        locks.requests += 1;
+        let take = Take {
+            number: locks.requests,
+            place,
+            waiting,
+            name: name(),
+            ahead,
+        };
+        self.send(txn, LockAction::Take(take.clone()));
+        locks.open = Some(OpenRequest {
+            take,
+            left: None,
+            outcome: None,
+        });
+        Err(Stop::WaitLock(LockWait { txn }))
+    }
+
+    /// How many of these locks, from the first on, the transaction has. Its next request takes the others ahead.
+    pub(crate) fn expect(&self, txn: TxnId, places: impl Iterator<Item = Place>) -> usize {
+        let mut txns = self.txns.lock();
+        let locks = txns.entry(txn).or_default();
+        // The step has yet to learn of a grant that it has not consumed.
+        let open = locks.open.as_ref().map(|open| open.take.place);
+        let has = |place: &Place| Some(*place) != open && locks.granted.contains(place);
+        let (mut places, mut held) = (places.peekable(), 0);
+        while places.next_if(has).is_some() {
+            held += 1;
+        }
+        locks.expected = places.filter(|place| !has(place)).take(AHEAD_MAX).collect();
+        held
+    }
+
+    /// Takes a reply. Returns whether its transaction waits for it.
+    pub(crate) fn receive(&self, reply: LockReply) -> bool {
+        let mut txns = self.txns.lock();
+        let Some(TxnLocks {
+            granted,
+            open,
+            handed,
+            ..
+        }) = txns.get_mut(&reply.txn)
+        else {
+            return false;
+        };
+        let is_awaited =
+            |open: &&mut OpenRequest| open.take.number == reply.number && open.outcome.is_none();
+        let Some(open) = open.as_mut().filter(is_awaited) else {
+            return false;
+        };
+        if let Outcome::Granted(ahead) = reply.outcome {
+            *handed = true;
+            granted.insert(open.take.place);
+            granted.extend(open.take.ahead.iter().take(ahead));
+        }
+        open.outcome = Some(reply.outcome);
+        true
+    }
+
+    /// See `Held::take_handed`.
+    pub(crate) fn take_handed(&self, txn: TxnId) -> bool {
+        let mut txns = self.txns.lock();
+        txns.get_mut(&txn)
+            .is_some_and(|locks| std::mem::take(&mut locks.handed))
+    }
+
+    pub(crate) fn is_waiting(&self, txn: TxnId) -> bool {
+        let txns = self.txns.lock();
+        let open = txns.get(&txn).and_then(|locks| locks.open.as_ref());
+        open.is_some_and(|open| open.outcome.is_none())
+    }
+
+    /// Asks the sequencer to end a wait. Only it knows whether the lock is taken, so the wait lasts until its reply.
+    pub fn time_out(&self, wait: &LockWait, waited_ms: u64) {
+        let mut txns = self.txns.lock();
+        let open = txns
+            .get_mut(&wait.txn)
+            .and_then(|locks| locks.open.as_mut());
+        if let Some(open) = open.filter(|open| open.outcome.is_none() && open.left.is_none()) {
+            open.left = Some(waited_ms);
+            self.send(wait.txn, LockAction::Leave(waited_ms));
+        }
+    }
+
+    /// Gives up a request whose step will not be repeated.
+    pub fn forget(&self, wait: &LockWait) {
+        let mut txns = self.txns.lock();
+        let Some(locks) = txns.get_mut(&wait.txn) else {
+            return;
+        };
+        if locks.open.take().is_some() {
+            self.send(wait.txn, LockAction::Leave(0));
+        }
+    }
+
+    pub(crate) fn release(&self, txn: TxnId) {
+        let mut txns = self.txns.lock();
+        if txns.remove(&txn).is_some_and(|locks| locks.requests > 0) {
+            self.send(txn, LockAction::Release);
+        }
+    }
+
+    /// The sequencer has committed the transaction, and released its locks by itself.
+    pub(crate) fn committed(&self, txn: TxnId) {
+        self.txns.lock().remove(&txn);
+    }
+
+    /// The locks to claim from the next sequencer.
+    pub fn held(&self) -> HeldLocks {
+        let txns = self.txns.lock();
+        let holders = txns.iter().filter(|(_, locks)| !locks.granted.is_empty());
+        let places =
+            |(txn, locks): (&TxnId, &TxnLocks)| (*txn, locks.granted.iter().copied().collect());
+        HeldLocks(holders.map(places).collect())
+    }
+
+    /// Sends what the channel may have dropped since `claimed` was taken.
+    pub fn resend(&self, claimed: &HeldLocks) {
+        let txns = self.txns.lock();
+        for (txn, _) in claimed.0.iter().filter(|(txn, _)| !txns.contains_key(txn)) {
+            self.send(*txn, LockAction::Release);
+        }
+        for (txn, locks) in txns.iter() {
+            if let Some(open) = locks.open.as_ref().filter(|open| open.outcome.is_none()) {
+                self.send(*txn, LockAction::Take(open.take.clone()));
+                if let Some(waited_ms) = open.left {
+                    self.send(*txn, LockAction::Leave(waited_ms));
+                }
+            }
+        }
+    }
+
+    /// Ends every wait with an error. Returns the transactions to wake.
+    pub(crate) fn fail_waits(&self, error: &EngineError) -> Vec<TxnId> {
+        let mut failed = Vec::new();
+        for (txn, locks) in self.txns.lock().iter_mut() {
+            if let Some(open) = locks.open.as_mut().filter(|open| open.outcome.is_none()) {
+                open.outcome = Some(Outcome::Failed(Box::new(error.clone())));
+                self.send(*txn, LockAction::Leave(0));
+                failed.push(*txn);
+            }
+        }
+        failed
+    }
+
+    /// The sequencer no longer knows any lock of this follower.
+    pub(crate) fn lose_all(&self) {
+        let mut txns = self.txns.lock();
+        txns.values_mut().for_each(|locks| locks.granted.clear());
+    }
+}

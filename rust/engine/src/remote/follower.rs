@@ -1,0 +1,156 @@
+//! The follower's side: applies the feed, and prepares its transactions for the sequencer.
+
+use std::sync::Arc;
+
+use aurora_page::Lsn;
+use aurora_proto::{Redo, Volume};
+use serde::{Deserialize, Serialize};
+
+use crate::catalog::table_of;
+use crate::engine::Engine;
+use crate::engine::feed::{BranchUpdate, CatalogChange, MtrUpdate, TreeKey};
+use crate::error::{Attempt, EngineError};
+use crate::locks::remote::{LockReply, RemoteLocks};
+use crate::remote::write_set::WriteSet;
+use crate::txn::conflicts::{Verdict, key_hash};
+use crate::txn::{Commit, Txn};
+
+/// The oldest read points of a follower. The sequencer holds them on its behalf.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub struct OldestPoints {
+    pub(crate) reader: Lsn,
+    pub(crate) writer: Lsn,
+}
+
+impl<V: Volume> Engine<V> {
+    /// The locks of a follower; `None` in any other engine.
+    pub fn remote_locks(&self) -> Option<&RemoteLocks> {
+        self.locks.remote.as_ref()
+    }
+
+    /// Applies the next MTR of the feed. Returns the number of cached pages that it changed.
+    pub fn follow_mtr(&self, update: MtrUpdate) -> Result<usize, EngineError> {
+        let lsn = update.numbered.last;
+        update.mtr.check()?;
+        let oldest = self.points.oldest_writer(self.published());
+        let mut committing = self.committing.lock();
+        let conflicts = &mut committing.conflicts;
+        let table = |stored| table_of(stored, &self.names).map(Arc::new);
+        for change in &update.catalog {
+            match change {
+                CatalogChange::Defined(stored) => self.note_defined(&table(stored)?),
+                CatalogChange::Altered(was, stored) => self.note_altered(*was, &table(stored)?),
+                CatalogChange::Dropped(id) => self.note_dropped(*id, lsn),
+                CatalogChange::Loaded(id) => {
+                    conflicts.note_load(*id, lsn);
+                    // The loaded rows may have values from this follower's range.
+                    self.sequences.lock().remove(id);
+                }
+            }
+        }
+        for TreeKey(tree, key) in &update.keys {
+            conflicts.note(*tree, key, lsn);
+        }
+        conflicts.trim(oldest);
+        for (id, number) in update.numbers {
+            self.pass_reserved_number(id, number);
+        }
+        if let Some(writer) = update.writer {
+            conflicts.note_writer(update.numbered, writer);
+        }
+        Ok(self.apply(&Redo::new(update.numbered, update.origin, update.mtr)))
+    }
+
+    /// Switches to another branch. `switch` makes the volume report the branch point as numbered and durable.
+    pub fn follow_branch(&self, update: BranchUpdate, switch: impl FnOnce()) {
+        let history = Arc::new(update.history);
+        self.rebranch(&history, update.common, update.kept, update.at, switch);
+    }
+
+    /// Starts over with a sequencer that knows none of this follower's locks, or whose feed does not continue the last
+    /// one. Open transactions can still read, but their writes fail with a retryable error.
+    pub fn rejoin_sequencer(&self, update: BranchUpdate, switch: impl FnOnce()) {
+        let (at, has_missed) = (update.at, update.kept.is_none());
+        if let Some(remote) = self.remote_locks() {
+            remote.lose_all();
+        }
+        self.follow_branch(update, || {
+            if has_missed {
+                self.names.write().missed_upto = at;
+            }
+            switch();
+        });
+    }
+
+    /// Takes the sequencer's reply to a lock request, and wakes its transaction.
+    pub fn receive_lock(&self, reply: LockReply) {
+        let txn = reply.txn;
+        if self
+            .remote_locks()
+            .is_some_and(|remote| remote.receive(reply))
+        {
+            self.locks.wake(&[txn]);
+        }
+    }
+
+    /// Ends every lock wait of a follower with an error.
+    pub fn fail_lock_waits(&self, error: &EngineError) {
+        if let Some(remote) = self.remote_locks() {
+            self.locks.wake(&remote.fail_waits(error));
+        }
+    }
+
+    /// The read points to report to the sequencer.
+    pub fn oldest_points(&self) -> OldestPoints {
+        OldestPoints {
+            reader: self.oldest_read_point(),
+            writer: self.points.oldest_writer(self.published()),
+        }
+    }
+
+    /// Validates a transaction against the feed so far, and returns what the sequencer needs to commit it.
+    pub fn write_set(&self, txn: &Txn) -> Attempt<WriteSet> {
+        txn.check_open("commit")?;
+        let committing = self.committing.lock();
+        let (at, conflicts) = (self.published(), &committing.conflicts);
+        if txn.branch != committing.branch {
+            return Err(EngineError::Branched { at: txn.snapshot() }.into());
+        }
+        let since = txn.loads_since();
+        for (id, head) in self.heads_of(&txn.writes, at)? {
+            let load = conflicts.load_since(id, since);
+            for (key, _) in txn.writes.of(id) {
+                let changed = match conflicts.since(key_hash(id, key), txn.snapshot()) {
+                    Verdict::Changed(by) => Some(by),
+                    // The row's lock has kept it unchanged.
+                    Verdict::Unchanged | Verdict::Unknown(_) => None,
+                };
+                if let Some(by) = load.or(changed) {
+                    return Err(conflicts
+                        .with_writer(head.write_conflict(key, since, by))
+                        .into());
+                }
+            }
+        }
+        if let Some(reads) = &txn.reads {
+            self.check_reads(reads, conflicts, txn.snapshot(), at)?;
+        }
+        drop(committing);
+        Ok(WriteSet::of(txn, at))
+    }
+
+    /// Ends a committed transaction. The sequencer that committed it has released its locks; a later one has not.
+    pub fn close_forwarded(&self, txn: &mut Txn, commit: Commit, is_released: bool) -> Commit {
+        if let Some(remote) = self.remote_locks().filter(|_| is_released) {
+            remote.committed(txn.id());
+        }
+        let after = txn.newest_read();
+        txn.close();
+        Commit { after, ..commit }
+    }
+
+    /// Names the other instance in a write conflict that the sequencer has reported.
+    pub fn with_other_writer(&self, error: EngineError) -> EngineError {
+        self.committing.lock().conflicts.with_writer(error)
+    }
+}

@@ -1,0 +1,298 @@
+//! The sequencer's side: holds a follower's locks and read points, and commits its write sets.
+
+use std::sync::Arc;
+
+use aurora_page::{KeyBuf, Lsn, ObjectId, Value, decode_row};
+use aurora_proto::Volume;
+use rustc_hash::FxHashMap;
+use thiserror::Error;
+
+use crate::engine::Engine;
+use crate::error::{Attempt, EngineError, Stop};
+use crate::lock_wait::{LockWait, TxnId};
+use crate::locks::remote::{HeldLocks, LockAction, LockReply, LockRequest, Outcome, Take};
+use crate::locks::{Held, LockWaker, Locks, Place, Taken};
+use crate::pool::read_points::{ReadPoint, ReadPoints};
+use crate::remote::follower::OldestPoints;
+use crate::remote::write_set::{CommitId, RowChange, RowWrite, WriteSet};
+use crate::schema::table::Table;
+use crate::storage::overflow::Spill;
+use crate::sync::Mutex;
+use crate::txn::conflicts::{Watch, key_hash};
+use crate::txn::{Commit, Forwarded, Txn, Write};
+use crate::write::{buffered_row, check_changes};
+
+/// A follower has sent what no correct one does.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Error)]
+#[error("the follower sent {0}")]
+pub struct Violation(&'static str);
+
+/// What the sequencer keeps for one follower. Dropping it releases the follower's locks and read points.
+pub struct Guest {
+    follower: u32,
+    name: String,
+    locks: Arc<Locks>,
+    points: ReadPoints,
+    txns: Mutex<FxHashMap<TxnId, Held>>,
+    /// The number and the lock of each queued request. Releasing a lock leads here, while `txns` may be held.
+    queued: Mutex<FxHashMap<TxnId, (u64, Place)>>,
+    oldest: Mutex<Vec<Arc<ReadPoint>>>,
+    /// Keeps the conflict index in key order, once the follower has sent a range.
+    watch: Mutex<Option<Watch>>,
+}
+
+impl Guest {
+    /// Holds the follower's read points until its next report.
+    pub fn report(&self, points: OldestPoints) {
+        let reader = self.points.open(false, || points.reader);
+        let writer = self.points.open(true, || points.writer);
+        *self.oldest.lock() = vec![reader, writer];
+    }
+
+    /// Takes the locks that the follower held under the last sequencer. Returns false, and keeps none, if one is taken.
+    pub fn claim(&self, held: &HeldLocks) -> bool {
+        let claim = |(txn, places): &(TxnId, Vec<Place>)| {
+            let mut held = Held::of(&self.locks, *txn);
+            let has_all = txn.follower() == self.follower
+                && held.take_free(places.iter().copied()).0 == places.len();
+            has_all.then_some((*txn, held))
+        };
+        let claimed: Option<_> = held.0.iter().map(claim).collect();
+        claimed.map(|claimed| *self.txns.lock() = claimed).is_some()
+    }
+
+    /// Whether a transaction of the follower holds or awaits a lock.
+    pub fn has_locks(&self) -> bool {
+        !self.txns.lock().is_empty()
+    }
+
+    /// Releases all locks.
+    pub fn release_locks(&self) {
+        self.queued.lock().clear();
+        let txns = std::mem::take(&mut *self.txns.lock());
+        drop(txns);
+    }
+
+    /// The reply to a queued request, if its lock has been granted.
+    pub fn granted(&self, txn: TxnId) -> Option<LockReply> {
+        let mut queued = self.queued.lock();
+        let (number, place) = *queued.get(&txn)?;
+        // The wake-up may be that of a request which the follower has given up.
+        self.locks.table.lock().holds(txn, place).then(|| {
+            queued.remove(&txn);
+            let outcome = Outcome::Granted(0);
+            LockReply {
+                txn,
+                number,
+                outcome,
+            }
+        })
+    }
+
+    fn take(&self, txn: TxnId, take: Take) -> Option<LockReply> {
+        let number = take.number;
+        self.queued.lock().remove(&txn);
+        let mut txns = self.txns.lock();
+        let held = txns
+            .entry(txn)
+            .or_insert_with(|| Held::of(&self.locks, txn));
+        let outcome = match held.take(take.place, take.waiting, || take.name.clone()) {
+            Ok(Taken::Skipped) => Outcome::Skipped,
+            Ok(_) => Outcome::Granted(held.take_free(take.ahead.into_iter()).0),
+            Err(Stop::Failed(error)) => Outcome::Failed(Box::new(error)),
+            Err(_) => {
+                self.queued.lock().insert(txn, (number, take.place));
+                return self.granted(txn);
+            }
+        };
+        Some(LockReply {
+            txn,
+            number,
+            outcome,
+        })
+    }
+
+    fn release(&self, txn: TxnId) {
+        self.queued.lock().remove(&txn);
+        let held = self.txns.lock().remove(&txn);
+        drop(held);
+    }
+}
+
+/// A follower's transaction, ready for [`Engine::commit_received`].
+pub struct Received {
+    txn: Txn,
+    of_follower: TxnId,
+}
+
+impl<V: Volume> Engine<V> {
+    /// Has `waker` hear of the locks that followers are granted. To be set once; see [`Guest::granted`].
+    pub fn set_guest_waker(&self, waker: Arc<dyn LockWaker>) {
+        let _ = self.locks.guest_waker.set(waker);
+    }
+
+    /// The state of a new follower. It holds back garbage collection and the conflict index until its first report.
+    pub fn guest(&self, follower: u32, name: &str) -> Guest {
+        let guest = Guest {
+            follower,
+            name: name.to_owned(),
+            locks: self.locks.clone(),
+            points: self.points.clone(),
+            txns: Mutex::default(),
+            queued: Mutex::default(),
+            oldest: Mutex::default(),
+            watch: Mutex::default(),
+        };
+        guest.report(OldestPoints {
+            reader: Lsn::NONE,
+            writer: self.published(),
+        });
+        guest
+    }
+
+    /// Serves a lock request. There is no reply yet to one that is queued.
+    pub fn serve_lock(
+        &self,
+        guest: &Guest,
+        request: LockRequest,
+    ) -> Result<Option<LockReply>, Violation> {
+        let txn = request.txn;
+        if txn.follower() != guest.follower || guest.follower == 0 {
+            return Err(Violation("a transaction id that is not its own"));
+        }
+        Ok(match request.action {
+            LockAction::Take(take) => guest.take(txn, take),
+            LockAction::Leave(waited_ms) => {
+                let error = self.leave_lock(&LockWait { txn }, waited_ms);
+                error.and_then(|error| {
+                    let (number, _) = guest.queued.lock().remove(&txn)?;
+                    let outcome = Outcome::Failed(Box::new(error));
+                    Some(LockReply {
+                        txn,
+                        number,
+                        outcome,
+                    })
+                })
+            }
+            LockAction::Release => {
+                guest.release(txn);
+                None
+            }
+        })
+    }
+
+    /// Checks a write set's rows, and that the follower holds their locks [16]. The follower's transaction began on
+    /// `branch` of this engine.
+    pub fn receive(
+        &self,
+        guest: &Guest,
+        (id, branch): (CommitId, u64),
+        set: &WriteSet,
+    ) -> Attempt<Result<Received, Violation>> {
+        let at = self.published();
+        if branch != self.branch() {
+            return Err(EngineError::Branched { at: set.snapshot }.into());
+        }
+        if set.snapshot > set.validated || set.validated > self.volume.numbered() {
+            return Ok(Err(Violation("an LSN that was not assigned")));
+        }
+        if self.feed.catalog_changed() > set.validated {
+            let (snapshot, floor) = (set.validated, at);
+            return Err(EngineError::SnapshotTooOld { snapshot, floor }.into());
+        }
+        let mut txn = self.begin_txn(set.isolation, true, || set.snapshot);
+        (txn.branch, txn.writes.since) = (branch, Some(set.validated));
+        let limits = (self.config.tx_bytes_max, self.config.tx_records_max);
+        let (mut keys, mut numbers) = (Vec::new(), Vec::new());
+        for (table, rows) in &set.tables {
+            let table = self.resolve(table)?;
+            for row in rows {
+                let Some(write) = self.checked_write(&table, row, &mut numbers) else {
+                    return Ok(Err(Violation("a row that does not fit its table")));
+                };
+                txn.writes.put(&table, row.key.clone(), write, limits)?;
+                keys.push(key_hash(table.id, &row.key));
+            }
+        }
+        let is_own = set.txn.follower() == guest.follower;
+        let locks = self.locks.table.lock();
+        if !is_own || !keys.iter().all(|place| locks.holds(set.txn, *place)) {
+            return Ok(Err(Violation("a row that it has not locked")));
+        }
+        drop(locks);
+        if !set.read_ranges.is_empty() {
+            let watch = self.committing.lock().conflicts.watch(self.published());
+            *guest.watch.lock() = Some(watch);
+        }
+        keys.extend(&set.read_keys);
+        let bound = |key: &Option<Vec<u8>>| key.as_deref().map(KeyBuf::from_slice);
+        let ranges = set.read_ranges.iter();
+        txn.forwarded = Some(Box::new(Forwarded {
+            validated: set.validated,
+            keys,
+            ranges: ranges
+                .map(|(tree, low, high)| (*tree, bound(low), bound(high)))
+                .collect(),
+            identity: id.token(),
+            writer: guest.name.clone(),
+            numbers,
+        }));
+        let of_follower = set.txn;
+        Ok(Ok(Received { txn, of_follower }))
+    }
+
+    /// The write, unless it would corrupt the table. It adds the row's auto-increment value to `numbers`.
+    fn checked_write(
+        &self,
+        table: &Table,
+        write: &RowWrite,
+        numbers: &mut Vec<(ObjectId, i64)>,
+    ) -> Option<Write> {
+        let mut put = |values: Vec<Value>, new| {
+            if let Some(Value::Int(number)) =
+                table.auto.and_then(|auto| values.get(usize::from(auto)))
+            {
+                numbers.push((table.id, *number));
+            }
+            let key = self.check_row(table, &values).ok()?;
+            let row = buffered_row(table, &key, values, self.geometry.page_bytes).ok()?;
+            (key == write.key).then_some(Write::Put { row, new })
+        };
+        match &write.change {
+            RowChange::PutEncoded { row, new } => put(decode_row(&table.schema, row).ok()?, *new),
+            RowChange::Put { values, new } => put(values.clone(), *new),
+            RowChange::Update { changes, spill } => {
+                check_changes(table, changes).ok()?;
+                let auto = changes
+                    .iter()
+                    .find(|(column, _)| Some(*column) == table.auto);
+                if let Some((_, Value::Int(number))) = auto {
+                    numbers.push((table.id, *number));
+                }
+                let (changes, spill) = (changes.clone(), Spill::from_slice(spill));
+                let ascends = changes.is_sorted_by(|a, b| a.0 < b.0);
+                ascends.then_some(Write::Update { changes, spill })
+            }
+            RowChange::Delete => Some(Write::Delete),
+        }
+    }
+
+    /// Commits a follower's transaction and releases its locks. After an error it keeps them.
+    pub fn commit_received(
+        &self,
+        guest: &Guest,
+        received: &mut Received,
+        now_us: i64,
+        token: Option<&str>,
+    ) -> Attempt<Commit> {
+        let commit = self.commit(&mut received.txn, now_us, token)?;
+        guest.release(received.of_follower);
+        Ok(commit)
+    }
+
+    /// The commit with this id, if it has happened [17]. Its LSN is as that of [`Engine::token_status`].
+    pub fn commit_of(&self, id: CommitId) -> Attempt<Option<Commit>> {
+        let last = self.token_status(&id.token())?;
+        Ok(last.filter(|commit| commit.time_us > id.after_us))
+    }
+}

@@ -1,0 +1,162 @@
+//! A transaction as it travels from a follower to the sequencer.
+
+use std::sync::Arc;
+
+use aurora_page::{KeyBuf, Lsn, ObjectId, Value, wire};
+use aurora_proto::Volume;
+use serde::{Deserialize, Serialize};
+
+use crate::engine::Engine;
+use crate::error::{Attempt, EngineError};
+use crate::lock_wait::TxnId;
+use crate::schema::table::{Table, schema_changed};
+use crate::txn::{Isolation, Row, Txn, Write};
+
+/// A follower's name for one of its commits [17].
+///
+/// A slot holds one commit at a time. The sequencer stores the commit's time under the slot, in the commit's own MTR.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct CommitId {
+    /// A random number that is new with each follower.
+    pub session: u64,
+    /// The slot.
+    pub slot: u32,
+    /// The time of the last commit of that slot; 0 before the first.
+    pub after_us: i64,
+}
+
+impl CommitId {
+    pub(crate) fn token(&self) -> String {
+        format!("\0{:016x}.{:x}", self.session, self.slot)
+    }
+}
+
+/// Identifies one definition of a table across processes.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct TableRef {
+    id: ObjectId,
+    name: String,
+    since: Lsn,
+}
+
+impl TableRef {
+    /// The reference to this definition.
+    pub fn of(table: &Table) -> TableRef {
+        TableRef {
+            id: table.id,
+            name: table.name.clone(),
+            since: table.since,
+        }
+    }
+}
+
+impl<V: Volume> Engine<V> {
+    /// The newest definition of a table. Fails unless it has the columns that the reference stands for.
+    pub fn resolve(&self, table: &TableRef) -> Attempt<Arc<Table>> {
+        let live = self.names.read().live.get(&table.id).cloned();
+        let head = live.map_or_else(|| self.head_named(&table.name), Ok)?;
+        if (head.id, head.since) == (table.id, table.since) {
+            return Ok(head);
+        }
+        let mut error = schema_changed(&head, head.since);
+        if let EngineError::SchemaChanged { since, .. } = &mut error {
+            *since = table.since;
+        }
+        Err(error.into())
+    }
+}
+
+/// The changes of a transaction, and at SERIALIZABLE what it has read.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct WriteSet {
+    pub(crate) txn: TxnId,
+    pub(crate) isolation: Isolation,
+    pub(crate) snapshot: Lsn,
+    /// See `Forwarded::validated`.
+    pub(crate) validated: Lsn,
+    pub(crate) tables: Vec<(TableRef, Vec<RowWrite>)>,
+    pub(crate) read_keys: Vec<u64>,
+    pub(crate) read_ranges: Vec<ReadRange>,
+}
+
+/// A tree, and the bounds of a range in it.
+pub(crate) type ReadRange = (ObjectId, Option<Vec<u8>>, Option<Vec<u8>>);
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct RowWrite {
+    #[serde(with = "wire::bytes")]
+    pub key: KeyBuf,
+    pub change: RowChange,
+}
+
+/// A [`Write`] on the wire.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) enum RowChange {
+    PutEncoded {
+        #[serde(with = "wire::bytes")]
+        row: Vec<u8>,
+        new: bool,
+    },
+    Put {
+        values: Vec<Value>,
+        new: bool,
+    },
+    Update {
+        changes: Vec<(u16, Value)>,
+        spill: Vec<u16>,
+    },
+    Delete,
+}
+
+impl WriteSet {
+    /// Index entries stay behind: the sequencer derives them from the rows.
+    pub(crate) fn of(txn: &Txn, validated: Lsn) -> WriteSet {
+        let rows_of = |table: &Arc<Table>| {
+            let row = |(key, write): (&KeyBuf, &Write)| RowWrite {
+                key: key.clone(),
+                change: RowChange::of(write),
+            };
+            let rows = txn.writes.of(table.id).map(row).collect();
+            (TableRef::of(table), rows)
+        };
+        let tables = txn.writes.tables().filter(|table| table.index_of.is_none());
+        let (read_keys, ranges) = txn
+            .reads
+            .as_ref()
+            .map(|reads| reads.list())
+            .unwrap_or_default();
+        let bound = |key: Option<KeyBuf>| key.map(KeyBuf::into_vec);
+        let ranges = ranges.into_iter();
+        WriteSet {
+            txn: txn.id(),
+            isolation: txn.isolation,
+            snapshot: txn.snapshot(),
+            validated,
+            tables: tables.map(rows_of).collect(),
+            read_keys,
+            read_ranges: ranges
+                .map(|range| (range.table.id, bound(range.low), bound(range.high)))
+                .collect(),
+        }
+    }
+}
+
+impl RowChange {
+    fn of(write: &Write) -> RowChange {
+        match write.clone() {
+            Write::Put {
+                row: Row::Inline(row),
+                new,
+            } => RowChange::PutEncoded { row, new },
+            Write::Put {
+                row: Row::Spilled { values, .. },
+                new,
+            } => RowChange::Put { values, new },
+            Write::Update { changes, spill } => RowChange::Update {
+                changes,
+                spill: spill.into_vec(),
+            },
+            Write::Delete => RowChange::Delete,
+        }
+    }
+}

@@ -1,0 +1,39 @@
+//! The options of shared mode.
+
+use aurora_runtime::{MemberRole, SharedOptions};
+use pyo3::prelude::*;
+
+use crate::exceptions::{duration, invalid_option};
+
+/// Role, name, tier, the number of writers, and the lease in seconds.
+pub type Options = (
+    String,
+    Option<String>,
+    Option<u8>,
+    Option<usize>,
+    Option<f64>,
+);
+
+/// How this process takes part in a shared cluster.
+pub fn options(
+    py: Python<'_>,
+    (role, name, tier, writers, lease_s): Options,
+) -> PyResult<SharedOptions> {
+    let role = match role.as_str() {
+        "writer" => MemberRole::Writer,
+        "replica" => MemberRole::Replica,
+        "worker" => MemberRole::Worker,
+        other => {
+            let expected = "\"writer\", \"replica\" or \"worker\"";
+            return Err(invalid_option(py, "role", expected, &format!("{other:?}")));
+        }
+    };
+    let lease = lease_s.map(|seconds| duration(py, "lease", seconds));
+    Ok(SharedOptions {
+        role,
+        name,
+        tier,
+        writers,
+        lease: lease.transpose()?,
+    })
+}

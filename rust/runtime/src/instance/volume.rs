@@ -1,0 +1,96 @@
+//! The volume as an instance's engine sees it: the real one, or its image in another process.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use aurora_page::{Geometry, Lsn, VolumeId};
+use aurora_proto::{NodeSet, Numbered, Refused, Volume};
+use aurora_redo::Mtr;
+
+use crate::volume::EmbeddedVolume;
+
+/// The volume of an instance.
+pub enum InstanceVolume {
+    /// This process hosts the storage nodes.
+    Embedded(Arc<EmbeddedVolume>),
+    /// The instance follows the feed of the cluster's owner.
+    Followed(Arc<FollowedVolume>),
+}
+
+/// What the feed has told of a volume.
+pub struct FollowedVolume {
+    pub(crate) origin: VolumeId,
+    pub(crate) geometry: Geometry,
+    pub(crate) durable: AtomicU64,
+    pub(crate) numbered: AtomicU64,
+}
+
+impl Volume for InstanceVolume {
+    fn origin(&self) -> VolumeId {
+        match self {
+            InstanceVolume::Embedded(volume) => volume.origin(),
+            InstanceVolume::Followed(volume) => volume.origin,
+        }
+    }
+
+    #[inline]
+    fn vdl(&self) -> Lsn {
+        match self {
+            InstanceVolume::Embedded(volume) => volume.vdl(),
+            InstanceVolume::Followed(volume) => Lsn(volume.durable.load(Ordering::Acquire)),
+        }
+    }
+
+    #[inline]
+    fn fetchable(&self) -> Lsn {
+        match self {
+            InstanceVolume::Embedded(volume) => volume.vdl(),
+            // The owner serves pages from its buffer pool, so also those that are not durable yet.
+            InstanceVolume::Followed(_) => Lsn::MAX,
+        }
+    }
+
+    fn numbered(&self) -> Lsn {
+        match self {
+            InstanceVolume::Embedded(volume) => volume.numbered(),
+            InstanceVolume::Followed(volume) => Lsn(volume.numbered.load(Ordering::Acquire)),
+        }
+    }
+
+    fn spent(&self) -> Lsn {
+        self.embedded()
+            .map_or_else(|| self.numbered(), Volume::spent)
+    }
+
+    fn geometry(&self) -> Geometry {
+        match self {
+            InstanceVolume::Embedded(volume) => volume.geometry(),
+            InstanceVolume::Followed(volume) => volume.geometry,
+        }
+    }
+
+    fn segments(&self) -> u64 {
+        self.embedded().map_or(0, Volume::segments)
+    }
+
+    fn can_grow(&self) -> bool {
+        self.embedded().is_some_and(Volume::can_grow)
+    }
+
+    fn append(&self, mtr: Mtr) -> Result<Numbered, Refused> {
+        let missing = NodeSet::EMPTY;
+        self.embedded()
+            .ok_or(Refused::QuorumLost { missing })?
+            .append(mtr)
+    }
+}
+
+impl InstanceVolume {
+    /// Only the owner allocates pages and numbers MTRs.
+    fn embedded(&self) -> Option<&EmbeddedVolume> {
+        match self {
+            InstanceVolume::Embedded(volume) => Some(volume),
+            InstanceVolume::Followed(_) => None,
+        }
+    }
+}

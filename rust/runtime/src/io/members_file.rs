@@ -1,0 +1,142 @@
+//! The file `members`, which the processes of a shared cluster map and lock.
+//!
+//! Its shared lock says that members are attached, also while they have no owner. Nothing in it needs to survive them.
+
+use std::fs::{File, OpenOptions};
+use std::io;
+use std::os::fd::AsRawFd;
+use std::os::unix::fs::{FileExt, OpenOptionsExt};
+use std::path::Path;
+use std::ptr::{NonNull, null_mut};
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+use rustix::mm::{MapFlags, ProtFlags, mmap, munmap};
+
+use crate::util::fork::ClosedInFork;
+
+/// The file's name in the cluster's directory.
+pub(crate) const MEMBERS_FILE: &str = "members";
+
+const WORDS: usize = 512;
+const BYTES: usize = WORDS * size_of::<u64>();
+
+/// The word that the owner raises before it acknowledges a commit [18].
+const POSITION: usize = 0;
+/// The number of the newest member.
+const MEMBERS: usize = 1;
+/// The cluster's lease in microseconds.
+const LEASE: usize = 2;
+/// From here on, the members that held locks at a hand-over. A zero ends the list.
+const HOLDERS: usize = 3;
+
+/// The mapped and locked file.
+pub(crate) struct MembersFile {
+    words: NonNull<[AtomicU64; WORDS]>,
+    _lock: ClosedInFork<File>,
+}
+
+// SAFETY: the mapping is accessed only through atomics, and lives until the drop.
+unsafe impl Send for MembersFile {}
+// SAFETY: as for `Send`.
+unsafe impl Sync for MembersFile {}
+
+impl MembersFile {
+    /// Opens the file. Only the owner may `create` it.
+    pub(crate) fn open(dir: &Path, create: bool) -> io::Result<MembersFile> {
+        let mut options = OpenOptions::new();
+        options.read(true).write(true).create(create).mode(0o600);
+        let file = options.open(dir.join(MEMBERS_FILE))?;
+        if file.metadata()?.len() < BYTES as u64 {
+            // Written, not extended: a full disk must fail here, and not at a store to the mapping.
+            file.write_all_at(&[0; BYTES], 0)?;
+        }
+        // A mapping keeps its open file alive in a fork, so the lock needs another one.
+        let lock = ClosedInFork::open(|| options.open(dir.join(MEMBERS_FILE)))?;
+        lock_whole(&lock, libc::F_OFD_SETLK, libc::F_RDLCK)?;
+        let access = ProtFlags::READ | ProtFlags::WRITE;
+        // SAFETY: the kernel picks an unused address, and the file has at least `BYTES` bytes.
+        let address = unsafe { mmap(null_mut(), BYTES, access, MapFlags::SHARED, &file, 0) }?;
+        let words = NonNull::new(address.cast()).ok_or(io::ErrorKind::OutOfMemory)?;
+        Ok(MembersFile { words, _lock: lock })
+    }
+
+    fn words(&self) -> &[AtomicU64; WORDS] {
+        // SAFETY: the mapping is page-aligned and has this size, and every bit pattern is a valid atomic.
+        unsafe { self.words.as_ref() }
+    }
+
+    /// A member that has followed the feed up to this position has every acknowledged commit.
+    #[inline]
+    pub(crate) fn position(&self) -> u64 {
+        self.words()[POSITION].load(Ordering::Acquire)
+    }
+
+    /// Raises the position, and returns it.
+    pub(crate) fn advance(&self) -> u64 {
+        self.words()[POSITION]
+            .fetch_add(1, Ordering::AcqRel)
+            .wrapping_add(1)
+    }
+
+    /// A number for a new member: 1 to 2^24 - 1, in rotation.
+    pub(crate) fn next_member(&self) -> u32 {
+        let count = self.words()[MEMBERS].fetch_add(1, Ordering::AcqRel);
+        (count % ((1 << 24) - 1)) as u32 + 1
+    }
+
+    /// Tells newcomers how long the owner may be silent.
+    pub(crate) fn set_lease(&self, lease: Duration) {
+        let micros = u64::try_from(lease.as_micros()).unwrap_or(u64::MAX);
+        self.words()[LEASE].store(micros, Ordering::Release);
+    }
+
+    /// Replaces the list of members whose locks the next owner waits for, and returns the old one.
+    pub(crate) fn swap_holders(&self, holders: &[u32]) -> Vec<u32> {
+        let new = holders.iter().copied().chain(std::iter::repeat(0));
+        let swap = |(word, new): (&AtomicU64, u32)| word.swap(new.into(), Ordering::AcqRel) as u32;
+        let mut old: Vec<u32> = self.words()[HOLDERS..].iter().zip(new).map(swap).collect();
+        old.retain(|member| *member != 0);
+        old
+    }
+}
+
+impl Drop for MembersFile {
+    fn drop(&mut self) {
+        // SAFETY: this is the mapping of `open`, and no reference into it outlives `self`.
+        let _ = unsafe { munmap(self.words.as_ptr().cast(), BYTES) };
+    }
+}
+
+/// Takes or tests an open file description lock, and returns the kind that fcntl(2) reports. Unlike flock(2), such a
+/// lock can be tested without taking it.
+fn lock_whole(file: &File, command: libc::c_int, kind: libc::c_int) -> io::Result<libc::c_int> {
+    // SAFETY: the structure holds only integers. Zeros mean the whole file.
+    let mut lock: libc::flock = unsafe { std::mem::zeroed() };
+    lock.l_type = kind as libc::c_short;
+    // SAFETY: the descriptor is open, and both commands take a pointer to this structure.
+    match unsafe { libc::fcntl(file.as_raw_fd(), command, &raw mut lock) } {
+        -1 => Err(io::Error::last_os_error()),
+        _ => Ok(lock.l_type.into()),
+    }
+}
+
+/// The file, if any process has the cluster open in shared mode.
+fn open_if_locked(dir: &Path) -> Option<File> {
+    let file = File::open(dir.join(MEMBERS_FILE)).ok()?;
+    let kind = lock_whole(&file, libc::F_OFD_GETLK, libc::F_WRLCK).ok()?;
+    (kind != libc::F_UNLCK).then_some(file)
+}
+
+/// Whether any process has the cluster open in shared mode.
+pub(crate) fn has_members(dir: &Path) -> bool {
+    open_if_locked(dir).is_some()
+}
+
+/// The lease that the members run with, if there are any.
+pub(crate) fn lease_of_members(dir: &Path) -> Option<Duration> {
+    let mut word = [0; size_of::<u64>()];
+    let offset = (LEASE * word.len()) as u64;
+    open_if_locked(dir)?.read_exact_at(&mut word, offset).ok()?;
+    Some(Duration::from_micros(u64::from_ne_bytes(word))).filter(|lease| !lease.is_zero())
+}

@@ -1,0 +1,418 @@
+//! Calls to the owner. Each has a connection to itself, so a long one delays no other, and closing it cancels the call.
+
+use std::cell::RefCell;
+use std::io;
+use std::net::Shutdown;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::{Duration, Instant};
+
+use aurora_engine::Prefetch;
+use aurora_page::{Lsn, ObjectId, Page, PageId};
+use parking_lot::Mutex;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+
+use crate::error::Error;
+use crate::failover::Failover;
+use crate::shared::member::join::RETRY;
+use crate::shared::member::{Core, Member};
+use crate::shared::message::{Bytes, Call, Opening, Reply};
+use crate::shared::owner::call::PAGES_MAX;
+use crate::shared::socket::{Inbox, Socket, decode, frame_of};
+
+/// Connections that are kept for later calls.
+const IDLE_MAX: usize = 2;
+
+/// How long a cancelled call may take to clean up before its caller goes on.
+const CANCEL_MAX: Duration = Duration::from_secs(5);
+
+/// What the owner says during a call.
+pub enum Heard<T> {
+    /// So much of so much is done.
+    Progress(u64, u64),
+    /// The call has ended.
+    Done(T),
+}
+
+/// A connection for calls.
+pub(super) struct Channel {
+    socket: Socket,
+    inbox: Inbox,
+    /// The link whose owner it leads to.
+    generation: u64,
+}
+
+/// The pages that the engine will want soon. They come along with the next page that it needs.
+#[derive(Default)]
+pub(super) struct Hints {
+    wanted: Mutex<(Lsn, Vec<PageId>)>,
+    fetched: AtomicU64,
+}
+
+impl Hints {
+    pub fn fetched(&self) -> u64 {
+        self.fetched.load(Ordering::Relaxed)
+    }
+}
+
+impl Prefetch for Hints {
+    fn prefetch(&self, pages: &[PageId], at: Lsn) {
+        let (wanted_at, wanted) = &mut *self.wanted.lock();
+        if std::mem::replace(wanted_at, at) != at {
+            wanted.clear();
+        }
+        for page in pages {
+            if wanted.len() < PAGES_MAX - 1 && !wanted.contains(page) {
+                wanted.push(*page);
+            }
+        }
+    }
+}
+
+/// A call that the owner has accepted, and to which the caller may send more. Dropping it cancels the call.
+pub struct Conversation {
+    core: Arc<Core>,
+    channel: Option<Channel>,
+}
+
+/// How an exchange on a channel fails.
+enum Failure {
+    /// The owner has gone.
+    Lost,
+    /// The caller was interrupted, the member is closed, or the owner is silent.
+    GaveUp(Error),
+}
+
+impl Member {
+    /// Runs a request in the owner's `Service`. One that `is_repeatable` goes to the next owner if this one stops.
+    ///
+    /// # Errors
+    /// The service's; [`Error::CallUnknown`]; as [`Member::sync`].
+    pub fn call<T: DeserializeOwned>(
+        &self,
+        request: &impl Serialize,
+        is_repeatable: bool,
+        interrupt: &dyn Fn() -> bool,
+    ) -> Result<T, Error> {
+        loop {
+            let mut conversation = self.converse(request, interrupt)?;
+            let done = loop {
+                match conversation.hear(interrupt) {
+                    Ok(Heard::Progress(..)) => {}
+                    Ok(Heard::Done(done)) => break Ok(done),
+                    Err(failure) => break Err(failure),
+                }
+            };
+            match done {
+                Ok(done) => {
+                    conversation
+                        .channel
+                        .take()
+                        .into_iter()
+                        .for_each(|channel| self.core.keep(channel));
+                    return done;
+                }
+                Err(Failure::Lost) if is_repeatable => {}
+                Err(Failure::GaveUp(error)) if is_repeatable => return Err(error),
+                Err(failure) => return Err(failure.with_unknown_outcome()),
+            }
+        }
+    }
+
+    /// Starts a request in the owner's `Service`.
+    ///
+    /// # Errors
+    /// As [`Member::sync`].
+    pub fn converse(
+        &self,
+        request: &impl Serialize,
+        interrupt: &dyn Fn() -> bool,
+    ) -> Result<Conversation, Error> {
+        let (core, call) = (self.core.clone(), Call::Service(Bytes::of(request)?));
+        let (channel, _) = core.until_answered(&call, interrupt, |channel| {
+            core.exchange(channel, interrupt, |channel, gives_up| {
+                channel.inbox.receive::<Reply>(&channel.socket, gives_up)
+            })
+        })?;
+        let channel = Some(channel);
+        Ok(Conversation { core, channel })
+    }
+
+    /// Has another process take over. `start` asks the owner to hand over.
+    ///
+    /// # Errors
+    /// Those of `start`; as [`Member::sync`].
+    pub fn failover(
+        &self,
+        start: impl FnOnce() -> Result<(), Error>,
+        interrupt: &dyn Fn() -> bool,
+    ) -> Result<Failover, Error> {
+        if !self.core.seeker.can_own() {
+            self.check_writable()?;
+        }
+        let (generation, from) = self.core.wait_link(interrupt, |link| {
+            link.is_up
+                .then(|| Ok((link.generation, link.owner_name.clone())))
+        })?;
+        let begun = Instant::now();
+        start()?;
+        let to = self.wait_successor(generation, interrupt)?;
+        let gap = begun.elapsed();
+        Ok(Failover { from, to, gap })
+    }
+}
+
+impl Conversation {
+    /// Sends the next message of the call.
+    ///
+    /// # Errors
+    /// The service's, if it has ended; as [`Member::sync`].
+    pub fn send(
+        &mut self,
+        message: &impl Serialize,
+        interrupt: &dyn Fn() -> bool,
+    ) -> Result<(), Error> {
+        let frame = frame_of(message).map_err(Error::corrupt)?;
+        let channel = self.channel.as_mut().ok_or(Error::Closed)?;
+        let send = |channel: &mut Channel, gives_up: &dyn Fn() -> bool| {
+            channel.socket.send_all(&frame, gives_up)
+        };
+        match self.core.exchange(channel, interrupt, send) {
+            Ok(()) => Ok(()),
+            Err(Failure::GaveUp(error)) => Err(error),
+            // The service may have failed, and said why before it closed the connection.
+            Err(Failure::Lost) => match self.hear::<()>(interrupt) {
+                Ok(Heard::Done(Err(error))) => Err(error),
+                _ => Err(Error::WriterCrashed),
+            },
+        }
+    }
+
+    /// Waits for the call's next report, or for its result.
+    ///
+    /// # Errors
+    /// As [`Member::call`].
+    pub fn next<T: DeserializeOwned>(
+        &mut self,
+        interrupt: &dyn Fn() -> bool,
+    ) -> Result<Heard<T>, Error> {
+        match self
+            .hear(interrupt)
+            .map_err(Failure::with_unknown_outcome)?
+        {
+            Heard::Progress(done, total) => Ok(Heard::Progress(done, total)),
+            Heard::Done(done) => done.map(Heard::Done),
+        }
+    }
+
+    fn hear<T: DeserializeOwned>(
+        &mut self,
+        interrupt: &dyn Fn() -> bool,
+    ) -> Result<Heard<Result<T, Error>>, Failure> {
+        let channel = self.channel.as_mut().ok_or(Failure::Lost)?;
+        self.core.reply(channel, interrupt)
+    }
+}
+
+impl Drop for Conversation {
+    /// Waits until the owner has closed its end, so that the caller finds no half-built index or load.
+    fn drop(&mut self) {
+        let Some(Channel { socket, inbox, .. }) = &mut self.channel else {
+            return;
+        };
+        socket.shut_down(Shutdown::Write);
+        let begun = Instant::now();
+        let gives_up = || {
+            begun.elapsed() > CANCEL_MAX || self.core.check_owner(&self.core.link.lock()).is_err()
+        };
+        while inbox.receive::<Reply>(socket, &gives_up).is_ok() {}
+    }
+}
+
+impl Failure {
+    fn with_unknown_outcome(self) -> Error {
+        match self {
+            Failure::GaveUp(Error::Interrupted) => Error::Interrupted,
+            _ => Error::CallUnknown,
+        }
+    }
+}
+
+impl Core {
+    /// Fetches a page, and those that were announced for the same read point.
+    pub(super) fn fetch(
+        &self,
+        page: PageId,
+        at: Lsn,
+        interrupt: &dyn Fn() -> bool,
+    ) -> Result<(), Error> {
+        let mut pages = vec![page];
+        let mut wanted = self.hints.wanted.lock();
+        if wanted.0 == at {
+            pages.extend(wanted.1.drain(..).filter(|other| *other != page));
+        }
+        drop(wanted);
+        // Before the fetch: a page of another branch is dropped, and asked for again.
+        let branch = self.instance.branch();
+        let call = Call::Pages {
+            pages: pages.clone(),
+            at,
+        };
+        let found: Vec<Bytes> = self.ask(&call, interrupt)?;
+        let ahead = found.len().saturating_sub(1);
+        self.hints
+            .fetched
+            .fetch_add(ahead as u64, Ordering::Relaxed);
+        // The page that is needed goes in last, so that the others cannot evict it.
+        for (id, bytes) in pages.into_iter().zip(found).rev() {
+            let page = Page::from_disk(bytes.0.into(), id).map_err(Error::corrupt)?;
+            self.instance.install_of(branch, id, page, at)?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn reserve(
+        &self,
+        table: ObjectId,
+        least: i64,
+        interrupt: &dyn Fn() -> bool,
+    ) -> Result<(), Error> {
+        let branch = self.instance.branch();
+        let range = self.ask(&Call::Numbers { table, least }, interrupt)?;
+        self.instance.install_numbers(branch, table, range);
+        Ok(())
+    }
+
+    /// Makes a call that can be repeated.
+    fn ask<T: DeserializeOwned>(
+        &self,
+        call: &Call,
+        interrupt: &dyn Fn() -> bool,
+    ) -> Result<T, Error> {
+        let (channel, reply) = self.until_answered(call, interrupt, |channel| {
+            match self.reply(channel, interrupt)? {
+                Heard::Done(reply) => Ok(reply),
+                Heard::Progress(..) => Err(Failure::Lost),
+            }
+        })?;
+        self.keep(channel);
+        reply
+    }
+
+    /// Sends a call to one owner after another, until `answer` gets something from one.
+    fn until_answered<T>(
+        &self,
+        call: &Call,
+        interrupt: &dyn Fn() -> bool,
+        answer: impl Fn(&mut Channel) -> Result<T, Failure>,
+    ) -> Result<(Channel, T), Error> {
+        let frame = frame_of(call).map_err(Error::corrupt)?;
+        loop {
+            let generation = self.wait_link(interrupt, |link| {
+                (link.is_up && link.fault.is_none()).then_some(Ok(link.generation))
+            })?;
+            if let Some(mut channel) = self.channel(generation)? {
+                let send = |channel: &mut Channel, gives_up: &dyn Fn() -> bool| {
+                    channel.socket.send_all(&frame, gives_up)
+                };
+                match self
+                    .exchange(&mut channel, interrupt, send)
+                    .and_then(|()| answer(&mut channel))
+                {
+                    Ok(answer) => return Ok((channel, answer)),
+                    Err(Failure::GaveUp(error)) => return Err(error),
+                    Err(Failure::Lost) => {}
+                }
+            }
+            if interrupt() {
+                return Err(Error::Interrupted);
+            }
+            std::thread::sleep(RETRY);
+        }
+    }
+
+    /// An idle connection or a new one; `None` if the owner has gone.
+    fn channel(&self, generation: u64) -> Result<Option<Channel>, Error> {
+        let idle = self.channels.lock().pop();
+        if let Some(idle) = idle.filter(|idle| idle.generation == generation) {
+            return Ok(Some(idle));
+        }
+        let connect = || {
+            let socket = Socket::connect(&self.seeker.dir)?;
+            socket.send_all(&frame_of(&Opening::Calls(self.volume.origin))?, &|| true)?;
+            io::Result::Ok(socket)
+        };
+        let is_gone = |error: &io::Error| {
+            use io::ErrorKind::*;
+            matches!(error.kind(), ConnectionRefused | ConnectionReset | BrokenPipe | WouldBlock)
+                // An owner removes its socket when it closes. A removal by anybody else must not hang the call.
+                || (error.kind() == NotFound && self.is_handing_over(generation))
+        };
+        match connect() {
+            Ok(socket) => Ok(Some(Channel {
+                socket,
+                inbox: Inbox::default(),
+                generation,
+            })),
+            Err(error) if is_gone(&error) => Ok(None),
+            Err(error) => Err(Error::io(&self.seeker.dir.join("owner.sock"), error)),
+        }
+    }
+
+    /// Whether the owner has stopped reading the link of this generation.
+    fn is_handing_over(&self, generation: u64) -> bool {
+        let is_current = self.link.lock().generation == generation;
+        let sender = self.sender.0.read();
+        !is_current
+            || sender
+                .as_ref()
+                .is_none_or(|outbox| outbox.socket.is_refusing())
+    }
+
+    fn keep(&self, channel: Channel) {
+        let mut idle = self.channels.lock();
+        if idle.len() < IDLE_MAX && self.check_open().is_ok() {
+            idle.push(channel);
+        }
+    }
+
+    /// Runs one read or write, for as long as the caller and the owner's link last.
+    fn exchange<T>(
+        &self,
+        channel: &mut Channel,
+        interrupt: &dyn Fn() -> bool,
+        io: impl FnOnce(&mut Channel, &dyn Fn() -> bool) -> io::Result<T>,
+    ) -> Result<T, Failure> {
+        let reason = RefCell::new(None);
+        let gives_up = || {
+            let goes_on = match interrupt() {
+                true => Err(Error::Interrupted),
+                false => self.check_owner(&self.link.lock()),
+            };
+            goes_on
+                .map_err(|error| reason.replace(Some(error)))
+                .is_err()
+        };
+        io(channel, &gives_up).map_err(|_| reason.take().map_or(Failure::Lost, Failure::GaveUp))
+    }
+
+    fn reply<T: DeserializeOwned>(
+        &self,
+        channel: &mut Channel,
+        interrupt: &dyn Fn() -> bool,
+    ) -> Result<Heard<Result<T, Error>>, Failure> {
+        let receive = |channel: &mut Channel, gives_up: &dyn Fn() -> bool| {
+            channel.inbox.receive(&channel.socket, gives_up)
+        };
+        match self.exchange(channel, interrupt, receive)? {
+            Reply::Done(done) => {
+                Ok(Heard::Done(done.and_then(|bytes| {
+                    decode(&bytes.0).map_err(Error::corrupt)
+                })))
+            }
+            Reply::Progress(done, total) => Ok(Heard::Progress(done, total)),
+            Reply::Accepted => Err(Failure::Lost),
+        }
+    }
+}

@@ -1,0 +1,210 @@
+//! Finds the cluster's owner or becomes it, and opens a link.
+
+use std::io::{self, ErrorKind};
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use aurora_engine::EngineError;
+
+use crate::error::Error;
+use crate::io::dir_lock::{is_free, kill_owner, last_owner};
+use crate::io::members_file::{has_members, lease_of_members};
+use crate::options::{MemberRole, OpenOptions, SharedOptions};
+use crate::shared::message::{Hello, Opening, Returning, Welcome};
+use crate::shared::owner::Owner;
+use crate::shared::owner::call::Service;
+use crate::shared::settings::Settings;
+use crate::shared::socket::{Inbox, POLL, Socket, frame_of};
+use crate::startup::create::random_u64;
+
+/// The pause between two attempts to find an owner.
+pub(super) const RETRY: Duration = Duration::from_millis(2);
+/// How long a newcomer lets the members elect an owner. They know the cluster's options, and their caches are warm.
+const ELECTION: Duration = Duration::from_secs(3);
+
+/// What a member needs to find an owner.
+pub(super) struct Seeker {
+    pub options: OpenOptions,
+    pub dir: PathBuf,
+    pub service: Service,
+    pub session: u64,
+}
+
+/// A link that an owner has accepted.
+pub(super) struct Joined {
+    pub socket: Arc<Socket>,
+    pub inbox: Inbox,
+    pub welcome: Welcome,
+}
+
+/// Why there is no link.
+pub(super) enum NotJoined {
+    /// No process listens, or the one that did has gone.
+    NoOwner,
+    /// This process has not answered for a lease.
+    Silent(u32),
+    Refused(Error),
+}
+
+impl Seeker {
+    pub fn new(mut options: OpenOptions, service: Service) -> Result<Seeker, Error> {
+        let path = options.path.take();
+        let path = path
+            .ok_or_else(|| Error::invalid("shared", "a cluster in a directory", "one in memory"))?;
+        // The process may change its working directory later.
+        let dir = std::path::absolute(&path).map_err(|source| Error::io(&path, source))?;
+        options.path = Some(dir.clone());
+        if let Some(backup) = options
+            .backup
+            .as_mut()
+            .filter(|backup| !backup.url.is_empty())
+        {
+            backup.make_absolute()?;
+        }
+        let shared = options.shared.get_or_insert_default();
+        if options.read_only {
+            shared.role = MemberRole::Reader;
+        }
+        Ok(Seeker {
+            options,
+            dir,
+            service,
+            session: random_u64()?,
+        })
+    }
+
+    pub fn member(&self) -> SharedOptions {
+        self.options.shared.clone().unwrap_or_default()
+    }
+
+    pub fn can_own(&self) -> bool {
+        self.member().role != MemberRole::Reader
+    }
+
+    /// The member keeps its name under later owners, and never creates the cluster again.
+    pub fn settle(&mut self, name: &str) {
+        self.options.create = false;
+        self.options.shared.get_or_insert_default().name = Some(name.to_owned());
+    }
+
+    /// Opens the first link. Also returns the owner, if this process has become it.
+    pub fn join_first(
+        &self,
+        settings: Option<Settings>,
+        timeout: Duration,
+        interrupt: &dyn Fn() -> bool,
+    ) -> Result<(Joined, Option<Owner>), Error> {
+        let (begun, mut owner) = (Instant::now(), None);
+        let own_lease = Settings::of(&self.options).lease();
+        let (mut free_since, mut has_tried) = (None, false);
+        loop {
+            let lease = lease_of_members(&self.dir).unwrap_or(own_lease);
+            let settings = settings.clone().filter(|_| owner.is_none());
+            let error = match self.join(settings, None, lease, interrupt) {
+                Ok(joined) => return Ok((joined, owner)),
+                Err(NotJoined::Refused(error)) => return Err(error),
+                Err(NotJoined::Silent(pid)) if self.options.takeover && self.can_own() => {
+                    kill_owner(&self.dir, pid);
+                    silent(pid, lease).into()
+                }
+                Err(NotJoined::Silent(pid)) => return Err(silent(pid, lease).into()),
+                Err(NotJoined::NoOwner) => {
+                    let is_electing = has_members(&self.dir);
+                    let is_free = self.can_own() && is_free(&self.dir);
+                    free_since = is_free.then(|| free_since.unwrap_or_else(Instant::now));
+                    let is_due = match is_electing {
+                        true => free_since.is_some_and(|since| since.elapsed() >= ELECTION),
+                        // The first attempt also reports a directory that cannot be used.
+                        false => is_free || !std::mem::replace(&mut has_tried, true),
+                    };
+                    if self.can_own() && owner.is_none() && is_due {
+                        owner = self.try_own(self.options.clone())?;
+                        if owner.is_some() {
+                            continue;
+                        }
+                    }
+                    let (path, pid) = (self.dir.clone(), last_owner(&self.dir));
+                    if !self.can_own() && !is_electing {
+                        return Err(Error::AlreadyOpen { path, pid });
+                    }
+                    Error::AlreadyOpen { path, pid }
+                }
+            };
+            if interrupt() {
+                return Err(Error::Interrupted);
+            }
+            if begun.elapsed() > timeout {
+                return Err(error);
+            }
+            std::thread::sleep(RETRY);
+        }
+    }
+
+    /// Becomes the owner, unless another process holds the directory.
+    pub fn try_own(&self, options: OpenOptions) -> Result<Option<Owner>, Error> {
+        match Owner::shared(options, self.service, self.session) {
+            Ok(owner) => Ok(Some(owner)),
+            Err(Error::AlreadyOpen { .. }) => Ok(None),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Asks the owner for a link, once.
+    pub fn join(
+        &self,
+        settings: Option<Settings>,
+        returning: Option<Returning>,
+        lease: Duration,
+        interrupt: &dyn Fn() -> bool,
+    ) -> Result<Joined, NotJoined> {
+        let failed = |error: io::Error| match error.kind() {
+            ErrorKind::PermissionDenied | ErrorKind::Unsupported | ErrorKind::InvalidData => {
+                NotJoined::Refused(Error::io(&self.dir, error))
+            }
+            _ => NotJoined::NoOwner,
+        };
+        let socket = Arc::new(Socket::connect(&self.dir).map_err(failed)?);
+        let hello = Opening::Join(Box::new(Hello {
+            session: self.session,
+            member: self.member(),
+            settings,
+            returning,
+        }));
+        // Counted in waits, so that a pause of this process is not held against the owner.
+        let (waits, is_interrupted) = (std::cell::Cell::new(0), std::cell::Cell::new(false));
+        let gives_up = || {
+            waits.set(waits.get() + 1);
+            is_interrupted.set(interrupt());
+            is_interrupted.get() || POLL * waits.get() > lease
+        };
+        let mut inbox = Inbox::default();
+        let sent = frame_of(&hello).and_then(|frame| socket.send_all(&frame, &gives_up));
+        match sent.and_then(|()| inbox.receive(&socket, &gives_up)) {
+            Ok(Ok(welcome)) => Ok(Joined {
+                socket,
+                inbox,
+                welcome,
+            }),
+            Ok(Err(refusal)) => Err(NotJoined::Refused(refusal)),
+            Err(_) if is_interrupted.get() => Err(NotJoined::Refused(Error::Interrupted)),
+            Err(error) if error.kind() == ErrorKind::TimedOut => {
+                Err(NotJoined::Silent(socket.peer_pid()))
+            }
+            Err(error) => Err(failed(error)),
+        }
+    }
+}
+
+pub(super) fn silence(lease: Duration) -> String {
+    format!(
+        "has not answered for {lease:?}; continue or kill it, or open with takeover=True to replace it"
+    )
+}
+
+fn silent(pid: u32, lease: Duration) -> EngineError {
+    EngineError::OwnerUnavailable {
+        owner: format!("process {pid}"),
+        fault: silence(lease),
+    }
+}

@@ -1,0 +1,365 @@
+//! The member's thread: applies the feed, and replaces an owner that is gone [19].
+
+use std::io;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::{Duration, Instant};
+
+use aurora_engine::{BranchUpdate, HeldLocks, Update};
+use aurora_page::Lsn;
+use aurora_proto::Volume;
+use aurora_redo::History;
+
+use crate::cluster::status::CacheStatus;
+use crate::error::Error;
+use crate::io::dir_lock::{is_free, kill_owner, last_owner};
+use crate::io::members_file::{MembersFile, has_members};
+use crate::options::MemberRole;
+use crate::shared::member::Core;
+use crate::shared::member::join::{Joined, NotJoined, RETRY, silence};
+use crate::shared::message::{Report, Returning, ToMember, ToOwner};
+use crate::shared::socket::{Outbox, POLL, malformed};
+use crate::util::clock::wall_us;
+
+const REPORT_EVERY: Duration = Duration::from_millis(100);
+/// How long each rank lets the one before it take over.
+const RANK_DELAY: Duration = Duration::from_millis(100);
+/// How long work waits for the next owner.
+const OWNER_WAIT: Duration = Duration::from_secs(60);
+/// The pause after a failed attempt to open the cluster or to join its owner.
+const FAILURE_PAUSE: Duration = Duration::from_millis(500);
+/// How long a killed owner may take to release the directory.
+const DEATH_WAIT: Duration = Duration::from_secs(2);
+
+impl Core {
+    pub(super) fn run(self: &Arc<Self>, mut joined: Joined) {
+        let mut rank = 0;
+        loop {
+            let followed = catch_unwind(AssertUnwindSafe(|| self.follow(&mut joined, &mut rank)));
+            self.link_down();
+            // The engine may have applied a part of a message, so it must not resume.
+            let is_sound =
+                matches!(followed, Ok(Err(error)) if error.kind() != io::ErrorKind::InvalidData);
+            match self.find_owner(rank, is_sound) {
+                Some(next) => joined = next,
+                None => return,
+            }
+        }
+    }
+
+    /// Applies the link's messages until it ends.
+    fn follow(
+        self: &Arc<Self>,
+        joined: &mut Joined,
+        rank: &mut u32,
+    ) -> io::Result<std::convert::Infallible> {
+        let lease = joined.welcome.settings.lease();
+        let is_replica = self.seeker.member().role == MemberRole::Replica;
+        let (mut silent_reads, mut reported) = (0, None::<Instant>);
+        loop {
+            while let Some(message) = joined.inbox.next()? {
+                self.apply(message, rank, is_replica)?;
+            }
+            if reported.is_none_or(|reported| reported.elapsed() >= REPORT_EVERY) {
+                self.report(is_replica);
+                reported = Some(Instant::now());
+            }
+            if joined.inbox.fill(&joined.socket)? {
+                if POLL * std::mem::take(&mut silent_reads) >= lease {
+                    self.link.lock().fault = None;
+                }
+                continue;
+            }
+            // Counted in reads, so that a pause of this process is not held against the owner.
+            silent_reads += 1;
+            if POLL * silent_reads < lease {
+                continue;
+            }
+            if is_free(&self.seeker.dir) {
+                // A child of the dead owner has kept the connection open.
+                return Err(io::ErrorKind::ConnectionAborted.into());
+            }
+            self.owner_is_silent(joined.socket.peer_pid(), lease);
+        }
+    }
+
+    fn owner_is_silent(&self, pid: u32, lease: Duration) {
+        if self.seeker.options.takeover && self.seeker.can_own() && self.end_owner(pid) {
+            return;
+        }
+        self.link.lock().owner_pid = pid;
+        self.set_fault(silence(lease));
+    }
+
+    /// Kills the owner, and returns whether it is gone. Another member may have killed it first.
+    fn end_owner(&self, pid: u32) -> bool {
+        let (dir, begun) = (&self.seeker.dir, Instant::now());
+        while !(kill_owner(dir, pid) || is_free(dir) || last_owner(dir) != Some(pid)) {
+            if begun.elapsed() > DEATH_WAIT {
+                return false;
+            }
+            std::thread::sleep(RETRY);
+        }
+        // A process in another PID namespace cannot be killed, and has no number here.
+        pid != 0
+    }
+
+    /// Fails all waits for the owner, until it answers or another one does.
+    fn set_fault(&self, fault: String) {
+        let mut link = self.link.lock();
+        link.fault = Some(fault);
+        let error = link.unavailable();
+        drop(link);
+        if let Some(error) = error {
+            self.instance.fail_lock_waits(&error);
+            self.fail_waits(&|| error.clone().into());
+        }
+    }
+
+    fn apply(
+        self: &Arc<Self>,
+        message: ToMember,
+        rank: &mut u32,
+        is_replica: bool,
+    ) -> io::Result<()> {
+        match message {
+            ToMember::Feed(Update::Mtr(update)) => {
+                let (lsn, time_us) = (update.numbered.last, update.time_us());
+                self.volume.numbered.store(lsn.0, Ordering::Release);
+                let pages = self.instance.follow_mtr(*update).map_err(malformed)?;
+                if is_replica {
+                    self.instance.applied(pages, wall_us() - time_us);
+                }
+            }
+            ToMember::Feed(Update::Branch(update)) => {
+                let mut commits = self.commits.lock();
+                commits.branch = commits.branch.map(|branch| branch.wrapping_add(1));
+                let (history, at) = (update.history.clone(), update.at);
+                self.instance
+                    .follow_branch(update, || self.switch(&history, at, at));
+            }
+            ToMember::Durable {
+                lsn,
+                position,
+                ticket,
+            } => {
+                self.volume.durable.fetch_max(lsn.0, Ordering::AcqRel);
+                if lsn.0 >= self.feed_start.load(Ordering::Acquire) {
+                    self.position.store(position, Ordering::Release);
+                }
+                self.note_durable(ticket);
+            }
+            ToMember::NotDurable(error) => self.note_not_durable(&error),
+            ToMember::Lock(reply) => self.instance.receive_lock(reply),
+            ToMember::Committed { slot, outcome } => self.note_outcome(slot, outcome),
+            ToMember::Rank(new) => *rank = new,
+            ToMember::StepDown(successor) => self.step_down(successor),
+        }
+        Ok(())
+    }
+
+    /// Makes the volume continue after `at` in another History.
+    fn switch(&self, history: &History, at: Lsn, durable: Lsn) {
+        let mut link = self.link.lock();
+        let open = history
+            .intervals()
+            .last()
+            .map_or(Lsn::MAX, |open| open.first);
+        self.open_from.store(open.0, Ordering::Release);
+        link.history = history.clone();
+        self.feed_start.store(at.0, Ordering::Release);
+        self.volume.numbered.store(at.0, Ordering::Release);
+        self.volume.durable.store(durable.0, Ordering::Release);
+    }
+
+    fn report(&self, is_replica: bool) {
+        let (instance, cache) = (&self.instance, self.instance.cache_stats());
+        self.sender.send(&ToOwner::Report(Report {
+            points: instance.oldest_points(),
+            readable: instance.readable(),
+            cache: CacheStatus {
+                hits: cache.hits,
+                misses: cache.misses,
+                prefetched: self.hints.fetched(),
+                bytes: cache.bytes,
+                bytes_max: cache.bytes_max,
+            },
+            shown_us: if is_replica {
+                (instance.lag_us(50), instance.lag_us(99))
+            } else {
+                (0, 0)
+            },
+            rejoins: instance.progress().rejoins,
+            connections: instance.connections(),
+        }));
+    }
+
+    /// The hand-over needs this thread to keep following, so it runs in another.
+    fn step_down(self: &Arc<Self>, successor: u64) {
+        let core = self.clone();
+        let hand_over = move || {
+            let owner = core.owner.lock().take();
+            // The successor recovers whatever this close has left undone.
+            let _ = owner.map(|owner| owner.hand_over(Some(successor), &|| false));
+        };
+        let _ = std::thread::Builder::new()
+            .name("aurora-handover".into())
+            .spawn(hand_over);
+    }
+
+    /// Returns the next link, or `None` once the member is closed.
+    fn find_owner(&self, rank: u32, is_sound: bool) -> Option<Joined> {
+        let (begun, seeker) = (Instant::now(), &self.seeker);
+        let settings = self.link.lock().settings.clone();
+        let is_closed = || self.check_open().is_err();
+        // Ranks count from the release of the lock: a large process takes long to die.
+        let mut free_since = None;
+        let mut is_turn = || {
+            free_since = free_since.or_else(|| is_free(&seeker.dir).then(Instant::now));
+            free_since.is_some_and(|since| since.elapsed() >= RANK_DELAY * rank)
+        };
+        while !is_closed() {
+            let held = self.instance.remote_locks()?.held();
+            let returning = Returning {
+                origin: self.volume.origin,
+                number: self.number,
+                applied: if is_sound {
+                    self.instance.published()
+                } else {
+                    Lsn::NONE
+                },
+                held: held.clone(),
+            };
+            let applied = returning.applied;
+            let fault = match seeker.join(None, Some(returning), settings.lease(), &is_closed) {
+                Ok(joined) => match self.link_up(&joined, Some((applied, &held))) {
+                    Ok(()) => return Some(joined),
+                    Err(error) => Some(format!("cannot be joined: {error}")),
+                },
+                Err(NotJoined::Refused(error)) => Some(format!(
+                    "has gone, and its successor refuses this process: {error}"
+                )),
+                Err(NotJoined::Silent(pid)) => {
+                    self.owner_is_silent(pid, settings.lease());
+                    None
+                }
+                Err(NotJoined::NoOwner) if !seeker.can_own() && !has_members(&seeker.dir) => {
+                    Some("has closed the cluster; open it again".into())
+                }
+                Err(NotJoined::NoOwner)
+                    if seeker.can_own() && self.owner.lock().is_none() && is_turn() =>
+                {
+                    match seeker.try_own(settings.inherited(&seeker.options)) {
+                        Ok(Some(owner)) => {
+                            let detail = format!("took over from {}", self.link.lock().owner_name);
+                            let events = &owner.cluster().parts().storage.events;
+                            events.note(
+                                "failover",
+                                self.instance.name(),
+                                Some(detail),
+                                Some(begun.elapsed()),
+                            );
+                            *self.owner.lock() = Some(Arc::new(owner));
+                            continue;
+                        }
+                        Ok(None) => None,
+                        Err(error) => Some(format!(
+                            "has gone, and the cluster cannot be reopened: {error}"
+                        )),
+                    }
+                }
+                Err(NotJoined::NoOwner) => None,
+            };
+            let is_late = begun.elapsed() > OWNER_WAIT;
+            let late = || format!("has gone, and no process has taken over within {OWNER_WAIT:?}");
+            let fault = fault
+                .or_else(|| is_late.then(late))
+                .or_else(|| self.link.lock().fault.clone());
+            let pause = if fault.is_some() {
+                FAILURE_PAUSE
+            } else {
+                RETRY
+            };
+            if let Some(fault) = fault.filter(|_| !is_closed()) {
+                self.set_fault(fault);
+            }
+            std::thread::park_timeout(pause);
+        }
+        None
+    }
+
+    /// Starts to use a link. A member that had one before passes what it told the new owner.
+    pub(super) fn link_up(
+        &self,
+        joined: &Joined,
+        told: Option<(Lsn, &HeldLocks)>,
+    ) -> Result<(), Error> {
+        let (welcome, dir) = (&joined.welcome, &self.seeker.dir);
+        let start = &welcome.start;
+        // A reader does not count as a member: it would keep a plain open out, and never take over.
+        let is_member = welcome.is_shared && self.seeker.can_own();
+        let members = is_member.then(|| MembersFile::open(dir, false)).transpose();
+        self.position.store(0, Ordering::Release);
+        *self.members.write() = members.map_err(|source| Error::io(dir, source))?;
+        let mut commits = self.commits.lock();
+        let switch = || self.switch(&start.history, start.at, start.durable);
+        match told {
+            Some((applied, _)) if !welcome.is_resumed => {
+                let common = self.link.lock().history.common_prefix(&start.history);
+                let kept = (start.at <= applied.min(common)).then_some(start.at);
+                if kept.is_none() {
+                    self.instance.rejoined();
+                }
+                let (history, at) = (start.history.clone(), start.at);
+                self.instance.rejoin_sequencer(
+                    BranchUpdate {
+                        history,
+                        common,
+                        kept,
+                        at,
+                    },
+                    switch,
+                );
+            }
+            _ => switch(),
+        }
+        match self.seeker.member().role == MemberRole::Replica && self.owner.lock().is_none() {
+            true => self.instance.set_writer(&welcome.owner),
+            false => self.instance.accept_writes(),
+        }
+        *self.sender.0.write() = Some(Outbox::new(joined.socket.clone()));
+        if let Some((remote, (_, held))) = self.instance.remote_locks().zip(told) {
+            remote.resend(held);
+        }
+        commits.branch = Some(start.branch);
+        self.resume_commits(&mut commits);
+        drop(commits);
+        let mut link = self.link.lock();
+        (link.generation, link.is_up, link.fault) = (link.generation + 1, true, None);
+        (link.owner_name, link.owner_pid) = (welcome.owner.clone(), joined.socket.peer_pid());
+        link.settings = welcome.settings.clone();
+        self.ask_for_awaited(&mut link);
+        drop(link);
+        self.changed.notify_all();
+        if self.check_open().is_err() {
+            self.link_down();
+        }
+        Ok(())
+    }
+
+    pub(super) fn link_down(&self) {
+        self.commits.lock().branch = None;
+        let outbox = self.sender.0.write().take();
+        if let Some(outbox) = outbox {
+            outbox.close();
+        }
+        self.link.lock().is_up = false;
+        self.channels.lock().clear();
+        self.changed.notify_all();
+    }
+
+    pub(super) fn vdl(&self) -> Lsn {
+        self.instance.volume().vdl()
+    }
+}

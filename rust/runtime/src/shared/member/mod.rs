@@ -1,0 +1,387 @@
+//! A member: an engine that follows the cluster's owner, and forwards its writes there.
+//!
+//! | module | job |
+//! |---|---|
+//! | `join` | finds or becomes the owner, and opens a link |
+//! | `link` | the member's thread: applies the feed, and replaces an owner that is gone |
+//! | `wait` | waits for the feed, for durability and for locks |
+//! | `commit` | forwards commits, and learns their outcome across a change of owner |
+//! | `call` | calls to the owner, page fetches among them |
+
+pub(crate) mod call;
+pub(crate) mod commit;
+mod join;
+mod link;
+mod wait;
+
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::thread::JoinHandle;
+use std::time::Duration;
+
+use aurora_engine::{
+    Attempt, Engine, EngineConfig, EngineError, LockChannel, LockRequest, RemoteLocks, Stop,
+};
+use aurora_page::Lsn;
+use aurora_proto::Volume;
+use aurora_redo::History;
+use parking_lot::{Mutex, RwLock};
+
+use crate::cluster::Cluster;
+use crate::error::Error;
+use crate::instance::lock_wait::{LOCK_TIMEOUT_DEFAULT, LockWaiters};
+use crate::instance::set::{CLASS_DEFAULT, TIER_DEFAULT};
+use crate::instance::volume::{FollowedVolume, InstanceVolume};
+use crate::instance::{Instance, InstanceSpec};
+use crate::io::members_file::MembersFile;
+use crate::options::{MemberRole, OpenOptions, SharedOptions};
+use crate::shared::member::call::{Channel, Hints};
+use crate::shared::member::commit::Commits;
+use crate::shared::member::join::{Joined, Seeker};
+use crate::shared::message::ToOwner;
+use crate::shared::owner::Owner;
+use crate::shared::owner::call::Service;
+use crate::shared::settings::Settings;
+use crate::shared::socket::Outbox;
+use crate::sync::Condvar;
+use crate::volume::completions::CompletionQueue;
+
+/// A cluster that another process may own. Dropping it closes it.
+pub struct Member {
+    core: Arc<Core>,
+    thread: Mutex<Option<JoinHandle<()>>>,
+}
+
+/// Locks, in the order in which they may be taken: `commits`, the engine's, then one of the others.
+struct Core {
+    /// It never changes, so a fork can read it.
+    seeker: Seeker,
+    number: u32,
+    instance: Arc<Instance>,
+    volume: Arc<FollowedVolume>,
+    sender: Arc<Sender>,
+    link: Mutex<Link>,
+    /// Notified when `link` or the durable LSN changes.
+    changed: Condvar,
+    /// `None` where the owner has the cluster for itself.
+    members: RwLock<Option<MembersFile>>,
+    /// How far the feed was followed; see [`MembersFile::position`].
+    position: AtomicU64,
+    /// The member has not seen the schema changes up to here, so it must not read before they are durable.
+    feed_start: AtomicU64,
+    /// Every LSN from here on is in the present History.
+    open_from: AtomicU64,
+    commits: Mutex<Commits>,
+    completions: Arc<CompletionQueue>,
+    lock_waiters: Arc<LockWaiters>,
+    channels: Mutex<Vec<Channel>>,
+    hints: Arc<Hints>,
+    /// Set while this process is the owner.
+    owner: Mutex<Option<Arc<Owner>>>,
+    closed: AtomicBool,
+}
+
+/// The state of the link to the owner.
+struct Link {
+    /// Counts the links that the member has had.
+    generation: u64,
+    is_up: bool,
+    owner_name: String,
+    owner_pid: u32,
+    /// Why waits for the owner fail now.
+    fault: Option<String>,
+    history: History,
+    settings: Settings,
+    /// The last ticket that was sent, and the last that was answered.
+    tickets: (u64, u64),
+    /// Why LSNs do not become durable, and the ticket whose answer said so.
+    not_durable: Option<(u64, Vec<u8>)>,
+    /// The LSNs that event loops wait for, with the ids of their completions.
+    awaited: Vec<(Lsn, u64)>,
+}
+
+/// Sends on the link. It drops messages while there is none.
+#[derive(Default)]
+struct Sender(RwLock<Option<Arc<Outbox>>>);
+
+impl Sender {
+    fn send(&self, message: &ToOwner) {
+        if let Some(outbox) = &*self.0.read() {
+            outbox.put(message);
+            outbox.flush();
+        }
+    }
+}
+
+impl LockChannel for Sender {
+    fn send(&self, request: LockRequest) {
+        Sender::send(self, &ToOwner::Lock(request));
+    }
+}
+
+impl Member {
+    /// Joins the cluster that `options` name. If it has no owner, this process opens or creates it, unless it only
+    /// reads. `service` runs the calls of members while this process is the owner.
+    ///
+    /// # Errors
+    /// As [`Cluster::open`]; [`Error::AlreadyOpen`] if no owner admits the member within `timeout`.
+    pub fn open(
+        options: OpenOptions,
+        service: Service,
+        timeout: Duration,
+        interrupt: &dyn Fn() -> bool,
+    ) -> Result<Member, Error> {
+        options.check()?;
+        let seeker = Seeker::new(options, service)?;
+        let settings = Settings::of(&seeker.options);
+        let (joined, owner) = seeker.join_first(Some(settings), timeout, interrupt)?;
+        Member::start(seeker, joined, owner, 0)
+    }
+
+    /// Joins the same cluster in the child of a fork, as an anonymous process. It takes none of this member's locks.
+    ///
+    /// # Errors
+    /// As [`Member::open`].
+    pub fn reopen_in_fork(&self, timeout: Duration) -> Result<Member, Error> {
+        let parent = &self.core.seeker;
+        let role = match parent.member().role {
+            MemberRole::Writer | MemberRole::Worker => MemberRole::Worker,
+            MemberRole::Replica | MemberRole::Reader => MemberRole::Reader,
+        };
+        let mut options = parent.options.clone();
+        options.shared = Some(SharedOptions {
+            role,
+            name: None,
+            tier: None,
+            ..parent.member()
+        });
+        let seeker = Seeker::new(options, parent.service)?;
+        let (joined, owner) = seeker.join_first(None, timeout, &|| false)?;
+        Member::start(seeker, joined, owner, self.core.instance.branch() + 1)
+    }
+
+    fn start(
+        mut seeker: Seeker,
+        joined: Joined,
+        owner: Option<Owner>,
+        branch: u64,
+    ) -> Result<Member, Error> {
+        let (welcome, dir) = (&joined.welcome, seeker.dir.clone());
+        let io = |source| Error::io(&dir, source);
+        seeker.settle(&welcome.name);
+        let (sender, at) = (Arc::<Sender>::default(), welcome.start.at);
+        let volume = Arc::new(FollowedVolume {
+            origin: welcome.origin,
+            geometry: welcome.geometry,
+            durable: AtomicU64::new(welcome.start.durable.0),
+            numbered: AtomicU64::new(at.0),
+        });
+        let config = EngineConfig {
+            cache_bytes: seeker.options.cache_bytes,
+            conflict_bytes: seeker.options.conflict_bytes,
+            ..EngineConfig::default()
+        };
+        let followed = Arc::new(InstanceVolume::Followed(volume.clone()));
+        let engine = Engine::follower(
+            followed,
+            config,
+            RemoteLocks::new(welcome.number, sender.clone()),
+            branch,
+        )?;
+        let completions = Arc::new(CompletionQueue::new().map_err(io)?);
+        let lock_waiters = Arc::new(LockWaiters::new(completions.clone()));
+        let hints = Arc::<Hints>::default();
+        engine.set_lock_waker(lock_waiters.clone());
+        engine.set_prefetch(hints.clone());
+        let spec = InstanceSpec {
+            name: welcome.name.clone(),
+            tier: seeker.member().tier.unwrap_or(TIER_DEFAULT),
+            class: CLASS_DEFAULT.to_owned(),
+        };
+        let core = Arc::new(Core {
+            number: welcome.number,
+            instance: Arc::new(Instance::new(0, spec, engine, at)),
+            volume,
+            sender,
+            link: Mutex::new(Link {
+                generation: 0,
+                is_up: false,
+                owner_name: String::new(),
+                owner_pid: 0,
+                fault: None,
+                history: welcome.start.history.clone(),
+                settings: welcome.settings.clone(),
+                tickets: (0, 0),
+                not_durable: None,
+                awaited: Vec::new(),
+            }),
+            changed: Condvar::new(),
+            members: RwLock::default(),
+            position: AtomicU64::new(0),
+            feed_start: AtomicU64::new(0),
+            open_from: AtomicU64::new(0),
+            commits: Mutex::default(),
+            completions,
+            lock_waiters,
+            channels: Mutex::default(),
+            hints,
+            owner: Mutex::new(owner.map(Arc::new)),
+            closed: AtomicBool::new(false),
+            seeker,
+        });
+        core.link_up(&joined, None)?;
+        let follower = core.clone();
+        let thread = std::thread::Builder::new().name("aurora-member".into());
+        let thread = thread.spawn(move || follower.run(joined)).map_err(io)?;
+        let member = Member {
+            core,
+            thread: Mutex::new(Some(thread)),
+        };
+        // A replica that starts after a commit shows it.
+        member.sync(&|| false)?;
+        Ok(member)
+    }
+
+    /// Leaves the cluster. If this process is the owner, it hands over.
+    ///
+    /// # Errors
+    /// As [`Cluster::close_unless`].
+    pub fn close_unless(&self, interrupt: &dyn Fn() -> bool) -> Result<(), Error> {
+        let core = &self.core;
+        let Some(thread) = self.thread.lock().take() else {
+            return Ok(());
+        };
+        core.finish_commits();
+        core.closed.store(true, Ordering::Release);
+        core.link_down();
+        thread.thread().unpark();
+        // A thread that panicked has been reported on standard error.
+        let _ = thread.join();
+        core.fail_waits(&|| Error::Closed);
+        core.lock_waiters.close();
+        let owner = core.owner.lock().take();
+        let closed = owner.map_or(Ok(()), |owner| owner.close_unless(interrupt));
+        *core.members.write() = None;
+        closed
+    }
+
+    /// The member's engine.
+    #[inline]
+    pub fn engine(&self) -> Arc<Instance> {
+        self.core.instance.clone()
+    }
+
+    /// The owner's cluster, if the owner is this process.
+    pub fn own_cluster(&self) -> Option<Cluster> {
+        let owner = self.core.owner.lock();
+        owner.as_ref().map(|owner| owner.cluster().clone())
+    }
+
+    /// The cluster's directory.
+    pub fn dir(&self) -> PathBuf {
+        self.core.seeker.dir.clone()
+    }
+
+    /// The newest LSN that the member knows to be durable.
+    pub fn vdl(&self) -> Lsn {
+        self.core.instance.volume().vdl()
+    }
+
+    /// See [`Cluster::completions`].
+    pub fn completions(&self) -> &CompletionQueue {
+        &self.core.completions
+    }
+
+    /// Fails with [`Error::Closed`] after a close.
+    #[inline]
+    pub fn check_open(&self) -> Result<(), Error> {
+        self.core.check_open()
+    }
+
+    /// Refuses a write in a reader or a replica.
+    pub fn check_writable(&self) -> Result<(), Error> {
+        self.check_open()?;
+        if self.core.instance.is_writer() && self.core.number != 0 {
+            return Ok(());
+        }
+        Err(match self.core.number {
+            0 => Error::ReadOnly {
+                reason: "it was opened with read_only=True".into(),
+            },
+            _ => {
+                let writer = self.core.link.lock().owner_name.clone();
+                EngineError::ReadOnlyInstance { writer }.into()
+            }
+        })
+    }
+
+    /// See [`Cluster::settle`].
+    ///
+    /// # Errors
+    /// The step's own failure, or the owner's.
+    pub fn settle(&self, stop: Stop, interrupt: &dyn Fn() -> bool) -> Result<(), Error> {
+        self.check_open()?;
+        match stop {
+            Stop::NeedPage { page, at } => self.core.fetch(page, at, interrupt),
+            Stop::NeedNumbers { table, least } => {
+                self.check_writable()?;
+                self.core.reserve(table, least, interrupt)
+            }
+            Stop::WaitLsn(lsn) => self.wait_durable(lsn, interrupt),
+            Stop::WaitLock(wait) => self.wait_lock(&wait, Some(LOCK_TIMEOUT_DEFAULT), interrupt),
+            Stop::NeedSegment => Err(Error::corrupt("a member's engine acted as the owner")),
+            Stop::Failed(error) => {
+                self.wait_durable(error.rests_on(), interrupt)?;
+                Err(error.into())
+            }
+        }
+    }
+
+    /// Runs a step to its end.
+    ///
+    /// # Errors
+    /// As [`Member::settle`].
+    pub fn run<T>(
+        &self,
+        interrupt: &dyn Fn() -> bool,
+        mut step: impl FnMut(&Engine<InstanceVolume>) -> Attempt<T>,
+    ) -> Result<T, Error> {
+        self.check_open()?;
+        loop {
+            match step(&self.core.instance) {
+                Ok(done) => return Ok(done),
+                Err(stop) => self.settle(stop, interrupt)?,
+            }
+            if interrupt() {
+                return Err(Error::Interrupted);
+            }
+        }
+    }
+}
+
+impl Drop for Member {
+    fn drop(&mut self) {
+        // Nobody is left to hear of an error, and the next owner recovers.
+        let _ = self.close_unless(&|| false);
+    }
+}
+
+impl Core {
+    #[inline]
+    fn check_open(&self) -> Result<(), Error> {
+        match self.closed.load(Ordering::Acquire) {
+            true => Err(Error::Closed),
+            false => Ok(()),
+        }
+    }
+}
+
+impl Link {
+    /// The error of a wait for an owner that is unavailable.
+    fn unavailable(&self) -> Option<EngineError> {
+        let fault = self.fault.clone()?;
+        let owner = format!("process {}", self.owner_pid);
+        Some(EngineError::OwnerUnavailable { owner, fault })
+    }
+}

@@ -1,0 +1,273 @@
+//! A member's waits: for the feed, for durability and for row locks.
+
+use std::sync::atomic::Ordering;
+use std::time::{Duration, Instant};
+
+use aurora_engine::LockWait;
+use aurora_page::Lsn;
+
+use crate::error::Error;
+use crate::instance::lock_wait::Waiter;
+use crate::shared::member::{Core, Link, Member};
+use crate::shared::message::{Bytes, ToOwner};
+use crate::shared::socket::{POLL, decode};
+use crate::util::waiters::Parker;
+
+impl Member {
+    /// Whether a transaction that begins now sees every commit that was acknowledged in any process [18]. A replica
+    /// need not, so it always answers true.
+    #[inline]
+    pub fn is_current(&self) -> bool {
+        let core = &self.core;
+        let members = core.members.read();
+        let published = members.as_ref().map(|members| members.position());
+        published == Some(core.position.load(Ordering::Acquire)) || !core.instance.is_writer()
+    }
+
+    /// Waits until the member has everything that is durable at the owner now.
+    ///
+    /// # Errors
+    /// `OwnerUnavailable`, [`Error::Closed`], [`Error::Interrupted`].
+    pub fn sync(&self, interrupt: &dyn Fn() -> bool) -> Result<(), Error> {
+        self.core.wait_synced(Lsn::NONE, interrupt, |link, ticket| {
+            (link.tickets.1 >= ticket).then_some(Ok(()))
+        })
+    }
+
+    /// See [`crate::Cluster::is_there`].
+    #[inline]
+    pub fn is_there(&self, lsn: Lsn) -> bool {
+        let core = &self.core;
+        let is_recent = || lsn.is_none() || lsn.0 >= core.open_from.load(Ordering::Acquire);
+        lsn <= core.vdl() && (is_recent() || core.link.lock().has(lsn))
+    }
+
+    /// Waits until an LSN that the member has applied is durable.
+    ///
+    /// # Errors
+    /// [`Error::WriterCrashed`] if it was lost; the volume's failure; as [`Member::sync`].
+    pub fn wait_durable(&self, lsn: Lsn, interrupt: &dyn Fn() -> bool) -> Result<(), Error> {
+        if self.is_there(lsn) {
+            return Ok(());
+        }
+        self.core.wait_synced(lsn, interrupt, |link, ticket| {
+            let failed = link
+                .not_durable
+                .as_ref()
+                .filter(|(answered, _)| *answered >= ticket);
+            let failed = || failed.map(|(_, error)| Err(error_of(error)));
+            link.outcome(lsn, self.core.vdl()).or_else(failed)
+        })
+    }
+
+    /// See [`crate::Cluster::notify_durable`].
+    pub fn notify_durable(&self, lsn: Lsn, id: u64) {
+        let core = &self.core;
+        let mut link = core.link.lock();
+        let failed = || core.check_owner(&link).err().map(Err);
+        match link.outcome(lsn, core.vdl()).or_else(failed) {
+            Some(outcome) => core.completions.push(vec![(id, outcome)]),
+            None => {
+                link.awaited.push((lsn, id));
+                core.send_sync(&mut link, lsn);
+            }
+        }
+    }
+
+    /// Waits until the link to another owner than that of `generation` is up, and returns that owner's name.
+    pub(super) fn wait_successor(
+        &self,
+        generation: u64,
+        interrupt: &dyn Fn() -> bool,
+    ) -> Result<String, Error> {
+        self.core.wait_link(interrupt, |link| {
+            (link.is_up && link.generation > generation).then(|| Ok(link.owner_name.clone()))
+        })
+    }
+
+    /// Waits for the owner's reply to a lock request. The repeated step finds a timeout, as it finds a grant.
+    ///
+    /// # Errors
+    /// [`Error::Closed`], [`Error::Interrupted`].
+    pub fn wait_lock(
+        &self,
+        wait: &LockWait,
+        limit: Option<Duration>,
+        interrupt: &dyn Fn() -> bool,
+    ) -> Result<(), Error> {
+        let (core, begun, parker) = (&self.core, Instant::now(), Parker::current());
+        loop {
+            core.lock_waiters
+                .register(wait.txn, Waiter::Thread(parker.clone()));
+            let left = limit.map(|limit| limit.saturating_sub(begun.elapsed()));
+            if left == Some(Duration::ZERO) {
+                self.leave_lock(wait, begun.elapsed());
+            }
+            let pause = left
+                .filter(|left| !left.is_zero())
+                .unwrap_or(POLL)
+                .min(POLL);
+            let woken = !core.instance.is_lock_awaited(wait) || parker.park(pause);
+            core.lock_waiters.unregister(wait.txn);
+            if !core.instance.is_lock_awaited(wait) {
+                return Ok(());
+            }
+            let goes_on = match !woken && interrupt() {
+                true => Err(Error::Interrupted),
+                false => core.check_open(),
+            };
+            goes_on.inspect_err(|_| self.forget_lock(wait))?;
+        }
+    }
+
+    /// See [`crate::Cluster::notify_lock`].
+    pub fn notify_lock(&self, wait: &LockWait, id: u64) {
+        let core = &self.core;
+        core.lock_waiters.register(wait.txn, Waiter::Event(id));
+        let outcome = core.check_open();
+        let is_over = outcome.is_err() || !core.instance.is_lock_awaited(wait);
+        if is_over && core.lock_waiters.unregister(wait.txn) {
+            core.completions.push(vec![(id, outcome)]);
+        }
+    }
+
+    /// Asks the owner to end a wait that has lasted for `waited`. The wait ends with the owner's reply.
+    pub fn leave_lock(&self, wait: &LockWait, waited: Duration) {
+        if let Some(remote) = self.core.instance.remote_locks() {
+            remote.time_out(wait, u64::try_from(waited.as_millis()).unwrap_or(u64::MAX));
+        }
+    }
+
+    /// See [`crate::Cluster::forget_lock`].
+    pub fn forget_lock(&self, wait: &LockWait) {
+        if let Some(remote) = self.core.instance.remote_locks() {
+            remote.forget(wait);
+        }
+        self.core.lock_waiters.unregister(wait.txn);
+    }
+}
+
+impl Link {
+    fn has(&self, lsn: Lsn) -> bool {
+        lsn.is_none() || self.history.origin_of(lsn).is_some()
+    }
+
+    /// Whether an LSN is durable or lost; `None` while that is open.
+    fn outcome(&self, lsn: Lsn, vdl: Lsn) -> Option<Result<(), Error>> {
+        match self.has(lsn) {
+            true => (lsn <= vdl).then_some(Ok(())),
+            false => Some(Err(Error::WriterCrashed)),
+        }
+    }
+}
+
+/// An error is kept encoded, because it cannot be cloned for each waiter.
+fn error_of(encoded: &[u8]) -> Error {
+    decode(encoded).unwrap_or_else(Error::corrupt)
+}
+
+impl Core {
+    pub(super) fn check_owner(&self, link: &Link) -> Result<(), Error> {
+        self.check_open()?;
+        link.unavailable().map_or(Ok(()), |error| Err(error.into()))
+    }
+
+    /// Waits until `look` has an outcome, or the owner is unavailable.
+    pub(super) fn wait_link<T>(
+        &self,
+        interrupt: &dyn Fn() -> bool,
+        mut look: impl FnMut(&mut Link) -> Option<Result<T, Error>>,
+    ) -> Result<T, Error> {
+        loop {
+            let mut link = self.link.lock();
+            let until = Instant::now() + POLL;
+            loop {
+                if let Some(outcome) = look(&mut link) {
+                    return outcome;
+                }
+                self.check_owner(&link)?;
+                let Some(left) = until.checked_duration_since(Instant::now()) else {
+                    break;
+                };
+                self.changed.wait_for(&mut link, left);
+            }
+            // A signal handler may use the cluster.
+            drop(link);
+            if interrupt() {
+                return Err(Error::Interrupted);
+            }
+        }
+    }
+
+    /// The same after asking each owner for the feed. `look` also gets the ticket of that request.
+    fn wait_synced(
+        &self,
+        durable: Lsn,
+        interrupt: &dyn Fn() -> bool,
+        look: impl Fn(&Link, u64) -> Option<Result<(), Error>>,
+    ) -> Result<(), Error> {
+        let (mut generation, mut ticket) = (0, u64::MAX);
+        self.wait_link(interrupt, |link| {
+            if link.is_up && link.generation != generation {
+                (generation, ticket) = (link.generation, self.send_sync(link, durable));
+            }
+            look(link, ticket)
+        })
+    }
+
+    fn send_sync(&self, link: &mut Link, durable: Lsn) -> u64 {
+        link.tickets.0 += 1;
+        let ticket = link.tickets.0;
+        let durable = durable.max(Lsn(self.feed_start.load(Ordering::Acquire)));
+        self.sender.send(&ToOwner::Sync { ticket, durable });
+        ticket
+    }
+
+    /// Asks a new owner for the LSNs that event loops wait for.
+    pub(super) fn ask_for_awaited(&self, link: &mut Link) {
+        if let Some(lsn) = link.awaited.iter().map(|(lsn, _)| *lsn).max() {
+            self.send_sync(link, lsn);
+        }
+    }
+
+    /// The durable LSN has moved, or a request for the feed was answered.
+    pub(super) fn note_durable(&self, ticket: u64) {
+        let mut link = self.link.lock();
+        link.tickets.1 = link.tickets.1.max(ticket);
+        let mut done = Vec::new();
+        for (lsn, id) in std::mem::take(&mut link.awaited) {
+            match link.outcome(lsn, self.vdl()) {
+                Some(outcome) => done.push((id, outcome)),
+                None => link.awaited.push((lsn, id)),
+            }
+        }
+        drop(link);
+        self.completions.push(done);
+        self.changed.notify_all();
+    }
+
+    pub(super) fn note_not_durable(&self, error: &Error) {
+        let encoded = Bytes::of(error).map_or(Vec::new(), |bytes| bytes.0);
+        let mut link = self.link.lock();
+        link.not_durable = Some((link.tickets.1, encoded.clone()));
+        drop(link);
+        self.fail_awaited(&|| error_of(&encoded));
+    }
+
+    fn fail_awaited(&self, error: &dyn Fn() -> Error) {
+        let awaited = std::mem::take(&mut self.link.lock().awaited);
+        self.completions.push(
+            awaited
+                .into_iter()
+                .map(|(_, id)| (id, Err(error())))
+                .collect(),
+        );
+        self.changed.notify_all();
+    }
+
+    /// Fails the commits in flight and the waits for durability.
+    pub(super) fn fail_waits(&self, error: &dyn Fn() -> Error) {
+        self.fail_commits(error);
+        self.fail_awaited(error);
+    }
+}

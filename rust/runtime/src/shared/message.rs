@@ -1,0 +1,241 @@
+//! The messages between an owner and its members.
+
+use aurora_engine::{
+    Commit, CommitId, HeldLocks, LockReply, LockRequest, OldestPoints, Update, WriteSet,
+};
+use aurora_page::{Geometry, Lsn, ObjectId, PageId, VolumeId, wire};
+use aurora_redo::History;
+use serde::{Deserialize, Serialize};
+
+use crate::cluster::status::CacheStatus;
+use crate::error::Error;
+use crate::options::SharedOptions;
+use crate::shared::settings::Settings;
+
+/// The first message of a connection.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) enum Opening {
+    /// The member's link. The owner answers with a `Result` of [`Welcome`].
+    Join(Box<Hello>),
+    /// A connection for [`Call`]s to this volume, one at a time.
+    Calls(VolumeId),
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct Hello {
+    /// Random, and the same for all links of one member.
+    pub session: u64,
+    pub member: SharedOptions,
+    /// The cluster-wide options that the caller of `open` gave.
+    pub settings: Option<Settings>,
+    /// Set if the member has had a link before.
+    pub returning: Option<Returning>,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct Returning {
+    pub origin: VolumeId,
+    pub number: u32,
+    /// The last LSN that it has applied.
+    pub applied: Lsn,
+    pub held: HeldLocks,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct Welcome {
+    /// False if the owner has the cluster for itself, and serves only readers.
+    pub is_shared: bool,
+    pub owner: String,
+    pub settings: Settings,
+    /// The member's number and name.
+    pub number: u32,
+    pub name: String,
+    pub origin: VolumeId,
+    pub geometry: Geometry,
+    pub start: FeedStart,
+    /// The feed continues where the member's last one ended, and the member has kept its locks.
+    pub is_resumed: bool,
+}
+
+/// The state after which a member's feed begins.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(super) struct FeedStart {
+    pub at: Lsn,
+    pub durable: Lsn,
+    pub history: History,
+    /// Names the owner's branch. It starts at a random number, and each branch adds one.
+    pub branch: u64,
+}
+
+/// What a member sends on its link.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) enum ToOwner {
+    Lock(LockRequest),
+    Commit {
+        id: CommitId,
+        /// See [`FeedStart::branch`].
+        branch: u64,
+        token: Option<String>,
+        set: WriteSet,
+    },
+    /// Asks whether a commit that was sent on an earlier link has happened.
+    Resolve(CommitId),
+    /// Asks for the feed so far, once `durable` is.
+    Sync {
+        ticket: u64,
+        durable: Lsn,
+    },
+    /// Renews the lease.
+    Report(Report),
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(super) struct Report {
+    pub points: OldestPoints,
+    pub readable: Lsn,
+    pub cache: CacheStatus,
+    /// The median and the 99th percentile of a replica's delay.
+    pub shown_us: (u32, u32),
+    pub rejoins: u64,
+    pub connections: usize,
+}
+
+/// What an owner sends on a link.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) enum ToMember {
+    Feed(Update),
+    /// Also the owner's heartbeat.
+    Durable {
+        lsn: Lsn,
+        /// See `MembersFile::position`.
+        position: u64,
+        /// The newest [`ToOwner::Sync`] that this answers.
+        ticket: u64,
+    },
+    /// Why the LSN of a [`ToOwner::Sync`] does not become durable.
+    NotDurable(Error),
+    Lock(LockReply),
+    /// `None` answers a [`ToOwner::Resolve`] of a commit that has not happened.
+    Committed {
+        slot: u32,
+        outcome: Result<Option<Commit>, Error>,
+    },
+    /// How many kinds of member take over before this one does.
+    Rank(u32),
+    /// To the member in the owner's process: hand over to this session.
+    StepDown(u64),
+}
+
+/// A request on a connection for calls.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) enum Call {
+    /// The first page, and those of the others that can be read.
+    Pages {
+        pages: Vec<PageId>,
+        at: Lsn,
+    },
+    Numbers {
+        table: ObjectId,
+        least: i64,
+    },
+    /// A request to the `Service`. Further messages for it may follow.
+    Service(Bytes),
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) enum Reply {
+    /// Sent before a [`Call::Service`] runs. Without it, the call can safely go to the next owner.
+    Accepted,
+    Progress(u64, u64),
+    /// The encoded result.
+    Done(Result<Bytes, Error>),
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct Bytes(#[serde(with = "wire::bytes")] pub Vec<u8>);
+
+impl Bytes {
+    pub fn of(value: &impl Serialize) -> Result<Bytes, Error> {
+        postcard::to_stdvec(value)
+            .map(Bytes)
+            .map_err(Error::corrupt)
+    }
+}
+
+/// The error in a form that can be encoded. Those of damaged pages cannot, and keep only their text.
+pub(super) fn sendable(error: Error) -> Error {
+    match postcard::to_stdvec(&error) {
+        Ok(_) => error,
+        Err(_) => Error::corrupt(error),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use aurora_engine::Subscriber;
+    use parking_lot::Mutex;
+    use serde::de::DeserializeOwned;
+
+    use super::*;
+    use crate::cluster::Cluster;
+    use crate::options::OpenOptions;
+    use crate::shared::socket::decode;
+    use crate::testing::make_table;
+    use crate::util::rng::Rng;
+
+    #[derive(Default)]
+    struct Recorder(Mutex<Vec<Update>>);
+
+    impl Subscriber for Recorder {
+        fn start(&self, _: Lsn, _: u64) {}
+
+        fn publish(&self, update: Update) {
+            self.0.lock().push(update);
+        }
+    }
+
+    /// Decodes the message, each of its prefixes, and copies with random bytes changed.
+    fn damage<T: Serialize + DeserializeOwned>(message: &T, rng: &Rng) {
+        let bytes = Bytes::of(message).unwrap().0;
+        assert_eq!(Bytes::of(&decode::<T>(&bytes).unwrap()).unwrap().0, bytes);
+        assert!((0..bytes.len()).all(|end| decode::<T>(&bytes[..end]).is_err()));
+        for _ in 0..5_000 {
+            let mut damaged = bytes.clone();
+            for _ in 0..=rng.below(4) {
+                damaged[rng.below(bytes.len() as u64) as usize] = rng.next() as u8;
+            }
+            // Each decoder gets it, because a changed tag leads into any other message.
+            let _ = decode::<Opening>(&damaged);
+            let _ = decode::<ToOwner>(&damaged);
+            let _ = decode::<ToMember>(&damaged);
+            let _ = decode::<Call>(&damaged);
+            let _ = decode::<Reply>(&damaged);
+        }
+    }
+
+    #[test]
+    fn damaged_messages_never_panic_a_decoder() {
+        let (cluster, rng) = (
+            Cluster::open(OpenOptions::memory()).unwrap(),
+            Rng::default(),
+        );
+        let recorder = Arc::new(Recorder::default());
+        cluster.engine().subscribe(Some(recorder.clone()));
+        make_table(&cluster, "t");
+        let update = recorder.0.lock().pop().unwrap();
+        damage(&ToMember::Feed(update), &rng);
+        let hello = Hello {
+            session: 7,
+            member: SharedOptions::default(),
+            settings: Some(Settings::of(&OpenOptions::memory())),
+            returning: None,
+        };
+        damage(&Opening::Join(Box::new(hello)), &rng);
+        let (pages, at) = (vec![PageId(1), PageId(2)], Lsn(3));
+        damage(&Call::Pages { pages, at }, &rng);
+        let refusal = Error::invalid("option", "this", "that");
+        damage(&Reply::Done(Err(Error::unknown_commit(refusal))), &rng);
+    }
+}

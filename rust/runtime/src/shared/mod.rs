@@ -1,0 +1,25 @@
+//! Several processes on one cluster.
+//!
+//! ```text
+//!   process A                          process B
+//!   Member ──┐                         Member: its own engine and buffer pool
+//!            │ owner.sock                 │  one link:  the feed <──, locks and commits ──>
+//!   Owner <──┴────────────────────────────┘  calls:     pages, DDL, loads, status
+//!     └─ Cluster: storage nodes and sequencer
+//! ```
+//! Every handle is a [`member::Member`], also in the process that holds the directory lock. That process runs an
+//! [`owner::Owner`] besides. So a change of owner never changes what a handle is: its link reconnects.
+//!
+//! | module | job |
+//! |---|---|
+//! | `socket` | the Unix socket, frames, and queues that never block a sender |
+//! | `settings` | options of the whole cluster: conflicts, and inheritance by the next owner |
+//! | `message` | the protocol |
+//! | `owner` | serves members: the feed, locks, commits, calls, and the hand-over |
+//! | `member` | follows the owner, forwards commits, and takes over |
+
+pub(crate) mod member;
+mod message;
+pub(crate) mod owner;
+mod settings;
+mod socket;

@@ -1,0 +1,247 @@
+//! Serves calls: pages, auto-increment ranges, and the requests of the layer above.
+
+use std::cell::{Cell, RefCell};
+use std::io;
+use std::net::Shutdown;
+use std::sync::atomic::Ordering;
+use std::time::Instant;
+
+use aurora_engine::{EngineError, NumberRange};
+use aurora_page::{Lsn, ObjectId, PageId};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+
+use crate::cluster::Cluster;
+use crate::cluster::status::InstanceStatus;
+use crate::error::Error;
+use crate::shared::message::{Bytes, Call, Reply, ToMember, sendable};
+use crate::shared::owner::{Server, Stage};
+use crate::shared::socket::{Inbox, POLL, Socket, decode, frame_of, malformed};
+use crate::util::clock::wall_us;
+
+/// The most pages of one call.
+pub(in crate::shared) const PAGES_MAX: usize = 32;
+
+/// Runs an encoded request of a member in the owner's process, and returns the encoded reply.
+pub type Service = fn(&Served<'_>, &[u8]) -> Result<Vec<u8>, Error>;
+
+/// A member's call that a [`Service`] is running.
+pub struct Served<'a> {
+    server: &'a Server,
+    socket: &'a Socket,
+    inbox: RefCell<Inbox>,
+    looked: Cell<Instant>,
+    is_hung_up: Cell<bool>,
+    has_received: Cell<bool>,
+}
+
+impl Served<'_> {
+    /// The owner's cluster.
+    pub fn cluster(&self) -> &Cluster {
+        &self.server.cluster
+    }
+
+    /// Whether the member has given the call up, or the owner cannot wait for it any longer.
+    pub fn is_interrupted(&self) -> bool {
+        if self.looked.get().elapsed() >= POLL {
+            self.looked.set(Instant::now());
+            self.is_hung_up.set(self.socket.is_hung_up());
+        }
+        self.is_hung_up.get() || self.server.stage() == Stage::Stopped
+    }
+
+    /// Tells the member how far the call has come. Returns true if it is interrupted.
+    pub fn report(&self, done: u64, total: u64) -> bool {
+        self.server
+            .send(self.socket, &Reply::Progress(done, total))
+            .is_err()
+            || self.is_interrupted()
+    }
+
+    /// The next message that the member sends within the call.
+    ///
+    /// # Errors
+    /// [`Error::Interrupted`] if there is none.
+    pub fn receive<T: DeserializeOwned>(&self) -> Result<T, Error> {
+        self.has_received.set(true);
+        let received = self
+            .inbox
+            .borrow_mut()
+            .receive(self.socket, &|| self.server.stage() == Stage::Stopped);
+        received.or(Err(Error::Interrupted))
+    }
+
+    /// Decodes a request.
+    ///
+    /// # Errors
+    /// [`Error::Corrupt`].
+    pub fn decode<T: DeserializeOwned>(&self, bytes: &[u8]) -> Result<T, Error> {
+        decode(bytes).map_err(Error::corrupt)
+    }
+
+    /// Decodes the start of a request.
+    ///
+    /// # Errors
+    /// [`Error::Corrupt`].
+    pub fn peek<T: DeserializeOwned>(&self, bytes: &[u8]) -> Result<T, Error> {
+        postcard::from_bytes(bytes).map_err(Error::corrupt)
+    }
+
+    /// Encodes a reply.
+    ///
+    /// # Errors
+    /// [`Error::Corrupt`].
+    pub fn encode(&self, reply: &impl Serialize) -> Result<Vec<u8>, Error> {
+        Ok(Bytes::of(reply)?.0)
+    }
+
+    /// The status of each process of a shared cluster, the owner first. `None` if the cluster is not shared.
+    pub fn members(&self) -> Option<Vec<InstanceStatus>> {
+        self.server
+            .hub
+            .members
+            .as_ref()
+            .map(|_| self.server.members())
+    }
+
+    /// Starts a hand-over to the member of this name, or to the first in the order of promotion.
+    ///
+    /// # Errors
+    /// [`Error::UnknownInstance`]; [`Error::InvalidOption`] if no other process can take over.
+    pub fn hand_over(&self, to: Option<&str>) -> Result<(), Error> {
+        let (candidates, peers) = (self.server.candidates(), self.server.hub.peers());
+        let own = peers
+            .iter()
+            .find(|peer| peer.session == self.server.own_session);
+        let successor = candidates
+            .iter()
+            .find(|peer| to.is_none_or(|to| peer.name == to));
+        match (own, successor, to) {
+            (Some(own), Some(successor), _) => {
+                own.send(&ToMember::StepDown(successor.session));
+                Ok(())
+            }
+            (_, None, Some(to)) if peers.iter().all(|peer| peer.name != to) => {
+                Err(Error::UnknownInstance {
+                    instance: to.to_owned(),
+                    there: peers.iter().map(|peer| peer.name.clone()).collect(),
+                })
+            }
+            _ => Err(Error::invalid(
+                "to",
+                "a writer, replica or worker other than the owner",
+                to.unwrap_or("none that is attached"),
+            )),
+        }
+    }
+}
+
+impl Server {
+    /// Returns when the connection ends.
+    pub(super) fn serve_calls(&self, socket: &Socket, inbox: &mut Inbox) -> io::Result<()> {
+        loop {
+            let done = match inbox.receive(socket, &|| self.stage() == Stage::Stopped)? {
+                Call::Pages { pages, .. } if pages.len() > PAGES_MAX => {
+                    return Err(malformed("too many pages"));
+                }
+                Call::Pages { pages, at } => {
+                    self.pages(&pages, at).and_then(|pages| Bytes::of(&pages))
+                }
+                Call::Numbers { table, least } => self
+                    .numbers(table, least)
+                    .and_then(|range| Bytes::of(&range)),
+                Call::Service(request) => self.run_service(socket, inbox, &request.0)?,
+            };
+            if matches!(done, Err(Error::Interrupted)) {
+                return Ok(());
+            }
+            self.send(socket, &Reply::Done(done.map_err(sendable)))?;
+        }
+    }
+
+    /// A member that takes nothing for a lease is dropped.
+    fn send(&self, socket: &Socket, reply: &Reply) -> io::Result<()> {
+        let waits = Cell::new(0);
+        socket.send_all(&frame_of(reply)?, &|| {
+            waits.set(waits.get() + 1);
+            POLL * waits.get() > self.settings.lease() || self.stage() == Stage::Stopped
+        })
+    }
+
+    fn pages(&self, pages: &[PageId], at: Lsn) -> Result<Vec<Bytes>, Error> {
+        let volume = &self.cluster.parts().volume;
+        let is_known = at.is_none() || volume.history().origin_of(at).is_some();
+        if !is_known || at > aurora_proto::Volume::numbered(&**volume) {
+            return Err(EngineError::Branched { at }.into());
+        }
+        let geometry = aurora_proto::Volume::geometry(&**volume);
+        let segments = aurora_proto::Volume::segments(&**volume);
+        let mut found = Vec::new();
+        for page in pages {
+            let read = match geometry.segment_of(*page) < segments {
+                true => self
+                    .cluster
+                    .run(&|| self.is_overdue(), |engine| engine.page_at(*page, at)),
+                false => Err(Error::corrupt(format!("page {page} is outside the volume"))),
+            };
+            match read {
+                Ok(page) => found.push(Bytes(page.to_disk().into_vec())),
+                Err(error) if found.is_empty() => return Err(error),
+                Err(_) => break,
+            }
+        }
+        Ok(found)
+    }
+
+    fn numbers(&self, table: ObjectId, least: i64) -> Result<NumberRange, Error> {
+        let (cluster, gives_up) = (&self.cluster, || self.is_overdue());
+        cluster.check_writable()?;
+        let range = cluster.run(&gives_up, |engine| {
+            engine.reserve_for_follower(table, least, wall_us())
+        })?;
+        // The member keeps the range under the next owner, which must know of it.
+        cluster.wait_durable(range.reserved(), &gives_up)?;
+        Ok(range)
+    }
+
+    /// `Interrupted` closes the connection. An owner that is handing over does that at once, and the member calls the next one.
+    fn run_service(
+        &self,
+        socket: &Socket,
+        inbox: &mut Inbox,
+        request: &[u8],
+    ) -> io::Result<Result<Bytes, Error>> {
+        struct Running<'s>(&'s Server);
+        impl Drop for Running<'_> {
+            fn drop(&mut self) {
+                self.0.calls.fetch_sub(1, Ordering::SeqCst);
+            }
+        }
+        self.gate.pass();
+        self.calls.fetch_add(1, Ordering::SeqCst);
+        let _running = Running(self);
+        if self.stage() != Stage::Serving {
+            return Ok(Err(Error::Interrupted));
+        }
+        self.send(socket, &Reply::Accepted)?;
+        let served = Served {
+            server: self,
+            socket,
+            inbox: RefCell::new(std::mem::take(inbox)),
+            looked: Cell::new(Instant::now()),
+            is_hung_up: Cell::new(false),
+            has_received: Cell::new(false),
+        };
+        let reply = (self.service)(&served, request);
+        *inbox = served.inbox.take();
+        self.hub
+            .note_durable(&mut self.hub.lock(), self.cluster.vdl());
+        if served.has_received.get() && !matches!(reply, Err(Error::Interrupted)) {
+            // What the member has sent meanwhile is no call, so the connection ends with this reply.
+            socket.shut_down(Shutdown::Read);
+            self.send(socket, &Reply::Done(reply.map(Bytes).map_err(sendable)))?;
+            return Ok(Err(Error::Interrupted));
+        }
+        Ok(reply.map(Bytes))
+    }
+}

@@ -1,0 +1,387 @@
+//! The owner: the process that holds the directory lock, and serves the others. Its threads never need the GIL.
+
+pub(crate) mod call;
+mod gate;
+mod hub;
+mod link;
+mod roster;
+
+use std::io;
+use std::net::Shutdown;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, OnceLock};
+use std::thread::{self, JoinHandle};
+use std::time::{Duration, Instant};
+
+use aurora_proto::Volume;
+use parking_lot::Mutex;
+
+use crate::cluster::Cluster;
+use crate::error::Error;
+use crate::io::members_file::{MembersFile, has_members};
+use crate::options::{MemberRole, OpenOptions};
+use crate::shared::message::{Opening, Welcome, sendable};
+use crate::shared::owner::call::Service;
+use crate::shared::owner::gate::Gate;
+use crate::shared::owner::hub::{GrantSender, Hub};
+use crate::shared::settings::Settings;
+use crate::shared::socket::{Inbox, Listener, Outbox, Socket};
+use crate::startup::create::random_u64;
+use crate::startup::open;
+
+/// Replicas get the feed at every tick, and the others at every [`TICKS_PER_HEARTBEAT`].
+const TICK: Duration = Duration::from_millis(10);
+const TICKS_PER_HEARTBEAT: u32 = 10;
+/// A queue of this size is sent at the next tick.
+const QUEUE_BYTES_DUE: usize = 128 << 10;
+const CONNECTIONS_MAX: usize = 2048;
+/// How long a closing owner waits for calls, and then for commits.
+const DRAIN_MAX: Duration = Duration::from_secs(10);
+/// How long it waits for members to take the end of the feed.
+const LAST_SEND_MAX: Duration = Duration::from_secs(1);
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+enum Stage {
+    Serving,
+    /// Running calls may finish. Links are served, because a call may wait for a member's lock.
+    Draining,
+    Stopped,
+}
+
+/// A cluster that is open in this process, with the server for other processes.
+pub struct Owner {
+    server: Arc<Server>,
+}
+
+struct Server {
+    cluster: Cluster,
+    hub: Arc<Hub>,
+    gate: Gate,
+    service: Service,
+    settings: Settings,
+    /// The session of the member in this process.
+    own_session: u64,
+    listener: Listener,
+    /// Held while a member is admitted or dismissed.
+    admitting: Mutex<()>,
+    /// When this owner started, if the cluster had members then.
+    took_over: Option<Instant>,
+    /// Holds back garbage collection for one lease, until the members have reported their read points [19].
+    grace: Mutex<Option<aurora_engine::Guest>>,
+    draining: OnceLock<()>,
+    stopped: OnceLock<Instant>,
+    calls: AtomicUsize,
+    connections: Mutex<Vec<(Arc<Socket>, JoinHandle<()>)>>,
+    acceptor: Mutex<Option<JoinHandle<()>>>,
+    ticker: Mutex<Option<JoinHandle<()>>>,
+}
+
+impl Owner {
+    /// Lets readers attach to a cluster that this process has for itself. Returns `None` for one that is in memory or
+    /// read-only, or whose directory cannot hold a socket: the cluster works all the same.
+    pub fn exclusive(cluster: &Cluster, service: Service) -> Option<Owner> {
+        let storage = &cluster.parts().storage;
+        if storage.in_memory || storage.read_only.is_some() {
+            return None;
+        }
+        let (hub, listener) = (
+            Arc::new(Hub::new(0, None)),
+            Listener::bind(&storage.dir).ok()?,
+        );
+        Owner::start(cluster.clone(), hub, listener, (service, 0), None, false).ok()
+    }
+
+    /// Opens a cluster for members, or fails with [`Error::AlreadyOpen`].
+    pub(super) fn shared(
+        options: OpenOptions,
+        service: Service,
+        own_session: u64,
+    ) -> Result<Owner, Error> {
+        let opened = open::open(&options)?;
+        let dir = opened.site.dir.clone();
+        let io = |source| Error::io(&dir, source);
+        let is_successor = has_members(&dir);
+        let members = MembersFile::open(&dir, true).map_err(io)?;
+        members.set_lease(Settings::of(&options).lease());
+        let hub = Arc::new(Hub::new(random_u64()?, Some(members)));
+        let mut grace = None;
+        let cluster = Cluster::start_with(options, opened, |engine, history| {
+            engine.subscribe(Some(hub.clone()));
+            engine.set_guest_waker(Arc::new(GrantSender(Arc::downgrade(&hub))));
+            hub.set_history(history);
+            hub.keep_backlog();
+            grace = Some(engine.guest(0, ""));
+        })?;
+        let listener = Listener::bind(&dir).map_err(io)?;
+        Owner::start(
+            cluster,
+            hub,
+            listener,
+            (service, own_session),
+            grace,
+            is_successor,
+        )
+    }
+
+    fn start(
+        cluster: Cluster,
+        hub: Arc<Hub>,
+        listener: Listener,
+        (service, own_session): (Service, u64),
+        grace: Option<aurora_engine::Guest>,
+        is_successor: bool,
+    ) -> Result<Owner, Error> {
+        let holders = hub
+            .members
+            .as_ref()
+            .map(|members| members.swap_holders(&[]));
+        let server = Arc::new(Server {
+            settings: Settings::of(&cluster.parts().storage.options),
+            cluster,
+            hub,
+            gate: Gate::new(holders.unwrap_or_default()),
+            service,
+            own_session,
+            listener,
+            admitting: Mutex::default(),
+            took_over: is_successor.then(Instant::now),
+            grace: Mutex::new(grace),
+            draining: OnceLock::new(),
+            stopped: OnceLock::new(),
+            calls: AtomicUsize::new(0),
+            connections: Mutex::default(),
+            acceptor: Mutex::default(),
+            ticker: Mutex::default(),
+        });
+        let acceptor = server.spawn("aurora-accept", |server| server.accept_all());
+        let dir = &server.cluster.parts().storage.dir;
+        *server.acceptor.lock() = Some(acceptor.map_err(|source| Error::io(dir, source))?);
+        Ok(Owner { server })
+    }
+
+    /// The cluster.
+    #[inline]
+    pub fn cluster(&self) -> &Cluster {
+        &self.server.cluster
+    }
+
+    /// Hands over to the members, if there are any, and closes the cluster.
+    ///
+    /// # Errors
+    /// As [`Cluster::close_unless`].
+    pub fn close_unless(&self, interrupt: &dyn Fn() -> bool) -> Result<(), Error> {
+        self.hand_over(None, interrupt)
+    }
+
+    /// The same with a successor, named by its session.
+    pub(super) fn hand_over(
+        &self,
+        successor: Option<u64>,
+        interrupt: &dyn Fn() -> bool,
+    ) -> Result<(), Error> {
+        let server = &self.server;
+        if server.cluster.pid() != std::process::id() || server.draining.set(()).is_err() {
+            return Ok(());
+        }
+        if server.hub.members.is_some() {
+            wait_until(DRAIN_MAX, || server.calls.load(Ordering::SeqCst) == 0);
+        }
+        server.stop_serving();
+        let peers = server.hub.peers();
+        if let Some(members) = &server.hub.members {
+            let holders = peers.iter().filter(|peer| peer.guest.has_locks());
+            members.swap_holders(&holders.map(|peer| peer.number).collect::<Vec<_>>());
+        }
+        let closed = server.cluster.close_unless(interrupt);
+        server.send_ranks(successor);
+        server.stop_ticker();
+        server.tick(true);
+        wait_until(LAST_SEND_MAX, || {
+            peers.iter().all(|peer| peer.outbox.bytes() == 0)
+        });
+        // All links end before any lock is released: a grant now would be unknown to the next owner.
+        peers.iter().for_each(|peer| peer.outbox.close());
+        server.hub.lock().peers.clear();
+        server.cluster.engine().subscribe(None);
+        closed
+    }
+}
+
+impl Drop for Owner {
+    fn drop(&mut self) {
+        // Nobody is left to hear of an error, and the next open recovers.
+        let _ = self.close_unless(&|| false);
+    }
+}
+
+fn wait_until(limit: Duration, holds: impl Fn() -> bool) {
+    let begun = Instant::now();
+    while !holds() && begun.elapsed() < limit {
+        thread::sleep(Duration::from_millis(1));
+    }
+}
+
+fn join(thread: Option<JoinHandle<()>>) {
+    if let Some(thread) = thread {
+        thread.thread().unpark();
+        // A thread that panicked has been reported on standard error.
+        let _ = thread.join();
+    }
+}
+
+impl Server {
+    fn stage(&self) -> Stage {
+        std::sync::atomic::fence(Ordering::SeqCst);
+        match (self.stopped.get(), self.draining.get()) {
+            (Some(_), _) => Stage::Stopped,
+            (None, Some(())) => Stage::Draining,
+            (None, None) => Stage::Serving,
+        }
+    }
+
+    /// Whether a closing owner has waited long enough for a commit.
+    fn is_overdue(&self) -> bool {
+        self.stopped
+            .get()
+            .is_some_and(|stopped| stopped.elapsed() > DRAIN_MAX)
+    }
+
+    fn spawn(
+        self: &Arc<Self>,
+        name: &str,
+        body: impl FnOnce(&Arc<Server>) + Send + 'static,
+    ) -> io::Result<JoinHandle<()>> {
+        let server = self.clone();
+        thread::Builder::new()
+            .name(name.into())
+            .spawn(move || body(&server))
+    }
+
+    fn accept_all(self: &Arc<Self>) {
+        while self.stage() != Stage::Stopped {
+            let Ok(socket) = self.listener.accept().map(Arc::new) else {
+                // The process may be out of descriptors.
+                thread::park_timeout(TICK);
+                continue;
+            };
+            let mut connections = self.connections.lock();
+            connections.retain(|(_, thread)| !thread.is_finished());
+            let own = socket.clone();
+            if connections.len() < CONNECTIONS_MAX
+                && let Ok(thread) = self.spawn("aurora-serve", move |server| server.serve(&own))
+            {
+                connections.push((socket, thread));
+            }
+        }
+    }
+
+    /// Whatever goes wrong on a connection ends only that connection.
+    fn serve(self: &Arc<Self>, socket: &Arc<Socket>) {
+        let (mut inbox, begun) = (Inbox::default(), Instant::now());
+        let gives_up = || begun.elapsed() > self.settings.lease() || self.stage() == Stage::Stopped;
+        match inbox.receive(socket, &gives_up) {
+            Ok(Opening::Calls(origin)) if origin == self.cluster.parts().volume.origin() => {
+                let _ = catch_unwind(AssertUnwindSafe(|| self.serve_calls(socket, &mut inbox)));
+            }
+            Ok(Opening::Join(hello)) if self.stage() != Stage::Stopped => {
+                let outbox = Outbox::new(socket.clone());
+                match self.admit(&hello, &outbox) {
+                    Ok(peer) => {
+                        let serving = peer.serving.lock();
+                        let _ =
+                            catch_unwind(AssertUnwindSafe(|| self.serve_link(&peer, &mut inbox)));
+                        drop(serving);
+                        // The hand-over needs the member's locks, and has more to tell it.
+                        if self.stage() == Stage::Stopped && !socket.is_closed() {
+                            return;
+                        }
+                        self.dismiss(&peer);
+                    }
+                    Err(error) => {
+                        outbox.put(&Err::<Welcome, _>(sendable(error)));
+                        outbox.flush();
+                    }
+                }
+            }
+            _ => {}
+        }
+        socket.shut_down(Shutdown::Both);
+    }
+
+    /// Ends all threads that read. What has arrived is still served.
+    fn stop_serving(&self) {
+        let _ = self.stopped.set(Instant::now());
+        self.listener.close();
+        join(self.acceptor.lock().take());
+        let connections = std::mem::take(&mut *self.connections.lock());
+        connections
+            .iter()
+            .for_each(|(socket, _)| socket.shut_down(Shutdown::Read));
+        connections
+            .into_iter()
+            .for_each(|(_, thread)| join(Some(thread)));
+        // If the directory was moved away, the name may be another owner's.
+        let lock = self
+            .cluster
+            .parts()
+            .volume
+            .owner
+            .get()
+            .and_then(|lock| lock.upgrade());
+        if lock.is_some_and(|lock| lock.is_held()) {
+            self.listener.unlink();
+        }
+    }
+
+    /// Starts the heartbeat with the first member. Without it, members would take the owner for stopped.
+    fn start_ticker(self: &Arc<Self>) {
+        let mut ticker = self.ticker.lock();
+        if ticker.is_none() {
+            *ticker = self.spawn("aurora-tick", |server| server.run_ticker()).ok();
+        }
+    }
+
+    fn stop_ticker(&self) {
+        let ticker = self.ticker.lock().take();
+        join(ticker);
+    }
+
+    fn run_ticker(&self) {
+        let begun = Instant::now();
+        for tick in (0..TICKS_PER_HEARTBEAT).cycle() {
+            let mut ticker = self.ticker.lock();
+            if ticker.is_none() {
+                return;
+            }
+            if self.hub.members.is_none()
+                && self.hub.peers().is_empty()
+                && !self.admitting.is_locked()
+            {
+                *ticker = None;
+                return;
+            }
+            drop(ticker);
+            if begun.elapsed() > self.settings.lease() && self.grace.lock().take().is_some() {
+                self.hub.drop_backlog();
+            }
+            self.tick(tick == 0);
+            thread::park_timeout(TICK);
+        }
+    }
+
+    fn tick(&self, is_heartbeat: bool) {
+        let mut feed = self.hub.lock();
+        self.hub.note_durable(&mut feed, self.cluster.vdl());
+        let mut due = feed.peers.clone();
+        due.retain(|peer| {
+            let is_replica = peer.role == MemberRole::Replica;
+            is_heartbeat
+                || (is_replica && feed.has_news_for(peer))
+                || peer.outbox.bytes() > QUEUE_BYTES_DUE
+        });
+        due.iter().for_each(|peer| feed.tell_durable(peer, 0));
+        drop(feed);
+        due.iter().for_each(|peer| peer.outbox.flush());
+    }
+}

@@ -1,0 +1,266 @@
+//! Who the members are: admission, the order of promotion, and their status.
+
+use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
+use std::time::Duration;
+
+use aurora_proto::Volume;
+use parking_lot::Mutex;
+
+use crate::cluster::status::InstanceStatus;
+use crate::error::Error;
+use crate::instance::set::{CLASS_DEFAULT, TIER_DEFAULT};
+use crate::options::{MemberRole, REPLICAS_MAX};
+use crate::shared::message::{Hello, ToMember, Welcome};
+use crate::shared::owner::Server;
+use crate::shared::owner::hub::Peer;
+use crate::shared::socket::Outbox;
+use crate::util::clock::wall_us;
+use crate::util::text::plural;
+
+/// Added to the rank of everybody but a named successor.
+const RANK_AFTER_SUCCESSOR: u32 = 20;
+/// After a takeover, a new writer or replica waits this long. Returning members keep their names and places that way.
+const RETURN_WAIT: Duration = Duration::from_millis(500);
+
+impl Server {
+    /// Registers a member, and queues its welcome and the start of its feed.
+    pub(super) fn admit(
+        self: &Arc<Self>,
+        hello: &Hello,
+        outbox: &Arc<Outbox>,
+    ) -> Result<Arc<Peer>, Error> {
+        if let Some(took_over) = self.took_over
+            && hello.returning.is_none()
+            && hello.session != self.own_session
+            && matches!(hello.member.role, MemberRole::Writer | MemberRole::Replica)
+        {
+            let wait = RETURN_WAIT.min(self.settings.lease() / 2);
+            std::thread::sleep(wait.saturating_sub(took_over.elapsed()));
+        }
+        // An earlier link of the member may still be committing.
+        for earlier in self
+            .hub
+            .peers()
+            .iter()
+            .filter(|peer| peer.session == hello.session)
+        {
+            earlier.outbox.close();
+            drop(earlier.serving.lock());
+            self.dismiss(earlier);
+        }
+        let _admitting = self.admitting.lock();
+        let peer = self.new_peer(hello, outbox)?;
+        let (engine, volume) = (self.cluster.engine(), &self.cluster.parts().volume);
+        if self.hub.members.is_none() && self.hub.peers().is_empty() {
+            engine.subscribe(Some(self.hub.clone()));
+            self.hub.set_history(&volume.history());
+        }
+        self.start_ticker();
+        let returning = hello.returning.as_ref();
+        let applied = returning.map(|returning| returning.applied);
+        // Locks count only if nobody can have taken them since the last owner granted them.
+        let has_locks = returning.is_some_and(|returning| {
+            let claim = || peer.guest.claim(&returning.held);
+            self.gate.arrive(peer.number, claim) || returning.held.is_empty()
+        });
+        let mut feed = self.hub.lock();
+        self.hub.note_durable(&mut feed, volume.vdl());
+        let (start, frames) = self.hub.start_for(&feed, applied);
+        let is_resumed = has_locks && applied == Some(start.at);
+        let own = feed
+            .peers
+            .iter()
+            .chain([&peer])
+            .find(|peer| peer.session == self.own_session);
+        outbox.put(&Ok::<_, Error>(Welcome {
+            is_shared: self.hub.members.is_some(),
+            owner: own.map_or(engine.name(), |own| &own.name).to_owned(),
+            settings: self.settings.clone(),
+            number: peer.number,
+            name: peer.name.clone(),
+            origin: volume.origin(),
+            geometry: volume.geometry(),
+            start,
+            is_resumed,
+        }));
+        frames.into_iter().for_each(|frame| _ = outbox.push(frame));
+        feed.tell_durable(&peer, 0);
+        feed.peers.push(peer.clone());
+        drop(feed);
+        if !is_resumed {
+            peer.guest.release_locks();
+        }
+        self.send_ranks(None);
+        Ok(peer)
+    }
+
+    fn new_peer(&self, hello: &Hello, outbox: &Arc<Outbox>) -> Result<Arc<Peer>, Error> {
+        let (member, dir) = (&hello.member, &self.cluster.parts().storage.dir);
+        member.check()?;
+        let is_reader = member.role == MemberRole::Reader;
+        if !is_reader && self.hub.members.is_none() {
+            let (path, pid) = (dir.clone(), Some(std::process::id()));
+            return Err(Error::AlreadyOpen { path, pid });
+        }
+        if let Some(settings) = &hello.settings {
+            settings.check(&self.cluster, is_reader)?;
+        }
+        let peers = self.hub.peers();
+        let number = match (&hello.returning, &self.hub.members) {
+            (Some(returning), _) if returning.origin != self.cluster.parts().volume.origin() => {
+                return Err(Error::NotACluster {
+                    path: dir.clone(),
+                    expected: "it to au.open() again".into(),
+                    got: "another cluster than the one that was opened".into(),
+                });
+            }
+            (Some(returning), _) if !is_reader => returning.number,
+            (None, Some(members)) if !is_reader => members.next_member(),
+            _ => 0,
+        };
+        if !is_reader && peers.iter().any(|peer| peer.number == number) {
+            return Err(Error::corrupt(format!(
+                "two members have the number {number}; open the cluster again"
+            )));
+        }
+        let name = self.name_for(hello, &peers, outbox.socket.peer_pid())?;
+        Ok(Arc::new(Peer {
+            session: hello.session,
+            number,
+            guest: self.cluster.engine().guest(number, &name),
+            name,
+            role: member.role,
+            tier: member.tier.unwrap_or(TIER_DEFAULT),
+            outbox: outbox.clone(),
+            report: Mutex::default(),
+            serving: Mutex::default(),
+            told: AtomicU64::new(0),
+        }))
+    }
+
+    /// The member's name, if the cluster has room for it. A returning member is never refused, even if a newcomer has
+    /// taken its name or its place.
+    fn name_for(&self, hello: &Hello, peers: &[Arc<Peer>], pid: u32) -> Result<String, Error> {
+        let (member, is_new) = (&hello.member, hello.returning.is_none());
+        let kind = role_name(member.role);
+        let (option, limit) = match member.role {
+            MemberRole::Writer => ("writers", self.settings.writers()),
+            MemberRole::Replica => ("replicas", REPLICAS_MAX),
+            MemberRole::Worker | MemberRole::Reader => return Ok(format!("{kind}-{pid}")),
+        };
+        let count = peers.iter().filter(|peer| peer.role == member.role).count();
+        if is_new && count >= limit {
+            let expected = format!("at most {} in this cluster", plural(limit, kind));
+            return Err(Error::invalid(option, expected, count + 1));
+        }
+        let is_free = |name: &String| peers.iter().all(|peer| peer.name != *name);
+        match &member.name {
+            Some(name) if is_free(name) => Ok(name.clone()),
+            Some(name) if is_new => Err(Error::invalid(
+                "name",
+                "a name that no other instance uses",
+                name,
+            )),
+            _ => Ok((1..)
+                .map(|n| format!("{kind}-{n}"))
+                .find(is_free)
+                .unwrap_or_default()),
+        }
+    }
+
+    /// Forgets a member, and releases its locks and read points.
+    pub(super) fn dismiss(&self, peer: &Arc<Peer>) {
+        let _admitting = self.admitting.lock();
+        let mut feed = self.hub.lock();
+        feed.peers.retain(|other| !Arc::ptr_eq(other, peer));
+        let is_last = feed.peers.is_empty();
+        drop(feed);
+        peer.outbox.close();
+        peer.guest.release_locks();
+        if is_last && self.hub.members.is_none() {
+            self.cluster.engine().subscribe(None);
+        }
+        self.send_ranks(None);
+    }
+
+    /// The members that can take over, in the order of promotion.
+    pub(super) fn candidates(&self) -> Vec<Arc<Peer>> {
+        let mut peers = self.hub.peers();
+        peers.retain(|peer| peer.session != self.own_session && peer.role != MemberRole::Reader);
+        peers.sort_by_key(|peer| (peer.role, peer.tier));
+        peers
+    }
+
+    /// Tells each member how long to let the others go first when this owner is gone.
+    pub(super) fn send_ranks(&self, successor: Option<u64>) {
+        let candidates = self.candidates();
+        let mut kinds: Vec<_> = candidates
+            .iter()
+            .map(|peer| (peer.role, peer.tier))
+            .collect();
+        kinds.dedup();
+        for peer in self.hub.peers() {
+            let rank = match peer.session == self.own_session {
+                true => kinds.len(),
+                false => kinds.partition_point(|kind| *kind < (peer.role, peer.tier)),
+            };
+            peer.send(&ToMember::Rank(match successor {
+                Some(session) if session == peer.session => 0,
+                Some(_) => rank as u32 + RANK_AFTER_SUCCESSOR,
+                None => rank as u32,
+            }));
+        }
+    }
+
+    /// The status of each member, the owner's own first.
+    pub(super) fn members(&self) -> Vec<InstanceStatus> {
+        let feed = self.hub.lock();
+        let mut peers: Vec<_> = feed.peers.iter().collect();
+        peers.sort_by_key(|peer| (peer.session != self.own_session, peer.role));
+        let status = |peer: &Arc<Peer>| {
+            let report = peer.report.lock().clone();
+            let report = report.as_ref();
+            let readable = report.map(|report| report.readable).unwrap_or_default();
+            let is_owner = peer.session == self.own_session;
+            // The others catch up before they read.
+            let lags = peer.role == MemberRole::Replica && !is_owner && report.is_some();
+            let (lag_lsns, since_us) = if lags {
+                feed.behind(readable)
+            } else {
+                (0, None)
+            };
+            let (p50, p99) = report.map_or((0, 0), |report| report.shown_us);
+            InstanceStatus {
+                name: peer.name.clone(),
+                role: if is_owner {
+                    "writer"
+                } else {
+                    role_name(peer.role)
+                },
+                tier: peer.tier,
+                class: CLASS_DEFAULT.to_owned(),
+                readable,
+                lag_ms: since_us.map_or(0.0, |since_us| {
+                    (wall_us() - since_us).max(0) as f64 / 1000.0
+                }),
+                lag_lsns,
+                shown_ms_p50: f64::from(p50) / 1000.0,
+                shown_ms_p99: f64::from(p99) / 1000.0,
+                rejoins: report.map_or(0, |report| report.rejoins),
+                connections: report.map_or(0, |report| report.connections),
+                cache: report.map(|report| report.cache).unwrap_or_default(),
+            }
+        };
+        peers.into_iter().map(status).collect()
+    }
+}
+
+fn role_name(role: MemberRole) -> &'static str {
+    match role {
+        MemberRole::Writer => "writer",
+        MemberRole::Replica => "replica",
+        MemberRole::Worker => "worker",
+        MemberRole::Reader => "reader",
+    }
+}

@@ -1,0 +1,209 @@
+//! The options that belong to the whole cluster. A member must not contradict them, and the next owner inherits them.
+
+use std::fmt::Debug;
+use std::time::Duration;
+
+use aurora_backup::{BackupOptions, redact};
+use serde::{Deserialize, Serialize};
+
+use crate::cluster::Cluster;
+use crate::error::Error;
+use crate::meta::wal_layout::{WalMode, chosen_mode};
+use crate::options::{LEASE_DEFAULT, OpenOptions};
+use crate::startup::open::check_against;
+
+/// Cluster-wide options. `None` is an option that was left at its default.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(super) struct Settings {
+    // The manifest stores these.
+    region: Option<String>,
+    page_bytes: Option<usize>,
+    segment_bytes: Option<u64>,
+    tails: Option<bool>,
+    wal: Option<WalMode>,
+    window: Option<Duration>,
+    backup_off: bool,
+    // Only the processes know these, and the keys in the two locations.
+    backup: Option<BackupOptions>,
+    restore: Option<BackupOptions>,
+    restore_bytes_per_s: Option<u64>,
+    volume_bytes_max: Option<u64>,
+    background_bytes_per_s: Option<u64>,
+    repair_bytes_per_s: Option<u64>,
+    repair_across_zones: Option<bool>,
+    writers: Option<usize>,
+    lease: Option<Duration>,
+}
+
+fn unless_default<T: PartialEq>(value: T, default: T) -> Option<T> {
+    (value != default).then_some(value)
+}
+
+/// Refuses an option that was given with another value than the cluster has.
+fn same<T: PartialEq + Debug>(
+    option: &'static str,
+    cluster: T,
+    given: Option<T>,
+) -> Result<(), Error> {
+    match given {
+        Some(given) if given != cluster => Err(conflict(
+            option,
+            format!("{cluster:?}"),
+            format!("{given:?}"),
+        )),
+        _ => Ok(()),
+    }
+}
+
+fn conflict(option: &'static str, cluster: String, given: String) -> Error {
+    let expected = format!(
+        "{cluster}, which the shared cluster runs with (close it in every process to change that)"
+    );
+    Error::invalid(option, expected, given)
+}
+
+impl Settings {
+    pub fn of(options: &OpenOptions) -> Settings {
+        let default = OpenOptions::memory();
+        let shared = options.shared.clone().unwrap_or_default();
+        Settings {
+            region: options.region.clone(),
+            page_bytes: options.page_bytes,
+            segment_bytes: options.segment_bytes,
+            tails: options.tails,
+            wal: options.wal,
+            window: options.window,
+            backup_off: options.backup_off,
+            backup: options.backup.clone(),
+            restore: options.restore.clone(),
+            restore_bytes_per_s: options.restore_bytes_per_s,
+            volume_bytes_max: unless_default(options.volume_bytes_max, default.volume_bytes_max),
+            background_bytes_per_s: unless_default(
+                options.background_bytes_per_s,
+                default.background_bytes_per_s,
+            ),
+            repair_bytes_per_s: unless_default(
+                options.repair_bytes_per_s,
+                default.repair_bytes_per_s,
+            ),
+            repair_across_zones: options.repair_across_zones.then_some(true),
+            writers: shared.writers,
+            lease: shared.lease,
+        }
+    }
+
+    pub fn lease(&self) -> Duration {
+        self.lease.unwrap_or(LEASE_DEFAULT)
+    }
+
+    pub fn writers(&self) -> usize {
+        self.writers.unwrap_or(1)
+    }
+
+    /// Refuses the settings of a new member if they contradict the running cluster. A reader changes nothing, so only
+    /// what was fixed at creation counts for it.
+    pub fn check(&self, cluster: &Cluster, is_reader: bool) -> Result<(), Error> {
+        let parts = cluster.parts();
+        let (own, manifest) = (&parts.storage.options, parts.storage.manifest());
+        let fixed = OpenOptions {
+            region: self.region.clone(),
+            page_bytes: self.page_bytes,
+            segment_bytes: self.segment_bytes,
+            tails: self.tails,
+            ..OpenOptions::memory()
+        };
+        check_against(&manifest, &fixed)?;
+        if is_reader {
+            return Ok(());
+        }
+        let running = Settings::of(own);
+        same(
+            "wal",
+            chosen_mode(&manifest).unwrap_or(WalMode::PerZone),
+            self.wal,
+        )?;
+        same("window", parts.timeline.window(), self.window)?;
+        same(
+            "volume_bytes_max",
+            own.volume_bytes_max,
+            self.volume_bytes_max,
+        )?;
+        same(
+            "background_bytes_per_s",
+            own.background_bytes_per_s,
+            self.background_bytes_per_s,
+        )?;
+        same(
+            "repair_bytes_per_s",
+            own.repair_bytes_per_s,
+            self.repair_bytes_per_s,
+        )?;
+        same(
+            "repair_across_zones",
+            own.repair_across_zones,
+            self.repair_across_zones,
+        )?;
+        same("writers", running.writers(), self.writers)?;
+        same("lease", running.lease(), self.lease)?;
+        self.check_backup(parts.backups.options())
+    }
+
+    fn check_backup(&self, running: Option<&BackupOptions>) -> Result<(), Error> {
+        let shown = running.map_or("no backup".into(), |running| redact(&running.url));
+        if self.backup_off && running.is_some() {
+            return Err(conflict("backup", shown, "False".into()));
+        }
+        let Some(given) = &self.backup else {
+            return Ok(());
+        };
+        if !given.url.is_empty() && !running.is_some_and(|running| given.is_at(&running.url)) {
+            return Err(conflict("backup", shown, redact(&given.url)));
+        }
+        let Some(running) = running else {
+            return Ok(());
+        };
+        if given.key.is_some() && given.key != running.key {
+            let own = running.key.as_ref().map_or("no key", |_| "the owner's key");
+            return Err(conflict("backup_key", own.into(), "another key".into()));
+        }
+        same(
+            "backup_retention_days",
+            running.retention_days(),
+            given.retention_days,
+        )?;
+        same(
+            "backup_bytes_per_s",
+            running.bytes_per_s(),
+            given.bytes_per_s,
+        )?;
+        same("backup_interval", running.interval(), given.interval)
+    }
+
+    /// The options with which a member reopens the cluster as its next owner.
+    pub fn inherited(&self, own: &OpenOptions) -> OpenOptions {
+        let default = OpenOptions::memory();
+        let mut shared = own.shared.clone().unwrap_or_default();
+        (shared.writers, shared.lease) = (self.writers, self.lease);
+        OpenOptions {
+            create: false,
+            salvage: false,
+            shared: Some(shared),
+            wal: None,
+            window: None,
+            nodes: None,
+            backup_off: false,
+            backup: self.backup.clone(),
+            restore: self.restore.clone(),
+            restore_bytes_per_s: self.restore_bytes_per_s,
+            volume_bytes_max: self.volume_bytes_max.unwrap_or(default.volume_bytes_max),
+            background_bytes_per_s: self
+                .background_bytes_per_s
+                .unwrap_or(default.background_bytes_per_s),
+            repair_bytes_per_s: self
+                .repair_bytes_per_s
+                .unwrap_or(default.repair_bytes_per_s),
+            repair_across_zones: self.repair_across_zones.is_some(),
+            ..own.clone()
+        }
+    }
+}

@@ -1,0 +1,411 @@
+//! The Unix socket between an owner and its members.
+//!
+//! Each direction starts with a magic number and the protocol version. Frames follow: a 32-bit length, then a message
+//! in postcard's encoding.
+
+use std::collections::VecDeque;
+use std::fs::{File, Permissions};
+use std::io::{self, ErrorKind, IoSlice, Read};
+use std::net::Shutdown;
+use std::os::fd::AsRawFd;
+use std::os::unix::fs::PermissionsExt;
+use std::os::unix::net::{UnixListener, UnixStream};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use rustix::event::{PollFd, PollFlags, Timespec, poll};
+use rustix::io::Errno;
+use rustix::net::{
+    AddressFamily, SendAncillaryBuffer, SendFlags, SocketAddrUnix, SocketFlags, SocketType,
+    connect, sendmsg, socket_with,
+};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+
+use crate::util::fork::ClosedInFork;
+
+/// The socket's name in the cluster's directory.
+const SOCKET_FILE: &str = "owner.sock";
+/// `AURS`, and the protocol version. Raise the version with every change of a message.
+const GREETING: [u8; 8] = *b"AURS\x01\0\0\0";
+/// Above the largest transaction, with its index entries.
+const FRAME_BYTES_MAX: usize = 1 << 30;
+const READ_BYTES: usize = 16 << 10;
+/// A read buffer that has grown beyond this is freed when it is empty.
+const READ_BYTES_KEPT: usize = 1 << 20;
+/// How long a read or write blocks before its caller can look at something else.
+pub(super) const POLL: Duration = Duration::from_millis(50);
+
+/// An encoded message with its length.
+pub(super) type Frame = Arc<Vec<u8>>;
+
+pub(super) fn frame_of(message: &impl Serialize) -> io::Result<Frame> {
+    let mut bytes = Vec::with_capacity(128);
+    bytes.extend([0; 4]);
+    postcard::to_io(message, &mut bytes).map_err(malformed)?;
+    let length = bytes.len() - 4;
+    check_length(length)?;
+    bytes[..4].copy_from_slice(&(length as u32).to_le_bytes());
+    Ok(Arc::new(bytes))
+}
+
+pub(super) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> io::Result<T> {
+    match postcard::take_from_bytes(bytes).map_err(malformed)? {
+        (message, []) => Ok(message),
+        _ => Err(malformed("bytes after its end")),
+    }
+}
+
+pub(super) fn malformed(fault: impl std::fmt::Display) -> io::Error {
+    io::Error::new(
+        ErrorKind::InvalidData,
+        format!("malformed message: {fault}"),
+    )
+}
+
+fn check_length(length: usize) -> io::Result<()> {
+    match length <= FRAME_BYTES_MAX {
+        true => Ok(()),
+        false => Err(malformed(format!("it has {length} bytes"))),
+    }
+}
+
+/// Runs `call` with a short path of the socket: an address has at most 107 bytes.
+fn with_address<T>(dir: &Path, call: impl FnOnce(&Path) -> io::Result<T>) -> io::Result<T> {
+    let dir = File::open(dir)?;
+    call(Path::new(&format!(
+        "/proc/self/fd/{}/{SOCKET_FILE}",
+        dir.as_raw_fd()
+    )))
+}
+
+/// The owner's listening socket.
+pub(super) struct Listener {
+    listener: ClosedInFork<UnixListener>,
+    path: PathBuf,
+}
+
+impl Listener {
+    /// The caller holds the directory lock, so a socket that is there belongs to a dead owner.
+    pub fn bind(dir: &Path) -> io::Result<Listener> {
+        let path = dir.join(SOCKET_FILE);
+        let _ = std::fs::remove_file(&path);
+        let listener = with_address(dir, |address| {
+            ClosedInFork::open(|| UnixListener::bind(address))
+        })?;
+        listener.set_nonblocking(true)?;
+        std::fs::set_permissions(&path, Permissions::from_mode(0o600))?;
+        Ok(Listener { listener, path })
+    }
+
+    /// The next connection. Fails for another user's, which may have come before the socket got its mode.
+    pub fn accept(&self) -> io::Result<Socket> {
+        poll(&mut [PollFd::new(&*self.listener, PollFlags::IN)], None)?;
+        let socket = Socket::new(ClosedInFork::open(|| Ok(self.listener.accept()?.0))?)?;
+        let uid = socket.credentials()?.uid;
+        match uid == 0 || uid == rustix::process::geteuid().as_raw() {
+            true => Ok(socket),
+            false => Err(ErrorKind::PermissionDenied.into()),
+        }
+    }
+
+    pub fn unlink(&self) {
+        let _ = std::fs::remove_file(&self.path);
+    }
+
+    /// Refuses further connections, and ends a blocked [`Listener::accept`].
+    pub fn close(&self) {
+        let _ = rustix::net::shutdown(&*self.listener, rustix::net::Shutdown::Both);
+    }
+}
+
+/// One end of a connection.
+pub(super) struct Socket(ClosedInFork<UnixStream>);
+
+impl Socket {
+    /// Never blocks, not even when a stopped owner's backlog is full.
+    pub fn connect(dir: &Path) -> io::Result<Socket> {
+        let flags = SocketFlags::CLOEXEC | SocketFlags::NONBLOCK;
+        let open = || socket_with(AddressFamily::UNIX, SocketType::STREAM, flags, None);
+        let stream = ClosedInFork::open(|| Ok(UnixStream::from(open()?)))?;
+        with_address(dir, |address| {
+            Ok(connect(&*stream, &SocketAddrUnix::new(address)?)?)
+        })?;
+        stream.set_nonblocking(false)?;
+        Socket::new(stream)
+    }
+
+    fn new(stream: ClosedInFork<UnixStream>) -> io::Result<Socket> {
+        stream.set_read_timeout(Some(POLL))?;
+        let socket = Socket(stream);
+        socket.send_all(&GREETING, &|| true)?;
+        Ok(socket)
+    }
+
+    fn credentials(&self) -> io::Result<libc::ucred> {
+        let mut peer = libc::ucred {
+            pid: 0,
+            uid: 0,
+            gid: 0,
+        };
+        let mut size = size_of::<libc::ucred>() as libc::socklen_t;
+        let (fd, out) = (self.0.as_raw_fd(), (&raw mut peer).cast());
+        // SAFETY: `out` points to `size` writable bytes, and the descriptor is open.
+        match unsafe { libc::getsockopt(fd, libc::SOL_SOCKET, libc::SO_PEERCRED, out, &mut size) } {
+            0 => Ok(peer),
+            _ => Err(io::Error::last_os_error()),
+        }
+    }
+
+    /// The process at the other end; 0 if it is in another PID namespace.
+    pub fn peer_pid(&self) -> u32 {
+        self.credentials().map_or(0, |peer| peer.pid as u32)
+    }
+
+    /// Sends what fits without blocking, and returns its length.
+    fn try_send(&self, parts: &[IoSlice<'_>]) -> io::Result<usize> {
+        let flags = SendFlags::DONTWAIT | SendFlags::NOSIGNAL;
+        match sendmsg(&*self.0, parts, &mut SendAncillaryBuffer::default(), flags) {
+            Err(Errno::AGAIN | Errno::INTR) => Ok(0),
+            sent => Ok(sent?),
+        }
+    }
+
+    fn poll(&self, events: PollFlags, limit: Duration) -> PollFlags {
+        let mut fds = [PollFd::new(&*self.0, events)];
+        let _ = poll(&mut fds, Timespec::try_from(limit).ok().as_ref());
+        fds[0].revents()
+    }
+
+    /// Sends all bytes. While the peer takes none, `gives_up` is asked after each [`POLL`].
+    pub fn send_all(&self, mut bytes: &[u8], gives_up: &dyn Fn() -> bool) -> io::Result<()> {
+        loop {
+            bytes = &bytes[self.try_send(&[IoSlice::new(bytes)])?..];
+            if bytes.is_empty() {
+                return Ok(());
+            }
+            if self.poll(PollFlags::OUT, POLL).is_empty() && gives_up() {
+                return Err(ErrorKind::TimedOut.into());
+            }
+        }
+    }
+
+    /// Whether the peer has closed its end.
+    pub fn is_hung_up(&self) -> bool {
+        !self.poll(PollFlags::RDHUP, Duration::ZERO).is_empty()
+    }
+
+    /// Whether the peer has stopped reading.
+    pub fn is_refusing(&self) -> bool {
+        self.try_send(&[]).is_err()
+    }
+
+    /// Whether nothing can be sent any more either.
+    pub fn is_closed(&self) -> bool {
+        self.poll(PollFlags::empty(), Duration::ZERO)
+            .contains(PollFlags::HUP)
+    }
+
+    pub fn shut_down(&self, how: Shutdown) {
+        let _ = self.0.shutdown(how);
+    }
+}
+
+/// Reads frames. Its buffer grows only with bytes that have come, whatever length a frame claims.
+#[derive(Default)]
+pub(super) struct Inbox {
+    buffer: Vec<u8>,
+    start: usize,
+    end: usize,
+    is_greeted: bool,
+}
+
+impl Inbox {
+    /// Reads once. Returns false if nothing came within [`POLL`].
+    pub fn fill(&mut self, socket: &Socket) -> io::Result<bool> {
+        if self.start > 0 {
+            self.buffer.copy_within(self.start..self.end, 0);
+            (self.start, self.end) = (0, self.end - self.start);
+        }
+        if self.end == 0 && self.buffer.len() > READ_BYTES_KEPT {
+            self.buffer = Vec::new();
+        }
+        if self.end == self.buffer.len() {
+            self.buffer.resize(READ_BYTES.max(2 * self.end), 0);
+        }
+        match (&*socket.0).read(&mut self.buffer[self.end..]) {
+            Ok(0) => Err(ErrorKind::UnexpectedEof.into()),
+            Ok(read) => {
+                self.end += read;
+                Ok(true)
+            }
+            Err(error)
+                if matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::Interrupted) =>
+            {
+                Ok(false)
+            }
+            Err(error) => Err(error),
+        }
+    }
+
+    /// The next message, if all of it has come.
+    pub fn next<T: DeserializeOwned>(&mut self) -> io::Result<Option<T>> {
+        if !self.is_greeted {
+            let Some(greeting) = self.buffer[self.start..self.end].first_chunk() else {
+                return Ok(None);
+            };
+            if *greeting != GREETING {
+                let fault = "the other process speaks another protocol version; run one release of aurora-engine in all processes";
+                return Err(io::Error::new(ErrorKind::Unsupported, fault));
+            }
+            (self.start, self.is_greeted) = (self.start + GREETING.len(), true);
+        }
+        let Some((length, rest)) = self.buffer[self.start..self.end].split_first_chunk() else {
+            return Ok(None);
+        };
+        let length = u32::from_le_bytes(*length) as usize;
+        check_length(length)?;
+        let Some(message) = rest.get(..length) else {
+            return Ok(None);
+        };
+        self.start += 4 + length;
+        decode(message).map(Some)
+    }
+
+    /// Waits for the next message. `gives_up` is asked after each read that does not complete it.
+    pub fn receive<T: DeserializeOwned>(
+        &mut self,
+        socket: &Socket,
+        gives_up: &dyn Fn() -> bool,
+    ) -> io::Result<T> {
+        let mut has_read = false;
+        loop {
+            if let Some(message) = self.next()? {
+                return Ok(message);
+            }
+            if has_read && gives_up() {
+                return Err(ErrorKind::TimedOut.into());
+            }
+            self.fill(socket)?;
+            has_read = true;
+        }
+    }
+}
+
+/// Frames on their way out. No call blocks: a helper thread sends what the socket does not take at once.
+pub(super) struct Outbox {
+    pub socket: Arc<Socket>,
+    queue: Mutex<Queue>,
+}
+
+#[derive(Default)]
+struct Queue {
+    frames: VecDeque<Frame>,
+    /// Bytes of the first frame that were sent.
+    sent: usize,
+    bytes: usize,
+    /// The largest frame since the queue was last empty.
+    largest: usize,
+    has_helper: bool,
+    is_broken: bool,
+}
+
+impl Outbox {
+    pub fn new(socket: Arc<Socket>) -> Arc<Outbox> {
+        let queue = Mutex::default();
+        Arc::new(Outbox { socket, queue })
+    }
+
+    /// Queues a frame. Returns the bytes that wait, not counting the largest frame.
+    pub fn push(&self, frame: Frame) -> usize {
+        let mut queue = self.queue.lock();
+        if !queue.is_broken {
+            queue.bytes += frame.len();
+            queue.largest = queue.largest.max(frame.len());
+            queue.frames.push_back(frame);
+        }
+        queue.bytes.saturating_sub(queue.largest)
+    }
+
+    /// Queues a message. One that cannot be encoded ends the connection, because the peer would wait for it.
+    pub fn put(&self, message: &impl Serialize) {
+        match frame_of(message) {
+            Ok(frame) => _ = self.push(frame),
+            Err(_) => self.close(),
+        }
+    }
+
+    /// The bytes that wait.
+    pub fn bytes(&self) -> usize {
+        self.queue.lock().bytes
+    }
+
+    /// Starts sending what is queued.
+    pub fn flush(self: &Arc<Self>) {
+        let mut queue = self.queue.lock();
+        if queue.has_helper || queue.send(&self.socket) {
+            return;
+        }
+        let outbox = self.clone();
+        let helper = std::thread::Builder::new().name("aurora-send".into());
+        // Without a helper, the next flush continues.
+        queue.has_helper = helper.spawn(move || outbox.drain()).is_ok();
+    }
+
+    fn drain(&self) {
+        loop {
+            self.socket.poll(PollFlags::OUT, POLL);
+            let mut queue = self.queue.lock();
+            if queue.send(&self.socket) {
+                queue.has_helper = false;
+                return;
+            }
+        }
+    }
+
+    /// Drops what is queued, and ends the connection in both directions.
+    pub fn close(&self) {
+        self.queue.lock().discard();
+        self.socket.shut_down(Shutdown::Both);
+    }
+}
+
+impl Queue {
+    /// Returns false if the socket is full.
+    fn send(&mut self, socket: &Socket) -> bool {
+        while !self.frames.is_empty() {
+            let mut parts: Vec<_> = self
+                .frames
+                .iter()
+                .take(256)
+                .map(|frame| IoSlice::new(frame))
+                .collect();
+            parts[0].advance(self.sent);
+            match socket.try_send(&parts) {
+                Ok(0) => return false,
+                Ok(sent) => self.advance(sent),
+                // The reading side learns of it by itself, after the messages that are still on their way.
+                Err(_) => self.discard(),
+            }
+        }
+        self.largest = 0;
+        true
+    }
+
+    fn advance(&mut self, sent: usize) {
+        (self.bytes, self.sent) = (self.bytes - sent, self.sent + sent);
+        while let Some(length) = self.frames.front().map(|frame| frame.len())
+            && length <= self.sent
+        {
+            self.sent -= length;
+            self.frames.pop_front();
+        }
+    }
+
+    fn discard(&mut self) {
+        self.frames.clear();
+        (self.sent, self.bytes, self.is_broken) = (0, 0, true);
+    }
+}

@@ -1,0 +1,44 @@
+//! A condition variable for threads that wait for long.
+//!
+//! `parking_lot` lists its waiting threads in a global table. The child of a fork inherits that table, and reuses the
+//! memory of those threads. This one keeps its waiters in the kernel.
+
+use std::sync::atomic::{AtomicU32, Ordering};
+use std::time::Duration;
+
+use parking_lot::MutexGuard;
+use rustix::thread::futex::{self, Flags, Timespec};
+
+/// A wait may end early, so its caller checks the condition again.
+#[derive(Debug, Default)]
+pub(crate) struct Condvar {
+    notifications: AtomicU32,
+    waiters: AtomicU32,
+}
+
+impl Condvar {
+    pub(crate) fn new() -> Condvar {
+        Condvar::default()
+    }
+
+    pub(crate) fn wait<T>(&self, guard: &mut MutexGuard<'_, T>) {
+        self.wait_for(guard, Duration::MAX);
+    }
+
+    pub(crate) fn wait_for<T>(&self, guard: &mut MutexGuard<'_, T>, limit: Duration) {
+        self.waiters.fetch_add(1, Ordering::SeqCst);
+        let seen = self.notifications.load(Ordering::SeqCst);
+        let limit = Timespec::try_from(limit).ok();
+        MutexGuard::unlocked(guard, || {
+            let _ = futex::wait(&self.notifications, Flags::PRIVATE, seen, limit.as_ref());
+        });
+        self.waiters.fetch_sub(1, Ordering::SeqCst);
+    }
+
+    pub(crate) fn notify_all(&self) {
+        self.notifications.fetch_add(1, Ordering::SeqCst);
+        if self.waiters.load(Ordering::SeqCst) > 0 {
+            let _ = futex::wake(&self.notifications, Flags::PRIVATE, i32::MAX as u32);
+        }
+    }
+}

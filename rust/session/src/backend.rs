@@ -1,0 +1,223 @@
+//! What a session runs on: a cluster in this process, or a member of one that another process may own.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use aurora_engine::{Attempt, LockWait, OverflowReader, Stop};
+use aurora_page::{Lsn, OverflowRef};
+use aurora_runtime::{
+    Cluster, CompletionQueue, Error, Instance, Member, Owner, RowSort, Spill, wall_us,
+};
+use aurora_scan::Job;
+
+/// The engine of an instance.
+pub type Engine = aurora_engine::Engine<aurora_runtime::InstanceVolume>;
+
+type Interrupt<'a> = &'a dyn Fn() -> bool;
+
+/// The part of a cluster that every process has. Its methods are those of [`Cluster`].
+pub enum Backend {
+    /// This process has the cluster for itself. The owner, if any, serves readers in other processes.
+    Local(Cluster, Option<Owner>),
+    /// This process shares the cluster, or reads one that another process has open.
+    Member(Member),
+}
+
+/// Calls the method of the same name on either kind.
+macro_rules! either {
+    ($backend:expr, $it:ident => $call:expr) => {
+        match $backend {
+            Backend::Local($it, _) => $call,
+            Backend::Member($it) => $call,
+        }
+    };
+}
+
+#[expect(missing_docs, reason = "`Cluster` documents them")]
+impl Backend {
+    /// The cluster, for what only an exclusive open can do.
+    pub fn local(&self) -> Result<&Cluster, Error> {
+        match self {
+            Backend::Local(cluster, _) => Ok(cluster),
+            Backend::Member(_) => Err(Error::Unavailable {
+                option: "shared",
+                fault: "in shared mode each instance is a process of its own; open one with role=, name= and tier=, and read there",
+                expected: "a cluster that this process has for itself",
+                got: "a shared cluster",
+            }),
+        }
+    }
+
+    /// The member, if this is one.
+    #[inline]
+    pub fn member(&self) -> Option<&Member> {
+        match self {
+            Backend::Local(..) => None,
+            Backend::Member(member) => Some(member),
+        }
+    }
+
+    /// Whether a transaction that begins now sees every acknowledged commit; see [`Member::is_current`].
+    #[inline]
+    pub fn is_current(&self) -> bool {
+        self.member().is_none_or(Member::is_current)
+    }
+
+    pub fn close_unless(&self, interrupt: Interrupt<'_>) -> Result<(), Error> {
+        match self {
+            Backend::Local(_, Some(owner)) => owner.close_unless(interrupt),
+            backend => either!(backend, it => it.close_unless(interrupt)),
+        }
+    }
+
+    #[inline]
+    pub fn engine(&self) -> Arc<Instance> {
+        either!(self, it => it.engine())
+    }
+
+    pub fn vdl(&self) -> Lsn {
+        either!(self, it => it.vdl())
+    }
+
+    pub fn now_us(&self) -> i64 {
+        wall_us()
+    }
+
+    pub fn check_open(&self) -> Result<(), Error> {
+        either!(self, it => it.check_open())
+    }
+
+    #[inline]
+    pub fn check_writable(&self) -> Result<(), Error> {
+        either!(self, it => it.check_writable())
+    }
+
+    /// With `pinned`, the step stays at this instance. Otherwise it follows the writer.
+    pub fn settle(
+        &self,
+        instance: &Instance,
+        pinned: bool,
+        stop: Stop,
+        interrupt: Interrupt<'_>,
+    ) -> Result<(), Error> {
+        match self {
+            Backend::Local(cluster, _) if pinned => cluster.settle_on(instance, stop, interrupt),
+            Backend::Local(cluster, _) => cluster.settle(instance, stop, interrupt),
+            Backend::Member(member) => member.settle(stop, interrupt),
+        }
+    }
+
+    pub fn run<T>(
+        &self,
+        interrupt: Interrupt<'_>,
+        step: impl FnMut(&Engine) -> Attempt<T>,
+    ) -> Result<T, Error> {
+        either!(self, it => it.run(interrupt, step))
+    }
+
+    pub fn run_on<T>(
+        &self,
+        instance: &Instance,
+        interrupt: Interrupt<'_>,
+        step: impl FnMut(&Engine) -> Attempt<T>,
+    ) -> Result<T, Error> {
+        match self {
+            Backend::Local(cluster, _) => cluster.run_on(instance, interrupt, step),
+            Backend::Member(member) => member.run(interrupt, step),
+        }
+    }
+
+    pub fn read_long(
+        &self,
+        reference: OverflowRef,
+        at: Lsn,
+        interrupt: Interrupt<'_>,
+    ) -> Result<Vec<u8>, Error> {
+        let mut reader = OverflowReader::new(reference, at);
+        self.run(interrupt, |engine| engine.read_overflow_on(&mut reader))
+    }
+
+    #[inline]
+    pub fn is_there(&self, lsn: Lsn) -> bool {
+        either!(self, it => it.is_there(lsn))
+    }
+
+    #[inline]
+    pub fn is_told(&self, lsn: Lsn) -> bool {
+        match self {
+            Backend::Local(cluster, _) => cluster.is_told(lsn),
+            Backend::Member(member) => member.is_there(lsn),
+        }
+    }
+
+    pub fn wait_durable(&self, lsn: Lsn, interrupt: Interrupt<'_>) -> Result<(), Error> {
+        either!(self, it => it.wait_durable(lsn, interrupt))
+    }
+
+    pub fn wait_told(&self, lsn: Lsn, interrupt: Interrupt<'_>) -> Result<(), Error> {
+        match self {
+            Backend::Local(cluster, _) => cluster.wait_told(lsn, interrupt),
+            Backend::Member(member) => member.wait_durable(lsn, interrupt),
+        }
+    }
+
+    pub fn wait_shown(
+        &self,
+        instance: &Instance,
+        lsn: Lsn,
+        limit: Option<Duration>,
+        interrupt: Interrupt<'_>,
+    ) -> Result<(), Error> {
+        match self {
+            Backend::Local(cluster, _) => cluster.wait_shown(instance, lsn, limit, interrupt),
+            Backend::Member(member) => member.wait_durable(lsn, interrupt),
+        }
+    }
+
+    pub fn notify_durable(&self, lsn: Lsn, id: u64) {
+        either!(self, it => it.notify_durable(lsn, id));
+    }
+
+    pub fn completions(&self) -> &CompletionQueue {
+        either!(self, it => it.completions())
+    }
+
+    pub fn wait_lock(
+        &self,
+        wait: &LockWait,
+        limit: Option<Duration>,
+        interrupt: Interrupt<'_>,
+    ) -> Result<(), Error> {
+        either!(self, it => it.wait_lock(wait, limit, interrupt))
+    }
+
+    pub fn notify_lock(&self, wait: &LockWait, id: u64) {
+        either!(self, it => it.notify_lock(wait, id));
+    }
+
+    pub fn leave_lock(&self, wait: &LockWait, waited: Duration) -> Result<(), Error> {
+        match self {
+            Backend::Local(cluster, _) => return cluster.leave_lock(wait, waited),
+            Backend::Member(member) => member.leave_lock(wait, waited),
+        }
+        Ok(())
+    }
+
+    pub fn forget_lock(&self, wait: &LockWait) {
+        either!(self, it => it.forget_lock(wait));
+    }
+
+    pub fn spill(&self, job: &Arc<Job>) -> Spill {
+        match self {
+            Backend::Local(cluster, _) => cluster.spill(job),
+            Backend::Member(_) => Spill::temporary(job),
+        }
+    }
+
+    pub fn row_sort(&self, memory_max: usize) -> RowSort {
+        match self {
+            Backend::Local(cluster, _) => cluster.row_sort(memory_max),
+            Backend::Member(_) => RowSort::temporary(memory_max),
+        }
+    }
+}

@@ -1,0 +1,175 @@
+//! Opens a cluster for this process alone, as one of several, or as a reader beside its owner.
+
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::{Duration, Instant};
+
+use aurora_runtime::{Cluster, Error, Member, OpenOptions, Owner, Served, Target};
+
+use crate::admin::CloneTo;
+use crate::backend::Backend;
+use crate::database::Database;
+use crate::error::Result;
+use crate::fork::watch_forks;
+use crate::step::Waiter;
+use crate::{admin, ddl, load};
+
+/// How long a member looks for an owner, unless the caller says otherwise. It covers the owner's recovery.
+const JOIN_TIMEOUT: Duration = Duration::from_secs(30);
+/// The pause between two attempts to get the directory.
+const RETRY: Duration = Duration::from_millis(10);
+
+impl Database {
+    /// Opens a cluster. It waits up to `timeout` for processes that keep it out to close the cluster.
+    pub fn open(
+        waiter: impl Waiter,
+        options: OpenOptions,
+        timeout: Option<Duration>,
+    ) -> Result<Database> {
+        watch_forks();
+        let join = |interrupt: &dyn Fn() -> bool| {
+            let member = Member::open(
+                options.clone(),
+                serve,
+                timeout.unwrap_or(JOIN_TIMEOUT),
+                interrupt,
+            );
+            member.map(|member| Database::on(Backend::Member(member)))
+        };
+        waiter.block(|interrupt| {
+            let begun = Instant::now();
+            loop {
+                let opened = match options.shared.is_some() && !options.read_only {
+                    true => join(interrupt),
+                    false => match Cluster::open(OpenOptions {
+                        shared: None,
+                        ..options.clone()
+                    }) {
+                        Err(error) if is_taken(&error) && options.read_only => join(interrupt),
+                        opened => opened.map(Database::serving),
+                    },
+                };
+                match opened {
+                    Err(error)
+                        if is_taken(&error)
+                            && timeout.is_some_and(|timeout| begun.elapsed() < timeout) => {}
+                    opened => return opened,
+                }
+                if interrupt() {
+                    return Err(Error::Interrupted);
+                }
+                std::thread::sleep(RETRY);
+            }
+        })
+    }
+
+    /// Wraps a cluster that was opened in this process, and lets readers in other processes attach to it.
+    pub fn serving(cluster: Cluster) -> Database {
+        let owner = Owner::exclusive(&cluster, serve);
+        Database::on(Backend::Local(cluster, owner))
+    }
+
+    /// Creates a clone, which this process has for itself. See `Cluster::clone_to`.
+    pub fn clone_to(
+        &self,
+        waiter: impl Waiter,
+        options: OpenOptions,
+        at: Option<Target>,
+    ) -> Result<Database> {
+        let member = match self.cluster()? {
+            Backend::Local(cluster, _) => return clone_here(waiter, cluster, options, at),
+            Backend::Member(member) => member,
+        };
+        let (private, target) = (options.private, at);
+        if let Some(path) = &options.path {
+            let path = std::path::absolute(path).map_err(|source| Error::io(path, source))?;
+            self.call(
+                waiter,
+                CloneTo {
+                    path,
+                    private,
+                    target,
+                },
+            )?;
+            return Database::open(
+                waiter,
+                OpenOptions {
+                    create: false,
+                    ..options
+                },
+                None,
+            );
+        }
+        // Only a cluster that is open here can be cloned into this process's memory.
+        let scratch = Scratch::beside(&member.dir())?;
+        let path = scratch.0.clone();
+        self.call(
+            waiter,
+            CloneTo {
+                path,
+                private,
+                target,
+            },
+        )?;
+        let on_disk = waiter.block(|_| Cluster::open(OpenOptions::at(&scratch.0)))?;
+        clone_here(waiter, &on_disk, options, None)
+    }
+}
+
+fn clone_here(
+    waiter: impl Waiter,
+    source: &Cluster,
+    options: OpenOptions,
+    at: Option<Target>,
+) -> Result<Database> {
+    let clone = waiter.block(|_| source.clone_to(options, at.as_ref()))?;
+    Ok(Database::serving(clone))
+}
+
+fn is_taken(error: &Error) -> bool {
+    matches!(
+        error,
+        Error::AlreadyOpen { .. } | Error::AlreadyShared { .. }
+    )
+}
+
+/// Runs a member's call, which starts with its name.
+fn serve(served: &Served<'_>, request: &[u8]) -> Result<Vec<u8>, Error> {
+    let name = served.peek::<String>(request)?;
+    let service = admin::service(&name).or_else(|| ddl::calls::service(&name));
+    let unknown = || Error::Corrupt {
+        detail: format!("a member made the unknown call {name:?}"),
+    };
+    service
+        .or_else(|| load::service(&name))
+        .ok_or_else(unknown)?(served, request)
+}
+
+/// A directory that is removed with this value.
+struct Scratch(PathBuf);
+
+impl Scratch {
+    /// Next to a cluster if that is allowed, so that a clone can link its files. Otherwise among the temporary files.
+    fn beside(cluster: &Path) -> Result<Scratch, Error> {
+        static MADE: AtomicU64 = AtomicU64::new(0);
+        let (pid, number) = (std::process::id(), MADE.fetch_add(1, Ordering::Relaxed));
+        let name = format!(
+            ".aurora-scratch-{pid}-{number}-{}",
+            aurora_runtime::wall_us()
+        );
+        let create = |path: PathBuf| match std::fs::create_dir(&path) {
+            Ok(()) => Ok(Scratch(path)),
+            Err(source) => Err(Error::io(&path, source)),
+        };
+        let real = cluster
+            .canonicalize()
+            .map_err(|source| Error::io(cluster, source))?;
+        create(real.with_file_name(&name)).or_else(|_| create(std::env::temp_dir().join(name)))
+    }
+}
+
+impl Drop for Scratch {
+    fn drop(&mut self) {
+        let _ = std::fs::remove_dir_all(&self.0);
+    }
+}
