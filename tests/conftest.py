@@ -11,6 +11,7 @@ from pathlib import Path
 import hypothesis
 import pytest
 
+from tests.follower import opening_followers, runs_through_a_follower
 from tests.s3 import S3, MetadataService, isolate_from_aws, moto_server
 from tests.support import QUICK
 
@@ -66,3 +67,18 @@ def s3(moto: int) -> Iterator[S3]:
 def cluster_dir(tmp_path: Path) -> Path:
     """A path at which no cluster exists yet."""
     return tmp_path / "cluster"
+
+
+def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
+    if runs_through_a_follower(metafunc.definition.nodeid):
+        metafunc.parametrize("opened_as", ["exclusive", "follower"], indirect=True)
+
+
+@pytest.fixture(autouse=True)
+def opened_as(request: pytest.FixtureRequest) -> Iterator[None]:
+    if getattr(request, "param", None) != "follower":
+        yield
+        return
+    scratch = request.getfixturevalue("tmp_path_factory").mktemp("followed")
+    with pytest.MonkeyPatch.context() as patch, opening_followers(patch, scratch):
+        yield

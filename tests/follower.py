@@ -1,0 +1,73 @@
+"""Runs tests that were written for an exclusive open through a follower of a shared cluster."""
+
+import contextlib
+import itertools
+from pathlib import Path
+
+import pytest
+
+import aurora_engine as au
+from tests.support import QUICK
+
+QUICK_MODULES = ("transactions/test_transaction.py", "transactions/test_locks.py", "transactions/test_isolation.py")
+FULL_MODULES = (
+    *("transactions/", "aio/", "schema/", "load/test_load.py"),
+    *("history/test_backtrack.py", "history/test_clone.py", "history/test_view.py"),
+    *("query/test_range.py", "query/test_index_scan.py", "query/test_scan.py"),
+)
+
+EXCLUSIVE_ONLY = {
+    # They use replicas within the process.
+    "test_views_of_any_moment_and_of_replicas",
+    "test_instances_nodes_and_backups_are_looked_after_from_a_loop",
+    "test_the_count_of_rows_is_exact_whatever_has_happened",
+    "test_a_replica_has_them_when_it_writes",
+    "test_a_held_error_follows_the_fate_of_its_cause",
+    # They expect auto-increment values without gaps.
+    "test_it_continues_after_a_close",
+    "test_clones_continue_independently",
+    "test_a_crash_after_a_clean_close_reuses_no_value",
+    "test_a_load_keeps_checks_and_numbers",
+    "test_rows_are_numbered_and_get_defaults",
+    # They count the descriptors or the page reads of one engine.
+    "test_a_closed_cluster_does_not_wait_for_the_garbage_collector",
+    "test_rows_come_back_by_a_condition_that_bounds_what_is_read",
+    "test_cold_ranges_and_index_scans_fetch_what_comes",
+    # It expects an insert to fail at once. A follower asks the owner for the lock first.
+    "test_an_error_that_nobody_awaits_keeps_the_transaction_from_committing",
+}
+
+
+def runs_through_a_follower(test_id: str) -> bool:
+    is_listed = test_id.removeprefix("tests/").startswith(QUICK_MODULES if QUICK else FULL_MODULES)
+    return is_listed and test_id.rpartition("::")[2] not in EXCLUSIVE_ONLY
+
+
+@contextlib.contextmanager
+def opening_followers(patch: pytest.MonkeyPatch, scratch: Path):
+    """Makes ``au.open`` return a second member of a shared cluster. The first one owns it, and closes with it."""
+    real_open, numbers, opened = au.open, itertools.count(), []
+
+    def open_follower(path=None, *, memory=False, **options):
+        if options.get("read_only") or (path is None) != memory:
+            return real_open(path, memory=memory, **options)
+        path = scratch / f"memory-{next(numbers)}" if memory else path
+        owner = real_open(path, shared=True, **options)
+        opened.append(owner)
+        follower = real_open(path, shared=True, **options)
+        opened.append(follower)
+        close = follower.close
+
+        def close_both():
+            close()
+            owner.close()
+
+        follower.close = close_both
+        return follower
+
+    patch.setattr(au, "open", open_follower)
+    try:
+        yield
+    finally:
+        for cluster in reversed(opened):
+            cluster.close()
