@@ -69,7 +69,7 @@ help: ## Show this list
 setup: $(VENV)/.dev $(VENV)/.engine ## Make .venv, install the locked tools, build the engine into it (release)
 
 .PHONY: demo
-demo: $(VENV)/.engine ## Load TPC-H data, commit from threads, lose an AZ, kill -9, reopen, verify
+demo: $(VENV)/.engine ## Load TPC-H data, commit from threads, lose an AZ, kill -9, fail over between processes
 	$(PIP_INSTALL) -c requirements/dev.txt polars pyarrow tpchgen-cli
 	$(PY) examples/demo.py $(DEMO_ARGS)
 

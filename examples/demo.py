@@ -6,6 +6,8 @@
 4. Delete the directories of one zone while the transfers run.
 5. Kill the process with SIGKILL.
 6. Reopen the cluster, and verify every row and every transfer.
+7. Share the cluster among several processes that all run transfers.
+8. Kill the one that owns it, measure the gap until another has taken over, and verify again.
 
 Run it with "make demo". Add DEMO_ARGS="--scale 1 --seconds 10" for a larger run.
 """
@@ -13,6 +15,7 @@ Run it with "make demo". Add DEMO_ARGS="--scale 1 --seconds 10" for a larger run
 from __future__ import annotations
 
 import argparse
+import atexit
 import os
 import random
 import shutil
@@ -23,6 +26,7 @@ import threading
 import time
 from collections.abc import Callable
 from decimal import Decimal
+from itertools import pairwise
 from pathlib import Path
 
 import polars as pl
@@ -34,6 +38,7 @@ from aurora_engine import col
 ACCOUNTS = 1_000
 COINS = 1_000
 THREADS = 16
+PROCESSES = 3
 LOST_ZONE = "az2"
 KEYS = {"orders": "o_orderkey", "lineitem": ("l_orderkey", "l_linenumber")}
 PRICES = {"orders": "o_totalprice", "lineitem": "l_extendedprice"}
@@ -80,10 +85,16 @@ def own(cluster: Path, data: Path) -> None:
             thread.join()
 
 
-def transfer(db: au.Cluster, accounts: au.Table[Account], transfers: au.Table[Transfer], thread: int) -> None:
-    """Transfer coins in an endless loop."""
-    rng = random.Random(thread)
-    number = thread
+def share(cluster: Path, first: int) -> None:
+    """Run transfers beside other processes until killed."""
+    with au.open(cluster, shared=True) as db:
+        say("ready")
+        transfer(db, db.table("accounts", Account), db.table("transfers", Transfer), first)
+
+
+def transfer(db: au.Cluster, accounts: au.Table[Account], transfers: au.Table[Transfer], number: int) -> None:
+    """Transfer coins in an endless loop. The transfers are numbered from ``number``, in steps of ``THREADS``."""
+    rng = random.Random(number)
     while True:
         number += THREADS
         source, target = rng.sample(range(ACCOUNTS), 2)
@@ -95,7 +106,7 @@ def transfer(db: au.Cluster, accounts: au.Table[Account], transfers: au.Table[Tr
             tx.insert(transfers, move)
 
         db.run(work)
-        say(f"acknowledged {number}")
+        say(f"acknowledged {number} {time.monotonic()}")
 
 
 def say(line: str) -> None:
@@ -106,16 +117,19 @@ def say(line: str) -> None:
 # ---------------------------------------------------------------------------------- ----- the parent process
 
 
-class Owner:
-    """The child process that owns the cluster, and the transfers that it has acknowledged."""
+class Child:
+    """A child process that has the cluster open, and the transfers that it has acknowledged."""
 
-    def __init__(self, cluster: Path, data: Path) -> None:
-        command = [sys.executable, __file__, "--own", str(cluster), str(data)]
+    def __init__(self, *arguments: object) -> None:
+        command = [sys.executable, __file__, *map(str, arguments)]
         self.process = subprocess.Popen(command, stdout=subprocess.PIPE, text=True)
+        atexit.register(self.process.kill)
         self.acknowledged: list[int] = []
+        self.times: list[float] = []
         self.ready = threading.Event()
         self.ended = threading.Event()
         threading.Thread(target=self._listen, daemon=True).start()
+        self.ready.wait()
 
     def _listen(self) -> None:
         assert self.process.stdout is not None
@@ -123,6 +137,7 @@ class Owner:
             word, *rest = line.split()
             if word == "acknowledged":
                 self.acknowledged.append(int(rest[0]))
+                self.times.append(float(rest[1]))
             elif word == "loaded":
                 name, rows, seconds = rest[0], int(rest[1]), float(rest[2])
                 print(f"   {name}: {rows:,} rows in {seconds:.2f} s, {rows / seconds:,.0f} rows/s, six copies")
@@ -160,13 +175,17 @@ def generate(data: Path, scale: float) -> None:
     subprocess.run(command, check=True, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
 
 
-def verify(db: au.Cluster, data: Path, acknowledged: list[int]) -> None:
-    """Compare the database with the loaded files and the acknowledged transfers."""
+def verify_tables(db: au.Cluster, data: Path) -> None:
+    """Compare the database with the loaded files."""
     for name, price in PRICES.items():
         ours, theirs = pl.DataFrame(db.scan(db.table(name))), pl.read_parquet(data / f"{name}.parquet")
         check(f"{name}: {ours.height:,} rows", ours.height, theirs.height)
         total: Callable[[pl.DataFrame], Decimal] = lambda frame, price=price: frame[price].sum()  # noqa: E731
         check(f"{name}: sum of {price} {total(ours):,}", total(ours), total(theirs))
+
+
+def verify_transfers(db: au.Cluster, acknowledged: list[int]) -> None:
+    """Compare the database with the acknowledged transfers."""
     transfers = list(db.scan(db.table("transfers", Transfer)))
     found = {row.id for row in transfers}
     lost = [number for number in acknowledged if number not in found]
@@ -187,6 +206,28 @@ def check(what: str, got: object, expected: object) -> None:
     print(f"   ok  {what}")
 
 
+def fail_over(cluster: Path, seconds: float) -> list[int]:
+    """Run transfers in several processes, and kill the cluster's owner. Return the acknowledged transfers."""
+    step(7, f"share the cluster among {PROCESSES} processes")
+    # The first process to open the cluster owns it.
+    children = [Child("--share", cluster, 10**9 + n) for n in range(PROCESSES)]
+    owner, *others = children
+    print(f"   {sum(child.watch(seconds / PROCESSES) for child in children):,.0f} transfers/s")
+
+    step(8, f"kill the owner, process {owner.process.pid}, with SIGKILL while the others continue")
+    killed = time.monotonic()
+    owner.kill()
+    for child in others:
+        while child.times[-1] < killed + seconds / 2:
+            child.watch(seconds / 10)
+    for child in others:
+        child.kill()
+    times = sorted(at for child in children for at in child.times)
+    gap = max(after - before for before, after in pairwise(times) if after > killed)
+    print(f"   another process took over; the longest gap between two commits was {gap * 1000:,.0f} ms")
+    return [number for child in children for number in child.acknowledged]
+
+
 def demo(folder: Path, scale: float, seconds: float) -> None:
     """Run the demonstration in a folder."""
     began = time.perf_counter()
@@ -198,8 +239,7 @@ def demo(folder: Path, scale: float, seconds: float) -> None:
     print(f"   {sum(file.stat().st_size for file in data.iterdir()) / 1e6:.1f} MB of Parquet in {data}")
 
     step(2, f"load it into a new cluster in {cluster}")
-    owner = Owner(cluster, data)
-    owner.ready.wait()
+    owner = Child("--own", cluster, data)
 
     step(3, f"transfer coins from {THREADS} threads")
     healthy = owner.watch(seconds)
@@ -222,7 +262,12 @@ def demo(folder: Path, scale: float, seconds: float) -> None:
             f"   open after {(time.perf_counter() - started) * 1000:,.0f} ms; "
             "any copies still missing from the lost zone are being rebuilt"
         )
-        verify(db, data, owner.acknowledged)
+        verify_tables(db, data)
+        verify_transfers(db, owner.acknowledged)
+
+    shared = fail_over(cluster, seconds)
+    with au.open(cluster) as db:
+        verify_transfers(db, owner.acknowledged + shared)
         print(f"\n{db.status()}")
     print(f"\nNothing was lost. The demo took {time.perf_counter() - began:.1f} s.")
 
@@ -236,9 +281,12 @@ def main() -> None:
         "--folder", type=Path, default=Path("demo-data"), help="the data directory (default: demo-data)"
     )
     parser.add_argument("--own", nargs=2, type=Path, help=argparse.SUPPRESS)
+    parser.add_argument("--share", nargs=2, help=argparse.SUPPRESS)
     arguments = parser.parse_args()
     if arguments.own:
         own(*arguments.own)
+    elif arguments.share:
+        share(Path(arguments.share[0]), int(arguments.share[1]))
     else:
         demo(arguments.folder, arguments.scale, arguments.seconds)
 

@@ -1,13 +1,20 @@
 """A bank API on FastAPI, with accounts, idempotent transfers, and a follow-up job for each transfer.
 
-``python examples/fastapi_service.py [DIRECTORY]`` sends it requests through httpx, without opening a port. To serve it,
-pass ``service(db)`` to a server such as uvicorn. Needs ``pip install fastapi httpx``.
+``python examples/fastapi_service.py [DIRECTORY]`` sends it requests through httpx, without opening a port. To serve it
+from four processes::
+
+    BANK_DIRECTORY=bank uvicorn --app-dir examples --factory fastapi_service:create_app --workers 4
+
+Needs ``pip install fastapi httpx uvicorn``.
 """
 
 from __future__ import annotations
 
 import asyncio
+import os
 import sys
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
 from decimal import Decimal
 from typing import Annotated, Any
 
@@ -66,10 +73,16 @@ class Transfer(BaseModel):
 
 
 def service(db: au.Cluster) -> FastAPI:
-    """Build the application on an open cluster."""
+    """Build the application on an open cluster. It closes the cluster when its server shuts down."""
     accounts = db.create_table("accounts", Account, exist_ok=True)
     jobs = db.create_table("jobs", Job, exist_ok=True)
-    app = FastAPI(title="A bank")
+
+    @asynccontextmanager
+    async def lifespan(_app: FastAPI) -> AsyncIterator[None]:
+        with db:
+            yield
+
+    app = FastAPI(title="A bank", lifespan=lifespan)
 
     # Turn database errors into HTTP responses, for all routes.
     @app.exception_handler(ex.ConstraintViolation)
@@ -117,6 +130,11 @@ def service(db: au.Cluster) -> FastAPI:
             return [au.asdict(row) async for row in tx.range(jobs.index("by_account"), prefix=number, limit=limit)]
 
     return app
+
+
+def create_app() -> FastAPI:
+    """Build the application in one of a server's worker processes, which all share the cluster."""
+    return service(au.open(os.environ.get("BANK_DIRECTORY", "bank"), shared=True))
 
 
 async def try_it(app: FastAPI) -> None:

@@ -157,5 +157,6 @@ def test_of_services(tmp_path: Path, name: str, passed: int) -> None:
 def test_demo(tmp_path: Path) -> None:
     out = run("demo.py", "--scale", "0.01", "--seconds", "1", "--folder", str(tmp_path), cwd=tmp_path)
     assert "lineitem: 60,175 rows" in out
-    assert "0 lost" in out
+    assert out.count(" 0 lost") == 2
+    assert "the longest gap between two commits was" in out
     assert "Nothing was lost." in out
