@@ -1,17 +1,20 @@
-"""Processes of their own: one to be killed while it commits, one whose memory is measured.
+"""Processes of their own: one to be killed while it commits, one whose memory is measured, an idle worker.
 
-Run as `python -m benches.children hold PATH` or `python -m benches.children rss PATH CACHE_BYTES ROWS`. Neither imports
-more than the engine, so that the memory is ours.
+Run `python -m benches.children` with `hold PATH`, `rss PATH CACHE_BYTES ROWS` or `idle PATH`. None imports more than
+the engine, so that the memory is ours.
 """
 
 from __future__ import annotations
 
 import asyncio
+import os
 import random
 import sys
 import threading
+import time
 from pathlib import Path
 
+import aurora_engine as au
 from benches.ours import Account, Ours
 
 
@@ -78,10 +81,23 @@ def rss(path: Path, cache_bytes: int, rows: int) -> None:
     ours.close()
 
 
+def idle(path: Path) -> None:
+    """Join a shared cluster, use it once and wait. Print the MB resident before and after, and those of the cache."""
+    before = memory_mb("VmRSS")
+    with au.open(path, shared=True) as db:
+        accounts = db.table("accounts", Account)
+        db.run(lambda tx: tx.update(accounts, 0, owner=f"worker {os.getpid()}"))
+        # A member reports its cache ten times a second.
+        time.sleep(0.25)
+        own = next(one for one in db.status().instances if one.name == f"worker-{os.getpid()}")
+        print(before, memory_mb("VmRSS"), own.cache.bytes / 1e6, flush=True)
+        threading.Event().wait()
+
+
 def main() -> None:
     """Do what the command line says."""
     what, path, *rest = sys.argv[1:]
-    {"hold": hold, "rss": rss}[what](Path(path), *map(int, rest))
+    {"hold": hold, "rss": rss, "idle": idle}[what](Path(path), *map(int, rest))
 
 
 if __name__ == "__main__":

@@ -109,11 +109,14 @@ class Replicated(Postgres):
         host = str(self._socket(name))
         return self._driver.connect(host=host, user="bench", dbname="postgres", autocommit=True)
 
+    def hosts(self) -> str:
+        """Return the socket directories of all servers, as libpq takes them."""
+        return ",".join(str(self._socket(name)) for name in ["primary", *self._standbys])
+
     def connect(self) -> Any:
         """Return a connection to the server that takes writes, whichever that is."""
-        hosts = ",".join(str(self._socket(name)) for name in ["primary", *self._standbys])
         return self._driver.connect(
-            host=hosts, user="bench", dbname="postgres", autocommit=True, target_session_attrs="read-write"
+            host=self.hosts(), user="bench", dbname="postgres", autocommit=True, target_session_attrs="read-write"
         )
 
     def _fill(self) -> None:
@@ -181,7 +184,7 @@ class Replicated(Postgres):
             thread.start()
         time.sleep(SETTLE_S)
         try:
-            self._fail_over()
+            self.fail_over()
             time.sleep(SETTLE_S)
         finally:
             stop.set()
@@ -205,7 +208,7 @@ class Replicated(Postgres):
         if connection is not None:
             connection.close()
 
-    def _fail_over(self) -> None:
+    def fail_over(self) -> None:
         """Kill the primary; the standby that has most takes its place, and the others follow it."""
         open_now = {name: self.at(name) for name in self._standbys}
         if self._server is None:
