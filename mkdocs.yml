@@ -38,6 +38,7 @@ nav:
       - how-to/queries.md
       - how-to/bulk-load.md
       - how-to/asyncio.md
+      - how-to/web-services.md
       - how-to/replicas-and-failover.md
       - how-to/backup-and-restore.md
       - how-to/time-travel.md
@@ -82,6 +83,7 @@ nav:
       - design/runtime.md
       - design/repair-and-membership.md
       - design/replicas-and-failover.md
+      - design/shared-mode.md
       - design/timelines.md
       - design/backup.md
       - design/query.md
