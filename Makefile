@@ -40,7 +40,7 @@ export AURORA_TEST_TIER ?= quick
 ifeq ($(AURORA_TEST_TIER),quick)
 # Not exported: `make test-full` starts in this tier, and would hand the small counts to its steps.
 PROPTEST := PROPTEST_CASES=$(or $(PROPTEST_CASES),24) PROPTEST_RNG_SEED=$(or $(PROPTEST_RNG_SEED),1)
-SEEDS ?= 30
+SEEDS ?= 31
 SEEDS_BEYOND ?= 10
 else
 SEEDS ?= 200
@@ -95,9 +95,13 @@ test-long: ## Hours: 10,000 simulator seeds, a 30-minute soak, fuzzing, thread i
 build: | $(PY) ## Debug build of the workspace and its tests
 	cargo build --workspace --locked --lib --bins --tests
 
+# Rust's test harness has no time limit. It names a test that runs for over a minute, and this ends its program.
+END_HUNG_TESTS := --config 'target."cfg(all())".runner = "timeout --foreground --verbose 20m"'
+
 .PHONY: test-rust
 test-rust: $(VENV)/.dev ## Rust tests; CRATE=store for one crate, TEST_ARGS=name for some tests
-	$(PROPTEST) cargo test --locked $(if $(CRATE),-p aurora-$(CRATE),--workspace) --no-fail-fast -- --test-threads=4 $(TEST_ARGS)
+	$(PROPTEST) cargo test --locked $(END_HUNG_TESTS) $(if $(CRATE),-p aurora-$(CRATE),--workspace) --no-fail-fast \
+		-- --test-threads=4 $(TEST_ARGS)
 
 .PHONY: test-python
 test-python: debug-engine ## Python tests, examples and docs; PYTEST_ARGS="tests/query -k name"

@@ -8,7 +8,7 @@ pub mod seeds;
 
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::time::{Duration, Instant};
 
 use aurora_engine::{Commit, Mode, Table, Txn};
@@ -180,6 +180,15 @@ pub fn eventually(what: &str, mut holds: impl FnMut() -> bool) {
     while !holds() {
         assert!(started.elapsed() < WITHIN, "not within {WITHIN:?}: {what}");
         std::thread::sleep(Duration::from_millis(5));
+    }
+}
+
+/// Sets a stop flag when it is dropped. Without it, a failed assertion would leave a scope waiting for its threads for ever.
+pub struct StopOnDrop<'a>(pub &'a AtomicBool);
+
+impl Drop for StopOnDrop<'_> {
+    fn drop(&mut self) {
+        self.0.store(true, Ordering::Release);
     }
 }
 

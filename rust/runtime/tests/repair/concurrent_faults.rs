@@ -280,6 +280,7 @@ fn what_is_acknowledged_after_a_crash_is_found_where_states_could_not_be_written
         // Commits are in flight when the writer crashes.
         let (stop, told) = (AtomicBool::new(false), AtomicI64::new(0));
         std::thread::scope(|scope| {
+            let running = common::StopOnDrop(&stop);
             for writer in 1..=3 {
                 let (cluster, table, stop, told) = (&cluster, &table, &stop, &told);
                 scope.spawn(move || {
@@ -297,7 +298,7 @@ fn what_is_acknowledged_after_a_crash_is_found_where_states_could_not_be_written
             eventually("commits go on", || {
                 told.load(Ordering::Acquire) > crashed + 10
             });
-            stop.store(true, Ordering::Release);
+            drop(running);
         });
         put(&cluster, &table, &[(9, round)]).unwrap();
         assert!(full.iter().all(|full| full.load(Ordering::Acquire)));

@@ -235,6 +235,7 @@ fn failovers_in_a_row_lose_nothing() {
     let (cluster, table) = open(3);
     let done = AtomicBool::new(false);
     let told = std::thread::scope(|scope| {
+        let running = common::StopOnDrop(&done);
         let writers: Vec<_> = (0..3_i64)
             .map(|thread| {
                 let (cluster, table, done) = (&cluster, &table, &done);
@@ -270,7 +271,7 @@ fn failovers_in_a_row_lose_nothing() {
                 }
             }
         }
-        done.store(true, Ordering::Release);
+        drop(running);
         writers
             .into_iter()
             .flat_map(|writer| writer.join().unwrap())

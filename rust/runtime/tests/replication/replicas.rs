@@ -178,6 +178,7 @@ fn views_at_replicas_are_consistent_under_load() {
     let done = AtomicBool::new(false);
     let instances = cluster.instances();
     std::thread::scope(|scope| {
+        let running = common::StopOnDrop(&done);
         let readers: Vec<_> = instances[1..]
             .iter()
             .map(|replica| {
@@ -225,7 +226,7 @@ fn views_at_replicas_are_consistent_under_load() {
                 put(&cluster, &table, &[(a, 100), (b, 100)]).unwrap();
             }
         }
-        done.store(true, Ordering::Release);
+        drop(running);
         readers
             .into_iter()
             .for_each(|reader| reader.join().unwrap());

@@ -82,6 +82,7 @@ fn a_crash_leaves_what_was_acknowledged_and_nothing_half() {
     let table = accounts(&cluster);
     let stop = AtomicBool::new(false);
     let told = std::thread::scope(|scope| {
+        let running = common::StopOnDrop(&stop);
         let writers: Vec<_> = (0..3)
             .map(|writer| {
                 let (cluster, table, stop) = (&cluster, &table, &stop);
@@ -103,7 +104,7 @@ fn a_crash_leaves_what_was_acknowledged_and_nothing_half() {
             std::thread::sleep(Duration::from_millis(25));
             cluster.crash_writer().unwrap();
         }
-        stop.store(true, Ordering::Release);
+        drop(running);
         let told: Vec<_> = writers.into_iter().map(|w| w.join().unwrap()).collect();
         told
     });

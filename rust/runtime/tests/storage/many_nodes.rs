@@ -199,6 +199,7 @@ fn lost_nodes_are_made_anew_in_their_places_while_commits_go_on() {
     cluster.flush_now().unwrap();
     let (stop, next) = (AtomicBool::new(false), AtomicI64::new(0));
     std::thread::scope(|scope| {
+        let running = common::StopOnDrop(&stop);
         let writer = scope.spawn(|| {
             while !stop.load(Ordering::Acquire) {
                 let id = next.load(Ordering::Acquire);
@@ -230,7 +231,7 @@ fn lost_nodes_are_made_anew_in_their_places_while_commits_go_on() {
                 next.load(Ordering::Acquire) > before + 20
             });
         }
-        stop.store(true, Ordering::Release);
+        drop(running);
         writer.join().unwrap();
     });
     check_bulk(&cluster, rows, "while it is open");

@@ -185,6 +185,21 @@ fn clones_in_memory_outlive_owners_of_their_parent() {
 
 #[test]
 fn a_thousand_clones_leave_nothing() {
+    // It counts the threads and files of the process, so no other test may run there.
+    const ALONE: &str = "AURORA_TEST_ALONE";
+    if std::env::var_os(ALONE).is_none() {
+        let child = std::process::Command::new(std::env::current_exe().unwrap())
+            .args([
+                "--exact",
+                "timeline::clone::a_thousand_clones_leave_nothing",
+            ])
+            .env(ALONE, "1")
+            .output()
+            .unwrap();
+        let printed = String::from_utf8_lossy(&child.stdout);
+        assert!(printed.contains("ok. 1 passed"), "{printed}");
+        return;
+    }
     let parent = Cluster::open(OpenOptions::memory()).unwrap();
     let table = accounts(&parent);
     all(&parent, &table, 1);
