@@ -29,9 +29,7 @@ pub enum LogError {
     },
     /// A write or sync failed, now or earlier: what is on disk is unknown, so the device takes nothing more until it is
     /// opened again. It is never retried.
-    #[error(
-        "{path}: the WAL accepts no more writes after an I/O failure ({reason}); reopen the cluster"
-    )]
+    #[error("{path}: the WAL accepts no more writes after an I/O failure ({reason})")]
     Poisoned {
         /// The log's directory.
         path: PathBuf,

@@ -58,6 +58,8 @@ pub(crate) struct Node {
     silent: AtomicBool,
     /// Its zone's WAL needs a repair: it receives records, and its acknowledgements do not count.
     wal_faulty: AtomicBool,
+    /// The groups whose last repair step failed. Their copies may stay behind.
+    failing_repairs: Mutex<BTreeSet<PgId>>,
     /// A copy is complete further than its records prove, and no state says so yet.
     pub(crate) owes_state: AtomicBool,
     /// Blobs to which it was offered references, and that it has not. Their batches did not reach it.
@@ -87,6 +89,7 @@ impl Node {
             loss: OnceLock::new(),
             silent: AtomicBool::new(false),
             wal_faulty: AtomicBool::new(false),
+            failing_repairs: Mutex::default(),
             owes_state: AtomicBool::new(false),
             lacking: Mutex::default(),
             gate: Arc::default(),
@@ -110,6 +113,19 @@ impl Node {
     /// True while what the node acknowledges counts for a quorum.
     pub(crate) fn counts(&self) -> bool {
         self.has_log() && !self.wal_faulty.load(Ordering::Acquire)
+    }
+
+    /// Notes how a step that brings a copy up to date has ended.
+    pub(crate) fn note_repair(&self, pg: PgId, has_failed: bool) {
+        let mut failing = self.failing_repairs.lock();
+        match has_failed {
+            true => failing.insert(pg),
+            false => failing.remove(&pg),
+        };
+    }
+
+    pub(crate) fn failing_repairs(&self) -> BTreeSet<PgId> {
+        self.failing_repairs.lock().clone()
     }
 
     /// Notes whether its WAL needs a repair; true if that is news.

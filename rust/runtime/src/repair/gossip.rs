@@ -27,7 +27,11 @@ impl Repair {
                 if let Some(whole) = whole.filter(|job| job.is_some() || !self.storage.has_tails())
                 {
                     by_pages.extend(whole);
-                } else if let Err(error) = self.gossip_to(node, pg, floor) {
+                    continue;
+                }
+                let outcome = self.gossip_to(node, pg, floor);
+                node.note_repair(pg, outcome.is_err());
+                if let Err(error) = outcome {
                     self.storage.background.note(error);
                 }
             }

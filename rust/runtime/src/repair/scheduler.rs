@@ -156,10 +156,12 @@ impl Repair {
             // A node that was lost since is made anew, and then filled from the beginning; or the group went to another one.
             return (Outcome::Over, 0);
         };
-        match self.revise(repair, &to) {
+        let (outcome, bytes) = match self.revise(repair, &to) {
             Outcome::GoesOn(repair) => self.move_chunk(repair, &to),
             other => (other, 0),
-        }
+        };
+        to.note_repair(pg, matches!(outcome, Outcome::Failed(..)));
+        (outcome, bytes)
     }
 
     /// A repair as it has to be after what has happened since its last step.

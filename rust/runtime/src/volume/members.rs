@@ -1,5 +1,6 @@
 //! The nodes of a volume: who is there, who is lost, and who comes in the place of a lost one.
 
+use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::{Arc, Weak};
 
@@ -66,6 +67,34 @@ impl EmbeddedVolume {
             missing: self.paths_of(self.mute()),
             hint: self.way_back().into(),
         }
+    }
+
+    /// The error of commits that wait for a copy whose repair fails, because too few other copies are left.
+    pub(super) fn quorum_stuck(&self) -> Option<Error> {
+        let mut failing: BTreeMap<PgId, NodeSet> = BTreeMap::new();
+        for node in self.nodes().iter() {
+            for pg in node.failing_repairs() {
+                failing.entry(pg).or_default().insert(node.id());
+            }
+        }
+        if failing.is_empty() {
+            return None;
+        }
+        let (mute, writer) = (self.mute(), self.writer.lock());
+        let unable = failing.into_iter().find_map(|(pg, failing)| {
+            let unable = mute.union(failing.difference(writer.readable(pg, Lsn::MAX)));
+            let is_waiting = writer.pgcl(pg) < writer.tail(pg);
+            (is_waiting && writer.membership(pg)?.write_quorum().blocked(unable)).then_some(unable)
+        })?;
+        let (have, of) = fewest(&writer, unable);
+        drop(writer);
+        Some(Error::QuorumLost {
+            have,
+            of,
+            need: of / 2 + 1,
+            missing: self.paths_of(unable),
+            hint: "the repair of a copy keeps failing; check the disks of these nodes".into(),
+        })
     }
 
     /// The error of a read that no copy could be asked for: no node answers that has everything up to there. It names those that

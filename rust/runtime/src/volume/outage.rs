@@ -21,27 +21,49 @@ impl EmbeddedVolume {
         !mute.is_empty() && self.is_blocked_without(mute)
     }
 
+    /// Why no commit can become durable now. A copy that is being repaired is waited for, unless its repair fails.
+    fn outage(&self) -> Option<Error> {
+        match self.lacks_quorum() {
+            true => Some(self.quorum_lost()),
+            false => self.quorum_stuck(),
+        }
+    }
+
     /// Notes whether the write quorum is reachable.
     ///
     /// # Errors
     /// [`Error::QuorumLost`] once it has been unreachable for [`OUTAGE_MAX`].
     pub(super) fn check_outage(&self) -> Result<(), Error> {
-        if !self.lacks_quorum() {
+        let Some(error) = self.outage() else {
             *self.outage_since.lock() = None;
             return Ok(());
-        }
+        };
         let since = *self.outage_since.lock().get_or_insert_with(Instant::now);
         match since.elapsed() < OUTAGE_MAX {
             true => Ok(()),
-            false => Err(self.quorum_lost()),
+            false => Err(error),
         }
     }
 
     /// Ends the waits of event loops during a long outage. The control thread calls it in every round.
     pub(crate) fn watch_outage(&self) {
-        if self.check_outage().is_err() {
-            self.completions
-                .fail(self.vdl(), &self.outcomes, || self.quorum_lost());
-        }
+        let Err(Error::QuorumLost {
+            have,
+            of,
+            need,
+            missing,
+            hint,
+        }) = self.check_outage()
+        else {
+            return;
+        };
+        let error = || Error::QuorumLost {
+            have,
+            of,
+            need,
+            missing: missing.clone(),
+            hint: hint.clone(),
+        };
+        self.completions.fail(self.vdl(), &self.outcomes, error);
     }
 }

@@ -31,9 +31,11 @@ impl EmbeddedVolume {
         }
         self.waiters.unregister(&parker);
         if interrupt() {
-            Err(Error::Interrupted)
-        } else {
-            Ok(())
+            return Err(Error::Interrupted);
+        }
+        match self.known() <= vdl {
+            true => self.check_outage(),
+            false => Ok(()),
         }
     }
 

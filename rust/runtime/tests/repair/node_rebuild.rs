@@ -82,6 +82,7 @@ fn each_node_and_each_zone_comes_back_while_commits_go_on() {
         let table = filled(&cluster, 200);
         let (stop, next) = (AtomicBool::new(false), AtomicI64::new(200));
         std::thread::scope(|scope| {
+            let running = common::StopOnDrop(&stop);
             let writer = scope.spawn(|| {
                 while !stop.load(Ordering::Acquire) {
                     let id = next.load(Ordering::Acquire);
@@ -100,7 +101,7 @@ fn each_node_and_each_zone_comes_back_while_commits_go_on() {
             eventually("commits go on", || {
                 next.load(Ordering::Acquire) > repaired + 20
             });
-            stop.store(true, Ordering::Release);
+            drop(running);
             writer.join().unwrap();
         });
         for &node in &lost {
@@ -248,6 +249,48 @@ fn a_power_cut_in_the_middle_of_a_repair_costs_nothing() {
         in_the_middle > 5,
         "the cuts came too early: {in_the_middle}"
     );
+}
+
+/// The disk stops after it has written two zones' WALs. Four nodes have the commit, but one of them is being rebuilt and can never
+/// finish.
+#[test]
+fn a_commit_does_not_wait_for_a_rebuild_that_keeps_failing() {
+    let ends = |changes: u64| {
+        let disk = MemDisk::faulty();
+        let options = OpenOptions {
+            segment_bytes: Some(64 << 20),
+            repair_bytes_per_s: 1 << 20,
+            rebuild_after: Duration::ZERO,
+            ..OpenOptions::at("/c")
+        };
+        let cluster = Cluster::open_on(options, Arc::new(disk.clone())).unwrap();
+        let (small, large) = (accounts(&cluster), bulky(&cluster));
+        (0..400).for_each(|id| put_bulk(&cluster, &large, id).unwrap());
+        cluster.flush_now().unwrap();
+        disk.remove_dir_all(Path::new("/c/az1/node1")).unwrap();
+        eventually("it is being rebuilt, or has been", || {
+            let progress = cluster.status().nodes[0].progress;
+            progress > Some(0.0) || count(&cluster, "node repaired", &path_of(0)) > 0
+        });
+        disk.stop_after(changes);
+        put(&cluster, &small, &[(1, 1)])
+            .err()
+            .map(|error| error.to_string())
+    };
+    // The rebuild's own writes use up some of the changes, so a busy machine may miss the moment.
+    let is_reached = (0..5).any(|_| {
+        let errors: Vec<String> = std::thread::scope(|scope| {
+            let runs = [2, 3, 4, 5].map(|changes| scope.spawn(move || ends(changes)));
+            runs.into_iter()
+                .filter_map(|run| run.join().unwrap())
+                .collect()
+        });
+        for error in &errors {
+            assert!(error.matches("reopen the cluster").count() <= 1, "{error}");
+        }
+        errors.iter().any(|error| error.contains("keeps failing"))
+    });
+    assert!(is_reached);
 }
 
 /// A close in the middle of the filling: the next opening goes on.
