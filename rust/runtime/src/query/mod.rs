@@ -2,6 +2,7 @@
 
 pub(crate) mod ordered;
 pub(crate) mod ordered_pages;
+pub(crate) mod pace;
 pub(crate) mod partition;
 pub(crate) mod pushdown;
 pub(crate) mod read_pool;

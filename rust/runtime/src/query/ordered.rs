@@ -26,7 +26,7 @@ use parking_lot::Mutex;
 use crate::error::Error;
 use crate::query::Query;
 use crate::query::ordered_pages::LeafPages;
-use crate::query::routing::micros;
+use crate::query::pace::micros;
 use crate::query::stats::{PqRequest, ScanReport};
 use crate::scan_cache::runs::leaf_bytes;
 use crate::util::cores::cores;

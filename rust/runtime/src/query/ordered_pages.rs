@@ -18,7 +18,8 @@ use rustc_hash::FxHashMap;
 use crate::error::Error;
 use crate::query::Query;
 use crate::query::ordered::Held;
-use crate::query::routing::{ScanReads, Turn};
+use crate::query::pace::Turn;
+use crate::query::routing::ScanReads;
 use crate::query::scan::used_of;
 use crate::scan_cache::{CachedExtent, ScanPoint};
 

@@ -1,8 +1,7 @@
 //! Routes a scan's reads round-robin, and around nodes that are slow, unreachable or corrupt.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::time::Duration;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use aurora_page::{Lsn, PageId};
 use aurora_proto::Volume;
@@ -12,30 +11,11 @@ use aurora_store::ScanPage;
 use crate::error::Error;
 use crate::node::Node;
 use crate::query::Query;
+use crate::query::pace::{Paces, Turn};
 use crate::query::read_pool::{Batch, ReadPool};
 use crate::query::stats::NodeReport;
 use crate::storage::fetch::Fetcher;
 use crate::volume::EmbeddedVolume;
-
-/// A page that took longer, and so many times as long as at the fastest other node, makes its node a slow one.
-const SLOW_US: u64 = 5_000;
-const SLOW_TIMES: u64 = 8;
-
-/// How fast a node has been in this scan.
-#[derive(Default)]
-struct Pace {
-    pages: AtomicU64,
-    took_us: AtomicU64,
-    /// Others read what it would have.
-    slow: AtomicBool,
-}
-
-/// The nodes that have all pages of a group, by their places, and whose turn it is among them.
-#[derive(Clone, Copy)]
-pub(crate) struct Turn<'h> {
-    pub(crate) holders: &'h [usize],
-    pub(crate) number: usize,
-}
 
 /// A page, and the place of the node that gave it: none if it had to be looked for among the others.
 pub(crate) struct NodePage {
@@ -49,7 +29,7 @@ pub(crate) struct ScanReads {
     fetcher: Arc<Fetcher>,
     helpers: Arc<ReadPool>,
     pub(crate) nodes: Arc<[Arc<Node>]>,
-    paces: Vec<Pace>,
+    paces: Paces,
     pages_elsewhere: AtomicU64,
     pub(crate) history: Arc<History>,
     pub(crate) at: Lsn,
@@ -62,7 +42,7 @@ impl ScanReads {
             volume: query.volume.clone(),
             fetcher: query.storage.fetcher.clone(),
             helpers: query.read_pool.clone(),
-            paces: nodes.iter().map(|_| Pace::default()).collect(),
+            paces: Paces::new(nodes.len()),
             pages_elsewhere: AtomicU64::new(0),
             nodes,
             history,
@@ -75,13 +55,9 @@ impl ScanReads {
         self.volume.full_holders(&self.nodes, pg)
     }
 
-    /// The place of the node whose turn it is, or of the next one that is not slow.
+    /// The place of the node that should read next.
     pub(crate) fn node(&self, turn: Turn<'_>) -> usize {
-        let count = turn.holders.len();
-        let is_fast = |node: &usize| !self.paces[*node].slow.load(Ordering::Relaxed);
-        let mut turns = (0..count).map(|step| turn.holders[(turn.number + step) % count]);
-        let fast = turns.clone().find(is_fast);
-        fast.or_else(|| turns.next()).unwrap_or_default()
+        self.paces.choose(turn)
     }
 
     /// Pages of one group, in this order. A node that is late with one is left, and others give it and the rest. `goes_on` is asked now and
@@ -102,10 +78,10 @@ impl ScanReads {
                     at: self.at,
                     history: self.history.clone(),
                 };
-                let leaves = |waited| goes_on().map(|()| self.leaves(place, waited, turn));
+                let leaves = |waited| goes_on().map(|()| self.paces.leaves(place, waited, turn));
                 let (came, is_over) = self.helpers.read(batch, leaves)?;
                 for found in came {
-                    self.note(place, found.took);
+                    self.paces.note(place, found.took);
                     read.push(NodePage {
                         page: Arc::new(found.page),
                         from: Some(place),
@@ -125,12 +101,12 @@ impl ScanReads {
 
     /// What each node has read so far.
     pub(crate) fn by_node(&self) -> Vec<NodeReport> {
-        let report = |(node, pace): (&Arc<Node>, &Pace)| NodeReport {
+        let report = |(node, (pages, took_us)): (&Arc<Node>, _)| NodeReport {
             node: node.info.path.clone(),
-            pages: pace.pages.load(Ordering::Relaxed),
-            took_us: pace.took_us.load(Ordering::Relaxed),
+            pages,
+            took_us,
         };
-        let all = self.nodes.iter().zip(&self.paces).map(report);
+        let all = self.nodes.iter().zip(self.paces.totals()).map(report);
         all.filter(|node| node.pages > 0).collect()
     }
 
@@ -156,41 +132,4 @@ impl ScanReads {
             from: None,
         })
     }
-
-    /// Remembers how long a page took; a node that is much slower than another is left alone from then on.
-    fn note(&self, place: usize, took: Duration) {
-        let (pace, us) = (&self.paces[place], micros(took));
-        pace.pages.fetch_add(1, Ordering::Relaxed);
-        pace.took_us.fetch_add(us, Ordering::Relaxed);
-        if self.is_slow(place, us) {
-            pace.slow.store(true, Ordering::Relaxed);
-        }
-    }
-
-    fn is_slow(&self, place: usize, us: u64) -> bool {
-        if us <= SLOW_US {
-            return false;
-        }
-        let mean = |pace: &Pace| {
-            let pages = pace.pages.load(Ordering::Relaxed);
-            (pages > 0).then(|| pace.took_us.load(Ordering::Relaxed) / pages)
-        };
-        let others = self.paces.iter().enumerate().filter(|(of, _)| *of != place);
-        // As long as no other has been asked, one of them may well be faster.
-        let fastest = others.filter_map(|(_, pace)| mean(pace)).min().unwrap_or(0);
-        us > fastest.saturating_mul(SLOW_TIMES)
-    }
-
-    /// Whether another node is asked for what this one has not given for so long. Where all are slow, each is waited for.
-    fn leaves(&self, place: usize, waited: Duration, turn: Turn<'_>) -> bool {
-        if self.is_slow(place, micros(waited)) {
-            self.paces[place].slow.store(true, Ordering::Relaxed);
-        }
-        let is_slow = |place: usize| self.paces[place].slow.load(Ordering::Relaxed);
-        is_slow(place) && !is_slow(self.node(turn))
-    }
-}
-
-pub(crate) fn micros(time: Duration) -> u64 {
-    u64::try_from(time.as_micros()).unwrap_or(u64::MAX)
 }

@@ -22,7 +22,8 @@ use parking_lot::Mutex;
 
 use crate::error::Error;
 use crate::query::Query;
-use crate::query::routing::{ScanReads, Turn, micros};
+use crate::query::pace::{Turn, micros};
+use crate::query::routing::ScanReads;
 use crate::query::spill::{Scanned, Spill, spill_share};
 use crate::query::stats::{NodeReport, PqRequest, ScanReport};
 use crate::scan_cache::runs::CachedRun;

@@ -1,0 +1,142 @@
+//! Chooses the node for each read of a scan: round-robin, without the nodes that have been slow.
+
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+/// A page that took longer, and so many times as long as at the fastest other node, makes its node a slow one.
+const SLOW_US: u64 = 5_000;
+const SLOW_TIMES: u64 = 8;
+
+/// The nodes that have all pages of a group, by their places, and whose turn it is among them.
+#[derive(Clone, Copy)]
+pub(crate) struct Turn<'h> {
+    pub(crate) holders: &'h [usize],
+    pub(crate) number: usize,
+}
+
+/// How fast a node has been in this scan.
+#[derive(Default)]
+struct Pace {
+    pages: AtomicU64,
+    took_us: AtomicU64,
+    /// Zero for a fast node, and [`SLOW_US`] for a slow one. It grows with each wait for a node that is slow already.
+    delay_us: AtomicU64,
+}
+
+/// The pace of each node, by its place.
+pub(super) struct Paces(Vec<Pace>);
+
+impl Paces {
+    pub(super) fn new(nodes: usize) -> Paces {
+        Paces((0..nodes).map(|_| Pace::default()).collect())
+    }
+
+    /// The place of the node whose turn it is, or of the next one that is not avoided.
+    pub(super) fn choose(&self, turn: Turn<'_>) -> usize {
+        let count = turn.holders.len();
+        let mut turns = (0..count).map(|step| turn.holders[(turn.number + step) % count]);
+        let fast = turns.clone().find(|place| !self.avoids(*place, turn));
+        fast.or_else(|| turns.next()).unwrap_or_default()
+    }
+
+    /// Counts a page that a node has read.
+    pub(super) fn note(&self, place: usize, took: Duration) {
+        let (pace, us) = (&self.0[place], micros(took));
+        pace.pages.fetch_add(1, Ordering::Relaxed);
+        pace.took_us.fetch_add(us, Ordering::Relaxed);
+        if self.is_slow(place, us) {
+            pace.delay_us.fetch_max(SLOW_US, Ordering::Relaxed);
+        }
+    }
+
+    /// Whether another node should be asked for a page that this one has not returned for so long.
+    pub(super) fn leaves(&self, place: usize, waited: Duration, turn: Turn<'_>) -> bool {
+        let (delay_us, us) = (&self.0[place].delay_us, micros(waited));
+        // One stall says little, however long it is.
+        if self.is_slow(place, us) && delay_us.fetch_max(SLOW_US, Ordering::Relaxed) > 0 {
+            delay_us.fetch_max(us, Ordering::Relaxed);
+        }
+        self.avoids(place, turn)
+    }
+
+    /// The pages that each node has read, and the microseconds that they took.
+    pub(super) fn totals(&self) -> impl Iterator<Item = (u64, u64)> {
+        let load = |counter: &AtomicU64| counter.load(Ordering::Relaxed);
+        (self.0.iter()).map(move |pace| (load(&pace.pages), load(&pace.took_us)))
+    }
+
+    /// On a busy machine every node is slow at some time. Then only those that are much slower than the best are avoided.
+    fn avoids(&self, place: usize, turn: Turn<'_>) -> bool {
+        let delay = |place: &usize| self.0[*place].delay_us.load(Ordering::Relaxed);
+        let least = turn.holders.iter().map(delay).min();
+        least.is_some_and(|least| delay(&place) > least.saturating_mul(SLOW_TIMES))
+    }
+
+    fn is_slow(&self, place: usize, us: u64) -> bool {
+        if us <= SLOW_US {
+            return false;
+        }
+        let others = self.totals().enumerate().filter(|(of, _)| *of != place);
+        let means = others.filter_map(|(_, (pages, took_us))| took_us.checked_div(pages));
+        // As long as no other has been asked, one of them may well be faster.
+        us > means.min().unwrap_or(0).saturating_mul(SLOW_TIMES)
+    }
+}
+
+pub(crate) fn micros(time: Duration) -> u64 {
+    u64::try_from(time.as_micros()).unwrap_or(u64::MAX)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const TURN: Turn<'_> = Turn {
+        holders: &[0, 1, 2],
+        number: 0,
+    };
+
+    fn millis(count: u64) -> Duration {
+        Duration::from_millis(count)
+    }
+
+    #[test]
+    fn a_slow_node_is_left_while_others_are_fast() {
+        let paces = Paces::new(3);
+        assert!(!paces.leaves(0, millis(4), TURN));
+        assert_eq!(paces.choose(TURN), 0);
+        assert!(paces.leaves(0, millis(6), TURN));
+        assert_eq!(paces.choose(TURN), 1);
+    }
+
+    #[test]
+    fn a_hung_node_is_left_although_every_node_was_slow_once() {
+        let paces = Paces::new(3);
+        for place in 0..3 {
+            paces.leaves(place, millis(10), TURN);
+        }
+        assert!(!paces.leaves(0, millis(30), TURN));
+        assert!(paces.leaves(0, millis(50), TURN));
+        assert_eq!(paces.choose(TURN), 1);
+    }
+
+    #[test]
+    fn nodes_that_stalled_once_share_the_reads_with_a_slow_one() {
+        let paces = Paces::new(3);
+        paces.note(0, millis(10));
+        for place in [1, 2] {
+            paces.leaves(place, millis(500), TURN);
+        }
+        let chosen = [0, 1, 2].map(|number| paces.choose(Turn { number, ..TURN }));
+        assert_eq!(chosen, [0, 1, 2]);
+    }
+
+    #[test]
+    fn the_only_node_is_waited_for() {
+        let alone = Turn {
+            holders: &[1],
+            number: 0,
+        };
+        assert!(!Paces::new(3).leaves(1, millis(60_000), alone));
+    }
+}
