@@ -106,7 +106,7 @@ impl Retry {
                 self.unknown = Some(lsn);
                 Next::LookUp
             }
-            (Next::Attempt, Failure::Retryable) if self.used < self.retries => {
+            (Next::Attempt | Next::LookUp, Failure::Retryable) if self.used < self.retries => {
                 pause = backoff(self.used);
                 self.used += 1;
                 self.start()

@@ -51,6 +51,15 @@ fn a_token_commits_once_although_the_writer_crashes() {
     }
 }
 
+#[test]
+fn a_lookup_before_the_first_attempt_is_retried() {
+    let mut retry = Retry::new(1, true);
+    retry.failed(Failure::Retryable);
+    assert_eq!(retry.next(), Next::LookUp);
+    retry.failed(Failure::Retryable);
+    assert_eq!(retry.next(), Next::Fail);
+}
+
 /// A policy whose first commit, at LSN 5, has an unknown outcome.
 fn in_doubt(retries: u64) -> Retry {
     let mut retry = Retry::new(retries, true);
