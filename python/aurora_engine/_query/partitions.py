@@ -10,7 +10,6 @@ from __future__ import annotations
 import contextlib
 import io
 import os
-import secrets
 import socket
 import tempfile
 import threading
@@ -110,7 +109,7 @@ class Partitions(Sequence[Partition]):
 
         self._scans = scans
         self._dir = tempfile.TemporaryDirectory(prefix="aurora-parts-")
-        self._key = secrets.token_bytes(_KEY_BYTES)
+        self._key = os.urandom(_KEY_BYTES)
         address = str(Path(self._dir.name) / "parts")
         self._parts = [Partition(address, self._key, number) for number in range(len(scans))]
         self._pid = os.getpid()
