@@ -118,12 +118,13 @@ def test_it_opens_before_everything_has_come(large: Path, tmp_path: Path) -> Non
         for refused in (
             lambda: db.clone(memory=True),
             lambda: db.backtrack(db.vdl),
-            lambda: au.open(tmp_path / "restored", read_only=True),
             lambda: db.wait(timeout=0.01),
         ):
-            with pytest.raises((ex.RestoreIncomplete, ex.AlreadyOpen)):
+            with pytest.raises(ex.RestoreIncomplete):
                 refused()
         before = [db.get(table, n) for n in range(0, 6_000, 500)]
+        with au.open(tmp_path / "restored", read_only=True) as reader:
+            assert reader.get(reader.table("blobs", Blob), 9_999) == Blob(9_999, b"new")
     moved = tmp_path / "moved"
     backup.rename(moved)
     with au.open(tmp_path / "restored") as db:

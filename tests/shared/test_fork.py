@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import datetime as dt
 from pathlib import Path
 
 import pytest
@@ -44,6 +45,14 @@ def test_asyncio_works_in_a_child_whose_parent_has_used_it(parent: Process) -> N
     for process in (parent.fork(), parent):
         process.run("asyncio.run(add())")
     assert parent.run("balances()") == {1: 103}
+
+
+def test_a_child_that_becomes_the_owner_keeps_changes_since_its_parent_opened(processes: Processes) -> None:
+    parent = processes.open(window=dt.timedelta(hours=1))
+    parent.run("db.set_backtrack_window(window)", window=dt.timedelta(hours=2))
+    child = parent.fork()
+    parent.kill()
+    assert child.run("put(1, 1); db.backtrack_window.target") == dt.timedelta(hours=2)
 
 
 def test_an_inherited_transaction_raises_and_stays_the_parents(parent: Process) -> None:

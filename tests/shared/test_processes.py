@@ -246,12 +246,15 @@ def test_auto_increment_values_are_unique(three: list[Process]) -> None:
     assert len(set(numbers)) == three[0].run("db.scan('notes').count()") == 3750
 
 
-def test_auto_increment_skips_values_that_another_process_has_inserted(pair: tuple[Process, Process]) -> None:
+@pytest.mark.parametrize("call", ["insert_many", "load"])
+def test_auto_increment_skips_values_that_another_process_has_inserted(
+    pair: tuple[Process, Process], call: str
+) -> None:
     (first, second), explicit = pair, [2, 4, 5]
     insert = "db.run(lambda tx: tx.insert(notes, Note('auto')).id, retries=0)"
     # The first process now has a range that contains the explicit values.
     assert first.run(f"notes = db.create_table('notes', Note); {insert}") == 1
-    second.run(f"db.insert_many(db.table('notes', Note), [Note('explicit', key) for key in {explicit}])")
+    second.run(f"db.{call}(db.table('notes', Note), [Note('explicit', key) for key in {explicit}]); None")
     numbers = [first.run(insert) for _ in range(5)]
     assert len({1, *explicit, *numbers}) == second.run("db.scan('notes').count()") == 6 + len(explicit)
 
@@ -399,3 +402,26 @@ def test_a_read_only_open_attaches_to_a_running_owner(processes: Processes, shar
     # A reader neither takes over nor keeps the next owner out.
     owner.exit()
     assert processes.open(shared=False).run("put(1, 10); balances()") == {1: 10}
+
+
+@pytest.mark.parametrize("options", [{"shared": False}, {"shared": False, "takeover": True}, {"shared": True}])
+def test_a_reader_that_keeps_writers_out_is_not_taken_for_the_last_owner(
+    processes: Processes, options: dict[str, bool]
+) -> None:
+    earlier = processes.open()
+    earlier.run("db.close()")
+    processes.open(read_only=True)
+    with pytest.raises(ex.AlreadyOpen, match="read_only=True") as caught:
+        processes.open(timeout=0.05, **options)
+    assert caught.value.pid is None
+    assert not earlier.has_ended()
+
+
+def test_a_replica_that_has_handed_over_names_the_new_writer(processes: Processes) -> None:
+    first = processes.open(name="web")
+    replica = processes.open(role="replica", name="reports")
+    for _ in range(3):
+        first.run("db.failover('reports'); db.failover('web'); None")
+        assert replica.run("db.instances[0]") == "web"
+        with pytest.raises(ex.ReadOnlyInstance, match="the writer is web"):
+            replica.run("put(1, 1)")

@@ -9,11 +9,13 @@ import re
 import socket
 import stat
 import struct
+import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
+from aurora_engine.exceptions import AlreadyOpen
 from tests.shared.processes import Process, Processes, despite_retryable
 from tests.support import PATIENCE_S, count, eventually
 
@@ -61,6 +63,19 @@ def test_only_the_user_can_open_the_socket(processes: Processes, options: dict[s
     path = processes.path / "owner.sock"
     assert stat.filemode(path.stat().st_mode) == "srw-------"
     owner.exit()
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="only root can act as another user")
+def test_another_user_cannot_attach(template: Process) -> None:
+    # Other users cannot enter pytest's own directories.
+    with tempfile.TemporaryDirectory() as parent, Processes(template, Path(parent) / "c") as processes:
+        Path(parent).chmod(0o755)
+        owner, stranger = processes.new(), processes.new()
+        owner.run("os.umask(0o022)")
+        owner.open(shared=False, private=False)
+        stranger.run("os.setuid(65534)")
+        with pytest.raises(AlreadyOpen):
+            stranger.open(shared=False, read_only=True)
 
 
 def test_the_socket_of_a_successor_is_private_too(processes: Processes) -> None:

@@ -108,6 +108,19 @@ def test_watching_does_not_open_a_cluster_that_has_no_owner(cluster_dir: Path, m
     assert "the cluster is not open" in drawn(cluster_dir)
 
 
+def test_watching_goes_on_when_the_owner_closes_during_a_request(
+    cluster_dir: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def attach_and_lose_the_owner(*args: object, **options: object) -> au.Cluster:
+        reader = au.open(*args, **options)
+        owner.close()
+        return reader
+
+    with au.open(cluster_dir, shared=True) as owner:
+        monkeypatch.setattr("aurora_engine.watch.open_cluster", attach_and_lose_the_owner)
+        assert "the cluster is not open" in drawn(cluster_dir)
+
+
 def test_a_closed_cluster_is_read(cluster_dir: Path) -> None:
     with au.open(cluster_dir) as db:
         db.add_replica("second")

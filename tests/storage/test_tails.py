@@ -129,7 +129,7 @@ def test_killed_and_without_a_zone_and_one_more(tmp_path: Path) -> None:
         count = rest[-1] if rest else int(line)
     for number, lost in enumerate(itertools.islice(ZONES_AND_ONE, 0, None, 4)):
         copy = tmp_path / str(number)
-        shutil.copytree(path, copy, ignore=shutil.ignore_patterns("status.sock"))
+        shutil.copytree(path, copy, ignore=shutil.ignore_patterns("*.sock"))
         for node in lost:
             shutil.rmtree(copy / node)
         with au.open(copy) as db:

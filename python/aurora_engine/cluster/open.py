@@ -102,8 +102,8 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
         writers: How many named writers a shared cluster admits, from 1 (the default) to 4.
         lease: How long a process of a shared cluster may be silent, in seconds or as a ``timedelta``. Then it loses its
             locks, or, if it is the owner, the others raise ``OwnerUnavailable``. Defaults to 5 seconds.
-        timeout: How long to wait for a directory that another process has open. By default an exclusive open does not
-            wait, and a shared one waits 30 seconds for an owner that admits it.
+        timeout: How long to wait for a directory that another process has open. Without it, only a shared open waits,
+            up to 30 seconds for an owner that is starting.
         takeover: Terminate the process that has the directory open, wait for it to exit, then open the cluster. In a
             shared cluster: terminate an owner whenever it has been silent for a ``lease``.
         private: Let only this user read a new cluster and a new backup directory (modes 0700 and 0600). If false, the

@@ -24,7 +24,7 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
 
-from aurora_engine.exceptions import AlreadyOpen, AuroraError
+from aurora_engine.exceptions import AlreadyOpen, AuroraError, OwnerUnavailable
 from aurora_engine.status import Monitored
 
 SOCKET = "status.sock"
@@ -64,7 +64,7 @@ def live_status(directory: str | os.PathLike[str], open_cluster: Callable[..., A
     if view is not None or (pid := _owner_pid(Path(directory))) is None:
         return view
     # The owner may close the cluster at any time.
-    with contextlib.suppress(AlreadyOpen), open_cluster(directory, read_only=True) as db:
+    with contextlib.suppress(AlreadyOpen, OwnerUnavailable), open_cluster(directory, read_only=True) as db:
         if db._is_member:  # noqa: SLF001
             return {**json.loads(json.dumps(view_of(db), default=str)), "pid": pid}
     return None

@@ -88,6 +88,7 @@ pub use pool::CacheStats;
 pub use read::cursor::{Block, Cursor, RangeSpec};
 pub use read::leaf_walk::{LeafPlace, LeafWalk};
 pub use remote::follower::OldestPoints;
+pub use remote::forwarder::{CommitChannel, CommitReply, CommitRequest, Forwarder};
 pub use remote::sequencer::{Guest, Received, Violation};
 pub use remote::write_set::{CommitId, TableRef, WriteSet};
 pub use schema::constraints::{Check, CheckSpec, Reference, ReferenceSpec};

@@ -279,7 +279,7 @@ fn the_sequencer_finds_write_skew_that_the_follower_has_not_seen_yet() {
     let refused = b.engine.write_set(&skewed);
     assert!(matches!(
         refused,
-        Err(Stop::Failed(EngineError::SerializationFailure { .. }))
+        Err(EngineError::SerializationFailure { .. })
     ));
 }
 
@@ -323,10 +323,7 @@ fn a_schema_change_reaches_a_commit_that_is_on_its_way() {
     ));
     a.follow();
     let refused = a.engine.write_set(&txn);
-    assert!(matches!(
-        refused,
-        Err(Stop::Failed(EngineError::SchemaChanged { .. }))
-    ));
+    assert!(matches!(refused, Err(EngineError::SchemaChanged { .. })));
 }
 
 #[test]

@@ -103,6 +103,18 @@ pub enum Bug {
     RedoNotNoted,
     /// Engine: a writer that was retired goes on writing.
     RetiredWrites,
+    /// Engine: the sequencer trusts a follower's validation, however old.
+    ForwardedNotValidated,
+    /// Engine: a forwarded commit does not store its identity.
+    IdentityNotStored,
+    /// Engine: a slot's earlier commit passes for the one in doubt.
+    EarlierCommitCounts,
+    /// Engine: a commit in doubt is sent again without asking whether it happened.
+    ResentWithoutAsking,
+    /// Engine: the slot of a commit whose outcome stayed unknown is used again.
+    UnknownSlotReused,
+    /// Engine: a follower keeps its cache under a new sequencer although it has missed commits.
+    MissedCommitsIgnored,
     /// Protocol: replicas are given what is not durable yet.
     RedoAboveVdl,
     /// Engine: a dropped table's extents are not given back.
@@ -157,7 +169,7 @@ pub enum Bug {
 
 impl Bug {
     /// All of them.
-    pub const ALL: [Bug; 48] = [
+    pub const ALL: [Bug; 54] = [
         Bug::ReadOnlyAtNumbered,
         Bug::FirstCommitterIgnored,
         Bug::ConflictNotNoted,
@@ -181,6 +193,12 @@ impl Bug {
         Bug::RejoinKeepsPages,
         Bug::RedoNotNoted,
         Bug::RetiredWrites,
+        Bug::ForwardedNotValidated,
+        Bug::IdentityNotStored,
+        Bug::EarlierCommitCounts,
+        Bug::ResentWithoutAsking,
+        Bug::UnknownSlotReused,
+        Bug::MissedCommitsIgnored,
         Bug::RedoAboveVdl,
         Bug::DropKeepsExtents,
         Bug::LalIgnored,

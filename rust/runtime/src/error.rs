@@ -394,10 +394,11 @@ fn owner(pid: Option<u32>) -> String {
             "this process; use that cluster, close it first, or pass shared=True to both opens"
                 .into()
         }
-        pid => format!(
-            "process {}; pass shared=True in every process, close it there, or open with takeover=True to end that process",
-            pid.map_or("(unknown)".into(), |pid| pid.to_string())
+        Some(pid) => format!(
+            "process {pid}; pass shared=True in every process, close it there, or open with takeover=True and without shared=True to end that process"
         ),
+        None => "an unknown process, which may have opened it with read_only=True; close it there"
+            .into(),
     }
 }
 

@@ -45,7 +45,11 @@ impl Database {
                         shared: None,
                         ..options.clone()
                     }) {
-                        Err(error) if is_taken(&error) && options.read_only => join(interrupt),
+                        Err(taken) if is_taken(&taken) && options.read_only => {
+                            // Only the owner's user can attach.
+                            join(interrupt)
+                                .map_err(|error| if is_denied(&error) { taken } else { error })
+                        }
                         opened => opened.map(Database::serving),
                     },
                 };
@@ -131,6 +135,10 @@ fn is_taken(error: &Error) -> bool {
         error,
         Error::AlreadyOpen { .. } | Error::AlreadyShared { .. }
     )
+}
+
+fn is_denied(error: &Error) -> bool {
+    matches!(error, Error::Io { source, .. } if source.kind() == std::io::ErrorKind::PermissionDenied)
 }
 
 /// Runs a member's call, which starts with its name.

@@ -14,7 +14,7 @@ use crate::engine::Engine;
 use crate::schema::table::Table;
 use crate::sync::Mutex;
 use crate::sync::atomic::{AtomicBool, Ordering};
-use crate::txn::Forwarded;
+use crate::txn::{Forwarded, Writes};
 
 /// Receives the feed. It is called under the commit lock, so it must not block.
 pub trait Subscriber: Send + Sync {
@@ -44,6 +44,8 @@ pub struct MtrUpdate {
     pub(crate) catalog: Vec<CatalogChange>,
     /// The auto-increment values of its rows, by table. One that a user chose may lie in another follower's range.
     pub(crate) numbers: Vec<(ObjectId, i64)>,
+    /// Tables that the sequencer itself wrote, as in a small load. Their auto-increment values are not listed.
+    pub(crate) renumbered: Vec<ObjectId>,
     /// The name of the follower whose transaction it is.
     pub(crate) writer: Option<String>,
 }
@@ -124,6 +126,7 @@ struct State {
     keys: Vec<TreeKey>,
     catalog: Vec<CatalogChange>,
     numbers: Vec<(ObjectId, i64)>,
+    renumbered: Vec<ObjectId>,
     writer: Option<String>,
     /// The last MTR with a [`CatalogChange`], or the start of the feed.
     catalog_changed: Lsn,
@@ -135,7 +138,12 @@ impl Feed {
         self.on.load(Ordering::Acquire)
     }
 
-    pub fn note_keys(&self, keys: &[(ObjectId, KeyBuf)], forwarded: Option<&Forwarded>) {
+    pub fn note_keys(
+        &self,
+        keys: &[(ObjectId, KeyBuf)],
+        writes: &Writes,
+        forwarded: Option<&Forwarded>,
+    ) {
         if self.is_on() {
             let mut state = self.state.lock();
             let keys = keys.iter().map(|(tree, key)| TreeKey(*tree, key.clone()));
@@ -143,6 +151,9 @@ impl Feed {
             if let Some(forwarded) = forwarded {
                 state.writer = Some(forwarded.writer.clone());
                 state.numbers.clone_from(&forwarded.numbers);
+            } else {
+                let numbered = writes.tables().filter(|table| table.auto.is_some());
+                state.renumbered = numbered.map(|table| table.id).collect();
             }
         }
     }
@@ -171,6 +182,7 @@ impl Feed {
             keys: std::mem::take(&mut state.keys),
             catalog: std::mem::take(&mut state.catalog),
             numbers: std::mem::take(&mut state.numbers),
+            renumbered: std::mem::take(&mut state.renumbered),
             writer: state.writer.take(),
         };
         let subscriber = state.subscriber.clone();

@@ -2,14 +2,15 @@
 
 use std::sync::Arc;
 
-use aurora_page::Lsn;
+use aurora_page::{Lsn, PageId, inject_bug};
 use aurora_proto::{Redo, Volume};
+use aurora_redo::History;
 use serde::{Deserialize, Serialize};
 
 use crate::catalog::table_of;
 use crate::engine::Engine;
 use crate::engine::feed::{BranchUpdate, CatalogChange, MtrUpdate, TreeKey};
-use crate::error::{Attempt, EngineError};
+use crate::error::{Attempt, EngineError, Stop};
 use crate::locks::remote::{LockReply, RemoteLocks};
 use crate::remote::write_set::WriteSet;
 use crate::txn::conflicts::{Verdict, key_hash};
@@ -20,6 +21,22 @@ use crate::txn::{Commit, Txn};
 pub struct OldestPoints {
     pub(crate) reader: Lsn,
     pub(crate) writer: Lsn,
+}
+
+impl BranchUpdate {
+    /// For a follower that has applied `old` up to `applied`, and whose next feed starts after `at` in `history`. It keeps its
+    /// cached pages unless it has missed a commit [19].
+    pub fn of_rejoin(old: &History, applied: Lsn, history: History, at: Lsn) -> BranchUpdate {
+        let common = old.common_prefix(&history);
+        inject_bug!(MissedCommitsIgnored => let applied = at);
+        let kept = (at <= applied.min(common)).then_some(at);
+        BranchUpdate {
+            history,
+            common,
+            kept,
+            at,
+        }
+    }
 }
 
 impl<V: Volume> Engine<V> {
@@ -54,6 +71,9 @@ impl<V: Volume> Engine<V> {
         conflicts.trim(oldest);
         for (id, number) in update.numbers {
             self.pass_reserved_number(id, number);
+        }
+        for id in &update.renumbered {
+            self.sequences.lock().remove(id);
         }
         if let Some(writer) = update.writer {
             conflicts.note_writer(update.numbered, writer);
@@ -109,7 +129,19 @@ impl<V: Volume> Engine<V> {
     }
 
     /// Validates a transaction against the feed so far, and returns what the sequencer needs to commit it.
-    pub fn write_set(&self, txn: &Txn) -> Attempt<WriteSet> {
+    pub fn write_set(&self, txn: &Txn) -> Result<WriteSet, EngineError> {
+        self.validate(txn).map_err(|stop| match stop {
+            Stop::Failed(error) => error,
+            // Validation reads no page and takes no lock.
+            stop => EngineError::Corrupt {
+                page: PageId(0),
+                at: self.published(),
+                fault: format!("the validation of a commit stopped for {stop:?}"),
+            },
+        })
+    }
+
+    fn validate(&self, txn: &Txn) -> Attempt<WriteSet> {
         txn.check_open("commit")?;
         let committing = self.committing.lock();
         let (at, conflicts) = (self.published(), &committing.conflicts);
@@ -150,7 +182,7 @@ impl<V: Volume> Engine<V> {
     }
 
     /// Names the other instance in a write conflict that the sequencer has reported.
-    pub fn with_other_writer(&self, error: EngineError) -> EngineError {
+    pub(crate) fn with_other_writer(&self, error: EngineError) -> EngineError {
         self.committing.lock().conflicts.with_writer(error)
     }
 }

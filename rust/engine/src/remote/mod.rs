@@ -10,5 +10,6 @@
 //! locks, and it survives a hand-over.
 
 pub(crate) mod follower;
+pub(crate) mod forwarder;
 pub(crate) mod sequencer;
 pub(crate) mod write_set;

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use aurora_page::{KeyBuf, Lsn, ObjectId, Value, decode_row};
+use aurora_page::{KeyBuf, Lsn, ObjectId, Value, decode_row, inject_bug};
 use aurora_proto::Volume;
 use rustc_hash::FxHashMap;
 use thiserror::Error;
@@ -293,6 +293,7 @@ impl<V: Volume> Engine<V> {
     /// The commit with this id, if it has happened [17]. Its LSN is as that of [`Engine::token_status`].
     pub fn commit_of(&self, id: CommitId) -> Attempt<Option<Commit>> {
         let last = self.token_status(&id.token())?;
+        inject_bug!(EarlierCommitCounts => return Ok(last));
         Ok(last.filter(|commit| commit.time_us > id.after_us))
     }
 }

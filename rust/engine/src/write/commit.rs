@@ -96,7 +96,10 @@ impl<V: Volume> Engine<V> {
         let make = |edit: &mut Edit<'_>, conflicts: &Conflicts| {
             edit.check_branch(branch)?;
             if let Some(forwarded) = forwarded {
-                self.check_forwarded(forwarded, conflicts, edit.at)?;
+                skip_if_bug!(
+                    ForwardedNotValidated,
+                    self.check_forwarded(forwarded, conflicts, edit.at)?
+                );
             }
             let heads = self.heads_of(writes, edit.at)?;
             inject_bug!(ReadsNotChecked => let reads = &None);
@@ -154,7 +157,7 @@ impl<V: Volume> Engine<V> {
                 tokens::insert(edit, token)?;
             }
             if let Some(forwarded) = forwarded {
-                tokens::stamp(edit, &forwarded.identity)?;
+                skip_if_bug!(IdentityNotStored, tokens::stamp(edit, &forwarded.identity)?);
             }
             Ok(noted)
         };
@@ -164,7 +167,7 @@ impl<V: Volume> Engine<V> {
                 conflicts.note(*object, key, lsn);
             }
             conflicts.trim(oldest);
-            self.feed.note_keys(noted, forwarded);
+            self.feed.note_keys(noted, writes, forwarded);
         };
         Ok(self.mutate(now_us, make, note)?.1)
     }

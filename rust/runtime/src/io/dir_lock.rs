@@ -138,10 +138,7 @@ impl DirectoryLock {
         if !try_lock(&file, &path, mode)? {
             let pid = owner(&file);
             if !takeover || pid == Some(std::process::id()) {
-                return Err(Error::AlreadyOpen {
-                    path: dir.to_path_buf(),
-                    pid,
-                });
+                return Err(already_open(dir));
             }
             end_owner(&file, dir, pid)?;
         }
@@ -183,6 +180,14 @@ pub(crate) fn is_free(dir: &Path) -> bool {
 /// The process that took the directory last.
 pub(crate) fn last_owner(dir: &Path) -> Option<u32> {
     owner(&File::open(dir.join(LOCK_FILE)).ok()?)
+}
+
+/// The error for a directory that others hold. If only readers do, the lock file names an owner that has left.
+pub(crate) fn already_open(dir: &Path) -> Error {
+    Error::AlreadyOpen {
+        path: dir.to_path_buf(),
+        pid: last_owner(dir).filter(|_| !is_free(dir)),
+    }
 }
 
 /// Kills this process if it has the directory's lock file open, and returns whether it did. Its lock ends with it.
@@ -244,10 +249,7 @@ fn has_open(process: Pid, file: &File) -> bool {
 }
 
 fn end_owner(file: &File, dir: &Path, pid: Option<u32>) -> Result<(), Error> {
-    let still_held = || Error::AlreadyOpen {
-        path: dir.to_path_buf(),
-        pid,
-    };
+    let still_held = || already_open(dir);
     let target = pid
         .and_then(|pid| Pid::from_raw(pid as i32))
         .ok_or_else(still_held)?;

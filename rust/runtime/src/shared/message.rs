@@ -1,7 +1,7 @@
 //! The messages between an owner and its members.
 
 use aurora_engine::{
-    Commit, CommitId, HeldLocks, LockReply, LockRequest, OldestPoints, Update, WriteSet,
+    Commit, CommitRequest, HeldLocks, LockReply, LockRequest, OldestPoints, Update,
 };
 use aurora_page::{Geometry, Lsn, ObjectId, PageId, VolumeId, wire};
 use aurora_redo::History;
@@ -71,15 +71,7 @@ pub(super) struct FeedStart {
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) enum ToOwner {
     Lock(LockRequest),
-    Commit {
-        id: CommitId,
-        /// See [`FeedStart::branch`].
-        branch: u64,
-        token: Option<String>,
-        set: WriteSet,
-    },
-    /// Asks whether a commit that was sent on an earlier link has happened.
-    Resolve(CommitId),
+    Commit(CommitRequest),
     /// Asks for the feed so far, once `durable` is.
     Sync {
         ticket: u64,
@@ -115,7 +107,7 @@ pub(super) enum ToMember {
     /// Why the LSN of a [`ToOwner::Sync`] does not become durable.
     NotDurable(Error),
     Lock(LockReply),
-    /// `None` answers a [`ToOwner::Resolve`] of a commit that has not happened.
+    /// `None` answers a [`CommitRequest::Resolve`] of a commit that has not happened.
     Committed {
         slot: u32,
         outcome: Result<Option<Commit>, Error>,

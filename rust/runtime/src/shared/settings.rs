@@ -117,11 +117,15 @@ impl Settings {
             return Ok(());
         }
         let running = Settings::of(own);
-        same(
-            "wal",
-            chosen_mode(&manifest).unwrap_or(WalMode::PerZone),
-            self.wal,
-        )?;
+        let wal = chosen_mode(&manifest).unwrap_or(WalMode::PerZone);
+        let name = |mode| {
+            if mode == WalMode::Shared {
+                "shared"
+            } else {
+                "zone"
+            }
+        };
+        same("wal", name(wal), self.wal.map(name))?;
         same("window", parts.timeline.window(), self.window)?;
         same(
             "volume_bytes_max",
@@ -185,13 +189,7 @@ impl Settings {
         let mut shared = own.shared.clone().unwrap_or_default();
         (shared.writers, shared.lease) = (self.writers, self.lease);
         OpenOptions {
-            create: false,
-            salvage: false,
             shared: Some(shared),
-            wal: None,
-            window: None,
-            nodes: None,
-            backup_off: false,
             backup: self.backup.clone(),
             restore: self.restore.clone(),
             restore_bytes_per_s: self.restore_bytes_per_s,
@@ -203,7 +201,20 @@ impl Settings {
                 .repair_bytes_per_s
                 .unwrap_or(default.repair_bytes_per_s),
             repair_across_zones: self.repair_across_zones.is_some(),
-            ..own.clone()
+            ..for_reopening(own)
         }
+    }
+}
+
+/// A member's options without those that apply only to its first open. They would undo later changes.
+pub(super) fn for_reopening(own: &OpenOptions) -> OpenOptions {
+    OpenOptions {
+        create: false,
+        salvage: false,
+        wal: None,
+        window: None,
+        nodes: None,
+        backup_off: false,
+        ..own.clone()
     }
 }

@@ -42,6 +42,8 @@ pub enum Kind {
     EmbeddedLoading,
     /// Bare pages on one machine, which converts its shared WAL to one for each zone, and then has them damaged one at a time.
     ZoneWals,
+    /// Followers in several processes, which lock and commit at a sequencer that changes.
+    Shared,
 }
 
 impl Kind {
@@ -65,6 +67,7 @@ impl Kind {
             Kind::Embedded,
             Kind::EmbeddedLoading,
             Kind::ZoneWals,
+            Kind::Shared,
         ])
     }
 
@@ -73,7 +76,7 @@ impl Kind {
         match self {
             Kind::Pages | Kind::Backup | Kind::Wide | Kind::Managed => None,
             Kind::Branches | Kind::Tails | Kind::WideTails | Kind::Mending => None,
-            Kind::MendingTails | Kind::Embedded | Kind::ZoneWals => None,
+            Kind::MendingTails | Kind::Embedded | Kind::ZoneWals | Kind::Shared => None,
             Kind::Database(workload) => Some(workload),
             Kind::Together | Kind::Service => Some(Workload::Replicas),
             Kind::Elastic => Some(Workload::Endpoints),
@@ -146,6 +149,7 @@ impl Kind {
             Kind::Embedded => "embedded".to_owned(),
             Kind::EmbeddedLoading => "embeddedloading".to_owned(),
             Kind::ZoneWals => "zonewals".to_owned(),
+            Kind::Shared => "shared".to_owned(),
             Kind::Database(workload) => format!("{workload:?}").to_lowercase(),
         }
     }
@@ -280,6 +284,12 @@ impl Config {
                 machines: 1,
                 chaos_us: 20_000,
                 ..Config::draw(seed)
+            },
+            Kind::Shared => Config {
+                kind,
+                chaos_us: Config::draw(seed).chaos_us,
+                end_us: 3_000_000,
+                ..Config::database(seed, Workload::Append)
             },
             Kind::Tails => Config {
                 kind,

@@ -124,13 +124,19 @@ pub enum InjectedBug {
     DeadReaderTaken,
     /// A session does not wait for what it has seen.
     SessionForgets,
+    /// A member keeps its open transactions under an owner that does not know their locks.
+    LostLocksAssumed,
+    /// An owner advances the mapped word only at its heartbeats.
+    AcknowledgedBeforePublished,
+    /// A new owner collects garbage before its members have reported their read points.
+    ReadPointsNotAwaited,
     /// A mistake in the product itself.
     In(Bug),
 }
 
 impl InjectedBug {
     /// Those of the shell.
-    pub const SHELL: [InjectedBug; 56] = [
+    pub const SHELL: [InjectedBug; 59] = [
         InjectedBug::AcknowledgeBeforeSync,
         InjectedBug::QuorumOfThree,
         InjectedBug::FenceNotPersisted,
@@ -187,6 +193,9 @@ impl InjectedBug {
         InjectedBug::ConnectionsIgnored,
         InjectedBug::DeadReaderTaken,
         InjectedBug::SessionForgets,
+        InjectedBug::LostLocksAssumed,
+        InjectedBug::AcknowledgedBeforePublished,
+        InjectedBug::ReadPointsNotAwaited,
     ];
 
     /// All of them.
@@ -246,6 +255,17 @@ impl InjectedBug {
             | InjectedBug::ConnectionsIgnored
             | InjectedBug::DeadReaderTaken
             | InjectedBug::SessionForgets => Some(Kind::Elastic),
+            InjectedBug::LostLocksAssumed
+            | InjectedBug::AcknowledgedBeforePublished
+            | InjectedBug::ReadPointsNotAwaited
+            | InjectedBug::In(
+                Bug::ForwardedNotValidated
+                | Bug::IdentityNotStored
+                | Bug::EarlierCommitCounts
+                | Bug::ResentWithoutAsking
+                | Bug::UnknownSlotReused
+                | Bug::MissedCommitsIgnored,
+            ) => Some(Kind::Shared),
             _ => None,
         }
     }

@@ -19,6 +19,7 @@
 //! | `managed` | heartbeats, repair, growth and node changes, as `aurora-control` decides them |
 //! | `backup` | backup uploaders, an object store and restores |
 //! | `clones` | volumes that share layers with this one |
+//! | `shared` | several processes on one cluster, with an event loop of their own |
 //! | `workloads` | what clients do, and what must hold for them |
 //! | `faults` | crashes, corruption, partitions and slow disks |
 //! | `check` | the invariant checkers and the reference model |
@@ -39,6 +40,7 @@ pub mod injected_bug;
 mod managed;
 pub mod report;
 pub mod scale;
+pub mod shared;
 pub mod shrink;
 pub mod storage;
 pub mod workloads;

@@ -24,7 +24,61 @@ const fn known(bug: InjectedBug, kind: Kind, seed: u64, says: &'static str) -> K
 
 /// One world for each mistake, found by `aurora-sim --mutations --planted NAME --kind KIND`. What a seed means changes with whatever
 /// changes a history: then another is looked for, and the checker that finds it is compared with the one that did.
-const KNOWN: [Known; 104] = [
+const KNOWN: [Known; 113] = [
+    known(
+        InjectedBug::In(Bug::UnknownSlotReused),
+        Kind::Shared,
+        33,
+        "shared: [10] lost",
+    ),
+    known(
+        InjectedBug::In(Bug::ForwardedNotValidated),
+        Kind::Shared,
+        0,
+        "shared: G2",
+    ),
+    known(
+        InjectedBug::In(Bug::IdentityNotStored),
+        Kind::Shared,
+        0,
+        "shared: [15] G1a",
+    ),
+    known(
+        InjectedBug::In(Bug::EarlierCommitCounts),
+        Kind::Shared,
+        0,
+        "shared: [10] lost",
+    ),
+    known(
+        InjectedBug::In(Bug::ResentWithoutAsking),
+        Kind::Shared,
+        0,
+        "shared: [15] G1a",
+    ),
+    known(
+        InjectedBug::In(Bug::MissedCommitsIgnored),
+        Kind::Shared,
+        0,
+        "shared: [10] lost",
+    ),
+    known(
+        InjectedBug::LostLocksAssumed,
+        Kind::Shared,
+        0,
+        "[16] the follower sent a row that it has not locked",
+    ),
+    known(
+        InjectedBug::AcknowledgedBeforePublished,
+        Kind::Shared,
+        0,
+        "shared: G-single",
+    ),
+    known(
+        InjectedBug::ReadPointsNotAwaited,
+        Kind::Shared,
+        0,
+        "[19] shared: a snapshot was collected",
+    ),
     known(
         InjectedBug::In(Bug::ShortestWalWins),
         Kind::ZoneWals,

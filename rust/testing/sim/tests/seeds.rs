@@ -226,6 +226,22 @@ fn a_cluster_finds_its_failures_and_heals_while_nodes_come_and_go() {
 }
 
 #[test]
+fn processes_share_a_cluster_while_its_owner_changes() {
+    occur(
+        Kind::Shared,
+        0..20,
+        &[
+            Occurrence::LocksHandedOver,
+            Occurrence::LeaseExpired,
+            Occurrence::CommitInDoubtFound,
+            Occurrence::CommitInDoubtNotFound,
+            Occurrence::ValidationTooOld,
+            Occurrence::AppliedCommitLost,
+        ],
+    );
+}
+
+#[test]
 fn a_database_in_such_a_cluster_promotes_by_tier_and_class() {
     occur(
         Kind::Service,

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use aurora_engine::EngineError;
 
 use crate::error::Error;
-use crate::io::dir_lock::{is_free, kill_owner, last_owner};
+use crate::io::dir_lock::{already_open, is_free, kill_owner};
 use crate::io::members_file::{has_members, lease_of_members};
 use crate::options::{MemberRole, OpenOptions, SharedOptions};
 use crate::shared::message::{Hello, Opening, Returning, Welcome};
@@ -124,11 +124,10 @@ impl Seeker {
                             continue;
                         }
                     }
-                    let (path, pid) = (self.dir.clone(), last_owner(&self.dir));
                     if !self.can_own() && !is_electing {
-                        return Err(Error::AlreadyOpen { path, pid });
+                        return Err(already_open(&self.dir));
                     }
-                    Error::AlreadyOpen { path, pid }
+                    already_open(&self.dir)
                 }
             };
             if interrupt() {

@@ -134,7 +134,7 @@ impl Core {
             }
             ToMember::Feed(Update::Branch(update)) => {
                 let mut commits = self.commits.lock();
-                commits.branch = commits.branch.map(|branch| branch.wrapping_add(1));
+                commits.next_branch();
                 let (history, at) = (update.history.clone(), update.at);
                 self.instance
                     .follow_branch(update, || self.switch(&history, at, at));
@@ -245,7 +245,7 @@ impl Core {
                     None
                 }
                 Err(NotJoined::NoOwner) if !seeker.can_own() && !has_members(&seeker.dir) => {
-                    Some("has closed the cluster; open it again".into())
+                    Some("has gone, and no other process has the cluster open for writing".into())
                 }
                 Err(NotJoined::NoOwner)
                     if seeker.can_own() && self.owner.lock().is_none() && is_turn() =>
@@ -306,21 +306,13 @@ impl Core {
         let switch = || self.switch(&start.history, start.at, start.durable);
         match told {
             Some((applied, _)) if !welcome.is_resumed => {
-                let common = self.link.lock().history.common_prefix(&start.history);
-                let kept = (start.at <= applied.min(common)).then_some(start.at);
-                if kept.is_none() {
+                let (history, at) = (start.history.clone(), start.at);
+                let update =
+                    BranchUpdate::of_rejoin(&self.link.lock().history, applied, history, at);
+                if update.kept.is_none() {
                     self.instance.rejoined();
                 }
-                let (history, at) = (start.history.clone(), start.at);
-                self.instance.rejoin_sequencer(
-                    BranchUpdate {
-                        history,
-                        common,
-                        kept,
-                        at,
-                    },
-                    switch,
-                );
+                self.instance.rejoin_sequencer(update, switch);
             }
             _ => switch(),
         }
@@ -332,8 +324,7 @@ impl Core {
         if let Some((remote, (_, held))) = self.instance.remote_locks().zip(told) {
             remote.resend(held);
         }
-        commits.branch = Some(start.branch);
-        self.resume_commits(&mut commits);
+        commits.link_up(self, start.branch);
         drop(commits);
         let mut link = self.link.lock();
         (link.generation, link.is_up, link.fault) = (link.generation + 1, true, None);
@@ -349,7 +340,7 @@ impl Core {
     }
 
     pub(super) fn link_down(&self) {
-        self.commits.lock().branch = None;
+        self.commits.lock().link_down();
         let outbox = self.sender.0.write().take();
         if let Some(outbox) = outbox {
             outbox.close();

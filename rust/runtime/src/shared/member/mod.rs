@@ -5,7 +5,7 @@
 //! | `join` | finds or becomes the owner, and opens a link |
 //! | `link` | the member's thread: applies the feed, and replaces an owner that is gone |
 //! | `wait` | waits for the feed, for durability and for locks |
-//! | `commit` | forwards commits, and learns their outcome across a change of owner |
+//! | `commit` | forwards commits, and wakes their callers |
 //! | `call` | calls to the owner, page fetches among them |
 
 pub(crate) mod call;
@@ -21,7 +21,8 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 
 use aurora_engine::{
-    Attempt, Engine, EngineConfig, EngineError, LockChannel, LockRequest, RemoteLocks, Stop,
+    Attempt, Engine, EngineConfig, EngineError, Forwarder, LockChannel, LockRequest, RemoteLocks,
+    Stop,
 };
 use aurora_page::Lsn;
 use aurora_proto::Volume;
@@ -37,12 +38,11 @@ use crate::instance::{Instance, InstanceSpec};
 use crate::io::members_file::MembersFile;
 use crate::options::{MemberRole, OpenOptions, SharedOptions};
 use crate::shared::member::call::{Channel, Hints};
-use crate::shared::member::commit::Commits;
 use crate::shared::member::join::{Joined, Seeker};
 use crate::shared::message::ToOwner;
 use crate::shared::owner::Owner;
 use crate::shared::owner::call::Service;
-use crate::shared::settings::Settings;
+use crate::shared::settings::{Settings, for_reopening};
 use crate::shared::socket::Outbox;
 use crate::sync::Condvar;
 use crate::volume::completions::CompletionQueue;
@@ -72,7 +72,7 @@ struct Core {
     feed_start: AtomicU64,
     /// Every LSN from here on is in the present History.
     open_from: AtomicU64,
-    commits: Mutex<Commits>,
+    commits: Mutex<Forwarder<Core>>,
     completions: Arc<CompletionQueue>,
     lock_waiters: Arc<LockWaiters>,
     channels: Mutex<Vec<Channel>>,
@@ -149,7 +149,7 @@ impl Member {
             MemberRole::Writer | MemberRole::Worker => MemberRole::Worker,
             MemberRole::Replica | MemberRole::Reader => MemberRole::Reader,
         };
-        let mut options = parent.options.clone();
+        let mut options = for_reopening(&parent.options);
         options.shared = Some(SharedOptions {
             role,
             name: None,
@@ -221,7 +221,7 @@ impl Member {
             position: AtomicU64::new(0),
             feed_start: AtomicU64::new(0),
             open_from: AtomicU64::new(0),
-            commits: Mutex::default(),
+            commits: Mutex::new(Forwarder::new(seeker.session)),
             completions,
             lock_waiters,
             channels: Mutex::default(),

@@ -4,7 +4,7 @@
 
 use std::io;
 
-use aurora_engine::{Commit, CommitId, Stop, WriteSet};
+use aurora_engine::{Commit, CommitId, CommitRequest, Stop, WriteSet};
 use aurora_page::Lsn;
 
 use crate::error::Error;
@@ -72,17 +72,17 @@ impl Server {
                     peer.send(&ToMember::Lock(reply));
                 }
             }
-            ToOwner::Commit {
+            ToOwner::Commit(CommitRequest::Commit {
                 id,
                 branch,
                 token,
                 set,
-            } => {
+            }) => {
                 let named = (id, self.hub.engine_branch(branch));
                 let outcome = self.commit(peer, named, &set, token.as_deref())?;
                 batch.commits.push((id.slot, outcome.map(Some)));
             }
-            ToOwner::Resolve(id) => {
+            ToOwner::Commit(CommitRequest::Resolve(id)) => {
                 // A failed lookup says nothing about the commit.
                 let outcome = self.resolve(id).map_err(|error| match error {
                     Error::Interrupted => error,

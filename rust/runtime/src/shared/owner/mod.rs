@@ -355,8 +355,9 @@ impl Server {
                 return;
             }
             if self.hub.members.is_none()
-                && self.hub.peers().is_empty()
+                // In this order: a member is added while the lock is held.
                 && !self.admitting.is_locked()
+                && self.hub.peers().is_empty()
             {
                 *ticker = None;
                 return;

@@ -75,7 +75,12 @@ impl Server {
             .find(|peer| peer.session == self.own_session);
         outbox.put(&Ok::<_, Error>(Welcome {
             is_shared: self.hub.members.is_some(),
-            owner: own.map_or(engine.name(), |own| &own.name).to_owned(),
+            // A member can come before the owner's own has joined.
+            owner: own
+                .map(|own| &own.name)
+                .or(self.own_name())
+                .map_or(engine.name(), String::as_str)
+                .to_owned(),
             settings: self.settings.clone(),
             number: peer.number,
             name: peer.name.clone(),
@@ -93,6 +98,17 @@ impl Server {
         }
         self.send_ranks(None);
         Ok(peer)
+    }
+
+    fn own_name(&self) -> Option<&String> {
+        self.cluster
+            .parts()
+            .storage
+            .options
+            .shared
+            .as_ref()?
+            .name
+            .as_ref()
     }
 
     fn new_peer(&self, hello: &Hello, outbox: &Arc<Outbox>) -> Result<Arc<Peer>, Error> {
@@ -152,7 +168,14 @@ impl Server {
         let count = peers.iter().filter(|peer| peer.role == member.role).count();
         if is_new && count >= limit {
             let expected = format!("at most {} in this cluster", plural(limit, kind));
-            return Err(Error::invalid(option, expected, count + 1));
+            let got = match member.role {
+                MemberRole::Writer => format!(
+                    "{}; open without name= and writers= to write as an unnamed worker",
+                    count + 1
+                ),
+                _ => (count + 1).to_string(),
+            };
+            return Err(Error::invalid(option, expected, got));
         }
         let is_free = |name: &String| peers.iter().all(|peer| peer.name != *name);
         match &member.name {

@@ -5,6 +5,7 @@ mod proto;
 mod redo;
 mod samples;
 mod scan;
+mod shared;
 mod store;
 
 /// Makes the checksums of an input right.
@@ -71,6 +72,7 @@ pub fn all() -> Vec<Target> {
     all.extend(proto::targets());
     all.extend(store::targets());
     all.extend(scan::targets());
+    all.extend(shared::targets());
     all
 }
 

@@ -147,6 +147,18 @@ pub enum Occurrence {
     SecondFailureInStep,
     /// A failover began in the middle of a repair during which the volume had grown.
     FailoverInRepairInGrowth,
+    /// A member kept its locks across a hand-over.
+    LocksHandedOver,
+    /// An owner dropped a silent member.
+    LeaseExpired,
+    /// A commit that was sent on an earlier link turned out to have happened.
+    CommitInDoubtFound,
+    /// Such a commit had not happened.
+    CommitInDoubtNotFound,
+    /// The sequencer refused a write set that its follower had validated too early.
+    ValidationTooOld,
+    /// A member had applied a commit that a recovery dropped.
+    AppliedCommitLost,
 }
 
 /// What the drivers and their checkers remember. It outlives writers.

@@ -14,8 +14,8 @@ use super::{
 use crate::database::session::{Client, Fail, Hub, Session, Task};
 
 /// Lists in use at a time, and how long one gets.
-const LISTS: u64 = 5;
-const LONG: usize = 24;
+pub(crate) const LISTS: u64 = 5;
+pub(crate) const LONG: usize = 24;
 
 #[derive(Debug, Default)]
 struct State {
@@ -44,7 +44,7 @@ async fn setup(client: &Client, session: &Rc<Session>) -> Result<(), Fail> {
     Ok(())
 }
 
-fn parse(row: Option<&Vec<Value>>) -> Vec<i64> {
+pub(crate) fn parse(row: Option<&Vec<Value>>) -> Vec<i64> {
     match row.and_then(|row| row.get(1)) {
         Some(Value::Text(text)) => text
             .split_whitespace()
@@ -54,7 +54,7 @@ fn parse(row: Option<&Vec<Value>>) -> Vec<i64> {
     }
 }
 
-fn show(list: &[i64]) -> Value {
+pub(crate) fn show(list: &[i64]) -> Value {
     Value::Text(
         list.iter()
             .map(|n| n.to_string())

@@ -3,7 +3,7 @@
 //! Each workload is a setup, clients that run until the world's end, and a last look when everything has come to rest. What
 //! must hold is written at the top of each module.
 
-mod append;
+pub(crate) mod append;
 mod bank;
 mod ddl;
 mod endpoints;
@@ -239,7 +239,7 @@ async fn list_extents(client: &Client, session: &Rc<Session>) -> Result<(), Fail
 }
 
 /// `id int64` is the key; the other columns follow.
-fn schema(columns: &[(&str, DataType)]) -> Schema {
+pub fn schema(columns: &[(&str, DataType)]) -> Schema {
     let column = |id: usize, name: &str, data_type| Column {
         id: id as u16,
         name: name.to_owned(),

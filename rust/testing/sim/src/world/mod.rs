@@ -95,12 +95,21 @@ impl World {
 
     /// A panic of the product is a failure of the world like any other: what had happened by then is reported as ever.
     fn run_caught(config: Config, trace: Trace) -> Report {
-        let seed = config.seed;
         aurora_page::injected_bug::set(match config.bug {
             Some(InjectedBug::In(fault)) => Some(fault),
             _ => None,
         });
-        let report = match caught(|| World::new(config, trace)) {
+        let report = match config.kind {
+            Kind::Shared => crate::shared::run(config, trace),
+            _ => World::run_volume(config, trace),
+        };
+        aurora_page::injected_bug::set(None);
+        report
+    }
+
+    fn run_volume(config: Config, trace: Trace) -> Report {
+        let seed = config.seed;
+        match caught(|| World::new(config, trace)) {
             Ok(Ok(mut world)) => {
                 if let Err(what) = caught(|| world.play()) {
                     world.fail(what);
@@ -111,9 +120,7 @@ impl World {
                 failure: Some(format!("the world cannot begin: {what}")),
                 ..Report::blank(seed)
             },
-        };
-        aurora_page::injected_bug::set(None);
-        report
+        }
     }
 
     fn play(&mut self) {

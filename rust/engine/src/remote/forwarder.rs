@@ -1,0 +1,236 @@
+//! A follower's commits in flight, which learn their outcome across a change of sequencer [17].
+//!
+//! ```text
+//!   validate ── send ──> committed, or an error
+//!      ^          ├── "too old": the feed has caught up by the time of this reply
+//!      │          └── the link ends: the next sequencer is asked whether the commit has happened
+//!      └───────────── if it has not
+//! ```
+
+use std::collections::BTreeMap;
+
+use aurora_page::inject_bug;
+use aurora_proto::Volume;
+use serde::{Deserialize, Serialize};
+
+use crate::engine::Engine;
+use crate::error::EngineError;
+use crate::remote::write_set::{CommitId, WriteSet};
+use crate::txn::{Commit, Txn};
+
+/// How often a commit is sent before "too old" reaches its caller.
+const SENDS_MAX: u32 = 16;
+
+/// What a follower asks the sequencer about a commit.
+#[derive(Debug, Serialize, Deserialize)]
+pub enum CommitRequest {
+    /// Commits a write set.
+    Commit {
+        /// The commit's identity.
+        id: CommitId,
+        /// The sequencer's name for the branch on which the transaction ran.
+        branch: u64,
+        /// The caller's token.
+        token: Option<String>,
+        /// The changes.
+        set: WriteSet,
+    },
+    /// Asks whether a commit that was sent on an earlier link has happened.
+    Resolve(CommitId),
+}
+
+/// The sequencer's reply to a [`CommitRequest`].
+#[derive(Debug)]
+pub enum CommitReply<E> {
+    /// The commit is durable.
+    Committed(Commit),
+    /// The commit of a [`CommitRequest::Resolve`] has not happened, and never will.
+    NotCommitted,
+    /// The sequencer's engine has refused it.
+    Refused(EngineError),
+    /// It has not happened, for another reason.
+    Failed(E),
+    /// It may have happened.
+    Unknown(E),
+}
+
+/// What a [`Forwarder`] needs of its follower. No method may block.
+pub trait CommitChannel {
+    /// The volume of the follower's engine.
+    type Volume: Volume;
+    /// Who waits for a commit.
+    type Caller;
+    /// The error that a caller gets.
+    type Error: From<EngineError>;
+
+    /// The follower's engine.
+    fn engine(&self) -> &Engine<Self::Volume>;
+    /// Sends a request, in order with the lock requests.
+    fn send(&self, request: CommitRequest);
+    /// Gives a caller the outcome of its commit.
+    fn finish(&self, caller: Self::Caller, outcome: Result<Commit, Self::Error>);
+}
+
+struct InFlight<Caller> {
+    /// It holds the locks, and is validated again before each send.
+    txn: Txn,
+    token: Option<String>,
+    id: CommitId,
+    sends: u32,
+    /// Whether a sequencer may have committed it.
+    is_in_doubt: bool,
+    /// Whether the present sequencer got the commit itself, and so releases its locks.
+    is_at_sequencer: bool,
+    caller: Caller,
+}
+
+/// The commits that a follower has in flight.
+pub struct Forwarder<C: CommitChannel> {
+    session: u64,
+    /// The sequencer's name for the engine's present branch; `None` while there is no link.
+    branch: Option<u64>,
+    in_flight: BTreeMap<u32, InFlight<C::Caller>>,
+    /// Slots that are free, with the time of their last commit. A slot whose outcome stayed unknown never returns.
+    free: Vec<(u32, i64)>,
+    slots: u32,
+}
+
+impl<C: CommitChannel> Forwarder<C> {
+    /// It has no link yet. See [`CommitId::session`].
+    pub fn new(session: u64) -> Forwarder<C> {
+        Forwarder {
+            session,
+            branch: None,
+            in_flight: BTreeMap::new(),
+            free: Vec::new(),
+            slots: 0,
+        }
+    }
+
+    /// Sends a transaction that has changes or a token, now or on the next link.
+    pub fn forward(&mut self, channel: &C, txn: Txn, token: Option<String>, caller: C::Caller) {
+        let (slot, after_us) = self.free.pop().unwrap_or_else(|| {
+            self.slots += 1;
+            (self.slots, 0)
+        });
+        let session = self.session;
+        let commit = InFlight {
+            txn,
+            token,
+            id: CommitId {
+                session,
+                slot,
+                after_us,
+            },
+            sends: 0,
+            is_in_doubt: false,
+            is_at_sequencer: false,
+            caller,
+        };
+        self.send(channel, commit);
+    }
+
+    /// Takes the reply for a slot.
+    pub fn receive(&mut self, channel: &C, slot: u32, reply: CommitReply<C::Error>) {
+        let Some(mut commit) = self.in_flight.remove(&slot) else {
+            return;
+        };
+        commit.is_in_doubt = matches!(reply, CommitReply::Unknown(_));
+        let engine = channel.engine();
+        let outcome = match reply {
+            CommitReply::Committed(done) => {
+                Ok(engine.close_forwarded(&mut commit.txn, done, commit.is_at_sequencer))
+            }
+            CommitReply::NotCommitted => return self.send(channel, commit),
+            CommitReply::Refused(EngineError::SnapshotTooOld { .. })
+                if commit.sends < SENDS_MAX =>
+            {
+                return self.send(channel, commit);
+            }
+            CommitReply::Refused(error) => Err(engine.with_other_writer(error).into()),
+            CommitReply::Failed(error) | CommitReply::Unknown(error) => Err(error),
+        };
+        self.finish(channel, commit, outcome);
+    }
+
+    /// Continues the commits in flight on a new link, whose sequencer has this name for its branch.
+    pub fn link_up(&mut self, channel: &C, branch: u64) {
+        self.branch = Some(branch);
+        for (slot, mut commit) in std::mem::take(&mut self.in_flight) {
+            commit.is_at_sequencer = false;
+            inject_bug!(ResentWithoutAsking => commit.is_in_doubt = false);
+            if commit.is_in_doubt {
+                channel.send(CommitRequest::Resolve(commit.id));
+                self.in_flight.insert(slot, commit);
+            } else {
+                self.send(channel, commit);
+            }
+        }
+    }
+
+    /// Keeps commits back until the next link.
+    pub fn link_down(&mut self) {
+        self.branch = None;
+    }
+
+    /// The feed has switched to the sequencer's next branch.
+    pub fn next_branch(&mut self) {
+        self.branch = self.branch.map(|branch| branch.wrapping_add(1));
+    }
+
+    /// Ends all commits in flight. `error` is told whether a commit may have happened.
+    pub fn fail_all(&mut self, channel: &C, error: impl Fn(bool) -> C::Error) {
+        for commit in std::mem::take(&mut self.in_flight).into_values() {
+            let outcome = Err(error(commit.is_in_doubt));
+            self.finish(channel, commit, outcome);
+        }
+    }
+
+    /// Whether no commit is in flight.
+    pub fn is_idle(&self) -> bool {
+        self.in_flight.is_empty()
+    }
+
+    /// Whether a commit with this token is in flight.
+    pub fn has_token(&self, token: &str) -> bool {
+        (self.in_flight.values()).any(|commit| commit.token.as_deref() == Some(token))
+    }
+
+    fn send(&mut self, channel: &C, mut commit: InFlight<C::Caller>) {
+        if let Some(branch) = self.branch {
+            let set = match channel.engine().write_set(&commit.txn) {
+                Ok(set) => set,
+                Err(error) => return self.finish(channel, commit, Err(error.into())),
+            };
+            let (id, token) = (commit.id, commit.token.clone());
+            channel.send(CommitRequest::Commit {
+                id,
+                branch,
+                token,
+                set,
+            });
+            commit.sends += 1;
+            (commit.is_in_doubt, commit.is_at_sequencer) = (true, true);
+        }
+        self.in_flight.insert(commit.id.slot, commit);
+    }
+
+    fn finish(
+        &mut self,
+        channel: &C,
+        commit: InFlight<C::Caller>,
+        outcome: Result<Commit, C::Error>,
+    ) {
+        // The locks are released before the caller can begin its next transaction.
+        drop(commit.txn);
+        let is_known = !commit.is_in_doubt;
+        inject_bug!(UnknownSlotReused => let is_known = true);
+        if is_known {
+            let time_us = outcome
+                .as_ref()
+                .map_or(commit.id.after_us, |done| done.time_us);
+            self.free.push((commit.id.slot, time_us));
+        }
+        channel.finish(commit.caller, outcome);
+    }
+}

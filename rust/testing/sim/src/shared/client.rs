@@ -1,0 +1,225 @@
+//! Transactions that append to lists, in every member and at every isolation level.
+//!
+//! [`History`] must find an order that explains all reads, real time included [16] [18]. A client that keeps waiting
+//! learns the outcome of its commit [17]. A snapshot stays readable for as long as its member keeps its lease [19].
+
+use std::rc::Rc;
+
+use aurora_engine::{Attempt, Engine, EngineError, ErrorClass, Isolation, LockWaiting, Mode, Txn};
+use aurora_page::{DataType, Value};
+
+use crate::shared::link::CommitError;
+use crate::shared::member::Member;
+use crate::shared::owner::Owner;
+use crate::shared::volume::ModelVolume;
+use crate::workloads::append::{LISTS, LONG, parse, show};
+use crate::workloads::{History, Transaction, schema};
+
+const TABLE: &str = "lists";
+
+/// What the clients have seen and done.
+#[derive(Default)]
+pub(super) struct Lists {
+    history: History,
+    /// The lists before this one are long enough.
+    base: i64,
+    /// Gives unique values, and orders beginnings and ends within one step.
+    counter: u64,
+}
+
+pub(super) fn create_lists(engine: &Engine<ModelVolume>) -> Attempt<()> {
+    let schema = schema(&[("list", DataType::Text)]);
+    engine.create_table(TABLE, schema, false, 0).map(drop)
+}
+
+impl Lists {
+    fn next(&mut self) -> u64 {
+        self.counter += 1;
+        self.counter
+    }
+
+    /// Checks the history against the lists as the owner has them in the end.
+    pub fn check(&mut self, owner: &Owner) -> Result<(), String> {
+        let read = |id: i64| {
+            owner.run(|engine| {
+                let txn = engine.begin(Mode::ReadWrite)?;
+                let table = engine.table_in(&txn, TABLE)?.expect("the table exists");
+                let row = engine.get(&txn, &table, &table.key(&[Value::Int(id)])?)?;
+                Ok((id, parse(row.map(|row| row.values()).transpose()?.as_ref())))
+            })
+        };
+        let lists: Result<_, _> = (0..self.base + LISTS as i64).map(read).collect();
+        self.history.lists =
+            lists.map_err(|error| format!("shared: the lists cannot be read: {error}"))?;
+        self.history
+            .check()
+            .map_err(|found| format!("shared: {found}"))
+    }
+}
+
+pub(super) async fn run(member: Rc<Member>) {
+    let cluster = &member.cluster;
+    while !cluster.is_ending() {
+        member.pause(0, 10_000).await;
+        let client = Client::new(&member);
+        member.catch_up().await;
+        let (lapses, is_lapsed) = (
+            member.lapses(),
+            cluster.lapsed.borrow().contains(&member.number),
+        );
+        let outcome = client.transact().await;
+        let (number, place) = (member.number, client.place);
+        cluster.note(format_args!("m{number} T{place}: {outcome:?}"));
+        let ended = cluster.lists.borrow_mut().next();
+        if !matches!(outcome, Err(Failed::Unknown)) {
+            client.record(|noted| (noted.committed, noted.ended) = (Some(outcome.is_ok()), ended));
+        }
+        match outcome {
+            Err(Failed::Unknown) => cluster.report.borrow_mut().clients[1] += 1,
+            Ok(()) => cluster.report.borrow_mut().clients[0] += 1,
+            Err(Failed::Read(error @ EngineError::SnapshotTooOld { .. })) => {
+                if !is_lapsed && lapses == member.lapses() {
+                    cluster.fail(format!("[19] shared: a snapshot was collected: {error}"));
+                }
+            }
+            Err(Failed::Read(error) | Failed::Write(error)) => match error {
+                EngineError::Deadlock { .. }
+                | EngineError::LockTimeout { .. }
+                | EngineError::LockNotAvailable { .. } => {
+                    cluster.report.borrow_mut().locks[1] += 1;
+                }
+                error if matches!(error.class(), ErrorClass::Retry) => {}
+                error => cluster.fail(format!("shared: a client gets an error: {error}")),
+            },
+        }
+    }
+}
+
+/// A write may find the conflict index too short for its snapshot. A plain read fails that way only for a collected page.
+#[derive(Debug)]
+enum Failed {
+    Read(EngineError),
+    Write(EngineError),
+    Unknown,
+}
+
+/// One transaction, and its place in the history.
+struct Client<'m> {
+    member: &'m Member,
+    place: usize,
+}
+
+impl Client<'_> {
+    fn new(member: &Member) -> Client<'_> {
+        let mut lists = member.cluster.lists.borrow_mut();
+        let (began, place) = (lists.next(), lists.history.transactions.len());
+        lists.history.transactions.push(Transaction {
+            began,
+            ended: u64::MAX,
+            committed: Some(false),
+            strict: true,
+            ..Transaction::default()
+        });
+        Client { member, place }
+    }
+
+    fn record(&self, change: impl FnOnce(&mut Transaction)) {
+        let mut lists = self.member.cluster.lists.borrow_mut();
+        change(&mut lists.history.transactions[self.place]);
+    }
+
+    async fn transact(&self) -> Result<(), Failed> {
+        let (member, cluster) = (self.member, &self.member.cluster);
+        let levels = [
+            Isolation::ReadCommitted,
+            Isolation::Snapshot,
+            Isolation::Serializable,
+            Isolation::Serializable,
+        ];
+        let isolation = *cluster.rng.borrow_mut().pick(&levels);
+        let writes = cluster.chance(700);
+        let begun = member
+            .run(|engine| engine.begin_isolated(isolation, writes))
+            .await;
+        let mut txn = begun.map_err(Failed::Read)?;
+        self.record(|noted| {
+            noted.serializable = isolation == Isolation::Serializable;
+            noted.one_snapshot = isolation != Isolation::ReadCommitted;
+        });
+        let base = cluster.lists.borrow().base;
+        let mut ids: Vec<i64> = (base..base + LISTS as i64).collect();
+        cluster.rng.borrow_mut().shuffle(&mut ids);
+        for id in ids.into_iter().take(cluster.between(1, 3) as usize) {
+            // A long reader needs old versions of pages, maybe from a later owner.
+            if !writes && cluster.chance(100) {
+                member.engine.evict_all();
+                member.pause(0, 60_000).await;
+            }
+            self.visit(&mut txn, id, writes && cluster.chance(500))
+                .await?;
+        }
+        if txn.commits_nothing(None) {
+            let commit = member.run(|engine| engine.commit(&mut txn, 0, None)).await;
+            let commit = commit.map_err(Failed::Write)?;
+            return member
+                .durable(commit.lsn.max(commit.after))
+                .await
+                .map_err(Failed::Write);
+        }
+        // If the process is killed now, nobody learns the outcome.
+        self.record(|noted| noted.committed = None);
+        member
+            .forward(txn)
+            .await
+            .map(drop)
+            .map_err(|error| match error {
+                CommitError::Refused(error) => Failed::Write(error),
+                CommitError::Unknown => Failed::Unknown,
+            })
+    }
+
+    /// Reads a list, and perhaps appends to it.
+    async fn visit(&self, txn: &mut Txn, id: i64, appends: bool) -> Result<(), Failed> {
+        let (member, cluster) = (self.member, &self.member.cluster);
+        let table = member.run(|engine| engine.table_in(txn, TABLE)).await;
+        let table = table.map_err(Failed::Read)?.expect("the table exists");
+        let key = table.key(&[Value::Int(id)]).map_err(Failed::Read)?;
+        member.engine.begin_statement(txn);
+        // At READ COMMITTED only the lock keeps the row from changing.
+        let row = if appends && (txn.isolation() == Isolation::ReadCommitted || cluster.chance(300))
+        {
+            let waiting = if cluster.chance(100) {
+                LockWaiting::NoWait
+            } else {
+                LockWaiting::Wait
+            };
+            let locked = member.run(|engine| {
+                let row = engine.get_for_update(txn, &table, &key, waiting)?;
+                row.map(|row| row.values()).transpose()
+            });
+            locked.await.map_err(Failed::Write)?
+        } else {
+            let read = member.run(|engine| {
+                engine
+                    .get(txn, &table, &key)?
+                    .map(|row| row.values())
+                    .transpose()
+            });
+            read.await.map_err(Failed::Read)?
+        };
+        let mut list = parse(row.as_ref());
+        self.record(|noted| noted.reads.push((id, list.clone())));
+        if list.len() >= LONG {
+            let mut lists = cluster.lists.borrow_mut();
+            lists.base = lists.base.max(id + 1);
+        } else if appends {
+            let value = cluster.lists.borrow_mut().next() as i64;
+            self.record(|noted| noted.appends.push((id, value)));
+            list.push(value);
+            let row = vec![Value::Int(id), show(&list)];
+            let written = member.run(|engine| engine.upsert(txn, &table, row.clone()));
+            written.await.map_err(Failed::Write)?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,156 @@
+//! The link between a member and an owner: two ordered streams, like the product's socket.
+//!
+//! The network delays, duplicates and drops each packet. A stream retransmits, and delivers each message once and in
+//! order. A link that breaks loses any suffix of each stream.
+
+use std::cell::RefCell;
+use std::collections::VecDeque;
+
+use aurora_engine::{
+    CommitReply, CommitRequest, EngineError, HeldLocks, LockReply, LockRequest, OldestPoints,
+    Update,
+};
+use aurora_page::Lsn;
+use aurora_proto::NodeId;
+use aurora_redo::History;
+
+use crate::env::net::Way;
+use crate::shared::Cluster;
+
+const RETRANSMIT_US: u64 = 2_000;
+
+/// What a member sends. `rust/runtime/src/shared/message.rs` describes the product's messages.
+pub(super) enum ToOwner {
+    Hello(Hello),
+    Lock(LockRequest),
+    Commit(CommitRequest),
+    Sync { ticket: u64, durable: Lsn },
+    Report(OldestPoints),
+}
+
+pub(super) struct Hello {
+    pub number: u32,
+    /// The last LSN that a returning member has applied, and its locks.
+    pub returning: Option<(Lsn, HeldLocks)>,
+}
+
+/// What an owner sends.
+pub(super) enum ToMember {
+    Welcome {
+        start: FeedStart,
+        is_resumed: bool,
+    },
+    Feed(Update),
+    Durable {
+        lsn: Lsn,
+        position: u64,
+        ticket: u64,
+    },
+    Lock(LockReply),
+    Committed(u32, CommitReply<CommitError>),
+}
+
+/// Why a commit was not acknowledged.
+#[derive(Debug)]
+pub(super) enum CommitError {
+    Refused(EngineError),
+    Unknown,
+}
+
+impl From<EngineError> for CommitError {
+    fn from(error: EngineError) -> CommitError {
+        CommitError::Refused(error)
+    }
+}
+
+/// The state after which a member's feed begins.
+#[derive(Clone)]
+pub(super) struct FeedStart {
+    pub at: Lsn,
+    pub durable: Lsn,
+    pub history: History,
+    /// The owner's name for its branch.
+    pub branch: u64,
+}
+
+#[derive(Default)]
+pub(super) struct Link {
+    pub to_owner: Stream<ToOwner>,
+    pub to_member: Stream<ToMember>,
+}
+
+impl Link {
+    /// Ends both streams somewhere in what is on its way.
+    pub fn cut(&self, cluster: &Cluster) {
+        self.to_owner.cut(cluster);
+        self.to_member.cut(cluster);
+    }
+}
+
+pub(super) struct Stream<M>(RefCell<State<M>>);
+
+struct State<M> {
+    /// Each message, and when its first copy arrives. That is unknown before a flush.
+    messages: VecDeque<(M, Option<u64>)>,
+    is_closed: bool,
+}
+
+impl<M> Default for Stream<M> {
+    fn default() -> Stream<M> {
+        Stream(RefCell::new(State {
+            messages: VecDeque::new(),
+            is_closed: false,
+        }))
+    }
+}
+
+impl<M> Stream<M> {
+    /// Queues a message for the next flush.
+    pub fn put(&self, message: M) {
+        let mut state = self.0.borrow_mut();
+        if !state.is_closed {
+            state.messages.push_back((message, None));
+        }
+    }
+
+    pub fn flush(&self, cluster: &Cluster) {
+        let (mut state, mut net) = (self.0.borrow_mut(), cluster.net.borrow_mut());
+        for (_, arrival_us) in state.messages.iter_mut().filter(|(_, at)| at.is_none()) {
+            let mut attempts = (cluster.now_us.get()..).step_by(RETRANSMIT_US as usize);
+            *arrival_us = attempts.find_map(|sent_us| {
+                let first = net.arrivals(NodeId(0), Way::In).min()?;
+                Some(sent_us + first)
+            });
+        }
+    }
+
+    /// The next message, if it has arrived.
+    pub fn next(&self, cluster: &Cluster) -> Option<M> {
+        let mut state = self.0.borrow_mut();
+        let arrival_us = state.messages.front()?.1?;
+        if arrival_us > cluster.now_us.get() {
+            return None;
+        }
+        state.messages.pop_front().map(|(message, _)| message)
+    }
+
+    /// Ends the stream after all its messages.
+    pub fn close(&self, cluster: &Cluster) {
+        self.flush(cluster);
+        self.0.borrow_mut().is_closed = true;
+    }
+
+    fn cut(&self, cluster: &Cluster) {
+        let mut state = self.0.borrow_mut();
+        let sent = state.messages.partition_point(|(_, at)| at.is_some());
+        state
+            .messages
+            .truncate(cluster.between(0, sent as u64) as usize);
+        state.is_closed = true;
+    }
+
+    pub fn has_ended(&self) -> bool {
+        let state = self.0.borrow();
+        state.is_closed && state.messages.is_empty()
+    }
+}

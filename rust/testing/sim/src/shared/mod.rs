@@ -1,0 +1,195 @@
+//! Several processes on one cluster: forwarded commits, remote locks and changes of sequencer.
+//!
+//! The sequencer, the followers, their locks and their commits in flight are the engine's code. This module has the
+//! drivers around them. Storage is a model, because the other kinds of run test the quorums.
+//!
+//! | Module | Role |
+//! |---|---|
+//! | `volume` | the log, of which a recovery keeps at least the durable part |
+//! | `link` | ordered streams over the simulated network, and their messages |
+//! | `owner` | the sequencer's process |
+//! | `member` | a follower's process |
+//! | `client` | transactions that append to lists |
+
+mod client;
+mod link;
+mod member;
+mod owner;
+pub mod volume;
+
+use std::cell::{Cell, RefCell};
+use std::collections::BTreeSet;
+use std::rc::Rc;
+use std::sync::Arc;
+
+use aurora_engine::EngineConfig;
+use aurora_page::Geometry;
+
+use crate::config::Config;
+use crate::env::net::Net;
+use crate::env::rng::Rng;
+use crate::managed::Occurrence;
+use crate::report::Report;
+use crate::shared::client::Lists;
+use crate::shared::member::Process;
+use crate::shared::owner::Owner;
+use crate::shared::volume::ModelVolume;
+use crate::world::caught;
+use crate::world::trace::Trace;
+
+/// Every process takes a step at this interval.
+const STEP_US: u64 = 100;
+/// Reports and heartbeats are sent at this interval.
+const TICK_US: u64 = 10_000;
+const LEASE_US: u64 = 100_000;
+/// After the faults have ended, all transactions must end and release their locks within this time.
+const REST_US: u64 = 3_000_000;
+const MEMBERS: usize = 4;
+
+/// What the processes of a run share.
+struct Cluster {
+    config: Config,
+    now_us: Cell<u64>,
+    rng: RefCell<Rng>,
+    net: RefCell<Net>,
+    volume: Arc<ModelVolume>,
+    owner: RefCell<Option<Owner>>,
+    /// The number of the newest member.
+    members: Cell<u32>,
+    /// The mapped word. The owner advances it before it acknowledges a commit [18].
+    position: Cell<u64>,
+    /// The members that held locks at a hand-over.
+    holders: RefCell<Vec<u32>>,
+    /// The members whose read points an owner was right to drop, until they have a link again.
+    lapsed: RefCell<BTreeSet<u32>>,
+    lists: RefCell<Lists>,
+    trace: RefCell<Trace>,
+    report: RefCell<Report>,
+}
+
+/// Runs one seed.
+pub(crate) fn run(config: Config, trace: Trace) -> Report {
+    let mut rng = Rng::new(config.seed);
+    let geometry = Geometry::new(config.page_bytes, config.segment_pages);
+    let cluster = Rc::new(Cluster {
+        now_us: Cell::new(0),
+        net: RefCell::new(Net::new(rng.fork(), config.net)),
+        rng: RefCell::new(rng.fork()),
+        volume: Arc::new(ModelVolume::new(geometry)),
+        owner: RefCell::default(),
+        members: Cell::new(0),
+        position: Cell::new(0),
+        holders: RefCell::default(),
+        lapsed: RefCell::default(),
+        lists: RefCell::default(),
+        trace: RefCell::new(trace),
+        report: RefCell::new(Report::blank(config.seed)),
+        config,
+    });
+    if let Err(what) = caught(|| play(&cluster, rng)).and_then(|played| played) {
+        cluster.fail(what);
+    }
+    let trace = cluster.trace.borrow();
+    Report {
+        hash: trace.hash(),
+        events: trace.events(),
+        now_us: cluster.now_us.get(),
+        trace: trace.tail(usize::MAX),
+        ..cluster.report.take()
+    }
+}
+
+fn play(cluster: &Rc<Cluster>, mut chaos: Rng) -> Result<(), String> {
+    let config = &cluster.config;
+    *cluster.owner.borrow_mut() = Some(Owner::create(cluster)?);
+    let mut processes: Vec<Process> = (0..MEMBERS).map(|_| Process::new(cluster)).collect();
+    let (mut fault_us, mut takeover_us) = (config.chaos_us, 0);
+    while cluster.report.borrow().failure.is_none() {
+        let now_us = cluster.now_us.get() + STEP_US;
+        cluster.now_us.set(now_us);
+        if now_us >= fault_us
+            && !cluster.is_ending()
+            && cluster.report.borrow().faults < config.faults_max
+        {
+            cluster.report.borrow_mut().faults += 1;
+            fault_us = now_us + chaos.between(1, 2 * config.chaos_us);
+            takeover_us = now_us + chaos.between(1_000, 20_000);
+            let victim = &mut processes[chaos.index(MEMBERS)];
+            match chaos.below(10) {
+                0..=2 => cluster.owner.take().map_or((), |owner| owner.kill(cluster)),
+                3 | 4 => cluster
+                    .owner
+                    .take()
+                    .map_or((), |owner| owner.hand_over(cluster)),
+                5 => victim.break_link(cluster),
+                6 => victim.pause(cluster, chaos.between(1, 2 * LEASE_US)),
+                7 | 8 => victim.give_up(cluster),
+                _ => victim.restart(cluster),
+            }
+        }
+        if cluster.owner.borrow().is_none() && now_us >= takeover_us {
+            *cluster.owner.borrow_mut() = Some(Owner::take_over(cluster)?);
+        }
+        if let Some(owner) = cluster.owner.borrow_mut().as_mut() {
+            owner.step(cluster);
+        }
+        for process in &mut processes {
+            process.step(cluster)?;
+        }
+        if cluster.is_ending()
+            && processes.iter().all(Process::is_done)
+            && let Some(owner) = cluster
+                .owner
+                .borrow()
+                .as_ref()
+                .filter(|owner| !owner.has_locks())
+        {
+            return cluster.lists.borrow_mut().check(owner);
+        }
+        if now_us > config.end_us + REST_US {
+            return Err("[14] shared: transactions or their locks do not end".into());
+        }
+    }
+    Ok(())
+}
+
+impl Cluster {
+    fn is_ending(&self) -> bool {
+        self.now_us.get() >= self.config.end_us
+    }
+
+    fn is_tick(&self) -> bool {
+        self.now_us.get().is_multiple_of(TICK_US)
+    }
+
+    fn engine_config(&self) -> EngineConfig {
+        EngineConfig {
+            cache_bytes: self.config.cache_bytes,
+            conflict_bytes: self.config.conflict_bytes,
+            last_time_us: self.volume.last_time_us(),
+            ..EngineConfig::default()
+        }
+    }
+
+    fn between(&self, low: u64, high: u64) -> u64 {
+        self.rng.borrow_mut().between(low, high)
+    }
+
+    fn chance(&self, per_mille: u32) -> bool {
+        self.rng.borrow_mut().chance(per_mille)
+    }
+
+    fn note(&self, what: std::fmt::Arguments<'_>) {
+        self.trace.borrow_mut().note(self.now_us.get(), what);
+    }
+
+    fn count(&self, what: Occurrence) {
+        *self.report.borrow_mut().occurred.entry(what).or_default() += 1;
+    }
+
+    /// Notes what must never happen. The run ends with the first.
+    fn fail(&self, what: String) {
+        self.note(format_args!("VIOLATION {what}"));
+        self.report.borrow_mut().failure.get_or_insert(what);
+    }
+}

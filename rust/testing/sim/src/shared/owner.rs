@@ -1,0 +1,429 @@
+//! The owner's process: admits members, serves their locks and commits, and sends the feed.
+
+use std::rc::Rc;
+use std::sync::Arc;
+
+use aurora_engine::{
+    Attempt, CommitReply, CommitRequest, Engine, EngineError, Guest, LockWaker, Subscriber, TxnId,
+    Update, Violation,
+};
+use aurora_page::{Lsn, Page, PageId};
+use aurora_proto::Volume;
+use parking_lot::Mutex;
+
+use crate::injected_bug::InjectedBug;
+use crate::managed::Occurrence;
+use crate::shared::client::create_lists;
+use crate::shared::link::{CommitError, FeedStart, Hello, Link, ToMember, ToOwner};
+use crate::shared::volume::ModelVolume;
+use crate::shared::{Cluster, LEASE_US};
+
+/// How long a new owner grants no lock while members that held some at the hand-over are missing.
+const CLAIM_US: u64 = LEASE_US / 2;
+
+/// What the engine has done, in order: a grant follows the commit that released the lock.
+enum Event {
+    Feed(Update),
+    Granted(TxnId),
+}
+
+#[derive(Default)]
+struct Events(Mutex<Vec<Event>>);
+
+impl Subscriber for Events {
+    fn start(&self, _: Lsn, _: u64) {}
+
+    fn publish(&self, update: Update) {
+        self.0.lock().push(Event::Feed(update));
+    }
+}
+
+impl LockWaker for Events {
+    fn wake(&self, granted: &[TxnId]) {
+        self.0
+            .lock()
+            .extend(granted.iter().copied().map(Event::Granted));
+    }
+}
+
+struct Peer {
+    number: u32,
+    guest: Guest,
+    link: Rc<Link>,
+    heard_us: u64,
+    /// Replies to commits, each with the LSN that must be durable first.
+    replies: Vec<(Lsn, u32, CommitReply<CommitError>)>,
+    /// Tickets of requests for the feed, likewise.
+    syncs: Vec<(Lsn, u64)>,
+}
+
+pub(super) struct Owner {
+    engine: Engine<ModelVolume>,
+    events: Arc<Events>,
+    branch: u64,
+    /// Links whose first message has not arrived.
+    accepted: Vec<Rc<Link>>,
+    peers: Vec<Peer>,
+    durable: Lsn,
+    started_us: u64,
+    /// The members that may still claim locks.
+    holders: Vec<u32>,
+    /// For one lease: holds back garbage collection [19], and keeps the feed for members that come late.
+    grace: Option<(Guest, FeedStart, Vec<Update>)>,
+}
+
+impl Owner {
+    /// The first owner of a volume.
+    pub fn create(cluster: &Cluster) -> Result<Owner, String> {
+        let volume = &cluster.volume;
+        let create = || {
+            let engine = Engine::new(volume.clone(), cluster.engine_config())?;
+            volume.run(&engine, |engine| engine.bootstrap(0))?;
+            volume.run(&engine, create_lists).map(drop)
+        };
+        create().map_err(|error| format!("the volume cannot be created: {error}"))?;
+        volume.sync(usize::MAX);
+        Owner::take_over(cluster)
+    }
+
+    /// Recovers the volume [19].
+    pub fn take_over(cluster: &Cluster) -> Result<Owner, String> {
+        cluster.volume.recover();
+        let engine = Engine::new(cluster.volume.clone(), cluster.engine_config());
+        let engine = engine.map_err(|error| format!("an engine cannot begin: {error}"))?;
+        let events = Arc::new(Events::default());
+        engine.subscribe(Some(events.clone()));
+        engine.set_guest_waker(events.clone());
+        cluster.report.borrow_mut().opened += 1;
+        cluster.position.set(cluster.position.get() + 1);
+        cluster.note(format_args!("an owner opens at {}", engine.published()));
+        let mut owner = Owner {
+            durable: engine.published(),
+            engine,
+            events,
+            branch: cluster.report.borrow().opened,
+            accepted: Vec::new(),
+            peers: Vec::new(),
+            started_us: cluster.now_us.get(),
+            holders: cluster.holders.take(),
+            grace: None,
+        };
+        let (present, guest) = (owner.engine.oldest_points(), owner.engine.guest(0, ""));
+        if cluster.config.has(InjectedBug::ReadPointsNotAwaited) {
+            guest.report(present);
+        }
+        owner.grace = Some((guest, owner.start_now(cluster), Vec::new()));
+        Ok(owner)
+    }
+
+    /// The process dies. Any part of what it has numbered turns out to be durable.
+    pub fn kill(self, cluster: &Cluster) {
+        cluster.note(format_args!("the owner is killed"));
+        cluster.volume.sync(cluster.between(0, 2) as usize);
+        self.links().for_each(|link| link.cut(cluster));
+    }
+
+    /// The process exits. It finishes its commits, and names the members that hold locks.
+    pub fn hand_over(mut self, cluster: &Cluster) {
+        cluster.note(format_args!("the owner hands over"));
+        cluster.volume.sync(usize::MAX);
+        self.reply(cluster);
+        let holders = self.peers.iter().filter(|peer| peer.guest.has_locks());
+        *cluster.holders.borrow_mut() = holders.map(|peer| peer.number).collect();
+        self.links().for_each(|link| link.to_member.close(cluster));
+    }
+
+    fn links(&self) -> impl Iterator<Item = &Rc<Link>> {
+        self.peers
+            .iter()
+            .map(|peer| &peer.link)
+            .chain(&self.accepted)
+    }
+
+    pub fn accept(&mut self, link: Rc<Link>) {
+        self.accepted.push(link);
+    }
+
+    pub fn has_locks(&self) -> bool {
+        self.peers.iter().any(|peer| peer.guest.has_locks())
+    }
+
+    pub fn run<T>(
+        &self,
+        step: impl FnMut(&Engine<ModelVolume>) -> Attempt<T>,
+    ) -> Result<T, EngineError> {
+        self.engine.volume().run(&self.engine, step)
+    }
+
+    /// Serves a member's fetch.
+    pub fn page(&self, page: PageId, at: Lsn) -> Result<Page, EngineError> {
+        let volume = self.engine.volume();
+        if volume.history().origin_of(at).is_none() || at > volume.numbered() {
+            return Err(EngineError::Branched { at });
+        }
+        self.run(|engine| engine.page_at(page, at))
+            .map(Arc::unwrap_or_clone)
+    }
+
+    pub fn step(&mut self, cluster: &Cluster) {
+        let age_us = cluster.now_us.get() - self.started_us;
+        if cluster.chance(100) {
+            cluster.volume.sync(cluster.between(1, 4) as usize);
+        }
+        for link in std::mem::take(&mut self.accepted) {
+            match link.to_owner.next(cluster) {
+                Some(ToOwner::Hello(hello)) => self.admit(cluster, &hello, link),
+                _ if link.to_owner.has_ended() => {}
+                _ => self.accepted.push(link),
+            }
+        }
+        if age_us > CLAIM_US {
+            self.holders.clear();
+        }
+        if self.holders.is_empty() {
+            self.serve_links(cluster);
+        }
+        self.reply(cluster);
+        if age_us > LEASE_US && self.grace.take().is_some() {
+            let is_missing = |number: &u32| self.peers.iter().all(|peer| peer.number != *number);
+            let missing = (1..=cluster.members.get()).filter(is_missing);
+            cluster.lapsed.borrow_mut().extend(missing);
+        }
+        cluster
+            .volume
+            .collect(self.engine.oldest_read_point().min(self.durable));
+    }
+
+    fn start_now(&self, cluster: &Cluster) -> FeedStart {
+        FeedStart {
+            at: self.engine.published(),
+            durable: self.durable,
+            history: cluster.volume.history(),
+            branch: self.branch,
+        }
+    }
+
+    fn admit(&mut self, cluster: &Cluster, hello: &Hello, link: Rc<Link>) {
+        let number = hello.number;
+        self.dismiss(cluster, number);
+        let guest = self.engine.guest(number, &format!("m{number}"));
+        // Locks count only if nobody can have taken them since the last owner granted them.
+        let has_locks = hello.returning.as_ref().is_some_and(|(_, held)| {
+            let has_claimed = self.holders.contains(&number) && guest.claim(held);
+            has_claimed || held.is_empty() || cluster.config.has(InjectedBug::LostLocksAssumed)
+        });
+        self.holders.retain(|other| *other != number);
+        let applied = hello.returning.as_ref().map(|(applied, _)| *applied);
+        let (start, backlog) = match &self.grace {
+            Some((_, start, backlog)) if applied >= Some(start.at) => {
+                (start.clone(), backlog.clone())
+            }
+            _ => (self.start_now(cluster), Vec::new()),
+        };
+        let is_resumed = has_locks && applied == Some(start.at);
+        cluster.note(format_args!(
+            "m{number} joins at {}, resumed: {is_resumed}",
+            start.at
+        ));
+        if !is_resumed {
+            guest.release_locks();
+        } else if guest.has_locks() {
+            cluster.count(Occurrence::LocksHandedOver);
+        }
+        link.to_member.put(ToMember::Welcome { start, is_resumed });
+        backlog
+            .into_iter()
+            .for_each(|update| link.to_member.put(ToMember::Feed(update)));
+        self.tell_durable(cluster, &link, 0);
+        link.to_member.flush(cluster);
+        self.peers.push(Peer {
+            number,
+            guest,
+            link,
+            heard_us: cluster.now_us.get(),
+            replies: Vec::new(),
+            syncs: Vec::new(),
+        });
+    }
+
+    /// Forgets a member, with its locks and read points.
+    fn dismiss(&mut self, cluster: &Cluster, number: u32) {
+        if let Some(place) = self.peers.iter().position(|peer| peer.number == number) {
+            self.peers.remove(place).link.cut(cluster);
+            cluster.lapsed.borrow_mut().insert(number);
+            self.send_events(cluster);
+        }
+    }
+
+    fn serve_links(&mut self, cluster: &Cluster) {
+        let (now_us, mut gone) = (cluster.now_us.get(), Vec::new());
+        for place in 0..self.peers.len() {
+            while let Some(message) = self.peers[place].link.to_owner.next(cluster) {
+                self.peers[place].heard_us = now_us;
+                if let Err(violation) = self.serve(cluster, place, message) {
+                    cluster.fail(format!("[16] {violation}"));
+                }
+                self.send_events(cluster);
+            }
+            let peer = &self.peers[place];
+            let is_silent = now_us - peer.heard_us > LEASE_US;
+            if is_silent {
+                cluster.count(Occurrence::LeaseExpired);
+            }
+            if is_silent || peer.link.to_owner.has_ended() {
+                gone.push(peer.number);
+            }
+        }
+        gone.into_iter()
+            .for_each(|number| self.dismiss(cluster, number));
+    }
+
+    fn serve(
+        &mut self,
+        cluster: &Cluster,
+        place: usize,
+        message: ToOwner,
+    ) -> Result<(), Violation> {
+        let peer = &self.peers[place];
+        match message {
+            ToOwner::Hello(_) => unreachable!("a link has one greeting"),
+            ToOwner::Report(points) => peer.guest.report(points),
+            ToOwner::Sync { ticket, durable } => {
+                let durable = durable.min(self.engine.published());
+                self.peers[place].syncs.push((durable, ticket));
+            }
+            ToOwner::Lock(request) => {
+                if let Some(reply) = self.engine.serve_lock(&peer.guest, request)? {
+                    peer.link.to_member.put(ToMember::Lock(reply));
+                    peer.link.to_member.flush(cluster);
+                }
+            }
+            ToOwner::Commit(request) => {
+                let (slot, reply) = self.commit(cluster, &peer.guest, request)?;
+                let rests_on = match &reply {
+                    CommitReply::Committed(commit) => commit.lsn.max(commit.after),
+                    _ => Lsn::NONE,
+                };
+                self.peers[place].replies.push((rests_on, slot, reply));
+            }
+        }
+        Ok(())
+    }
+
+    fn commit(
+        &self,
+        cluster: &Cluster,
+        guest: &Guest,
+        request: CommitRequest,
+    ) -> Result<(u32, CommitReply<CommitError>), Violation> {
+        let (id, outcome) = match request {
+            CommitRequest::Resolve(id) => {
+                let found = self.run(|engine| engine.commit_of(id));
+                cluster.count(match found {
+                    Ok(Some(_)) => Occurrence::CommitInDoubtFound,
+                    _ => Occurrence::CommitInDoubtNotFound,
+                });
+                (id, found)
+            }
+            CommitRequest::Commit {
+                id, branch, set, ..
+            } => {
+                let (named, now_us) = (
+                    (id, branch.wrapping_sub(self.branch)),
+                    cluster.now_us.get() as i64,
+                );
+                let committed = match self.run(|engine| engine.receive(guest, named, &set)) {
+                    Ok(received) => {
+                        let mut received = received?;
+                        self.run(|engine| {
+                            engine.commit_received(guest, &mut received, now_us, None)
+                        })
+                    }
+                    Err(error) => Err(error),
+                };
+                (id, committed.map(Some))
+            }
+        };
+        let reply = match outcome {
+            Ok(Some(commit)) => CommitReply::Committed(commit),
+            Ok(None) => CommitReply::NotCommitted,
+            Err(error) => CommitReply::Refused(error),
+        };
+        cluster.note(format_args!("m{} slot {}: {reply:?}", id.session, id.slot));
+        if matches!(
+            reply,
+            CommitReply::Refused(EngineError::SnapshotTooOld { .. })
+        ) {
+            cluster.count(Occurrence::ValidationTooOld);
+        }
+        Ok((id.slot, reply))
+    }
+
+    /// The feed is only queued. It goes out with the next reply or heartbeat.
+    fn send_events(&mut self, cluster: &Cluster) {
+        let events = std::mem::take(&mut *self.events.0.lock());
+        for event in events {
+            match event {
+                Event::Feed(update) => {
+                    for peer in &self.peers {
+                        peer.link.to_member.put(ToMember::Feed(update.clone()));
+                    }
+                    if let Some((_, _, backlog)) = &mut self.grace {
+                        backlog.push(update);
+                    }
+                }
+                Event::Granted(txn) => {
+                    let peer = self.peers.iter().find(|peer| peer.number == txn.follower());
+                    if let Some((peer, reply)) =
+                        peer.and_then(|peer| Some((peer, peer.guest.granted(txn)?)))
+                    {
+                        cluster.report.borrow_mut().locks[0] += 1;
+                        peer.link.to_member.put(ToMember::Lock(reply));
+                        peer.link.to_member.flush(cluster);
+                    }
+                }
+            }
+        }
+    }
+
+    /// Publishes the VDL, and only then acknowledges what is durable [18].
+    fn reply(&mut self, cluster: &Cluster) {
+        let vdl = cluster.volume.vdl();
+        let is_due = match cluster.config.has(InjectedBug::AcknowledgedBeforePublished) {
+            true => cluster.is_tick(),
+            false => vdl > self.durable,
+        };
+        cluster
+            .position
+            .set(cluster.position.get() + u64::from(is_due));
+        self.durable = vdl;
+        for place in 0..self.peers.len() {
+            let peer = &mut self.peers[place];
+            let replies: Vec<_> = peer
+                .replies
+                .extract_if(.., |(lsn, ..)| *lsn <= vdl)
+                .collect();
+            // A ticket answers all earlier ones.
+            let synced = peer.syncs.iter().take_while(|(lsn, _)| *lsn <= vdl).count();
+            let ticket = peer.syncs.drain(..synced).map(|(_, ticket)| ticket).max();
+            if replies.is_empty() && ticket.is_none() && !cluster.is_tick() {
+                continue;
+            }
+            let link = peer.link.clone();
+            self.tell_durable(cluster, &link, ticket.unwrap_or(0));
+            for (_, slot, reply) in replies {
+                link.to_member.put(ToMember::Committed(slot, reply));
+            }
+            link.to_member.flush(cluster);
+        }
+    }
+
+    fn tell_durable(&self, cluster: &Cluster, link: &Link, ticket: u64) {
+        let (lsn, position) = (self.durable, cluster.position.get());
+        link.to_member.put(ToMember::Durable {
+            lsn,
+            position,
+            ticket,
+        });
+    }
+}

@@ -1,0 +1,223 @@
+//! A model of the volume: one log, with a durable part and a floor for garbage collection.
+
+use std::collections::BTreeMap;
+
+use aurora_engine::{Attempt, Engine, EngineError, Stop};
+use aurora_page::{Geometry, Lsn, Page, PageId, VolumeId};
+use aurora_proto::{NodeSet, Numbered, Refused, Volume};
+use aurora_redo::{History, Mtr, Record, apply};
+use parking_lot::Mutex;
+
+use crate::world::ORIGIN;
+
+/// A recovery skips so many LSNs.
+const WINDOW: u64 = 100_000;
+
+/// The volume as the owner sees it.
+pub struct ModelVolume {
+    geometry: Geometry,
+    log: Mutex<Log>,
+}
+
+struct Log {
+    /// Each page as it is after each MTR that changed it.
+    versions: BTreeMap<PageId, Vec<Page>>,
+    /// The last LSN and the time of each MTR.
+    mtrs: Vec<(Lsn, i64)>,
+    history: History,
+    vdl: Lsn,
+    floor: Lsn,
+    segments: u64,
+}
+
+impl Log {
+    fn numbered(&self) -> Lsn {
+        self.mtrs.last().map_or(Lsn::NONE, |(last, _)| *last)
+    }
+}
+
+impl ModelVolume {
+    /// An empty volume.
+    pub fn new(geometry: Geometry) -> ModelVolume {
+        let log = Mutex::new(Log {
+            versions: BTreeMap::new(),
+            mtrs: Vec::new(),
+            history: History::new(ORIGIN),
+            vdl: Lsn::NONE,
+            floor: Lsn::NONE,
+            segments: 1,
+        });
+        ModelVolume { geometry, log }
+    }
+
+    /// Runs a step of the volume's engine to its end. A wait for the VDL syncs the log at once.
+    ///
+    /// # Errors
+    /// The step's own, and `SnapshotTooOld` for a page that garbage collection may have taken.
+    pub fn run<T>(
+        &self,
+        engine: &Engine<ModelVolume>,
+        mut step: impl FnMut(&Engine<ModelVolume>) -> Attempt<T>,
+    ) -> Result<T, EngineError> {
+        loop {
+            match step(engine) {
+                Ok(done) => return Ok(done),
+                Err(Stop::NeedPage { page, at }) => {
+                    engine.install(page, self.page(page, at)?, at)?
+                }
+                Err(Stop::NeedSegment) => self.log.lock().segments += 1,
+                Err(Stop::WaitLsn(_)) => self.sync(usize::MAX),
+                Err(Stop::Failed(error)) => return Err(error),
+                Err(stop) => unreachable!("the sequencer stopped for {stop:?}"),
+            }
+        }
+    }
+
+    fn page(&self, page: PageId, at: Lsn) -> Result<Page, EngineError> {
+        let log = self.log.lock();
+        assert!(at <= log.vdl, "[15] page {page} is read above the VDL");
+        if at < log.floor {
+            let (snapshot, floor) = (at, log.floor);
+            return Err(EngineError::SnapshotTooOld { snapshot, floor });
+        }
+        let mut versions = log.versions.get(&page).into_iter().flatten().rev();
+        let found = versions.find(|version| version.lsn() <= at).cloned();
+        Ok(found.unwrap_or_else(|| Page::empty(page, self.geometry.page_bytes)))
+    }
+
+    /// Makes up to so many more MTRs durable.
+    pub(super) fn sync(&self, mtrs: usize) {
+        let mut log = self.log.lock();
+        let durable = log.mtrs.partition_point(|(last, _)| *last <= log.vdl);
+        if let Some((last, _)) = log.mtrs[durable..].iter().take(mtrs).next_back() {
+            log.vdl = *last;
+        }
+    }
+
+    /// Drops what is not durable, and starts a new interval of LSNs.
+    pub(super) fn recover(&self) {
+        let mut log = self.log.lock();
+        let vdl = log.vdl;
+        log.mtrs.retain(|(last, _)| *last <= vdl);
+        for versions in log.versions.values_mut() {
+            versions.retain(|version| version.lsn() <= vdl);
+        }
+        log.history = log.history.branch(vdl, ORIGIN, WINDOW);
+    }
+
+    /// No page can be read below this LSN from now on.
+    pub(super) fn collect(&self, floor: Lsn) {
+        let mut log = self.log.lock();
+        log.floor = floor.max(log.floor);
+    }
+
+    pub(super) fn history(&self) -> History {
+        self.log.lock().history.clone()
+    }
+
+    pub(super) fn last_time_us(&self) -> i64 {
+        let log = self.log.lock();
+        log.mtrs.last().map_or(0, |(_, time_us)| *time_us)
+    }
+}
+
+impl Volume for ModelVolume {
+    fn origin(&self) -> VolumeId {
+        ORIGIN
+    }
+
+    fn vdl(&self) -> Lsn {
+        self.log.lock().vdl
+    }
+
+    fn numbered(&self) -> Lsn {
+        self.log.lock().numbered()
+    }
+
+    fn geometry(&self) -> Geometry {
+        self.geometry
+    }
+
+    fn segments(&self) -> u64 {
+        self.log.lock().segments
+    }
+
+    fn append(&self, mtr: Mtr) -> Result<Numbered, Refused> {
+        let mut log = self.log.lock();
+        let base = log.numbered().next().max(log.history.first_new_lsn());
+        let last = base.offset(mtr.len() as u64 - 1);
+        for (index, change) in mtr.records.iter().enumerate() {
+            let lsn = base.offset(index as u64);
+            let record = Record {
+                lsn,
+                origin: ORIGIN,
+                prev_pg: Lsn::NONE,
+                prev_page: mtr.prev_page(index, base),
+                page: change.page,
+                cpl: (lsn == last).then_some(mtr.time_us),
+                op: change.op.clone(),
+            };
+            let versions = log.versions.entry(change.page).or_default();
+            let mut page = match versions.pop_if(|version| version.lsn() >= base) {
+                Some(of_this_mtr) => of_this_mtr,
+                None => (versions.last().cloned())
+                    .unwrap_or_else(|| Page::empty(change.page, self.geometry.page_bytes)),
+            };
+            apply(&mut page, &record).expect("[5] a record continues its page");
+            versions.push(page);
+        }
+        log.mtrs.push((last, mtr.time_us));
+        Ok(Numbered { base, last })
+    }
+}
+
+/// The volume as a member sees it: what the feed has told.
+pub struct FollowedVolume {
+    geometry: Geometry,
+    /// The durable and the numbered LSN.
+    points: Mutex<(Lsn, Lsn)>,
+}
+
+impl FollowedVolume {
+    /// At the start of a feed.
+    pub fn new(geometry: Geometry, durable: Lsn, numbered: Lsn) -> FollowedVolume {
+        let points = Mutex::new((durable, numbered));
+        FollowedVolume { geometry, points }
+    }
+
+    /// Moves the durable and the numbered LSN.
+    pub fn set(&self, durable: Lsn, numbered: Lsn) {
+        *self.points.lock() = (durable, numbered);
+    }
+}
+
+impl Volume for FollowedVolume {
+    fn origin(&self) -> VolumeId {
+        ORIGIN
+    }
+
+    fn vdl(&self) -> Lsn {
+        self.points.lock().0
+    }
+
+    fn fetchable(&self) -> Lsn {
+        Lsn::MAX
+    }
+
+    fn numbered(&self) -> Lsn {
+        self.points.lock().1
+    }
+
+    fn geometry(&self) -> Geometry {
+        self.geometry
+    }
+
+    fn segments(&self) -> u64 {
+        0
+    }
+
+    fn append(&self, _: Mtr) -> Result<Numbered, Refused> {
+        let missing = NodeSet::EMPTY;
+        Err(Refused::QuorumLost { missing })
+    }
+}
