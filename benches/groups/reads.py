@@ -93,4 +93,4 @@ def run(context: Context) -> Iterator[Row]:
         ("point reads without a view (db.get)", "db.get", "plain, sqlite3", "SQLite", None),
     ):
         a, b = results[ours], results[other]
-        yield Row("reads", what, median(a), "/s", name, median(b), paired_ratio(a, b), budget, headline=ours == "plain")
+        yield Row("reads", what, median(a), "/s", name, median(b), paired_ratio(a, b), budget)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import dataclasses
 import random
 import subprocess
 import sys
@@ -193,7 +194,7 @@ def _failover(context: Context, clients: Clients) -> Row:
             peer.append(_postgres_gap_ms(folder, clients))
     what = f"kill -9 of the owner, {PROCESSES} other processes: longest gap between commits"
     note = f"worst {max(ours):.1f} ms; PostgreSQL promotes one of {STANDBYS} standbys at once; the goal is 0.1 x"
-    return _row(what, "ms", ours, PEER, peer, Budget("<=", 0.5), note)
+    return dataclasses.replace(_row(what, "ms", ours, PEER, peer, Budget("<=", 0.5), note), headline=True)
 
 
 def run(context: Context) -> Iterator[Row]:
