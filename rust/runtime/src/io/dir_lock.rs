@@ -51,7 +51,7 @@ pub struct DirectoryLock {
     path: PathBuf,
 }
 
-/// A locked file that forks know of; closing it releases the lock.
+/// A locked file that forks know of; dropping it releases the lock.
 #[derive(Debug)]
 struct Held(ClosedInFork<File>);
 
@@ -63,6 +63,13 @@ impl Held {
     fn is_at(&self, path: &Path) -> bool {
         let (ours, there) = (self.0.metadata(), metadata(path));
         ours.is_ok_and(|ours| there.is_ok_and(|there| place(&there) == place(&ours)))
+    }
+}
+
+impl Drop for Held {
+    /// Closing is not enough: a child that another thread is starting has the descriptor until it runs its program.
+    fn drop(&mut self) {
+        let _ = flock(&*self.0, FlockOperation::Unlock);
     }
 }
 
@@ -172,7 +179,7 @@ impl DirectoryLock {
 /// Whether nobody holds a directory, also where it has no lock file. Changes nothing.
 pub(crate) fn is_free(dir: &Path) -> bool {
     match ClosedInFork::open(|| File::open(dir.join(LOCK_FILE))) {
-        Ok(file) => flock(&*file, FlockOperation::NonBlockingLockShared).is_ok(),
+        Ok(file) => flock(&*Held(file).0, FlockOperation::NonBlockingLockShared).is_ok(),
         Err(error) => error.kind() == ErrorKind::NotFound,
     }
 }
@@ -323,6 +330,17 @@ mod tests {
         let file = File::open(dir.join(LOCK_FILE)).unwrap();
         assert!(kill_and_lock(&file, &dir, Pid::from_child(&owner), None).unwrap());
         assert!(!owner.wait().unwrap().success());
+        std::fs::remove_dir_all(&dir).unwrap();
+    }
+
+    #[test]
+    fn a_copy_of_the_descriptor_does_not_keep_the_lock() {
+        let dir = std::env::temp_dir().join(format!("aurora-lock-copy-{}", std::process::id()));
+        std::fs::create_dir_all(&dir).unwrap();
+        let lock = DirectoryLock::take(&dir, false, FileMode::PRIVATE).unwrap();
+        let _inherited = lock.file.0.try_clone().unwrap();
+        drop(lock);
+        assert!(is_free(&dir));
         std::fs::remove_dir_all(&dir).unwrap();
     }
 

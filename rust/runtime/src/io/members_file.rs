@@ -33,7 +33,7 @@ const HOLDERS: usize = 3;
 /// The mapped and locked file.
 pub(crate) struct MembersFile {
     words: NonNull<[AtomicU64; WORDS]>,
-    _lock: ClosedInFork<File>,
+    lock: ClosedInFork<File>,
 }
 
 // SAFETY: the mapping is accessed only through atomics, and lives until the drop.
@@ -58,7 +58,7 @@ impl MembersFile {
         // SAFETY: the kernel picks an unused address, and the file has at least `BYTES` bytes.
         let address = unsafe { mmap(null_mut(), BYTES, access, MapFlags::SHARED, &file, 0) }?;
         let words = NonNull::new(address.cast()).ok_or(io::ErrorKind::OutOfMemory)?;
-        Ok(MembersFile { words, _lock: lock })
+        Ok(MembersFile { words, lock })
     }
 
     fn words(&self) -> &[AtomicU64; WORDS] {
@@ -103,6 +103,8 @@ impl MembersFile {
 
 impl Drop for MembersFile {
     fn drop(&mut self) {
+        // A child that another thread is starting would keep the lock after the close.
+        let _ = lock_whole(&self.lock, libc::F_OFD_SETLK, libc::F_UNLCK);
         // SAFETY: this is the mapping of `open`, and no reference into it outlives `self`.
         let _ = unsafe { munmap(self.words.as_ptr().cast(), BYTES) };
     }
