@@ -355,11 +355,14 @@ impl Parts {
         if let Some(status) = &backup {
             record_backup_status(&mut next, status);
         }
-        match kept.and_then(|()| meta.advance(next)) {
+        let is_kept = kept.is_ok();
+        match kept.and_then(|()| meta.advance(next)).map_err(Error::from) {
             Ok(()) => {}
+            // Every commit is durable without the mark, and the next open recovers.
+            Err(Error::DiskFull { .. }) if is_kept => return Ok(()),
             // With so many directories gone every write has been refused already, and why is known.
             Err(_) if self.lacks_places() => {}
-            Err(error) => return Err(error.into()),
+            Err(error) => return Err(error),
         }
         Ok(())
     }

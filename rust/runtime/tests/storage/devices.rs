@@ -217,6 +217,17 @@ fn a_device_that_is_behind_gets_everything_before_a_close_ends() {
 }
 
 #[test]
+fn a_close_needs_no_room() {
+    let dir = TempDir::new();
+    let disk = moody(Arc::new(OsDisk), dir.0.clone());
+    let cluster = Cluster::open_on(common::small(&dir), disk.clone()).unwrap();
+    commit_some(&cluster, 0, 5);
+    disk.full.store(true, Ordering::Release);
+    cluster.close().unwrap();
+    check(&Cluster::open(common::small(&dir)).unwrap(), 5);
+}
+
+#[test]
 fn a_full_device_is_passed_over_and_too_many_say_so() {
     let (dir, shm) = (TempDir::new(), ShmDir::new());
     for (below, blocked) in [("az3", false), ("", true)] {
