@@ -82,7 +82,7 @@ test: | $(PY) ## Lints and every test, the random ones with small, seeded counts
 
 .PHONY: test-full
 test-full: ## The same tests with the full counts of random cases
-	@AURORA_TEST_TIER=full tools/run_steps.sh build test-rust sim test-python
+	@AURORA_TEST_TIER=full tools/run_steps.sh build+dev-tools test-rust,sim+test-python
 
 .PHONY: test-long
 test-long: ## Hours: 10,000 simulator seeds, a 30-minute soak, fuzzing, thread interleavings, AddressSanitizer

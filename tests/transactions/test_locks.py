@@ -645,6 +645,8 @@ def test_two_that_wait_for_each_other_for_unique_values_are_a_deadlock() -> None
         with db.transaction(isolation="read committed") as first, db.transaction(isolation="read committed") as second:
             first.insert(coded, Coded(1, "one"))
             second.insert(coded, Coded(2, "two"))
+            # A follower waits for each lock that it asks for. Now the only wait left is that for the unique value.
+            first.get(coded, 3, for_update=True)
 
             def work() -> None:
                 first.insert(coded, Coded(3, "two"))
