@@ -11,6 +11,7 @@ from pathlib import Path
 import hypothesis
 import pytest
 
+import aurora_engine as au
 from tests.follower import opening_followers, runs_through_a_follower
 from tests.s3 import S3, MetadataService, isolate_from_aws, moto_server
 from tests.support import QUICK
@@ -70,8 +71,20 @@ def cluster_dir(tmp_path: Path) -> Path:
 
 
 def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
-    if runs_through_a_follower(metafunc.definition.nodeid):
+    if runs_through_a_follower(metafunc.definition.nodeid) and "module_db" not in metafunc.fixturenames:
         metafunc.parametrize("opened_as", ["exclusive", "follower"], indirect=True)
+
+
+@pytest.fixture(scope="module", params=["exclusive"] if QUICK else ["exclusive", "follower"])
+def module_db(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Iterator[au.Cluster]:
+    """A cluster for all tests of a module. It outlives ``opened_as``, so it becomes a follower by itself."""
+    if request.param == "exclusive":
+        with au.open(memory=True) as db:
+            yield db
+        return
+    path = tmp_path_factory.mktemp("followed")
+    with au.open(path, shared=True), au.open(path, shared=True) as db:
+        yield db
 
 
 @pytest.fixture(autouse=True)

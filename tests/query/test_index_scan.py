@@ -44,11 +44,10 @@ def by_shelf(row: Item) -> tuple[Any, ...]:
 
 
 @pytest.fixture(scope="module")
-def shop() -> Iterator[tuple[au.Cluster, au.Table[Item]]]:
-    with au.open(memory=True) as db:
-        table = db.create_table("items", Item)
-        db.insert_many(table, items(1500))
-        yield db, table
+def shop(module_db: au.Cluster) -> tuple[au.Cluster, au.Table[Item]]:
+    table = module_db.create_table("items", Item)
+    module_db.insert_many(table, items(1500))
+    return module_db, table
 
 
 @given(

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import datetime as dt
-from collections.abc import Iterator
 from decimal import Decimal
 from pathlib import Path
 from typing import Annotated, Any
@@ -37,11 +36,10 @@ def items(shelves: int, places: int) -> list[Item]:
 
 
 @pytest.fixture(scope="module")
-def shop() -> Iterator[tuple[au.Cluster, au.Table[Item]]]:
-    with au.open(memory=True) as db:
-        table = db.create_table("items", Item)
-        db.load(table, items(20, 50))
-        yield db, table
+def shop(module_db: au.Cluster) -> tuple[au.Cluster, au.Table[Item]]:
+    table = module_db.create_table("items", Item)
+    module_db.load(table, items(20, 50))
+    return module_db, table
 
 
 CONDITIONS: list[tuple[Any, Any]] = [

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import datetime as dt
 import uuid
-from collections.abc import Iterator
 from decimal import Decimal
 from typing import Annotated
 
@@ -40,14 +39,13 @@ def sample(number: int) -> Sample:
 
 
 @pytest.fixture(scope="module")
-def db() -> Iterator[au.Cluster]:
-    with au.open(memory=True) as cluster:
-        samples = cluster.create_table("samples", Sample)
-        for first in range(0, 5_000, 1_000):
-            with cluster.transaction() as tx:
-                for number in range(first, first + 1_000):
-                    tx.insert(samples, sample(number))
-        yield cluster
+def db(module_db: au.Cluster) -> au.Cluster:
+    samples = module_db.create_table("samples", Sample)
+    for first in range(0, 5_000, 1_000):
+        with module_db.transaction() as tx:
+            for number in range(first, first + 1_000):
+                tx.insert(samples, sample(number))
+    return module_db
 
 
 @pytest.fixture
