@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import errno
 import os
 import shutil
@@ -62,5 +63,7 @@ def check_drill_directory(directory: object) -> Path | None:
 
 def remove_killed_drills(cluster: Path) -> None:
     """Removes what the drills of an earlier owner have left in a cluster's directory."""
-    for leftover in cluster.glob(f"{PREFIX}*"):
-        shutil.rmtree(leftover, ignore_errors=True)
+    # The cluster is open and works without this, also when the process has no descriptor to spare.
+    with contextlib.suppress(OSError):
+        for leftover in cluster.glob(f"{PREFIX}*"):
+            shutil.rmtree(leftover, ignore_errors=True)
