@@ -3,7 +3,6 @@
 use std::cell::{Cell, RefCell};
 use std::io;
 use std::net::Shutdown;
-use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Instant;
 
@@ -16,8 +15,7 @@ use crate::cluster::Cluster;
 use crate::cluster::status::InstanceStatus;
 use crate::error::Error;
 use crate::shared::message::{Bytes, Call, Reply, ToMember, sendable};
-use crate::shared::owner::hub::Peer;
-use crate::shared::owner::{Server, Stage, wait_until};
+use crate::shared::owner::{Server, Stage};
 use crate::shared::socket::{Inbox, POLL, Socket, decode, frame_of, malformed};
 use crate::util::clock::wall_us;
 
@@ -111,14 +109,10 @@ impl Served<'_> {
     /// # Errors
     /// [`Error::UnknownInstance`]; [`Error::InvalidOption`] if no other process can take over.
     pub fn hand_over(&self, to: Option<&str>) -> Result<(), Error> {
-        let server = self.server;
-        let is_own = |peer: &&Arc<Peer>| peer.session == server.own_session;
-        // Right after a takeover, the caller may have joined before the owner's own member.
-        wait_until(server.settings.lease(), || {
-            server.hub.peers().iter().any(|peer| is_own(&peer))
-        });
-        let (candidates, peers) = (server.candidates(), server.hub.peers());
-        let own = peers.iter().find(is_own);
+        let (candidates, peers) = (self.server.candidates(), self.server.hub.peers());
+        let own = peers
+            .iter()
+            .find(|peer| peer.session == self.server.own_session);
         let successor = candidates
             .iter()
             .find(|peer| to.is_none_or(|to| peer.name == to));

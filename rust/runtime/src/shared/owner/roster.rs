@@ -12,8 +12,8 @@ use crate::error::Error;
 use crate::instance::set::{CLASS_DEFAULT, TIER_DEFAULT};
 use crate::options::{MemberRole, REPLICAS_MAX};
 use crate::shared::message::{Hello, ToMember, Welcome};
-use crate::shared::owner::Server;
 use crate::shared::owner::hub::Peer;
+use crate::shared::owner::{Server, Stage, wait_until};
 use crate::shared::socket::Outbox;
 use crate::util::clock::wall_us;
 use crate::util::text::plural;
@@ -30,6 +30,9 @@ impl Server {
         hello: &Hello,
         outbox: &Arc<Outbox>,
     ) -> Result<Arc<Peer>, Error> {
+        if self.hub.members.is_some() && hello.session != self.own_session {
+            self.wait_for_own_member();
+        }
         if let Some(took_over) = self.took_over
             && hello.returning.is_none()
             && hello.session != self.own_session
@@ -75,12 +78,7 @@ impl Server {
             .find(|peer| peer.session == self.own_session);
         outbox.put(&Ok::<_, Error>(Welcome {
             is_shared: self.hub.members.is_some(),
-            // A member can come before the owner's own has joined.
-            owner: own
-                .map(|own| &own.name)
-                .or(self.own_name())
-                .map_or(engine.name(), String::as_str)
-                .to_owned(),
+            owner: own.map_or(engine.name(), |own| &own.name).to_owned(),
             settings: self.settings.clone(),
             number: peer.number,
             name: peer.name.clone(),
@@ -100,15 +98,12 @@ impl Server {
         Ok(peer)
     }
 
-    fn own_name(&self) -> Option<&String> {
-        self.cluster
-            .parts()
-            .storage
-            .options
-            .shared
-            .as_ref()?
-            .name
-            .as_ref()
+    /// The owner's own member joins first, because it gives the owner its name and hands over for it.
+    fn wait_for_own_member(&self) {
+        let is_own = |peer: &Arc<Peer>| peer.session == self.own_session;
+        wait_until(self.settings.lease() / 2, || {
+            self.stage() != Stage::Serving || self.hub.peers().iter().any(is_own)
+        });
     }
 
     fn new_peer(&self, hello: &Hello, outbox: &Arc<Outbox>) -> Result<Arc<Peer>, Error> {
