@@ -28,6 +28,26 @@ fn fewest(writer: &Writer, mute: NodeSet) -> (usize, usize) {
     counts.min().unwrap_or_default()
 }
 
+/// Why a write quorum cannot be reached. An error cannot be cloned, so each waiter makes its own from this.
+pub(super) struct Outage {
+    have: usize,
+    of: usize,
+    missing: Vec<String>,
+    hint: &'static str,
+}
+
+impl Outage {
+    pub(super) fn error(&self) -> Error {
+        Error::QuorumLost {
+            have: self.have,
+            of: self.of,
+            need: self.of / 2 + 1,
+            missing: self.missing.clone(),
+            hint: self.hint.into(),
+        }
+    }
+}
+
 impl EmbeddedVolume {
     /// Members that are not here, were found lost, or answer nobody: nothing can be read there.
     pub(crate) fn lost(&self) -> NodeSet {
@@ -59,18 +79,22 @@ impl EmbeddedVolume {
 
     /// The error that names the missing nodes.
     pub(crate) fn quorum_lost(&self) -> Error {
+        self.mute_outage().error()
+    }
+
+    /// The outage that the nodes which take no part in commits amount to.
+    pub(super) fn mute_outage(&self) -> Outage {
         let (have, of) = *self.fewest.read();
-        Error::QuorumLost {
+        Outage {
             have,
             of,
-            need: of / 2 + 1,
             missing: self.paths_of(self.mute()),
-            hint: self.way_back().into(),
+            hint: self.way_back(),
         }
     }
 
-    /// The error of commits that wait for a copy whose repair fails, because too few other copies are left.
-    pub(super) fn quorum_stuck(&self) -> Option<Error> {
+    /// The outage of commits that wait for a copy whose repair fails, because too few other copies are left.
+    pub(super) fn repair_outage(&self) -> Option<Outage> {
         let mut failing: BTreeMap<PgId, NodeSet> = BTreeMap::new();
         for node in self.nodes().iter() {
             for pg in node.failing_repairs() {
@@ -88,12 +112,11 @@ impl EmbeddedVolume {
         })?;
         let (have, of) = fewest(&writer, unable);
         drop(writer);
-        Some(Error::QuorumLost {
+        Some(Outage {
             have,
             of,
-            need: of / 2 + 1,
             missing: self.paths_of(unable),
-            hint: "the repair of a copy keeps failing; check the disks of these nodes".into(),
+            hint: "the repair of a copy keeps failing; check the disks of these nodes",
         })
     }
 

@@ -10,6 +10,7 @@ use aurora_proto::Volume;
 use super::EmbeddedVolume;
 use crate::error::Error;
 use crate::sync::Instant;
+use crate::volume::members::Outage;
 
 /// How long an outage may last before the waits end.
 const OUTAGE_MAX: Duration = Duration::from_secs(10);
@@ -22,48 +23,34 @@ impl EmbeddedVolume {
     }
 
     /// Why no commit can become durable now. A copy that is being repaired is waited for, unless its repair fails.
-    fn outage(&self) -> Option<Error> {
+    fn outage(&self) -> Option<Outage> {
         match self.lacks_quorum() {
-            true => Some(self.quorum_lost()),
-            false => self.quorum_stuck(),
+            true => Some(self.mute_outage()),
+            false => self.repair_outage(),
         }
     }
 
-    /// Notes whether the write quorum is reachable.
-    ///
-    /// # Errors
-    /// [`Error::QuorumLost`] once it has been unreachable for [`OUTAGE_MAX`].
-    pub(super) fn check_outage(&self) -> Result<(), Error> {
-        let Some(error) = self.outage() else {
+    /// Notes whether the write quorum is reachable. Returns the outage once it has lasted [`OUTAGE_MAX`].
+    fn long_outage(&self) -> Option<Outage> {
+        let Some(outage) = self.outage() else {
             *self.outage_since.lock() = None;
-            return Ok(());
+            return None;
         };
         let since = *self.outage_since.lock().get_or_insert_with(Instant::now);
-        match since.elapsed() < OUTAGE_MAX {
-            true => Ok(()),
-            false => Err(error),
-        }
+        (since.elapsed() >= OUTAGE_MAX).then_some(outage)
+    }
+
+    /// Ends a thread's wait during a long outage, with [`Error::QuorumLost`].
+    pub(super) fn check_outage(&self) -> Result<(), Error> {
+        self.long_outage()
+            .map_or(Ok(()), |outage| Err(outage.error()))
     }
 
     /// Ends the waits of event loops during a long outage. The control thread calls it in every round.
     pub(crate) fn watch_outage(&self) {
-        let Err(Error::QuorumLost {
-            have,
-            of,
-            need,
-            missing,
-            hint,
-        }) = self.check_outage()
-        else {
-            return;
-        };
-        let error = || Error::QuorumLost {
-            have,
-            of,
-            need,
-            missing: missing.clone(),
-            hint: hint.clone(),
-        };
-        self.completions.fail(self.vdl(), &self.outcomes, error);
+        if let Some(outage) = self.long_outage() {
+            self.completions
+                .fail(self.vdl(), &self.outcomes, || outage.error());
+        }
     }
 }
