@@ -101,12 +101,12 @@ impl Seeker {
         loop {
             let lease = lease_of_members(&self.dir).unwrap_or(own_lease);
             let settings = settings.clone().filter(|_| owner.is_none());
-            let error = match self.join(settings, None, lease, interrupt) {
+            let silent_owner = match self.join(settings, None, lease, interrupt) {
                 Ok(joined) => return Ok((joined, owner)),
                 Err(NotJoined::Refused(error)) => return Err(error),
                 Err(NotJoined::Silent(pid)) if self.options.takeover && self.can_own() => {
                     kill_owner(&self.dir, pid);
-                    silent(pid, lease).into()
+                    Some(pid)
                 }
                 Err(NotJoined::Silent(pid)) => return Err(silent(pid, lease).into()),
                 Err(NotJoined::NoOwner) => {
@@ -127,14 +127,17 @@ impl Seeker {
                     if !self.can_own() && !is_electing {
                         return Err(already_open(&self.dir));
                     }
-                    already_open(&self.dir)
+                    None
                 }
             };
             if interrupt() {
                 return Err(Error::Interrupted);
             }
             if begun.elapsed() > timeout {
-                return Err(error);
+                return Err(match silent_owner {
+                    Some(pid) => silent(pid, lease).into(),
+                    None => already_open(&self.dir),
+                });
             }
             std::thread::sleep(RETRY);
         }
