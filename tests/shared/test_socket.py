@@ -65,7 +65,6 @@ def test_only_the_user_can_open_the_socket(processes: Processes, options: dict[s
     owner.exit()
 
 
-@pytest.mark.skipif(os.geteuid() != 0, reason="only root can act as another user")
 def test_another_user_cannot_attach(template: Process) -> None:
     # Other users cannot enter pytest's own directories.
     with tempfile.TemporaryDirectory() as parent, Processes(template, Path(parent) / "c") as processes:
@@ -73,7 +72,11 @@ def test_another_user_cannot_attach(template: Process) -> None:
         owner, stranger = processes.new(), processes.new()
         owner.run("os.umask(0o022)")
         owner.open(shared=False, private=False)
-        stranger.run("os.setuid(65534)")
+        if os.geteuid() == 0:
+            stranger.run("os.setuid(65534)")
+        else:
+            # Only root can become another user. Without any rights on the socket, this user gets the same refusal.
+            (processes.path / "owner.sock").chmod(0)
         with pytest.raises(AlreadyOpen):
             stranger.open(shared=False, read_only=True)
 
