@@ -170,8 +170,10 @@ impl Repair {
                 continue;
             };
             node.add_copy(step.pg, self.volume.epoch(), &self.volume.history());
-            if node.store.states().is_empty() {
-                // What the node has promised is in no entry of its log.
+            let stored = node.store.states();
+            // A new node's promises are in no entry of its WAL. And the state of an earlier copy
+            // of this group would pass for this one's after a crash, although its pages are gone.
+            if stored.is_empty() || stored.iter().any(|state| state.pg == step.pg) {
                 self.storage.write_states(&node)?;
             }
         }
@@ -197,7 +199,9 @@ impl Repair {
 mod tests {
     use super::*;
     use crate::cluster::Parts;
+    use crate::meta::layout::NodePlacement;
     use crate::node::Node;
+    use crate::node::copy_replay::restore_copies;
     use crate::{Cluster, OpenOptions};
 
     const GROUP: PgId = PgId(0);
@@ -207,6 +211,47 @@ mod tests {
         parts.repair.drop_copy(GROUP, node.id());
         assert!(parts.volume.forget([node.id()].into_iter().collect()));
         node.add_copy(GROUP, parts.volume.epoch(), &parts.volume.history());
+    }
+
+    /// Drains `path`, and runs the maintenance steps until the members of the group are as `is_done` wants them.
+    fn drain_until(parts: &Parts, path: &str, is_done: impl Fn(&Membership) -> bool) {
+        let mut meta = parts.storage.meta.lock();
+        let mut nodes = meta.manifest.nodes.iter();
+        let id = nodes.find(|info| info.path == path).unwrap().id;
+        let next = meta.manifest.with_nodes(meta.manifest.nodes.clone());
+        meta.advance(next.with_draining(NodeSet::one(id))).unwrap();
+        drop(meta);
+        loop {
+            parts.repair.rebalance().unwrap();
+            if is_done(parts.storage.manifest().membership(GROUP).unwrap()) {
+                return;
+            }
+            parts.repair.repair_some(u64::MAX);
+        }
+    }
+
+    /// The state file still described the earlier copy, whose pages were collected. After a crash the node
+    /// passed for complete, and served those pages as never written.
+    #[test]
+    fn a_copy_that_returns_to_a_node_is_empty_after_a_crash() {
+        let cluster = Cluster::open(OpenOptions::memory()).unwrap();
+        let parts = cluster.parts();
+        let spare = NodePlacement {
+            az: "az1".into(),
+            path: "az1/spare".into(),
+        };
+        parts.storage.flush_all().unwrap();
+        cluster.add_node(&spare).unwrap();
+        let _work = parts.storage.lock_maintenance().unwrap();
+        let mut nodes = parts.storage.living();
+        nodes.retain(|node| node.info.az == "az1" && node.holds(GROUP));
+        let node = &nodes[0];
+        drain_until(parts, &node.info.path, |group| !group.holds(node.id()));
+        drain_until(parts, "az1/spare", |group| group.holds(node.id()));
+
+        let manifest = parts.storage.manifest();
+        let restored = restore_copies(&manifest, node.id(), &node.store, &[]).unwrap();
+        assert!(restored[0].scl().is_none(), "{:?}", restored[0].state());
     }
 
     /// It counted for the empty copy, in quorums and for reads. Found by the simulator (`managed`, seed 101).
