@@ -168,6 +168,11 @@ impl Hydration<'_> {
     /// told that it has everything.
     fn io(&self) -> Result<MutexGuard<'_, ()>, Error> {
         let io = self.device.io_unless_stalled()?;
+        // The disk may have been given up during the wait. It would refuse the write, and that would fail the WAL.
+        if self.to.gate.is_hung() {
+            let source = std::io::ErrorKind::TimedOut.into();
+            return Err(Error::io(&self.to.dir, source));
+        }
         if self.device.has_held() {
             return Err(Error::DiskFull {
                 path: self.to.dir.clone(),
