@@ -6,7 +6,6 @@ the engine, so that the memory is ours.
 
 from __future__ import annotations
 
-import asyncio
 import os
 import random
 import sys
@@ -50,6 +49,8 @@ def memory_mb(field: str) -> float:
 
 
 async def _updates(ours: Ours, tasks: int, each: int) -> None:
+    import asyncio  # noqa: PLC0415 - an idle worker does not have it
+
     async def work(task: int) -> None:
         commit = ours.async_committer(task, tasks)
         for n in range(each):
@@ -60,6 +61,8 @@ async def _updates(ours: Ours, tasks: int, each: int) -> None:
 
 def rss(path: Path, cache_bytes: int, rows: int) -> None:
     """Read at random, scan in order and commit, over more data than the cache holds; print memory as it goes."""
+    import asyncio  # noqa: PLC0415 - an idle worker does not have it
+
     rng = random.Random(1)
     ours = Ours(path, cache_bytes=cache_bytes)
     print(f"opened {memory_mb('VmRSS'):.1f}", flush=True)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import dataclasses
+import os
 import random
 import subprocess
 import sys
@@ -63,7 +64,9 @@ def _new_cluster(path: Path) -> Path:
 def _child(what: str, path: Path) -> Iterator[tuple[subprocess.Popen[str], str]]:
     """Run a process of `benches.children`, and yield it with its first line. It is killed at the end."""
     command = [sys.executable, "-m", "benches.children", what, str(path)]
-    with subprocess.Popen(command, cwd=ROOT, stdout=subprocess.PIPE, text=True) as process:
+    # An installed package has its bytecode. Compiling it in every child would count as the child's memory.
+    env = {**os.environ, "PYTHONDONTWRITEBYTECODE": "", "PYTHONPYCACHEPREFIX": str(path.parent / "bytecode")}
+    with subprocess.Popen(command, cwd=ROOT, env=env, stdout=subprocess.PIPE, text=True) as process:
         try:
             if not (line := process.stdout.readline()):
                 raise RuntimeError(f"the child process {what!r} exited with status {process.wait()}")

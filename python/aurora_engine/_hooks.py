@@ -14,7 +14,7 @@ from aurora_engine._schema.rows import part_class, row_class
 from aurora_engine._schema.types import stored_type
 from aurora_engine._util.deep_json import load_deep_json
 from aurora_engine._util.progress import late_bar
-from aurora_engine.aio._future import OperationFuture
+from aurora_engine.aio._loop import operation_future
 from aurora_engine.aio.reads import restore_in, scan_in
 from aurora_engine.history.diff import restoration
 from aurora_engine.history.records import Snapshot
@@ -31,7 +31,7 @@ _engine.register_hooks(
         "plain_stream": plain_stream,
         "progress_bar": late_bar,
         "restoration": restoration,
-        "operation_future": OperationFuture,
+        "operation_future": operation_future,
         "async_scan": scan_in,
         "async_restore_rows": restore_in,
         "to_numpy": to_numpy,

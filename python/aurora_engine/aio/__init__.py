@@ -6,7 +6,6 @@ thread: one wake-up of the loop completes all the commits that one WAL write mad
 
 from __future__ import annotations
 
-import asyncio
 import datetime as dt
 import inspect
 import os
@@ -24,6 +23,7 @@ from aurora_engine._schema.rows import AnyRow, ArrowRows, Row, RowInput
 from aurora_engine._schema.statistics import TableStatistics
 from aurora_engine._util.replay import replayable
 from aurora_engine._util.retry import RETRIES, check_retries
+from aurora_engine.aio._loop import sleep, to_thread
 from aurora_engine.aio.reads import AsyncScan, AsyncView, in_thread
 from aurora_engine.backup import RestorePlan
 from aurora_engine.endpoints import Endpoint, Failover
@@ -95,7 +95,7 @@ class Aio(_engine.Aio, Generic[C]):
                     result = await _begun(fn(tx))
             except AuroraError as error:
                 if pause_s := retry.failed(error):
-                    await asyncio.sleep(pause_s)
+                    await sleep(pause_s)
             else:
                 return result
         return result if retry.is_own_commit else None
@@ -109,12 +109,12 @@ class Aio(_engine.Aio, Generic[C]):
         endpoint: Endpoint | None = None,
     ) -> AsyncIterator[AsyncView]:
         """Opens a consistent view, like ``Cluster.view``. Pass ``endpoint=db.reader`` to read from a replica."""
-        view = await asyncio.to_thread((self.cluster if endpoint is None else endpoint).view, at=at, after=after)
+        view = await to_thread((self.cluster if endpoint is None else endpoint).view, at=at, after=after)
         try:
             yield AsyncView(view)
         finally:
             # The read of a task that was cancelled may still be inside, and is waited for.
-            await asyncio.to_thread(view.close)
+            await to_thread(view.close)
 
     def scan(
         self, table: _engine.Table[A] | _engine.Index[A] | str, lo: Any = None, hi: Any = None, **options: Any
@@ -158,7 +158,7 @@ class Aio(_engine.Aio, Generic[C]):
         ended = threading.Event()
         load: Callable[..., int] = self.cluster.load
         try:
-            return await asyncio.to_thread(
+            return await to_thread(
                 load,
                 table,
                 source,
@@ -176,11 +176,11 @@ class Aio(_engine.Aio, Generic[C]):
 
     async def committed(self, token: str) -> _engine.Commit | None:
         """The awaitable form of ``Cluster.committed``."""
-        return await asyncio.to_thread(self.cluster.committed, token)
+        return await to_thread(self.cluster.committed, token)
 
     async def tables(self) -> list[str]:
         """The awaitable form of ``Cluster.tables``."""
-        return await asyncio.to_thread(self.cluster.tables)
+        return await to_thread(self.cluster.tables)
 
     @overload
     async def table(self, name: str) -> _engine.Table[Any]: ...
@@ -195,15 +195,15 @@ class Aio(_engine.Aio, Generic[C]):
     ) -> _engine.Table[Any]:
         """The awaitable form of ``Cluster.table``."""
         opened: Callable[..., _engine.Table[Any]] = self.cluster.table
-        return await asyncio.to_thread(opened, name, row, rows=rows)
+        return await to_thread(opened, name, row, rows=rows)
 
     async def create_table(self, name: str, row: type[R], **options: Any) -> _engine.Table[R]:
         """The awaitable form of ``Cluster.create_table``."""
-        return await asyncio.to_thread(self.cluster.create_table, name, row, **options)
+        return await to_thread(self.cluster.create_table, name, row, **options)
 
     async def drop_table(self, name: _engine.Table[Any] | str) -> None:
         """The awaitable form of ``Cluster.drop_table``."""
-        await asyncio.to_thread(self.cluster.drop_table, name)
+        await to_thread(self.cluster.drop_table, name)
 
     async def add_check(
         self, table: _engine.Table[Any] | str, name: str, condition: _engine.Expr, *, show_progress: bool | None = None
@@ -259,7 +259,7 @@ class Aio(_engine.Aio, Generic[C]):
 
     async def truncate(self, table: _engine.Table[Any] | str) -> None:
         """The awaitable form of ``Cluster.truncate``."""
-        await asyncio.to_thread(self.cluster.truncate, table)
+        await to_thread(self.cluster.truncate, table)
 
     async def analyze(self, table: _engine.Table[Any] | str) -> TableStatistics:
         """Runs ``Cluster.analyze`` in a worker thread."""
@@ -271,32 +271,32 @@ class Aio(_engine.Aio, Generic[C]):
 
     async def _definition(self, change: str, *args: Any, **options: Any) -> _engine.Table[Any]:
         """A change of a definition waits for its durability in a thread: there are few of them."""
-        changed: _engine.Table[Any] = await asyncio.to_thread(getattr(self.cluster, change), *args, **options)
+        changed: _engine.Table[Any] = await to_thread(getattr(self.cluster, change), *args, **options)
         return changed
 
     async def failover(self, to: str | None = None, *, force: bool = False) -> Failover:
         """The awaitable form of ``Cluster.failover``."""
-        return await asyncio.to_thread(self.cluster.failover, to, force=force)
+        return await to_thread(self.cluster.failover, to, force=force)
 
     async def add_replica(self, name: str | None = None, **options: Any) -> str:
         """The awaitable form of ``Cluster.add_replica``."""
-        return await asyncio.to_thread(self.cluster.add_replica, name, **options)
+        return await to_thread(self.cluster.add_replica, name, **options)
 
     async def remove_replica(self, name: str) -> None:
         """The awaitable form of ``Cluster.remove_replica``."""
-        await asyncio.to_thread(self.cluster.remove_replica, name)
+        await to_thread(self.cluster.remove_replica, name)
 
     async def add_node(self, az: str, path: str | os.PathLike[str]) -> NodeStatus:
         """The awaitable form of ``Cluster.add_node``."""
-        return await asyncio.to_thread(self.cluster.add_node, az, path)
+        return await to_thread(self.cluster.add_node, az, path)
 
     async def drain_node(self, node: str, *, undo: bool = False) -> None:
         """The awaitable form of ``Cluster.drain_node``."""
-        await asyncio.to_thread(self.cluster.drain_node, node, undo=undo)
+        await to_thread(self.cluster.drain_node, node, undo=undo)
 
     async def remove_node(self, node: str) -> None:
         """The awaitable form of ``Cluster.remove_node``."""
-        await asyncio.to_thread(self.cluster.remove_node, node)
+        await to_thread(self.cluster.remove_node, node)
 
     async def backup_now(self, **options: Any) -> int:
         """The awaitable form of ``Cluster.backup_now``."""
@@ -312,15 +312,15 @@ class Aio(_engine.Aio, Generic[C]):
 
     async def close(self) -> None:
         """The awaitable form of ``Cluster.close``."""
-        await asyncio.to_thread(self.cluster.close)
+        await to_thread(self.cluster.close)
 
     async def backtrack(self, to: Moment | None = None, *, use_earliest: bool = False) -> Backtrack:
         """The awaitable form of ``Cluster.backtrack``."""
-        return await asyncio.to_thread(self.cluster.backtrack, to, use_earliest=use_earliest)
+        return await to_thread(self.cluster.backtrack, to, use_earliest=use_earliest)
 
     async def snapshot(self, name: str) -> Snapshot:
         """The awaitable form of ``Cluster.snapshot``."""
-        return await asyncio.to_thread(self.cluster.snapshot, name)
+        return await to_thread(self.cluster.snapshot, name)
 
     async def clone(
         self,
@@ -331,15 +331,15 @@ class Aio(_engine.Aio, Generic[C]):
         private: bool = True,
     ) -> C:
         """The awaitable form of ``Cluster.clone``."""
-        return await asyncio.to_thread(self.cluster.clone, path, memory=memory, at=at, private=private)
+        return await to_thread(self.cluster.clone, path, memory=memory, at=at, private=private)
 
     async def changes(self, table: _engine.Table[Any] | str, since: Moment, until: Moment | None = None) -> Changes:
         """The awaitable form of ``Cluster.changes``."""
-        return await asyncio.to_thread(self.cluster.changes, table, since, until)
+        return await to_thread(self.cluster.changes, table, since, until)
 
     async def preview_backtrack(self, to: Moment) -> dict[str, Changes]:
         """The awaitable form of ``Cluster.preview_backtrack``."""
-        return await asyncio.to_thread(self.cluster.preview_backtrack, to)
+        return await to_thread(self.cluster.preview_backtrack, to)
 
     async def create_index(
         self,
@@ -351,7 +351,7 @@ class Aio(_engine.Aio, Generic[C]):
         show_progress: bool | None = None,
     ) -> _engine.Index[A]:
         """Runs ``Cluster.create_index`` in a worker thread."""
-        return await asyncio.to_thread(
+        return await to_thread(
             self.cluster.create_index,
             table,
             name,
@@ -363,11 +363,11 @@ class Aio(_engine.Aio, Generic[C]):
 
     async def drop_index(self, table: _engine.Table[Any] | str, name: str) -> None:
         """The awaitable form of ``Cluster.drop_index``."""
-        await asyncio.to_thread(self.cluster.drop_index, table, name)
+        await to_thread(self.cluster.drop_index, table, name)
 
     async def status(self) -> Status:
         """The awaitable form of ``Cluster.status``."""
-        return await asyncio.to_thread(self.cluster.status)
+        return await to_thread(self.cluster.status)
 
     def __repr__(self) -> str:
         return f"<Aio of {self.cluster!r}>"

@@ -5,13 +5,13 @@ A cancelled task stops waiting immediately. Its call in the thread stops at the 
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import AsyncIterator, Callable, Iterable, Sequence
 from itertools import islice
 from typing import TYPE_CHECKING, Any, Generic, Literal, TypeVar, overload
 
 from aurora_engine._engine import Cancellable
 from aurora_engine._schema.rows import AnyRow
+from aurora_engine.aio._loop import to_thread
 
 if TYPE_CHECKING:
     from aurora_engine._engine import AsyncTransaction, Expr, GroupBy, Index, Scan, Table, View
@@ -27,7 +27,7 @@ async def in_thread(call: Callable[[], T], tx: AsyncTransaction | None = None) -
     """Runs a call in the loop's thread pool. With ``tx``, it runs in order with that transaction's operations."""
     cancellable = Cancellable(call)
     try:
-        return await (asyncio.to_thread(cancellable.run) if tx is None else tx._in_thread(cancellable.run))  # noqa: SLF001 - made for this
+        return await (to_thread(cancellable.run) if tx is None else tx._in_thread(cancellable.run))  # noqa: SLF001 - made for this
     finally:
         cancellable.cancel()
 
@@ -161,7 +161,7 @@ class AsyncView:
 
     async def table(self, name: str) -> Table[Any]:
         """Like ``View.table``."""
-        return await asyncio.to_thread(self._view.table, name)
+        return await to_thread(self._view.table, name)
 
     @overload
     async def get(self, table: Table[R] | Index[R] | str, key: Any) -> R | None: ...
@@ -169,7 +169,7 @@ class AsyncView:
     async def get(self, table: Table[Any] | Index[Any] | str, key: Any, *, columns: Sequence[str]) -> Any: ...
     async def get(self, table: Any, key: Any, *, columns: Any = None) -> Any:
         """Like ``View.get``."""
-        return await asyncio.to_thread(self._view.get, table, key, columns=columns)
+        return await to_thread(self._view.get, table, key, columns=columns)
 
     @overload
     async def get_many(self, table: Table[R] | str, keys: Iterable[Any]) -> list[R | None]: ...
@@ -177,7 +177,7 @@ class AsyncView:
     async def get_many(self, table: Table[Any] | str, keys: Iterable[Any], *, columns: Sequence[str]) -> list[Any]: ...
     async def get_many(self, table: Any, keys: Iterable[Any], *, columns: Any = None) -> list[Any]:
         """Like ``View.get_many``."""
-        return await asyncio.to_thread(self._view.get_many, table, keys, columns=columns)
+        return await to_thread(self._view.get_many, table, keys, columns=columns)
 
     def range(
         self, table: Table[R] | Index[R] | str, lo: Any = None, hi: Any = None, **options: Any

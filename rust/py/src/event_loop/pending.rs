@@ -169,8 +169,8 @@ impl AsyncCore {
     /// A future that tells the transaction when its outcome is retrieved.
     pub fn new_future<'py>(&self, event_loop: &Bound<'py, PyAny>) -> PyResult<Bound<'py, PyAny>> {
         let py = event_loop.py();
-        let class = hooks(py)?.operation_future.bind(py);
-        class.call1((event_loop, self.unseen_futures(py)))
+        let make = hooks(py)?.operation_future.bind(py);
+        make.call1((event_loop, self.unseen_futures(py)))
     }
 
     fn unseen_futures<'py>(&self, py: Python<'py>) -> &Bound<'py, PyDict> {
