@@ -126,7 +126,7 @@ impl Edit<'_> {
         })
     }
 
-    /// The row's values with those of the `spill` columns written to pages of their own.
+    /// Writes the values of the `spill` columns to pages of their own, and puts references in their places.
     pub fn spill_values(
         &mut self,
         table: &Table,
@@ -134,18 +134,44 @@ impl Edit<'_> {
         spill: &[u16],
     ) -> Attempt<()> {
         for &column in spill {
-            let value = std::mem::replace(&mut values[usize::from(column)], Value::Null);
-            let stored = match var_bytes(value.as_ref()) {
-                Some(bytes) => Value::Overflow(self.store_value(table.id, table.root, bytes)?),
-                None => value,
-            };
-            values[usize::from(column)] = stored;
+            let value = &mut values[usize::from(column)];
+            if let Some(bytes) = var_bytes(value.as_ref()) {
+                *value = Value::Overflow(self.store_value(table.id, table.root, bytes)?);
+            }
         }
         Ok(())
     }
 
     /// Frees the pages of a value.
     pub fn free_value(&mut self, reference: OverflowRef, chains: &mut Chains) -> Attempt<()> {
+        let pages = self.pages_of(reference, chains)?;
+        pages.iter().try_for_each(|page| self.free_page(*page))
+    }
+
+    /// Whether a stored value consists of these bytes.
+    pub fn holds(
+        &self,
+        reference: OverflowRef,
+        bytes: &[u8],
+        chains: &mut Chains,
+    ) -> Attempt<bool> {
+        if reference.len != bytes.len() as u64 {
+            return Ok(false);
+        }
+        let chunks = bytes.chunks(chunk_capacity(self.geometry.page_bytes));
+        for (page, chunk) in self.pages_of(reference, chains)?.iter().zip(chunks) {
+            if OverflowView::new(&*self.work.page(*page)?)?.chunk() != chunk {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
+    fn pages_of<'c>(
+        &self,
+        reference: OverflowRef,
+        chains: &'c mut Chains,
+    ) -> Attempt<&'c [PageId]> {
         let walked = chains.0.entry(reference.first).or_default();
         let count = reference
             .len
@@ -167,10 +193,7 @@ impl Edit<'_> {
             self.work.page(next)?;
             walked.push(next);
         }
-        for page in walked.clone() {
-            self.free_page(page)?;
-        }
-        Ok(())
+        Ok(walked)
     }
 
     /// [`Edit::free_value`] for each of `values`.

@@ -22,8 +22,8 @@
 use std::sync::Arc;
 
 use aurora_page::{
-    KeyBuf, LeafRef, Lsn, ObjectId, PageError, Value, ValueRef, encode_changes, encode_row,
-    inject_bug, read_row, skip_if_bug,
+    KeyBuf, LeafRef, Lsn, ObjectId, OverflowRef, PageError, Value, ValueRef, encode_changes,
+    encode_row, inject_bug, read_row, skip_if_bug,
 };
 use aurora_proto::Volume;
 use rustc_hash::FxHashMap;
@@ -34,7 +34,7 @@ use crate::index::maintain::Derived;
 use crate::schema::table::{Table, same_definition};
 use crate::storage::btree::{Found, Pages};
 use crate::storage::edit::Edit;
-use crate::storage::overflow::Chains;
+use crate::storage::overflow::{Chains, var_bytes};
 use crate::txn::conflicts::{Conflicts, Verdict};
 use crate::txn::read_set::Reads;
 use crate::txn::{Commit, Forwarded, Isolation, Row, Txn, Write, Writes};
@@ -306,10 +306,11 @@ impl Change<'_, '_> {
                 }
                 let mut stored = Vec::with_capacity(changes.len());
                 for (column, value) in changes {
-                    stored.push(match spill.contains(column) {
-                        true => (*column, self.store(value)?),
-                        false => (*column, value.clone()),
-                    });
+                    if !spill.contains(column) {
+                        stored.push((*column, value.clone()));
+                    } else if self.unchanged(&found, rank, *column, value)?.is_none() {
+                        stored.push((*column, self.store(value)?));
+                    }
                 }
                 self.update(&found, rank, &stored)
             }
@@ -334,8 +335,7 @@ impl Change<'_, '_> {
                 .edit
                 .insert_at(self.table, self.key, found, rank, bytes),
             Row::Spilled { values, spill } => {
-                let mut values = values.clone();
-                self.edit.spill_values(self.table, &mut values, spill)?;
+                let values = self.spilled(values, spill, None)?;
                 let bytes = encode_row(&self.table.schema, &values);
                 self.edit
                     .insert_at(self.table, self.key, found, rank, &bytes)
@@ -357,9 +357,7 @@ impl Change<'_, '_> {
                 })?
             }
             Row::Spilled { values, spill } => {
-                let mut values = values.clone();
-                self.edit.spill_values(self.table, &mut values, spill)?;
-                stored = values;
+                stored = self.spilled(values, spill, Some((found, rank)))?;
                 stored.iter().map(Value::as_ref).collect()
             }
         };
@@ -377,14 +375,13 @@ impl Change<'_, '_> {
                 }
             }
         }
-        if changes.is_empty() {
-            Ok(())
-        } else {
-            self.update(found, rank, &changes)
-        }
+        self.update(found, rank, &changes)
     }
 
     fn update(&mut self, found: &Found, rank: usize, changes: &[(u16, Value)]) -> Attempt<()> {
+        if changes.is_empty() {
+            return Ok(());
+        }
         let columns = changes.iter().map(|(column, _)| usize::from(*column));
         let dropped = self.edit.overflows(found, rank, columns)?;
         let bytes = encode_changes(&self.table.schema, changes);
@@ -401,10 +398,50 @@ impl Change<'_, '_> {
         self.edit.free_values(dropped, self.chains)
     }
 
+    /// The values with those of the `spill` columns in pages of their own. What the `old` row has already stays where it is.
+    fn spilled(
+        &mut self,
+        values: &[Value],
+        spill: &[u16],
+        old: Option<(&Found, usize)>,
+    ) -> Attempt<Vec<Value>> {
+        let stored = |(column, value): (u16, &Value)| {
+            if !spill.contains(&column) {
+                return Ok(value.clone());
+            }
+            if let Some((found, rank)) = old
+                && let Some(reference) = self.unchanged(found, rank, column, value)?
+            {
+                return Ok(Value::Overflow(reference));
+            }
+            self.store(value)
+        };
+        (0..).zip(values).map(stored).collect()
+    }
+
+    /// Where the row has this very value in overflow pages, if it does.
+    fn unchanged(
+        &mut self,
+        found: &Found,
+        rank: usize,
+        column: u16,
+        value: &Value,
+    ) -> Attempt<Option<OverflowRef>> {
+        let old = self
+            .edit
+            .overflows(found, rank, [usize::from(column)])?
+            .pop();
+        let Some((old, bytes)) = old.zip(var_bytes(value.as_ref())) else {
+            return Ok(None);
+        };
+        Ok(self.edit.holds(old, bytes, self.chains)?.then_some(old))
+    }
+
     fn store(&mut self, value: &Value) -> Attempt<Value> {
-        let mut values = [value.clone()];
-        self.edit.spill_values(self.table, &mut values, &[0])?;
-        let [stored] = values;
-        Ok(stored)
+        let Some(bytes) = var_bytes(value.as_ref()) else {
+            return Ok(value.clone());
+        };
+        let stored = self.edit.store_value(self.table.id, self.table.root, bytes);
+        stored.map(Value::Overflow)
     }
 }

@@ -228,8 +228,8 @@ pub fn bulky(cluster: &Cluster) -> Arc<Table> {
 pub fn put_bulk(cluster: &Cluster, table: &Arc<Table>, id: i64) -> Result<(), Error> {
     cluster.check_writable()?;
     let mut txn = cluster.run(&never, |engine| engine.begin(Mode::ReadWrite))?;
-    // Bytes that do not shrink.
-    let mut seed = id as u64;
+    // Bytes that do not shrink, and that the row does not have already.
+    let mut seed = (cluster.vdl().0 << 20) ^ id as u64;
     let bytes = (0..60_000).map(|_| {
         seed = seed.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
         (seed >> 33) as u8
@@ -238,6 +238,12 @@ pub fn put_bulk(cluster: &Cluster, table: &Arc<Table>, id: i64) -> Result<(), Er
     cluster.run(&never, |engine| engine.upsert(&mut txn, table, row.clone()))?;
     let commit = cluster.run(&never, |engine| engine.commit(&mut txn, 1, None))?;
     cluster.wait_durable(commit.lsn, &never)
+}
+
+/// Writes enough that the WALs are prepared in full, each with a spare file.
+pub fn outgrow_new_wals(cluster: &Cluster) {
+    let table = bulky(cluster);
+    (0..40).for_each(|_| put_bulk(cluster, &table, -1).unwrap());
 }
 
 /// Whether a row of a bulky table is there.
