@@ -334,7 +334,8 @@ def test_a_salvage_changes_nothing_in_a_sound_cluster(written):
 def test_a_wal_that_is_damaged_under_a_running_cluster_is_repaired(written, damage):
     path = written()
     with au.open(path) as db:
-        # A spare file appears once the first is filled. Until then, zeros may be on their way to its end.
+        # A spare file appears once the WAL is in use and the first is filled. Until then, zeros may be on their way.
+        db.insert_many(db.create_table("filler", Item), [Item(1, "x" * 800_000)])
         assert eventually(lambda: len(list((path / "az2" / "log").glob("log-*"))) > 1)
         DAMAGES[damage](newest(path / "az2" / "log"))
         for key in range(COMMITS, COMMITS + 20):

@@ -141,6 +141,45 @@ fn a_group_that_finds_no_room_is_taken_back() {
     }
 }
 
+/// It is written in steps, so the disk can fill up between two of them.
+#[test]
+fn a_large_group_that_finds_no_room_is_taken_back() {
+    const BYTES: usize = 5 << 20;
+    let (disk, _) = create(Failure::Torn);
+    let large = |disk: Arc<dyn Disk>| {
+        let mut layout = layout(disk);
+        (layout.places.iter_mut()).for_each(|place| place.config.file_bytes = 8 << 20);
+        layout
+    };
+    let disk = Cow {
+        inner: MemDisk::faulty(),
+        ..disk
+    };
+    let set = WalSet::create(large(Arc::new(disk.clone()))).unwrap();
+    let after_crash = |seed| {
+        let found =
+            WalSet::open(large(Arc::new(disk.inner.crash(seed))), KnownEnd::default()).unwrap();
+        assert_eq!(found.is_sound, [true; 3], "{:?}", found.set.faults());
+        let batches = batches(&found.entries);
+        batches
+            .iter()
+            .map(|batch| batch.last_lsn().0)
+            .collect::<Vec<_>>()
+    };
+    append(&set, 1, 50).unwrap();
+    for room in [1, 4, 7] {
+        disk.room.store(room, Ordering::Relaxed);
+        let refused = append(&set, 1000, BYTES);
+        assert!(matches!(refused, Err(LogError::Full { .. })), "{refused:?}");
+        assert_eq!(after_crash(room as u64), [1]);
+        disk.room.store(i64::MAX, Ordering::Relaxed);
+    }
+    for (lsn, bytes) in [(2, 50), (3, BYTES), (4, 50)] {
+        append(&set, lsn, bytes).unwrap();
+    }
+    assert_eq!(after_crash(9), [1, 2, 3, 4]);
+}
+
 #[test]
 fn any_other_failure_is_final() {
     let (disk, set) = create(Failure::Broken);

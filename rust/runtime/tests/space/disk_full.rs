@@ -27,6 +27,7 @@ fn a_log_that_cannot_grow_says_so_and_goes_on_when_there_is_room() {
     let table = accounts(&cluster);
     let large = bulky(&cluster);
     put(&cluster, &table, &[(1, 1)]).unwrap();
+    common::outgrow_new_wals(&cluster);
     eventually("the log has all of its files", || {
         // A spare is made once the first file is filled.
         let is_named = |path: &&PathBuf| path.to_string_lossy().contains("/log/log-");
@@ -137,6 +138,7 @@ fn a_volume_that_cannot_grow_for_lack_of_room_grows_later() {
     let cluster = Cluster::open_on(options, Arc::new(disk.clone())).unwrap();
     let large = bulky(&cluster);
     put_bulk(&cluster, &large, 0).unwrap();
+    common::outgrow_new_wals(&cluster);
     // The spare file of the log is made in the background, and must not be what is short of room here.
     let log_bytes = || disk.used_bytes() >= 31 << 20;
     eventually("the log has a spare file", log_bytes);

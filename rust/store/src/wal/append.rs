@@ -5,6 +5,7 @@
 //!   lay out    the group is cut into fragments behind each tail
 //!   write      one write for each WAL, submitted together; a group that crosses into the next file takes another round
 //! ```
+//! A large group is laid out and written in steps, because its stripes take six times its size.
 
 use std::ops::Range;
 
@@ -21,6 +22,9 @@ use crate::error::LogError;
 
 /// Buffers beyond this are given back after a large append.
 const BUFFER_KEPT_BYTES: usize = 1 << 20;
+
+/// A step of a large group ends once the stripes of one WAL take this much.
+const STEP_BYTES: usize = 4 << 20;
 
 /// A value for each WAL of a disk.
 pub(super) type PerWal<T> = SmallVec<[T; 3]>;
@@ -82,6 +86,8 @@ struct Part<'a> {
     mark: Option<Position>,
     /// The first stripe that the group goes to.
     first: u64,
+    /// The bytes and the fragments of the group that are laid out.
+    laid_out: (usize, u32),
     pieces: SmallVec<[Piece; 1]>,
     outcome: Result<(), LogError>,
 }
@@ -109,11 +115,13 @@ pub(super) fn append_to_all(
             }
         }
         let mut headers = Headers::new();
-        for part in parts.iter_mut().filter(|part| part.outcome.is_ok()) {
-            part.stage(&group, &mut headers);
+        while parts.iter().any(|part| part.has_more(&group)) {
+            for part in &mut parts {
+                part.stage(&group, &mut headers);
+            }
+            write(&mut parts, submit)?;
         }
         parts[0].tail.body = group;
-        write(&mut parts, submit)?;
     }
     Ok(parts.into_iter().map(Part::finish).collect())
 }
@@ -160,6 +168,7 @@ impl<'a> Part<'a> {
             tail,
             mark: None,
             first: 0,
+            laid_out: (0, 0),
             pieces: SmallVec::new(),
             outcome: poisoned.map_or(Ok(()), Err),
         }
@@ -178,11 +187,39 @@ impl<'a> Part<'a> {
         Ok(())
     }
 
+    fn has_more(&self, group: &[u8]) -> bool {
+        self.outcome.is_ok() && self.laid_out.0 < group.len()
+    }
+
+    /// Lays out the next step of the group, and finds its pieces.
     fn stage(&mut self, group: &[u8], headers: &mut Headers) {
-        let (was, trimmed) = (self.tail.stripe, self.log.points.lock().trimmed);
-        self.tail.save();
-        self.log.lay_out(&mut self.tail, group, trimmed, headers);
+        if !self.has_more(group) {
+            return self.pieces.clear();
+        }
+        let (was, is_first) = (self.tail.stripe, self.laid_out.0 == 0);
+        let is_large = self
+            .pieces
+            .last()
+            .is_some_and(|piece| piece.bytes.end > STEP_BYTES);
+        match is_first {
+            true => self.tail.save(is_large),
+            false => self.tail.buf.clear(),
+        }
+        let trimmed = self.mark.unwrap_or_else(|| self.log.points.lock().trimmed);
+        self.log.lay_out(
+            &mut self.tail,
+            (group, &mut self.laid_out),
+            trimmed,
+            headers,
+        );
         self.mark = (self.tail.stripe > was).then_some(trimmed);
+        if is_large || !is_first {
+            let from = if is_first { self.first } else { was + 1 };
+            match self.log.pieces(from..self.tail.stripe + 1) {
+                Ok(pieces) => self.pieces = pieces,
+                Err(error) => self.outcome = Err(self.log.poison(&mut self.tail, &error)),
+            }
+        }
     }
 
     /// Publishes the new end, and keeps only the last stripe in memory.
@@ -240,17 +277,25 @@ impl LogDevice {
         Ok(pieces)
     }
 
-    /// Cuts a group into fragments behind what the tail holds.
-    fn lay_out(&self, tail: &mut Tail, group: &[u8], trimmed: Position, headers: &mut Headers) {
+    /// Cuts what is left of a group into fragments behind what the tail holds, up to the end of a step.
+    fn lay_out(
+        &self,
+        tail: &mut Tail,
+        (group, laid_out): (&[u8], &mut (usize, u32)),
+        trimmed: Position,
+        headers: &mut Headers,
+    ) {
         let stripe_bytes = self.shape.stripe_bytes();
-        let mut rest = group;
-        let mut index = 0;
+        let (mut rest, mut index) = (&group[laid_out.0..], laid_out.1);
         while !rest.is_empty() {
             let len = block::room(tail.at, rest.len());
             if len == 0 {
                 if index == 0 {
                     // The tail was full: it stays as it is on disk.
                     tail.set_aside();
+                }
+                if tail.buf.len() > STEP_BYTES {
+                    return;
                 }
                 tail.stripe += 1;
                 tail.at = HEADER_BYTES;
@@ -287,6 +332,7 @@ impl LogDevice {
             tail.at += FRAGMENT_HEADER_BYTES + len;
             index += 1;
             rest = behind;
+            *laid_out = (group.len() - rest.len(), index);
         }
         tail.group += 1;
     }

@@ -221,7 +221,8 @@ impl LogDevice {
     /// it says true.
     pub fn prepare(&self) -> Result<bool, LogError> {
         self.release()?;
-        self.files.prepare()
+        let stripe_bytes = self.shape.stripe_bytes() as u64;
+        self.files.prepare(self.position().stripe * stripe_bytes)
     }
 
     /// The end of the log: everything appended so far is before it.

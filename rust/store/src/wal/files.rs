@@ -21,6 +21,8 @@ const TEMP: &str = "new-";
 /// The first file of a new log begins with so many zeros: whoever makes a cluster waits for them. The others come in the background, so
 /// many at a time, or before an append that would go beyond them.
 const FILL_BYTES: u64 = 1 << 20;
+/// A new WAL is prepared up to this many times what it has used, so that a small cluster stays small.
+const PREPARED_TIMES: u64 = 4;
 /// Ends a file that is not completely zero-filled.
 const UNFILLED: &[u8; 8] = b"unfilled";
 /// Format version 1 gave its first file this name and grew it as it filled it. No other file may be short.
@@ -190,8 +192,9 @@ impl LogFiles {
     }
 
     /// A step towards a spare file: fills the first file of the log somewhat more, or makes another one, unless there is one. False when there
-    /// was nothing to do.
-    pub(super) fn prepare(&self) -> Result<bool, LogError> {
+    /// was nothing to do. A WAL that has had only `used_bytes` in all its life needs less.
+    pub(super) fn prepare(&self, used_bytes: u64) -> Result<bool, LogError> {
+        let wanted = used_bytes.saturating_mul(PREPARED_TIMES);
         let _making = self.making.lock();
         let (unfilled, is_spare) = {
             let state = self.state.lock();
@@ -199,6 +202,10 @@ impl LogFiles {
             let unfilled = files.find(|file| file.filled() < self.file_bytes);
             (unfilled.cloned(), !state.free.is_empty())
         };
+        let ready = unfilled.as_ref().map_or(self.file_bytes, LogFile::filled);
+        if wanted <= ready.max(FILL_BYTES) && self.file_bytes > FILL_BYTES {
+            return Ok(false);
+        }
         if let Some(file) = unfilled {
             // The last room on a disk is not for zeros: manifests and layers need some.
             let left = self.file_bytes - file.filled();

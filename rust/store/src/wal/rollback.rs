@@ -18,8 +18,10 @@ use crate::error::{LogError, is_full};
 /// A tail as it was before the latest group.
 #[derive(Debug, Default)]
 pub(super) struct Rollback {
-    /// Its bytes, if it was full and the group began in the next stripe.
+    /// Its bytes, if it was full and the group began in the next stripe, or if the group is large.
     buf: Vec<u8>,
+    /// Whether the group is written in steps, which reuse the tail's buffer.
+    is_large: bool,
     stripe: u64,
     at: usize,
     group: u64,
@@ -29,8 +31,12 @@ pub(super) struct Rollback {
 
 impl Tail {
     /// Remembers the tail, before a group is laid out behind it.
-    pub(super) fn save(&mut self) {
+    pub(super) fn save(&mut self, is_large: bool) {
         let saved = &mut self.rollback;
+        saved.is_large = is_large;
+        if is_large {
+            saved.buf.clone_from(&self.buf);
+        }
         (saved.stripe, saved.at, saved.group) = (self.stripe, self.at, self.group);
     }
 
@@ -44,7 +50,7 @@ impl Tail {
     pub(super) fn restore(&mut self, first: u64, stripe_bytes: usize) {
         let saved = &mut self.rollback;
         saved.dirty = first..self.stripe + 1;
-        if first == saved.stripe {
+        if first == saved.stripe && !saved.is_large {
             // The group only added fragments where there were zeros.
             self.buf.truncate(stripe_bytes);
             for block in self.buf.chunks_exact_mut(BLOCK_BYTES) {
@@ -87,10 +93,16 @@ impl LogDevice {
                 needed: tail.buf.len() as u64,
                 source,
             },
-            error => {
-                let reason = tail.poison.insert(error.to_string()).clone();
-                LogError::Poisoned { path, reason }
-            }
+            error => self.poison(tail, &error),
         }
+    }
+
+    /// Makes the WAL refuse all further appends.
+    pub(super) fn poison(&self, tail: &mut Tail, error: &LogError) -> LogError {
+        let (path, reason) = (
+            self.dir.clone(),
+            tail.poison.insert(error.to_string()).clone(),
+        );
+        LogError::Poisoned { path, reason }
     }
 }
