@@ -26,6 +26,7 @@ use std::sync::Arc;
 use aurora_page::{Lsn, Page, PageId};
 use aurora_redo::{History, Record, apply};
 use frame::Lookup;
+use rustc_hash::FxHashSet;
 use shard::{Base, Follow, Shard};
 
 use crate::error::{Attempt, EngineError, Stop};
@@ -371,7 +372,7 @@ fn replay(mut page: Page, records: &[Record]) -> Option<Page> {
 /// Pages that must stay until a commit that is being retried has come through.
 pub(crate) struct Pins {
     pool: Arc<Pool>,
-    pages: Vec<PageId>,
+    pages: FxHashSet<PageId>,
 }
 
 impl Pins {
@@ -379,7 +380,7 @@ impl Pins {
     pub fn new(pool: Arc<Pool>) -> Pins {
         Pins {
             pool,
-            pages: Vec::new(),
+            pages: FxHashSet::default(),
         }
     }
 
@@ -394,10 +395,14 @@ impl Pins {
 
     /// One more.
     pub fn add(&mut self, page: PageId) {
-        if !self.pages.contains(&page) {
+        if self.pages.insert(page) {
             self.pool.pin(page);
-            self.pages.push(page);
         }
+    }
+
+    /// How many there are.
+    pub fn count(&self) -> usize {
+        self.pages.len()
     }
 
     /// No more, if there are more than so many.
@@ -409,7 +414,7 @@ impl Pins {
 
     /// No more.
     pub fn release(&mut self) {
-        self.pages.drain(..).for_each(|page| self.pool.unpin(page));
+        self.pages.drain().for_each(|page| self.pool.unpin(page));
     }
 }
 

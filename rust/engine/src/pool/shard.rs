@@ -12,6 +12,9 @@ use crate::error::EngineError;
 
 /// Frames that may be dropped and yet stay while others that may not take the whole budget.
 const KEEP_MIN: usize = 12;
+/// A starved shard of more frames than this is swept again only when it has grown by one part in [`SLACK_PART`].
+const SLACK_FRAMES_MIN: usize = 96;
+const SLACK_PART: usize = 16;
 
 /// An older version with the records that lead to the head.
 pub(super) type Base = (Page, Vec<Record>);
@@ -36,6 +39,8 @@ pub(super) struct Shard {
     bytes_max: usize,
     /// The last sweep could not get down to the budget.
     starved: bool,
+    /// Its VDL and the bytes that it left, unless a page was unpinned since.
+    swept: Option<(Lsn, usize)>,
     /// No page that hashes here has a version above this one that is not here.
     floor: Lsn,
     /// Pages whose newest version, of this LSN, never was here. Kept until it is durable, when the floor takes over.
@@ -247,6 +252,7 @@ impl Shard {
             *count -= 1;
             if *count == 0 {
                 self.pins.remove(&page);
+                self.swept = None;
             }
         }
     }
@@ -257,6 +263,14 @@ impl Shard {
     /// Where pages that are not durable fill the budget, the last few others stay beyond it: a descent needs its path
     /// at one time, and would be fetched page after page without end.
     fn sweep(&mut self, vdl: Lsn) {
+        // A large commit keeps all its pages. A sweep for each of them would cost the square of their number.
+        let is_futile = |(swept_at, left): (Lsn, usize)| {
+            swept_at == vdl && self.bytes < left + left / SLACK_PART
+        };
+        if self.starved && self.frames.len() > SLACK_FRAMES_MIN && self.swept.is_some_and(is_futile)
+        {
+            return;
+        }
         let (first_round, mut steps) = (self.frames.len(), 0);
         let mut spare = if self.starved {
             self.droppable(vdl).saturating_sub(KEEP_MIN)
@@ -291,6 +305,7 @@ impl Shard {
             self.hand += 1;
         }
         self.starved = self.bytes > self.bytes_max;
+        self.swept = Some((vdl, self.bytes));
     }
 
     /// Frames of which something may be dropped.

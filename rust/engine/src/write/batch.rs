@@ -30,6 +30,9 @@ use crate::storage::row::RowView;
 use crate::txn::conflicts::key_hash;
 use crate::txn::{Isolation, Row, Txn, Write, check_limits};
 
+/// The commit needs the pages that a write of many rows has fetched. Up to this many stay pinned for it.
+const PINS_FOR_COMMIT_MAX: usize = 2048;
+
 /// Rows of one table that are to be written together. Made by [`Engine::new_rows`].
 pub struct NewRows {
     table: Arc<Table>,
@@ -305,7 +308,13 @@ impl<V: Volume> Engine<V> {
         let since = txn.snapshot();
         txn.writes.since.get_or_insert(since);
         while rows.progress.stored.len() < rows.progress.order.len() {
-            self.look_up_leaf(txn, table, rows)?;
+            let found = self.look_up_leaf(txn, table, rows);
+            if let Err(stop) = &found
+                && txn.pins.count() < PINS_FOR_COMMIT_MAX
+            {
+                self.keep_awaited(txn, stop);
+            }
+            found?;
         }
         txn.fix();
         if !rows.progress.is_cold {
@@ -392,7 +401,9 @@ impl<V: Volume> Engine<V> {
         }
         let mut undo = Vec::with_capacity(rows.len());
         let done = self.put_checked(txn, table, rows, new, &mut undo);
-        self.keep_awaited_by(txn, &done);
+        if done.is_err() || txn.pins.count() > PINS_FOR_COMMIT_MAX {
+            self.keep_awaited_by(txn, &done);
+        }
         match done {
             Ok(()) => drop(rows.take()),
             Err(stop) => {

@@ -179,11 +179,16 @@ impl LeafRef<'_> {
         let (slot, mut rest) = (self.slot(rank), key);
         for part in 0..self.shape.key_parts {
             if let Some(text) = self.plain_text(slot, part) {
-                match compare_text(text, rest) {
-                    Ok(tail) => rest = tail,
-                    Err(unequal) => return unequal,
+                if let Some(unequal) = compare_first_bytes(text, rest) {
+                    return unequal;
                 }
-                continue;
+                if !text.contains(&0) {
+                    match compare_text(text, rest) {
+                        Ok(tail) => rest = tail,
+                        Err(unequal) => return unequal,
+                    }
+                    continue;
+                }
             }
             scratch.clear();
             self.encode_key_part(scratch, slot, part);
@@ -202,7 +207,7 @@ impl LeafRef<'_> {
         }
     }
 
-    /// The bytes of a part of the key that stand in the encoded key as they are, but for the end mark.
+    /// The bytes of a part of the key that stand in the encoded key as they are, but for zeros and the end mark.
     #[inline]
     fn plain_text(&self, slot: u16, part: usize) -> Option<&[u8]> {
         let (column, descending) = self.shape.key_part(self.bytes, part);
@@ -212,8 +217,19 @@ impl LeafRef<'_> {
         }
         let (offset, len, in_overflow) = self.pointer(descriptor, usize::from(slot));
         let text = slice_at(self.bytes, offset, len);
-        (!in_overflow && !text.contains(&0)).then_some(text)
+        (!in_overflow).then_some(text)
     }
+}
+
+/// The order of a text and an encoded key, if their first bytes differ before any zero.
+#[inline]
+fn compare_first_bytes(text: &[u8], key: &[u8]) -> Option<Ordering> {
+    let mut pairs = text
+        .iter()
+        .zip(key)
+        .take(8)
+        .take_while(|(own, _)| **own != 0);
+    pairs.find_map(|(own, other)| (own != other).then(|| own.cmp(other)))
 }
 
 /// Compares a text without zero bytes, and its end mark, with the front of an encoded key; what follows if they are equal.
