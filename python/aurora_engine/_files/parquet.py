@@ -6,6 +6,7 @@ import json
 import re
 from abc import ABC, abstractmethod
 from collections.abc import Collection, Iterator
+from contextlib import ExitStack, closing
 from typing import Any
 
 from aurora_engine._engine import Batches, arrow_columns
@@ -17,6 +18,7 @@ from aurora_engine._files.libraries import library, parquet_library
 from aurora_engine._files.nested import flat_arrow, flat_polars
 from aurora_engine._files.options import FileOptions
 from aurora_engine._files.paths import File
+from aurora_engine._util.read_ahead import read_ahead
 from aurora_engine.exceptions import StreamFailed
 
 _PANDAS_INDEX = re.compile(r"__index_level_\d+__")
@@ -119,13 +121,13 @@ class _WithPyarrow(ParquetFile):
     def _parts(self, constants: Batches) -> Iterator[Any]:
         arrow = library("pyarrow")
         folders = arrow.table(constants)
-        with self._open() as file:
+        with self._open() as file, ExitStack() as stack:
             leaves = [file.schema.column(index) for index in range(len(file.schema))]
             int96 = [leaf.path for leaf in leaves if leaf.physical_type == "INT96" and leaf.path in self._columns]
             self._check_int96(file, int96)
             zoned = [self._columns[name] for name in int96 if self._into.kind(self._columns[name]) == _ZONED]
             row = 0
-            for batch in file.iter_batches():
+            for batch in stack.enter_context(closing(read_ahead(file.iter_batches()))):
                 part = arrow.Table.from_batches([batch])
                 for name, index in self._ranges.items():
                     part = part.append_column(name, arrow.array(index[row : row + batch.num_rows], arrow.int64()))
