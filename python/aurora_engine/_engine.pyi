@@ -1366,6 +1366,7 @@ class Cluster:
         region: str | None = None,
         cache_bytes: int | None = None,
         scan_cache_bytes: int | None = None,
+        disk_cache_bytes: int | None = None,
         page_bytes: int | None = None,
         segment_bytes: int | None = None,
         window_s: float | None = None,

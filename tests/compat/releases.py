@@ -8,6 +8,8 @@ import pytest
 RELEASES = sorted((Path(__file__).parents[1] / "data" / "releases").iterdir())
 # Clusters of format version 2, which has a WAL for each zone.
 FORMAT_2 = Path(__file__).parents[1] / "data" / "formats" / "2"
+# A cluster and its backup of format version 3, which stores loaded rows in column runs.
+FORMAT_3 = FORMAT_2.with_name("3")
 each_release = pytest.mark.parametrize("release", RELEASES, ids=lambda path: path.name)
 
 

@@ -42,6 +42,10 @@ ORDERS = [Order(number % 40, f"code-{number}", number, number) for number in ran
 READINGS = [Reading(number // 1000, number, "x" * (number % 20)) for number in range(3000)]
 
 
+# The table "loaded" of format version 3: id, price, color, note.
+LOADED = [(n, n % 7 / 4, ("red", "green", None)[n % 3], f"the note of row {n}") for n in range(3_000)]
+
+
 def write(db: au.Cluster) -> None:
     """Uses commits, a bulk load, indexes, constraints, a schema change, a snapshot and a backtrack."""
     accounts = db.create_table("accounts", Account)

@@ -11,7 +11,7 @@ import aurora_engine as au
 from aurora_engine import exceptions as ex
 from aurora_engine.verifier.crc import crc32c
 from tests.compat import sample
-from tests.compat.releases import FORMAT_2, RELEASES, each_release, unpack
+from tests.compat.releases import FORMAT_2, FORMAT_3, RELEASES, each_release, unpack
 from tests.compat.sample import Order
 from tests.verifier.make_backups import Account
 
@@ -82,6 +82,21 @@ def test_a_stored_cluster_with_a_wal_for_each_zone_opens_whole(name, tmp_path):
     with au.open(path, create=False) as db:
         check_rows(db)
         check_writes(db)
+
+
+@pytest.mark.parametrize("name", ["closed", "backup"])
+def test_stored_column_runs_open_whole(name, tmp_path):
+    path = unpack(FORMAT_3, name, tmp_path)
+    with au.verify(path, progress=False) as report:
+        assert report.ok, report
+    if name == "backup":
+        au.restore(path, path := tmp_path / "restored").close()
+    assert struct.unpack_from("<I", newest_manifests(path)[0].read_bytes(), 8) == (6,)
+    assert any(b"ARN1" in blob.read_bytes() for blob in path.rglob("blob-*"))
+    with au.open(path, create=False, parallel_query="force") as db:
+        table = db.table("loaded", rows="tuple")
+        assert list(db.scan(table)) == sample.LOADED
+        assert db.scan(table).agg(n=au.col("color").count()).to_dicts() == [{"n": 2 * len(sample.LOADED) // 3}]
 
 
 @pytest.mark.parametrize("length", [0, 300_000])

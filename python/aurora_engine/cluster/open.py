@@ -59,6 +59,7 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
     region: str | None = None,
     cache_bytes: int | None = None,
     scan_cache_bytes: int | None = None,
+    disk_cache_bytes: int | None = None,
     page_bytes: int | None = None,
     segment_bytes: int | None = None,
     tails: bool | None = None,
@@ -115,9 +116,12 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
             ``"shared"`` keeps one WAL for all nodes on the cluster directory's disk: commits are faster, but damage to
             that WAL loses the newest ones. A writable open converts the cluster, and the choice is remembered.
         region: The region of a new cluster, or the expected region of an existing one.
-        cache_bytes: The size of the buffer pool. Defaults to 256 MiB.
+        cache_bytes: The most memory for the buffer pool, which grows as it is used. Defaults to a quarter of the
+            available memory within the cgroup's limit, and to at most 256 MiB for a replica or a shared open.
         scan_cache_bytes: The size of the storage nodes' scan cache, in addition to ``cache_bytes``. By default the scan
             cache borrows the unused part of the writer's buffer pool, and returns it as the pool grows.
+        disk_cache_bytes: The most disk space for a temporary file of pages that the buffer pool keeps missing. Defaults
+            to 8 GiB, and 0 turns it off. It grows to at most a tenth of the free space.
         page_bytes: The page size of a new volume: 16, 32 (the default) or 64 KiB.
         segment_bytes: The segment size of a new volume. Defaults to 10 GiB.
         tails: Give a new volume one full copy and one log-only copy (Aurora's tail segment) per zone. A log-only copy
@@ -178,14 +182,14 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
     cluster_class = None if instance_class is None else instance(instance_class)
     if parallel_query not in ("off", "auto", "force"):
         raise invalid_option("parallel_query", '"off", "auto" or "force"', parallel_query)
-    if cache_bytes is None:
-        cache_bytes = 256 * MIB if cluster_class is None else cluster_class.cache_bytes
+    if cache_bytes is None and cluster_class is not None:
+        cache_bytes = cluster_class.cache_bytes
     for option, size in (
         ("cache_bytes", cache_bytes), ("page_bytes", page_bytes), ("segment_bytes", segment_bytes),
         ("background_bytes_per_s", background_bytes_per_s), ("conflict_bytes", conflict_bytes),
         ("backup_bytes_per_s", backup_bytes_per_s), ("restore_bytes_per_s", restore_bytes_per_s),
         ("volume_bytes_max", volume_bytes_max), ("scan_cache_bytes", scan_cache_bytes),
-        ("repair_bytes_per_s", repair_bytes_per_s),
+        ("repair_bytes_per_s", repair_bytes_per_s), ("disk_cache_bytes", disk_cache_bytes),
     ):  # fmt: skip
         check_size(option, size)
     check_flag("tails", False if tails is None else tails)
@@ -217,6 +221,7 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
         region=region,
         cache_bytes=cache_bytes,
         scan_cache_bytes=scan_cache_bytes,
+        disk_cache_bytes=disk_cache_bytes,
         page_bytes=page_bytes,
         segment_bytes=segment_bytes,
         tails=tails,

@@ -6,7 +6,7 @@
 from __future__ import annotations
 
 import datetime as dt
-from dataclasses import dataclass
+from dataclasses import dataclass, fields
 from typing import Any, Protocol
 
 from aurora_engine._util import html
@@ -253,6 +253,24 @@ class Status:
     """The state of the backup. ``None`` means that there is no backup, so losing every copy loses the data."""
     restore: RestoreStatus | None
     """The progress of the restore that created the cluster. ``None`` if no restore was pending at open."""
+    history_bytes: int | None = None
+    """About how much of ``used_bytes`` only past versions need. It is sampled every few seconds in the background, so
+    it is ``None`` just after an open, and when no process has the cluster open for writing."""
+
+    def __setstate__(self, state: list[Any]) -> None:
+        # The pickles of release 1 end before `history_bytes`.
+        for field, value in zip(fields(self), [*state, None], strict=False):
+            object.__setattr__(self, field.name, value)
+
+    @property
+    def live_bytes(self) -> int | None:
+        """About how much of ``used_bytes`` the present needs."""
+        return None if self.history_bytes is None else self.used_bytes - self.history_bytes
+
+    def _stored(self) -> str:
+        if self.history_bytes is None:
+            return f"{size(self.used_bytes)} per copy"
+        return f"{size(self.used_bytes - self.history_bytes)} live and {size(self.history_bytes)} of history per copy"
 
     @property
     def missing(self) -> tuple[NodeStatus, ...]:
@@ -268,6 +286,7 @@ class Status:
             f"  readable from {points.floor:,}  epoch {self.epoch}",
             f"  volume    {plural(self.segments, 'segment')} of {size(self.segment_bytes)}{released},"
             f" pages of {size(self.page_bytes)}, {size(self.log_bytes)} in the WAL",
+            f"  stored    {self._stored()}",
             f"  cache     {size(cache.bytes)} of {size(cache.bytes_max)}, hit ratio {cache.hit_ratio:.1%}",
             f"  copies    {self.fault_domains}",
             f"  backup    {self.backup or 'none (losing every copy would lose the data)'}",
@@ -298,7 +317,7 @@ class Status:
         summary = [
             ("state", self.state),
             ("durable LSN", f"{self.points.vdl:,}"),
-            ("stored", f"{size(self.used_bytes)} per copy, {size(self.log_bytes)} in the WAL"),
+            ("stored", f"{self._stored()}, {size(self.log_bytes)} in the WAL"),
             ("cache", f"{size(self.cache.bytes)} of {size(self.cache.bytes_max)}, {self.cache.hit_ratio:.1%} hits"),
             ("copies", self.fault_domains),
             ("backup", self.backup or "none (losing every copy would lose the data)"),

@@ -7,7 +7,7 @@
             | table offset u64 | table length u32 | digest u32 | zeros
     table   one block: offset u64, length u32 for each page
 
-The digest is the CRC-32C of the sealed pages one after another.
+A block holds a sealed page or a column run. The digest is the CRC-32C of what the blocks hold, one after another.
 """
 
 from __future__ import annotations
@@ -16,6 +16,7 @@ import struct
 from typing import Final
 
 from aurora_engine.verifier.blocks import read_block
+from aurora_engine.verifier.column_run import MAGIC, ColumnRun
 from aurora_engine.verifier.content import Content
 from aurora_engine.verifier.crc import crc32c, expect_crc
 from aurora_engine.verifier.damage import check, within
@@ -44,6 +45,7 @@ class Blob:
             check(len(table) == _ENTRY.size * pages, f"a table of {pages} pages", f"{len(table)} bytes")
         self._table_end = offset + length
         self._places = list(_ENTRY.iter_unpack(table))
+        self._last_run: dict[int, ColumnRun] = {}
 
     def __len__(self) -> int:
         return len(self._places)
@@ -53,7 +55,13 @@ class Blob:
         with within(self.name):
             check(index < len(self), f"a page below {len(self)}", index)
         with within(self.name, self._places[index][0], packed="the sealed page"):
-            return read_sealed(self._sealed(index), page_id)
+            # The leaves of a run are read one after another.
+            if index not in self._last_run:
+                sealed = self._sealed(index)
+                if not sealed.startswith(MAGIC):
+                    return read_sealed(sealed, page_id)
+                self._last_run = {index: ColumnRun(sealed)}
+            return self._last_run[index].page(page_id)
 
     def _sealed(self, index: int) -> bytes:
         return read_block(self._content.read(*self._places[index]))
@@ -65,8 +73,13 @@ class Blob:
             with within(self.name, offset, packed="the sealed page"):
                 check(offset == at, f"a block at {at}", f"offset {offset}")
                 sealed = self._sealed(index)
-                # Its page's number is at byte 8; that it is the right one, the record that refers to it says.
-                read_sealed(sealed, int.from_bytes(sealed[8:16], "little"))
+                if sealed.startswith(MAGIC):
+                    run = ColumnRun(sealed)
+                    for page_id in run.page_ids:
+                        run.page(page_id)
+                else:
+                    # Its page's number is at byte 8; that it is the right one, the record that refers to it says.
+                    read_sealed(sealed, int.from_bytes(sealed[8:16], "little"))
             digest, at = crc32c(sealed, digest), offset + length
         with within(self.name):
             check(digest == self._digest, f"digest {self._digest:08x}", f"{digest:08x}", 52)

@@ -37,7 +37,7 @@ from aurora_engine.verifier.postcard import Postcard
 
 PREFIX: Final = "manifest-"
 _HEADER: Final = struct.Struct("<8sIIII")
-_FORMAT: Final = 5
+_FORMAT: Final = 6
 #: Nodes in a place that is held, moving, out.
 _NODES_OF_PLACE: Final = (1, 2, 1)
 

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use aurora_engine::{EngineError, Load, Mode, RangeSpec, Table};
-use aurora_page::{Geometry, Lsn, Value, unseal};
+use aurora_page::{Geometry, Lsn, Value};
 use aurora_proto::Volume;
 use common::{Db, check, people};
 
@@ -28,19 +28,13 @@ fn table(db: &Db, name: &str) -> Arc<Table> {
 /// What the shell does with the parts that are ready.
 fn store(db: &Db, load: &mut Load) {
     while let Some(part) = load.take_part() {
-        let pages: Vec<_> = part
-            .seal()
-            .iter()
-            .zip(&part.pages)
-            .map(|(sealed, page)| unseal(sealed, page.id(), page.bytes().len()).unwrap())
-            .collect();
         let geometry = db.engine.geometry();
         assert!(
             part.pages
                 .iter()
                 .all(|page| geometry.segment_of(page.id()) == part.segment)
         );
-        db.volume.add_to_blob(part.blob, pages);
+        db.volume.add_to_blob(part.blob, part.seal());
         if part.is_last {
             db.run(|engine| engine.load_stored(load, part.blob, db.now()))
                 .unwrap();
@@ -288,7 +282,7 @@ fn the_blobs_of_a_large_load_are_large_and_come_in_parts() {
                 assert!((1..=128).contains(&part.pages.len()));
                 let pages: &mut usize = open.entry(part.blob).or_default();
                 *pages += part.pages.len();
-                db.volume.add_to_blob(part.blob, part.pages);
+                db.volume.add_to_blob(part.blob, part.seal());
                 if part.is_last {
                     whole.extend(open.remove(&part.blob));
                     let before = db.volume.record_count();

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use aurora_engine::{EngineError, Load, Mode, OverflowReader, RangeSpec, Table, Txn};
-use aurora_page::{Geometry, Value, unseal};
+use aurora_page::{Geometry, Value};
 use common::{Db, Random, check, people};
 
 type Model = BTreeMap<i64, Vec<Value>>;
@@ -27,13 +27,7 @@ fn row(id: i64, version: i64) -> Vec<Value> {
 
 fn store(db: &Db, load: &mut Load) {
     while let Some(part) = load.take_part() {
-        let pages: Vec<_> = part
-            .seal()
-            .iter()
-            .zip(&part.pages)
-            .map(|(sealed, page)| unseal(sealed, page.id(), page.bytes().len()).unwrap())
-            .collect();
-        db.volume.add_to_blob(part.blob, pages);
+        db.volume.add_to_blob(part.blob, part.seal());
         if part.is_last {
             db.run(|engine| engine.load_stored(load, part.blob, db.now()))
                 .unwrap();

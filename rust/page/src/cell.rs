@@ -89,6 +89,16 @@ pub(crate) fn width_of(code: u8) -> Option<usize> {
 }
 
 impl<'a> Cell<'a> {
+    /// What a value of variable length has in the heap; nothing for any other.
+    #[inline]
+    pub(crate) fn var_bytes(self) -> &'a [u8] {
+        match self {
+            Cell::Var(bytes) => bytes,
+            Cell::Overflow(reference) => reference,
+            Cell::Null | Cell::Fixed(_) => &[],
+        }
+    }
+
     /// Bytes needed in the heap of a leaf.
     #[inline]
     pub(crate) fn heap_bytes(self) -> usize {

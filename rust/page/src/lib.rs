@@ -71,8 +71,9 @@ pub use row::{
 pub use row_batch::RowBatch;
 pub use schema::{Column, KeyPart, Schema, SchemaError, ValueError};
 pub use sealed::{
-    Compression, PackedArray, PatchedLeaf, SEALED_HEADER_BYTES, SealedColumn, SealedData,
-    SealedHeader, SealedRef, canonical, seal, seal_with, sealed_header, unseal,
+    Compression, Opened, PackedArray, PackedColumn, PatchedLeaf, RowChange, RunEdits, RunHead,
+    RunLeaf, SEALED_HEADER_BYTES, SealedColumn, SealedData, SealedHeader, SealedRef, canonical,
+    plan_blocks, run_head_bytes, seal, seal_block, seal_with, sealed_header, unseal,
 };
 pub use types::{
     DATE_DAYS, DECIMAL_PRECISION_MAX, DataType, TIME_US_END, TIMESTAMP_US, decimal_max,

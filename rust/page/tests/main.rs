@@ -5,6 +5,7 @@ mod common;
 mod typed;
 
 mod bound;
+mod column_run;
 mod damage;
 mod golden;
 mod inner_model;

@@ -25,11 +25,13 @@ pub enum FeatureLevel {
     SpreadGroups = 4,
     /// A disk has a WAL for each zone. Older code would not find them.
     ZoneWals = 5,
+    /// Blobs hold column runs. Older code would take them for corrupt pages.
+    ColumnRuns = 6,
 }
 
 impl FeatureLevel {
     /// The highest level that this release opens.
-    pub const SUPPORTED: FeatureLevel = FeatureLevel::ZoneWals;
+    pub const SUPPORTED: FeatureLevel = FeatureLevel::ColumnRuns;
 
     /// The level as the manifest's header stores it.
     pub const fn number(self) -> u32 {
@@ -41,6 +43,9 @@ impl Manifest {
     /// Precedes the directory of a zone's WAL in the settings.
     pub const ZONE_WAL_KEY: &str = "zone-log:";
 
+    /// The setting that a volume gets before its first bulk load.
+    pub const COLUMN_RUNS_KEY: &str = "column-runs";
+
     /// Whether the nodes on the cluster directory's disk have a WAL for each zone.
     pub fn has_zone_wals(&self) -> bool {
         let mut keys = self.config.keys();
@@ -49,7 +54,9 @@ impl Manifest {
 
     /// The lowest level that covers every feature that the volume uses.
     pub fn feature_level(&self) -> FeatureLevel {
-        if self.has_zone_wals() {
+        if self.config.contains_key(Manifest::COLUMN_RUNS_KEY) {
+            FeatureLevel::ColumnRuns
+        } else if self.has_zone_wals() {
             FeatureLevel::ZoneWals
         } else if self.is_spread() {
             FeatureLevel::SpreadGroups

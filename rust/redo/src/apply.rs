@@ -12,8 +12,8 @@
 
 use aurora_page::{
     ExtentEntry, ExtentMut, ExtentState, InnerMut, LeafMut, Lsn, ObjectId, Page, PageError, PageId,
-    PageKind, PatchedLeaf, SealedRef, format_extent_map, format_inner, format_leaf,
-    format_overflow, upgrade_leaf,
+    PageKind, PatchedLeaf, RowChange, RunEdits, SealedRef, format_extent_map, format_inner,
+    format_leaf, format_overflow, upgrade_leaf,
 };
 
 use crate::{Op, Record, RedoError};
@@ -137,24 +137,51 @@ pub fn patch_leaf(
         let op = Op::parse(&record.op)?;
         let place = (leaf.header().id, leaf.header().lsn);
         check_place(place, record, op.starts_life())?;
-        match op {
-            Op::LeafInsert { rank, row } => leaf.insert(rank.into(), [row])?,
-            Op::LeafUpdate { rank, changes } => leaf.update(rank.into(), changes)?,
-            Op::LeafDelete { rank } => leaf.delete(rank.into())?,
-            Op::LeafTruncate { rank } => leaf.truncate(rank.into())?,
-            Op::LeafAppend { rows } => leaf.insert(leaf.len(), rows.iter())?,
-            _ => {
-                return Err(RedoError::Unknown {
-                    what: "change of a leaf's rows",
-                    field: "tag",
-                    expected: "16-20",
-                    got: record.op[0].into(),
-                });
-            }
-        }
+        row_changes(record, op, |change| match change {
+            RowChange::Insert(rank, row) => leaf.insert(rank, [row]),
+            RowChange::Append(row) => leaf.insert(leaf.len(), [row]),
+            RowChange::Update(rank, changes) => leaf.update(rank, changes),
+            RowChange::Delete(rank) => leaf.delete(rank),
+            RowChange::Truncate(rank) => leaf.truncate(rank),
+        })?;
         leaf.stamp(record.origin, record.lsn);
     }
     Ok(leaf)
+}
+
+/// Adds what some records do to one leaf of a column run. The caller has checked that they follow each other.
+pub fn edit_run<'a>(
+    edits: &mut RunEdits<'a>,
+    leaf: usize,
+    records: &'a [Record],
+) -> Result<(), RedoError> {
+    records.iter().try_for_each(|record| {
+        let op = Op::parse(&record.op)?;
+        row_changes(record, op, |change| edits.add(leaf, change))
+    })
+}
+
+/// Passes the changes of a record's op to `take`. Fails for an op that does more than change a leaf's rows.
+fn row_changes<'a>(
+    record: &Record,
+    op: Op<'a>,
+    mut take: impl FnMut(RowChange<'a>) -> Result<(), PageError>,
+) -> Result<(), RedoError> {
+    Ok(match op {
+        Op::LeafInsert { rank, row } => take(RowChange::Insert(rank.into(), row)),
+        Op::LeafUpdate { rank, changes } => take(RowChange::Update(rank.into(), changes)),
+        Op::LeafDelete { rank } => take(RowChange::Delete(rank.into())),
+        Op::LeafTruncate { rank } => take(RowChange::Truncate(rank.into())),
+        Op::LeafAppend { rows } => rows.iter().map(RowChange::Append).try_for_each(take),
+        _ => {
+            return Err(RedoError::Unknown {
+                what: "change of a leaf's rows",
+                field: "tag",
+                expected: "16-20",
+                got: record.op[0].into(),
+            });
+        }
+    }?)
 }
 
 fn check_place(

@@ -22,7 +22,7 @@ pub mod op;
 pub mod record;
 pub mod varint;
 
-pub use apply::{apply, apply_op, apply_reference, patch_leaf};
+pub use apply::{apply, apply_op, apply_reference, edit_run, patch_leaf};
 pub use batch::PgBatch;
 pub use error::RedoError;
 pub use history::{History, Interval};

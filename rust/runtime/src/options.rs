@@ -10,6 +10,7 @@ use aurora_control::placement::{COPIES_PER_ZONE, ZONES};
 use serde::{Deserialize, Serialize};
 
 use crate::error::Error;
+use crate::io::memory;
 use crate::meta::layout::NodePlacement;
 use crate::meta::placement::ALL_HOLD;
 use crate::meta::wal_layout::WalMode;
@@ -32,6 +33,10 @@ pub const LEASE_MIN: Duration = Duration::from_millis(500);
 pub const PAGE_BYTES_ALLOWED: [usize; 3] = [16 << 10, 32 << 10, 64 << 10];
 /// A buffer pool below this cannot hold one root-to-leaf path for a few concurrent transactions.
 pub const CACHE_BYTES_MIN: u64 = 4 << 20;
+/// A buffer pool that fits the machine takes one part in so many of the available memory.
+const MEMORY_PART: u64 = 4;
+/// The most that such a pool takes where there may be many: in replicas, and in the processes of a shared cluster.
+const ONE_OF_MANY_CACHE_BYTES: u64 = 256 << 20;
 /// A segment of fewer pages has no room for its own extent map and some data.
 pub const SEGMENT_PAGES_MIN: u64 = 32;
 /// The size of a volume's segment unless the caller sets it: 10 GiB, as in Aurora [P17].
@@ -76,6 +81,10 @@ pub struct OpenOptions {
     pub region: Option<String>,
     /// Budget of the buffer pool, in bytes.
     pub cache_bytes: u64,
+    /// Whether `cache_bytes` is a share of the machine's memory. Only the first writer then gets all of it.
+    pub cache_fits_machine: bool,
+    /// The most disk space for pages that the buffer pool keeps missing.
+    pub disk_cache_bytes: u64,
     /// Budget for the leaves that scans keep, in bytes; without one they have what the writer's buffer pool does not use.
     pub scan_cache_bytes: Option<u64>,
     /// Budget for remembering which keys were changed since the oldest open snapshot, in bytes.
@@ -198,6 +207,8 @@ impl OpenOptions {
             wal: None,
             region: None,
             cache_bytes: 64 << 20,
+            cache_fits_machine: false,
+            disk_cache_bytes: 8 << 30,
             scan_cache_bytes: None,
             conflict_bytes: 16 << 20,
             page_bytes: None,
@@ -219,6 +230,36 @@ impl OpenOptions {
             backup_off: false,
             restore: None,
             restore_bytes_per_s: None,
+        }
+    }
+
+    /// Sizes the buffer pool from the available memory, within the limits of the process's cgroups. Set `shared` first.
+    pub fn fit_cache_to_machine(&mut self) {
+        self.fit_cache_to(memory::available_bytes(Path::new("/")));
+    }
+
+    fn fit_cache_to(&mut self, available_bytes: Option<u64>) {
+        let share = available_bytes.map_or(ONE_OF_MANY_CACHE_BYTES, |bytes| bytes / MEMORY_PART);
+        self.cache_bytes = share.max(CACHE_BYTES_MIN);
+        self.cache_fits_machine = true;
+        if self.shared.is_some() {
+            self.cache_bytes = self.replica_cache_bytes();
+        }
+    }
+
+    /// The buffer pool of a replica of the default class.
+    pub(crate) fn replica_cache_bytes(&self) -> u64 {
+        match self.cache_fits_machine {
+            true => self.cache_bytes.min(ONE_OF_MANY_CACHE_BYTES),
+            false => self.cache_bytes,
+        }
+    }
+
+    /// The buffer pool that a writer may have at most, whatever its class.
+    pub(crate) fn cache_bytes_max(&self) -> u64 {
+        match self.cache_fits_machine {
+            true => self.cache_bytes.saturating_mul(MEMORY_PART - 1),
+            false => u64::MAX,
         }
     }
 
@@ -379,6 +420,22 @@ pub(crate) fn check_window(window: Duration) -> Result<(), Error> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_default_cache_follows_the_memory_and_replicas_get_less() {
+        let sizes = |available| {
+            let mut options = OpenOptions::memory();
+            options.fit_cache_to(available);
+            (
+                options.cache_bytes >> 20,
+                options.replica_cache_bytes() >> 20,
+            )
+        };
+        assert_eq!(sizes(Some(16 << 30)), (4096, 256));
+        assert_eq!(sizes(Some(200 << 20)), (50, 50));
+        assert_eq!(sizes(Some(0)), (4, 4));
+        assert_eq!(sizes(None), (256, 256));
+    }
 
     fn refused(options: OpenOptions) -> &'static str {
         match options.check() {

@@ -319,6 +319,11 @@ pub fn is_refusal(source: &io::Error) -> bool {
 }
 
 impl StoreError {
+    /// For `map_err`: a page cannot be decoded.
+    pub(crate) fn of_page(page: PageId) -> impl Fn(PageError) -> StoreError {
+        move |source| StoreError::Page { page, source }
+    }
+
     pub(crate) fn io(path: &Path) -> impl FnOnce(io::Error) -> StoreError {
         move |source| {
             let path = path.to_path_buf();

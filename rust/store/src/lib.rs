@@ -59,7 +59,8 @@ pub use fork::{Fork, fork_linked};
 pub use layer::shared_images::SharedImages;
 pub use meta::identity::{IDENTITY_FILE, NodeIdentity};
 pub use node::{ForkTarget, NodeStore};
-pub use read::materialize::ScanPage;
+pub use read::materialize::CaughtUp;
+pub use read::scan::{ColumnChoice, FoundRun, RunId, ScanPage, Scanned};
 pub use types::{
     CommitPoint, Damage, Export, Image, LayerInfo, LayerKind, NodeConfig, PageChain, Roots,
     ScrubReport,

@@ -19,7 +19,7 @@ import aurora_engine as au
 from .values import TYPES, UUID, kind_of, near, values
 
 FORMS = ["plain", "sealed", "patched", "mixed"]
-"""Inserted; loaded; loaded and changed a little; loaded and changed so much in one place that leaves are plain."""
+"""Inserted; loaded; loaded and changed a little; loaded and changed so much in one place that a leaf splits."""
 
 PAGE_BYTES = 32 * 1024
 # Beyond 16,384 rows, several threads read in the order of the key; beyond 64 leaves, there is a second extent.
@@ -96,7 +96,7 @@ class Table:
         else:
             places = rng.sample(range(2 * (self.count - leaf)), 2 * (self.count // leaf) - 2)
         if self.form == "mixed":
-            places = sorted({*places, *range(60)})
+            places = sorted({*places, *range(2 * leaf)})
         deleted = [self.first_id + place for place in places if place % 2 == 0 and rng.random() < 0.3]
         if self.form != "plain":
             # Writes may split their leaves. This is the only change to its own, which is thus sure to be patched.

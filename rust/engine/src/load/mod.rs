@@ -246,7 +246,7 @@ impl<V: Volume> Engine<V> {
             trees: trees.collect::<Attempt<_>>()?,
             parents,
             referred: Parents::default(),
-            parts: Parts::new(serial),
+            parts: Parts::new(serial, self.geometry),
             referenced: Lsn::NONE,
             rows: 0,
             branch,
@@ -308,7 +308,6 @@ impl<V: Volume> Engine<V> {
         let pages = overflow + load.trees[0].builder.pages_needed();
         self.load_reserve(load, 0, pages as u64, now_us)?;
         // From here on nothing can stop.
-        let segment_pages = self.geometry.segment_pages;
         let mut pages = Vec::new();
         let encoded = if columns.is_empty() {
             encode_row(&table.schema, row)
@@ -327,7 +326,7 @@ impl<V: Volume> Engine<V> {
             encode_row(&table.schema, &row)
         };
         load.trees[0].push(&key, &encoded, &mut pages)?;
-        load.parts.add(pages, segment_pages);
+        load.parts.add(pages);
         load.rows += 1;
         Ok(())
     }
@@ -373,7 +372,7 @@ impl<V: Volume> Engine<V> {
 
     /// Logs references to some pages of a blob, in one MTR. Whether all of them have theirs now.
     fn refer_to_some(&self, load: &mut Load, blob: BlobId, now_us: i64) -> Attempt<(Commit, bool)> {
-        let Some((first, pages)) = load.parts.unreferred(blob) else {
+        let Some(pages) = load.parts.unreferred(blob) else {
             let expected = "a blob that was taken and is not stored yet";
             return Err(load
                 .out_of_order(expected, "a stored or unknown blob")
@@ -382,7 +381,7 @@ impl<V: Volume> Engine<V> {
         // An earlier life of a page may have ended a moment ago; only what is durable may be forgotten here.
         if let Some(lsn) = pages
             .iter()
-            .filter_map(|(page, _)| self.pool.newest_above(*page, self.volume.vdl()))
+            .filter_map(|(page, ..)| self.pool.newest_above(*page, self.volume.vdl()))
             .max()
         {
             return Err(Stop::WaitLsn(lsn));
@@ -392,14 +391,14 @@ impl<V: Volume> Engine<V> {
             edit.check_branch(branch)?;
             // An index that was dropped has lost its extents.
             self.check_loadable(edit, id, table)?;
-            for (index, (page, object)) in (first..).zip(pages) {
+            for (page, object, index) in pages {
                 edit.mark_used(*page)?;
                 edit.work.reference(
                     *page,
                     &Op::Reference {
                         object: *object,
                         blob,
-                        index: index as u32,
+                        index: *index,
                     },
                 );
             }
@@ -425,7 +424,7 @@ impl<V: Volume> Engine<V> {
         for tree in &mut load.trees {
             tree.finish(&mut pages)?;
         }
-        load.parts.add(pages, self.geometry.segment_pages);
+        load.parts.add(pages);
         load.state = State::Finished;
         Ok(())
     }

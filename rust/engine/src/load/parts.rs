@@ -8,7 +8,7 @@
 
 use std::collections::BTreeMap;
 
-use aurora_page::{ObjectId, Page, PageId, seal};
+use aurora_page::{Geometry, ObjectId, Page, PageId, PageKind, plan_blocks, seal_block};
 use aurora_redo::BlobId;
 
 /// Pages that go out at a time.
@@ -30,26 +30,30 @@ pub struct LoadPart {
     pub blob: BlobId,
     /// The segment (protection group) of all its pages.
     pub segment: u64,
-    /// The pages, in the order that they have in the blob. They have no LSN yet.
+    /// The pages. They have no LSN yet.
     pub pages: Vec<Page>,
+    /// The blocks that they make in the blob, as indexes into `pages`.
+    blocks: Vec<Vec<usize>>,
     /// Whether the blob ends with it.
     pub is_last: bool,
 }
 
 impl LoadPart {
-    /// The pages in sealed form. May run on any thread.
+    /// The blocks of the blob: column runs and sealed pages. May run on any thread.
     pub fn seal(&self) -> Vec<Vec<u8>> {
-        self.pages.iter().map(seal).collect()
+        let seal = |block: &Vec<usize>| seal_block(&self.pages, block);
+        self.blocks.iter().map(seal).collect()
     }
 }
 
-/// A page of a blob, and whose it is.
-pub(super) type Place = (PageId, ObjectId);
+/// A page of a blob, whose it is, and the index of its block.
+pub(super) type Place = (PageId, ObjectId, u32);
 
 /// A blob of which parts are still to come.
 struct Open {
     id: BlobId,
     places: Vec<Place>,
+    blocks: u32,
 }
 
 /// A blob that went out, and how many of its pages are referred to.
@@ -59,8 +63,8 @@ struct Waiting {
 }
 
 /// The finished pages of a load.
-#[derive(Default)]
 pub(super) struct Parts {
+    geometry: Geometry,
     /// An LSN that no other load has; blobs are named by it.
     serial: u64,
     begun: u64,
@@ -75,16 +79,21 @@ pub(super) struct Parts {
 }
 
 impl Parts {
-    pub fn new(serial: u64) -> Parts {
+    pub fn new(serial: u64, geometry: Geometry) -> Parts {
         Parts {
+            geometry,
             serial,
-            ..Parts::default()
+            begun: 0,
+            held: BTreeMap::new(),
+            newest: 0,
+            open: BTreeMap::new(),
+            waiting: BTreeMap::new(),
         }
     }
 
-    pub fn add(&mut self, pages: Vec<Page>, segment_pages: u64) {
+    pub fn add(&mut self, pages: Vec<Page>) {
         for page in pages {
-            self.newest = page.id().0 / segment_pages;
+            self.newest = self.geometry.segment_of(page.id());
             self.held.entry(self.newest).or_default().push(page);
         }
     }
@@ -108,15 +117,20 @@ impl Parts {
         let mut pages = self.held.remove(&segment)?;
         let is_rest = pages.len() <= PART_PAGES;
         if !is_rest {
-            self.held.insert(segment, pages.split_off(PART_PAGES));
+            let end = self.part_end(&pages);
+            self.held.insert(segment, pages.split_off(end));
         }
         let mut blob = match self.open.remove(&segment) {
             Some(open) => open,
             None => self.begin(),
         };
         let id = blob.id;
-        let places = pages.iter().map(|page| (page.id(), page.object()));
-        blob.places.extend(places);
+        let blocks = plan_blocks(&pages, &self.geometry);
+        for block in &blocks {
+            let place = |at: &usize| (pages[*at].id(), pages[*at].object(), blob.blocks);
+            blob.places.extend(block.iter().map(place));
+            blob.blocks += 1;
+        }
         let is_last = blob.places.len() + PART_PAGES > BLOB_PAGES || (ends && is_rest);
         if is_last {
             let waiting = Waiting {
@@ -131,8 +145,19 @@ impl Parts {
             blob: id,
             segment,
             pages,
+            blocks,
             is_last,
         })
+    }
+
+    /// Where a part of more than [`PART_PAGES`] pages ends. A column run ends with its extent anyway, so a cut there splits none.
+    fn part_end(&self, pages: &[Page]) -> usize {
+        let extent = |at: usize| self.geometry.extent_of(pages[at].id());
+        let is_leaf = |at: &usize| pages[*at].kind() == PageKind::Leaf;
+        let mut leaves = (PART_PAGES / 2..=PART_PAGES).rev().filter(is_leaf);
+        let last = leaves.next().and_then(extent);
+        let before = leaves.find(|at| extent(*at) != last);
+        before.map_or(PART_PAGES, |at| at + 1)
     }
 
     fn begin(&mut self) -> Open {
@@ -141,6 +166,7 @@ impl Parts {
         Open {
             id,
             places: Vec::new(),
+            blocks: 0,
         }
     }
 
@@ -162,11 +188,11 @@ impl Parts {
         most.map(|(segment, _)| (*segment, true))
     }
 
-    /// The pages of a blob that one MTR refers to next, and the index of the first. None of a blob that does not wait for it.
-    pub fn unreferred(&self, blob: BlobId) -> Option<(usize, &[Place])> {
+    /// The pages of a blob that one MTR refers to next. None of a blob that does not wait for it.
+    pub fn unreferred(&self, blob: BlobId) -> Option<&[Place]> {
         let Waiting { places, referred } = self.waiting.get(&blob)?;
         let end = places.len().min(referred + REFERENCES_MAX);
-        Some((*referred, &places[*referred..end]))
+        Some(&places[*referred..end])
     }
 
     /// So many more pages are referred to. Whether the whole blob is.

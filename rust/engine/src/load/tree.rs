@@ -210,7 +210,7 @@ impl<V: Volume> Engine<V> {
         self.load_reserve(load, which, pages, now_us)?;
         let mut pages = Vec::new();
         load.trees[which].push(key, row, &mut pages)?;
-        load.parts.add(pages, self.geometry.segment_pages);
+        load.parts.add(pages);
         Ok(())
     }
 

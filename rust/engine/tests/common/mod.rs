@@ -26,7 +26,7 @@ pub const WINDOW: u64 = 1_000_000;
 struct State {
     records: Vec<Record>,
     by_page: FxHashMap<PageId, Vec<usize>>,
-    blobs: FxHashMap<BlobId, Vec<Page>>,
+    blobs: FxHashMap<BlobId, Vec<Vec<u8>>>,
     numbered: Lsn,
     next: Lsn,
     vdl: Lsn,
@@ -87,13 +87,13 @@ impl MemVolume {
     }
 
     /// Adds pages to a blob, behind those that it has.
-    pub fn add_to_blob(&self, blob: BlobId, pages: Vec<Page>) {
+    pub fn add_to_blob(&self, blob: BlobId, blocks: Vec<Vec<u8>>) {
         self.state
             .lock()
             .blobs
             .entry(blob)
             .or_default()
-            .extend(pages);
+            .extend(blocks);
     }
 
     /// The page as of `at`, from the log alone.
@@ -113,7 +113,8 @@ impl MemVolume {
             let record = &state.records[*place];
             match Op::parse(&record.op).unwrap() {
                 Op::Reference { blob, index, .. } => {
-                    let content = state.blobs[&blob][index as usize].clone();
+                    let block = &state.blobs[&blob][index as usize];
+                    let content = aurora_page::unseal(block, page, version.bytes().len()).unwrap();
                     version = apply_reference(record, content, version.bytes().len()).unwrap();
                 }
                 _ => apply(&mut version, record).unwrap(),

@@ -407,6 +407,17 @@ pub(crate) fn heap_start(id: PageId, layout: &[u8]) -> Result<usize, PageError> 
     Layout::plan(id, layout).map(|(_, shape)| shape.heap_start)
 }
 
+/// The id, type and nullability of each column of a layout.
+pub(crate) fn layout_columns(
+    id: PageId,
+    raw: &[u8],
+) -> Result<Vec<(u16, DataType, bool)>, PageError> {
+    let layout = Layout::parse(id, raw)?;
+    let column =
+        |(index, (data_type, nullable))| (u16_at(layout.raw_column(index), 0), data_type, nullable);
+    Ok(layout.types().enumerate().map(column).collect())
+}
+
 /// Slots of a leaf of a layout.
 pub(crate) fn layout_capacity(layout: &[u8]) -> u16 {
     u16_at(layout, LAYOUT_CAPACITY_AT)

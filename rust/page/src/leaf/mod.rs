@@ -37,7 +37,9 @@ mod write;
 pub use fill::fill_rows;
 pub(crate) use fill::{Cells, ColumnPlaces, LeafFiller, pointer};
 pub use find_rows::find_rows;
-pub(crate) use layout::{VALUE_BYTES_MAX, heap_start, layout_capacity, layout_for, new_leaf};
+pub(crate) use layout::{
+    VALUE_BYTES_MAX, heap_start, layout_capacity, layout_columns, layout_for, new_leaf,
+};
 pub use layout::{format_leaf, leaf_capacity, leaf_heap_bytes, leaf_layout, row_heap_max};
 pub use read::LeafRef;
 pub use upgrade::{leaf_upgrade, upgrade_leaf};

@@ -145,13 +145,24 @@ pub(super) fn write(header: &SealedHeader, body: &[u8], compression: Compression
     out
 }
 
-fn compress(body: &[u8]) -> (u8, Cow<'_, [u8]>) {
+/// The codec and the stored form of some bytes.
+pub(super) fn compress(body: &[u8]) -> (u8, Cow<'_, [u8]>) {
     let compressed = lz4_flex::block::compress(body);
     if compressed.len() + body.len() / LZ4_SAVES_AT_LEAST < body.len() {
         (CODEC_LZ4, Cow::Owned(compressed))
     } else {
         (CODEC_NONE, Cow::Borrowed(body))
     }
+}
+
+/// The `len` bytes that [`compress`] has stored; `None` if they are not there.
+pub(super) fn decompress(codec: u8, stored: &[u8], len: usize) -> Option<Cow<'_, [u8]>> {
+    let bytes = match codec {
+        CODEC_NONE => Cow::Borrowed(stored),
+        CODEC_LZ4 => Cow::Owned(lz4_flex::block::decompress(stored, len).ok()?),
+        _ => return None,
+    };
+    (bytes.len() == len).then_some(bytes)
 }
 
 /// Checks everything that can be wrong with a frame and gives the body, borrowed if it was not compressed.
@@ -200,18 +211,12 @@ fn read_body<'a>(bytes: &'a [u8], header: &SealedHeader) -> Result<Cow<'a, [u8]>
     if body_bytes > body_max {
         return Err(corrupt("body bytes", body_max, body_bytes));
     }
-    let body = match bytes[CODEC_AT] {
-        CODEC_NONE => Cow::Borrowed(stored),
-        CODEC_LZ4 => {
-            let body = lz4_flex::block::decompress(stored, body_bytes);
-            Cow::Owned(body.map_err(|_| corrupt("LZ4 body", body_bytes, stored.len()))?)
-        }
-        codec => return Err(corrupt("codec", CODEC_LZ4.into(), codec.into())),
-    };
-    if body.len() != body_bytes {
-        return Err(corrupt("body bytes", body_bytes, body.len()));
-    }
-    Ok(body)
+    let codec = bytes[CODEC_AT];
+    decompress(codec, stored, body_bytes).ok_or_else(|| match codec {
+        CODEC_NONE => corrupt("body bytes", body_bytes, stored.len()),
+        CODEC_LZ4 => corrupt("LZ4 body", body_bytes, stored.len()),
+        _ => corrupt("codec", CODEC_LZ4.into(), codec.into()),
+    })
 }
 
 fn crc(bytes: &[u8]) -> u32 {

@@ -23,13 +23,19 @@ mod entry;
 mod frame;
 mod pack;
 mod patched;
+mod run;
 mod unpack;
 mod view;
 
 pub use canonical::canonical;
 pub use frame::{Compression, SEALED_HEADER_BYTES, SealedHeader};
 pub use patched::PatchedLeaf;
+pub use run::{
+    PackedColumn, RowChange, RunEdits, RunHead, RunLeaf, plan_blocks, run_head_bytes, seal_block,
+};
 pub use view::{PackedArray, SealedColumn, SealedData, SealedRef};
+
+use std::convert::Infallible;
 
 use crate::bytes_at::{put_u16, put_u32};
 use crate::cell::Cell;
@@ -38,6 +44,7 @@ use crate::header::HEADER_BYTES;
 use crate::ids::PageId;
 use crate::leaf::{Cells, ColumnPlaces, LeafFiller, LeafRef, layout_capacity, new_leaf};
 use crate::page::{Page, PageKind};
+use entry::Entry;
 use pack::{Body, pack};
 use unpack::unpack;
 use view::entry_at;
@@ -57,28 +64,74 @@ pub fn seal(page: &Page) -> Vec<u8> {
 pub fn seal_with(page: &Page, compression: Compression) -> Vec<u8> {
     let header = SealedHeader::of(page);
     match LeafRef::new(page) {
-        Ok(leaf) => frame::write(&header, &leaf_body(&leaf), compression),
+        Ok(leaf) => frame::write(&header, &body_of(&leaf), compression),
         Err(_) => frame::write(&header, page_body(page), compression),
     }
 }
 
-/// The plain page of a sealed one. Checks all that [`Page::from_disk`] checks.
+/// A stored page that was checked and decoded, but not unsealed.
+#[derive(Debug)]
+pub enum Opened<'a> {
+    /// A leaf, which scans read as it is.
+    Leaf(SealedRef<'a>),
+    /// Any other page.
+    Other(Page),
+}
+
+impl<'a> Opened<'a> {
+    /// Opens a sealed page, or finds it in a column run. Checks all that [`Page::from_disk`] checks.
+    pub fn new(bytes: &'a [u8], id: PageId) -> Result<Opened<'a>, PageError> {
+        if run_head_bytes(bytes).is_some() {
+            return RunHead::parse(bytes, id)?
+                .leaf_in(bytes, id)
+                .map(Opened::Leaf);
+        }
+        let (header, body) = frame::read(bytes, id)?;
+        if header.kind == PageKind::Leaf {
+            return SealedRef::of_body(header, body).map(Opened::Leaf);
+        }
+        let mut page = header.page();
+        let room = &mut page.bytes_mut()[HEADER_BYTES..];
+        let Some(place) = room.get_mut(..body.len()) else {
+            let what = "body bytes, at most";
+            return Err(PageError::corrupt(id, what, room.len(), body.len()));
+        };
+        place.copy_from_slice(&body);
+        Ok(Opened::Other(page))
+    }
+
+    /// The same, independent of the stored bytes.
+    pub fn into_owned(self) -> Opened<'static> {
+        match self {
+            Opened::Leaf(leaf) => Opened::Leaf(leaf.into_owned()),
+            Opened::Other(page) => Opened::Other(page),
+        }
+    }
+
+    /// What page it is.
+    pub fn header(&self) -> SealedHeader {
+        match self {
+            Opened::Leaf(leaf) => *leaf.header(),
+            Opened::Other(page) => SealedHeader::of(page),
+        }
+    }
+
+    /// The plain page, which must have this size.
+    pub fn unseal(self, page_bytes: usize) -> Result<Page, PageError> {
+        let header = self.header();
+        match self {
+            _ if header.page_bytes != page_bytes => {
+                Err(PageError::length(header.id, page_bytes, header.page_bytes))
+            }
+            Opened::Leaf(leaf) => leaf.unseal(),
+            Opened::Other(page) => Ok(page),
+        }
+    }
+}
+
+/// The plain page of a sealed one, or of a leaf in a column run.
 pub fn unseal(bytes: &[u8], id: PageId, page_bytes: usize) -> Result<Page, PageError> {
-    let (header, body) = frame::read(bytes, id)?;
-    if header.page_bytes != page_bytes {
-        return Err(PageError::length(id, page_bytes, header.page_bytes));
-    }
-    if header.kind == PageKind::Leaf {
-        return SealedRef::of_body(header, body)?.unseal();
-    }
-    let mut page = header.page();
-    let room = &mut page.bytes_mut()[HEADER_BYTES..];
-    let Some(place) = room.get_mut(..body.len()) else {
-        let what = "body bytes, at most";
-        return Err(PageError::corrupt(id, what, room.len(), body.len()));
-    };
-    place.copy_from_slice(&body);
-    Ok(page)
+    Opened::new(bytes, id)?.unseal(page_bytes)
 }
 
 /// Header of a sealed page whose frame is good [7].
@@ -147,26 +200,41 @@ impl Cells for SealedCells<'_> {
     }
 }
 
-fn leaf_body(leaf: &LeafRef<'_>) -> Vec<u8> {
-    let columns = leaf.column_count();
-    let layout = leaf.layout();
+fn body_of(leaf: &LeafRef<'_>) -> Vec<u8> {
+    let slots: Vec<u16> = leaf.slots().collect();
+    let column = |body: &mut Body, column| {
+        // A packed leaf is smaller than a plain one, as a rule.
+        body.bytes
+            .reserve(leaf.live_bytes().saturating_sub(body.bytes.len()));
+        Ok::<_, Infallible>(Entry {
+            id: leaf.column_id(column),
+            ..pack(body, leaf, column, &slots)
+        })
+    };
+    let Ok(body) = leaf_body(&leaf.layout(), leaf.len(), leaf.column_count(), column);
+    body
+}
+
+/// The body of a sealed leaf. `put_column` appends the arrays of one column.
+fn leaf_body<E>(
+    layout: &[u8],
+    rows: usize,
+    columns: usize,
+    mut put_column: impl FnMut(&mut Body, usize) -> Result<Entry, E>,
+) -> Result<Vec<u8>, E> {
     let mut body = Body {
         bytes: vec![0; entry_at(columns)],
     };
-    put_u32(&mut body.bytes, ROWS_AT, leaf.len() as u32);
+    put_u32(&mut body.bytes, ROWS_AT, rows as u32);
     put_u16(&mut body.bytes, COLUMNS_AT, columns as u16);
-    put_u16(&mut body.bytes, CAPACITY_AT, leaf.capacity() as u16);
+    put_u16(&mut body.bytes, CAPACITY_AT, layout_capacity(layout));
     put_u32(&mut body.bytes, LAYOUT_BYTES_AT, layout.len() as u32);
-    body.bytes.extend_from_slice(&layout);
-    // A packed leaf is smaller than a plain one, as a rule.
-    body.bytes.reserve(leaf.live_bytes());
-    let slots: Vec<u16> = leaf.slots().collect();
+    body.bytes.extend_from_slice(layout);
     for column in 0..columns {
-        let mut entry = pack(&mut body, leaf, column, &slots);
-        entry.id = leaf.column_id(column);
+        let entry = put_column(&mut body, column)?;
         entry.write(&mut body.bytes, entry_at(column));
     }
-    body.bytes
+    Ok(body.bytes)
 }
 
 fn page_body(page: &Page) -> &[u8] {

@@ -29,7 +29,12 @@ impl Body {
         self.bytes.len() as u32
     }
 
-    fn array(&mut self, width: u8, len: usize, elements: impl Iterator<Item = u128>) -> u32 {
+    pub(super) fn array(
+        &mut self,
+        width: u8,
+        len: usize,
+        elements: impl Iterator<Item = u128>,
+    ) -> u32 {
         let at = self.align();
         self.bytes.resize(at as usize + len * usize::from(width), 0);
         let places = &mut self.bytes[at as usize..];
@@ -56,6 +61,11 @@ impl Body {
         at
     }
 
+    /// The bitmap of nulls; 0 if there is none.
+    pub(super) fn nulls(&mut self, nulls: Option<&[bool]>) -> u32 {
+        nulls.map_or(0, |nulls| self.bitmap(nulls.len(), |row| nulls[row]))
+    }
+
     /// A bitmap of the rows for which `is_set`; 0 if there is none.
     fn bitmap(&mut self, rows: usize, is_set: impl Fn(usize) -> bool) -> u32 {
         if !(0..rows).any(&is_set) {
@@ -80,39 +90,14 @@ fn put_each<const WIDTH: usize>(places: &mut [u8], elements: impl Iterator<Item 
 
 /// Packs a column of a leaf; `slots` are those of its rows, in key order.
 pub(super) fn pack(body: &mut Body, leaf: &LeafRef<'_>, column: usize, slots: &[u16]) -> Entry {
-    let rows = Rows {
-        data_type: leaf.column_type(column),
-        slots,
-        nulls: (leaf.null_bitmap(column)).filter(|nulls| nulls.iter().any(|byte| *byte != 0)),
-    };
-    let values = leaf.fixed_column(column);
-    match rows.data_type.fixed_width() {
-        Some(1) => pack_fixed::<i64, 1>(body, &rows, values),
-        Some(2) => pack_fixed::<i64, 2>(body, &rows, values),
-        Some(4) => pack_fixed::<i64, 4>(body, &rows, values),
-        Some(8) => pack_fixed::<i64, 8>(body, &rows, values),
-        Some(_) => pack_fixed::<i128, 16>(body, &rows, values),
-        None => pack_var(body, &rows, &leaf.var_cells(column, slots)),
-    }
-}
-
-/// The rows of a column that is packed.
-struct Rows<'l> {
-    data_type: DataType,
-    slots: &'l [u16],
-    /// By slot; `None` where no value is null.
-    nulls: Option<&'l [u8]>,
-}
-
-impl Rows<'_> {
-    fn is_null(&self, slot: u16) -> bool {
-        (self.nulls).is_some_and(|nulls| bit_at(nulls, 0, slot.into()))
-    }
-
-    /// Appends the bitmap of nulls.
-    fn put_nulls(&self, body: &mut Body) -> u32 {
-        let is_null = |row: usize| self.is_null(self.slots[row]);
-        (self.nulls).map_or(0, |_| body.bitmap(self.slots.len(), is_null))
+    let data_type = leaf.column_type(column);
+    match data_type.fixed_width() {
+        Some(1) => pack_fixed::<i64, 1>(body, leaf, column, slots),
+        Some(2) => pack_fixed::<i64, 2>(body, leaf, column, slots),
+        Some(4) => pack_fixed::<i64, 4>(body, leaf, column, slots),
+        Some(8) => pack_fixed::<i64, 8>(body, leaf, column, slots),
+        Some(_) => pack_fixed::<i128, 16>(body, leaf, column, slots),
+        None => pack_cells(body, data_type, &leaf.var_cells(column, slots)),
     }
 }
 
@@ -123,11 +108,16 @@ fn zone(zones: impl Iterator<Item = Option<(u64, u64)>>) -> (u64, u64) {
 }
 
 /// The bytes of a fixed value as a signed number; its low bytes are the value's again.
-trait Ordinal: Copy + Ord + Default + Into<i128> {
+pub(super) trait Ordinal: Copy + Ord + Default + Into<i128> {
     fn of(bytes: &[u8]) -> Self;
 
     /// How far it is from one that is not larger.
     fn span_from(self, base: Self) -> u128;
+
+    /// A hash for dictionaries.
+    fn spread(self) -> u64 {
+        mix(Into::<i128>::into(self) as u64)
+    }
 }
 
 impl Ordinal for i64 {
@@ -158,59 +148,110 @@ impl Ordinal for i128 {
 
 fn pack_fixed<T: Ordinal, const NATIVE: usize>(
     body: &mut Body,
-    rows: &Rows<'_>,
-    values: &[u8],
+    leaf: &LeafRef<'_>,
+    column: usize,
+    slots: &[u16],
 ) -> Entry {
-    let ordinal = |slot: u16| T::of(&array_at::<NATIVE>(values, usize::from(slot) * NATIVE));
-    let slots = || rows.slots.iter().copied();
-    let known = slots().find(|slot| !rows.is_null(*slot)).map(ordinal);
-    // A null has the ordinal of some other row, so that it widens nothing.
-    let filler = known.unwrap_or_default();
-    let ordinals: Vec<T> = slots()
-        .map(|slot| match rows.is_null(slot) {
-            true => filler,
-            false => ordinal(slot),
-        })
-        .collect();
-    let ends = (ordinals.iter()).fold([filler; 2], |[min, max], ordinal| {
-        [min.min(*ordinal), max.max(*ordinal)]
-    });
-    let mut entry = fixed_values(body, rows.data_type, NATIVE, &ordinals, ends);
-    entry.nulls_at = rows.put_nulls(body);
-    let bounding: &[T] = match rows.data_type {
-        _ if known.is_none() => &[],
-        // Their order is not that of their ordinals.
-        DataType::Float32 | DataType::Float64 | DataType::Uuid => &ordinals,
-        _ => &ends,
+    let (values, slots) = (
+        leaf.fixed_column(column),
+        slots.iter().map(|slot| usize::from(*slot)),
+    );
+    let ordinal = |slot: usize| T::of(&array_at::<NATIVE>(values, slot * NATIVE));
+    let mut ordinals: Vec<T> = slots.clone().map(ordinal).collect();
+    let nulls = (leaf.null_bitmap(column)).filter(|nulls| nulls.iter().any(|byte| *byte != 0));
+    let nulls: Option<Vec<bool>> =
+        nulls.map(|nulls| slots.map(|slot| bit_at(nulls, 0, slot)).collect());
+    pack_ordinals(
+        body,
+        leaf.column_type(column),
+        &mut ordinals,
+        nulls.as_deref(),
+        true,
+    )
+}
+
+/// Packs fixed-width values. Scans read a dictionary of numbers more slowly, so it is for stored leaves only.
+pub(super) fn pack_ordinals<T: Ordinal>(
+    body: &mut Body,
+    data_type: DataType,
+    ordinals: &mut [T],
+    nulls: Option<&[bool]>,
+    allows_dictionary: bool,
+) -> Entry {
+    let mut has_values = true;
+    if let Some(nulls) = nulls {
+        let known = nulls.iter().position(|is_null| !is_null);
+        has_values = known.is_some();
+        // A null has the ordinal of some other row, so that it widens nothing.
+        let filler = known.map_or(T::default(), |row| ordinals[row]);
+        for (ordinal, _) in ordinals
+            .iter_mut()
+            .zip(nulls)
+            .filter(|(_, is_null)| **is_null)
+        {
+            *ordinal = filler;
+        }
+    }
+    let [min, max] = ends_of(ordinals);
+    let native = data_type.fixed_width().unwrap_or(0);
+    let width = width_for(max.span_from(min)).min(native);
+    let dictionary = match allows_dictionary && width >= DICTIONARY_WIDTH_MIN {
+        true => fixed_dictionary(body, data_type, native, ordinals, width),
+        false => None,
     };
-    entry.zone = zone(bounding.iter().map(|ordinal| {
-        let bytes = Into::<i128>::into(*ordinal).to_le_bytes();
-        cell_zone(rows.data_type.code(), Cell::Fixed(&bytes[..NATIVE]))
-    }));
+    let mut entry = dictionary.unwrap_or_else(|| {
+        // At full width the array is the plain column, ready to be used as it is.
+        let base = if width == native { T::default() } else { min };
+        let mut entry = Entry::new(data_type, Encoding::Packed);
+        entry.base = base.into();
+        entry.width = width as u8;
+        let offsets = ordinals.iter().map(|ordinal| ordinal.span_from(base));
+        entry.data_at = body.array(entry.width, ordinals.len(), offsets);
+        entry
+    });
+    entry.nulls_at = body.nulls(nulls);
+    if has_values {
+        entry.zone = fixed_zone(data_type, ordinals, [min, max]);
+    }
     entry
 }
 
-fn fixed_values<T: Ordinal>(
-    body: &mut Body,
+/// The least and the greatest; zeros if there are none.
+pub(super) fn ends_of<T: Ordinal>(ordinals: &[T]) -> [T; 2] {
+    let first = ordinals.first().copied().unwrap_or_default();
+    (ordinals.iter()).fold([first; 2], |[min, max], ordinal| {
+        [min.min(*ordinal), max.max(*ordinal)]
+    })
+}
+
+/// Whether the values of a fixed-width type have the order of their ordinals.
+pub(super) fn is_ordered(data_type: DataType) -> bool {
+    !matches!(
+        data_type,
+        DataType::Float32 | DataType::Float64 | DataType::Uuid
+    )
+}
+
+/// The zone of some values, of which `ends` are the [`ends_of`].
+pub(super) fn fixed_zone<T: Ordinal>(
     data_type: DataType,
-    native: usize,
     ordinals: &[T],
-    [min, max]: [T; 2],
-) -> Entry {
-    let width = width_for(max.span_from(min)).min(native);
-    if width >= DICTIONARY_WIDTH_MIN
-        && let Some(entry) = fixed_dictionary(body, data_type, native, ordinals, width)
-    {
-        return entry;
-    }
-    // At full width the array is the plain column, ready to be used as it is.
-    let base = if width == native { T::default() } else { min };
-    let mut entry = Entry::new(data_type, Encoding::Packed);
-    entry.base = base.into();
-    entry.width = width as u8;
-    let offsets = ordinals.iter().map(|ordinal| ordinal.span_from(base));
-    entry.data_at = body.array(entry.width, ordinals.len(), offsets);
-    entry
+    ends: [T; 2],
+) -> (u64, u64) {
+    let bounding = match is_ordered(data_type) && !ordinals.is_empty() {
+        true => &ends,
+        false => ordinals,
+    };
+    let native = data_type.fixed_width().unwrap_or(0);
+    zone(bounding.iter().map(|ordinal| {
+        let bytes = Into::<i128>::into(*ordinal).to_le_bytes();
+        cell_zone(data_type.code(), Cell::Fixed(&bytes[..native]))
+    }))
+}
+
+/// The zone of some values of variable length.
+pub(super) fn var_zone<'c>(cells: impl Iterator<Item = Cell<'c>>) -> (u64, u64) {
+    zone(cells.map(|cell| cell_zone(DataType::Bytes.code(), cell)))
 }
 
 fn width_for(span: u128) -> usize {
@@ -229,25 +270,29 @@ fn code_width(dictionary_len: usize) -> usize {
 }
 
 /// The distinct values of a column in ascending order, and which of them each row has.
-struct Codes<T> {
-    values: Vec<T>,
-    rows: Vec<u32>,
+pub(super) struct Codes<T> {
+    pub(super) values: Vec<T>,
+    pub(super) rows: Vec<u32>,
 }
 
-/// Codes of the distinct values in ascending order; `None` if there are too many to be worth it. `hash` spreads them.
-fn codes<T: Ord + Copy>(
+/// The most distinct values that are worth a dictionary.
+fn distinct_max(rows: usize) -> usize {
+    (rows / 2).clamp(1, DICTIONARY_MAX)
+}
+
+/// Codes of the distinct values in ascending order; `None` if there are more than `most`. `hash` spreads them.
+pub(super) fn codes<T: Ord + Copy>(
     values: impl Iterator<Item = T>,
-    rows: usize,
+    most: usize,
     hash: impl Fn(T) -> u64,
 ) -> Option<Codes<T>> {
     const FREE: u32 = u32::MAX;
-    let most = (rows / 2).clamp(1, DICTIONARY_MAX);
     // Open addressing: at most half of the places are taken.
     let bits = (2 * (most + 1)).next_power_of_two().trailing_zeros();
     let mask = (1 << bits) - 1;
     let mut places = vec![FREE; 1 << bits];
     let mut distinct: Vec<T> = Vec::new();
-    let mut of_rows = Vec::with_capacity(rows);
+    let mut of_rows = Vec::with_capacity(values.size_hint().1.unwrap_or(0));
     for value in values {
         let mut place = (hash(value) >> (64 - bits)) as usize;
         let code = loop {
@@ -289,8 +334,7 @@ fn fixed_dictionary<T: Ordinal>(
     packed_width: usize,
 ) -> Option<Entry> {
     let rows = ordinals.len();
-    let hash = |ordinal: T| mix(Into::<i128>::into(ordinal) as u64);
-    let codes = codes(ordinals.iter().copied(), rows, hash)?;
+    let codes = codes(ordinals.iter().copied(), distinct_max(rows), T::spread)?;
     let len = codes.values.len();
     let width = code_width(len);
     if rows * width + len * native >= rows * packed_width {
@@ -311,18 +355,18 @@ fn fixed_dictionary<T: Ordinal>(
 
 /// A value of varying length with its first bytes as a number, by which most comparisons are decided. In the order of its bytes.
 #[derive(Clone, Copy, Default, Eq, PartialOrd, Ord)]
-struct Prefixed<'l> {
+pub(super) struct Prefixed<'l> {
     prefix: u64,
-    bytes: &'l [u8],
+    pub(super) bytes: &'l [u8],
 }
 
 impl<'l> Prefixed<'l> {
-    fn of(bytes: &'l [u8]) -> Prefixed<'l> {
+    pub(super) fn of(bytes: &'l [u8]) -> Prefixed<'l> {
         let prefix = bytes_prefix(bytes);
         Prefixed { prefix, bytes }
     }
 
-    fn spread(self) -> u64 {
+    pub(super) fn spread(self) -> u64 {
         let first = mix(self.prefix ^ self.bytes.len() as u64);
         let rest = self.bytes.chunks(8).skip(1);
         rest.fold(first, |hash, word| {
@@ -338,7 +382,8 @@ impl PartialEq for Prefixed<'_> {
     }
 }
 
-fn pack_var(body: &mut Body, rows: &Rows<'_>, cells: &[Cell<'_>]) -> Entry {
+/// Packs values of variable length.
+pub(super) fn pack_cells(body: &mut Body, data_type: DataType, cells: &[Cell<'_>]) -> Entry {
     let values: Vec<Option<Prefixed<'_>>> = cells
         .iter()
         .map(|cell| match cell {
@@ -347,12 +392,11 @@ fn pack_var(body: &mut Body, rows: &Rows<'_>, cells: &[Cell<'_>]) -> Entry {
             Cell::Null | Cell::Fixed(_) => None,
         })
         .collect();
-    let mut entry = var_dictionary(body, rows.data_type, &values)
-        .unwrap_or_else(|| var_values(body, rows.data_type, &values));
-    entry.nulls_at = rows.put_nulls(body);
+    let mut entry = var_dictionary(body, data_type, &values)
+        .unwrap_or_else(|| var_values(body, data_type, &values));
+    entry.nulls_at = body.bitmap(cells.len(), |row| values[row].is_none());
     entry.overflow_at = body.bitmap(cells.len(), |row| matches!(cells[row], Cell::Overflow(_)));
-    let code = rows.data_type.code();
-    entry.zone = zone(cells.iter().map(|cell| cell_zone(code, *cell)));
+    entry.zone = var_zone(cells.iter().copied());
     entry
 }
 
@@ -371,31 +415,43 @@ fn var_dictionary(
     values: &[Option<Prefixed<'_>>],
 ) -> Option<Entry> {
     let rows = values.len();
-    let codes = codes(values.iter().flatten().copied(), rows, Prefixed::spread)?;
-    let len = codes.values.len();
-    let distinct = || codes.values.iter().map(|value| value.bytes);
+    let present = values.iter().flatten().copied();
+    let codes = codes(present, distinct_max(rows), Prefixed::spread)?;
+    let distinct: Vec<&[u8]> = codes.values.iter().map(|value| value.bytes).collect();
     let plain_bytes: usize = values.iter().flatten().map(|value| value.bytes.len()).sum();
-    let dictionary_bytes: usize = distinct().map(<[u8]>::len).sum();
-    let width = code_width(len);
-    let offset_width = offset_width(dictionary_bytes);
-    let plain = (rows + 1) * usize::from(offset_width) + plain_bytes;
-    if rows * width + (len + 1) * usize::from(offset_width) + dictionary_bytes > plain {
+    let dictionary_bytes: usize = distinct.iter().map(|value| value.len()).sum();
+    let (len, offset_width) = (distinct.len(), usize::from(offset_width(dictionary_bytes)));
+    let plain = (rows + 1) * offset_width + plain_bytes;
+    if rows * code_width(len) + (len + 1) * offset_width + dictionary_bytes > plain {
         return None;
     }
-    let mut entry = Entry::new(data_type, Encoding::VarDictionary);
-    entry.width = width as u8;
-    entry.offset_width = offset_width;
     // Nulls have no codes of their own.
     let mut known = codes.rows.iter();
     let code = |value: &Option<Prefixed<'_>>| {
         let code = value.and_then(|_| known.next());
-        code.map_or(0, |code| u128::from(*code))
+        code.map_or(0, |code| *code as u16)
     };
-    entry.data_at = body.array(entry.width, rows, values.iter().map(code));
-    entry.dictionary_len = len as u32;
-    entry.dictionary_at = body.array(offset_width, len + 1, offsets(distinct()));
-    append_bytes(body, &mut entry, distinct());
-    Some(entry)
+    let codes: Vec<u16> = values.iter().map(code).collect();
+    Some(put_dictionary(body, data_type, &distinct, &codes))
+}
+
+/// Appends a code for each row, and the ascending values that the codes stand for.
+pub(super) fn put_dictionary(
+    body: &mut Body,
+    data_type: DataType,
+    distinct: &[&[u8]],
+    codes: &[u16],
+) -> Entry {
+    let values = || distinct.iter().copied();
+    let mut entry = Entry::new(data_type, Encoding::VarDictionary);
+    entry.width = code_width(distinct.len()) as u8;
+    entry.offset_width = offset_width(values().map(<[u8]>::len).sum());
+    let elements = codes.iter().map(|code| u128::from(*code));
+    entry.data_at = body.array(entry.width, codes.len(), elements);
+    entry.dictionary_len = distinct.len() as u32;
+    entry.dictionary_at = body.array(entry.offset_width, distinct.len() + 1, offsets(values()));
+    append_bytes(body, &mut entry, values());
+    entry
 }
 
 /// Spreads a number over the high bits.

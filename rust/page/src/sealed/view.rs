@@ -227,7 +227,7 @@ impl<'a> SealedColumn<'a> {
     }
 
     #[inline]
-    fn var_cell(&self, rank: usize) -> Cell<'a> {
+    pub(super) fn var_cell(&self, rank: usize) -> Cell<'a> {
         let bytes = self.var_bytes(rank);
         match bytes.first_chunk::<{ OverflowRef::BYTES }>() {
             Some(reference) if self.is_overflow(rank) => Cell::Overflow(reference),
@@ -428,7 +428,7 @@ pub(super) fn entry_at(column: usize) -> usize {
     ENTRIES_AT + column * ENTRY_BYTES
 }
 
-fn view<'b>(entry: &Entry, body: &'b [u8], rows: usize) -> SealedColumn<'b> {
+pub(super) fn view<'b>(entry: &Entry, body: &'b [u8], rows: usize) -> SealedColumn<'b> {
     let array = |at: u32, count: usize, width: usize| PackedArray {
         width,
         bytes: slice_at(body, at as usize, count * width),

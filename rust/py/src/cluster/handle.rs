@@ -63,7 +63,7 @@ impl Cluster {
         reason = "each is a keyword argument of Python's"
     )]
     #[pyo3(signature = (
-        path, *, create=true, read_only=false, takeover=false, region=None, cache_bytes=None, scan_cache_bytes=None,
+        path, *, create=true, read_only=false, takeover=false, region=None, cache_bytes=None, scan_cache_bytes=None, disk_cache_bytes=None,
         page_bytes=None, segment_bytes=None, window_s=None, nodes=None, background_bytes_per_s=None, repair_bytes_per_s=None, replicas=0, detection_s=None,
         conflict_bytes=None, volume_bytes_max=None, clone_of=None, clone_at=None, backup=None, backup_off=false, restore_from=None,
         restore_at=None, restore_report=None, restore_at_once=false, restore_rest=None, restore_bytes_per_s=None,
@@ -78,6 +78,7 @@ impl Cluster {
         region: Option<String>,
         cache_bytes: Option<u64>,
         scan_cache_bytes: Option<u64>,
+        disk_cache_bytes: Option<u64>,
         page_bytes: Option<usize>,
         segment_bytes: Option<u64>,
         window_s: Option<f64>,
@@ -140,7 +141,11 @@ impl Cluster {
                 .map(|(az, path)| NodePlacement { az, path })
                 .collect()
         });
-        options.cache_bytes = cache_bytes.unwrap_or(options.cache_bytes);
+        match cache_bytes {
+            Some(bytes) => options.cache_bytes = bytes,
+            None => options.fit_cache_to_machine(),
+        }
+        options.disk_cache_bytes = disk_cache_bytes.unwrap_or(options.disk_cache_bytes);
         options.scan_cache_bytes = scan_cache_bytes;
         options.conflict_bytes = conflict_bytes.unwrap_or(options.conflict_bytes);
         options.repair_bytes_per_s = repair_bytes_per_s.unwrap_or(options.repair_bytes_per_s);

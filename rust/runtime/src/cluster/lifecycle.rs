@@ -29,6 +29,7 @@ use crate::query::Query;
 use crate::repair::Repair;
 use crate::startup::clone_links::{self, CloneLinks};
 use crate::startup::open;
+use crate::storage::disk_cache::DiskCache;
 use crate::storage::fetch::Fetcher;
 use crate::storage::growth::{Growth, segments_max};
 use crate::storage::site::Finding;
@@ -97,7 +98,8 @@ impl Cluster {
         let (registry, unread) = Registry::read(&manifest);
         let first = registry.writer();
         let config = EngineConfig {
-            cache_bytes: cache_bytes(&first.class, options.cache_bytes),
+            cache_bytes: cache_bytes(&first.class, options.cache_bytes)
+                .min(options.cache_bytes_max()),
             conflict_bytes: options.conflict_bytes,
             last_time_us,
             ..EngineConfig::default()
@@ -113,6 +115,11 @@ impl Cluster {
                 clone_links::clear(&*site.disk, &home);
             }
         }
+        let disk_cache = DiskCache::new(
+            site.dir.clone(),
+            geometry.page_bytes,
+            options.disk_cache_bytes,
+        );
         let storage = Arc::new(Storage {
             disk: site.disk,
             disk_faults: site.disk_faults,
@@ -120,7 +127,7 @@ impl Cluster {
             in_memory: options.path.is_none(),
             options,
             volume,
-            fetcher: Arc::new(Fetcher::new()),
+            fetcher: Arc::new(Fetcher::new(disk_cache)),
             meta: Mutex::new(Meta {
                 store: opened.meta,
                 manifest,
@@ -132,6 +139,7 @@ impl Cluster {
             background: Background::default(),
             growth: Growth::default(),
         });
+        storage.fit_disk_cache();
         let instances = Arc::new(Instances::new(storage.clone(), writer, registry));
         let parts = Parts::new(storage, instances, opened.jobs, opened.borrowed, backup);
         parts.backups.store_setting()?;
@@ -205,6 +213,9 @@ impl Handle {
         volume.flush_pending();
         parts.timeline.check_clock();
         let finished = parts.backups.finish_backup(interrupt);
+        if finished {
+            parts.maintenance.reclaim_before_close();
+        }
         if storage.stop.swap(true, Ordering::AcqRel) {
             return Ok(());
         }
@@ -231,6 +242,7 @@ impl Handle {
             // A thread that panicked has been reported on standard error; closing goes on.
             let _ = thread.join();
         }
+        storage.fetcher.disk_cache.clear();
         parts.repair.stop_watchdogs();
         // Whoever is in the middle of a write, a repair or a change of the manifest ends it; whoever comes later finds the cluster closed.
         // Only then may another owner come.

@@ -193,6 +193,8 @@ pub struct Status {
     pub displaced_groups: usize,
     /// Bytes of one copy of the volume: layers, blobs, and records that are not yet in layers.
     pub used_bytes: u64,
+    /// About how many of these only past versions need; `None` before the first estimate.
+    pub history_bytes: Option<u64>,
     /// The size that the volume may grow to, in whole segments.
     pub volume_bytes_max: u64,
     /// Log records of the present History above the floor: what a backtrack can take back.
@@ -313,6 +315,8 @@ impl Cluster {
                 .collect(),
             displaced_groups: displaced_groups(manifest),
             used_bytes,
+            history_bytes: (parts.maintenance.history_share.lock())
+                .map(|share| (used_bytes as f64 * share) as u64),
             volume_bytes_max: segments_max(parts.storage.options.volume_bytes_max, segment_bytes)
                 * segment_bytes,
             change_records: records_between(&manifest.history, manifest.collection_floor, vdl),

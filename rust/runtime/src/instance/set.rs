@@ -304,7 +304,7 @@ impl Instances {
     /// The configuration of an engine of a class.
     fn config(&self, class: &str) -> EngineConfig {
         EngineConfig {
-            cache_bytes: cache_bytes(class, self.storage.options.cache_bytes),
+            cache_bytes: cache_bytes(class, self.storage.options.replica_cache_bytes()),
             ..EngineConfig::default()
         }
     }

@@ -122,6 +122,14 @@ impl Disk for OsDisk {
     }
 }
 
+fn advise(file: &File, bytes: Range<u64>, advice: Advice) {
+    // No length would mean all that follows.
+    if let Some(len) = NonZero::new(bytes.end.saturating_sub(bytes.start)) {
+        // Advice that is refused costs only memory or time.
+        let _ = fadvise(file, bytes.start, Some(len), advice);
+    }
+}
+
 impl DiskFile for OsFile {
     fn read_exact_at(&self, buf: &mut [u8], offset: u64) -> io::Result<()> {
         yield_cpu_in_background();
@@ -172,11 +180,11 @@ impl DiskFile for OsFile {
     }
 
     fn evict(&self, bytes: Range<u64>) {
-        // No length would mean all that follows.
-        if let Some(len) = NonZero::new(bytes.end.saturating_sub(bytes.start)) {
-            // Advice that is refused costs memory only.
-            let _ = fadvise(&self.file, bytes.start, Some(len), Advice::DontNeed);
-        }
+        advise(&self.file, bytes, Advice::DontNeed);
+    }
+
+    fn prefetch(&self, bytes: Range<u64>) {
+        advise(&self.file, bytes, Advice::WillNeed);
     }
 
     fn direct(&self) -> Option<BorrowedFd<'_>> {

@@ -59,7 +59,7 @@ impl Disk for ReadOnlyDisk {
 }
 
 impl DiskFile for ReadOnlyFile {
-    forward!(0: read_exact_at, len, is_linked);
+    forward!(0: read_exact_at, len, is_linked, prefetch);
 
     fn write_all_at(&self, _buf: &[u8], _offset: u64) -> io::Result<()> {
         Ok(())

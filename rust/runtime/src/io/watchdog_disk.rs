@@ -218,6 +218,14 @@ impl DiskFile for WatchedFile {
         });
     }
 
+    fn prefetch(&self, bytes: Range<u64>) {
+        // As for `evict`.
+        let _ = self.call(&[], move |file, _| {
+            file.prefetch(bytes);
+            Ok(())
+        });
+    }
+
     fn direct(&self) -> Option<BorrowedFd<'_>> {
         let is_watched = self.watchdogs.of(&self.path).is_some();
         self.inner.direct().filter(|_| !is_watched)

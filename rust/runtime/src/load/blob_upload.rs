@@ -11,7 +11,7 @@ use std::sync::Arc;
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 
 use aurora_engine::LoadPart;
-use aurora_proto::NodeSet;
+use aurora_proto::{Manifest, NodeSet};
 use aurora_redo::{BlobId, PgId};
 use aurora_store::{BlobLayout, BlobPart, BlobWriter, StoreError};
 use bytes::Bytes;
@@ -19,6 +19,9 @@ use bytes::Bytes;
 use crate::error::Error;
 use crate::node::Node;
 use crate::storage::Storage;
+
+/// Later blobs of a load leave the page cache at once. Six copies of a large load would push all else out of it.
+const CACHED_BLOBS: usize = 4;
 
 /// A blob that is being written at the copies.
 pub(crate) struct Storing {
@@ -42,27 +45,44 @@ pub(crate) struct PartOnItsWay {
     part: LoadPart,
     before: Option<Receiver<Storing>>,
     next: Option<SyncSender<Storing>>,
+    stays_cached: bool,
+}
+
+/// How the last part ends a blob.
+#[derive(Clone, Copy)]
+struct Ending {
+    epoch: u64,
+    stays_cached: bool,
 }
 
 /// The blobs of which parts are still to come.
 #[derive(Default)]
-pub(crate) struct OpenBlobs(BTreeMap<BlobId, Receiver<Storing>>);
+pub(crate) struct OpenBlobs {
+    open: BTreeMap<BlobId, Receiver<Storing>>,
+    ended: usize,
+}
 
 impl OpenBlobs {
     /// Joins a part to the one before it.
     pub(crate) fn join(&mut self, part: LoadPart) -> PartOnItsWay {
-        let before = self.0.remove(&part.blob);
+        let before = self.open.remove(&part.blob);
         let next = (!part.is_last).then(|| {
             let (next, after) = sync_channel(1);
-            self.0.insert(part.blob, after);
+            self.open.insert(part.blob, after);
             next
         });
-        PartOnItsWay { part, before, next }
+        self.ended += usize::from(part.is_last);
+        PartOnItsWay {
+            part,
+            before,
+            next,
+            stays_cached: self.ended <= CACHED_BLOBS,
+        }
     }
 
     /// Gives them up: what was written of them goes.
     pub(crate) fn clear(&mut self) {
-        self.0.clear();
+        self.open.clear();
     }
 }
 
@@ -72,17 +92,17 @@ impl Copy {
         mut self,
         (blob, layout): (BlobId, &BlobLayout),
         part: &BlobPart,
-        last: Option<u64>,
+        last: Option<Ending>,
     ) -> Result<Copy, StoreError> {
         let writer = match self.writer.take() {
             Some(writer) => writer,
             None => self.node.store.begin_blob(blob)?,
         };
         writer.write(part)?;
-        if let Some(epoch) = last {
-            writer.finish(layout, epoch)?;
-        } else {
-            self.writer = Some(writer);
+        match last {
+            Some(last) if last.stays_cached => _ = writer.finish(layout, last.epoch)?,
+            Some(last) => _ = writer.finish_uncached(layout, last.epoch)?,
+            None => self.writer = Some(writer),
         }
         Ok(self)
     }
@@ -90,7 +110,7 @@ impl Copy {
 
 impl Storing {
     /// Writes a part at every living copy, all at once. A copy that fails has no such blob; the last failure is given back.
-    fn write(&mut self, part: &BlobPart, last: Option<u64>) -> Option<Error> {
+    fn write(&mut self, part: &BlobPart, last: Option<Ending>) -> Option<Error> {
         let mut failed = None;
         let mut copies = std::mem::take(&mut self.copies);
         copies.retain(|copy| copy.node.answers() && copy.node.is_alive());
@@ -116,10 +136,24 @@ impl Storing {
 }
 
 impl Storage {
+    /// Raises the volume's feature level before its first column run is stored.
+    pub(crate) fn allow_column_runs(&self) -> Result<(), Error> {
+        let key = Manifest::COLUMN_RUNS_KEY;
+        if !self.meta.lock().manifest.config.contains_key(key) {
+            self.edit(|manifest| Ok(manifest.with_config(key, "1")))?;
+        }
+        Ok(())
+    }
+
     /// Stores a part of a blob at every living copy of its group. Gives the blob once all of it is durable at a write quorum, for only
     /// then may a reference be logged. A copy that failed, was away, or comes later gets it from its peers before it takes the reference.
     pub(crate) fn store_part(&self, coming: PartOnItsWay) -> Result<Option<BlobId>, Error> {
-        let PartOnItsWay { part, before, next } = coming;
+        let PartOnItsWay {
+            part,
+            before,
+            next,
+            stays_cached,
+        } = coming;
         let sealed: Vec<Bytes> = part.seal().into_iter().map(Bytes::from).collect();
         let (blob, group, is_last) = (part.blob, PgId(part.segment as u32), part.is_last);
         drop(part);
@@ -132,8 +166,14 @@ impl Storage {
             let part = storing.layout.add(&sealed);
             drop(sealed);
             // As it is now: under an older one a copy could collect the blob before a record refers to it.
-            let epoch = is_last.then(|| self.volume.epoch());
-            let failed = storing.write(&part, epoch);
+            let epoch = self.volume.epoch();
+            let failed = storing.write(
+                &part,
+                is_last.then_some(Ending {
+                    epoch,
+                    stays_cached,
+                }),
+            );
             let nodes: NodeSet = storing.copies.iter().map(|copy| copy.node.id()).collect();
             stored = match self.volume.is_write_quorum(group, nodes) {
                 true => Ok(is_last.then_some(blob)),

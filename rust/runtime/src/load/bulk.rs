@@ -349,6 +349,7 @@ impl BulkLoad {
             while self.waiting >= PARTS_AHEAD {
                 self.take_stored(true, interrupt)?;
             }
+            self.cluster.parts().storage.allow_column_runs()?;
             let is_last = part.is_last;
             let part = self.open.join(part);
             let parts = self.parts.as_ref();

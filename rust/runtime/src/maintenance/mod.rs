@@ -6,6 +6,7 @@
 //! ```
 
 pub(crate) mod gc_horizon;
+mod reclaim;
 pub(crate) mod shrink;
 pub(crate) mod tail_trim;
 
@@ -16,6 +17,7 @@ use std::time::{Duration, Instant};
 use aurora_control::repair::Budget;
 use aurora_proto::NodeSet;
 use aurora_store::SharedImages;
+use parking_lot::Mutex;
 
 use crate::backup::Backups;
 use crate::error::Error;
@@ -23,6 +25,7 @@ use crate::faults::Faults;
 use crate::instance::set::Instances;
 use crate::io::throttle::{Inflow, Pace};
 use crate::maintenance::gc_horizon::SpaceShortage;
+use crate::maintenance::reclaim::Idleness;
 use crate::maintenance::shrink::Survey;
 use crate::repair::Repair;
 use crate::repair::corruption::LOOK_MAX;
@@ -45,6 +48,8 @@ const GC_EVERY_TIGHT: Duration = Duration::from_secs(1);
 const GC_EVERY_MIN: Duration = Duration::from_millis(200);
 /// How often the engine's own chores are done.
 const UPKEEP_EVERY: Duration = Duration::from_secs(5);
+/// One round frees extents for so long. It competes with commits for their lock.
+const SWEEP_MAX: Duration = Duration::from_millis(10);
 /// How long a commit's token is kept: a day.
 const TOKEN_KEPT_US: i64 = 24 * 3600 * 1_000_000;
 
@@ -59,6 +64,8 @@ pub(crate) struct Maintenance {
     backups: Arc<Backups>,
     pub(crate) compacted_bytes: AtomicU64,
     pub(crate) scrubbed_bytes: AtomicU64,
+    /// The part of the stored bytes that only past versions need; `None` before the first estimate.
+    pub(crate) history_share: Mutex<Option<f64>>,
 }
 
 /// What the thread remembers from one look to the next.
@@ -67,6 +74,11 @@ struct Turn {
     /// When there was a look at the room on the disks.
     space_checked: Instant,
     upkept: Instant,
+    /// The last upkeep ran out of time.
+    has_more_to_sweep: bool,
+    idleness: Idleness,
+    /// The layers whose history was estimated last.
+    measured: Option<Vec<u64>>,
     inflow: Inflow,
     /// Records wait for a flush, which this thread does too.
     is_pressed: bool,
@@ -100,6 +112,7 @@ impl Maintenance {
             backups,
             compacted_bytes: AtomicU64::new(0),
             scrubbed_bytes: AtomicU64::new(0),
+            history_share: Mutex::default(),
         }
     }
 
@@ -116,6 +129,9 @@ impl Maintenance {
             gc_advanced: now,
             space_checked: now,
             upkept: now,
+            has_more_to_sweep: false,
+            idleness: Idleness::new(now),
+            measured: None,
             inflow: Inflow::new(now),
             is_pressed: false,
             started: now,
@@ -188,16 +204,21 @@ impl Maintenance {
         let looks = turn.space_checked.elapsed() >= GC_EVERY_TIGHT;
         if looks {
             turn.space_checked = Instant::now();
+            self.storage.fit_disk_cache();
         }
         if turn.gc_advanced.elapsed() >= gc_every || looks && self.is_tight() {
             turn.gc_advanced = Instant::now();
             self.storage
                 .note_failure(self.advance_gc_horizon(&mut turn.short));
         }
-        if turn.upkept.elapsed() >= UPKEEP_EVERY {
-            turn.upkept = Instant::now();
-            self.engine_upkeep();
+        if turn.upkept.elapsed() >= UPKEEP_EVERY && !turn.is_pressed {
+            self.measure_history(&mut turn.measured);
         }
+        if turn.has_more_to_sweep || turn.upkept.elapsed() >= UPKEEP_EVERY {
+            turn.upkept = Instant::now();
+            turn.has_more_to_sweep = self.engine_upkeep();
+        }
+        self.flush_frees_when_idle(&mut turn.idleness);
         self.storage
             .note_failure(self.release_groups(&mut turn.survey));
         // Repairs come first, and do not keep layers from being merged.
@@ -290,27 +311,27 @@ impl Maintenance {
         }
     }
 
-    /// The engine's own chores: old commit tokens, extents of loads that never ended.
-    fn engine_upkeep(&self) {
-        // These are commits. Who waits here for the next writer keeps it from coming: what a crash leaves is put in order with the right
-        // to work.
-        let ends = || {
-            let has_writer = self.instances.writer().is_writer() && !self.volume.is_halted();
-            self.storage.is_closed() || !has_writer
-        };
+    /// Whether a commit of the background should give up. Waiting here for the next writer would keep it from coming, because a crash is
+    /// put in order under the maintenance lock.
+    fn must_not_commit(&self) -> bool {
+        let has_writer = self.instances.writer().is_writer() && !self.volume.is_halted();
+        self.storage.is_closed() || !has_writer
+    }
+
+    /// The engine's own chores: old commit tokens, and extents that nobody uses. Returns whether more of these are left.
+    fn engine_upkeep(&self) -> bool {
         let before_us = aged_us() - TOKEN_KEPT_US;
-        let chores = [
-            self.instances.run(&ends, |engine| {
-                engine.purge_tokens(before_us, wall_us()).map(|_| ())
-            }),
-            self.instances
-                .run(&ends, |engine| engine.sweep(wall_us()).map(|_| ())),
-        ];
-        for error in chores.into_iter().filter_map(Result::err) {
+        let purged = self.instances.run(&|| self.must_not_commit(), |engine| {
+            engine.purge_tokens(before_us, wall_us())
+        });
+        let swept = self.sweep_until(Instant::now() + SWEEP_MAX, &|| false);
+        let has_more = matches!(swept, Ok(true));
+        for error in [purged.err(), swept.err()].into_iter().flatten() {
             if !matches!(error, Error::Interrupted) {
                 self.storage.background.note(error);
             }
         }
+        has_more
     }
 }
 

@@ -114,7 +114,7 @@ struct DeferredSyncFile {
 }
 
 impl DiskFile for DeferredSyncFile {
-    forward!(inner: read_exact_at, write_all_at, len, set_len, is_linked, allocate, evict);
+    forward!(inner: read_exact_at, write_all_at, len, set_len, is_linked, allocate, evict, prefetch);
 
     fn sync_data(&self) -> io::Result<()> {
         if self.due.is_finished() {

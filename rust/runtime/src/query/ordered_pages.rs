@@ -11,7 +11,7 @@ use aurora_page::{Lsn, Page, PageId};
 use aurora_proto::Volume;
 use aurora_redo::{History, PgId};
 use aurora_scan::{PageReader, prefetch_value};
-use aurora_store::ScanPage;
+use aurora_store::{ScanPage, Scanned};
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
 
@@ -21,7 +21,7 @@ use crate::query::ordered::Held;
 use crate::query::pace::Turn;
 use crate::query::routing::ScanReads;
 use crate::query::scan::used_of;
-use crate::scan_cache::{CachedExtent, ScanPoint};
+use crate::scan_cache::extent::{CachedExtent, ScanPoint, UsedPages};
 
 /// See the module.
 pub(crate) struct LeafPages {
@@ -106,7 +106,10 @@ impl LeafPages {
                 return held(page);
             }
         }
-        held(self.read(number, &[id])?.remove(0))
+        match self.read(number, &[id])?.pop() {
+            Some(Scanned::Page(_, page) | Scanned::LeafOfRun(_, page)) => held(Arc::new(page)),
+            _ => unreachable!("a read without a choice of columns gives each page"),
+        }
     }
 
     /// A page in plain form.
@@ -128,6 +131,7 @@ impl LeafPages {
             history: &self.reads.history,
             at: self.reads.at,
             scan: self.number,
+            job: None,
         }
     }
 
@@ -138,13 +142,19 @@ impl LeafPages {
         kept: Option<&Arc<CachedExtent>>,
     ) -> Result<Option<Arc<CachedExtent>>, Error> {
         let query = &self.query;
-        let Some(used) = self.used(number)? else {
+        let Some(bits) = self.used(number)? else {
             return Ok(None);
         };
         let first = PageId(query.volume.geometry().page_range(number).start);
-        let read = |missing: &[PageId]| self.read(number, missing);
-        let (scans, wanted) = (&query.instances.scans, (number, first, used));
-        scans.renew(wanted, kept, &self.point(), read).map(Some)
+        let read = |missing: &[PageId], _| self.read(number, missing);
+        let used = UsedPages {
+            extent: number,
+            first,
+            bits,
+        };
+        (query.instances.scans)
+            .renew(used, kept, &self.point(), read)
+            .map(Some)
     }
 
     /// Which pages of an extent are in use; `None` if it is not the table's.
@@ -166,7 +176,7 @@ impl LeafPages {
     }
 
     /// Pages of an extent, one for each that is asked for. Extents go round the nodes, and a slow one is left.
-    fn read(&self, extent: u64, pages: &[PageId]) -> Result<Vec<Arc<ScanPage>>, Error> {
+    fn read(&self, extent: u64, pages: &[PageId]) -> Result<Vec<Scanned>, Error> {
         let geometry = self.query.volume.geometry();
         let segment = geometry.segment_of(PageId(geometry.page_range(extent).start));
         let turn = Turn {
@@ -174,8 +184,8 @@ impl LeafPages {
             number: extent as usize,
         };
         let goes_on = || self.query.storage.check_open();
-        let read = self.reads.pages(pages, turn, &goes_on)?;
-        Ok(read.into_iter().map(|found| found.page).collect())
+        let read = self.reads.pages(pages, None, turn, &goes_on)?;
+        Ok(read.into_iter().map(|read| read.found).collect())
     }
 }
 

@@ -39,10 +39,10 @@ impl Paces {
         fast.or_else(|| turns.next()).unwrap_or_default()
     }
 
-    /// Counts a page that a node has read.
-    pub(super) fn note(&self, place: usize, took: Duration) {
+    /// Counts pages that a node has read in one step.
+    pub(super) fn note(&self, place: usize, pages: usize, took: Duration) {
         let (pace, us) = (&self.0[place], micros(took));
-        pace.pages.fetch_add(1, Ordering::Relaxed);
+        pace.pages.fetch_add(pages as u64, Ordering::Relaxed);
         pace.took_us.fetch_add(us, Ordering::Relaxed);
         if self.is_slow(place, us) {
             pace.delay_us.fetch_max(SLOW_US, Ordering::Relaxed);
@@ -123,7 +123,7 @@ mod tests {
     #[test]
     fn nodes_that_stalled_once_share_the_reads_with_a_slow_one() {
         let paces = Paces::new(3);
-        paces.note(0, millis(10));
+        paces.note(0, 1, millis(10));
         for place in [1, 2] {
             paces.leaves(place, millis(500), TURN);
         }

@@ -8,6 +8,7 @@ use aurora_page::{KeyBuf, LeafRef, Lsn, PageId, PageKind};
 use crate::error::Error;
 use crate::query::Query;
 use crate::query::scan::used_pages;
+use crate::scan_cache::extent::UsedPages;
 
 /// Pages that are looked at for each part.
 const PAGES_PER_PART: usize = 8;
@@ -24,7 +25,10 @@ impl Query {
         let runs = self.extent_runs(table, at, interrupt)?;
         let extents = runs.iter().flat_map(|run| run.first..run.first + run.count);
         let mut pages: Vec<PageId> = Vec::new();
-        for (_, first, used) in used_pages(self, table, at, extents)? {
+        for UsedPages {
+            first, bits: used, ..
+        } in used_pages(self, table, at, extents)?
+        {
             let used = (0..64).filter(|bit| used >> bit & 1 == 1);
             pages.extend(used.map(|bit| PageId(first.0 + bit)));
         }

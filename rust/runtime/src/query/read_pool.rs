@@ -6,6 +6,7 @@
 //! ```
 //! A helper that was left ends as soon as its node has answered. The others wait for the next scan until the cluster is closed.
 
+use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::sync::mpsc::{Sender, channel};
 use std::thread::{Builder, JoinHandle};
@@ -13,7 +14,7 @@ use std::time::{Duration, Instant};
 
 use aurora_page::{Lsn, PageId};
 use aurora_redo::History;
-use aurora_store::ScanPage;
+use aurora_store::{ColumnChoice, Scanned};
 use parking_lot::{Condvar, Mutex};
 
 use crate::error::Error;
@@ -23,9 +24,9 @@ use crate::util::cpu_yield::yield_cpu;
 /// Whoever waits looks up after so long without a page.
 const LOOK_UP: Duration = Duration::from_millis(20);
 
-/// A page, and how long its node took for it.
+/// A page or a column run, and how long its node took for it.
 pub(crate) struct PageRead {
-    pub(crate) page: ScanPage,
+    pub(crate) found: Scanned,
     pub(crate) took: Duration,
 }
 
@@ -35,6 +36,7 @@ pub(crate) struct Batch {
     pub(crate) pages: Vec<PageId>,
     pub(crate) at: Lsn,
     pub(crate) history: Arc<History>,
+    pub(crate) choice: Option<Arc<dyn ColumnChoice>>,
 }
 
 /// A batch that is being read.
@@ -46,7 +48,6 @@ struct Reading {
 
 #[derive(Default)]
 struct Progress {
-    /// In the order of the batch.
     read: Vec<PageRead>,
     /// All are there, or the node could not give the next one.
     is_over: bool,
@@ -72,23 +73,24 @@ impl Reading {
             pages,
             at,
             history,
+            choice,
         } = &self.batch;
-        for page in pages {
-            yield_cpu();
-            let began = Instant::now();
-            if !node.answers() {
-                return;
-            }
-            let Ok(page) = node.store.scan_page(*page, *at, history) else {
-                return;
-            };
+        let mut began = Instant::now();
+        let mut take = |found| {
             let took = began.elapsed();
-            let mut progress = self.progress.lock();
-            if progress.is_left {
-                return;
+            {
+                let mut progress = self.progress.lock();
+                if progress.is_left || !node.answers() {
+                    return ControlFlow::Break(());
+                }
+                progress.read.push(PageRead { found, took });
             }
-            progress.read.push(PageRead { page, took });
-        }
+            yield_cpu();
+            began = Instant::now();
+            ControlFlow::Continue(())
+        };
+        // The scan gets what is missing from another copy, and the store has noted any corruption.
+        let _ = (node.store).scan_pages(pages, (*at, history), choice.as_deref(), &mut take);
     }
 
     /// Waits until it is over, or `leaves` says so, which hears for how long no page has come. Gives what was read, and whether it is over.

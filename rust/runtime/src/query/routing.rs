@@ -6,20 +6,20 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use aurora_page::{Lsn, PageId};
 use aurora_proto::Volume;
 use aurora_redo::{History, PgId};
-use aurora_store::ScanPage;
+use aurora_store::{ColumnChoice, ScanPage, Scanned};
 
 use crate::error::Error;
 use crate::node::Node;
 use crate::query::Query;
 use crate::query::pace::{Paces, Turn};
-use crate::query::read_pool::{Batch, ReadPool};
+use crate::query::read_pool::{Batch, PageRead, ReadPool};
 use crate::query::stats::NodeReport;
 use crate::storage::fetch::Fetcher;
 use crate::volume::EmbeddedVolume;
 
-/// A page, and the place of the node that gave it: none if it had to be looked for among the others.
+/// A page or a column run, and the place of the node that gave it: none if it had to be looked for among the others.
 pub(crate) struct NodePage {
-    pub(crate) page: Arc<ScanPage>,
+    pub(crate) found: Scanned,
     pub(crate) from: Option<usize>,
 }
 
@@ -60,40 +60,42 @@ impl ScanReads {
         self.paces.choose(turn)
     }
 
-    /// Pages of one group, in this order. A node that is late with one is left, and others give it and the rest. `goes_on` is asked now and
+    /// Pages of one extent, in any order. A node that is late with one is left, and others give it and the rest. `goes_on` is asked now and
     /// then whether they are still wanted.
     pub(crate) fn pages(
         &self,
         pages: &[PageId],
+        choice: Option<Arc<dyn ColumnChoice>>,
         turn: Turn<'_>,
         goes_on: &dyn Fn() -> Result<(), Error>,
     ) -> Result<Vec<NodePage>, Error> {
-        let mut read = Vec::with_capacity(pages.len());
-        while let [next, ..] = &pages[read.len()..] {
+        let (mut read, mut missing) = (Vec::new(), pages.to_vec());
+        while let Some(next) = missing.first() {
             let place = self.node(turn);
             if let Some(node) = self.able(place, *next) {
                 let batch = Batch {
                     node: node.clone(),
-                    pages: pages[read.len()..].to_vec(),
+                    pages: missing.clone(),
                     at: self.at,
                     history: self.history.clone(),
+                    choice: choice.clone(),
                 };
                 let leaves = |waited| goes_on().map(|()| self.paces.leaves(place, waited, turn));
                 let (came, is_over) = self.helpers.read(batch, leaves)?;
-                for found in came {
-                    self.paces.note(place, found.took);
-                    read.push(NodePage {
-                        page: Arc::new(found.page),
-                        from: Some(place),
-                    });
+                for PageRead { found, took } in came {
+                    let pages = found.pages();
+                    self.paces.note(place, pages.len(), took);
+                    missing.retain(|page| !pages.contains(page));
+                    let from = Some(place);
+                    read.push(NodePage { found, from });
                 }
                 if !is_over {
                     continue;
                 }
             }
             // What the node could not give.
-            if let Some(next) = pages.get(read.len()) {
-                read.push(self.elsewhere(*next)?);
+            if !missing.is_empty() {
+                read.push(self.elsewhere(missing.remove(0))?);
             }
         }
         Ok(read)
@@ -125,10 +127,10 @@ impl ScanReads {
 
     /// From any node that has it, by the rules of every other read.
     fn elsewhere(&self, page: PageId) -> Result<NodePage, Error> {
-        let page = self.fetcher.page(&self.volume, page, self.at)?;
+        let plain = self.fetcher.page(&self.volume, page, self.at)?;
         self.pages_elsewhere.fetch_add(1, Ordering::Relaxed);
         Ok(NodePage {
-            page: Arc::new(ScanPage::Plain(page)),
+            found: Scanned::Page(page, ScanPage::Plain(plain)),
             from: None,
         })
     }

@@ -26,19 +26,23 @@ use crate::query::pace::{Turn, micros};
 use crate::query::routing::ScanReads;
 use crate::query::spill::{Scanned, Spill, spill_share};
 use crate::query::stats::{NodeReport, PqRequest, ScanReport};
+use crate::scan_cache::extent::{CachedExtent, ScanPoint, UsedPages};
 use crate::scan_cache::runs::CachedRun;
-use crate::scan_cache::{CachedExtent, ScanPoint};
 use crate::util::cores::cores;
 use crate::util::cpu_yield::yield_cpu;
 
 /// Most threads of one scan.
 const THREADS_MAX: usize = 16;
+/// A scan is cold if the cache lacks most of its extents, and more than this many.
+const COLD_PARTS_MIN: usize = 64;
+/// Most adjacent extents that go to one node, which then reads on in the same files and index blocks.
+const STRIDE_MAX: usize = 16;
+/// A smaller scan has a shorter stride, so that the nodes still take this many turns.
+const TURNS_MIN: usize = 48;
 
 /// One extent to be scanned.
 struct Part {
-    extent: u64,
-    first: PageId,
-    used: u64,
+    used: UsedPages,
     /// The nodes, by their places, that have its pages.
     nodes: Arc<[usize]>,
 }
@@ -79,18 +83,24 @@ enum Failed {
     Scan(#[from] ScanError),
 }
 
-fn threads_for(parts: usize) -> usize {
+fn threads_for(parts: usize, uncached: usize) -> usize {
+    // The threads of a cold scan wait for the disk most of the time.
+    let per_core = if uncached > COLD_PARTS_MIN.max(parts / 2) {
+        3
+    } else {
+        1
+    };
     // A thread for less than two extents would take longer to start than it saves.
-    cores().min(THREADS_MAX).min(parts / 2).max(1)
+    (cores() * per_core).min(THREADS_MAX).min(parts / 2).max(1)
 }
 
-/// Which pages of each extent of a table are in use, by the extent maps at a read point: extent, its first page, a bit for each.
+/// Which pages of each extent of a table are in use, by the extent maps at a read point.
 pub(crate) fn used_pages(
     query: &Query,
     table: &Table,
     at: Lsn,
     extents: impl Iterator<Item = u64>,
-) -> Result<Vec<(u64, PageId, u64)>, Error> {
+) -> Result<Vec<UsedPages>, Error> {
     let geometry = query.volume.geometry();
     let mut maps = BTreeMap::new();
     let mut found = Vec::new();
@@ -100,9 +110,13 @@ pub(crate) fn used_pages(
             // By way of the buffer pool: the next scan asks for it again.
             place.insert(query.instances.serve(|engine| engine.page_at(map, at))?);
         }
-        if let Some(used) = used_of(&maps[&map], index, table)? {
+        if let Some(bits) = used_of(&maps[&map], index, table)? {
             let first = PageId(geometry.page_range(extent).start);
-            found.push((extent, first, used));
+            found.push(UsedPages {
+                extent,
+                first,
+                bits,
+            });
         }
     }
     Ok(found)
@@ -177,7 +191,7 @@ impl Scan<'_> {
         let began = Instant::now();
         let turn = Turn {
             holders: &part.nodes,
-            number: index,
+            number: index / (self.parts.len() / TURNS_MIN).clamp(1, STRIDE_MAX),
         };
         let node = self.reads.node(turn);
         let extent = self.read(part, turn, worker, interrupt)?;
@@ -185,6 +199,17 @@ impl Scan<'_> {
             let read = self.query.instances.read_long(reference, self.reads.at);
             read.map_err(|error| error.to_string())
         };
+        for columns in (extent.column_runs.iter()).filter(|run| run.head.object() == self.table.id)
+        {
+            yield_cpu();
+            match columns.refusing(self.job) {
+                Some(zones) => worker.partial.skip(zones),
+                None => {
+                    worker.bytes += columns.run.bytes() as u64;
+                    worker.partial.fold_run(&columns.run, &mut long)?;
+                }
+            }
+        }
         let skipped = extent
             .zones
             .as_ref()
@@ -194,7 +219,7 @@ impl Scan<'_> {
         }
         if skipped.is_none() {
             let cache = &self.query.instances.scans;
-            cache.make_columns(part.extent, &extent, self.job);
+            cache.make_columns(part.used.extent, &extent, self.job);
             let is_own = |run: &&Arc<CachedRun>| run.table == self.table.id;
             for run in extent.runs().iter().filter(is_own) {
                 yield_cpu();
@@ -269,9 +294,13 @@ impl Scan<'_> {
             history: &self.reads.history,
             at: self.reads.at,
             scan: self.number,
+            job: Some(self.job),
         };
-        let (node, used) = (self.reads.node(turn), u64::from(part.used.count_ones()));
-        let kept = cache.get(part.extent, self.number);
+        let (node, used) = (
+            self.reads.node(turn),
+            u64::from(part.used.bits.count_ones()),
+        );
+        let kept = cache.get(part.used.extent, self.number);
         if let Some(kept) = kept.as_ref().filter(|kept| kept.serves(part.used, &point)) {
             worker.cached += used;
             worker.nodes[node].0 += used;
@@ -282,14 +311,15 @@ impl Scan<'_> {
             false => Ok(()),
         };
         let mut read = 0;
-        let wanted = (part.extent, part.first, part.used);
-        let extent = cache.renew(wanted, kept.as_ref(), &point, |missing| {
+        let extent = cache.renew(part.used, kept.as_ref(), &point, |missing, choice| {
             read = missing.len() as u64;
-            let pages = self.reads.pages(missing, turn, &goes_on)?;
-            for node in pages.iter().filter_map(|found| found.from) {
-                worker.nodes[node].0 += 1;
+            let pages = self.reads.pages(missing, choice, turn, &goes_on)?;
+            for page in &pages {
+                if let Some(node) = page.from {
+                    worker.nodes[node].0 += page.found.pages().len() as u64;
+                }
             }
-            Ok(pages.into_iter().map(|found| found.page).collect())
+            Ok(pages.into_iter().map(|page| page.found).collect())
         })?;
         worker.cached += used - read;
         worker.nodes[node].0 += used - read;
@@ -356,19 +386,21 @@ impl Query {
         let parts = used_pages(self, table, at, extents)?.into_iter();
         let mut holders = BTreeMap::new();
         scan.parts = parts
-            .map(|(extent, first, used)| {
-                let pg = PgId(self.volume.geometry().segment_of(first) as u32);
+            .map(|used| {
+                let pg = PgId(self.volume.geometry().segment_of(used.first) as u32);
                 let holders = holders.entry(pg);
                 let nodes = holders.or_insert_with(|| scan.reads.holders(pg));
                 Part {
-                    extent,
-                    first,
                     used,
                     nodes: nodes.clone(),
                 }
             })
             .collect();
-        let threads = threads_for(scan.parts.len());
+        let uncached = self
+            .instances
+            .scans
+            .lacks(scan.parts.iter().map(|part| part.used.extent));
+        let threads = threads_for(scan.parts.len(), uncached);
         scan.share = spill_share(job, threads);
         let workers = scan.run(threads, interrupt);
         if let Some(failed) = scan.failed.lock().take() {

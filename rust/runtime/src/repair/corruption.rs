@@ -59,6 +59,9 @@ impl Repair {
         }
         self.storage.fetcher.put_back_damaged(pages);
         for node in self.storage.living() {
+            for blob in node.store.take_damaged_blobs() {
+                self.repair_blob(&node, blob);
+            }
             let damages = node.store.damage();
             if let Some(damage) = damages.first() {
                 self.report_corruption(&node, &damage.path.display());

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
-use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
@@ -41,10 +40,7 @@ impl Repair {
             let (since, failed) = known.entry(dir.clone()).or_insert_with(|| {
                 events.note("WAL damaged", &who, Some(reason), None);
                 // Records in layers need no WAL, whatever fails next.
-                self.storage
-                    .background
-                    .flush_soon
-                    .store(true, Ordering::Relaxed);
+                self.storage.flush_soon();
                 (Instant::now(), None)
             });
             let is_due = since.elapsed() >= self.storage.options.rebuild_after

@@ -149,7 +149,7 @@ struct FaultFile {
 }
 
 impl DiskFile for FaultFile {
-    forward!(inner: len, is_linked, evict);
+    forward!(inner: len, is_linked, evict, prefetch);
 
     fn read_exact_at(&self, buf: &mut [u8], offset: u64) -> io::Result<()> {
         self.faults.check(&self.path, false)?;

@@ -5,27 +5,32 @@ use std::time::Instant;
 
 use aurora_page::{Lsn, Page, PageId};
 use aurora_proto::{NodeId, ReadRouter, Volume};
-use aurora_redo::PgId;
-use aurora_store::StoreError;
+use aurora_redo::{History, PgId};
+use aurora_store::{CaughtUp, NodeStore, StoreError};
 use parking_lot::Mutex;
 
 use crate::error::Error;
 use crate::node::is_fatal;
+use crate::storage::disk_cache::DiskCache;
 use crate::volume::EmbeddedVolume;
 
 /// Every so many reads go to another copy than the fastest.
 const PROBE_EVERY: u64 = 64;
+/// This many records in memory are applied faster than the page is written to the disk cache again.
+const REPLAYED_MAX: usize = 16;
 
 /// Reads pages of a volume, and remembers which copies are fast and which are damaged.
 pub(crate) struct Fetcher {
     router: Mutex<ReadRouter>,
+    pub(crate) disk_cache: DiskCache,
     /// Pages whose copy at a node was found damaged: the maintenance thread has them rewritten from a peer.
     damaged: Mutex<BTreeSet<(NodeId, PageId)>>,
 }
 
 impl Fetcher {
-    pub(crate) fn new() -> Fetcher {
+    pub(crate) fn new(disk_cache: DiskCache) -> Fetcher {
         Fetcher {
+            disk_cache,
             router: Mutex::new(ReadRouter::new(PROBE_EVERY)),
             damaged: Mutex::default(),
         }
@@ -56,7 +61,7 @@ impl Fetcher {
                 continue;
             };
             let asked = Instant::now();
-            match node.store.materialise(page, at, &history) {
+            match self.read(&node.store, page, at, &history, at <= volume.vdl()) {
                 Ok(found) => {
                     let took_us = u64::try_from(asked.elapsed().as_micros()).unwrap_or(u64::MAX);
                     self.router.lock().on_reply(id, took_us);
@@ -88,6 +93,32 @@ impl Fetcher {
             }
         }
         Err(self.failed(volume, page, at, failures))
+    }
+
+    /// The page from one copy, which builds on the disk cache's version if there is one.
+    fn read(
+        &self,
+        store: &NodeStore,
+        id: PageId,
+        at: Lsn,
+        history: &History,
+        is_durable: bool,
+    ) -> Result<Page, StoreError> {
+        let cached = self.disk_cache.get(id, at, history);
+        // Only a read without the cached version tells whether the copy is at fault.
+        let caught_up = cached.and_then(|cached| store.catch_up(cached, at, history).ok());
+        let (page, is_worth_keeping) = match caught_up {
+            Some(CaughtUp {
+                page,
+                records,
+                layers,
+            }) => (page, layers > 0 || !(1..=REPLAYED_MAX).contains(&records)),
+            None => (store.materialise(id, at, history)?, true),
+        };
+        if is_durable && is_worth_keeping {
+            self.disk_cache.put(&page, at, history);
+        }
+        Ok(page)
     }
 
     fn failed(

@@ -27,6 +27,11 @@ impl Storage {
             .try_for_each(|device| self.flush(device))
     }
 
+    /// Asks for a flush even though the WAL is small.
+    pub(crate) fn flush_soon(&self) {
+        self.background.flush_soon.store(true, Ordering::Relaxed);
+    }
+
     /// Keeps spare log files ready and the log within its bound.
     pub(crate) fn prepare_and_flush(&self) {
         let soon = self.background.flush_soon.swap(false, Ordering::Relaxed);

@@ -1,6 +1,7 @@
 //! The volume with its manifest, disk and event log: the state that every part above shares.
 
 pub(crate) mod blob_transfer;
+pub(crate) mod disk_cache;
 pub(crate) mod fault_disk;
 pub(crate) mod fetch;
 pub(crate) mod flush;
@@ -189,6 +190,14 @@ impl Storage {
             histories,
             vdl: self.volume.vdl(),
             floor: self.floor(),
+        }
+    }
+
+    /// Sizes the disk cache for the free space. A cluster in memory or open for reading has none.
+    pub(crate) fn fit_disk_cache(&self) {
+        if !self.in_memory && self.read_only.is_none() {
+            let free = self.disk.free_bytes(&self.dir);
+            self.fetcher.disk_cache.fit(free.unwrap_or(0));
         }
     }
 

@@ -1,7 +1,6 @@
 //! Full copies and log-only copies (tails).
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 
 use aurora_page::Lsn;
 use aurora_proto::Volume;
@@ -43,7 +42,7 @@ impl Storage {
     /// A bulk load has come to its end: tails keep its blobs until the records that refer to them are in layers.
     pub(crate) fn loaded(&self) {
         if self.has_tails() {
-            self.background.flush_soon.store(true, Ordering::Relaxed);
+            self.flush_soon();
             self.background.wake();
         }
     }

@@ -211,8 +211,13 @@ pub(crate) fn clone_manifest(
 ) -> Result<Manifest, Error> {
     let nodes = make_directories(site, options)?;
     let mut config = BTreeMap::new();
-    if let Some(window) = parent.config.get(WINDOW_KEY) {
-        config.insert(WINDOW_KEY.into(), window.clone());
+    for key in [WINDOW_KEY, Manifest::COLUMN_RUNS_KEY] {
+        config.extend(
+            parent
+                .config
+                .get(key)
+                .map(|value| (key.into(), value.clone())),
+        );
     }
     config.extend(super::doubtful_times::inherited(parent, seed.at));
     let members: Vec<NodeId> = nodes.iter().map(|node| node.id).collect();

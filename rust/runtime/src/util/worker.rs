@@ -49,6 +49,11 @@ impl Work {
         (!is_closed()).then_some(work)
     }
 
+    /// The lock, unless it stays taken for so long.
+    pub(crate) fn begin_within(&self, patience: Duration) -> Option<MutexGuard<'_, ()>> {
+        self.0.try_lock_for(patience)
+    }
+
     /// Once the cluster is closed: when this returns, nobody works any more.
     pub(crate) fn end(&self) {
         drop(self.0.lock());

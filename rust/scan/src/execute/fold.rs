@@ -339,6 +339,9 @@ impl Job {
             })
         };
         let mut leaves = 0..run.leaves();
+        if !run.is_of(self) {
+            return leaves;
+        }
         let Some(first) = leaves.find(may_pass) else {
             return 0..0;
         };
@@ -506,7 +509,7 @@ impl Partial {
         Ok(())
     }
 
-    /// Folds the leaves of a run, which [serves](LeafRun::serves) the plan.
+    /// Folds the leaves of a run, which [serves](LeafRun::serves) the plan or [is whole](LeafRun::is_whole).
     ///
     /// # Errors
     /// As [`fold_sealed`](Self::fold_sealed).

@@ -1,5 +1,7 @@
 //! Prepares the columns of a run of leaves for a job.
 
+use aurora_page::RunHead;
+
 use crate::execute::fold::Job;
 use crate::view::LeafView;
 use crate::view::run::{LeafRun, RunColumn, TEXT_BYTES_MAX, TEXTS_MAX};
@@ -43,7 +45,24 @@ impl LeafRun {
         self.is_of(job) && read.all(|column| matches!(self.columns[*column].get(), Some(Some(_))))
     }
 
-    fn is_of(&self, job: &Job) -> bool {
+    /// The columns that a plan needs of a stored run. Under another schema their places differ, so it needs all.
+    pub fn columns_for(head: &RunHead, job: &Job) -> Vec<usize> {
+        let mut columns =
+            match (head.schema_version(), head.shape()) == (job.plan().schema.version, job.shape) {
+                true => job.plan().columns.to_vec(),
+                false => (0..head.columns().len()).collect(),
+            };
+        columns.sort_unstable();
+        columns.dedup();
+        columns
+    }
+
+    /// Whether it has every column, so that a plan of any schema can scan it.
+    pub fn is_whole(&self) -> bool {
+        (self.columns.iter()).all(|column| matches!(column.get(), Some(Some(_))))
+    }
+
+    pub(crate) fn is_of(&self, job: &Job) -> bool {
         (self.schema_version, self.shape) == (job.plan().schema.version, job.shape)
     }
 }

@@ -1,6 +1,6 @@
 //! Combines the zones of many leaves, so that a scan can skip all of them without reading any.
 
-use aurora_page::{DataType, SealedRef};
+use aurora_page::{DataType, RunHead, SealedRef};
 
 use crate::execute::fold::Job;
 use crate::view::ColumnView;
@@ -31,6 +31,17 @@ impl ZoneMap {
             all.pages += 1;
         }
         Some(all)
+    }
+
+    /// Of so many leaves of a column run that have not changed since the load.
+    pub fn of_run(head: &RunHead, pages: u64) -> ZoneMap {
+        let column = |(index, (_, data_type, _))| (data_type, head.zone(index));
+        ZoneMap {
+            schema_version: head.schema_version(),
+            shape: head.shape(),
+            columns: head.columns().enumerate().map(column).collect(),
+            pages,
+        }
     }
 
     fn of_one(leaf: &SealedRef<'_>) -> ZoneMap {

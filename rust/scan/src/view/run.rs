@@ -3,11 +3,15 @@
 //! A run has the columns that plans have read, in the form of a sealed leaf's. Each is made of those of the leaves, plain and
 //! sealed ones, when it is first read, and can be made again at any time. Texts that differ from row to row, and numbers of more
 //! than 64 bits, are read where they are: plans over them go leaf by leaf.
+//!
+//! A run that a load has stored by columns has no leaves in memory. It is given the columns that were read of it, of any type.
 
 use std::ops::Range;
-use std::sync::OnceLock;
+use std::sync::{Arc, OnceLock};
 
-use aurora_page::{DataType, PackedArray, SealedColumn, SealedData, VarCell};
+use aurora_page::{
+    DataType, PackedArray, PackedColumn, RunHead, SealedColumn, SealedData, VarCell,
+};
 use rustc_hash::FxHashMap;
 
 use crate::cpu::kernels::{self, is_set};
@@ -50,7 +54,7 @@ pub(crate) struct RunColumn {
     id: u16,
     data_type: DataType,
     zone: (u64, u64),
-    /// Of each leaf.
+    /// Of each leaf, or of none.
     zones: Vec<(u64, u64)>,
     nulls: Option<Vec<u8>>,
     data: RunData,
@@ -58,6 +62,7 @@ pub(crate) struct RunColumn {
 
 #[derive(Debug)]
 enum RunData {
+    Stored(Arc<PackedColumn>),
     Packed {
         base: i128,
         width: usize,
@@ -106,10 +111,7 @@ impl LeafRun {
         let count = |is_counted: fn(&&LeafView<'_>) -> bool| {
             leaves.iter().filter(is_counted).count() as u64
         };
-        let mut starts = vec![0];
-        for leaf in leaves {
-            starts.push(starts[starts.len() - 1] + leaf.rows());
-        }
+        let starts = starts_of(leaves.iter().map(LeafView::rows));
         Some(LeafRun {
             schema_version: first.schema_version(),
             shape: first.shape(),
@@ -119,6 +121,29 @@ impl LeafRun {
             columns: stored.iter().map(|_| OnceLock::new()).collect(),
             stored,
         })
+    }
+
+    /// A run of a stored one's leaves that have these numbers of rows, of which `patched` have changed since the load.
+    pub fn stored_as(
+        head: &RunHead,
+        lens: impl Iterator<Item = usize>,
+        patched: u64,
+        columns: &[Option<Arc<PackedColumn>>],
+    ) -> LeafRun {
+        let starts = starts_of(lens);
+        let column = |column: &Option<Arc<PackedColumn>>| match column {
+            Some(column) => OnceLock::from(Some(RunColumn::stored(column, &starts))),
+            None => OnceLock::new(),
+        };
+        LeafRun {
+            schema_version: head.schema_version(),
+            shape: head.shape(),
+            stored: head.columns().collect(),
+            sealed: starts.len() as u64 - 1 - patched,
+            patched,
+            columns: columns.iter().map(column).collect(),
+            starts,
+        }
     }
 
     /// Memory that its columns take.
@@ -169,7 +194,43 @@ impl LeafRun {
     }
 }
 
+fn starts_of(lens: impl Iterator<Item = usize>) -> Vec<usize> {
+    let mut starts = vec![0];
+    lens.for_each(|len| starts.push(starts[starts.len() - 1] + len));
+    starts
+}
+
 impl RunColumn {
+    fn stored(column: &Arc<PackedColumn>, starts: &[usize]) -> RunColumn {
+        let SealedColumn {
+            id,
+            data_type,
+            zone,
+            ..
+        } = column.view();
+        let zones = starts
+            .windows(2)
+            .map(|ends| column.zone_of(ends[0]..ends[1]));
+        // Where one leaf spans half of the values, the zones of the leaves would exclude nothing.
+        let span = |(low, high): (u64, u64)| high.saturating_sub(low);
+        let is_clustered = zones
+            .clone()
+            .next()
+            .is_some_and(|first| span(first) <= span(zone) / 2);
+        RunColumn {
+            id,
+            data_type,
+            zone,
+            zones: if is_clustered {
+                zones.collect()
+            } else {
+                Vec::new()
+            },
+            nulls: None,
+            data: RunData::Stored(column.clone()),
+        }
+    }
+
     pub(crate) fn new(
         leaves: &[LeafView<'_>],
         (index, id): (usize, u16),
@@ -204,6 +265,7 @@ impl RunColumn {
 
     pub(crate) fn bytes(&self) -> usize {
         let data = match &self.data {
+            RunData::Stored(column) => column.bytes(),
             RunData::Packed { bytes, .. } => bytes.len(),
             RunData::Texts {
                 codes,
@@ -218,6 +280,7 @@ impl RunColumn {
 
     fn view(&self) -> SealedColumn<'_> {
         let data = match &self.data {
+            RunData::Stored(column) => return column.view(),
             RunData::Packed { base, width, bytes } => SealedData::Packed {
                 base: *base,
                 offsets: PackedArray::new(*width, bytes),

@@ -6,6 +6,7 @@
 //!           | table offset u64 | table length u32 | digest u32 | zeros
 //!   table   one block: offset u64, length u32 for each page
 //! ```
+//! A block holds one sealed page or one column run. The container calls either a page, and does not look into it.
 //! The digest is the CRC-32C of the sealed pages one after another: equal in all copies.
 
 use std::path::{Path, PathBuf};

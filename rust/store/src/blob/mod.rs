@@ -1,6 +1,7 @@
 //! Blobs hold the sealed pages of a bulk load. A blob that no log record refers to is left over
 //! from an abandoned load, and is removed once it is older than the current epoch.
 
+pub(crate) mod columns;
 pub(crate) mod file;
 pub(crate) mod run;
 pub(crate) mod writer;
@@ -11,11 +12,12 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 
-use aurora_page::{PageId, crc32c_append};
+use aurora_page::{Opened, PageId, crc32c_append};
 use aurora_redo::BlobId;
 use bytes::Bytes;
 use parking_lot::{Mutex, RwLock};
 
+use crate::blob::columns::StoredRun;
 use crate::blob::file::Blob;
 use crate::blob::run::BlobRun;
 use crate::disk::link::link_or_copy;
@@ -30,6 +32,13 @@ const OPEN_MAX: usize = 32;
 
 fn name_of(id: BlobId) -> String {
     format!("{NAME}{:032x}", id.0)
+}
+
+/// The blob that a file name stands for.
+pub(crate) fn id_of(name: &str) -> Option<BlobId> {
+    u128::from_str_radix(name.strip_prefix(NAME)?, 16)
+        .ok()
+        .map(BlobId)
 }
 
 /// How far a blob was read and found right.
@@ -221,10 +230,7 @@ impl Blobs {
             Err(error) if borrower && error.kind() == ErrorKind::NotFound => Vec::new(),
             listed => listed.map_err(StoreError::io(&self.dir))?,
         };
-        let own = names
-            .iter()
-            .filter_map(|n| u128::from_str_radix(n.strip_prefix(NAME)?, 16).ok());
-        ids.extend(own.map(BlobId));
+        ids.extend(names.iter().filter_map(|name| id_of(name)));
         Ok(ids.into_iter().collect())
     }
 
@@ -304,17 +310,28 @@ impl Blobs {
         Ok(blob)
     }
 
-    /// Sealed page `index` of a blob, for page `page`.
-    pub(crate) fn page(&self, id: BlobId, index: u32, page: PageId) -> Result<Bytes, StoreError> {
-        let blob = match self.get(id) {
+    /// A page out of block `index` of a blob.
+    pub(crate) fn page(
+        &self,
+        id: BlobId,
+        index: u32,
+        page: PageId,
+    ) -> Result<Opened<'static>, StoreError> {
+        self.block(id, index, page)?.page()
+    }
+
+    /// Block `index` of a blob, in which `page` is.
+    pub(crate) fn block(
+        &self,
+        id: BlobId,
+        index: u32,
+        page: PageId,
+    ) -> Result<StoredRun, StoreError> {
+        match self.get(id) {
             // Asked when something is wrong only: pages are read by the thousand.
-            Err(_) if !self.has(id) => return Err(StoreError::BlobMissing { page, blob: id }),
-            got => got?,
-        };
-        blob.page(index).unwrap_or_else(|| {
-            let fault = format!("the blob has no page {index}");
-            Err(StoreError::corrupt(&blob.path, 0, fault))
-        })
+            Err(_) if !self.has(id) => Err(StoreError::BlobMissing { page, blob: id }),
+            got => StoredRun::new(got?, index, page),
+        }
     }
 
     /// See [`BlobRun::read`].

@@ -161,6 +161,17 @@ impl BlobWriter {
         self.publish()
     }
 
+    /// The same, and the blob leaves the page cache.
+    pub fn finish_uncached(
+        self,
+        layout: &BlobLayout,
+        epoch: u64,
+    ) -> Result<PersistedBlob, StoreError> {
+        let file = self.file.clone();
+        self.finish(layout, epoch)
+            .inspect(|_| file.evict(0..layout.end))
+    }
+
     /// The same, but it gets no name unless head, table and every page were read back with their checksums. Whoever reads a
     /// page after that gets it from the disk, not from what was written to its cache.
     pub fn finish_checked(

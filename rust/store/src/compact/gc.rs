@@ -9,6 +9,7 @@ use std::sync::Arc;
 
 use aurora_page::{Lsn, PageId, inject_bug};
 use aurora_redo::{BlobId, Op};
+use bytes::Bytes;
 
 use crate::error::StoreError;
 use crate::layer::Layer;
@@ -25,6 +26,8 @@ const GARBAGE_PART: u64 = 2;
 const LEFT_PART: u64 = 8;
 /// What looking up one page or image counts for, against the budget.
 const LOOKUP_BYTES: u64 = 64;
+/// Blocks of a layer that one look searches for references to blobs.
+const BLOCKS_PER_LOOK: usize = 256;
 
 impl Clean {
     fn now(node: &NodeStore, roots: &Roots) -> Clean {
@@ -51,12 +54,14 @@ impl Clean {
 
 /// About how many bytes of a layer are garbage.
 #[derive(Clone, Copy, Default)]
-struct Garbage {
+pub(super) struct Garbage {
     bytes: u64,
     /// Those of them that are of groups without a copy here.
     left: u64,
     /// Whether any are of a vacant group. However few, they go: that happens once.
     is_vacated: bool,
+    /// Whether the next look may find more.
+    pub(super) is_partial: bool,
     /// What looking cost.
     looked: u64,
 }
@@ -112,7 +117,10 @@ impl NodeStore {
             };
             used += found.looked;
             if !found.outweighs(layer.footer.weight) {
-                background.clean.iter_mut().for_each(|c| c.layers += 1);
+                match found.is_partial {
+                    true => background.clean = None,
+                    false => background.clean.iter_mut().for_each(|c| c.layers += 1),
+                }
                 continue;
             }
             background.clean = None;
@@ -214,8 +222,9 @@ impl NodeStore {
                 blocks.add(u64::from(is_covered), self.is_left(first));
             }
             let share = |of: u64| layer.footer.weight * of / meta.blocks.len().max(1) as u64;
+            let blobs = self.dead_blobs(set, layer, roots, &mut found)?;
             return Ok(Garbage {
-                bytes: found.bytes.max(share(blocks.bytes)),
+                bytes: found.bytes.max(share(blocks.bytes)) + blobs,
                 left: found.left.max(share(blocks.left)),
                 ..found
             });
@@ -229,6 +238,52 @@ impl NodeStore {
             }
         }
         Ok(found)
+    }
+
+    /// The bytes of the blobs that would go if the layer were rewritten. A blob counts if its first and last reference do.
+    pub(super) fn dead_blobs(
+        &self,
+        set: &LayerSet,
+        layer: &Layer,
+        roots: &Roots,
+        found: &mut Garbage,
+    ) -> Result<u64, StoreError> {
+        let meta = layer.meta()?;
+        if meta.blobs.is_empty() {
+            return Ok(0);
+        }
+        let mut known = layer.references.lock();
+        for block in meta.blocks[known.blocks_read..]
+            .iter()
+            .take(BLOCKS_PER_LOOK)
+        {
+            found.looked += u64::from(block.len);
+            for record in layer.records(block)? {
+                let mut record = record?;
+                if let Some(blob) = Op::blob_in(&record.op) {
+                    // A slice would keep the whole block in memory.
+                    record.op = Bytes::copy_from_slice(&record.op);
+                    let first = || [record.clone(), record.clone()];
+                    known.ends.entry(blob).or_insert_with(first)[1] = record.clone();
+                }
+            }
+            known.blocks_read += 1;
+        }
+        found.is_partial = known.blocks_read < meta.blocks.len();
+        let mut bytes = 0;
+        for (blob, ends) in known.ends.iter().filter(|_| !found.is_partial) {
+            let mut is_dead = true;
+            for reference in ends {
+                found.looked += LOOKUP_BYTES;
+                let mut group = vec![reference.clone()];
+                self.keep_needed(set, reference.page, &mut group, roots)?;
+                is_dead &= group.is_empty();
+            }
+            if is_dead {
+                bytes += self.blobs.bytes(*blob).unwrap_or(0);
+            }
+        }
+        Ok(bytes)
     }
 
     /// Up to where every kept History has an image of the page at or below the floor, or nothing of the page is needed here.
@@ -252,6 +307,15 @@ impl NodeStore {
         let state = self.state();
         let copy = state.copies.iter().find(|copy| copy.pg == pg);
         copy.map_or(Lsn::MAX, |copy| copy.scl)
+    }
+
+    /// Whether a record in memory frees a page. Its space can come back only after a flush.
+    pub fn has_unflushed_frees(&self) -> bool {
+        let (free, mut found) = (Op::Free.encode(), false);
+        for layer in self.memory() {
+            layer.for_each(|record| found |= record.op == free);
+        }
+        found
     }
 
     /// The blobs that records refer to; `None` where a layer cannot be read, which may refer to any.

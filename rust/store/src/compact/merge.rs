@@ -15,7 +15,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use aurora_page::{Lsn, PageId};
-use aurora_redo::Record;
+use aurora_redo::{History, Op, Record};
 
 use crate::error::StoreError;
 use crate::layer::iter::{Images, LayerRecords, Merge, Records, merged_commits};
@@ -24,12 +24,15 @@ use crate::layer::shared_images::{MadeImage, SharedImages};
 use crate::layer::{DeltaWriter, ImageEntry, ImageWriter, Layer, Meta};
 use crate::node::NodeStore;
 use crate::node::jobs::{ImageJob, Job, MergeImagesJob, MergeJob};
+use crate::read::chain::Chain;
 use crate::types::{LayerKind, Roots};
 
 /// An image layer is closed at this size.
 const IMAGE_LAYER_BYTES: u64 = 64 << 20;
 /// Image layers are merged this many times more seldom than delta layers.
 const IMAGE_FAN_IN_FACTOR: usize = 2;
+/// What a search of all layers for one page counts for, against the budget.
+const SEARCH_BYTES: u64 = 1024;
 
 impl NodeStore {
     /// Makes images and merges layers until about `budget` bytes are read and written or nothing is left to do; gives
@@ -218,6 +221,8 @@ impl NodeStore {
             };
             let mut group = job.take_group(page)?;
             read += group.iter().map(|r| 8 + r.op.len() as u64).sum::<u64>();
+            let is_searched = |r: &Record| r.lsn <= job.roots.floor && Op::blob_in(&r.op).is_some();
+            read += SEARCH_BYTES * u64::from(group.iter().any(is_searched));
             self.keep_needed(&set, page, &mut group, &job.roots)?;
             group
                 .iter()
@@ -256,7 +261,14 @@ impl NodeStore {
             let lives = group
                 .iter()
                 .filter(|r| r.lsn <= roots.floor && valid(r.origin, r.lsn) && r.starts_life());
-            let born = lives.map(|r| r.lsn).max().unwrap_or(Lsn::NONE);
+            let mut born = lives.map(|r| r.lsn).max().unwrap_or(Lsn::NONE);
+            // A reference keeps a whole blob, which is worth a search of the other layers.
+            if group
+                .iter()
+                .any(|r| r.lsn == born && born > covered && Op::blob_in(&r.op).is_some())
+            {
+                born = self.last_life(set, page, born, roots.floor, history);
+            }
             for (needed, record) in needed.iter_mut().zip(group.iter()) {
                 *needed |=
                     valid(record.origin, record.lsn) && record.lsn > covered && record.lsn >= born;
@@ -265,6 +277,23 @@ impl NodeStore {
         let mut keep = needed.into_iter();
         group.retain(|_| keep.next().unwrap_or(true));
         Ok(())
+    }
+
+    /// Where the page's last life at or below the floor began, given one that began at `known`.
+    fn last_life(
+        &self,
+        set: &LayerSet,
+        page: PageId,
+        known: Lsn,
+        floor: Lsn,
+        history: &History,
+    ) -> Lsn {
+        let mut chain = [Chain::since(page, known, known)];
+        match self.find_chains_in(&[], set, &mut chain, floor, history) {
+            Ok(()) => chain[0].life_start().map_or(known, |start| start.lsn),
+            // A damaged layer proves nothing.
+            Err(_) => known,
+        }
     }
 
     fn step_images(
@@ -357,7 +386,14 @@ impl NodeStore {
         let image = match shared.of(page, newest.min(roots.vdl)) {
             Some(image) => image,
             None => {
-                let image = MadeImage::of(&self.materialise(page, roots.vdl, history)?);
+                // A load may have taken a freed page since, and its blob is a better form than an image.
+                let freed = (is_freed && newest <= roots.vdl)
+                    .then(|| self.version_at(page, newest, history));
+                let page = match freed {
+                    Some(Ok(freed)) if freed.lsn() == newest => freed,
+                    _ => self.materialise(page, roots.vdl, history)?,
+                };
+                let image = MadeImage::of(&page);
                 shared.keep(&image);
                 image
             }

@@ -91,6 +91,8 @@ pub trait DiskFile: Send + Sync + fmt::Debug {
     }
     /// Says that these bytes are written back and will not be read soon: a cache may give them up. Nothing else changes.
     fn evict(&self, _bytes: Range<u64>) {}
+    /// Advice that these bytes will be read soon. It does not wait for them.
+    fn prefetch(&self, _bytes: Range<u64>) {}
     /// Length in bytes.
     fn len(&self) -> io::Result<u64>;
     /// Whether the file has no bytes.
@@ -234,6 +236,11 @@ macro_rules! forward {
     (@evict $to:tt) => {
         fn evict(&self, bytes: std::ops::Range<u64>) {
             self.$to.evict(bytes)
+        }
+    };
+    (@prefetch $to:tt) => {
+        fn prefetch(&self, bytes: std::ops::Range<u64>) {
+            self.$to.prefetch(bytes)
         }
     };
     (@len $to:tt) => {

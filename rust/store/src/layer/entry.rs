@@ -108,14 +108,39 @@ impl RecordReader {
         if self.at >= self.block.len() {
             return None;
         }
-        let read = self.read();
+        let read = self.read(|_, _| true).transpose()?;
         if read.is_err() {
             self.at = self.block.len();
         }
         Some(read)
     }
 
-    fn read(&mut self) -> Result<Record, RedoError> {
+    /// Adds the records up to `upto` of some pages, which ascend, each with the LSN after which its records are wanted.
+    pub(crate) fn select(
+        mut self,
+        mut wanted: &[(PageId, Lsn)],
+        upto: Lsn,
+        out: &mut Vec<Record>,
+    ) -> Result<(), RedoError> {
+        while self.at < self.block.len() && !wanted.is_empty() {
+            let record = self.read(|page, lsn| {
+                while wanted.first().is_some_and(|(next, _)| *next < page) {
+                    wanted = &wanted[1..];
+                }
+                let first = wanted.first();
+                first.is_some_and(|(next, after)| *next == page && *after < lsn && lsn <= upto)
+            })?;
+            out.extend(record);
+        }
+        Ok(())
+    }
+
+    /// Reads the next record, or passes over it unless it `is_wanted`.
+    #[inline]
+    fn read(
+        &mut self,
+        is_wanted: impl FnOnce(PageId, Lsn) -> bool,
+    ) -> Result<Option<Record>, RedoError> {
         let base = self.at;
         let mut reader = Reader::new("layer record", &self.block[base..]);
         let last = &mut self.last;
@@ -158,7 +183,14 @@ impl RecordReader {
         let len = reader.length()?;
         let start = base + reader.position();
         self.at = start + len;
-        let record = Record {
+        *last = Last {
+            page,
+            lsn,
+            origin,
+            time: cpl.unwrap_or(last.time),
+            any: true,
+        };
+        Ok(is_wanted(PageId(page), Lsn(lsn)).then(|| Record {
             lsn: Lsn(lsn),
             origin: VolumeId(origin),
             prev_pg: Lsn(prev_pg),
@@ -166,9 +198,7 @@ impl RecordReader {
             page: PageId(page),
             cpl,
             op: self.block.slice(start..start + len),
-        };
-        last.advance(&record);
-        Ok(record)
+        }))
     }
 }
 

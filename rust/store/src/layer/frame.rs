@@ -79,6 +79,17 @@ pub(crate) fn read_stretch(
             format!("invalid block length {len}"),
         ));
     }
+    read_bytes(file, path, offset, len, buffer)
+}
+
+/// The same for any part of a block.
+pub(crate) fn read_bytes(
+    file: &dyn DiskFile,
+    path: &Path,
+    offset: u64,
+    len: usize,
+    buffer: &mut Vec<u8>,
+) -> Result<(), StoreError> {
     let cut = || StoreError::corrupt(path, offset, "the file ends in the middle of a block");
     if len > UNDOUBTED_BYTES_MAX {
         let room = file.len().map_err(StoreError::io(path))?;

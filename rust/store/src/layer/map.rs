@@ -56,10 +56,22 @@ impl LayerSet {
         upto: Lsn,
         valid: impl Fn(VolumeId, Lsn) -> bool,
     ) -> Result<Option<(Arc<Layer>, ImageEntry)>, StoreError> {
+        self.image_after(cache, page, Lsn::NONE, upto, valid)
+    }
+
+    /// The same among the images above `after`.
+    pub(crate) fn image_after(
+        &self,
+        cache: &BlockCache,
+        page: PageId,
+        after: Lsn,
+        upto: Lsn,
+        valid: impl Fn(VolumeId, Lsn) -> bool,
+    ) -> Result<Option<(Arc<Layer>, ImageEntry)>, StoreError> {
         let mut best: Option<(Arc<Layer>, ImageEntry)> = None;
         let mut found = Vec::new();
         for layer in &self.images {
-            let after = best.as_ref().map_or(Lsn::NONE, |(_, image)| image.lsn);
+            let after = best.as_ref().map_or(after, |(_, image)| image.lsn);
             if !layer.overlaps(page, after, upto) {
                 continue;
             }

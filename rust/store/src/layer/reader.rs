@@ -1,11 +1,12 @@
 //! Reading a layer: which blocks may hold a page, and what they hold.
 
+use std::collections::BTreeMap;
 use std::io::ErrorKind;
 use std::path::PathBuf;
 use std::sync::Arc;
 
 use aurora_page::{Lsn, PageId};
-use aurora_redo::{Record, RedoError};
+use aurora_redo::{BlobId, Record, RedoError};
 use bytes::Bytes;
 use parking_lot::Mutex;
 
@@ -27,6 +28,15 @@ pub(crate) struct Layer {
     pub(crate) bytes: u64,
     file: Arc<dyn DiskFile>,
     meta: Mutex<Option<Arc<Meta>>>,
+    /// Filled by garbage collection.
+    pub(crate) references: Mutex<References>,
+}
+
+/// The first and the last reference to each blob, in the blocks of a delta layer that were read so far.
+#[derive(Debug, Default)]
+pub(crate) struct References {
+    pub(crate) blocks_read: usize,
+    pub(crate) ends: BTreeMap<BlobId, [Record; 2]>,
 }
 
 impl Layer {
@@ -45,6 +55,7 @@ impl Layer {
             bytes,
             file,
             meta: Mutex::new(meta),
+            references: Mutex::default(),
         }
     }
 
@@ -174,27 +185,26 @@ impl Layer {
             .filter(move |b| b.last_lsn > after.0 && b.first_lsn <= upto.0)
     }
 
-    /// Adds the records of a page with an LSN in `(after, upto]`.
+    /// Adds the records of some pages, which ascend, each with the LSN after which its records are wanted.
     pub(crate) fn records_of(
         &self,
         cache: &BlockCache,
-        page: PageId,
-        after: Lsn,
+        mut wanted: &[(PageId, Lsn)],
         upto: Lsn,
         out: &mut Vec<Record>,
     ) -> Result<(), StoreError> {
         let meta = self.meta()?;
-        for entry in Layer::blocks_of(&meta, page, after, upto) {
-            let mut reader = RecordReader::new(self.cached(cache, entry.offset, entry.len)?);
-            while let Some(record) = reader.next() {
-                let record = record.map_err(|e| self.unreadable(entry.offset, &e))?;
-                if record.page > page {
-                    break;
-                }
-                if record.page == page && record.lsn > after && record.lsn <= upto {
-                    out.push(record);
+        let mut read: Option<u64> = None;
+        while let [(page, after), later @ ..] = wanted {
+            for entry in Layer::blocks_of(&meta, *page, *after, upto) {
+                if read < Some(entry.offset) {
+                    read = Some(entry.offset);
+                    let reader = RecordReader::new(self.cached(cache, entry.offset, entry.len)?);
+                    let found = reader.select(wanted, upto, out);
+                    found.map_err(|e| self.unreadable(entry.offset, &e))?;
                 }
             }
+            wanted = later;
         }
         Ok(())
     }

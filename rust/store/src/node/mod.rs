@@ -64,6 +64,7 @@ pub struct NodeStore {
     /// Who holds the lock does background work.
     pub(crate) background: Mutex<Background>,
     pub(crate) damaged: Mutex<Vec<Damage>>,
+    pub(crate) damaged_blobs: Mutex<BTreeSet<BlobId>>,
     pub(crate) scrubbed: Mutex<ScrubCursor>,
     /// Groups that have no copy here any more.
     pub(crate) left: RwLock<Arc<BTreeSet<PgId>>>,
@@ -141,6 +142,7 @@ impl NodeStore {
             blobs: Arc::new(blobs),
             candidates: Mutex::default(),
             background: Mutex::default(),
+            damaged_blobs: Mutex::default(),
             damaged: Mutex::new(damaged),
             scrubbed: Mutex::default(),
             left: RwLock::default(),

@@ -6,7 +6,9 @@ use std::path::Path;
 use std::sync::Arc;
 
 use aurora_page::PageId;
+use aurora_redo::BlobId;
 
+use crate::blob;
 use crate::blob::Checked;
 use crate::error::StoreError;
 use crate::layer::footer::BlockEntry;
@@ -148,6 +150,8 @@ impl NodeStore {
         let StoreError::Corrupt { path, offset, .. } = error else {
             return;
         };
+        let name = path.file_name().and_then(|name| name.to_str());
+        self.damaged_blobs.lock().extend(name.and_then(blob::id_of));
         let Some(damage) = self.locate(path, *offset) else {
             return;
         };
@@ -155,6 +159,11 @@ impl NodeStore {
         if !damaged.contains(&damage) {
             damaged.push(damage);
         }
+    }
+
+    /// The blobs that reads have found corrupt since the last call.
+    pub fn take_damaged_blobs(&self) -> BTreeSet<BlobId> {
+        std::mem::take(&mut self.damaged_blobs.lock())
     }
 
     /// What is lost when the bytes at `offset` of a layer are.

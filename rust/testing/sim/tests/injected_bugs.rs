@@ -701,7 +701,7 @@ const KNOWN: [Known; 113] = [
         InjectedBug::BlobOverwritten,
         Kind::Backup,
         1,
-        "[backup] restore of manifest # to Snapshot(\"s#\"): blob/#",
+        "[backup] restore of manifest # to Latest: blob/#",
     ),
 ];
 

@@ -2,7 +2,7 @@
 
 use aurora_page::{Compression, DataType, ValueRef, decode_value, encode_changes};
 use aurora_page::{
-    ExtentRef, InnerRef, LeafRef, OverflowView, Page, PageId, PageKind, Schema, SealedRef,
+    ExtentRef, InnerRef, LeafRef, OverflowView, Page, PageId, PageKind, RunHead, Schema, SealedRef,
     canonical, decode_key, decode_row, encode_key, encode_row, encode_value, is_page_bytes,
     read_changes, row_heap_bytes, seal, seal_with, sealed_header, unseal,
 };
@@ -17,6 +17,7 @@ const EXTENTS: &[u8] = include_bytes!("../../../../page/tests/golden/extent-map-
 const SEALED: &[u8] = include_bytes!("../../../../page/tests/golden/sealed-leaf-v1.bin");
 const SEALED_LZ4: &[u8] = include_bytes!("../../../../page/tests/golden/sealed-leaf-lz4-v1.bin");
 const SEALED_FREE: &[u8] = include_bytes!("../../../../page/tests/golden/sealed-free-v1.bin");
+const RUN: &[u8] = include_bytes!("../../../../page/tests/golden/run-v1.bin");
 
 pub fn targets() -> Vec<Target> {
     let plain = [LEAF, INNER, OVERFLOW, EXTENTS].map(<[u8]>::to_vec);
@@ -44,6 +45,9 @@ pub fn targets() -> Vec<Target> {
         )
         .stamped(stamp)
         .weighing(200),
+        Target::new("column-run", vec![RUN.to_vec()], read_run)
+            .stamped(stamp_run)
+            .weighing(200),
         Target::new("row", rows, read_row),
         Target::new("key", keys.map(|key| key.to_vec()).collect(), |bytes| {
             drop(decode_key(&schema(), bytes));
@@ -126,6 +130,35 @@ fn read_sealed(bytes: &[u8]) {
     let page_bytes = u32_at(bytes, 52) as usize;
     if is_page_bytes(page_bytes) {
         let _ = unseal(bytes, id, page_bytes);
+    }
+}
+
+fn stamp_run(bytes: &mut [u8]) {
+    let head_bytes = (u32_at(bytes, 8) as usize).min(bytes.len());
+    put_crc(&mut bytes[..head_bytes], 12, 0..12, 16);
+}
+
+/// The columns are decoded whatever their checksums say.
+fn read_run(bytes: &[u8]) {
+    let Ok(head) = RunHead::parse(bytes, PageId(0)) else {
+        return;
+    };
+    let rows = head
+        .leaves()
+        .iter()
+        .map(|leaf| usize::from(leaf.rows))
+        .sum();
+    for index in 0..head.columns().len() {
+        let chunk = bytes.get(head.chunk(index)).unwrap_or_default();
+        if let Ok(column) = head.column(index, chunk) {
+            std::hint::black_box(column.zone_of(0..rows));
+            for row in 0..rows {
+                std::hint::black_box(column.view().value(row));
+            }
+        }
+    }
+    for leaf in head.leaves() {
+        let _ = head.leaf_in(bytes, leaf.id).and_then(|leaf| leaf.unseal());
     }
 }
 

@@ -7,9 +7,10 @@ use aurora_proto::Volume;
 use aurora_redo::PgId;
 use aurora_shuttle::harness::Scenario;
 use aurora_shuttle::sync::one_in;
-use aurora_store::ScanPage;
+use aurora_store::Scanned;
 
-use crate::scan_cache::{ScanCache, ScanPoint};
+use crate::scan_cache::ScanCache;
+use crate::scan_cache::extent::{ScanPoint, UsedPages};
 use crate::sync::atomic::{AtomicU64, Ordering};
 use crate::sync::{Mutex, thread};
 use crate::util::pipeline::Parts;
@@ -90,13 +91,14 @@ impl Changes {
         self.volume.wait_told(lsn, &never).expect("nothing fails");
     }
 
-    fn read(&self, page: PageId, point: &ScanPoint<'_>) -> Arc<ScanPage> {
+    fn read(&self, page: PageId, point: &ScanPoint<'_>) -> Scanned {
         let able = self.volume.readable(PgId(0), point.at);
         let nodes = self.volume.nodes();
         let node = nodes.iter().find(|node| able.contains(node.id()));
         let read =
             |node: &Arc<crate::node::Node>| node.store.scan_page(page, point.at, point.history);
-        Arc::new(
+        Scanned::Page(
+            page,
             node.map(read)
                 .expect("a node has it")
                 .expect("it can be read"),
@@ -111,17 +113,21 @@ impl Changes {
             history: &history,
             at,
             scan: self.cache.begin(1 << 20),
+            job: None,
         };
-        let (used, kept) = (0b11, self.cache.get(0, point.scan));
+        let used = UsedPages {
+            extent: 0,
+            first: FIRST,
+            bits: 0b11,
+        };
+        let kept = self.cache.get(0, point.scan);
         let extent = match &kept {
             Some(kept) if kept.serves(used, &point) => kept.clone(),
             _ => {
-                let read = |missing: &[PageId]| {
+                let read = |missing: &[PageId], _| {
                     Ok(missing.iter().map(|id| self.read(*id, &point)).collect())
                 };
-                let renewed = self
-                    .cache
-                    .renew((0, FIRST, used), kept.as_ref(), &point, read);
+                let renewed = self.cache.renew(used, kept.as_ref(), &point, read);
                 renewed.expect("both can be read")
             }
         };

@@ -1,0 +1,167 @@
+//! One column of a whole run in memory, in the packed form that scans read.
+
+use std::ops::Range;
+
+use super::edits::RunEdits;
+use crate::cell::Cell;
+use crate::sealed::entry::Entry;
+use crate::sealed::pack::{Body, Ordinal, fixed_zone, is_ordered, pack_cells, pack_ordinals};
+use crate::sealed::view::view;
+use crate::sealed::{SealedColumn, SealedData};
+
+/// A column that owns its arrays.
+#[derive(Clone, Debug)]
+pub struct PackedColumn {
+    entry: Entry,
+    body: Vec<u8>,
+    rows: usize,
+}
+
+impl PackedColumn {
+    /// An empty body. No array may begin at offset 0, which stands for none.
+    pub(super) fn body() -> Body {
+        Body { bytes: vec![0; 8] }
+    }
+
+    pub(super) fn new(entry: Entry, body: Body, rows: usize) -> PackedColumn {
+        // A cache keeps it, and an allocator does not shrink in place.
+        let body = match body.bytes.capacity() > body.bytes.len() {
+            true => body.bytes.as_slice().to_vec(),
+            false => body.bytes,
+        };
+        PackedColumn { entry, body, rows }
+    }
+
+    /// Its values.
+    #[inline]
+    pub fn view(&self) -> SealedColumn<'_> {
+        view(&self.entry, &self.body, self.rows)
+    }
+
+    /// The memory that it takes.
+    pub fn bytes(&self) -> usize {
+        size_of::<PackedColumn>() + self.body.len()
+    }
+
+    /// A zone that covers some of its rows. It is narrower than the column's only for numbers.
+    pub fn zone_of(&self, rows: Range<usize>) -> (u64, u64) {
+        match self.ends(rows) {
+            Some(ends) => fixed_zone(self.entry.data_type, &ends, ends),
+            None => self.entry.zone,
+        }
+    }
+
+    /// The least and the greatest number of some rows; `None` for other types, and without rows.
+    fn ends(&self, rows: Range<usize>) -> Option<[i128; 2]> {
+        let SealedData::Packed { base, offsets } = self.view().data else {
+            return None;
+        };
+        let data_type = self.entry.data_type;
+        if !is_ordered(data_type) {
+            return None;
+        }
+        macro_rules! ends {
+            ($type:ty) => {{
+                let lanes = offsets.bytes().as_chunks().0.get(rows)?;
+                let lanes = lanes.iter().map(|lane| <$type>::from_le_bytes(*lane));
+                // Two plain loops, which the compiler turns into vector code.
+                let first = lanes.clone().next()?;
+                let (min, max) = (
+                    lanes.clone().fold(first, Ord::min),
+                    lanes.fold(first, Ord::max),
+                );
+                Some([min, max].map(|end| base.wrapping_add(end.into())))
+            }};
+        }
+        // Lanes of full width are the signed values themselves.
+        match (
+            offsets.width(),
+            data_type.fixed_width() == Some(offsets.width()),
+        ) {
+            (1, false) => ends!(u8),
+            (2, false) => ends!(u16),
+            (4, false) => ends!(u32),
+            (8, false) => ends!(u64),
+            (1, true) => ends!(i8),
+            (2, true) => ends!(i16),
+            (4, true) => ends!(i32),
+            (8, true) => ends!(i64),
+            _ => None,
+        }
+    }
+
+    /// This column after the edits; `index` is its place in the run.
+    pub fn edited(&self, edits: &RunEdits<'_>, index: usize) -> PackedColumn {
+        let order = edits.order();
+        if order.is_none()
+            && let Some(column) = self.overwritten(edits, index)
+        {
+            return column;
+        }
+        let (mut body, data_type) = (PackedColumn::body(), self.entry.data_type);
+        let (column, order) = (self.view(), order.as_deref());
+        let entry = match data_type.fixed_width() {
+            Some(native) => {
+                let value = |row| ordinal(&column.fixed_bits(row).to_le_bytes()[..native]);
+                let old = (0..self.rows).map(|row| (!column.is_null(row)).then(|| value(row)));
+                let values = edits.apply_to(old.collect(), index, order, |cell| match cell {
+                    Cell::Fixed(bytes) => Some(ordinal(bytes)),
+                    _ => None,
+                });
+                let nulls: Vec<bool> = values.iter().map(Option::is_none).collect();
+                let mut ordinals: Vec<i128> = values.iter().map(|v| v.unwrap_or(0)).collect();
+                let nulls = nulls.contains(&true).then_some(&nulls[..]);
+                pack_ordinals(&mut body, data_type, &mut ordinals, nulls, false)
+            }
+            None => {
+                let old = (0..self.rows).map(|row| match column.is_null(row) {
+                    true => Cell::Null,
+                    false => column.var_cell(row),
+                });
+                let cells = edits.apply_to(old.collect(), index, order, |cell| cell);
+                pack_cells(&mut body, data_type, &cells)
+            }
+        };
+        let entry = Entry {
+            id: self.entry.id,
+            ..entry
+        };
+        PackedColumn::new(entry, body, order.map_or(self.rows, <[u32]>::len))
+    }
+
+    /// A shortcut for updated numbers that fit the lanes as they are.
+    fn overwritten(&self, edits: &RunEdits<'_>, index: usize) -> Option<PackedColumn> {
+        let Entry {
+            base, data_type, ..
+        } = self.entry;
+        let width = usize::from(self.entry.width);
+        let is_native = data_type.fixed_width()? == width;
+        if self.entry.nulls_at != 0 || !(1..=8).contains(&width) {
+            return None;
+        }
+        let mut column = self.clone();
+        for (row, cell) in edits.cells_of(index) {
+            let Cell::Fixed(bytes) = cell else {
+                return None;
+            };
+            let lane = ordinal(bytes).checked_sub(base)?;
+            if !is_native && lane >> (8 * width) != 0 {
+                return None;
+            }
+            let at = self.entry.data_at as usize + row * width;
+            let place = column.body.get_mut(at..at + width)?;
+            place.copy_from_slice(&lane.to_le_bytes()[..width]);
+        }
+        let ends = column.ends(0..self.rows)?;
+        column.entry.zone = fixed_zone(data_type, &ends, ends);
+        (is_native || ends[0] == base).then_some(column)
+    }
+}
+
+/// A fixed-width value as a signed number.
+pub(super) fn ordinal(bytes: &[u8]) -> i128 {
+    match bytes.len() {
+        16 => i128::of(bytes),
+        _ => i64::of(bytes).into(),
+    }
+}

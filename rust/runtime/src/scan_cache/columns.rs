@@ -1,0 +1,190 @@
+//! Column runs in the scan cache. Each has only the columns that queries have read, with later row changes applied.
+
+use std::sync::Arc;
+
+use aurora_page::{Lsn, PackedColumn, PageId, RowChange, RunEdits, RunHead};
+use aurora_redo::{RedoError, edit_run};
+use aurora_scan::{Job, LeafRun, ZoneMap};
+use aurora_store::{ColumnChoice, FoundRun, RunId};
+
+/// One version of a column run.
+pub(crate) struct ColumnRun {
+    id: RunId,
+    pub(crate) head: Arc<RunHead>,
+    /// The newest record and the rows of each leaf. A leaf that is read from elsewhere has neither.
+    leaves: Vec<(Lsn, usize)>,
+    /// Leaves that have changed since the load.
+    patched: u64,
+    columns: Vec<Option<Arc<PackedColumn>>>,
+    /// `None` once a leaf has changed.
+    zones: Option<ZoneMap>,
+    pub(crate) run: LeafRun,
+}
+
+/// The edits that lead from a version of a run, or from the run as loaded, to what was found.
+fn edits_to<'f>(found: &'f FoundRun, from: Option<&ColumnRun>) -> Result<RunEdits<'f>, RedoError> {
+    let loaded = found
+        .head
+        .leaves()
+        .iter()
+        .map(|leaf| (Lsn::NONE, leaf.rows.into()));
+    let before = from.map_or_else(|| loaded.collect(), |from| from.leaves.clone());
+    let mut edits = RunEdits::new(&found.head, before.iter().map(|(_, rows)| *rows));
+    for (leaf, (records, (lsn, _))) in found.records.iter().zip(before).enumerate() {
+        match records.split_first() {
+            Some((_reference, changes)) => {
+                let applied = changes.partition_point(|record| record.lsn <= lsn);
+                edit_run(&mut edits, leaf, &changes[applied..])?;
+            }
+            None => edits.add(leaf, RowChange::Truncate(0))?,
+        }
+    }
+    Ok(edits)
+}
+
+/// The zones of a run none of whose leaves has changed.
+fn zones_of(found: &FoundRun) -> Option<ZoneMap> {
+    let is_unchanged = found.records.iter().all(|records| records.len() <= 1);
+    is_unchanged.then(|| ZoneMap::of_run(&found.head, found.pages().count() as u64))
+}
+
+/// The version among `known` that has only missed later changes of what was found.
+fn earlier<'k>(known: &'k [Arc<ColumnRun>], found: &FoundRun) -> Option<&'k ColumnRun> {
+    let leads_there = |run: &&ColumnRun| {
+        let mut leaves = found.records.iter().zip(&run.leaves);
+        run.id == found.id
+            && leaves.all(|(records, (lsn, _))| {
+                records.is_empty() || records.iter().any(|record| record.lsn == *lsn)
+            })
+    };
+    known.iter().map(|run| &**run).find(leads_there)
+}
+
+impl ColumnRun {
+    /// The run that was found. It takes over the columns of an earlier version among `known`.
+    pub(super) fn new(found: &FoundRun, known: &[Arc<ColumnRun>]) -> Result<ColumnRun, RedoError> {
+        let edited =
+            |column: Arc<PackedColumn>, index, edits: &RunEdits<'_>| match edits.touches(index) {
+                true => Arc::new(column.edited(edits, index)),
+                false => column,
+            };
+        let earlier = earlier(known, found);
+        let mut edits = edits_to(found, earlier)?;
+        let mut columns = vec![None; found.head.columns().len()];
+        if let Some(earlier) = earlier {
+            for (index, column) in earlier.columns.iter().enumerate() {
+                columns[index] = column.clone().map(|column| edited(column, index, &edits));
+            }
+            if !found.chunks.is_empty() {
+                edits = edits_to(found, None)?;
+            }
+        }
+        for (index, chunk) in &found.chunks {
+            let column = Arc::new(found.head.column(*index, chunk)?);
+            columns[*index] = Some(edited(column, *index, &edits));
+        }
+        let newest = found.records.iter().map(|records| records.last());
+        let leaves = newest.enumerate().map(|(leaf, newest)| {
+            (
+                newest.map_or(Lsn::NONE, |record| record.lsn),
+                edits.len_of(leaf),
+            )
+        });
+        let leaves: Vec<(Lsn, usize)> = leaves.collect();
+        let patched = found
+            .records
+            .iter()
+            .filter(|records| records.len() > 1)
+            .count() as u64;
+        Ok(ColumnRun {
+            id: found.id,
+            head: found.head.clone(),
+            run: scanned_as(&found.head, &leaves, patched, &columns),
+            zones: zones_of(found),
+            leaves,
+            patched,
+            columns,
+        })
+    }
+
+    /// The same with only the columns that a plan reads.
+    pub(super) fn only_for(&self, job: &Job) -> ColumnRun {
+        let mut columns = vec![None; self.columns.len()];
+        for index in LeafRun::columns_for(&self.head, job) {
+            columns[index].clone_from(&self.columns[index]);
+        }
+        ColumnRun {
+            id: self.id,
+            head: self.head.clone(),
+            leaves: self.leaves.clone(),
+            patched: self.patched,
+            zones: self.zones.clone(),
+            run: scanned_as(&self.head, &self.leaves, self.patched, &columns),
+            columns,
+        }
+    }
+
+    /// The pages that it stands for, each with its newest record.
+    pub(super) fn pages(&self) -> impl Iterator<Item = (PageId, Lsn)> + '_ {
+        let leaves = self.head.leaves().iter().zip(&self.leaves);
+        leaves.filter_map(|(leaf, (lsn, _))| (!lsn.is_none()).then_some((leaf.id, *lsn)))
+    }
+
+    /// Whether it has the columns that a plan reads.
+    fn has_columns(&self, job: &Job) -> bool {
+        self.run.serves(job) || self.run.is_whole()
+    }
+
+    /// Its zones, if they say that no row passes a plan.
+    pub(crate) fn refusing(&self, job: &Job) -> Option<&ZoneMap> {
+        self.zones.as_ref().filter(|zones| !job.may_pass(zones))
+    }
+
+    /// Whether a plan needs nothing more of it.
+    pub(super) fn serves(&self, job: &Job) -> bool {
+        self.has_columns(job) || self.refusing(job).is_some()
+    }
+
+    /// The memory that it takes, roughly.
+    pub(crate) fn bytes(&self) -> usize {
+        // What this version, its zones and `run` keep for each column, read or not.
+        const COLUMN_BYTES: usize = 192;
+        self.head.bytes() + self.run.bytes() + COLUMN_BYTES * self.columns.len()
+    }
+}
+
+fn scanned_as(
+    head: &RunHead,
+    leaves: &[(Lsn, usize)],
+    patched: u64,
+    columns: &[Option<Arc<PackedColumn>>],
+) -> LeafRun {
+    let lens = leaves
+        .iter()
+        .filter_map(|(lsn, rows)| (!lsn.is_none()).then_some(*rows));
+    LeafRun::stored_as(head, lens, patched, columns)
+}
+
+/// Asks a node for the columns that a plan reads and that the cache lacks.
+pub(super) struct MissingColumns {
+    pub(super) job: Arc<Job>,
+    pub(super) known: Vec<Arc<ColumnRun>>,
+}
+
+impl ColumnChoice for MissingColumns {
+    fn head(&self, id: RunId) -> Option<Arc<RunHead>> {
+        let run = self.known.iter().find(|run| run.id == id)?;
+        Some(run.head.clone())
+    }
+
+    fn columns(&self, found: &FoundRun) -> Vec<usize> {
+        if zones_of(found).is_some_and(|zones| !self.job.may_pass(&zones)) {
+            return Vec::new();
+        }
+        let mut columns = LeafRun::columns_for(&found.head, &self.job);
+        if let Some(earlier) = earlier(&self.known, found) {
+            columns.retain(|column| earlier.columns[*column].is_none());
+        }
+        columns
+    }
+}

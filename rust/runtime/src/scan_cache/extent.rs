@@ -1,0 +1,304 @@
+//! What the scan cache keeps of one extent: pages, and the column runs of a bulk load.
+
+use std::sync::{Arc, OnceLock};
+
+use aurora_page::{Lsn, PageId, PageKind};
+use aurora_proto::Volume;
+use aurora_redo::{History, RedoError};
+use aurora_scan::{Job, ZoneMap};
+use aurora_store::{ColumnChoice, ScanPage, Scanned};
+
+use crate::error::Error;
+use crate::scan_cache::columns::{ColumnRun, MissingColumns};
+use crate::scan_cache::runs::{CachedRun, leaf_bytes, runs_of};
+use crate::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
+use crate::sync::planted;
+use crate::volume::EmbeddedVolume;
+
+/// What a scan looks at.
+pub(crate) struct ScanPoint<'a> {
+    pub(crate) volume: &'a EmbeddedVolume,
+    pub(crate) history: &'a Arc<History>,
+    pub(crate) at: Lsn,
+    /// The scan's number in the cache.
+    pub(crate) scan: u64,
+    /// The plan of a parallel query, which reads columns. Without one the scan reads whole leaves.
+    pub(crate) job: Option<&'a Arc<Job>>,
+}
+
+/// The pages of an extent that are in use.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) struct UsedPages {
+    pub(crate) extent: u64,
+    pub(crate) first: PageId,
+    /// A bit for each page from the first on.
+    pub(crate) bits: u64,
+}
+
+impl UsedPages {
+    fn bit(&self, page: PageId) -> u64 {
+        1 << (page.0 - self.first.0)
+    }
+
+    fn bits_of(&self, run: &ColumnRun) -> u64 {
+        run.pages().fold(0, |bits, (page, _)| bits | self.bit(page))
+    }
+
+    /// Those of them whose bits are set in `bits`.
+    fn among(self, bits: u64) -> impl Iterator<Item = PageId> {
+        let set = (0..64).filter(move |bit| (self.bits & bits) >> bit & 1 == 1);
+        set.map(move |bit| PageId(self.first.0 + bit))
+    }
+}
+
+/// One page and what it was read as.
+#[derive(Clone)]
+pub(crate) struct CachedPage {
+    pub(crate) id: PageId,
+    pub(crate) page: Arc<ScanPage>,
+    /// A leaf of a column run. Only ordered scans use it: parallel query reads the run.
+    is_of_run: bool,
+}
+
+/// See the module.
+pub(crate) struct CachedExtent {
+    history: Arc<History>,
+    used: UsedPages,
+    /// Ascending.
+    pub(crate) pages: Vec<CachedPage>,
+    pub(crate) column_runs: Vec<Arc<ColumnRun>>,
+    /// Whether the column runs and the other pages together are all pages in use.
+    is_complete: bool,
+    /// Of the leaves outside column runs, if all of them are sealed and nothing has changed them since.
+    pub(crate) zones: Option<ZoneMap>,
+    /// The newest record of any page.
+    newest: Lsn,
+    /// The highest read point that the pages are known to be good for.
+    good_to: AtomicU64,
+    pub(super) bytes: usize,
+    /// The scan that used it last.
+    pub(super) used_by: AtomicU64,
+    /// The leaves outside column runs, once a query has asked for them.
+    pub(super) runs: OnceLock<Vec<Arc<CachedRun>>>,
+    /// What their columns count for in the cache, under its lock.
+    pub(super) column_bytes: AtomicUsize,
+}
+
+impl CachedExtent {
+    fn new(
+        (history, used, good_to): (Arc<History>, UsedPages, Lsn),
+        mut pages: Vec<CachedPage>,
+        column_runs: Vec<Arc<ColumnRun>>,
+    ) -> CachedExtent {
+        let in_runs = column_runs
+            .iter()
+            .fold(0, |bits, run| bits | used.bits_of(run));
+        let mut covered = in_runs;
+        pages.sort_unstable_by_key(|cached| cached.id);
+        for cached in &mut pages {
+            // No row may be scanned twice.
+            cached.is_of_run |= in_runs & used.bit(cached.id) != 0;
+            covered |= if cached.is_of_run {
+                0
+            } else {
+                used.bit(cached.id)
+            };
+        }
+        let lsns = column_runs
+            .iter()
+            .flat_map(|run| run.pages().map(|(_, lsn)| lsn));
+        let newest = lsns
+            .chain(pages.iter().map(|cached| cached.page.lsn()))
+            .max();
+        let bytes = pages.iter().map(|cached| leaf_bytes(&cached.page) + 200);
+        CachedExtent {
+            history,
+            used,
+            is_complete: covered == used.bits,
+            newest: newest.unwrap_or(Lsn::NONE),
+            zones: zones_of(&pages),
+            good_to: AtomicU64::new(good_to.0),
+            bytes: bytes.chain(column_runs.iter().map(|run| run.bytes())).sum(),
+            used_by: AtomicU64::new(0),
+            runs: OnceLock::new(),
+            column_bytes: AtomicUsize::new(0),
+            pages,
+            column_runs,
+        }
+    }
+
+    /// The extent as of a read point: what `kept` has that is still good, and the rest as `read` gives it.
+    pub(super) fn renewed(
+        used: UsedPages,
+        kept: Option<&CachedExtent>,
+        point: &ScanPoint<'_>,
+        read: impl FnOnce(&[PageId], Option<Arc<dyn ColumnChoice>>) -> Result<Vec<Scanned>, Error>,
+    ) -> Result<CachedExtent, Error> {
+        let kept = kept.filter(|kept| Arc::ptr_eq(&kept.history, point.history));
+        let (mut pages, mut runs) =
+            kept.map_or_else(Default::default, |kept| kept.good_parts(used, point));
+        let known = kept.map_or(&[][..], |kept| &kept.column_runs);
+        let is_wanted = |cached: &&CachedPage| point.job.is_none() || !cached.is_of_run;
+        let present = pages
+            .iter()
+            .filter(is_wanted)
+            .map(|cached| used.bit(cached.id));
+        let in_runs = runs
+            .iter()
+            .filter(|_| point.job.is_some())
+            .map(|run| used.bits_of(run));
+        let present = present.chain(in_runs).fold(0, |all, bits| all | bits);
+        let missing: Vec<PageId> = used.among(!present).collect();
+        let choice = point.job.map(|job| {
+            let (job, known) = (job.clone(), known.to_vec());
+            Arc::new(MissingColumns { job, known }) as Arc<dyn ColumnChoice>
+        });
+        let corrupt = |error: RedoError| Error::Corrupt {
+            detail: error.to_string(),
+        };
+        for found in read(&missing, choice)? {
+            let (id, page, is_of_run) = match found {
+                Scanned::Page(id, page) => (id, Arc::new(page), false),
+                Scanned::LeafOfRun(id, page) => (id, Arc::new(page), true),
+                Scanned::Run(found) => {
+                    runs.push(Arc::new(ColumnRun::new(&found, known).map_err(corrupt)?));
+                    continue;
+                }
+            };
+            pages.retain(|cached| cached.id != id);
+            pages.push(CachedPage {
+                id,
+                page,
+                is_of_run,
+            });
+        }
+        let good_to = match planted("what was read is good up to now") {
+            true => point.volume.vdl(),
+            false => point.at,
+        };
+        let renewed = CachedExtent::new((point.history.clone(), used, good_to), pages, runs);
+        if let Some(earlier) = kept.and_then(|kept| kept.runs.get()) {
+            renewed
+                .runs
+                .get_or_init(|| runs_of(outside_runs(&renewed.pages), earlier));
+        }
+        Ok(renewed)
+    }
+
+    /// The pages and column runs that a scan can use as they are.
+    fn good_parts(
+        &self,
+        used: UsedPages,
+        point: &ScanPoint<'_>,
+    ) -> (Vec<CachedPage>, Vec<Arc<ColumnRun>>) {
+        let is_good = |page, lsn| used.bits & used.bit(page) != 0 && self.is_good(page, lsn, point);
+        let pages = self
+            .pages
+            .iter()
+            .filter(|cached| is_good(cached.id, cached.page.lsn()));
+        let runs = self.column_runs.iter().filter(|run| {
+            run.pages().all(|(page, lsn)| is_good(page, lsn))
+                && point.job.is_none_or(|job| run.serves(job))
+        });
+        (pages.cloned().collect(), runs.cloned().collect())
+    }
+
+    /// The leaves outside column runs.
+    pub(crate) fn runs(&self) -> &[Arc<CachedRun>] {
+        self.runs
+            .get_or_init(|| runs_of(outside_runs(&self.pages), &[]))
+    }
+
+    /// The same without the columns that were copied out of its leaves.
+    pub(super) fn bare(&self) -> CachedExtent {
+        self.with(self.pages.clone(), self.column_runs.clone())
+    }
+
+    /// The same with only what a plan reads.
+    pub(super) fn only_for(&self, job: &Job) -> CachedExtent {
+        let pages = self
+            .pages
+            .iter()
+            .filter(|cached| !cached.is_of_run)
+            .cloned();
+        let runs = self
+            .column_runs
+            .iter()
+            .map(|run| Arc::new(run.only_for(job)));
+        self.with(pages.collect(), runs.collect())
+    }
+
+    fn with(&self, pages: Vec<CachedPage>, runs: Vec<Arc<ColumnRun>>) -> CachedExtent {
+        CachedExtent {
+            used_by: AtomicU64::new(self.used_by.load(Ordering::Relaxed)),
+            ..CachedExtent::new(
+                (self.history.clone(), self.used, self.good_to()),
+                pages,
+                runs,
+            )
+        }
+    }
+
+    fn good_to(&self) -> Lsn {
+        Lsn(self.good_to.load(Ordering::Acquire))
+    }
+
+    /// Whether it has all that a parallel query needs at the read point.
+    pub(crate) fn serves(&self, used: UsedPages, point: &ScanPoint<'_>) -> bool {
+        let (at, clock) = (point.at, &point.volume.changes);
+        let has_columns = |job: &Arc<Job>| self.column_runs.iter().all(|run| run.serves(job));
+        let is_same =
+            self.is_complete && self.used == used && Arc::ptr_eq(&self.history, point.history);
+        if !is_same || self.newest > at || !point.job.is_none_or(has_columns) {
+            return false;
+        }
+        let good_to = self.good_to();
+        if at <= good_to {
+            return true;
+        }
+        if used
+            .among(u64::MAX)
+            .any(|page| clock.newest(page) > good_to)
+        {
+            return false;
+        }
+        // Whatever is up to `at` is in the clock already, so none of it changed them.
+        self.good_to.fetch_max(at.0, Ordering::AcqRel);
+        true
+    }
+
+    /// The page, if it is that of the read point though others are not.
+    pub(crate) fn page(&self, id: PageId, point: &ScanPoint<'_>) -> Option<Arc<ScanPage>> {
+        let found = self.pages.iter().find(|cached| cached.id == id)?;
+        let is_good =
+            Arc::ptr_eq(&self.history, point.history) && self.is_good(id, found.page.lsn(), point);
+        is_good.then(|| found.page.clone())
+    }
+
+    /// Whether the version of a page that is here, of this LSN, is that of the read point.
+    fn is_good(&self, page: PageId, lsn: Lsn, point: &ScanPoint<'_>) -> bool {
+        let good_to = self.good_to();
+        lsn <= point.at && (point.at <= good_to || point.volume.changes.newest(page) <= good_to)
+    }
+}
+
+fn outside_runs(pages: &[CachedPage]) -> impl Iterator<Item = &Arc<ScanPage>> {
+    pages
+        .iter()
+        .filter(|cached| !cached.is_of_run)
+        .map(|cached| &cached.page)
+}
+
+fn zones_of(pages: &[CachedPage]) -> Option<ZoneMap> {
+    let mut sealed = Vec::with_capacity(pages.len());
+    for page in outside_runs(pages) {
+        match &**page {
+            ScanPage::Sealed { leaf, .. } => sealed.push(leaf),
+            ScanPage::Patched(_) => return None,
+            ScanPage::Plain(page) if page.kind() == PageKind::Leaf => return None,
+            // Inner nodes and overflow pages, which no scan looks at.
+            ScanPage::Plain(_) => {}
+        }
+    }
+    ZoneMap::of(sealed)
+}

@@ -1,0 +1,284 @@
+//! The disk cache: pages that the buffer pool keeps missing, in a temporary file beside the cluster.
+//!
+//! Storage builds a page from an image and from records in many layers. With a recent version at hand, a miss takes one
+//! read and the few records that came since. Aurora's tiered cache does the same on local NVMe.
+//!
+//! The file has no name and is never synced, so it vanishes with the process. Whatever fails here is just a miss.
+
+use std::fs::File;
+use std::os::unix::fs::FileExt;
+use std::path::PathBuf;
+use std::sync::OnceLock;
+
+use aurora_page::{Lsn, Page, PageId, VolumeId};
+use aurora_redo::History;
+use parking_lot::Mutex;
+use rustc_hash::{FxHashMap, FxHashSet};
+use rustix::buffer::spare_capacity;
+use rustix::fs::{Mode, OFlags};
+
+/// The cache takes at most one part in so many of the disk's free space.
+const FREE_SPACE_PART: u64 = 10;
+/// Pages that are remembered as missed once.
+const MISSED_MAX: usize = 1 << 18;
+
+/// A point of a timeline. Two timelines that contain it agree on everything before it.
+type Point = (VolumeId, Lsn);
+
+#[derive(Clone, Copy)]
+struct Entry {
+    slot: usize,
+    /// The page's newest record.
+    version: Point,
+    /// Nothing changes the page between its version and this.
+    right_upto: Point,
+}
+
+#[derive(Default)]
+struct Index {
+    entries: FxHashMap<PageId, Entry>,
+    /// The page of each slot of the file.
+    slots: Vec<PageId>,
+    slots_max: usize,
+    /// The slot that is reused next, once there are no new ones.
+    hand: usize,
+    missed: FxHashSet<PageId>,
+}
+
+impl Index {
+    /// The slot for a page, unless this is its first miss: a pool that holds all the data never misses twice.
+    fn admit(&mut self, page: PageId) -> Option<usize> {
+        if let Some(entry) = self.entries.get(&page) {
+            return Some(entry.slot);
+        }
+        if self.slots_max == 0 {
+            return None;
+        }
+        if !self.missed.remove(&page) {
+            if self.missed.len() >= MISSED_MAX {
+                self.missed.clear();
+            }
+            self.missed.insert(page);
+            return None;
+        }
+        if self.slots.len() < self.slots_max {
+            self.slots.push(page);
+            return Some(self.slots.len() - 1);
+        }
+        self.hand = (self.hand + 1) % self.slots.len();
+        let evicted = std::mem::replace(&mut self.slots[self.hand], page);
+        self.entries.remove(&evicted);
+        Some(self.hand)
+    }
+}
+
+/// See the module.
+pub(crate) struct DiskCache {
+    dir: PathBuf,
+    page_bytes: usize,
+    bytes_max: u64,
+    /// Made for the first page. `None` where the file system has no nameless files.
+    file: OnceLock<Option<File>>,
+    index: Mutex<Index>,
+}
+
+fn version_of(page: &Page) -> Point {
+    (page.origin(), page.lsn())
+}
+
+fn point_of(history: &History, at: Lsn) -> Option<Point> {
+    let lsn = history.floor(at);
+    Some((history.origin_of(lsn)?, lsn))
+}
+
+impl DiskCache {
+    /// A cache that takes no page before [`DiskCache::fit`] has given it room.
+    pub(crate) fn new(dir: PathBuf, page_bytes: usize, bytes_max: u64) -> DiskCache {
+        DiskCache {
+            dir,
+            page_bytes,
+            bytes_max,
+            file: OnceLock::new(),
+            index: Mutex::default(),
+        }
+    }
+
+    /// A version of the page in `history` at or below `at`, and the LSN up to which it is known to be right.
+    pub(crate) fn get(&self, id: PageId, at: Lsn, history: &History) -> Option<(Page, Lsn)> {
+        let entry = *self.index.lock().entries.get(&id)?;
+        let (origin, right_upto) = entry.right_upto;
+        if entry.version.1 > at || !history.contains(origin, right_upto) {
+            return None;
+        }
+        // Zeroing the buffer first would cost as much as the read.
+        let mut bytes = Vec::with_capacity(self.page_bytes);
+        let file = self.file.get()?.as_ref()?;
+        rustix::io::pread(file, spare_capacity(&mut bytes), self.offset(entry.slot)).ok()?;
+        // No lock is held for the I/O, so another thread may be writing to the slot.
+        let page = Page::from_disk(bytes.into(), id).ok();
+        match page.filter(|page| version_of(page) == entry.version) {
+            Some(page) => Some((page, right_upto)),
+            None => {
+                // The next `put` writes it again.
+                let mut index = self.index.lock();
+                index
+                    .entries
+                    .entry(id)
+                    .and_modify(|entry| entry.version.1 = Lsn::NONE);
+                None
+            }
+        }
+    }
+
+    /// Offers the page as it is at `at`, which must be durable.
+    pub(crate) fn put(&self, page: &Page, at: Lsn, history: &History) {
+        let Some(right_upto) = point_of(history, at).filter(|_| !page.lsn().is_none()) else {
+            return;
+        };
+        let (id, version) = (page.id(), version_of(page));
+        let slot = {
+            let mut index = self.index.lock();
+            let is_current =
+                |entry: &&mut Entry| history.contains(entry.right_upto.0, entry.right_upto.1);
+            if let Some(entry) = index.entries.get_mut(&id).filter(is_current) {
+                if entry.version == version && entry.right_upto.1 < right_upto.1 {
+                    entry.right_upto = right_upto;
+                }
+                // A read of the past must not replace the present.
+                if entry.version.1 >= version.1 {
+                    return;
+                }
+            }
+            let Some(slot) = index.admit(id) else {
+                return;
+            };
+            index.entries.insert(
+                id,
+                Entry {
+                    slot,
+                    version,
+                    right_upto,
+                },
+            );
+            slot
+        };
+        let written = self
+            .file()
+            .map(|file| file.write_all_at(&page.to_disk(), self.offset(slot)));
+        if !matches!(written, Some(Ok(()))) {
+            // The disk may be full, and commits need it more.
+            self.clear();
+        }
+    }
+
+    /// Sets the size from the disk's free bytes. A cache that is too large for them starts again.
+    pub(crate) fn fit(&self, free_bytes: u64) {
+        let room = free_bytes.saturating_add(self.bytes()) / FREE_SPACE_PART;
+        // With some slack, or a full cache would start again whenever the data grows.
+        if self.bytes() > room.saturating_mul(2) {
+            self.clear();
+        }
+        if !matches!(self.file.get(), Some(None)) {
+            self.index.lock().slots_max =
+                (room.min(self.bytes_max) / self.page_bytes as u64) as usize;
+        }
+    }
+
+    /// Drops all pages, and takes none until the next [`DiskCache::fit`].
+    pub(crate) fn clear(&self) {
+        *self.index.lock() = Index::default();
+        if let Some(Some(file)) = self.file.get() {
+            // If this fails, the space comes back when the file is closed.
+            let _ = file.set_len(0);
+        }
+    }
+
+    /// The size of the file.
+    pub(crate) fn bytes(&self) -> u64 {
+        self.offset(self.index.lock().slots.len())
+    }
+
+    fn offset(&self, slot: usize) -> u64 {
+        slot as u64 * self.page_bytes as u64
+    }
+
+    fn file(&self) -> Option<&File> {
+        let create = || {
+            let flags = OFlags::TMPFILE | OFlags::RDWR | OFlags::CLOEXEC;
+            let made = rustix::fs::open(&self.dir, flags, Mode::RUSR | Mode::WUSR);
+            made.ok().map(File::from)
+        };
+        self.file.get_or_init(create).as_ref()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const PAGE_BYTES: usize = 1024;
+    const ORIGIN: VolumeId = VolumeId(1);
+
+    fn cache(pages: u64) -> DiskCache {
+        let cache = DiskCache::new(std::env::temp_dir(), PAGE_BYTES, pages * PAGE_BYTES as u64);
+        cache.fit(u64::MAX);
+        cache
+    }
+
+    fn page(id: u64, lsn: u64) -> Page {
+        let mut page = Page::empty(PageId(id), PAGE_BYTES);
+        page.stamp(ORIGIN, Lsn(lsn));
+        page
+    }
+
+    fn miss_twice(cache: &DiskCache, page: &Page, at: u64) {
+        (0..2).for_each(|_| cache.put(page, Lsn(at), &History::new(ORIGIN)));
+    }
+
+    fn found(cache: &DiskCache, id: u64, at: u64) -> Option<(u64, u64)> {
+        let (page, right_upto) = cache.get(PageId(id), Lsn(at), &History::new(ORIGIN))?;
+        Some((page.lsn().0, right_upto.0))
+    }
+
+    #[test]
+    fn a_page_is_kept_from_its_second_miss_on() {
+        let cache = cache(4);
+        cache.put(&page(7, 10), Lsn(20), &History::new(ORIGIN));
+        assert_eq!((found(&cache, 7, 30), cache.bytes()), (None, 0));
+        cache.put(&page(7, 10), Lsn(25), &History::new(ORIGIN));
+        assert_eq!(found(&cache, 7, 30), Some((10, 25)));
+        assert_eq!(found(&cache, 7, 9), None);
+        miss_twice(&cache, &page(7, 5), 8);
+        assert_eq!(found(&cache, 7, 30), Some((10, 25)));
+    }
+
+    #[test]
+    fn a_timeline_that_parted_before_the_read_does_not_use_it() {
+        let cache = cache(4);
+        miss_twice(&cache, &page(7, 10), 20);
+        let branch = |at| History::new(ORIGIN).branch(Lsn(at), VolumeId(2), 100);
+        assert!(cache.get(PageId(7), Lsn(500), &branch(15)).is_none());
+        assert!(cache.get(PageId(7), Lsn(500), &branch(20)).is_some());
+    }
+
+    #[test]
+    fn a_corrupt_slot_is_a_miss_and_is_written_again() {
+        let cache = cache(4);
+        miss_twice(&cache, &page(7, 10), 20);
+        cache.file().unwrap().write_all_at(b"x", 500).unwrap();
+        assert_eq!(found(&cache, 7, 30), None);
+        cache.put(&page(7, 10), Lsn(30), &History::new(ORIGIN));
+        assert_eq!(found(&cache, 7, 30), Some((10, 30)));
+    }
+
+    #[test]
+    fn it_stays_within_its_size_and_gives_way_on_a_full_disk() {
+        let cache = cache(4);
+        (1..=20).for_each(|id| miss_twice(&cache, &page(id, 10), 20));
+        let kept = (1..=20).filter(|id| found(&cache, *id, 20).is_some());
+        assert_eq!((kept.count(), cache.bytes()), (4, 4 * PAGE_BYTES as u64));
+        cache.fit(0);
+        miss_twice(&cache, &page(1, 10), 20);
+        assert_eq!(cache.file().unwrap().metadata().unwrap().len(), 0);
+    }
+}

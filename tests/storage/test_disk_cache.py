@@ -1,0 +1,76 @@
+"""Pages that the buffer pool keeps missing come from a temporary file, and are as current as those from storage."""
+
+import contextlib
+import os
+import random
+from pathlib import Path
+
+import pytest
+
+import aurora_engine as au
+
+ROWS = 12_000
+SMALL = 4 << 20
+
+
+class Item(au.Row, key="id"):
+    id: int
+    version: int
+    payload: bytes
+
+
+def temporary_bytes(folder):
+    """The size of this process's nameless files in a directory."""
+    total = 0
+    for link in Path("/proc/self/fd").iterdir():
+        with contextlib.suppress(FileNotFoundError):
+            if str(link.readlink()).startswith(f"{folder}/#"):
+                total += link.stat().st_size
+    return total
+
+
+def read_all(db, table):
+    keys = random.Random(3).sample(range(0, ROWS, 10), ROWS // 10)
+    return {key: db.get(table, key).version for key in keys}
+
+
+@pytest.fixture
+def filled(cluster_dir):
+    with au.open(cluster_dir) as db:
+        db.load(db.create_table("items", Item), ((key, 0, os.urandom(1_000)) for key in range(ROWS)))
+    return cluster_dir
+
+
+def test_reads_follow_commits_and_backtracks(filled):
+    with au.open(filled, cache_bytes=SMALL) as db:
+        table, commits = db.table("items", Item), []
+        for version in (1, 2):
+            assert set(read_all(db, table).values()) == {version - 1}
+            with db.transaction() as tx:
+                for key in range(0, ROWS, 10):
+                    tx.update(table, key, version=version)
+            commits.append(tx.committed)
+        assert temporary_bytes(filled) > SMALL
+        assert set(read_all(db, table).values()) == {2}
+        with db.view(at=commits[0]) as view:
+            assert set(read_all(view, table).values()) == {1}
+        for version, commit in enumerate(commits, 1):
+            db.backtrack(commit)
+            assert set(read_all(db, db.table("items", Item)).values()) == {version}
+    assert temporary_bytes(filled) == 0
+
+
+@pytest.mark.parametrize(
+    ("options", "size"),
+    [
+        ({}, 0),
+        ({"cache_bytes": SMALL, "disk_cache_bytes": 0}, 0),
+        ({"cache_bytes": SMALL, "read_only": True}, 0),
+        ({"cache_bytes": SMALL, "disk_cache_bytes": 1 << 20}, 1 << 20),
+    ],
+)
+def test_it_takes_no_more_than_it_needs_and_may(filled, options, size):
+    with au.open(filled, **options) as db:
+        for _ in range(2):
+            assert set(read_all(db, db.table("items", Item)).values()) == {0}
+        assert temporary_bytes(filled) == size
