@@ -168,6 +168,10 @@ asan: ## The Rust tests under AddressSanitizer (needs a nightly toolchain)
 bench: setup $(VENV)/.peers $(VENV)/.probe ## Compare with other engines; a full run rewrites the published figures; ONLY=commit for one group
 	$(PY) -m benches.run $(if $(ONLY),--only $(ONLY)) $(BENCH_ARGS)
 
+.PHONY: bench-quick
+bench-quick: ## The README's figures only, in about five minutes; publishes nothing
+	$(MAKE) bench ONLY=commit1,random_keys,tpch,shared BENCH_ARGS="--rounds 3 $(BENCH_ARGS)"
+
 .PHONY: bench-suite
 bench-suite: setup ## The pytest-benchmark suites, for comparing releases (--benchmark-compare)
 	$(PY) -m pytest benches --benchmark-only --benchmark-autosave $(PYTEST_ARGS)

@@ -53,7 +53,8 @@ def results(rows: list[Row], env: dict[str, Any], command: str) -> str:
 
 def headlines(rows: list[Row], env: dict[str, Any]) -> str:
     """Return the generated part of the README."""
-    return f"Default settings, on {_machine(env)}:\n\n{_table([row for row in rows if row.headline], columns=4)}"
+    table = _table([row for row in rows if row.headline], columns=4)
+    return f"Default settings unless stated, on {_machine(env)}:\n\n{table}"
 
 
 def put_into(document: str, text: str) -> str:

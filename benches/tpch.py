@@ -21,12 +21,17 @@ if TYPE_CHECKING:
 KEYS = {"lineitem": ("l_orderkey", "l_linenumber"), "orders": ("o_orderkey",)}
 
 
-def generate(table: str, folder: Path, scale: float) -> pl.DataFrame:
-    """Make a table, in the order of its key. TPC-H has no nulls: orders gets two columns that are mostly so."""
+def generate_file(table: str, folder: Path, scale: float) -> Path:
+    """Write a table to a Parquet file."""
     tool = Path(sys.executable).with_name("tpchgen-cli")
     command = [str(tool), "parquet", "-s", str(scale), "--tables", table, "--output-dir", str(folder)]
     subprocess.run(command, check=True, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
-    rows = pl.read_parquet(folder / f"{table}.parquet").sort(KEYS[table])
+    return folder / f"{table}.parquet"
+
+
+def generate(table: str, folder: Path, scale: float) -> pl.DataFrame:
+    """Make a table, in the order of its key. TPC-H has no nulls: orders gets two columns that are mostly so."""
+    rows = pl.read_parquet(generate_file(table, folder, scale)).sort(KEYS[table])
     if table != "orders":
         return rows
     return rows.with_columns(

@@ -10,9 +10,9 @@ if TYPE_CHECKING:
 
 SECTIONS = {
     "Commits": ("commit1", "commit16", "hot_row", "commit_async", "busy"),
-    "Reads": ("reads",),
+    "Reads": ("reads", "random_keys"),
     "Loads": ("load", "insert_many"),
-    "Queries": ("scan",),
+    "Queries": ("tpch", "large_tpch", "scan"),
     "Mixed workloads": ("mixes", "sysbench"),
     "Startup, disk space and memory": ("open", "reopen", "bytes", "rss"),
     "Replicas and failover": ("replica_lag", "replica_scan", "failover", "postgres_replication"),
@@ -22,7 +22,7 @@ SECTIONS = {
 }
 """The sections of the benchmark page, and the groups in each."""
 GROUPS = tuple(group for groups in SECTIONS.values() for group in groups)
-HEADLINE_GROUPS = ("commit1", "commit16", "scan", "shared")
+HEADLINE_GROUPS = ("commit1", "commit16", "random_keys", "tpch", "shared")
 """The groups that have a row in the README."""
 
 

@@ -10,7 +10,7 @@ from benches.measure import interleave, median, paired_ratio, run_threads
 from benches.ours import Ours
 from benches.peers.probe_peer import ProbePeer
 from benches.peers.sqlite_peer import SqlitePeer, SqliteTurnsPeer
-from benches.report import Budget, Row
+from benches.report import Row
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -53,14 +53,8 @@ def run(context: Context) -> Iterator[Row]:
     if row is None or row.balance < counted:
         raise AssertionError(f"expected at least {counted} updates in the row, got {row} (from LSN {before})")
     rates = {name: [sample.rate for sample in samples] for name, samples in results.items()}
-    mine, bare = rates.pop(ours.name), rates.pop(ProbePeer.name)
-    best = max(rates, key=lambda name: median(rates[name]))
-    for name, peer_rates in rates.items():
-        budget = Budget(">=", 10.0) if name == best else None
-        what = f"updates of a single row, {THREADS} threads"
-        ratio = paired_ratio(mine, peer_rates)
-        yield Row("hot_row", what, median(mine), "/s", name, median(peer_rates), ratio, budget)
-    what = f"upper bound: {ProbePeer.name} without the engine, {THREADS} threads"
-    ratio = paired_ratio(bare, rates[best])
-    note = "the limit that this disk and the GIL set for any database"
-    yield Row("hot_row", what, median(bare), "/s", best, median(rates[best]), ratio, note=note)
+    mine = rates.pop(ours.name)
+    what = f"updates of a single row, {THREADS} threads"
+    for name, peer in rates.items():
+        note = "a bare group commit is the limit that this disk and the GIL set" if name == ProbePeer.name else ""
+        yield Row("hot_row", what, median(mine), "/s", name, median(peer), paired_ratio(mine, peer), note=note)

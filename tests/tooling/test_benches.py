@@ -88,8 +88,8 @@ def test_prefixes_select_groups():
 def test_only_a_full_run_publishes_by_default():
     assert run.arguments([]).publish
     assert not run.arguments(["--no-publish"]).publish
-    assert not run.arguments(["--only", "commit,scan,shared"]).publish
-    assert run.arguments(["--only", "commit,scan,shared", "--readme"]).publish
+    assert not run.arguments(["--only", "commit,random,tpch,shared"]).publish
+    assert run.arguments(["--only", "commit,random,tpch,shared", "--readme"]).publish
     with pytest.raises(SystemExit):
         run.arguments(["--only", "commit,reads", "--publish"])
 
@@ -119,15 +119,15 @@ def test_a_published_run_replaces_every_figure_and_names_the_groups_it_lacks(che
     assert [name for name in GROUPS if f"| {name} row" in readme] == list(HEADLINE_GROUPS)
     assert "did not include" not in page
 
-    page, readme = publish_run(checkout, monkeypatch, "--only", "commit,scan,shared", "--volume-gb", "0.5")
-    assert '$ make bench ONLY=commit,scan,shared BENCH_ARGS="--volume-gb 0.5"' in page
+    page, readme = publish_run(checkout, monkeypatch, "--only", "commit,random,tpch,shared", "--volume-gb", "0.5")
+    assert '$ make bench ONLY=commit,random,tpch,shared BENCH_ARGS="--volume-gb 0.5"' in page
     assert "clone row" not in page
     assert "`clone`" in next(line for line in page.splitlines() if "did not include" in line)
     assert page.count(publish.MARKS[0]) == readme.count(publish.MARKS[0]) == 1
 
 
 def test_a_run_without_the_headline_figures_changes_no_document(checkout, monkeypatch):
-    with pytest.raises(ValueError, match="needs figures from scan"):
+    with pytest.raises(ValueError, match="needs figures from random_keys, tpch"):
         publish_run(checkout, monkeypatch, "--only", "commit,shared")
     assert all((checkout / path).read_text() == (ROOT / path).read_text() for path in (publish.PAGE, publish.README))
 
