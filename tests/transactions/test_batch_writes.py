@@ -341,3 +341,27 @@ def test_pydantic_models_are_rows_and_describe_tables(db: au.Cluster, accounts: 
         db.table("users", Other)
     with pytest.raises(ex.SchemaError, match="Other has no primary key; pass key="):
         db.create_table("others", Other)
+
+
+@pytest.mark.parametrize("kind", [pa.float32(), pa.float64()])
+@pytest.mark.parametrize("how", ["upsert", "upsert_many", "update", "load"])
+def test_a_write_that_changes_only_the_sign_of_zero_is_stored(how, kind):
+    def rows(zero):
+        return pa.table({"id": [1], "level": pa.array([zero], kind)})
+
+    with au.open(memory=True) as db:
+        db.load("levels", rows(0.0), key="id")
+        table = db.table("levels")
+        for zero in (-0.0, 0.0):
+            if how == "load":
+                db.load(table, rows(zero), on_conflict="replace")
+            else:
+                with db.transaction() as tx:
+                    if how == "upsert":
+                        tx.upsert(table, (1, zero))
+                    elif how == "upsert_many":
+                        tx.upsert_many(table, [(1, zero)])
+                    else:
+                        tx.update(table, 1, level=zero)
+            assert repr(db.get(table, 1).level) == repr(zero)
+            assert repr(db.scan(table).to_arrow()["level"][0].as_py()) == repr(zero)

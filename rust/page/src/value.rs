@@ -160,6 +160,15 @@ impl ValueRef<'_> {
         matches!(self, ValueRef::Null)
     }
 
+    /// Whether both are stored alike. Unlike `==`, this tells `0.0` from `-0.0`, and a NaN equals itself.
+    pub fn is_identical(self, other: ValueRef<'_>) -> bool {
+        match (self, other) {
+            (ValueRef::Float32(a), ValueRef::Float32(b)) => a.to_bits() == b.to_bits(),
+            (ValueRef::Float64(a), ValueRef::Float64(b)) => a.to_bits() == b.to_bits(),
+            _ => self == other,
+        }
+    }
+
     /// What kind of value this is, for messages.
     pub fn kind_name(self) -> &'static str {
         match self {

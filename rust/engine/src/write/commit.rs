@@ -370,7 +370,7 @@ impl Change<'_, '_> {
                     .table
                     .key_columns()
                     .any(|key| usize::from(key) == column);
-                if !in_key && leaf.value_at(rank, column) != value {
+                if !in_key && !leaf.value_at(rank, column).is_identical(value) {
                     changes.push((column as u16, value.to_owned()));
                 }
             }
