@@ -77,7 +77,7 @@ def check_size(option: str, size: object) -> None:
     if size is None:
         return
     if not isinstance(size, int) or isinstance(size, bool) or not 0 <= size <= _BYTES_MAX:
-        raise invalid_option(option, "a number of bytes (int)", size)
+        raise invalid_option(option, "a number of bytes (int) from 0 to 2**63 - 1", size)
 
 
 def seconds_of(option: str, limit: object) -> float:
