@@ -226,10 +226,20 @@ pub fn bulky(cluster: &Cluster) -> Arc<Table> {
 
 /// Writes 60 KB in one transaction.
 pub fn put_bulk(cluster: &Cluster, table: &Arc<Table>, id: i64) -> Result<(), Error> {
+    // A value that the row has already would not be written again.
+    put_seeded_bulk(cluster, table, id, (cluster.vdl().0 << 20) ^ id as u64)
+}
+
+/// The same with a value that depends on `seed` alone.
+pub fn put_seeded_bulk(
+    cluster: &Cluster,
+    table: &Arc<Table>,
+    id: i64,
+    mut seed: u64,
+) -> Result<(), Error> {
     cluster.check_writable()?;
     let mut txn = cluster.run(&never, |engine| engine.begin(Mode::ReadWrite))?;
-    // Bytes that do not shrink, and that the row does not have already.
-    let mut seed = (cluster.vdl().0 << 20) ^ id as u64;
+    // Bytes that do not shrink.
     let bytes = (0..60_000).map(|_| {
         seed = seed.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
         (seed >> 33) as u8
@@ -240,7 +250,7 @@ pub fn put_bulk(cluster: &Cluster, table: &Arc<Table>, id: i64) -> Result<(), Er
     cluster.wait_durable(commit.lsn, &never)
 }
 
-/// Writes enough that the WALs are prepared in full, each with a spare file.
+/// Writes enough that a WAL of two or more nodes is prepared in full, with a spare file.
 pub fn outgrow_new_wals(cluster: &Cluster) {
     let table = bulky(cluster);
     (0..40).for_each(|_| put_bulk(cluster, &table, -1).unwrap());

@@ -151,7 +151,8 @@ fn a_batch_on_its_way_reaches_the_nodes_that_were_made_anew_meanwhile() {
     put(&cluster, &table, &[(1, 1)]).unwrap();
     caught_up(&cluster);
     let first = dir.0.join("log");
-    common::outgrow_new_wals(&cluster);
+    // A WAL of one node fills half as fast.
+    (0..2).for_each(|_| common::outgrow_new_wals(&cluster));
     caught_up(&cluster);
     eventually("spare files are made: that would stand still too", || {
         let all = logs.iter().chain([&first]);

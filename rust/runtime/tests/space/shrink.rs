@@ -15,7 +15,7 @@ use aurora_page::{Geometry, PageId, Value};
 use aurora_runtime::{BackupOptions, Cluster, Fault, NodeState, OpenOptions, RestoreAt, Target};
 use aurora_store::{Disk, MemDisk, NodeConfig, NodeIdentity, NodeStore};
 
-use common::{TempDir, accounts, bulky, eventually, never, put, put_bulk, states};
+use common::{TempDir, accounts, bulky, eventually, never, put, put_seeded_bulk, states};
 
 const ROWS: i64 = 120;
 const PAGE_BYTES: usize = 16 << 10;
@@ -43,7 +43,7 @@ fn node_dir(node: usize) -> String {
 
 fn fill(cluster: &Cluster, rows: i64) {
     let table = bulky(cluster);
-    (0..rows).for_each(|id| put_bulk(cluster, &table, id).unwrap());
+    (0..rows).for_each(|id| put_seeded_bulk(cluster, &table, id, id as u64).unwrap());
     cluster.flush_now().unwrap();
 }
 
