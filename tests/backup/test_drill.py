@@ -147,6 +147,19 @@ def test_drills_by_schedule(tmp_path: Path) -> None:
         au.open(memory=True, backup_drill=dt.timedelta(hours=1))
 
 
+def test_a_report_appears_only_after_its_event(tmp_path, monkeypatch):
+    note, reports = au.Cluster._note_drill, []
+
+    def watched(db, *details):
+        reports.append(db.last_drill)
+        note(db, *details)
+
+    monkeypatch.setattr(au.Cluster, "_note_drill", watched)
+    with au.open(tmp_path / "db", backup=tmp_path / "backup", backup_drill=dt.timedelta(seconds=0.2)) as db:
+        assert eventually(lambda: db.last_drill is not None)
+    assert reports[0] is None
+
+
 def run_a_drill(db: au.Cluster) -> au.DrillReport:
     """Waits for a scheduled drill that began after the backup had caught up."""
     db.backup_now()

@@ -169,8 +169,10 @@ class Drills:
             try:
                 check, directory = partial(self._check, self._space.guard()), self._space.directory
                 run = _Run(self._url, self._key, cluster, check, cluster.status().cluster)
-                self.last = run.through(None, memory=directory is None, directory=directory)
-                cluster._note_drill(self.last.ok, str(self.last), self.last.seconds)  # noqa: SLF001 - made for this
+                report = run.through(None, memory=directory is None, directory=directory)
+                # The event comes first, so that whoever sees the report also finds its event.
+                cluster._note_drill(report.ok, str(report), report.seconds)  # noqa: SLF001 - made for this
+                self.last = report
             except (_Stopped, AuroraError):
                 return
             del cluster, run
