@@ -92,6 +92,18 @@ async def test_a_first_look_up_sees_what_it_has_waited_for(
         assert await waiting == Job(7, "job 7", 7, runs=1)
 
 
+async def test_a_commit_may_follow_in_the_turn_in_which_a_wait_ended(db, jobs):
+    """Awaiting a finished future does not yield, so the commit comes before the future's callbacks."""
+    async with db.aio.transaction(isolation="read committed") as waiter:
+        with db.transaction() as owner:
+            owner.get(jobs, 7, for_update=True)
+            waiting = waiter.update(jobs, 7, runs=1)
+        while not waiting.done():  # noqa: ASYNC110 - a callback would come too late
+            await asyncio.sleep(0)
+        await waiting
+    assert db.get(jobs, 7).runs == 1
+
+
 async def test_a_value_that_went_to_another_row_meanwhile_is_found(db: au.Cluster, jobs: au.Table[Job]) -> None:
     """The look-up gave `None` for a value that was there in every state. Found in review."""
     async with db.aio.transaction(isolation="read committed") as waiter:

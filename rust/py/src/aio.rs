@@ -255,7 +255,7 @@ impl AsyncTransaction {
     fn finish<'py>(&self, py: Python<'py>, watched: bool) -> PyResult<Option<Bound<'py, PyAny>>> {
         self.0.check_loop(py)?;
         let core = &self.0.core;
-        if self.0.is_busy() {
+        if self.0.is_busy(py)? {
             self.0.roll_back(py)?;
             let message = "an operation was not awaited before the commit, so the transaction was rolled back";
             return Err(Raise::new(py, "AsyncMisuse", message).err());
@@ -575,7 +575,7 @@ impl AsyncTransaction {
     fn check_idle(&self, py: Python<'_>) -> PyResult<()> {
         self.0.check_loop(py)?;
         self.0.check_block(py)?;
-        if !self.0.is_busy() {
+        if !self.0.is_busy(py)? {
             return Ok(());
         }
         let message = "an operation is still in progress: await it before using a savepoint";

@@ -133,8 +133,18 @@ impl AsyncCore {
     }
 
     /// Whether operations are not done.
-    pub fn is_busy(&self) -> bool {
-        !self.line.lock().is_empty()
+    ///
+    /// Finished ones leave the line first. Their callbacks run only in the loop's next turn, and a task that awaits a finished future
+    /// goes on at once.
+    pub fn is_busy(&self, py: Python<'_>) -> PyResult<bool> {
+        loop {
+            let first = self.line.lock().front().map(|first| first.clone_ref(py));
+            let Some(first) = first else { return Ok(false) };
+            if !first.get().is_done(py)? {
+                return Ok(true);
+            }
+            Pending::leave_line(first.bind(py))?;
+        }
     }
 
     /// The error of an operation that nobody knows of, as it was not awaited.
@@ -233,7 +243,7 @@ impl AsyncCore {
     ) -> PyResult<Bound<'py, PyAny>> {
         self.check_loop(py)?;
         self.check_block(py)?;
-        let first = if self.is_busy() {
+        let first = if self.is_busy(py)? {
             None
         } else {
             match call.poll(py, &self.core)? {
@@ -336,14 +346,19 @@ pub struct Pending {
 impl Pending {
     /// The future is done, or was cancelled by whoever awaited it.
     fn __call__(slf: &Bound<'_, Self>, future: &Bound<'_, PyAny>) -> PyResult<()> {
-        let (py, this) = (slf.py(), slf.get());
         let _ = future;
-        this.stop_waiting(py);
-        this.txn.next(py, slf)
+        Pending::leave_line(slf)
     }
 }
 
 impl Pending {
+    /// Gives the next operation its turn. A second call does nothing.
+    fn leave_line(slf: &Bound<'_, Self>) -> PyResult<()> {
+        let (py, this) = (slf.py(), slf.get());
+        this.stop_waiting(py);
+        this.txn.next(py, slf)
+    }
+
     /// Does what the operation waits for.
     fn go_on(slf: &Bound<'_, Self>, waits: Progress<Bound<'_, PyAny>>) -> PyResult<()> {
         let (py, this) = (slf.py(), slf.get());
