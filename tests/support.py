@@ -1,8 +1,12 @@
 """Helpers that tests of several topics share."""
 
+import contextlib
+import itertools
 import os
+import shutil
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterable, Iterator
+from pathlib import Path
 
 # Long enough for a slow, busy machine. Only a test that fails waits this long.
 PATIENCE_S = 180
@@ -23,3 +27,26 @@ def eventually(holds: Callable[[], bool]) -> bool:
             return False
         time.sleep(0.005)
     return True
+
+
+def remove(path: Path) -> None:
+    """Removes a directory, also one in which files come and go meanwhile."""
+    while path.exists():
+        shutil.rmtree(path, ignore_errors=True)
+
+
+@contextlib.contextmanager
+def not_rebuilt(cluster: Path, nodes: Iterable[str]) -> Iterator[None]:
+    """Keeps these nodes from being rebuilt within the block, which would otherwise start a second after their loss.
+
+    An open cluster does not rebuild a node that has been set aside three times.
+    """
+    places = (cluster / f"{node}.damaged-{number}" for node, number in itertools.product(nodes, (1, 2, 3)))
+    added = [place for place in places if not place.exists()]
+    for place in added:
+        place.mkdir()
+    try:
+        yield
+    finally:
+        for place in added:
+            place.rmdir()

@@ -6,7 +6,6 @@ import datetime as dt
 import io
 import json
 import os
-import shutil
 import signal
 import socket
 import stat
@@ -23,7 +22,7 @@ from aurora_engine.__main__ import main
 from aurora_engine.exceptions import AuroraError
 from aurora_engine.live import SOCKET, look
 from aurora_engine.watch import watch
-from tests.support import eventually
+from tests.support import PATIENCE_S, eventually, not_rebuilt, remove
 
 
 class Counter(au.Row, key="id"):
@@ -33,7 +32,7 @@ class Counter(au.Row, key="id"):
 
 def status(*arguments: str) -> subprocess.CompletedProcess[str]:
     command = [sys.executable, "-m", "aurora_engine", "status", *arguments]
-    return subprocess.run(command, capture_output=True, text=True, timeout=60, check=False)
+    return subprocess.run(command, capture_output=True, text=True, timeout=PATIENCE_S, check=False)
 
 
 def drawn(directory: Path, looks: int = 1, width: int = 200) -> str:
@@ -72,7 +71,8 @@ def test_the_view_shows_what_is_repaired(cluster_dir: Path) -> None:
         before = drawn(cluster_dir, looks=3)
         assert "healthy copies: 6 in 1 of 1 protection group" in before
         assert "instance-2" in before
-        shutil.rmtree(cluster_dir / "az2" / "node3")
+        with not_rebuilt(cluster_dir, ["az2/node3"]):
+            remove(cluster_dir / "az2" / "node3")
         assert eventually(lambda: "node lost" in drawn(cluster_dir))
         assert eventually(lambda: [event.what for event in db.events()][-1] == "node repaired")
         after = drawn(cluster_dir)
@@ -82,7 +82,10 @@ def test_the_view_shows_what_is_repaired(cluster_dir: Path) -> None:
 
 
 def test_a_shared_cluster_is_shown_and_watched(cluster_dir: Path) -> None:
-    with au.open(cluster_dir, shared=True, name="first") as db, au.open(cluster_dir, shared=True, role="replica"):
+    with (
+        au.open(cluster_dir, shared=True, name="first", lease=PATIENCE_S) as db,
+        au.open(cluster_dir, shared=True, role="replica"),
+    ):
         db.create_table("counters", Counter)
         done = status(str(cluster_dir), "--watch", "--count", "2", "--interval", "0.01")
         assert done.returncode == 0, done.stderr
@@ -116,7 +119,7 @@ def test_watching_goes_on_when_the_owner_closes_during_a_request(
         owner.close()
         return reader
 
-    with au.open(cluster_dir, shared=True) as owner:
+    with au.open(cluster_dir, shared=True, lease=PATIENCE_S) as owner:
         monkeypatch.setattr("aurora_engine.watch.open_cluster", attach_and_lose_the_owner)
         assert "the cluster is not open" in drawn(cluster_dir)
 

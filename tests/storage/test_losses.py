@@ -12,6 +12,7 @@ The cases run one after the other on one directory, so that each has to live wit
 
 from __future__ import annotations
 
+import contextlib
 import itertools
 import random
 import shutil
@@ -25,7 +26,7 @@ import pytest
 
 import aurora_engine as au
 from aurora_engine.exceptions import CommitUnknown, QuorumLost, ReadOnlyCluster
-from tests.support import PATIENCE_S, eventually
+from tests.support import PATIENCE_S, eventually, not_rebuilt, remove
 
 NODES = ["az1/node1", "az1/node2", "az2/node3", "az2/node4", "az3/node5", "az3/node6"]
 SINGLES = [(node,) for node in NODES]
@@ -56,16 +57,11 @@ def payload_of(number: int) -> bytes:
     return _POOL[start : start + ITEM_BYTES]
 
 
-def remove(path: Path) -> None:
-    """Removes a directory, also one in which files come and go meanwhile."""
-    while path.exists():
-        shutil.rmtree(path, ignore_errors=True)
-
-
 def damage(path: Path) -> None:
     """Flips a bit in every page of every file."""
     for file in path.rglob("*"):
-        if file.is_file():
+        # An open cluster may delete a file at any moment.
+        with contextlib.suppress(FileNotFoundError, IsADirectoryError):
             content = bytearray(file.read_bytes())
             for at in range(len(content) // 2 % 4096, len(content), 4096):
                 content[at] ^= 0x40
@@ -211,9 +207,10 @@ def test_removed_while_running_with_three_left(site: Site, nodes: tuple[str, ...
     with site.open() as db:
         writer = Writer(db, site.count)
         assert writer.goes_on(), writer.error
-        for node in nodes:
-            remove(site.path / node)
-        assert eventually(lambda: writer.error is not None), "a commit was acknowledged on three copies, or hangs"
+        with not_rebuilt(site.path, nodes):
+            for node in nodes:
+                remove(site.path / node)
+            assert eventually(lambda: writer.error is not None), "a commit was acknowledged on three copies, or hangs"
         site.count = writer.stop()
         # The commit that was under way cannot know its fate; the next one is refused at once.
         assert isinstance(writer.error, CommitUnknown | QuorumLost), writer.error
@@ -274,9 +271,10 @@ def test_all_removed_while_running(tmp_path: Path):
     with site.open() as db:
         writer = Writer(db, site.count)
         assert writer.goes_on(), writer.error
-        for node in NODES:
-            remove(site.path / node)
-        assert eventually(lambda: writer.error is not None)
+        with not_rebuilt(site.path, NODES):
+            for node in NODES:
+                remove(site.path / node)
+            assert eventually(lambda: writer.error is not None)
         writer.stop()
         assert eventually(lambda: {node.path for node in db.status().missing} == set(NODES)), db.status()
         with pytest.raises(QuorumLost) as refused:
@@ -376,7 +374,7 @@ def test_a_device_that_is_gone_while_running(disks: Callable[..., tuple[Site, Di
     with site.open() as db:
         writer = Writer(db, site.count)
         assert writer.goes_on(), writer.error
-        shutil.rmtree(other.device / "az3")
+        remove(other.device / "az3")
         assert writer.goes_on(), writer.error
         site.count = writer.stop()
         site.check(db)

@@ -8,7 +8,6 @@ and reads go on throughout, and what was made anew carries the cluster when the 
 from __future__ import annotations
 
 import os
-import shutil
 import signal
 import subprocess
 import sys
@@ -20,7 +19,7 @@ from pathlib import Path
 import pytest
 
 import aurora_engine as au
-from tests.support import PATIENCE_S, eventually
+from tests.support import PATIENCE_S, eventually, not_rebuilt, remove
 
 NODES = ["az1/node1", "az1/node2", "az2/node3", "az2/node4", "az3/node5", "az3/node6"]
 ZONES = {"az1": NODES[:2], "az2": NODES[2:4], "az3": NODES[4:]}
@@ -33,12 +32,6 @@ class Row(au.Row, key="id"):
 
 def payload_of(number: int) -> bytes:
     return number.to_bytes(8, "big") * 400
-
-
-def remove(path: Path) -> None:
-    """Removes a directory, also one in which files come and go meanwhile."""
-    while path.exists():
-        shutil.rmtree(path, ignore_errors=True)
 
 
 def happened(db: au.Cluster, what: str) -> list[str]:
@@ -96,13 +89,15 @@ def test_removed_copies_come_back_while_a_thread_commits(tmp_path: Path, lost: l
     with au.open(path, segment_bytes=4 << 20) as db:
         writer = Writer(db)
         assert writer.goes_on(), writer.error
-        for node in lost:
-            remove(path / node)
 
         def back() -> bool:
             seen.update((node.path, node.state) for node in db.status().nodes)
             return whole(db, *lost)
 
+        with not_rebuilt(path, lost):
+            for node in lost:
+                remove(path / node)
+            assert not back()
         assert eventually(back), db.status()
         assert writer.goes_on(), writer.error
         count = writer.stop()
@@ -173,7 +168,8 @@ PROGRAM = """
     from pathlib import Path
     import aurora_engine as au
     sys.path.insert(0, {root!r})
-    from tests.storage.test_repair import Row, payload_of, remove, NODES
+    from tests.storage.test_repair import Row, payload_of
+    from tests.support import remove
 
     path = Path({path!r})
     with au.open(path, segment_bytes=4 << 20) as db:
