@@ -14,7 +14,7 @@ import pytest
 import aurora_engine as au
 from tests.follower import opening_followers, runs_through_a_follower
 from tests.s3 import S3, MetadataService, isolate_from_aws, moto_server
-from tests.support import QUICK
+from tests.support import PATIENCE_S, QUICK
 
 hypothesis.settings.register_profile("quick", max_examples=32, deadline=None, print_blob=True, derandomize=True)
 hypothesis.settings.register_profile("full", max_examples=100, deadline=None, print_blob=True)
@@ -83,7 +83,7 @@ def module_db(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathF
             yield db
         return
     path = tmp_path_factory.mktemp("followed")
-    with au.open(path, shared=True), au.open(path, shared=True) as db:
+    with au.open(path, shared=True, lease=PATIENCE_S), au.open(path, shared=True) as db:
         yield db
 
 

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 import aurora_engine as au
-from tests.support import QUICK
+from tests.support import PATIENCE_S, QUICK
 
 QUICK_MODULES = ("transactions/test_transaction.py", "transactions/test_locks.py", "transactions/test_isolation.py")
 FULL_MODULES = (
@@ -52,6 +52,8 @@ def opening_followers(patch: pytest.MonkeyPatch, scratch: Path):
         if options.get("read_only") or (path is None) != memory:
             return real_open(path, memory=memory, **options)
         path = scratch / f"memory-{next(numbers)}" if memory else path
+        # No lease ends, however busy the machine is.
+        options.setdefault("lease", PATIENCE_S)
         owner = real_open(path, shared=True, **options)
         opened.append(owner)
         follower = real_open(path, shared=True, **options)
