@@ -47,6 +47,14 @@ pub fn small(dir: &TempDir) -> OpenOptions {
     }
 }
 
+/// The same options, but a lost node or WAL stays lost until `repair_now` or the next open.
+pub fn without_rebuilds(options: OpenOptions) -> OpenOptions {
+    OpenOptions {
+        rebuild_after: Duration::MAX,
+        ..options
+    }
+}
+
 pub fn schema() -> Schema {
     let column = |id: u16, name: &str, data_type, nullable| Column {
         id,
@@ -277,6 +285,14 @@ pub fn remove_dir(path: impl AsRef<std::path::Path>) {
         }
     }
     panic!("{} does not get empty", path.as_ref().display());
+}
+
+/// Renames a directory, and returns the new path. Its nodes are lost only when their files go, so a slow removal of the new
+/// path cannot take what a rebuild has put in the old place.
+pub fn move_aside(path: PathBuf) -> PathBuf {
+    let aside = path.with_extension("aside");
+    std::fs::rename(path, &aside).unwrap();
+    aside
 }
 
 /// Copies a directory as it is on a disk, in the place of whatever is at `to`. What goes meanwhile is left out.

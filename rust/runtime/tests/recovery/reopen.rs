@@ -115,7 +115,7 @@ fn any_loss_up_to_an_az_and_one_is_rebuilt_at_open() {
 #[test]
 fn nodes_removed_while_running_stop_counting_and_commits_go_on_with_four() {
     let dir = TempDir::new();
-    let cluster = Cluster::open(small(&dir)).unwrap();
+    let cluster = Cluster::open(common::without_rebuilds(small(&dir))).unwrap();
     let table = accounts(&cluster);
     put(&cluster, &table, &[(1, 1)]).unwrap();
     common::remove_dir(dir.0.join("az1"));

@@ -81,7 +81,7 @@ fn a_fault_holds_for_the_node_that_is_made_anew_in_its_place() {
     caught_up(&cluster);
     let node = "az3/node6".to_owned();
     let cut = cluster.start_fault(Fault::Partition { node }).unwrap();
-    common::remove_dir(node_dir(&dir, 5));
+    common::remove_dir(common::move_aside(node_dir(&dir, 5)));
     eventually("it is made anew", || {
         node_dir(&dir, 5).join("layers").is_dir()
             && happened(&cluster, "node lost", "az3/node6") == 1
@@ -169,7 +169,7 @@ fn a_batch_on_its_way_reaches_the_nodes_that_were_made_anew_meanwhile() {
         let commit = scope.spawn(|| put(&cluster, &table, &[(1, 2)]));
         eventually("zone 1 has it", || bytes_of(&first) != before);
         assert!(!commit.is_finished(), "three copies are no quorum");
-        common::remove_dir(dir.0.join("az1"));
+        common::remove_dir(common::move_aside(dir.0.join("az1")));
         eventually("zone 1 is made anew", || {
             happened(&cluster, "node lost", "az1/node1") == 1
                 && happened(&cluster, "node lost", "az1/node2") == 1

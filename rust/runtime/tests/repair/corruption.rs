@@ -14,7 +14,11 @@ const ROWS: i64 = 300;
 
 /// A cluster with layers on disk and something in the log only.
 fn filled(dir: &TempDir) -> (Cluster, Arc<Table>) {
-    let cluster = Cluster::open(small(dir)).unwrap();
+    filled_with(small(dir))
+}
+
+fn filled_with(options: OpenOptions) -> (Cluster, Arc<Table>) {
+    let cluster = Cluster::open(options).unwrap();
     let table = accounts(&cluster);
     for part in 0..3 {
         put(
@@ -291,7 +295,7 @@ fn a_stripe_of_the_log_damaged_in_every_block_is_an_error() {
 #[test]
 fn a_directory_that_goes_is_seen_without_a_commit() {
     let dir = TempDir::new();
-    let (cluster, table) = filled(&dir);
+    let (cluster, table) = filled_with(common::without_rebuilds(small(&dir)));
     common::remove_dir(node_dir(&dir, 2));
     assert_eq!(states(&cluster)[2], NodeState::Lost);
     check(&cluster, &table, "one gone");

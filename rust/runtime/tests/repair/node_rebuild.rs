@@ -94,7 +94,7 @@ fn each_node_and_each_zone_comes_back_while_commits_go_on() {
                 next.load(Ordering::Acquire) > 250
             });
             for &node in &lost {
-                common::remove_dir(node_dir(&dir, node));
+                common::remove_dir(common::move_aside(node_dir(&dir, node)));
             }
             whole_again(&cluster, &lost, 1);
             let repaired = next.load(Ordering::Acquire);
@@ -145,7 +145,7 @@ fn after_a_repair_two_more_may_be_lost() {
         let lost = [2 * zone, 2 * zone + 1];
         let times = |node| count(&cluster, "node repaired", &path_of(node)) + 1;
         let before = times(lost[0]);
-        common::remove_dir(dir.0.join(format!("az{}", zone + 1)));
+        common::remove_dir(common::move_aside(dir.0.join(format!("az{}", zone + 1))));
         put(
             &cluster,
             &table,
@@ -163,7 +163,7 @@ fn after_a_repair_two_more_may_be_lost() {
 #[test]
 fn three_lost_are_too_many_and_nothing_is_made_anew() {
     let dir = TempDir::new();
-    let cluster = Cluster::open(small(&dir)).unwrap();
+    let cluster = Cluster::open(common::without_rebuilds(small(&dir))).unwrap();
     let table = filled(&cluster, 100);
     (0..3).for_each(|node| common::remove_dir(node_dir(&dir, node)));
     match put(&cluster, &table, &[(200, 1)]) {
@@ -184,8 +184,9 @@ fn a_place_that_cannot_be_written_is_waited_for() {
     let cluster = Cluster::open(quick(&dir)).unwrap();
     let table = filled(&cluster, 100);
     // A file is where the zone's directory should be.
-    common::remove_dir(dir.0.join("az3"));
+    let zone = common::move_aside(dir.0.join("az3"));
     std::fs::write(dir.0.join("az3"), "in the way").unwrap();
+    common::remove_dir(zone);
     put(&cluster, &table, &[(100, 100)]).unwrap();
     eventually("the attempt is on record", || {
         count(&cluster, "node repair failed", "az3/node5") == 1
@@ -347,7 +348,7 @@ fn a_node_made_anew_in_the_middle_of_a_load_has_all_of_it() {
         ]
     };
     (0..700).for_each(|id| load.push(&row(id), &common::never).unwrap());
-    common::remove_dir(dir.0.join("az1"));
+    common::remove_dir(common::move_aside(dir.0.join("az1")));
     eventually("it is lost and on its way back", || {
         count(&cluster, "node lost", "az1/node1") == 1 && states(&cluster)[0] != NodeState::Lost
     });

@@ -685,8 +685,8 @@ fn what_a_lost_node_had_is_made_anew_on_others_when_its_place_is_gone() {
     let cluster = Cluster::open_on(options(), disk.clone()).unwrap();
     let rows = grow(&cluster, 0, 10);
     assert!(cluster.status().nodes[0].groups > 0);
-    disk.remove_dir_all(Path::new("/disk")).unwrap();
     disk.set_device(Path::new("/disk"), 1);
+    disk.remove_dir_all(Path::new("/disk")).unwrap();
     eventually("it has no copies any more", || {
         cluster.status().nodes[0].groups == 0
     });
@@ -717,8 +717,8 @@ fn another_zone_takes_the_copies_until_their_own_has_a_node() {
         options.nodes.as_mut().unwrap()[0].path = "/disk/node1".into();
         let cluster = Cluster::open_on(options, disk.clone()).unwrap();
         let rows = grow(&cluster, 0, 4);
-        disk.remove_dir_all(Path::new("/disk")).unwrap();
         disk.set_device(Path::new("/disk"), 1);
+        disk.remove_dir_all(Path::new("/disk")).unwrap();
         let rows = grow(&cluster, rows, 6);
         eventually("every group has six copies on the others", || {
             let status = cluster.status();

@@ -12,7 +12,7 @@ use common::{TempDir, accounts, balance, put, small};
 #[test]
 fn a_removed_log_acknowledges_nothing() {
     let dir = TempDir::new();
-    let cluster = Cluster::open(small(&dir)).unwrap();
+    let cluster = Cluster::open(common::without_rebuilds(small(&dir))).unwrap();
     let table = accounts(&cluster);
     put(&cluster, &table, &[(1, 1)]).unwrap();
     for wal in ["az1/log", "az3/log"] {
