@@ -174,6 +174,7 @@ def test_200_failovers_in_a_row_lose_no_acknowledged_commit(db: au.Cluster, coun
     workers = [threading.Thread(target=work, args=(thread,)) for thread in range(threads)]
     for worker in workers:
         worker.start()
+    assert eventually(lambda: bool(failures) or all(told))
     for n in range(200):
         if n % 20 == 19:
             writer = db.instances[0]

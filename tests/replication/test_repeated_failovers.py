@@ -209,6 +209,7 @@ def test_failovers_in_a_row_lose_nothing_and_count_nothing_twice(tmp_path: Path)
         load = Load(db, db.create_table("tallies", Tally), db.create_table("journal", Entry))
         kinds = [dice.choice(KINDS) for _ in range(FAILOVERS)]
         try:
+            load.wait_for_all()
             for kind in kinds:
                 fail_over(db, dice, kind)
                 # Work between two: often none at all, sometimes some dozens of commits.

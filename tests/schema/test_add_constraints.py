@@ -14,6 +14,7 @@ import pytest
 import aurora_engine as au
 from aurora_engine import col
 from aurora_engine import exceptions as ex
+from tests.support import eventually
 
 
 class Owner(au.Row, key="id"):
@@ -251,8 +252,13 @@ def test_what_comes_while_rows_are_looked_at_is_looked_at_too(
                 number += 7
                 with contextlib.suppress(ex.ConstraintViolation, ex.NullViolation, ex.Retryable):
                     write_one(number)
+                turns[threading.current_thread()] += 1
         except BaseException as error:  # noqa: BLE001 - raised by the test
             failed.append(error)
+
+    def wait_for_writers() -> None:
+        before = turns.copy()
+        assert eventually(lambda: bool(failed) or all(turns[thread] > before[thread] for thread in threads))
 
     def add() -> None:
         if kind == "check":
@@ -268,6 +274,7 @@ def test_what_comes_while_rows_are_looked_at_is_looked_at_too(
                 tx.update(accounts, row.id, owner=None, balance=0)
 
     threads = [threading.Thread(target=write, args=(seed,)) for seed in range(3)]
+    turns = dict.fromkeys(threads, 0)
     for thread in threads:
         thread.start()
     breaking.set()
@@ -281,6 +288,8 @@ def test_what_comes_while_rows_are_looked_at_is_looked_at_too(
             db.run(mend)
     else:
         breaking.clear()
+        # A transaction that began earlier may still commit a bad row.
+        wait_for_writers()
         db.run(mend)
         add()
     breaking.set()

@@ -301,13 +301,20 @@ def test_threads_that_count_with_tokens_survive_many_crashes(tmp_path: Path) -> 
         for thread in threads:
             thread.start()
         steps = [faults.CrashWriter(), faults.CrashWriter(None, "lost"), faults.CrashWriter(None, "kept")]
-        schedule = db.faults.schedule(steps, seed=1, gap=(0.02, 0.06), count=40).start()
-        assert schedule.join(PATIENCE_S)
-        stop.set()
-        for thread in threads:
-            thread.join()
+        crashes = 0
+        try:
+            for turn in range(1, 11):
+                schedule = db.faults.schedule(steps, seed=turn, gap=(0.02, 0.06), count=4).start()
+                assert schedule.join(PATIENCE_S)
+                crashes += len(schedule.done)
+                # On a slow machine the crashes would be over before the threads had counted far.
+                assert eventually(lambda turn=turn: bool(problems) or min(done) > turn)
+        finally:
+            stop.set()
+            for thread in threads:
+                thread.join()
         assert problems == []
-        assert len(schedule.done) == 40
+        assert crashes == 40
         assert [db.get(counters, thread) for thread in range(4)] == [Counter(n, done[n]) for n in range(4)]
         assert min(done) > 10
     with opened(tmp_path / "c") as db:
@@ -436,7 +443,7 @@ def test_what_ends_a_schedule_is_raised_where_it_is_waited_for(db: au.Cluster, m
 
     schedule = begun().start()
     with pytest.raises(RuntimeError, match="a mistake"):
-        schedule.join(10)
+        schedule.join(PATIENCE_S)
     with pytest.raises(RuntimeError, match="a mistake"):
         schedule.stop()
     with pytest.raises(RuntimeError, match="a mistake"), begun() as schedule:

@@ -3,7 +3,7 @@
 use crate::common;
 
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Barrier, Once};
 use std::time::Duration;
 
@@ -233,12 +233,12 @@ fn a_crashed_replica_is_made_anew() {
 #[test]
 fn failovers_in_a_row_lose_nothing() {
     let (cluster, table) = open(3);
-    let done = AtomicBool::new(false);
+    let (done, rows) = (AtomicBool::new(false), AtomicUsize::new(0));
     let told = std::thread::scope(|scope| {
         let running = common::StopOnDrop(&done);
         let writers: Vec<_> = (0..3_i64)
             .map(|thread| {
-                let (cluster, table, done) = (&cluster, &table, &done);
+                let (cluster, table, done, rows) = (&cluster, &table, &done, &rows);
                 scope.spawn(move || {
                     let mut told = BTreeMap::new();
                     let mut n = 0_i64;
@@ -246,7 +246,10 @@ fn failovers_in_a_row_lose_nothing() {
                         n += 1;
                         let id = thread * 1000 + n % 50;
                         match put(cluster, table, &[(id, n)]) {
-                            Ok(_) => drop(told.insert(id, n)),
+                            Ok(_) => {
+                                let is_new = told.insert(id, n).is_none();
+                                rows.fetch_add(usize::from(is_new), Ordering::Relaxed);
+                            }
                             Err(Error::Engine(error)) => assert!(
                                 matches!(error.class(), aurora_engine::ErrorClass::Retry),
                                 "{error}"
@@ -258,7 +261,11 @@ fn failovers_in_a_row_lose_nothing() {
                 })
             })
             .collect();
-        for round in 0..60 {
+        for round in 0..60_usize {
+            // On a busy machine the failovers would be over before much was written.
+            eventually("the writers keep up", || {
+                rows.load(Ordering::Relaxed) >= 2 * round
+            });
             match round % 3 {
                 0 => drop(cluster.failover(None, false, &never).unwrap()),
                 1 => drop(cluster.failover(None, true, &never).unwrap()),

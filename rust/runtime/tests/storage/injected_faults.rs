@@ -2,7 +2,7 @@
 
 use crate::common;
 
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
 use aurora_runtime::{Cluster, CommitCrash, Error, Fault, NodeState, OpenOptions};
@@ -80,12 +80,12 @@ fn a_crash_leaves_what_was_acknowledged_and_nothing_half() {
     };
     let cluster = Cluster::open(options()).unwrap();
     let table = accounts(&cluster);
-    let stop = AtomicBool::new(false);
+    let (stop, started) = (AtomicBool::new(false), AtomicUsize::new(0));
     let told = std::thread::scope(|scope| {
         let running = common::StopOnDrop(&stop);
         let writers: Vec<_> = (0..3)
             .map(|writer| {
-                let (cluster, table, stop) = (&cluster, &table, &stop);
+                let (cluster, table, stop, started) = (&cluster, &table, &stop, &started);
                 scope.spawn(move || {
                     let (mut told, mut n) = (0, 0);
                     while !stop.load(Ordering::Acquire) {
@@ -93,6 +93,7 @@ fn a_crash_leaves_what_was_acknowledged_and_nothing_half() {
                         // Two rows that are always equal.
                         let rows = [(2 * writer, n), (2 * writer + 1, n)];
                         if put(cluster, table, &rows).is_ok() {
+                            started.fetch_add(usize::from(told == 0), Ordering::Relaxed);
                             told = n;
                         }
                     }
@@ -100,6 +101,9 @@ fn a_crash_leaves_what_was_acknowledged_and_nothing_half() {
                 })
             })
             .collect();
+        eventually("every writer has committed", || {
+            started.load(Ordering::Relaxed) == 3
+        });
         for _ in 0..20 {
             std::thread::sleep(Duration::from_millis(25));
             cluster.crash_writer().unwrap();
