@@ -13,6 +13,7 @@ import subprocess
 import sys
 from collections.abc import Callable, Iterator
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
@@ -202,7 +203,10 @@ def test_kill_9_in_the_middle_loses_no_commit(tmp_path: Path) -> None:
 def test_a_bar_shows_how_far_it_is(
     large: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    now = [0.0]
+    monkeypatch.setattr(progress, "time", SimpleNamespace(monotonic=lambda: now[0]))
     with progress.byte_progress("restore", shown=True) as report:
+        now[0] = 0.9
         report(1, 100)
     assert capsys.readouterr().err == "", "what takes less than a second needs no bar"
     monkeypatch.setattr(progress, "LATE_AFTER", 0)

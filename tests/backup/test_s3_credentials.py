@@ -11,6 +11,7 @@ import aurora_engine as au
 from aurora_engine import exceptions as ex
 from tests.backup.readings import ROWS, back_up, fill, restored, verified
 from tests.s3 import S3, MetadataService, s3_error
+from tests.support import eventually
 
 
 @pytest.fixture
@@ -132,6 +133,7 @@ def test_the_metadata_service_can_be_disabled(s3: S3, aws: Path, monkeypatch: py
     with pytest.raises(ex.DiskFailed, match="credentials"):
         au.verify(s3.url())
     with au.open(memory=True, backup=s3.url()) as db:
+        assert eventually(lambda: db.backup.status().last_error is not None)
         with pytest.raises(ex.BackupFailed, match="credentials"):
             db.backup_now(timeout=1)
         assert s3.requests == []

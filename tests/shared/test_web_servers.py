@@ -41,7 +41,7 @@ class Entry(au.Row, key="id"):
     value: int
 
 
-db = au.open("cluster", shared=True)
+db = au.open("cluster", shared=True, lease=180)
 entries = db.create_table("entries", Entry, exist_ok=True)
 counters = db.create_table("counters", Entry, exist_ok=True)
 try:

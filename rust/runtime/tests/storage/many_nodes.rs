@@ -213,7 +213,8 @@ fn lost_nodes_are_made_anew_in_their_places_while_commits_go_on() {
             &["az3"],
             &["az1/node3", "az2/node7"],
         ] {
-            lost.iter().for_each(|place| remove_dir(dir.0.join(place)));
+            lost.iter()
+                .for_each(|place| remove_dir(common::move_aside(dir.0.join(place))));
             let before = next.load(Ordering::Acquire);
             eventually("the loss is noticed", || {
                 let events = cluster.events();

@@ -111,8 +111,9 @@ fn the_floor_follows_a_short_window_and_stops_at_an_open_view() {
     });
     outside(balance_at(&cluster, &table, 1, held.lsn), "LSN");
     assert_eq!(balance(&cluster, &table, 1).unwrap(), Some(1011));
-    let floor = cluster.floor();
-    assert_eq!(cluster.status().floor, floor);
+    // The floor may still be rising.
+    let (floor, shown) = (cluster.floor(), cluster.status().floor);
+    assert!(floor <= shown && shown <= cluster.floor());
     cluster.close().unwrap();
     let cluster = Cluster::open(options).unwrap();
     assert!(cluster.floor() >= floor, "the floor never falls");
