@@ -1394,6 +1394,7 @@ class Cluster:
         repair_across_zones: bool = False,
         shared: tuple[str, str | None, int | None, int | None, float | None] | None = None,
         timeout_s: float | None = None,
+        repack: bool = True,
     ) -> Self: ...
     def close(self) -> None:
         """Closes the cluster and releases its directory lock. Acknowledged commits are already durable."""

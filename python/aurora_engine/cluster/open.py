@@ -60,6 +60,7 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
     cache_bytes: int | None = None,
     scan_cache_bytes: int | None = None,
     disk_cache_bytes: int | None = None,
+    repack: bool = True,
     page_bytes: int | None = None,
     segment_bytes: int | None = None,
     tails: bool | None = None,
@@ -122,6 +123,8 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
             cache borrows the unused part of the writer's buffer pool, and returns it as the pool grows.
         disk_cache_bytes: The most disk space for a temporary file of pages that the buffer pool keeps missing. Defaults
             to 8 GiB, and 0 turns it off. It grows to at most a tenth of the free space.
+        repack: Rewrite rows that a parallel query had to read whole as column runs, in the background. Later queries
+            then read only their columns.
         page_bytes: The page size of a new volume: 16, 32 (the default) or 64 KiB.
         segment_bytes: The segment size of a new volume. Defaults to 10 GiB.
         tails: Give a new volume one full copy and one log-only copy (Aurora's tail segment) per zone. A log-only copy
@@ -195,6 +198,7 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
     check_flag("tails", False if tails is None else tails)
     check_flag("private", private)
     check_flag("salvage", salvage)
+    check_flag("repack", repack)
     if wal not in (None, "zone", "shared"):
         raise invalid_option("wal", '"zone" or "shared"', repr(wal))
     check_flag("repair_across_zones", repair_across_zones)
@@ -222,6 +226,7 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
         cache_bytes=cache_bytes,
         scan_cache_bytes=scan_cache_bytes,
         disk_cache_bytes=disk_cache_bytes,
+        repack=repack,
         page_bytes=page_bytes,
         segment_bytes=segment_bytes,
         tails=tails,

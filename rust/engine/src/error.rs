@@ -41,6 +41,8 @@ pub enum Stop {
     },
     /// Wait until the VDL has reached this LSN, call again.
     WaitLsn(Lsn),
+    /// A large commit is in the way: call `Engine::wait_for_large_commit`, call again.
+    WaitCommit,
     /// Another transaction has locked the row: wait until the waker is told of this one, call again. Its place in the
     /// queue is kept meanwhile; `Engine::leave_lock` gives it up.
     WaitLock(LockWait),

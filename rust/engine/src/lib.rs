@@ -80,7 +80,7 @@ pub use engine::{Engine, EngineConfig, Prefetch};
 pub use error::{Attempt, EngineError, ErrorClass, Stop};
 pub use index::build::{BuildProgress, IndexBuild};
 pub use index::cursor::IndexCursor;
-pub use load::{Load, LoadEntry, LoadPart};
+pub use load::{Load, LoadEntry, LoadPart, Repack};
 pub use lock_wait::{LockName, LockWait, TxnId, WaitsFor};
 pub use locks::remote::{HeldLocks, LockChannel, LockReply, LockRequest, RemoteLocks};
 pub use locks::{LockWaiting, LockWaker};

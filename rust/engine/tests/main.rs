@@ -16,6 +16,7 @@ mod load_over;
 mod model;
 mod more_than_fits;
 mod remote;
+mod repack;
 mod replica;
 mod rules;
 mod space;

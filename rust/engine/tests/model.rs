@@ -119,6 +119,7 @@ impl World {
     fn new(geometry: Geometry, evict_percent: u64) -> World {
         let config = aurora_engine::EngineConfig {
             cache_bytes: 64 * 1024,
+            large_changes: 8,
             ..common::config()
         };
         let mut db = Db::with(geometry, config);

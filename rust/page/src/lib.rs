@@ -38,6 +38,7 @@ mod row_batch;
 mod schema;
 mod sealed;
 mod shape;
+mod spare;
 mod types;
 mod value;
 mod varint;
@@ -75,6 +76,7 @@ pub use sealed::{
     RunLeaf, SEALED_HEADER_BYTES, SealedColumn, SealedData, SealedHeader, SealedRef, canonical,
     plan_blocks, run_head_bytes, seal, seal_block, seal_with, sealed_header, unseal,
 };
+pub use spare::{SpareKeeper, page_buffer};
 pub use types::{
     DATE_DAYS, DECIMAL_PRECISION_MAX, DataType, TIME_US_END, TIMESTAMP_US, decimal_max,
 };

@@ -9,6 +9,7 @@ use crate::header::{
     PAGE_ID_AT, PREV_LSN_AT, SCHEMA_VERSION_AT, page_crc, stored_crc,
 };
 use crate::ids::{Lsn, ObjectId, PageId, VolumeId};
+use crate::spare;
 
 /// What a page holds.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
@@ -59,9 +60,25 @@ pub const fn is_page_bytes(page_bytes: usize) -> bool {
 }
 
 /// A page in plain form. Cloning copies it.
-#[derive(Clone, PartialEq, Eq)]
+#[derive(PartialEq, Eq)]
 pub struct Page {
     bytes: Box<[u8]>,
+}
+
+impl Clone for Page {
+    fn clone(&self) -> Page {
+        let mut bytes = spare::page_buffer(self.bytes.len());
+        bytes.extend_from_slice(&self.bytes);
+        let bytes = bytes.into_boxed_slice();
+        Page { bytes }
+    }
+}
+
+impl Drop for Page {
+    #[inline]
+    fn drop(&mut self) {
+        spare::keep(&mut self.bytes);
+    }
 }
 
 impl Page {
@@ -88,7 +105,9 @@ impl Page {
             is_page_bytes(page_bytes),
             "pages of {page_bytes} bytes do not exist"
         );
-        let bytes = vec![0; page_bytes].into_boxed_slice();
+        let mut bytes = spare::page_buffer(page_bytes);
+        bytes.resize(page_bytes, 0);
+        let bytes = bytes.into_boxed_slice();
         let mut page = Page { bytes };
         page.begin(id, kind, object, schema_version);
         page

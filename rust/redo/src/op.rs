@@ -17,6 +17,16 @@ use crate::varint::{Reader, put_u64};
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct BlobId(pub u128);
 
+impl BlobId {
+    /// Set in the name of a blob whose pages had the same rows before their references.
+    pub const REPACK: u64 = 1 << 63;
+
+    /// Whether a reference to it changes only how a page is stored.
+    pub fn is_repack(self) -> bool {
+        self.0 as u64 & BlobId::REPACK != 0
+    }
+}
+
 impl std::fmt::Display for BlobId {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "{:032x}", self.0)

@@ -62,6 +62,11 @@ impl Record {
         Op::bytes_start_life(&self.op)
     }
 
+    /// Whether it starts a life with the rows that the page had before, which a cache may therefore keep.
+    pub fn is_repack(&self) -> bool {
+        Op::blob_in(&self.op).is_some_and(crate::BlobId::is_repack)
+    }
+
     /// Rough size in memory, for budgets.
     pub fn weight(&self) -> usize {
         size_of::<Record>() + self.op.len()

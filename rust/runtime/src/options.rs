@@ -85,6 +85,8 @@ pub struct OpenOptions {
     pub cache_fits_machine: bool,
     /// The most disk space for pages that the buffer pool keeps missing.
     pub disk_cache_bytes: u64,
+    /// Whether leaves that queries had to read whole are rewritten as column runs in the background.
+    pub repack: bool,
     /// Budget for the leaves that scans keep, in bytes; without one they have what the writer's buffer pool does not use.
     pub scan_cache_bytes: Option<u64>,
     /// Budget for remembering which keys were changed since the oldest open snapshot, in bytes.
@@ -209,6 +211,7 @@ impl OpenOptions {
             cache_bytes: 64 << 20,
             cache_fits_machine: false,
             disk_cache_bytes: 8 << 30,
+            repack: true,
             scan_cache_bytes: None,
             conflict_bytes: 16 << 20,
             page_bytes: None,

@@ -10,6 +10,7 @@ use aurora_page::{LeafRef, Lsn, ObjectId, Value, ValueRef, encode_changes, encod
 use aurora_proto::Volume;
 
 use crate::engine::Engine;
+use crate::engine::claims::Turn;
 use crate::engine::counters::Range;
 use crate::error::{Attempt, EngineError, Stop};
 use crate::schema::table::Table;
@@ -173,7 +174,7 @@ impl<V: Volume> Engine<V> {
             reserved,
         };
         let note = |_: &mut _, lsn: Lsn, ends: &(i64, i64)| noted(range(lsn, *ends));
-        let (ends, commit) = self.mutate_system(now_us, reserve, note)?;
+        let (ends, commit) = self.mutate_pinning(Turn::Beside, now_us, reserve, note)?;
         Ok(range(commit.map_or(Lsn::NONE, |commit| commit.lsn), ends))
     }
 }

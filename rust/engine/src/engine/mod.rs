@@ -1,5 +1,6 @@
 //! The state that all transactions share, and the commit lock under which every MTR is made.
 
+pub(crate) mod claims;
 pub(crate) mod counters;
 pub(crate) mod feed;
 pub(crate) mod replica;
@@ -9,7 +10,9 @@ use std::sync::{Arc, OnceLock};
 use aurora_page::{Geometry, KeyBuf, Lsn, Page, PageId, inject_bug};
 use aurora_proto::Volume;
 use aurora_redo::History;
+use rustc_hash::FxHashSet;
 
+use crate::engine::claims::Turn;
 use crate::engine::counters::{RowCounts, Sequences};
 use crate::engine::feed::{BranchUpdate, Feed};
 use crate::engine::replica::{Role, RoleCell};
@@ -20,6 +23,7 @@ use crate::pool::read_points::{ReadPoint, ReadPoints};
 use crate::pool::{CacheStats, Pins, Pool};
 use crate::schema::cache::Names;
 use crate::schema::table::System;
+use crate::storage::deferred::Deferred;
 use crate::storage::edit::{Edit, View};
 use crate::storage::free_space::Space;
 use crate::storage::mtr::Work;
@@ -38,6 +42,8 @@ pub struct EngineConfig {
     pub tx_bytes_max: u64,
     /// Most rows that a transaction changes; well below the LAL window, as a change can be several records.
     pub tx_records_max: u64,
+    /// From this many changes on, or as many KiB, a commit builds its pages without the commit lock.
+    pub large_changes: u64,
     /// Bytes for remembering which keys were changed lately.
     pub conflict_bytes: u64,
     /// The latest commit time in any kept History: commits are later.
@@ -50,6 +56,7 @@ impl Default for EngineConfig {
             cache_bytes: 128 * 1024 * 1024,
             tx_bytes_max: 128 * 1024 * 1024,
             tx_records_max: 1_000_000,
+            large_changes: 4096,
             conflict_bytes: 16 * 1024 * 1024,
             last_time_us: 0,
         }
@@ -69,6 +76,8 @@ pub(crate) struct Committing {
     pub sweep_from: KeyBuf,
     /// Which branch of the volume commits are of.
     pub branch: u64,
+    /// Set while a large commit is being built: the pages that it has read.
+    pub claimed: Option<FxHashSet<PageId>>,
 }
 
 impl Committing {
@@ -83,6 +92,7 @@ impl Committing {
             purge_from: KeyBuf::new(),
             sweep_from: KeyBuf::new(),
             branch,
+            claimed: None,
         }
     }
 }
@@ -103,7 +113,7 @@ const SYSTEM_PINS_MAX: usize = 256;
 
 /// A database engine over a volume. Shared by threads; no method blocks or does I/O ([`Stop`]).
 ///
-/// Locks, in the order in which they may be taken: the commit lock, or that of the pins; then one of: a pool shard, the
+/// Locks, in the order in which they may be taken: that of the large commit; the commit lock, or that of the pins; then one of: a pool shard, the
 /// names, the read points, the sequences, the row locks' table, what a serializable transaction has read. Under the latter
 /// nothing else is locked or called. Readers never take the commit lock.
 pub struct Engine<V: Volume> {
@@ -125,6 +135,8 @@ pub struct Engine<V: Volume> {
     pub(crate) branch: Arc<AtomicU64>,
     pub(crate) role: RoleCell,
     pub(crate) committing: Mutex<Committing>,
+    /// Held by the one large commit that is being built.
+    large_commit: Mutex<()>,
     /// Who fetches pages that will be wanted soon.
     pub(crate) prefetch: OnceLock<Arc<dyn Prefetch>>,
     /// Pages that a change outside of transactions is waiting for.
@@ -222,6 +234,7 @@ impl<V: Volume> Engine<V> {
             branch,
             role: RoleCell::new(role),
             committing: Mutex::new(committing),
+            large_commit: Mutex::new(()),
             prefetch: OnceLock::new(),
         })
     }
@@ -434,7 +447,18 @@ impl<V: Volume> Engine<V> {
         make: impl FnOnce(&mut Edit<'_>, &Conflicts) -> Attempt<T>,
         noted: impl FnOnce(&mut Conflicts, Lsn, &T),
     ) -> Attempt<(T, Option<Commit>)> {
-        let made = self.mutate(now_us, make, noted);
+        self.mutate_pinning(Turn::Alone, now_us, make, noted)
+    }
+
+    /// The same in a given turn.
+    pub(crate) fn mutate_pinning<T>(
+        &self,
+        turn: Turn,
+        now_us: i64,
+        make: impl FnOnce(&mut Edit<'_>, &Conflicts) -> Attempt<T>,
+        noted: impl FnOnce(&mut Conflicts, Lsn, &T),
+    ) -> Attempt<(T, Option<Commit>)> {
+        let made = self.mutate(turn, now_us, make, noted);
         match &made {
             Ok((_, Some(_))) => self.pins.lock().release(),
             // Others may have more to do than a step that found nothing: a sweep of a small pool read two extent maps in turn
@@ -446,10 +470,31 @@ impl<V: Volume> Engine<V> {
         made
     }
 
+    /// An edit that has changed nothing yet.
+    #[inline]
+    pub(crate) fn edit<'e>(&'e self, space: &'e mut Space, time_us: i64, branch: u64) -> Edit<'e> {
+        let (vdl, origin) = (self.volume.vdl(), self.volume.origin());
+        Edit {
+            work: Work::new(&self.pool, vdl, origin, self.geometry.page_bytes),
+            space,
+            deferred: Deferred::default(),
+            system: &self.system,
+            names: &self.names,
+            geometry: self.geometry,
+            segments: self.volume.segments(),
+            can_grow: self.volume.can_grow(),
+            at: self.published(),
+            counted: Vec::new(),
+            time_us,
+            branch,
+        }
+    }
+
     /// Makes one MTR under the commit lock: `make` fills it, `noted` is told its LSN before the lock is given back. An
     /// MTR with no records is not appended and has no commit.
     pub(crate) fn mutate<T>(
         &self,
+        turn: Turn,
         now_us: i64,
         make: impl FnOnce(&mut Edit<'_>, &Conflicts) -> Attempt<T>,
         noted: impl FnOnce(&mut Conflicts, Lsn, &T),
@@ -462,31 +507,15 @@ impl<V: Volume> Engine<V> {
             last_time_us,
             branch,
             counts,
+            claimed,
             ..
         } = &mut *committing;
-        let vdl = self.volume.vdl();
         let time_us = now_us.max(last_time_us.saturating_add(1));
         inject_bug!(ClockTrusted => let time_us = now_us);
-        let mut edit = Edit {
-            work: Work::new(
-                &self.pool,
-                vdl,
-                self.volume.origin(),
-                self.geometry.page_bytes,
-            ),
-            space,
-            system: &self.system,
-            names: &self.names,
-            geometry: self.geometry,
-            segments: self.volume.segments(),
-            can_grow: self.volume.can_grow(),
-            at: self.published(),
-            counted: Vec::new(),
-            time_us,
-            branch: *branch,
-        };
+        let mut edit = self.edit(space, time_us, *branch);
         let mut fed = None;
-        let made = make(&mut edit, conflicts).and_then(|made| {
+        let made = turn.take(claimed.as_ref(), &mut edit, |edit| make(edit, conflicts));
+        let made = made.and_then(|made| {
             if edit.work.is_empty() {
                 return Ok((made, None));
             }

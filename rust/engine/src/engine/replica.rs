@@ -176,6 +176,7 @@ impl<V: Volume> Engine<V> {
     /// way and none will come.
     pub fn retire(&self, role: Role) -> HandOver {
         let mut committing = self.committing.lock();
+        committing.end_claims(&self.geometry);
         let mut crashed = false;
         skip_if_bug!(RetiredWrites, crashed = self.role.set(role));
         let newest = self.volume.numbered();
@@ -252,7 +253,7 @@ impl<V: Volume> Engine<V> {
         let mut changed = 0;
         for (page, records) in by_page {
             // A page whose content comes from a blob is read from storage when it is wanted.
-            let refers = |record: &Record| Op::blob_in(&record.op).is_some();
+            let refers = |record: &Record| Op::blob_in(&record.op).is_some() && !record.is_repack();
             if records.iter().any(refers) {
                 self.pool.forget(page, redo.numbered.last);
             } else if self.pool.apply(page, records.into_vec()) {

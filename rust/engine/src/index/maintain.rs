@@ -19,7 +19,7 @@ use crate::error::{Attempt, EngineError, Stop};
 use crate::schema::constraints::Reference;
 use crate::schema::index::{Entry, Index};
 use crate::schema::table::Table;
-use crate::storage::btree::{Pages, column_map, descend_above};
+use crate::storage::btree::{Found, Pages, column_map, descend_above};
 use crate::storage::edit::Edit;
 use crate::storage::overflow::read_chain;
 
@@ -115,11 +115,16 @@ impl Edit<'_> {
         if !table.is_followed() {
             return Ok(Seen::default());
         }
-        let exists = self.find(table, key)?.rank.is_ok();
+        self.seen_at(table, &self.find(table, key)?, strict)
+    }
+
+    /// The same for a row that was just looked for.
+    pub fn seen_at(&self, table: &Table, found: &Found, strict: bool) -> Attempt<Seen> {
+        let exists = found.rank.is_ok();
         let entries = table
             .indexes
             .iter()
-            .map(|index| self.entry_of(table, index, key, strict))
+            .map(|index| self.entry_at(table, index, found, strict))
             .collect::<Attempt<_>>()?;
         Ok(Seen { exists, entries })
     }
@@ -177,7 +182,16 @@ impl Edit<'_> {
         key: &[u8],
         strict: bool,
     ) -> Attempt<Option<Entry>> {
-        let found = self.find(table, key)?;
+        self.entry_at(table, index, &self.find(table, key)?, strict)
+    }
+
+    fn entry_at(
+        &self,
+        table: &Table,
+        index: &Index,
+        found: &Found,
+        strict: bool,
+    ) -> Attempt<Option<Entry>> {
         let Ok(rank) = found.rank else {
             return Ok(None);
         };

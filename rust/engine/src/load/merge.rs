@@ -33,7 +33,7 @@ use crate::storage::overflow::{Chains, OverflowReader, spill};
 use crate::storage::row::RowView;
 use crate::txn::Row;
 use crate::txn::conflicts::{Conflicts, key_hash};
-use crate::write::commit::Change;
+use crate::write::apply::Change;
 
 /// Keys of stored rows that the load has rows for, as far as they are remembered.
 const OVERLAPS_MAX: usize = 1 << 22;

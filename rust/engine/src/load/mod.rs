@@ -20,6 +20,7 @@ mod link;
 mod merge;
 mod parents;
 mod parts;
+mod repack;
 mod tree;
 
 use std::sync::Arc;
@@ -43,6 +44,7 @@ use crate::storage::overflow::{spill, var_bytes};
 use crate::txn::Commit;
 
 pub use parts::LoadPart;
+pub use repack::Repack;
 pub use tree::LoadEntry;
 
 /// Most extents taken by one MTR.

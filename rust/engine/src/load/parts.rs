@@ -91,6 +91,14 @@ impl Parts {
         }
     }
 
+    /// For a repack, which uses up no LSN if it fails. So its blobs are told apart by a random number.
+    pub fn of_repack(serial: u64, random: u64, geometry: Geometry) -> Parts {
+        Parts {
+            begun: BlobId::REPACK | random >> 2,
+            ..Parts::new(serial, geometry)
+        }
+    }
+
     pub fn add(&mut self, pages: Vec<Page>) {
         for page in pages {
             self.newest = self.geometry.segment_of(page.id());

@@ -6,8 +6,8 @@ use aurora_page::{Lsn, Page, PageId};
 use aurora_redo::Record;
 use smallvec::SmallVec;
 
-use super::replay;
 use super::tail::Tail;
+use super::{replaces_content, replay};
 use crate::sync::atomic::{AtomicBool, Ordering};
 
 /// Older versions kept per page.
@@ -123,7 +123,7 @@ impl Frame {
             .tail
             .get(end)
             .map_or(Lsn::MAX, |record| record.lsn.prev());
-        if let Some(start) = self.tail[..end].iter().rposition(Record::starts_life) {
+        if let Some(start) = self.tail[..end].iter().rposition(replaces_content) {
             return Lookup::Rebuild {
                 base: None,
                 records: self.tail[start..end].to_vec(),
@@ -178,7 +178,9 @@ impl Frame {
     /// Makes a head of a fetched version that redo has overtaken, if all that has passed since is known.
     pub fn catch_up(&mut self, version: &Page) {
         let since = &self.passed[self.passed.count_upto(version.lsn())..];
+        // A repack does not name the record before it, so nothing would show that one is missing.
         if !self.passed.is_empty()
+            && !since.first().is_some_and(Record::is_repack)
             && let Some(head) = replay(version.clone(), since)
         {
             self.set_head(Arc::new(head));

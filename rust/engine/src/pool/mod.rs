@@ -24,7 +24,7 @@ mod tests;
 use std::sync::Arc;
 
 use aurora_page::{Lsn, Page, PageId};
-use aurora_redo::{History, Record, apply};
+use aurora_redo::{History, Record, RedoError, apply};
 use frame::Lookup;
 use rustc_hash::FxHashSet;
 use shard::{Base, Follow, Shard};
@@ -124,11 +124,21 @@ impl Pool {
             }
             Lookup::Miss => {
                 slot.misses.fetch_add(1, Ordering::Relaxed);
-                Err(Stop::NeedPage {
-                    page,
-                    at: at.min(vdl),
-                })
+                Err(self.miss(page, at, vdl))
             }
+        }
+    }
+
+    /// What to do about a page that is not here as of `at`.
+    pub fn miss(&self, page: PageId, at: Lsn, vdl: Lsn) -> Stop {
+        let superseded = || self.slot(page).shard.read().superseded_at(page);
+        match (at > vdl).then(superseded).flatten() {
+            // A version from before that would serve no read point above the VDL.
+            Some(lsn) if lsn > vdl => Stop::WaitLsn(lsn),
+            _ => Stop::NeedPage {
+                page,
+                at: at.min(vdl),
+            },
         }
     }
 
@@ -154,7 +164,7 @@ impl Pool {
             }
             None => {
                 slot.misses.fetch_add(1, Ordering::Relaxed);
-                Err(Stop::NeedPage { page, at: vdl })
+                Err(self.miss(page, Lsn::MAX, vdl))
             }
         }
     }
@@ -164,7 +174,7 @@ impl Pool {
         let slot = self.slot(page);
         let Some((head, base)) = slot.shard.write().draft(page, vdl) else {
             slot.misses.fetch_add(1, Ordering::Relaxed);
-            return Err(Stop::NeedPage { page, at: vdl });
+            return Err(self.miss(page, Lsn::MAX, vdl));
         };
         let draft = draft_of(&head, base);
         Ok((head, draft))
@@ -191,7 +201,7 @@ impl Pool {
             None => Page::empty(page, self.page_bytes),
         };
         for record in records {
-            apply(&mut version, record)?;
+            apply_cached(&mut version, record)?;
         }
         Ok(Arc::new(version))
     }
@@ -225,6 +235,14 @@ impl Pool {
         Ok(())
     }
 
+    /// As [`Pool::install`], for pages of another pool that are right as of `at`. The two pools share their memory.
+    pub fn adopt(&self, pages: Vec<Arc<Page>>, at: Lsn, vdl: Lsn, branch: u64) {
+        for page in pages.into_iter().filter(|page| page.lsn() <= at) {
+            let id = page.id();
+            (self.slot(id).shard.write()).install(id, page, at, vdl, branch);
+        }
+    }
+
     /// Makes `new` the head of its page. `old` is what the commit began with, `None` where a life starts; `records`
     /// lead from it to `new`.
     pub fn publish(&self, old: Option<Arc<Page>>, new: Arc<Page>, records: Vec<Record>, vdl: Lsn) {
@@ -252,7 +270,7 @@ impl Pool {
         };
         let slot = self.slot(page);
         // Of a page's older life nothing is needed.
-        let begins = records.iter().rposition(Record::starts_life);
+        let begins = records.iter().rposition(replaces_content);
         let (head, base) = match slot.shard.write().follow(page, &records, (first, last)) {
             Follow::Absent => return false,
             Follow::Change(head, base) => (head, base),
@@ -361,11 +379,26 @@ fn draft_of(head: &Arc<Page>, base: Option<Base>) -> Page {
     rebuilt.unwrap_or_else(|| (**head).clone())
 }
 
+/// Whether nothing of a page's earlier versions is needed after this record.
+fn replaces_content(record: &Record) -> bool {
+    record.starts_life() && !record.is_repack()
+}
+
+/// Applies a record. A repack leaves the rows as they are, so its blob is not needed.
+fn apply_cached(page: &mut Page, record: &Record) -> Result<(), RedoError> {
+    if !record.is_repack() {
+        return apply(page, record);
+    }
+    page.stamp(record.origin, Lsn::NONE);
+    page.stamp(record.origin, record.lsn);
+    Ok(())
+}
+
 /// The page after these records; `None` where they do not follow it.
 fn replay(mut page: Page, records: &[Record]) -> Option<Page> {
     let applied = records
         .iter()
-        .try_for_each(|record| apply(&mut page, record));
+        .try_for_each(|record| apply_cached(&mut page, record));
     applied.is_ok().then_some(page)
 }
 

@@ -183,6 +183,11 @@ impl Shard {
         self.superseded.insert(page, lsn);
     }
 
+    /// The LSN of the page's newest version, if that never was here and storage may not have it yet.
+    pub fn superseded_at(&self, page: PageId) -> Option<Lsn> {
+        self.superseded.get(&page).copied()
+    }
+
     /// Redo passes with records `first` to `last` of a page. That it has passed is noted where there is no head, so that a
     /// version that was asked for before is not taken for the newest one. Where such a version has come, the records are kept for the next.
     pub fn follow(

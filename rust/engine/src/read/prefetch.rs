@@ -208,10 +208,7 @@ impl<V: Volume> Engine<V> {
             *told = missing.len().min(*come + COMMIT_AHEAD);
             self.want_at(Lsn::MAX, Coming::from_slice(&missing[*come + 1..*told]));
         }
-        Err(Stop::NeedPage {
-            page: *next,
-            at: self.volume.vdl(),
-        })
+        Err(self.pool.miss(*next, Lsn::MAX, self.volume.vdl()))
     }
 
     /// The pages that are missing on the ways to what a commit of these changes looks at. Of what is below them nothing is known

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use aurora_page::{Lsn, PageId, inject_bug};
+use aurora_page::{Lsn, Page, PageId, inject_bug};
 use aurora_proto::{Redo, Volume};
 use aurora_redo::History;
 use serde::{Deserialize, Serialize};
@@ -100,6 +100,19 @@ impl<V: Volume> Engine<V> {
             }
             switch();
         });
+    }
+
+    /// The cached pages that are still right although the follower has missed the commits after `applied`, which changed
+    /// the pages in `missed`. Those ascend.
+    pub fn cached_heads_but(&self, missed: &[PageId], applied: Lsn) -> Vec<Arc<Page>> {
+        let mut heads = self.cached_heads();
+        heads.retain(|head| head.lsn() <= applied && missed.binary_search(&head.id()).is_err());
+        heads
+    }
+
+    /// Warms the cache with pages that are right as of `at` on this engine's `branch`.
+    pub fn warm_with(&self, branch: u64, pages: Vec<Arc<Page>>, at: Lsn) {
+        self.pool.adopt(pages, at, self.volume.fetchable(), branch);
     }
 
     /// Takes the sequencer's reply to a lock request, and wakes its transaction.

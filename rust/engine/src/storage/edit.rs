@@ -1,4 +1,4 @@
-//! An edit: one MTR under the commit lock, together with the state that it may change.
+//! An edit: one MTR under construction, together with the state that it may change.
 
 use std::sync::Arc;
 
@@ -10,6 +10,7 @@ use crate::error::{Attempt, EngineError};
 use crate::schema::cache::Names;
 use crate::schema::table::System;
 use crate::storage::btree::Pages;
+use crate::storage::deferred::Deferred;
 use crate::storage::free_space::Space;
 use crate::storage::mtr::{PageRef, Work};
 use crate::sync::RwLock;
@@ -18,6 +19,8 @@ use crate::sync::RwLock;
 pub(crate) struct Edit<'e> {
     pub work: Work<'e>,
     pub space: &'e mut Space,
+    /// Used instead of `space` without the commit lock.
+    pub deferred: Deferred,
     pub system: &'e System,
     pub names: &'e RwLock<Names>,
     pub geometry: Geometry,
@@ -83,6 +86,10 @@ impl Edit<'_> {
     /// Ends a page's life and gives it back.
     pub fn free_page(&mut self, page: PageId) -> Attempt<()> {
         self.work.change(page, &Op::Free)?;
+        if self.work.claimant().is_some() {
+            self.deferred.freed.push(page);
+            return Ok(());
+        }
         self.release(page)
     }
 

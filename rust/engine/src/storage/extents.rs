@@ -14,8 +14,9 @@ use aurora_redo::Op;
 use crate::error::{Attempt, EngineError, Stop};
 use crate::schema::table::{FIRST_USER_OBJECT, Table, extents_column};
 use crate::storage::btree::{Pages, descend, descend_below, descend_to};
+use crate::storage::deferred::{Deferred, Reservation};
 use crate::storage::edit::Edit;
-use crate::storage::free_space::LOOKS_MAX;
+use crate::storage::free_space::{LOOKS_MAX, Space};
 
 /// Runs that one MTR gives back.
 const FREE_RUNS_MAX: usize = 64;
@@ -79,27 +80,78 @@ impl Run {
 impl Edit<'_> {
     /// Takes a page for `object`, near another one of it if that is possible.
     pub fn allocate(&mut self, object: ObjectId, near: PageId) -> Attempt<PageId> {
-        let tried: Vec<u64> = self
-            .space
-            .extents_of(object, near, &self.geometry)
-            .collect();
-        for extent in tried {
-            if let Some(page) = self.allocate_in(object, extent)? {
-                return Ok(page);
+        if let Some(claimant) = self.work.claimant() {
+            return (self.deferred).allocate(claimant, &self.geometry, (object, near));
+        }
+        let (extent, used) = self.extent_with_room(object, near)?;
+        self.own_extent(object, extent)?;
+        let page = PageId(self.geometry.page_range(extent).start + u64::from(used.trailing_ones()));
+        skip_if_bug!(PageNotMarked, self.mark_used(page)?);
+        self.space.fills(object, extent);
+        Ok(page)
+    }
+
+    /// Reserves the extent that [`Edit::allocate`] would use.
+    pub fn reserve_extent(&mut self, object: ObjectId, near: PageId) -> Attempt<Reservation> {
+        let (extent, used) = self.extent_with_room(object, near)?;
+        self.space.reserve(object, extent);
+        Ok(Reservation {
+            object,
+            extent,
+            used,
+            taken: 0,
+        })
+    }
+
+    /// Records in the extent maps what an MTR has allocated and freed without the commit lock.
+    pub fn apply_deferred(&mut self, deferred: Deferred) -> Attempt<()> {
+        for reservation in deferred.reservations {
+            let (object, extent) = (reservation.object, reservation.extent);
+            // Another commit may have freed the extent's last page, and its whole segment may have been released.
+            let (map, _) = self.geometry.map_place(extent);
+            if self.page(map)?.kind() == PageKind::Free {
+                self.format_maps(self.geometry.segment_of(map))?;
+            }
+            self.own_extent(object, extent)?;
+            for (bit, page) in self.geometry.page_range(extent).enumerate() {
+                if reservation.taken >> bit & 1 == 1 {
+                    self.mark_used(PageId(page))?;
+                }
+            }
+            self.space.fills(object, extent);
+        }
+        let mut freed = deferred.freed.into_iter();
+        freed.try_for_each(|page| self.release(page))
+    }
+
+    /// An extent of the object with a free page, or else a free extent. Also returns the bits of its used pages.
+    fn extent_with_room(&mut self, object: ObjectId, near: PageId) -> Attempt<(u64, u64)> {
+        for extent in self.space.extents_of(object, near, &self.geometry) {
+            if let Some(used) = self.room_in(object, extent)? {
+                return Ok((extent, used));
             }
         }
         while let Some(extent) = self.gap_of(object)? {
-            if let Some(page) = self.allocate_in(object, extent)? {
-                return Ok(page);
+            if let Some(used) = self.room_in(object, extent)? {
+                return Ok((extent, used));
             }
             self.space.has_no_gap(object, extent);
         }
         let segment = (near != PageId::default()).then(|| self.geometry.segment_of(near));
-        let run = self.take_extents(object, segment, 1, 0)?;
-        self.list_run(object, run)?;
-        match self.allocate_in(object, run.first)? {
-            Some(page) => Ok(page),
-            None => Err(self.no_entry(run.first, "was just taken, but has no free page")),
+        Ok((self.find_extents(segment, 1)?.0, 0))
+    }
+
+    /// Gives an extent to the object, unless it has it already.
+    fn own_extent(&mut self, object: ObjectId, extent: u64) -> Attempt<()> {
+        let entry = self.extent(extent)?;
+        match entry.state {
+            ExtentState::Free => {
+                let run = Run::linked(extent, 1);
+                self.set_run(run, object, ExtentState::Linked)?;
+                self.list_run(object, run)
+            }
+            ExtentState::Linked if entry.owner == object => Ok(()),
+            _ => Err(self.no_entry(extent, "was chosen for a new page, but has another owner")),
         }
     }
 
@@ -129,23 +181,12 @@ impl Edit<'_> {
         Ok(self.space.gap_of(object))
     }
 
-    fn allocate_in(&mut self, object: ObjectId, extent: u64) -> Attempt<Option<PageId>> {
+    /// The bits of an extent's used pages, if the object may take one more there.
+    fn room_in(&self, object: ObjectId, extent: u64) -> Attempt<Option<u64>> {
         let entry = self.extent(extent)?;
         let ours = entry.owner == object && entry.state == ExtentState::Linked;
-        let free = (!entry.used).trailing_zeros();
-        if !ours || u64::from(free) >= self.geometry.extent_pages {
-            return Ok(None);
-        }
-        let (map, index) = self.geometry.map_place(extent);
-        let mark_used = Op::ExtentUse {
-            extent: index as u32,
-            bit: free as u8,
-        };
-        skip_if_bug!(PageNotMarked, self.change(map, &mark_used)?);
-        self.space.fills(object, extent);
-        Ok(Some(PageId(
-            self.geometry.page_range(extent).start + u64::from(free),
-        )))
+        let has_room = u64::from(entry.used.trailing_ones()) < self.geometry.extent_pages;
+        Ok((ours && has_room && !self.space.is_reserved(extent)).then_some(entry.used))
     }
 
     /// The extent of a page, and the page's position in it.
@@ -157,7 +198,7 @@ impl Edit<'_> {
         Ok((extent, page.0 - self.geometry.page_range(extent).start))
     }
 
-    /// Marks a page of a load as used.
+    /// Marks a page as used.
     pub fn mark_used(&mut self, page: PageId) -> Attempt<()> {
         let (extent, bit) = self.place_of(page)?;
         let (map, index) = self.geometry.map_place(extent);
@@ -211,22 +252,23 @@ impl Edit<'_> {
         count: u64,
         load: u32,
     ) -> Attempt<Run> {
+        let (first, count) = self.find_extents(near, count)?;
+        let run = Run { first, count, load };
+        let state = match load {
+            0 => ExtentState::Linked,
+            _ => ExtentState::Loading,
+        };
+        self.set_run(run, object, state)?;
+        Ok(run)
+    }
+
+    /// The first of up to `count` adjacent free extents, and how many they are.
+    fn find_extents(&mut self, near: Option<u64>, count: u64) -> Attempt<(u64, u64)> {
         self.space.grow_to(self.segments);
         let mut looks = if self.can_grow { LOOKS_MAX } else { usize::MAX };
         while let Some((segment, map_page)) = self.space.candidate(near, &mut looks) {
-            if let Some((first, free)) = self.find_free(segment, map_page, count)? {
-                let state = if load == 0 {
-                    ExtentState::Linked
-                } else {
-                    ExtentState::Loading
-                };
-                let run = Run {
-                    first,
-                    count: free,
-                    load,
-                };
-                self.set_run(run, object, state)?;
-                return Ok(run);
+            if let Some(found) = self.find_free(segment, map_page, count)? {
+                return Ok(found);
             }
         }
         Err(Stop::NeedSegment)
@@ -241,7 +283,7 @@ impl Edit<'_> {
             .collect();
         for (index, (map, first, extents)) in layout.into_iter().enumerate() {
             self.format_map(map, first, extents)?;
-            let found = free_run(&*self.page(map)?, count)?;
+            let found = free_run(&*self.page(map)?, count, self.space)?;
             if let Some((free, len)) = found {
                 self.space.has_free(segment, from + index as u64);
                 return Ok(Some((first + free, len)));
@@ -484,17 +526,18 @@ pub(crate) fn runs_from(
 }
 
 /// The first free extents of a map page: index of the first, and how many follow each other, at most `max`.
-fn free_run(page: &Page, max: u64) -> Attempt<Option<(u64, u64)>> {
+fn free_run(page: &Page, max: u64, space: &Space) -> Attempt<Option<(u64, u64)>> {
     let map = ExtentRef::new(page)?;
-    let Some(first) = map.find_free() else {
-        return Ok(None);
+    let is_free = |index: &usize| {
+        map.get(*index)
+            .is_ok_and(|entry| entry.state == ExtentState::Free)
+            && !space.is_reserved(map.first_extent() + *index as u64)
     };
-    let mut len = 0;
-    while len < max && first + (len as usize) < map.len() {
-        if map.get(first + len as usize)?.state != ExtentState::Free {
-            break;
-        }
-        len += 1;
-    }
-    Ok(Some((first as u64, len)))
+    let first = map
+        .find_free()
+        .and_then(|from| (from..map.len()).find(is_free));
+    Ok(first.map(|first| {
+        let run = (first..map.len()).take(max as usize).take_while(is_free);
+        (first as u64, run.count() as u64)
+    }))
 }

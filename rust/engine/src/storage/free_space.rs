@@ -4,9 +4,9 @@
 //! [`LOOKS_MAX`] unknown ones before the volume is asked to grow, so that a full volume of a thousand segments costs no
 //! thousand reads, and yet each is looked at in time. Of a volume that cannot grow each is looked at before there is no room.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use aurora_page::{Geometry, ObjectId, PageId};
+use aurora_page::{Geometry, ObjectId, PageId, inject_bug};
 use rustc_hash::FxHashMap;
 
 /// Unknown segments that one search looks into.
@@ -53,6 +53,8 @@ pub(crate) struct Space {
     /// The run of extents that each object was given last: first, count.
     runs: FxHashMap<ObjectId, (u64, u64)>,
     gaps: FxHashMap<ObjectId, Gaps>,
+    /// Extents in which only the large commit allocates, each with the object that it is for.
+    reserved: BTreeMap<u64, ObjectId>,
 }
 
 impl Space {
@@ -191,6 +193,24 @@ impl Space {
     /// The object was given this run of extents.
     pub fn set_run(&mut self, object: ObjectId, first: u64, count: u64) {
         self.runs.insert(object, (first, count));
+    }
+
+    /// Keeps other MTRs out of an extent.
+    pub fn reserve(&mut self, object: ObjectId, extent: u64) {
+        self.reserved.insert(extent, object);
+    }
+
+    pub fn is_reserved(&self, extent: u64) -> bool {
+        inject_bug!("a reserved extent is used" => return false);
+        self.reserved.contains_key(&extent)
+    }
+
+    /// Ends all reservations. Searches took those extents for full, so they have to look at them again.
+    pub fn end_reservations(&mut self, geometry: &Geometry) {
+        for (extent, object) in std::mem::take(&mut self.reserved) {
+            self.has_gap(object, extent);
+            self.still_has_free(geometry.segment_of(geometry.map_place(extent).0), 0);
+        }
     }
 
     /// What was filled last may not be so. Gaps are looked at before they are used.

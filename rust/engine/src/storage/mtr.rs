@@ -15,6 +15,7 @@ use smallvec::SmallVec;
 
 use crate::error::{Attempt, EngineError, Stop};
 use crate::pool::Pool;
+use crate::storage::deferred::Claimant;
 
 /// LSNs of records that have no number yet: this plus their index in the MTR. No volume gives so many.
 const UNNUMBERED: u64 = 1 << 63;
@@ -64,9 +65,16 @@ impl Deref for PageRef<'_> {
     }
 }
 
-/// Drafts and records of one MTR. Lives under the commit lock.
+/// What a [`Work`] has built, on its way to the one that appends it.
+pub(crate) struct Built {
+    drafts: FxHashMap<PageId, Draft>,
+    records: Vec<MtrRecord>,
+}
+
+/// Drafts and records of one MTR. It lives under the commit lock, or claims each page that it reads.
 pub(crate) struct Work<'p> {
     pool: &'p Pool,
+    claimant: Option<&'p dyn Claimant>,
     vdl: Lsn,
     origin: VolumeId,
     page_bytes: usize,
@@ -81,6 +89,7 @@ impl<'p> Work<'p> {
         let (drafts, records) = (FxHashMap::default(), Vec::new());
         Work {
             pool,
+            claimant: None,
             vdl,
             origin,
             page_bytes,
@@ -90,13 +99,40 @@ impl<'p> Work<'p> {
         }
     }
 
+    /// Lets it be built without the commit lock.
+    pub fn detach(&mut self, claimant: &'p dyn Claimant) {
+        self.claimant = Some(claimant);
+    }
+
+    /// Set while it is built without the commit lock.
+    #[inline]
+    pub fn claimant(&self) -> Option<&'p dyn Claimant> {
+        self.claimant
+    }
+
+    /// Ends the work without the commit lock.
+    pub fn suspend(mut self) -> Attempt<Built> {
+        self.end_run()?;
+        let (drafts, records) = (self.drafts, self.records);
+        Ok(Built { drafts, records })
+    }
+
+    /// Continues what was built without the commit lock. Nothing must have been changed here.
+    pub fn resume(&mut self, built: Built) {
+        debug_assert!(self.is_empty());
+        (self.drafts, self.records) = (built.drafts, built.records);
+    }
+
     /// The page as this MTR has left it so far.
     #[inline]
     pub fn page(&self, id: PageId) -> Attempt<PageRef<'_>> {
         if let Some(draft) = self.drafts.get(&id) {
             return Ok(PageRef::Draft(&draft.page));
         }
-        self.pool.head(id, self.vdl).map(PageRef::Head)
+        match self.claimant {
+            Some(claimant) => claimant.claim(id).map(PageRef::Head),
+            None => self.pool.head(id, self.vdl).map(PageRef::Head),
+        }
     }
 
     /// The newest change of the page before this MTR; [`Lsn::MAX`] if the MTR has started the page's life anew, so
@@ -115,6 +151,9 @@ impl<'p> Work<'p> {
     /// Changes a page.
     pub fn change(&mut self, id: PageId, op: &Op<'_>) -> Attempt<()> {
         if !self.drafts.contains_key(&id) {
+            if let Some(claimant) = self.claimant {
+                claimant.claim(id)?;
+            }
             let (before, page) = self.pool.draft(id, self.vdl)?;
             let before = Some(before);
             self.drafts.insert(id, Draft { page, before });
@@ -206,6 +245,19 @@ impl<'p> Work<'p> {
         });
     }
 
+    /// The same where the blob has the rows that the page has now. A cached page stays cached.
+    pub fn repack(&mut self, id: PageId, op: &Op<'_>) {
+        if self.pool.has_head(id)
+            && let Ok((before, mut page)) = self.pool.draft(id, self.vdl)
+        {
+            page.stamp(self.origin, Lsn::NONE);
+            page.stamp(self.origin, Lsn(UNNUMBERED + self.records.len() as u64));
+            let before = Some(before);
+            self.drafts.insert(id, Draft { page, before });
+        }
+        self.reference(id, op);
+    }
+
     /// Ends the life of a page without looking at it: a new one begins and ends. What storage has of the page is needed by older read
     /// points only. Waits until its newest change is durable, as that is forgotten here.
     pub fn clear(&mut self, id: PageId) -> Attempt<()> {
@@ -234,6 +286,11 @@ impl<'p> Work<'p> {
     /// Whether nothing was changed.
     pub fn is_empty(&self) -> bool {
         self.records.is_empty()
+    }
+
+    /// The page of each record.
+    pub fn pages(&self) -> impl Iterator<Item = PageId> {
+        self.records.iter().map(|record| record.page)
     }
 
     /// The pages that this MTR changes, each with what it was before if its life did not start here.

@@ -7,7 +7,7 @@ pub(crate) mod savepoint;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use aurora_page::{KeyBuf, Lsn, ObjectId, PageId, Value};
+use aurora_page::{KeyBuf, Lsn, ObjectId, PageId, SpareKeeper, Value};
 use rustc_hash::FxHashMap;
 use serde::{Deserialize, Serialize};
 
@@ -136,6 +136,8 @@ pub struct Txn {
     pub(crate) pins: Pins,
     /// There while its commit was stopped for a page, and looks for all that it needs before it is tried again.
     pub(crate) gathering: Option<Box<Gathering>>,
+    /// Set by a batch write.
+    pub(crate) spares: Option<SpareKeeper>,
     pub(crate) locks: Held,
     /// The branch of the volume that it was begun on.
     pub(crate) branch: u64,
@@ -165,6 +167,7 @@ impl Txn {
             chains: Chains::default(),
             pins,
             gathering: None,
+            spares: None,
             branch,
             locks,
             reads: None,
@@ -262,6 +265,7 @@ impl Txn {
         self.writes = Writes::default();
         self.chains = Chains::default();
         self.reads = None;
+        self.spares = None;
         self.pins.release();
         self.locks.release();
     }

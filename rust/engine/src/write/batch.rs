@@ -12,7 +12,8 @@
 use std::sync::Arc;
 
 use aurora_page::{
-    KeyBuf, LeafRef, Lsn, PageError, Value, ValueRef, encode_key_from, encode_row_from, read_row,
+    KeyBuf, LeafRef, Lsn, PageError, PageId, Value, ValueRef, encode_key_from, encode_row_from,
+    read_row,
 };
 use aurora_proto::Volume;
 use smallvec::SmallVec;
@@ -32,6 +33,9 @@ use crate::txn::{Isolation, Row, Txn, Write, check_limits};
 
 /// The commit needs the pages that a write of many rows has fetched. Up to this many stay pinned for it.
 const PINS_FOR_COMMIT_MAX: usize = 2048;
+
+/// A write of many rows that misses a leaf has the leaves of this many more rows prefetched.
+const ROWS_AHEAD: usize = 64;
 
 /// Rows of one table that are to be written together. Made by [`Engine::new_rows`].
 pub struct NewRows {
@@ -67,6 +71,8 @@ struct Progress {
     locked: usize,
     /// In that order, whether a row with the key is stored.
     stored: Vec<bool>,
+    /// The leaves of so many of them were prefetched.
+    prefetched: usize,
     /// Pages of indexes or parents had to be waited for: they are all fetched before the first row is buffered again.
     is_cold: bool,
     /// So many rows have been followed for that.
@@ -294,6 +300,9 @@ impl<V: Volume> Engine<V> {
         table: &Arc<Table>,
         rows: &mut NewRows,
     ) -> Attempt<()> {
+        if rows.len() > ROWS_AHEAD {
+            txn.spares.get_or_insert_default();
+        }
         while rows.progress.locked < rows.len() {
             let keys = rows.progress.order[rows.progress.locked..].iter();
             let keys = keys.map(|place| &rows.rows[*place as usize].key);
@@ -314,6 +323,9 @@ impl<V: Volume> Engine<V> {
             {
                 self.keep_awaited(txn, stop);
             }
+            if let Err(Stop::NeedPage { page, .. }) = found {
+                self.prefetch_leaves(txn, table, rows, page);
+            }
             found?;
         }
         txn.fix();
@@ -322,6 +334,18 @@ impl<V: Volume> Engine<V> {
         }
         let fetched = self.fetch_followed(txn, table, rows);
         fetched.inspect_err(|stop| self.keep_awaited(txn, stop))
+    }
+
+    fn prefetch_leaves(&self, txn: &Txn, table: &Table, rows: &mut NewRows, missed: PageId) {
+        let done = rows.progress.stored.len();
+        if rows.progress.prefetched > done + ROWS_AHEAD / 2 {
+            return;
+        }
+        let next = done.max(rows.progress.prefetched)..rows.len().min(done + ROWS_AHEAD);
+        rows.progress.prefetched = next.end;
+        let places = rows.progress.order[next].iter();
+        let keys: Vec<KeyBuf> = places.map(|place| rows.key(*place).clone()).collect();
+        self.want_rows(&txn.point, table, &keys, missed);
     }
 
     /// Whether rows are stored with the next keys of one leaf: many times what [`Engine::locked_row`] does.

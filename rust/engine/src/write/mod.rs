@@ -1,5 +1,6 @@
 //! Writes: a row is locked and its change is validated and buffered. `commit` applies the buffer.
 
+pub(crate) mod apply;
 pub(crate) mod batch;
 pub(crate) mod commit;
 pub(crate) mod for_update;

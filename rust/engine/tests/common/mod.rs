@@ -338,6 +338,10 @@ impl Db {
                 self.volume.grow();
                 Ok(())
             }
+            Stop::WaitCommit => {
+                self.engine.wait_for_large_commit();
+                Ok(())
+            }
             Stop::NeedNumbers { .. } => unreachable!("only a follower asks for numbers"),
             Stop::WaitLsn(lsn) => {
                 self.volume.advance(lsn);

@@ -67,7 +67,7 @@ impl Cluster {
         page_bytes=None, segment_bytes=None, window_s=None, nodes=None, background_bytes_per_s=None, repair_bytes_per_s=None, replicas=0, detection_s=None,
         conflict_bytes=None, volume_bytes_max=None, clone_of=None, clone_at=None, backup=None, backup_off=false, restore_from=None,
         restore_at=None, restore_report=None, restore_at_once=false, restore_rest=None, restore_bytes_per_s=None,
-        tails=None, repair_across_zones=false, private=true, shared_wal=None, salvage=false, shared=None, timeout_s=None
+        tails=None, repair_across_zones=false, private=true, shared_wal=None, salvage=false, shared=None, timeout_s=None, repack=true
     ))]
     fn new(
         py: Python<'_>,
@@ -106,6 +106,7 @@ impl Cluster {
         salvage: bool,
         shared: Option<shared::Options>,
         timeout_s: Option<f64>,
+        repack: bool,
     ) -> PyResult<Cluster> {
         let mut options = match &path {
             Some(path) => OpenOptions::at(path),
@@ -120,6 +121,7 @@ impl Cluster {
         options.segment_bytes = segment_bytes;
         options.tails = tails;
         options.salvage = salvage;
+        options.repack = repack;
         options.shared = shared
             .map(|shared| shared::options(py, shared))
             .transpose()?;

@@ -77,6 +77,10 @@ impl Instances {
                 Ok(instance.install_of(branch, page, found, at)?)
             }
             Stop::NeedSegment => self.grow(seen, interrupt),
+            Stop::WaitCommit => {
+                instance.wait_for_large_commit();
+                Ok(())
+            }
             Stop::NeedNumbers { .. } => {
                 Err(Error::corrupt("the owner's engine acted as a follower"))
             }

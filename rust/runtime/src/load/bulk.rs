@@ -15,9 +15,9 @@ use crate::cluster::Cluster;
 use crate::error::Error;
 use crate::instance::volume::InstanceVolume;
 use crate::io::external_sort::SortedRow;
-use crate::load::blob_upload::{OpenBlobs, PartOnItsWay};
 use crate::load::error_row::Blame;
 use crate::load::indexes::Following;
+use crate::storage::blob_upload::{OpenBlobs, PartOnItsWay};
 use crate::util::clock::wall_us;
 
 /// Threads that seal and store parts of blobs: while one waits for the disks, another seals.

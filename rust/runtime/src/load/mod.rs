@@ -12,7 +12,6 @@
 //! Merging reads the table as of one LSN. Commits meanwhile go on; what they changed is carried over where the load has nothing
 //! to say of it, otherwise the rows are merged once more, a few times at the most.
 
-pub(crate) mod blob_upload;
 pub(crate) mod bulk;
 pub(crate) mod error_row;
 pub(crate) mod existing_rows;

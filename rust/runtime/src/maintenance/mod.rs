@@ -7,6 +7,7 @@
 
 pub(crate) mod gc_horizon;
 mod reclaim;
+mod repack;
 pub(crate) mod shrink;
 pub(crate) mod tail_trim;
 
@@ -77,6 +78,7 @@ struct Turn {
     /// The last upkeep ran out of time.
     has_more_to_sweep: bool,
     idleness: Idleness,
+    next_repack: Instant,
     /// The layers whose history was estimated last.
     measured: Option<Vec<u64>>,
     inflow: Inflow,
@@ -131,6 +133,7 @@ impl Maintenance {
             upkept: now,
             has_more_to_sweep: false,
             idleness: Idleness::new(now),
+            next_repack: now,
             measured: None,
             inflow: Inflow::new(now),
             is_pressed: false,
@@ -166,6 +169,7 @@ impl Maintenance {
         self.storage.note_failure(self.storage.grow_ahead());
         self.storage.events.write();
         self.instances.fit_scan_cache();
+        self.instances.scans.redo.collect(&self.volume);
         self.storage.find_lost();
         let pace = self.pace(turn);
         pace.runs(|| self.storage.prepare_and_flush());
@@ -223,6 +227,9 @@ impl Maintenance {
             .note_failure(self.release_groups(&mut turn.survey));
         // Repairs come first, and do not keep layers from being merged.
         self.rewrite_in_slices(budget.saturating_sub(repaired).max(budget / 2), pace, turn);
+        if repaired == 0 && !turn.is_pressed {
+            pace.runs(|| self.repack_some(&mut turn.next_repack));
+        }
         if repaired == 0 {
             // A copy that is known to be missing comes before the search for damage.
             self.scrub(budget / SCRUB_SHARE, turn);
@@ -309,6 +316,13 @@ impl Maintenance {
             }
             Err(error) => self.storage.background.note(error),
         }
+    }
+
+    /// Whether this process may write, and every node answers.
+    fn is_sound(&self) -> bool {
+        let has_faults = self.storage.living().iter().any(|node| node.gate.is_on());
+        let may_write = self.storage.read_only.is_none() && self.volume.check_owner().is_ok();
+        may_write && !has_faults && self.volume.check().is_ok() && self.volume.mute().is_empty()
     }
 
     /// Whether a commit of the background should give up. Waiting here for the next writer would keep it from coming, because a crash is

@@ -120,9 +120,7 @@ impl Maintenance {
         let Some(_work) = storage.background.work.begin_within(CLOSE_MAX / 2) else {
             return;
         };
-        let has_faults = storage.living().iter().any(|node| node.gate.is_on());
-        let is_sound = self.volume.check().is_ok() && self.volume.mute().is_empty() && !has_faults;
-        if is_sound && storage.read_only.is_none() && self.volume.check_owner().is_ok() {
+        if self.is_sound() {
             // The next open goes on with what is left.
             let _ = self.reclaim(deadline);
         }

@@ -8,7 +8,6 @@ use aurora_page::{KeyBuf, LeafRef, Lsn, PageId, PageKind};
 use crate::error::Error;
 use crate::query::Query;
 use crate::query::scan::used_pages;
-use crate::scan_cache::extent::UsedPages;
 
 /// Pages that are looked at for each part.
 const PAGES_PER_PART: usize = 8;
@@ -24,14 +23,8 @@ impl Query {
         self.volume.wait(at, interrupt)?;
         let runs = self.extent_runs(table, at, interrupt)?;
         let extents = runs.iter().flat_map(|run| run.first..run.first + run.count);
-        let mut pages: Vec<PageId> = Vec::new();
-        for UsedPages {
-            first, bits: used, ..
-        } in used_pages(self, table, at, extents)?
-        {
-            let used = (0..64).filter(|bit| used >> bit & 1 == 1);
-            pages.extend(used.map(|bit| PageId(first.0 + bit)));
-        }
+        let used = used_pages(self, table, at, extents)?.into_iter();
+        let pages: Vec<PageId> = used.flat_map(|used| used.among(u64::MAX)).collect();
         // Pages evenly far apart: what lies between two of them is about as much everywhere.
         let wanted = parts.saturating_mul(PAGES_PER_PART).min(pages.len());
         let mut keys = Vec::with_capacity(wanted);

@@ -56,6 +56,8 @@ struct Worker {
     given: u64,
     /// Pages and microseconds by node.
     nodes: Vec<(u64, u64)>,
+    has_column_runs: bool,
+    loose: Vec<UsedPages>,
 }
 
 struct Scan<'s> {
@@ -158,6 +160,8 @@ impl Scan<'_> {
             cached: 0,
             bytes: 0,
             given: 0,
+            has_column_runs: false,
+            loose: Vec::new(),
             nodes: vec![(0, 0); self.reads.nodes.len()],
         };
         while !self.stop.load(Ordering::Acquire) {
@@ -195,6 +199,9 @@ impl Scan<'_> {
         };
         let node = self.reads.node(turn);
         let extent = self.read(part, turn, worker, interrupt)?;
+        worker.has_column_runs |= !extent.column_runs.is_empty();
+        let loose = extent.loose_leaves(self.table.id);
+        worker.loose.extend((loose.bits != 0).then_some(loose));
         let mut long = |reference: OverflowRef| {
             let read = self.query.instances.read_long(reference, self.reads.at);
             read.map_err(|error| error.to_string())
@@ -366,6 +373,7 @@ impl Query {
     ) -> Result<(Scanned, ScanReport), Failed> {
         self.volume.wait(at, interrupt)?;
         let began = Instant::now();
+        self.instances.scans.redo.collect(&self.volume);
         let runs = self.extent_runs(table, at, interrupt)?;
         let mut scan = Scan {
             query: self,
@@ -406,6 +414,7 @@ impl Query {
         if let Some(failed) = scan.failed.lock().take() {
             return Err(failed);
         }
+        self.prepare_next_scan(&workers, at);
         let mut report = ScanReport {
             at,
             parts: scan.parts.len() as u64,
@@ -447,6 +456,18 @@ impl Query {
         };
         report.took_us = micros(began.elapsed());
         Ok((scanned, report))
+    }
+
+    /// Starts the background work that makes the next query of the table cheaper.
+    fn prepare_next_scan(&self, workers: &[Worker], at: Lsn) {
+        let (cache, storage) = (&self.instances.scans, &self.storage);
+        if workers.iter().any(|worker| worker.has_column_runs) {
+            cache.redo.follow(&self.volume);
+        }
+        if storage.options.repack && !storage.in_memory && storage.read_only.is_none() {
+            let loose = workers.iter().flat_map(|worker| &worker.loose).copied();
+            cache.loose.offer(loose.collect(), at, Instant::now());
+        }
     }
 
     pub(super) fn extent_runs(

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use aurora_page::{Lsn, PackedColumn, PageId, RowChange, RunEdits, RunHead};
-use aurora_redo::{RedoError, edit_run};
+use aurora_redo::{Record, RedoError, edit_run};
 use aurora_scan::{Job, LeafRun, ZoneMap};
 use aurora_store::{ColumnChoice, FoundRun, RunId};
 
@@ -13,8 +13,8 @@ pub(crate) struct ColumnRun {
     pub(crate) head: Arc<RunHead>,
     /// The newest record and the rows of each leaf. A leaf that is read from elsewhere has neither.
     leaves: Vec<(Lsn, usize)>,
-    /// Leaves that have changed since the load.
-    patched: u64,
+    /// Whether each leaf has changed since the load.
+    patched: Vec<bool>,
     columns: Vec<Option<Arc<PackedColumn>>>,
     /// `None` once a leaf has changed.
     zones: Option<ZoneMap>,
@@ -42,6 +42,13 @@ fn edits_to<'f>(found: &'f FoundRun, from: Option<&ColumnRun>) -> Result<RunEdit
     Ok(edits)
 }
 
+fn edited(column: Arc<PackedColumn>, index: usize, edits: &RunEdits<'_>) -> Arc<PackedColumn> {
+    match edits.touches(index) {
+        true => Arc::new(column.edited(edits, index)),
+        false => column,
+    }
+}
+
 /// The zones of a run none of whose leaves has changed.
 fn zones_of(found: &FoundRun) -> Option<ZoneMap> {
     let is_unchanged = found.records.iter().all(|records| records.len() <= 1);
@@ -63,11 +70,6 @@ fn earlier<'k>(known: &'k [Arc<ColumnRun>], found: &FoundRun) -> Option<&'k Colu
 impl ColumnRun {
     /// The run that was found. It takes over the columns of an earlier version among `known`.
     pub(super) fn new(found: &FoundRun, known: &[Arc<ColumnRun>]) -> Result<ColumnRun, RedoError> {
-        let edited =
-            |column: Arc<PackedColumn>, index, edits: &RunEdits<'_>| match edits.touches(index) {
-                true => Arc::new(column.edited(edits, index)),
-                false => column,
-            };
         let earlier = earlier(known, found);
         let mut edits = edits_to(found, earlier)?;
         let mut columns = vec![None; found.head.columns().len()];
@@ -91,16 +93,49 @@ impl ColumnRun {
             )
         });
         let leaves: Vec<(Lsn, usize)> = leaves.collect();
-        let patched = found
+        let patched: Vec<bool> = found
             .records
             .iter()
-            .filter(|records| records.len() > 1)
-            .count() as u64;
+            .map(|records| records.len() > 1)
+            .collect();
         Ok(ColumnRun {
             id: found.id,
             head: found.head.clone(),
-            run: scanned_as(&found.head, &leaves, patched, &columns),
+            run: scanned_as(&found.head, &leaves, &patched, &columns),
             zones: zones_of(found),
+            leaves,
+            patched,
+            columns,
+        })
+    }
+
+    /// The version after `redo`, which has all later records of its extent, by page and LSN. `None` if one of them does
+    /// more to a leaf than change its rows.
+    pub(super) fn caught_up(&self, redo: &[Record]) -> Option<ColumnRun> {
+        let mut edits = RunEdits::new(&self.head, self.leaves.iter().map(|(_, rows)| *rows));
+        let (mut leaves, mut patched) = (self.leaves.clone(), self.patched.clone());
+        for (leaf, (lsn, rows)) in leaves.iter_mut().enumerate() {
+            let page = self.head.leaves()[leaf].id;
+            let later = &redo[redo.partition_point(|r| (r.page, r.lsn) <= (page, *lsn))..];
+            let later = &later[..later.partition_point(|record| record.page == page)];
+            let (Some(first), Some(last), false) = (later.first(), later.last(), lsn.is_none())
+            else {
+                continue;
+            };
+            if first.prev_page != *lsn {
+                return None;
+            }
+            edit_run(&mut edits, leaf, later).ok()?;
+            (*lsn, *rows, patched[leaf]) = (last.lsn, edits.len_of(leaf), true);
+        }
+        let columns = self.columns.iter().enumerate();
+        let columns = columns.map(|(index, column)| Some(edited(column.clone()?, index, &edits)));
+        let columns: Vec<_> = columns.collect();
+        Some(ColumnRun {
+            id: self.id,
+            head: self.head.clone(),
+            run: scanned_as(&self.head, &leaves, &patched, &columns),
+            zones: self.zones.clone().filter(|_| !patched.contains(&true)),
             leaves,
             patched,
             columns,
@@ -117,9 +152,9 @@ impl ColumnRun {
             id: self.id,
             head: self.head.clone(),
             leaves: self.leaves.clone(),
-            patched: self.patched,
+            patched: self.patched.clone(),
             zones: self.zones.clone(),
-            run: scanned_as(&self.head, &self.leaves, self.patched, &columns),
+            run: scanned_as(&self.head, &self.leaves, &self.patched, &columns),
             columns,
         }
     }
@@ -156,13 +191,14 @@ impl ColumnRun {
 fn scanned_as(
     head: &RunHead,
     leaves: &[(Lsn, usize)],
-    patched: u64,
+    patched: &[bool],
     columns: &[Option<Arc<PackedColumn>>],
 ) -> LeafRun {
     let lens = leaves
         .iter()
         .filter_map(|(lsn, rows)| (!lsn.is_none()).then_some(*rows));
-    LeafRun::stored_as(head, lens, patched, columns)
+    let patched = patched.iter().filter(|is_patched| **is_patched).count();
+    LeafRun::stored_as(head, lens, patched as u64, columns)
 }
 
 /// Asks a node for the columns that a plan reads and that the cache lacks.

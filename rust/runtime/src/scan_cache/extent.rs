@@ -2,15 +2,15 @@
 
 use std::sync::{Arc, OnceLock};
 
-use aurora_page::{Lsn, PageId, PageKind};
+use aurora_page::{Lsn, ObjectId, PageId, PageKind};
 use aurora_proto::Volume;
-use aurora_redo::{History, RedoError};
+use aurora_redo::{History, Record, RedoError};
 use aurora_scan::{Job, ZoneMap};
 use aurora_store::{ColumnChoice, ScanPage, Scanned};
 
 use crate::error::Error;
 use crate::scan_cache::columns::{ColumnRun, MissingColumns};
-use crate::scan_cache::runs::{CachedRun, leaf_bytes, runs_of};
+use crate::scan_cache::runs::{CachedRun, leaf_bytes, runs_of, table_of};
 use crate::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use crate::sync::planted;
 use crate::volume::EmbeddedVolume;
@@ -45,7 +45,7 @@ impl UsedPages {
     }
 
     /// Those of them whose bits are set in `bits`.
-    fn among(self, bits: u64) -> impl Iterator<Item = PageId> {
+    pub(crate) fn among(self, bits: u64) -> impl Iterator<Item = PageId> {
         let set = (0..64).filter(move |bit| (self.bits & bits) >> bit & 1 == 1);
         set.map(move |bit| PageId(self.first.0 + bit))
     }
@@ -127,16 +127,17 @@ impl CachedExtent {
         }
     }
 
-    /// The extent as of a read point: what `kept` has that is still good, and the rest as `read` gives it.
+    /// The extent as of a read point: what `kept` has that is still good or that `redo` brings up to date, and the rest as `read` gives it.
     pub(super) fn renewed(
         used: UsedPages,
         kept: Option<&CachedExtent>,
+        redo: Option<&[Record]>,
         point: &ScanPoint<'_>,
         read: impl FnOnce(&[PageId], Option<Arc<dyn ColumnChoice>>) -> Result<Vec<Scanned>, Error>,
     ) -> Result<CachedExtent, Error> {
         let kept = kept.filter(|kept| Arc::ptr_eq(&kept.history, point.history));
         let (mut pages, mut runs) =
-            kept.map_or_else(Default::default, |kept| kept.good_parts(used, point));
+            kept.map_or_else(Default::default, |kept| kept.good_parts(used, redo, point));
         let known = kept.map_or(&[][..], |kept| &kept.column_runs);
         let is_wanted = |cached: &&CachedPage| point.job.is_none() || !cached.is_of_run;
         let present = pages
@@ -185,10 +186,11 @@ impl CachedExtent {
         Ok(renewed)
     }
 
-    /// The pages and column runs that a scan can use as they are.
+    /// The pages and column runs that a scan need not read. `redo` has all records since they were known to be good.
     fn good_parts(
         &self,
         used: UsedPages,
+        redo: Option<&[Record]>,
         point: &ScanPoint<'_>,
     ) -> (Vec<CachedPage>, Vec<Arc<ColumnRun>>) {
         let is_good = |page, lsn| used.bits & used.bit(page) != 0 && self.is_good(page, lsn, point);
@@ -196,11 +198,32 @@ impl CachedExtent {
             .pages
             .iter()
             .filter(|cached| is_good(cached.id, cached.page.lsn()));
-        let runs = self.column_runs.iter().filter(|run| {
-            run.pages().all(|(page, lsn)| is_good(page, lsn))
-                && point.job.is_none_or(|job| run.serves(job))
+        let current = |run: &Arc<ColumnRun>| {
+            if run.pages().all(|(page, lsn)| is_good(page, lsn)) {
+                return Some(run.clone());
+            }
+            let is_behind = |(page, lsn)| used.bits & used.bit(page) != 0 && lsn <= point.at;
+            let redo = redo.filter(|_| run.pages().all(is_behind))?;
+            run.caught_up(redo).map(Arc::new)
+        };
+        let runs = self.column_runs.iter().filter_map(current);
+        let runs = runs.filter(|run| point.job.is_none_or(|job| run.serves(job)));
+        (pages.cloned().collect(), runs.collect())
+    }
+
+    /// The table's leaves that are in no column run, or in one that has lost most of its leaves.
+    pub(crate) fn loose_leaves(&self, table: ObjectId) -> UsedPages {
+        let pages = self.pages.iter().filter(|cached| !cached.is_of_run);
+        let leaves = pages.filter(|cached| table_of(&cached.page) == Some(table));
+        let sparse = self.column_runs.iter().filter(|run| {
+            run.head.object() == table && 2 * run.pages().count() < run.head.leaves().len()
         });
-        (pages.cloned().collect(), runs.cloned().collect())
+        let bits = leaves.map(|cached| self.used.bit(cached.id));
+        let bits = bits.chain(sparse.map(|run| self.used.bits_of(run)));
+        UsedPages {
+            bits: bits.fold(0, |all, bits| all | bits),
+            ..self.used
+        }
     }
 
     /// The leaves outside column runs.
@@ -239,7 +262,7 @@ impl CachedExtent {
         }
     }
 
-    fn good_to(&self) -> Lsn {
+    pub(super) fn good_to(&self) -> Lsn {
         Lsn(self.good_to.load(Ordering::Acquire))
     }
 

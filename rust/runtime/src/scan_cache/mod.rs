@@ -9,11 +9,13 @@
 
 pub(crate) mod columns;
 pub(crate) mod extent;
+pub(crate) mod loose;
+pub(crate) mod redo;
 pub(crate) mod runs;
 
 use std::sync::Arc;
 
-use aurora_page::PageId;
+use aurora_page::{Lsn, PageId};
 use aurora_proto::Volume;
 use aurora_scan::Job;
 use aurora_store::{ColumnChoice, Scanned};
@@ -21,6 +23,8 @@ use rustc_hash::FxHashMap;
 
 use crate::error::Error;
 use crate::scan_cache::extent::{CachedExtent, ScanPoint, UsedPages};
+use crate::scan_cache::loose::LooseLeaves;
+use crate::scan_cache::redo::RecentRedo;
 use crate::scan_cache::runs::CachedRun;
 use crate::sync::Mutex;
 use crate::sync::atomic::{AtomicU64, Ordering};
@@ -119,6 +123,8 @@ impl Extents {
 pub(crate) struct ScanCache {
     extents: Mutex<Extents>,
     scans: AtomicU64,
+    pub(crate) redo: RecentRedo,
+    pub(crate) loose: LooseLeaves,
 }
 
 impl ScanCache {
@@ -158,14 +164,20 @@ impl ScanCache {
         point: &ScanPoint<'_>,
         read: impl FnOnce(&[PageId], Option<Arc<dyn ColumnChoice>>) -> Result<Vec<Scanned>, Error>,
     ) -> Result<Arc<CachedExtent>, Error> {
+        let known = kept.map_or(Lsn::NONE, |kept| kept.good_to());
+        let redo = self
+            .redo
+            .take(used.extent, point.history, (known, point.at));
+        let kept = kept.map(|kept| &**kept);
         let renewed = Arc::new(CachedExtent::renewed(
             used,
-            kept.map(|kept| &**kept),
+            kept,
+            redo.as_deref(),
             point,
             read,
         )?);
         // A look back must not take the place of what the present needs.
-        let is_wanted = point.at >= point.volume.vdl() || kept.is_none();
+        let is_wanted = point.at >= known.min(point.volume.vdl());
         if is_wanted
             && !self.put(used.extent, renewed.clone(), point.scan)
             && let Some(job) = point.job.filter(|_| kept.is_some())

@@ -92,7 +92,7 @@ impl CachedRun {
 }
 
 /// Whose leaf it is. Inner nodes and overflow pages lie in the same extents.
-fn table_of(page: &ScanPage) -> Option<ObjectId> {
+pub(super) fn table_of(page: &ScanPage) -> Option<ObjectId> {
     match page {
         ScanPage::Sealed { leaf, .. } => Some(leaf.header().object),
         ScanPage::Patched(leaf) => Some(leaf.header().object),

@@ -55,6 +55,8 @@ pub(super) struct Welcome {
     pub start: FeedStart,
     /// The feed continues where the member's last one ended, and the member has kept its locks.
     pub is_resumed: bool,
+    /// The pages that changed between the end of its last feed and `start`, if the owner knows them.
+    pub missed: Option<Vec<PageId>>,
 }
 
 /// The state after which a member's feed begins.

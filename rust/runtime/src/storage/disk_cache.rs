@@ -10,7 +10,7 @@ use std::os::unix::fs::FileExt;
 use std::path::PathBuf;
 use std::sync::OnceLock;
 
-use aurora_page::{Lsn, Page, PageId, VolumeId};
+use aurora_page::{Lsn, Page, PageId, VolumeId, page_buffer};
 use aurora_redo::History;
 use parking_lot::Mutex;
 use rustc_hash::{FxHashMap, FxHashSet};
@@ -111,7 +111,7 @@ impl DiskCache {
             return None;
         }
         // Zeroing the buffer first would cost as much as the read.
-        let mut bytes = Vec::with_capacity(self.page_bytes);
+        let mut bytes = page_buffer(self.page_bytes);
         let file = self.file.get()?.as_ref()?;
         rustix::io::pread(file, spare_capacity(&mut bytes), self.offset(entry.slot)).ok()?;
         // No lock is held for the I/O, so another thread may be writing to the slot.

@@ -52,6 +52,12 @@ impl Fetcher {
         let history = volume.history();
         let mut candidates = volume.readable(pg, at).difference(volume.lost());
         let mut failures: Vec<(NodeId, StoreError)> = Vec::new();
+        let mut cached = self.disk_cache.get(page, at, &history);
+        let is_current =
+            |(_, right_upto): &mut (Page, Lsn)| volume.changes.newest(page) <= *right_upto;
+        if let Some((found, _)) = cached.take_if(is_current) {
+            return Ok(found);
+        }
         loop {
             // A statement of its own: a guard in a loop's head would live as long as its body.
             let chosen = self.router.lock().choose(candidates);
@@ -61,7 +67,13 @@ impl Fetcher {
                 continue;
             };
             let asked = Instant::now();
-            match self.read(&node.store, page, at, &history, at <= volume.vdl()) {
+            match self.read(
+                &node.store,
+                (page, cached.take()),
+                at,
+                &history,
+                at <= volume.vdl(),
+            ) {
                 Ok(found) => {
                     let took_us = u64::try_from(asked.elapsed().as_micros()).unwrap_or(u64::MAX);
                     self.router.lock().on_reply(id, took_us);
@@ -99,12 +111,11 @@ impl Fetcher {
     fn read(
         &self,
         store: &NodeStore,
-        id: PageId,
+        (id, cached): (PageId, Option<(Page, Lsn)>),
         at: Lsn,
         history: &History,
         is_durable: bool,
     ) -> Result<Page, StoreError> {
-        let cached = self.disk_cache.get(id, at, history);
         // Only a read without the cached version tells whether the copy is at fault.
         let caught_up = cached.and_then(|cached| store.catch_up(cached, at, history).ok());
         let (page, is_worth_keeping) = match caught_up {

@@ -1,6 +1,7 @@
 //! The volume with its manifest, disk and event log: the state that every part above shares.
 
 pub(crate) mod blob_transfer;
+pub(crate) mod blob_upload;
 pub(crate) mod disk_cache;
 pub(crate) mod fault_disk;
 pub(crate) mod fetch;

@@ -77,7 +77,11 @@ impl Transaction {
             std::mem::replace(&mut *state, State::Ended)
         };
         let txn = ended.open(&self.db)?;
-        self.db.step(waiter, |engine| self.submit_at(engine, txn))
+        self.db.step(waiter, |engine| match engine.is_large(txn) {
+            // The caller's other threads run meanwhile.
+            true => waiter.block(|_| Ok(self.submit_at(engine, txn)))?,
+            false => self.submit_at(engine, txn),
+        })
     }
 
     /// As [`Transaction::submit`], without blocking. It never returns `Lock`.
@@ -92,6 +96,9 @@ impl Transaction {
             return Ok(Progress::Done(forwarded));
         }
         let txn = state.open(&self.db)?;
+        if self.db.cluster()?.engine().is_large(txn) {
+            return Ok(Progress::Blocked);
+        }
         let outcome = match self.db.attempt(None, |engine| self.submit_at(engine, txn)) {
             Ok(Ok(submitted)) => Ok(Progress::Done(submitted)),
             Ok(Err(Wait::Failure(held))) => Ok(Progress::Durable(held)),

@@ -11,6 +11,8 @@ use aurora_page::{Lsn, PageId, inject_bug};
 use aurora_redo::{BlobId, Op};
 use bytes::Bytes;
 
+use crate::compact::merge::SEARCH_BYTES;
+use crate::compact::repacked::has_repacks;
 use crate::error::StoreError;
 use crate::layer::Layer;
 use crate::layer::map::LayerSet;
@@ -207,9 +209,13 @@ impl NodeStore {
         if is_vacated {
             return Ok(found);
         }
+        let lookup_bytes = match set.deltas.iter().any(|layer| has_repacks(layer)) {
+            true => SEARCH_BYTES,
+            false => LOOKUP_BYTES,
+        };
         if layer.kind() == LayerKind::Delta {
             for heavy in &meta.heavy {
-                found.looked += LOOKUP_BYTES;
+                found.looked += lookup_bytes;
                 let bytes = heavy.bytes_upto(self.covered(set, heavy.page, roots)?);
                 found.add(bytes, self.is_left(heavy.page));
             }
@@ -231,7 +237,7 @@ impl NodeStore {
         }
         for block in &meta.blocks {
             for image in layer.listing(block)? {
-                found.looked += LOOKUP_BYTES;
+                found.looked += lookup_bytes;
                 if !self.image_needed(set, &image, roots)? {
                     found.add(u64::from(image.len), self.is_left(image.page));
                 }
@@ -286,17 +292,14 @@ impl NodeStore {
         Ok(bytes)
     }
 
-    /// Up to where every kept History has an image of the page at or below the floor, or nothing of the page is needed here.
+    /// Up to where every kept History has an image or a repack of the page at or below the floor, or nothing of the page is needed here.
     fn covered(&self, set: &LayerSet, page: PageId, roots: &Roots) -> Result<Lsn, StoreError> {
         if self.is_left(page) {
             return Ok(Lsn::MAX);
         }
         let mut covered = roots.floor.min(self.complete_to(page));
         for history in &roots.histories {
-            let image = set.image(&self.map.cache, page, roots.floor, |o, l| {
-                history.contains(o, l)
-            })?;
-            covered = covered.min(image.map_or(Lsn::NONE, |(_, image)| image.lsn));
+            covered = covered.min(self.covered_in(set, page, roots.floor, history)?);
         }
         Ok(covered)
     }
@@ -309,11 +312,11 @@ impl NodeStore {
         copy.map_or(Lsn::MAX, |copy| copy.scl)
     }
 
-    /// Whether a record in memory frees a page. Its space can come back only after a flush.
+    /// Whether a record in memory frees or repacks a page. Its space can come back only after a flush.
     pub fn has_unflushed_frees(&self) -> bool {
         let (free, mut found) = (Op::Free.encode(), false);
         for layer in self.memory() {
-            layer.for_each(|record| found |= record.op == free);
+            layer.for_each(|record| found |= record.op == free || record.is_repack());
         }
         found
     }

@@ -32,7 +32,7 @@ const IMAGE_LAYER_BYTES: u64 = 64 << 20;
 /// Image layers are merged this many times more seldom than delta layers.
 const IMAGE_FAN_IN_FACTOR: usize = 2;
 /// What a search of all layers for one page counts for, against the budget.
-const SEARCH_BYTES: u64 = 1024;
+pub(super) const SEARCH_BYTES: u64 = 1024;
 
 impl NodeStore {
     /// Makes images and merges layers until about `budget` bytes are read and written or nothing is left to do; gives
@@ -256,8 +256,7 @@ impl NodeStore {
         let mut needed: Vec<bool> = group.iter().map(is_proof).collect();
         for history in &roots.histories {
             let valid = |origin, lsn| history.contains(origin, lsn);
-            let image = set.image(&self.map.cache, page, roots.floor, valid)?;
-            let covered = image.map_or(Lsn::NONE, |(_, image)| image.lsn);
+            let covered = self.covered_in(set, page, roots.floor, history)?;
             let lives = group
                 .iter()
                 .filter(|r| r.lsn <= roots.floor && valid(r.origin, r.lsn) && r.starts_life());
@@ -379,7 +378,10 @@ impl NodeStore {
                 newest = newest.max(heavy.last_lsn);
             }
         }
-        if !is_freed && chain * 100 < size * self.config.image_percent as u64 {
+        let is_short = |chain: u64| chain * 100 < size * self.config.image_percent as u64;
+        // An image would take a repacked leaf out of its column run again.
+        let since_repack = || self.bytes_since_repack(page, (after, roots.vdl), history);
+        if !is_freed && (is_short(chain) || since_repack()?.is_some_and(is_short)) {
             return Ok((64, None));
         }
         // One that a copy has made which lacks the end would leave the chain as long as it is.
@@ -443,8 +445,13 @@ impl NodeStore {
             let newest = set.image(&self.map.cache, image.page, roots.floor, |o, l| {
                 history.contains(o, l)
             })?;
+            let since = (image.lsn, roots.floor);
             // An older one is the newest where this one's own layer has been damaged since.
-            if newest.is_none_or(|(_, newest)| newest.lsn <= image.lsn) {
+            if newest.is_none_or(|(_, newest)| newest.lsn <= image.lsn)
+                && self
+                    .repacked_at((&[], set), image.page, since, history)
+                    .is_none()
+            {
                 return Ok(true);
             }
         }

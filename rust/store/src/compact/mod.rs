@@ -6,4 +6,5 @@ pub(crate) mod gc;
 pub(crate) mod history_size;
 pub(crate) mod merge;
 pub(crate) mod moved_groups;
+mod repacked;
 pub(crate) mod tail_trim;

@@ -1,6 +1,6 @@
 //! Transfers between copies: records for gossip, and whole pages for hydration and repair.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
@@ -51,6 +51,19 @@ impl NodeStore {
             }
         })?;
         Ok(found.into_values().collect())
+    }
+
+    /// The pages that have records in `(after, upto]`, in any History. `None` if those may have been collected.
+    pub fn pages_changed(
+        &self,
+        after: Lsn,
+        upto: Lsn,
+    ) -> Result<Option<BTreeSet<PageId>>, StoreError> {
+        let mut pages = BTreeSet::new();
+        self.visit_pages(&(PageId(0)..=PageId(u64::MAX)), after, |record| {
+            pages.extend((record.lsn <= upto).then_some(record.page));
+        })?;
+        Ok((self.floor() <= after).then_some(pages))
     }
 
     /// The last record of a protection group up to an LSN in a History, if the next one is here.

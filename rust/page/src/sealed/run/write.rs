@@ -1,4 +1,4 @@
-//! Groups the pages of a bulk load into blocks, and encodes the column runs among them.
+//! Groups the pages of a bulk load or a repack into blocks, and encodes the column runs among them.
 
 use std::ops::Range;
 
@@ -23,9 +23,14 @@ const DICTIONARY_BYTES_MAX: usize = 4096;
 const FIXED_DICTIONARY_MAX: usize = 256;
 const VAR_DICTIONARY_MAX: usize = 512;
 
+/// A leaf's layout begins with its schema version and its capacity.
+const LAYOUT_COLUMNS_AT: usize = 6;
+
 /// A run that may get more leaves.
 struct OpenRun {
     block: usize,
+    /// That of its leaves, which may differ in their capacity only.
+    columns: Vec<u8>,
     rows: usize,
     capacity: usize,
 }
@@ -44,10 +49,12 @@ pub fn plan_blocks(pages: &[Page], geometry: &Geometry) -> Vec<Vec<usize>> {
             blocks.push(vec![index]);
             continue;
         };
+        let columns = leaf.layout().split_off(LAYOUT_COLUMNS_AT);
         let takes = |run: &OpenRun| {
             let block = &blocks[run.block];
             let last = &pages[block[block.len() - 1]];
             kind(last) == kind(page)
+                && run.columns == columns
                 && last.id() < page.id()
                 && block.len() < LEAVES_MAX
                 && run.rows < ROWS_ENOUGH
@@ -57,6 +64,7 @@ pub fn plan_blocks(pages: &[Page], geometry: &Geometry) -> Vec<Vec<usize>> {
         if place == open.len() {
             open.push(OpenRun {
                 block: blocks.len(),
+                columns,
                 rows: 0,
                 capacity: 0,
             });

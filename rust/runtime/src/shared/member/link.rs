@@ -13,6 +13,7 @@ use aurora_redo::History;
 
 use crate::cluster::status::CacheStatus;
 use crate::error::Error;
+use crate::instance::Instance;
 use crate::io::dir_lock::{is_free, kill_owner, last_owner};
 use crate::io::members_file::{MembersFile, has_members};
 use crate::options::MemberRole;
@@ -215,6 +216,8 @@ impl Core {
         let is_closed = || self.check_open().is_err();
         // Ranks count from the release of the lock: a large process takes long to die.
         let mut free_since = None;
+        // This process's new sequencer, which gets the member's cached pages [19].
+        let mut cold_sequencer: Option<(Arc<Instance>, u64)> = None;
         let mut is_turn = || {
             free_since = free_since.or_else(|| is_free(&seeker.dir).then(Instant::now));
             free_since.is_some_and(|since| since.elapsed() >= RANK_DELAY * rank)
@@ -234,7 +237,14 @@ impl Core {
             let applied = returning.applied;
             let fault = match seeker.join(None, Some(returning), settings.lease(), &is_closed) {
                 Ok(joined) => match self.link_up(&joined, Some((applied, &held))) {
-                    Ok(()) => return Some(joined),
+                    Ok(()) => {
+                        if let Some((sequencer, branch)) = cold_sequencer {
+                            let (pages, at) =
+                                (self.instance.cached_heads(), joined.welcome.start.at);
+                            sequencer.warm_with(branch, pages, at);
+                        }
+                        return Some(joined);
+                    }
                     Err(error) => Some(format!("cannot be joined: {error}")),
                 },
                 Err(NotJoined::Refused(error)) => Some(format!(
@@ -260,6 +270,8 @@ impl Core {
                                 Some(detail),
                                 Some(begun.elapsed()),
                             );
+                            let sequencer = owner.cluster().engine();
+                            cold_sequencer = Some((sequencer.clone(), sequencer.branch()));
                             *self.owner.lock() = Some(Arc::new(owner));
                             continue;
                         }
@@ -309,10 +321,14 @@ impl Core {
                 let (history, at) = (start.history.clone(), start.at);
                 let update =
                     BranchUpdate::of_rejoin(&self.link.lock().history, applied, history, at);
-                if update.kept.is_none() {
+                let missed = welcome.missed.as_ref().filter(|_| applied <= update.common);
+                let spared = missed.map(|missed| self.instance.cached_heads_but(missed, applied));
+                if update.kept.is_none() && spared.is_none() {
                     self.instance.rejoined();
                 }
                 self.instance.rejoin_sequencer(update, switch);
+                self.instance
+                    .warm_with(self.instance.branch(), spared.unwrap_or_default(), at);
             }
             _ => switch(),
         }

@@ -330,7 +330,9 @@ impl Member {
             }
             Stop::WaitLsn(lsn) => self.wait_durable(lsn, interrupt),
             Stop::WaitLock(wait) => self.wait_lock(&wait, Some(LOCK_TIMEOUT_DEFAULT), interrupt),
-            Stop::NeedSegment => Err(Error::corrupt("a member's engine acted as the owner")),
+            Stop::NeedSegment | Stop::WaitCommit => {
+                Err(Error::corrupt("a member's engine acted as the owner"))
+            }
             Stop::Failed(error) => {
                 self.wait_durable(error.rests_on(), interrupt)?;
                 Err(error.into())

@@ -116,6 +116,11 @@ impl Hub {
         });
     }
 
+    /// The LSN after which the backlog begins.
+    pub fn backlog_start(&self) -> Option<Lsn> {
+        self.lock().backlog.as_ref().map(|backlog| backlog.start.at)
+    }
+
     pub fn drop_backlog(&self) {
         self.lock().backlog = None;
     }

@@ -1,10 +1,13 @@
 //! Who the members are: admission, the order of promotion, and their status.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
-use aurora_proto::Volume;
+use aurora_page::{Lsn, PageId};
+use aurora_proto::{NodeSet, Volume};
+use aurora_redo::PgId;
 use parking_lot::Mutex;
 
 use crate::cluster::status::InstanceStatus;
@@ -22,6 +25,8 @@ use crate::util::text::plural;
 const RANK_AFTER_SUCCESSOR: u32 = 20;
 /// After a takeover, a new writer or replica waits this long. Returning members keep their names and places that way.
 const RETURN_WAIT: Duration = Duration::from_millis(500);
+/// A member that has missed more records than this starts with an empty cache: finding their pages would delay it.
+const MISSED_RECORDS_MAX: u64 = 1 << 16;
 
 impl Server {
     /// Registers a member, and queues its welcome and the start of its feed.
@@ -67,9 +72,14 @@ impl Server {
             let claim = || peer.guest.claim(&returning.held);
             self.gate.arrive(peer.number, claim) || returning.held.is_empty()
         });
+        let gap = applied.zip(self.hub.backlog_start());
+        let missed =
+            gap.and_then(|(applied, upto)| Some((upto, self.pages_changed(applied, upto)?)));
         let mut feed = self.hub.lock();
         self.hub.note_durable(&mut feed, volume.vdl());
-        let (start, frames) = self.hub.start_for(&feed, applied);
+        let known = missed.as_ref().map(|(upto, _)| *upto).or(applied);
+        let (start, frames) = self.hub.start_for(&feed, known);
+        let missed = missed.and_then(|(upto, pages)| (upto == start.at).then_some(pages));
         let is_resumed = has_locks && applied == Some(start.at);
         let own = feed
             .peers
@@ -86,6 +96,7 @@ impl Server {
             geometry: volume.geometry(),
             start,
             is_resumed,
+            missed,
         }));
         frames.into_iter().for_each(|frame| _ = outbox.push(frame));
         feed.tell_durable(&peer, 0);
@@ -96,6 +107,25 @@ impl Server {
         }
         self.send_ranks(None);
         Ok(peer)
+    }
+
+    /// The pages that a member missed with the last owner's final commits, if it missed few and storage can tell.
+    fn pages_changed(&self, applied: Lsn, upto: Lsn) -> Option<Vec<PageId>> {
+        let (volume, storage) = (&self.cluster.parts().volume, &self.cluster.parts().storage);
+        let is_short = applied < upto && upto.0 - applied.0 <= MISSED_RECORDS_MAX;
+        if !is_short || applied.is_none() || storage.is_restoring() {
+            return None;
+        }
+        let (mut asked, mut pages) = (NodeSet::EMPTY, BTreeSet::new());
+        for group in (0..volume.segments() as u32).map(PgId) {
+            let complete = volume.readable(group, upto).difference(volume.lost());
+            if !complete.iter().any(|id| asked.contains(id)) {
+                let id = complete.iter().next()?;
+                asked.insert(id);
+                pages.extend(volume.node(id)?.store.pages_changed(applied, upto).ok()??);
+            }
+        }
+        Some(pages.into_iter().collect())
     }
 
     /// The owner's own member joins first, because it gives the owner its name and hands over for it.

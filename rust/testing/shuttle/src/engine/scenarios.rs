@@ -6,13 +6,13 @@ use aurora_page::{Geometry, Lsn, Value, ValueRef, encode_row};
 use aurora_shuttle::harness::Scenario;
 use aurora_shuttle::sync::{Condvar, one_in, thread};
 
-use crate::common::{Db, MemVolume, check, people};
+use crate::common::{Db, MemVolume, check, config, people};
 use crate::pool::read_points::ReadPoints;
 use crate::sync::Mutex;
 use crate::sync::atomic::{AtomicU64, Ordering};
 use crate::{
-    Attempt, Engine, EngineError, ErrorClass, LockWait, LockWaker, Mode, RangeSpec, Stop, Table,
-    TxnId,
+    Attempt, Engine, EngineConfig, EngineError, ErrorClass, LockWait, LockWaker, Mode, RangeSpec,
+    Stop, Table, TxnId,
 };
 
 pub(crate) const SCENARIOS: &[Scenario] = &[
@@ -23,6 +23,11 @@ pub(crate) const SCENARIOS: &[Scenario] = &[
             "what is numbered is taken for published",
             "a fetch goes over what is newer",
         ],
+    },
+    Scenario {
+        name: "small commits beside a large one",
+        run: large_commit,
+        mistakes: &["a claimed page is changed", "a reserved extent is used"],
     },
     Scenario {
         name: "read points and what may be collected",
@@ -42,6 +47,8 @@ pub(crate) const SCENARIOS: &[Scenario] = &[
 
 const ACCOUNTS: i64 = 3;
 const EACH: i64 = 100;
+/// A commit of this many rows is large.
+const LARGE: i64 = 6;
 
 /// Where threads wait for row locks.
 #[derive(Default)]
@@ -66,7 +73,11 @@ struct Bank {
 impl Bank {
     /// Pages go now and then, all of those that may, and nothing becomes durable by itself.
     fn open() -> Arc<Bank> {
-        let db = Db::new(Geometry::new(1024, 64));
+        let config = EngineConfig {
+            large_changes: LARGE as u64,
+            ..config()
+        };
+        let db = Db::with(Geometry::new(1024, 256), config);
         let create = db.run(|engine| engine.create_table("t", people(), false, db.now()));
         let (table, _) = create.expect("a table");
         let mut txn = db
@@ -128,6 +139,20 @@ impl Bank {
         }
         self.run(|engine| engine.commit(&mut txn, self.db.now(), None))?;
         Ok(())
+    }
+
+    /// Adds empty accounts whose names fill a leaf soon.
+    fn add_accounts(&self, table: &Arc<Table>, ids: std::ops::Range<i64>) {
+        let mut txn = self
+            .run(|engine| engine.begin(Mode::ReadWrite))
+            .expect("begun");
+        for id in ids {
+            let row = vec![Value::Int(id), Value::Text("x".repeat(300)), Value::Int(0)];
+            let inserted = self.run(|engine| engine.insert(&mut txn, table, row.clone()));
+            inserted.expect("inserted");
+        }
+        let made = self.run(|engine| engine.commit(&mut txn, self.db.now(), None));
+        made.expect("committed");
     }
 
     fn sum(&self, mode: Mode) -> Result<i64, EngineError> {
@@ -228,6 +253,39 @@ fn transfers() {
     assert_eq!(sum, ACCOUNTS * EACH);
     assert_eq!(bank.db.engine.locks_held(), 0);
     check::cached_pages_are_what_the_log_says(&bank.db);
+}
+
+/// A large commit shares leaves with some small ones, and the extent maps with all.
+fn large_commit() {
+    let bank = Bank::open();
+    let db = &bank.db;
+    let create = db.run(|engine| engine.create_table("other", people(), false, db.now()));
+    let (other, _) = create.expect("a table");
+    bank.add_accounts(&bank.table, 100..140);
+    // A commit of another table passes, although it allocates pages.
+    db.engine.claiming(db.now(), |claimant| {
+        let root = db.run(|_| claimant.claim(bank.table.root));
+        root.expect("a page");
+        bank.add_accounts(&other, 0..2);
+    });
+    let add = |table: &Arc<Table>, ids| {
+        let (bank, table) = (bank.clone(), table.clone());
+        thread::spawn(move || bank.add_accounts(&table, ids))
+    };
+    let threads = [
+        add(&bank.table, 10..10 + LARGE),
+        add(&bank.table, 200..202),
+        add(&other, 2..4),
+    ];
+    bank.transfer(0, 1).expect("no row is shared");
+    for thread in threads {
+        thread.join().expect("a thread's failure ends the run");
+    }
+    db.volume.advance_all();
+    let rows = [&bank.table, &other].map(|table| check::row_count(db, table) as i64);
+    assert_eq!(rows, [ACCOUNTS + 40 + LARGE + 2, 4]);
+    assert_eq!(bank.sum(Mode::ReadWrite).expect("a sum"), ACCOUNTS * EACH);
+    check::everything(db);
 }
 
 /// Nothing is collected that an open read point needs.

@@ -33,6 +33,8 @@ impl World {
             cache_bytes,
             conflict_bytes,
             last_time_us,
+            // The workloads then use both ways to commit.
+            large_changes: 12,
             ..EngineConfig::default()
         };
         let engine = match Engine::new(writing.volume.clone(), config) {

@@ -316,6 +316,7 @@ impl Client {
             let request = match stop {
                 Stop::NeedPage { page, at } => Request::Page(session.clone(), member, page, at),
                 Stop::NeedSegment => Request::Grow(session.clone(), seen),
+                Stop::WaitCommit => unreachable!("a large commit ends within its step"),
                 Stop::NeedNumbers { .. } => unreachable!("only a follower asks for numbers"),
                 Stop::WaitLsn(lsn) => Request::Durable(session.clone(), lsn),
                 Stop::WaitLock(wait) => {

@@ -1,4 +1,4 @@
-//! Uploads the blobs of a bulk load to the copies, part by part.
+//! Uploads the blobs of a bulk load or a repack to the copies, part by part.
 //!
 //! ```text
 //!   part 0 ── seal ──▶ write at every copy ──▶ Storing ──▶ write part 1 ──▶ … ──▶ write the last part, sync, name: a write quorum has it

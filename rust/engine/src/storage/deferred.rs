@@ -1,0 +1,63 @@
+//! Page allocation for an MTR that is built without the commit lock.
+//!
+//! All tables share the extent maps, so such an MTR does not change them while it is built. It takes pages from extents
+//! that are reserved for it in memory, and lists the pages that it frees. `Edit::apply_deferred` records both under the lock.
+
+use std::sync::Arc;
+
+use aurora_page::{Geometry, ObjectId, Page, PageId};
+
+use crate::error::Attempt;
+
+/// Gives an MTR exclusive use of pages and extents until it ends.
+pub(crate) trait Claimant {
+    /// The head of a page. No other MTR changes the page from now on.
+    fn claim(&self, page: PageId) -> Attempt<Arc<Page>>;
+
+    /// An extent that has free pages for the object. No other MTR allocates in it from now on.
+    fn reserve(&self, object: ObjectId, near: PageId) -> Attempt<Reservation>;
+}
+
+/// A reserved extent, which is free or belongs to the object.
+pub(crate) struct Reservation {
+    pub object: ObjectId,
+    pub extent: u64,
+    /// A bit for each page that was in use when it was reserved.
+    pub used: u64,
+    /// A bit for each page that the MTR has taken.
+    pub taken: u64,
+}
+
+impl Reservation {
+    fn take(&mut self, geometry: &Geometry) -> Option<PageId> {
+        let bit = u64::from((self.used | self.taken).trailing_ones());
+        (bit < geometry.extent_pages).then(|| {
+            self.taken |= 1 << bit;
+            PageId(geometry.page_range(self.extent).start + bit)
+        })
+    }
+}
+
+/// The changes that the extent maps have yet to get.
+#[derive(Default)]
+pub(crate) struct Deferred {
+    pub reservations: Vec<Reservation>,
+    pub freed: Vec<PageId>,
+}
+
+impl Deferred {
+    pub fn allocate(
+        &mut self,
+        claimant: &dyn Claimant,
+        geometry: &Geometry,
+        (object, near): (ObjectId, PageId),
+    ) -> Attempt<PageId> {
+        loop {
+            let last = self.reservations.iter_mut().rfind(|r| r.object == object);
+            match last.and_then(|reservation| reservation.take(geometry)) {
+                Some(page) => return Ok(page),
+                None => self.reservations.push(claimant.reserve(object, near)?),
+            }
+        }
+    }
+}

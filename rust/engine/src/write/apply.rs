@@ -1,0 +1,252 @@
+//! Applies a transaction's buffered writes to the pages of an MTR.
+
+use std::sync::Arc;
+
+use aurora_page::{
+    KeyBuf, LeafRef, Lsn, ObjectId, OverflowRef, PageError, Value, ValueRef, encode_changes,
+    encode_row, read_row, skip_if_bug,
+};
+use aurora_proto::Volume;
+use rustc_hash::FxHashMap;
+
+use crate::engine::Engine;
+use crate::error::{Attempt, Stop};
+use crate::index::maintain::Derived;
+use crate::schema::table::Table;
+use crate::storage::btree::{Found, Pages};
+use crate::storage::edit::Edit;
+use crate::storage::overflow::{Chains, var_bytes};
+use crate::txn::{Isolation, Row, Txn, Write};
+
+/// The newest definitions of the tables that a transaction has written.
+pub(crate) type Definitions = FxHashMap<ObjectId, Arc<Table>>;
+
+/// The keys that a commit changes, those of index entries included.
+pub(crate) type ChangedKeys = Vec<(ObjectId, KeyBuf)>;
+
+impl<V: Volume> Engine<V> {
+    /// Changes the rows and their index entries, and checks unique indexes and foreign keys.
+    pub(crate) fn apply_writes(
+        &self,
+        edit: &mut Edit<'_>,
+        (txn, chains): (&Txn, &mut Chains),
+        heads: &Definitions,
+    ) -> Attempt<ChangedKeys> {
+        let (writes, since) = (&txn.writes, txn.loads_since());
+        let mut noted = Vec::with_capacity(writes.len());
+        let mut derived = Derived::default();
+        let mut changes = writes.iter();
+        while let Some((object, key, write)) = changes.next() {
+            // Entries of indexes are in the buffer for the transaction to read; here they follow from the rows.
+            let (Some(table), Some(head)) = (writes.table(object), heads.get(&object)) else {
+                continue;
+            };
+            let found = edit.find(table, key)?;
+            if let Some(row) = new_row(write).filter(|_| !head.is_followed()) {
+                let run = changes.clone().take_while(|(of, _, _)| *of == object);
+                let rest = run.map_while(|(_, key, write)| Some((key, new_row(write)?)));
+                let taken = edit.append_run(table, &found, (key, row), rest)?;
+                if taken > 0 {
+                    noted.push((object, key.clone()));
+                    let others = changes.by_ref().take(taken - 1);
+                    noted.extend(others.map(|(object, key, _)| (object, key.clone())));
+                    continue;
+                }
+            }
+            let before = edit.seen_at(head, &found, false)?;
+            let mut change = Change {
+                edit: &mut *edit,
+                table,
+                key,
+                chains: &mut *chains,
+            };
+            change.apply(found, write, since)?;
+            noted.push((object, key.clone()));
+            derived.note(head, key, before, edit.seen(head, key, true)?);
+        }
+        // At READ COMMITTED nothing that came later is a conflict: a duplicate is one.
+        let seen = match txn.isolation {
+            Isolation::ReadCommitted => edit.at,
+            Isolation::Snapshot | Isolation::Serializable => txn.snapshot(),
+        };
+        let head_of = |edit: &Edit<'_>, name: &str| self.head_in(edit, name);
+        skip_if_bug!(
+            IndexNotKept,
+            derived.apply(edit, seen, &mut noted, &head_of)?
+        );
+        Ok(noted)
+    }
+}
+
+/// The bytes of a row of which the transaction knows that there was none with its key.
+fn new_row(write: &Write) -> Option<&[u8]> {
+    match write {
+        Write::Put {
+            row: Row::Inline(bytes),
+            new: true,
+        } => Some(bytes),
+        _ => None,
+    }
+}
+
+/// One change of one row, at the head.
+pub(crate) struct Change<'c, 'e> {
+    pub edit: &'c mut Edit<'e>,
+    pub table: &'c Table,
+    pub key: &'c KeyBuf,
+    pub chains: &'c mut Chains,
+}
+
+impl Change<'_, '_> {
+    fn apply(&mut self, found: Found, write: &Write, since: Lsn) -> Attempt<()> {
+        let found = self
+            .edit
+            .upgraded(self.table, self.key, found, self.chains)?;
+        match (write, found.rank) {
+            (Write::Put { row, .. }, Err(rank)) => self.insert(&found, rank, row),
+            (Write::Put { row, new: false }, Ok(rank)) => self.replace(&found, rank, row),
+            (Write::Update { changes, spill }, Ok(rank)) => {
+                if spill.is_empty() {
+                    return self.update(&found, rank, changes);
+                }
+                let mut stored = Vec::with_capacity(changes.len());
+                for (column, value) in changes {
+                    if !spill.contains(column) {
+                        stored.push((*column, value.clone()));
+                    } else if self.unchanged(&found, rank, *column, value)?.is_none() {
+                        stored.push((*column, self.store(value)?));
+                    }
+                }
+                self.update(&found, rank, &stored)
+            }
+            (Write::Delete, Ok(rank)) => self.delete(&found, rank),
+            // Put over and then deleted by the transaction itself: there never was such a row.
+            (Write::Delete, Err(_)) => Ok(()),
+            (Write::Put { new: true, .. }, Ok(_)) | (Write::Update { .. }, Err(_)) => {
+                Err(self.conflict(since, found.seen))
+            }
+        }
+    }
+
+    fn conflict(&self, snapshot: Lsn, by: Lsn) -> Stop {
+        let by = by.min(self.edit.at);
+        self.table.write_conflict(self.key, snapshot, by).into()
+    }
+
+    pub fn insert(&mut self, found: &Found, rank: usize, row: &Row) -> Attempt<()> {
+        self.edit.count(self.table.id, 1);
+        match row {
+            Row::Inline(bytes) => self
+                .edit
+                .insert_at(self.table, self.key, found, rank, bytes),
+            Row::Spilled { values, spill } => {
+                let values = self.spilled(values, spill, None)?;
+                let bytes = encode_row(&self.table.schema, &values);
+                self.edit
+                    .insert_at(self.table, self.key, found, rank, &bytes)
+            }
+        }
+    }
+
+    /// The row is there: only the columns that differ are changed.
+    pub fn replace(&mut self, found: &Found, rank: usize, row: &Row) -> Attempt<()> {
+        let stored;
+        let bytes;
+        let values: Vec<ValueRef<'_>> = match row {
+            Row::Inline(inline) => {
+                bytes = inline;
+                let read = read_row(&self.table.schema, bytes).collect::<Result<_, _>>();
+                read.map_err(|source| PageError::Row {
+                    page: found.leaf,
+                    source,
+                })?
+            }
+            Row::Spilled { values, spill } => {
+                stored = self.spilled(values, spill, Some((found, rank)))?;
+                stored.iter().map(Value::as_ref).collect()
+            }
+        };
+        let mut changes = Vec::new();
+        {
+            let page = self.edit.page(found.leaf)?;
+            let leaf = LeafRef::new(&page)?;
+            for (column, value) in values.into_iter().enumerate() {
+                let in_key = self
+                    .table
+                    .key_columns()
+                    .any(|key| usize::from(key) == column);
+                if !in_key && !leaf.value_at(rank, column).is_identical(value) {
+                    changes.push((column as u16, value.to_owned()));
+                }
+            }
+        }
+        self.update(found, rank, &changes)
+    }
+
+    fn update(&mut self, found: &Found, rank: usize, changes: &[(u16, Value)]) -> Attempt<()> {
+        if changes.is_empty() {
+            return Ok(());
+        }
+        let columns = changes.iter().map(|(column, _)| usize::from(*column));
+        let dropped = self.edit.overflows(found, rank, columns)?;
+        let bytes = encode_changes(&self.table.schema, changes);
+        self.edit
+            .update_at(self.table, self.key, found, rank, &bytes)?;
+        self.edit.free_values(dropped, self.chains)
+    }
+
+    pub fn delete(&mut self, found: &Found, rank: usize) -> Attempt<()> {
+        let columns = 0..self.table.schema.columns().len();
+        let dropped = self.edit.overflows(found, rank, columns)?;
+        self.edit.delete_at(self.table, found, rank)?;
+        self.edit.count(self.table.id, -1);
+        self.edit.free_values(dropped, self.chains)
+    }
+
+    /// The values with those of the `spill` columns in pages of their own. What the `old` row has already stays where it is.
+    fn spilled(
+        &mut self,
+        values: &[Value],
+        spill: &[u16],
+        old: Option<(&Found, usize)>,
+    ) -> Attempt<Vec<Value>> {
+        let stored = |(column, value): (u16, &Value)| {
+            if !spill.contains(&column) {
+                return Ok(value.clone());
+            }
+            if let Some((found, rank)) = old
+                && let Some(reference) = self.unchanged(found, rank, column, value)?
+            {
+                return Ok(Value::Overflow(reference));
+            }
+            self.store(value)
+        };
+        (0..).zip(values).map(stored).collect()
+    }
+
+    /// Where the row has this very value in overflow pages, if it does.
+    fn unchanged(
+        &mut self,
+        found: &Found,
+        rank: usize,
+        column: u16,
+        value: &Value,
+    ) -> Attempt<Option<OverflowRef>> {
+        let old = self
+            .edit
+            .overflows(found, rank, [usize::from(column)])?
+            .pop();
+        let Some((old, bytes)) = old.zip(var_bytes(value.as_ref())) else {
+            return Ok(None);
+        };
+        Ok(self.edit.holds(old, bytes, self.chains)?.then_some(old))
+    }
+
+    fn store(&mut self, value: &Value) -> Attempt<Value> {
+        let Some(bytes) = var_bytes(value.as_ref()) else {
+            return Ok(value.clone());
+        };
+        let stored = self.edit.store_value(self.table.id, self.table.root, bytes);
+        stored.map(Value::Overflow)
+    }
+}

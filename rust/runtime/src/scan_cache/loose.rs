@@ -1,0 +1,103 @@
+//! Leaves that queries had to read whole, and that wait to be repacked into column runs.
+
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
+
+use aurora_page::{Lsn, PageId};
+
+use crate::scan_cache::extent::UsedPages;
+use crate::sync::Mutex;
+
+/// A query that reads fewer such leaves is fast enough.
+const LEAVES_MIN: u32 = 256;
+/// Fewer leaves of an extent are not worth a run.
+const EXTENT_LEAVES_MIN: u32 = 4;
+/// Leaves are repacked only if they stay unchanged for this long after the query.
+const QUIET: Duration = Duration::from_secs(5);
+/// A later query reports the others.
+const EXTENTS_MAX: usize = 1 << 16;
+
+struct Waiting {
+    leaves: UsedPages,
+    at: Lsn,
+    since: Instant,
+}
+
+/// The leaves by extent.
+#[derive(Default)]
+pub(crate) struct LooseLeaves(Mutex<BTreeMap<u64, Waiting>>);
+
+impl LooseLeaves {
+    /// Takes the loose leaves that a query has read at `at`.
+    pub(crate) fn offer(&self, mut extents: Vec<UsedPages>, at: Lsn, now: Instant) {
+        extents.retain(|leaves| leaves.bits.count_ones() >= EXTENT_LEAVES_MIN);
+        let count = |sum: u32, leaves: &UsedPages| sum.saturating_add(leaves.bits.count_ones());
+        if extents.iter().fold(0, count) < LEAVES_MIN {
+            return;
+        }
+        let mut waiting = self.0.lock();
+        for leaves in extents
+            .into_iter()
+            .take(EXTENTS_MAX.saturating_sub(waiting.len()))
+        {
+            let since = now;
+            (waiting.entry(leaves.extent)).or_insert(Waiting { leaves, at, since });
+        }
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.lock().is_empty()
+    }
+
+    /// Removes extents that have waited long enough until about `count` leaves are found, and returns those, ascending.
+    pub(crate) fn take(
+        &self,
+        count: usize,
+        now: Instant,
+        changed_at: impl Fn(PageId) -> Lsn,
+    ) -> Vec<PageId> {
+        let mut found = Vec::new();
+        self.0.lock().retain(|_, waiting| {
+            let stays = found.len() >= count || now < waiting.since + QUIET;
+            if !stays {
+                let leaves = waiting.leaves.among(u64::MAX);
+                let quiet: Vec<PageId> = leaves
+                    .filter(|leaf| changed_at(*leaf) <= waiting.at)
+                    .collect();
+                if quiet.len() >= EXTENT_LEAVES_MIN as usize {
+                    found.extend(quiet);
+                }
+            }
+            stays
+        });
+        found
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn extents(count: u64) -> Vec<UsedPages> {
+        let full = |extent| UsedPages {
+            extent,
+            first: PageId(extent * 64),
+            bits: u64::MAX,
+        };
+        (0..count).map(full).collect()
+    }
+
+    #[test]
+    fn only_many_leaves_are_taken_and_only_those_that_stayed_unchanged() {
+        let (loose, start) = (LooseLeaves::default(), Instant::now());
+        loose.offer(extents(3), Lsn(10), start);
+        assert!(loose.is_empty());
+        loose.offer(extents(4), Lsn(10), start);
+        let changed_at = |leaf: PageId| Lsn(if leaf.0 < 126 { 11 } else { 10 });
+        assert!(loose.take(64, start + QUIET / 2, changed_at).is_empty());
+        let taken = loose.take(64, start + QUIET, changed_at);
+        assert_eq!(taken, (128..192).map(PageId).collect::<Vec<_>>());
+        assert_eq!(loose.take(64, start + QUIET, changed_at).len(), 64);
+        assert!(loose.is_empty());
+    }
+}

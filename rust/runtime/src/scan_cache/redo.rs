@@ -1,0 +1,118 @@
+//! The redo since the last queries, by extent. The scan cache follows the redo stream as a replica does.
+//!
+//! With it, a query after scattered updates brings its column runs up to date without searching a node's layers.
+
+use std::sync::Arc;
+
+use aurora_page::Lsn;
+use aurora_proto::{Next, Volume};
+use aurora_redo::{History, Record};
+use rustc_hash::FxHashMap;
+
+use crate::sync::Mutex;
+use crate::volume::EmbeddedVolume;
+
+/// Its id in the stream, which no instance has.
+const FOLLOWER: u64 = u64::MAX;
+/// With more than this it stops following until the next query, so that commits do not pay for queries that never come.
+const BYTES_MAX: usize = 16 << 20;
+
+#[derive(Default)]
+struct Extent {
+    /// Its records up to here were taken.
+    taken: Lsn,
+    records: Vec<Record>,
+}
+
+/// All records of `history` in `(after, upto]`, but for those that were taken.
+struct Followed {
+    history: Arc<History>,
+    after: Lsn,
+    upto: Lsn,
+    extents: FxHashMap<u64, Extent>,
+    bytes: usize,
+}
+
+impl Followed {
+    /// Adds what has become durable. Returns false if that is too much, or does not continue what is here.
+    fn extend(&mut self, volume: &EmbeddedVolume) -> bool {
+        let mtrs = match volume.stream.next(self.upto, volume.vdl(), usize::MAX) {
+            Next::Apply(mtrs) => mtrs,
+            Next::Nothing => return true,
+            Next::Rejoin(_) => return false,
+        };
+        let geometry = volume.geometry();
+        for redo in mtrs {
+            if self.history.next_after(self.upto) != Some(redo.numbered.base) {
+                return false;
+            }
+            for record in redo.records() {
+                self.bytes += record.weight();
+                if self.bytes > BYTES_MAX {
+                    return false;
+                }
+                match geometry.extent_of(record.page) {
+                    Some(extent) => self.extents.entry(extent).or_default().records.push(record),
+                    None => self.bytes -= record.weight(),
+                }
+            }
+            self.upto = redo.numbered.last;
+        }
+        volume.stream.took(FOLLOWER, self.upto);
+        true
+    }
+}
+
+/// See the module.
+#[derive(Default)]
+pub(crate) struct RecentRedo(Mutex<Option<Followed>>);
+
+impl RecentRedo {
+    /// Starts to follow, unless it does already.
+    pub(crate) fn follow(&self, volume: &EmbeddedVolume) {
+        self.0.lock().get_or_insert_with(|| {
+            let (history, tip) = (volume.history(), volume.join_stream(FOLLOWER));
+            Followed {
+                history,
+                after: tip,
+                upto: tip,
+                extents: FxHashMap::default(),
+                bytes: 0,
+            }
+        });
+    }
+
+    /// Takes the durable records out of the stream.
+    pub(crate) fn collect(&self, volume: &EmbeddedVolume) {
+        let mut followed = self.0.lock();
+        let ends = |followed: &mut Followed| {
+            !Arc::ptr_eq(&followed.history, &volume.history()) || !followed.extend(volume)
+        };
+        if followed.take_if(ends).is_some() {
+            volume.stream.leave(FOLLOWER);
+        }
+    }
+
+    /// Removes an extent's records up to `at`. Returns them by page and LSN if they include all after `known`.
+    pub(super) fn take(
+        &self,
+        extent: u64,
+        history: &Arc<History>,
+        (known, at): (Lsn, Lsn),
+    ) -> Option<Vec<Record>> {
+        let mut guard = self.0.lock();
+        let followed = guard
+            .as_mut()
+            .filter(|followed| Arc::ptr_eq(&followed.history, history))?;
+        let extent = followed.extents.get_mut(&extent)?;
+        let is_complete = followed.after.max(extent.taken) <= known && at <= followed.upto;
+        let later = extent.records.partition_point(|record| record.lsn <= at);
+        let later = extent.records.split_off(later);
+        let mut records = std::mem::replace(&mut extent.records, later);
+        extent.taken = extent.taken.max(at);
+        followed.bytes -= records.iter().map(Record::weight).sum::<usize>();
+        drop(guard);
+        records.sort_unstable_by_key(|record| (record.page, record.lsn));
+        is_complete.then_some(records)
+    }
+}

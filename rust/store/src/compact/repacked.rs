@@ -1,0 +1,83 @@
+//! What a repack means for compaction. Its reference replaces a page's earlier images and records, as an image would.
+
+use std::sync::Arc;
+
+use aurora_page::{Lsn, PageId};
+use aurora_redo::History;
+
+use crate::error::StoreError;
+use crate::layer::Layer;
+use crate::layer::map::LayerSet;
+use crate::layer::memory::MemLayer;
+use crate::node::NodeStore;
+use crate::read::chain::Chain;
+
+pub(super) fn has_repacks(layer: &Layer) -> bool {
+    let meta = layer.meta();
+    meta.is_ok_and(|meta| meta.blobs.iter().any(|blob| blob.is_repack()))
+}
+
+impl NodeStore {
+    /// The LSN of the page's last repack in `(after, upto]`, if there is one.
+    pub(super) fn repacked_at(
+        &self,
+        (memory, set): (&[Arc<MemLayer>], &LayerSet),
+        page: PageId,
+        (after, upto): (Lsn, Lsn),
+        history: &History,
+    ) -> Option<Lsn> {
+        let mut records = Vec::new();
+        for layer in memory {
+            layer.records_of(page, after, upto, &mut records);
+        }
+        for layer in &set.deltas {
+            // A damaged layer proves nothing.
+            if layer.overlaps(page, after, upto)
+                && has_repacks(layer)
+                && !self.damaged_layers().contains(&layer.layer)
+            {
+                let _ = layer.records_of(&self.map.cache, &[(page, after)], upto, &mut records);
+            }
+        }
+        records.retain(|record| record.is_repack() && history.contains(record.origin, record.lsn));
+        records.iter().map(|record| record.lsn).max()
+    }
+
+    /// Up to where no read at or above `floor` needs the page's records.
+    pub(super) fn covered_in(
+        &self,
+        set: &LayerSet,
+        page: PageId,
+        floor: Lsn,
+        history: &History,
+    ) -> Result<Lsn, StoreError> {
+        let is_valid = |origin, lsn| history.contains(origin, lsn);
+        let image = set.image(&self.map.cache, page, floor, is_valid)?;
+        let imaged = image.map_or(Lsn::NONE, |(_, image)| image.lsn);
+        let repacked = self.repacked_at((&[], set), page, (imaged, floor), history);
+        Ok(repacked.map_or(imaged, Lsn::prev))
+    }
+
+    /// The bytes of a page's records since its repack, if it has had one after `after`.
+    pub(super) fn bytes_since_repack(
+        &self,
+        page: PageId,
+        (after, upto): (Lsn, Lsn),
+        history: &History,
+    ) -> Result<Option<u64>, StoreError> {
+        // Memory before layers, as for reads.
+        let (memory, set) = (self.memory(), self.map.set());
+        let Some(lsn) = self.repacked_at((&memory, &set), page, (after, upto), history) else {
+            return Ok(None);
+        };
+        let mut chain = [Chain::since(page, lsn, lsn)];
+        self.find_chains_in(&memory, &set, &mut chain, upto, history)?;
+        Ok(Some(
+            chain[0]
+                .records
+                .iter()
+                .map(|record| record.op.len() as u64)
+                .sum(),
+        ))
+    }
+}
