@@ -210,12 +210,7 @@ def order_of_promotion(template: Process, path: Path, end) -> list[str]:
 
 @pytest.mark.parametrize("end", [Process.exit, pytest.param(Process.kill, marks=pytest.mark.crash)])
 def test_writers_are_promoted_by_tier_then_replicas_then_workers(template: Process, tmp_path: Path, end) -> None:
-    # A tier is a head start, which a process can miss on a busy machine.
-    for attempt in range(3):
-        order = order_of_promotion(template, tmp_path / str(attempt), end)
-        if order == ["high", "low", "replica"]:
-            break
-    assert order == ["high", "low", "replica"]
+    assert order_of_promotion(template, tmp_path / "cluster", end) == ["high", "low", "replica"]
 
 
 # ------------------------------------------------------------------------------- stopped processes

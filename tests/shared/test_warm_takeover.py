@@ -19,5 +19,7 @@ def test_a_successor_that_missed_commits_reads_only_the_pages_that_they_changed(
     successor.resume()
     assert despite_retryable(successor, "put(1, 2) is not None")
     assert successor.run(total) == ROWS + 5
-    successor.run("db.run(lambda tx: tx.upsert_many(accounts, [(key, 3) for key in range(0, rows, 500)])); None", rows=ROWS)
+    successor.run(
+        "db.run(lambda tx: tx.upsert_many(accounts, [(key, 3) for key in range(0, rows, 500)])); None", rows=ROWS
+    )
     assert successor.run(READS) < LEAVES / 2

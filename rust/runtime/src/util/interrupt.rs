@@ -57,7 +57,7 @@ mod tests {
     use crate::{Cluster, OpenOptions, Target};
 
     /// A lock that nobody has for long is had by then; one that this very thread has never is.
-    const LIMIT: Duration = Duration::from_secs(1);
+    const LIMIT: Duration = Duration::from_secs(60);
 
     fn create(cluster: &Cluster, table: &str) -> Lsn {
         let now_us = cluster.now_us();

@@ -24,8 +24,10 @@ use crate::shared::socket::{Outbox, POLL, malformed};
 use crate::util::clock::wall_us;
 
 const REPORT_EVERY: Duration = Duration::from_millis(100);
-/// How long each rank lets the one before it take over.
+/// Each rank lets the one before it take over for this long, or for a part of a long lease, which stands for slow processes.
 const RANK_DELAY: Duration = Duration::from_millis(100);
+const RANK_DELAY_LEASE_PART: u32 = 50;
+const HEAD_START_MAX: Duration = Duration::from_secs(10);
 /// How long work waits for the next owner.
 const OWNER_WAIT: Duration = Duration::from_secs(60);
 /// The pause after a failed attempt to open the cluster or to join its owner.
@@ -214,13 +216,15 @@ impl Core {
         let (begun, seeker) = (Instant::now(), &self.seeker);
         let settings = self.link.lock().settings.clone();
         let is_closed = || self.check_open().is_err();
+        let rank_delay = RANK_DELAY.max(settings.lease() / RANK_DELAY_LEASE_PART);
+        let head_start = rank_delay.saturating_mul(rank).min(HEAD_START_MAX);
         // Ranks count from the release of the lock: a large process takes long to die.
         let mut free_since = None;
         // This process's new sequencer, which gets the member's cached pages [19].
         let mut cold_sequencer: Option<(Arc<Instance>, u64)> = None;
         let mut is_turn = || {
             free_since = free_since.or_else(|| is_free(&seeker.dir).then(Instant::now));
-            free_since.is_some_and(|since| since.elapsed() >= RANK_DELAY * rank)
+            free_since.is_some_and(|since| since.elapsed() >= head_start)
         };
         while !is_closed() {
             let held = self.instance.remote_locks()?.held();
