@@ -60,6 +60,22 @@ def test_reads_follow_commits_and_backtracks(filled):
     assert temporary_bytes(filled) == 0
 
 
+def test_a_backtrack_forward_to_commits_from_before_the_open_shows_them(filled):
+    with au.open(filled) as db:
+        table, commits = db.table("items", Item), []
+        for keys in ([1], range(0, ROWS, 10)):
+            with db.transaction() as tx:
+                for key in keys:
+                    tx.update(table, key, version=1)
+            commits.append(tx.committed)
+        db.backtrack(commits[0])
+    with au.open(filled, cache_bytes=SMALL) as db:
+        for _ in range(2):
+            assert set(read_all(db, db.table("items", Item)).values()) == {0}
+        db.backtrack(commits[1])
+        assert set(read_all(db, db.table("items", Item)).values()) == {1}
+
+
 @pytest.mark.parametrize(
     ("options", "size"),
     [

@@ -21,7 +21,7 @@ class Item(au.Row, key="id", indexes=[au.index("by_code", "code", unique=True)])
 def test_large_and_small_commits_in_one_table_lose_nothing(cluster_dir):
     with au.open(cluster_dir) as db, ThreadPoolExecutor(3) as pool:
         table, done = db.create_table("items", Item), threading.Event()
-        db.insert(table, Item(-1, -1, b""))
+        db.insert_many(table, [Item(-1, -1, b"")])
 
         def small():
             count = 0
@@ -54,7 +54,7 @@ def test_a_conflict_in_a_large_commit_leaves_no_row_and_no_page(cluster_dir):
         table = db.create_table("items", Item)
         tx = db.transaction().__enter__()
         tx.insert_many(table, [(key, key, bytes(100)) for key in range(ROWS)])
-        db.insert(table, Item(-1, ROWS - 1, b""))
+        db.insert_many(table, [Item(-1, ROWS - 1, b"")])
         with pytest.raises(ex.WriteConflict):
             tx.commit()
         assert db.scan(table).count() == 1

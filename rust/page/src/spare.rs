@@ -7,6 +7,8 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 const SPARES_MAX: usize = 4096;
+/// The lock is held for one push or pop.
+const LOCK_TRIES: usize = 10_000;
 
 static KEEPERS: AtomicUsize = AtomicUsize::new(0);
 /// Nobody waits for this lock: a fork may have left it locked, and the allocator always works.
@@ -27,9 +29,8 @@ impl Drop for SpareKeeper {
     fn drop(&mut self) {
         // The spares go even if other batches are open: one of those may stay open for long.
         KEEPERS.fetch_sub(1, Ordering::Relaxed);
-        let spares = SPARES
-            .try_lock()
-            .map(|mut spares| std::mem::take(&mut *spares));
+        let locked = (0..LOCK_TRIES).find_map(|_| SPARES.try_lock().ok());
+        let spares = locked.map(|mut spares| std::mem::take(&mut *spares));
         drop(spares);
     }
 }

@@ -111,7 +111,7 @@ struct Known {
 /// Pages kept at most for steps outside of transactions that wait for others, while steps that find nothing to do come through.
 const SYSTEM_PINS_MAX: usize = 256;
 
-/// A database engine over a volume. Shared by threads; no method blocks or does I/O ([`Stop`]).
+/// A database engine over a volume. Shared by threads; no method does I/O or waits for it ([`Stop`]).
 ///
 /// Locks, in the order in which they may be taken: that of the large commit; the commit lock, or that of the pins; then one of: a pool shard, the
 /// names, the read points, the sequences, the row locks' table, what a serializable transaction has read. Under the latter

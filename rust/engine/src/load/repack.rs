@@ -1,7 +1,7 @@
 //! Repacking: leaves that are stored one by one become column runs, as if they had been loaded.
 //!
 //! The leaves keep their page numbers and rows. They go into a blob, and each one that is still unchanged then gets a
-//! reference to it. So the tree is not touched, and no transaction conflicts with a repack.
+//! reference to it. So the tree is not touched, and no key is noted as changed.
 
 use aurora_page::{Lsn, Page, PageId, VolumeId, plan_blocks};
 use aurora_proto::Volume;

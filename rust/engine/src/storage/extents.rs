@@ -168,9 +168,7 @@ impl Edit<'_> {
             let linked = runs.iter().filter(|run| run.load == 0);
             let mut gaps = Vec::new();
             for extent in linked.flat_map(|run| run.first..run.first + run.count) {
-                let entry = self.extent(extent)?;
-                let is_ours = entry.owner == object && entry.state == ExtentState::Linked;
-                if is_ours && u64::from(entry.used.count_ones()) < self.geometry.extent_pages {
+                if self.room_in(object, extent)?.is_some() {
                     gaps.push(extent);
                 }
             }

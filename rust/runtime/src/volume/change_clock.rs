@@ -28,6 +28,13 @@ impl ChangeClock {
         }
     }
 
+    /// Notes that any page may have changed up to `lsn`: another branch can have records from before the open.
+    pub(crate) fn mark_all(&self, lsn: Lsn) {
+        for place in &self.newest {
+            place.fetch_max(lsn.0, Ordering::AcqRel);
+        }
+    }
+
     /// No record after this LSN has changed the page since the volume was opened.
     pub(crate) fn newest(&self, page: PageId) -> Lsn {
         Lsn(self.place(page).load(Ordering::Acquire))

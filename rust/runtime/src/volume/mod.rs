@@ -278,6 +278,7 @@ impl EmbeddedVolume {
             }
             self.settled
                 .fetch_max(history.first_new_lsn().prev().0, Ordering::AcqRel);
+            self.changes.mark_all(writer.vdl());
             *self.history.write() = history;
             self.vdl.store(writer.vdl().0, Ordering::Release);
             self.numbered.store(writer.numbered().0, Ordering::Release);

@@ -24,10 +24,9 @@ use crate::shared::socket::{Outbox, POLL, malformed};
 use crate::util::clock::wall_us;
 
 const REPORT_EVERY: Duration = Duration::from_millis(100);
-/// Each rank lets the one before it take over for this long, or for a part of a long lease, which stands for slow processes.
-const RANK_DELAY: Duration = Duration::from_millis(100);
+/// Each rank lets the one before it take over for this part of a lease, within these bounds.
 const RANK_DELAY_LEASE_PART: u32 = 50;
-const HEAD_START_MAX: Duration = Duration::from_secs(10);
+const RANK_DELAY: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(1));
 /// How long work waits for the next owner.
 const OWNER_WAIT: Duration = Duration::from_secs(60);
 /// The pause after a failed attempt to open the cluster or to join its owner.
@@ -216,8 +215,8 @@ impl Core {
         let (begun, seeker) = (Instant::now(), &self.seeker);
         let settings = self.link.lock().settings.clone();
         let is_closed = || self.check_open().is_err();
-        let rank_delay = RANK_DELAY.max(settings.lease() / RANK_DELAY_LEASE_PART);
-        let head_start = rank_delay.saturating_mul(rank).min(HEAD_START_MAX);
+        let rank_delay = settings.lease() / RANK_DELAY_LEASE_PART;
+        let head_start = rank_delay.clamp(RANK_DELAY.0, RANK_DELAY.1) * rank;
         // Ranks count from the release of the lock: a large process takes long to die.
         let mut free_since = None;
         // This process's new sequencer, which gets the member's cached pages [19].
