@@ -57,10 +57,14 @@ def test_an_idle_cluster_frees_what_is_unreachable(cluster_dir, work):
 def test_status_tells_live_data_from_history(cluster_dir):
     with au.open(cluster_dir) as db:
         live = delete_large_values(db)
-        assert eventually(lambda: (db.status().history_bytes or 0) > 9 * MB)
-        status = db.status()
-        assert live / 4 < status.live_bytes < 4 * live
-        assert "of history per copy" in repr(status)
+
+        def is_estimated():
+            status = db.status()
+            return (status.history_bytes or 0) > 9 * MB and live / 4 < status.live_bytes < 4 * live
+
+        # The first estimate may be from the middle of the deletes.
+        assert eventually(is_estimated), db.status()
+        assert "of history per copy" in repr(db.status())
 
 
 def test_closing_frees_what_was_just_dropped(cluster_dir):

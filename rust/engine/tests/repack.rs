@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use aurora_engine::{Mode, Table, Txn};
-use aurora_page::{Geometry, Lsn, Page, PageId, PageKind, Value, ValueRef};
+use aurora_page::{Geometry, Lsn, Page, PageId, PageKind, Value, ValueRef, plan_blocks};
 use aurora_proto::Volume;
 
 use crate::common::{Db, check, people};
@@ -33,12 +33,15 @@ fn sum(db: &Db, txn: &Txn, table: &Arc<Table>) -> i64 {
     (0..ROWS).map(count).sum()
 }
 
-/// Repacks all leaves, with a commit between their reading and their references. Returns how many got one.
-fn repack(db: &Db, table: &Table, meanwhile: impl FnOnce()) -> usize {
-    let at = db.volume.vdl();
-    let pages = (0..200).map(|page| db.volume.page_at(PageId(page), at));
+fn leaves_of(db: &Db, table: &Table) -> Vec<Page> {
+    let pages = (0..200).map(|page| db.volume.page_at(PageId(page), db.volume.vdl()));
     let is_leaf = |page: &Page| page.kind() == PageKind::Leaf && page.object() == table.id;
-    let leaves = pages.filter(is_leaf).collect();
+    pages.filter(is_leaf).collect()
+}
+
+/// Repacks the leaves, with a commit between their reading and their references. Returns how many got one.
+fn repack(db: &Db, leaves: Vec<Page>, meanwhile: impl FnOnce()) -> usize {
+    let at = db.volume.vdl();
     let mut repack = db.engine.begin_repack(leaves, db.engine.branch(), 7);
     meanwhile();
     let records = db.volume.record_count();
@@ -58,15 +61,18 @@ fn every_read_point_keeps_its_rows_and_a_changed_leaf_is_left_out() {
         let create = db.run(|engine| engine.create_table("t", people(), false, db.now()));
         let (table, _) = create.unwrap();
         set_counts(&db, &table, 0..ROWS, 1);
-        let leaves = check::page_count(&db, &table) - 1;
+        let leaves = leaves_of(&db, &table);
+        let blocks = plan_blocks(&leaves, &db.engine.geometry());
+        let in_runs: usize = blocks.iter().map(Vec::len).filter(|&len| len > 1).sum();
+        assert!(in_runs > 10);
         let begin = || db.run(|engine| engine.begin(Mode::ReadWrite)).unwrap();
         let before = begin();
         if !is_cached {
             db.engine.evict_all();
         }
         db.volume.set_instant(false);
-        let repacked = repack(&db, &table, || set_counts(&db, &table, 0..1, 2));
-        assert_eq!(repacked, leaves - 1);
+        let repacked = repack(&db, leaves, || set_counts(&db, &table, 200..201, 2));
+        assert_eq!(repacked, in_runs - 1);
         let (between, vdl) = (begin(), db.volume.vdl());
         set_counts(&db, &table, 100..200, 3);
         let sums = [&before, &between, &begin()].map(|txn| sum(&db, txn, &table));

@@ -604,7 +604,7 @@ const KNOWN: [Known; 113] = [
     known(
         InjectedBug::In(Bug::TornTailAccepted),
         Kind::Database(Workload::Indexes),
-        3,
+        11,
         "n# was synced and cannot be read",
     ),
     known(
