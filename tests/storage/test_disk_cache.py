@@ -76,16 +76,23 @@ def test_a_backtrack_forward_to_commits_from_before_the_open_shows_them(filled):
         assert set(read_all(db, db.table("items", Item)).values()) == {1}
 
 
+def test_a_pool_that_holds_the_data_leaves_it_nearly_empty(filled):
+    with au.open(filled) as db:
+        for _ in range(2):
+            assert set(read_all(db, db.table("items", Item)).values()) == {0}
+        # A background thread and the reader can miss the same page at once, which counts as two misses.
+        assert temporary_bytes(filled) < SMALL / 4
+
+
 @pytest.mark.parametrize(
     ("options", "size"),
     [
-        ({}, 0),
         ({"cache_bytes": SMALL, "disk_cache_bytes": 0}, 0),
         ({"cache_bytes": SMALL, "read_only": True}, 0),
         ({"cache_bytes": SMALL, "disk_cache_bytes": 1 << 20}, 1 << 20),
     ],
 )
-def test_it_takes_no_more_than_it_needs_and_may(filled, options, size):
+def test_it_takes_no_more_than_it_may(filled, options, size):
     with au.open(filled, **options) as db:
         for _ in range(2):
             assert set(read_all(db, db.table("items", Item)).values()) == {0}

@@ -53,15 +53,13 @@ impl Maintenance {
         }
     }
 
-    /// Flushes if that lets space come back; whether it did.
-    fn flush_frees(&self) -> bool {
+    /// Flushes if that lets space come back.
+    fn flush_frees(&self) {
         let full = self.storage.full();
-        let has_frees = full.iter().any(|node| node.store.has_unflushed_frees());
-        if has_frees {
+        if full.iter().any(|node| node.store.has_unflushed_frees()) {
             self.storage.flush_soon();
             self.storage.prepare_and_flush();
         }
-        has_frees
     }
 
     /// Estimates the share of history at one node, unless its layers are the `measured` ones.
