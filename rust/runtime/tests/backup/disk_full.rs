@@ -1,6 +1,6 @@
 //! A full disk while the object store is unreachable, and the space that is freed afterwards.
 
-use crate::common;
+use crate::common::{self, WITHIN};
 use crate::objects;
 use crate::versions;
 
@@ -13,8 +13,6 @@ use aurora_store::MemDisk;
 use common::{eventually, never, states};
 use objects::{Fault, Mood, Objects};
 use versions::{IDS, ROW_BYTES, Versions, node_bytes};
-
-const LIMIT: Duration = Duration::from_secs(120);
 
 fn from(objects: &Arc<Objects>) -> BackupOptions {
     BackupOptions {
@@ -47,7 +45,7 @@ fn a_full_disk_beside_a_store_that_is_away_loses_nothing_and_both_come_back() {
     let cluster = open(&disk, &objects);
     let mut versions = Versions::default();
     (0..IDS).for_each(|id| versions.next(&cluster, id).unwrap());
-    cluster.backup_wait(None, LIMIT, &never).unwrap();
+    cluster.backup_wait(None, WITHIN, &never).unwrap();
 
     // Away, and no room: the error is that of the disk, the backup says what is wrong with the store.
     objects.be(Mood::Refuses(Fault::Unreachable));
@@ -83,7 +81,7 @@ fn a_full_disk_beside_a_store_that_is_away_loses_nothing_and_both_come_back() {
 
     // The store is back: everything is uploaded, and what nobody needs any more goes.
     objects.be(Mood::Well);
-    cluster.backup_wait(None, LIMIT, &never).unwrap();
+    cluster.backup_wait(None, WITHIN, &never).unwrap();
     eventually("bytes fall", || {
         // Commits move the window on.
         versions.next(&cluster, 0).unwrap();
@@ -93,7 +91,7 @@ fn a_full_disk_beside_a_store_that_is_away_loses_nothing_and_both_come_back() {
     assert_eq!(states(&cluster), [NodeState::Healthy; 6]);
     cluster.engine().evict_all();
     versions.check(&cluster, 0..IDS);
-    cluster.backup_wait(None, LIMIT, &never).unwrap();
+    cluster.backup_wait(None, WITHIN, &never).unwrap();
     cluster.close().unwrap();
     let restore = |to: &RestoreAt| {
         let (restored, _) = Cluster::restore(OpenOptions::memory(), &from(&objects), to).unwrap();

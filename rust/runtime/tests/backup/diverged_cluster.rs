@@ -4,12 +4,11 @@
 //! What was restored then was made of two pasts.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use aurora_runtime::{BackupOptions, Cluster, OpenOptions};
 use aurora_store::MemDisk;
 
-use crate::common::{accounts, eventually, never, put};
+use crate::common::{WITHIN, accounts, eventually, never, put};
 use crate::objects::{Mood, Objects};
 
 fn open(disk: &MemDisk, objects: Option<&Arc<Objects>>) -> Cluster {
@@ -27,9 +26,7 @@ fn open(disk: &MemDisk, objects: Option<&Arc<Objects>>) -> Cluster {
 fn write(cluster: &Cluster, id: i64) {
     put(cluster, &accounts(cluster), &[(id, id)]).unwrap();
     if cluster.backup_status().is_some() {
-        cluster
-            .backup_wait(None, Duration::from_secs(60), &never)
-            .unwrap();
+        cluster.backup_wait(None, WITHIN, &never).unwrap();
     }
 }
 

@@ -3,17 +3,14 @@
 //! Who waited for the backup right after a snapshot could get one without it, or without what it had counted: only commits were waited
 //! for, and a snapshot makes none. The cluster was closed in the same way. A drill then compared nothing, and said that all was well.
 
-use crate::common;
+use crate::common::{self, WITHIN};
 use crate::gated::Gated;
 use crate::objects::Objects;
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use aurora_runtime::{BackupOptions, Cluster, Error, OpenOptions, RestoreAt, TableProof};
 use common::{TempDir, accounts, never, put, small};
-
-const LIMIT: Duration = Duration::from_secs(60);
 
 fn at(objects: &Arc<Objects>) -> BackupOptions {
     BackupOptions {
@@ -44,7 +41,7 @@ fn a_backup_that_was_waited_for_has_snapshots_and_their_proofs() {
     .unwrap();
     let table = accounts(&cluster);
     put(&cluster, &table, &[(1, 1)]).unwrap();
-    cluster.backup_wait(None, LIMIT, &never).unwrap();
+    cluster.backup_wait(None, WITHIN, &never).unwrap();
     // The store answers only when somebody waits for it.
     let waited_for = || {
         gate.open();
@@ -58,12 +55,12 @@ fn a_backup_that_was_waited_for_has_snapshots_and_their_proofs() {
 
     gate.shut_for_all();
     cluster.snapshot("kept").unwrap();
-    cluster.backup_wait(None, LIMIT, &waited_for).unwrap();
+    cluster.backup_wait(None, WITHIN, &waited_for).unwrap();
     assert_eq!(counted(&objects, "kept").unwrap(), None);
 
     gate.shut_for_all();
     cluster.record_tables("kept", proof.clone()).unwrap();
-    cluster.backup_wait(None, LIMIT, &waited_for).unwrap();
+    cluster.backup_wait(None, WITHIN, &waited_for).unwrap();
     assert_eq!(counted(&objects, "kept").unwrap(), Some(proof.clone()));
 
     gate.shut_for_all();

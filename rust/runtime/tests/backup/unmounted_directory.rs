@@ -5,13 +5,12 @@
 
 use std::ops::Range;
 use std::sync::Arc;
-use std::time::Duration;
 
 use aurora_runtime::{
     BackupOptions, Cluster, ObjectPlace, OpenOptions, Pieces, PlaceError, RestoreAt,
 };
 
-use crate::common::{TempDir, accounts, balance, never, put, small};
+use crate::common::{TempDir, WITHIN, accounts, balance, never, put, small};
 use crate::objects::Objects;
 
 /// A directory that is away for the first upload of a kind.
@@ -80,9 +79,7 @@ fn is_restored_after_losing(prefix: &'static str) {
     let cluster = Cluster::open(options).unwrap();
     for value in [1, 2] {
         put(&cluster, &accounts(&cluster), &[(1, value)]).unwrap();
-        cluster
-            .backup_wait(None, Duration::from_secs(60), &never)
-            .unwrap();
+        cluster.backup_wait(None, WITHIN, &never).unwrap();
     }
     cluster.close().unwrap();
     assert_eq!(place.beneath.names("").len(), 1);

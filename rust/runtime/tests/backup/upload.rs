@@ -1,6 +1,6 @@
 //! Backups to an object store that works, fails, fills up, loses replies and returns wrong data.
 
-use crate::common;
+use crate::common::{self, WITHIN};
 use crate::objects;
 
 use std::cell::Cell;
@@ -21,8 +21,6 @@ use common::{
     TempDir, accounts, balance, bulky, eventually, has_bulk, never, node_dir, put, small,
 };
 use objects::{Fault, Mood, Objects};
-
-const LIMIT: Duration = Duration::from_secs(60);
 
 fn at(objects: &Arc<Objects>) -> BackupOptions {
     BackupOptions {
@@ -47,7 +45,7 @@ fn restore(objects: &Arc<Objects>, to: &RestoreAt) -> Cluster {
 }
 
 fn wait(cluster: &Cluster) {
-    cluster.backup_wait(None, LIMIT, &never).unwrap();
+    cluster.backup_wait(None, WITHIN, &never).unwrap();
 }
 
 #[test]
@@ -155,7 +153,7 @@ fn a_store_that_keeps_everything_gets_a_base_once() {
     let told = |what: &str| cluster.events().iter().any(|event| event.what == what);
     until(|| told("backup cannot delete"));
     put(&cluster, &table, &[(1, 0)]).unwrap();
-    cluster.backup_base(LIMIT, &never).unwrap();
+    cluster.backup_base(WITHIN, &never).unwrap();
     let bases = objects.names("base");
     for n in 1..=20 {
         put(&cluster, &table, &[(1, n)]).unwrap();
@@ -168,7 +166,7 @@ fn a_store_that_keeps_everything_gets_a_base_once() {
 fn until(done: impl Fn() -> bool) {
     let begun = Instant::now();
     while !done() {
-        assert!(begun.elapsed() < LIMIT, "it does not come");
+        assert!(begun.elapsed() < WITHIN, "it does not come");
         std::thread::yield_now();
     }
 }
@@ -269,7 +267,7 @@ fn every_object_that_is_changed_or_missing_is_named() {
     let table = accounts(&cluster);
     // The first base may be one of nothing: it is taken at once. This one has layers, and what follows is in the log. Asked for while
     // the first one began, it was lost: the wait for it ended, and there was no other base.
-    cluster.backup_base(LIMIT, &never).unwrap();
+    cluster.backup_base(WITHIN, &never).unwrap();
     put(&cluster, &table, &[(1, 1)]).unwrap();
     wait(&cluster);
     cluster.close().unwrap();
@@ -348,7 +346,7 @@ fn an_encrypted_backup_opens_with_its_key_only() {
         let refused = Cluster::restore(OpenOptions::memory(), &wrong, &RestoreAt::Latest);
         assert!(matches!(refused, Err(Error::Backup { .. })));
         let cluster = open(wrong);
-        let refused = cluster.backup_wait(None, LIMIT, &never);
+        let refused = cluster.backup_wait(None, WITHIN, &never);
         assert!(matches!(refused, Err(Error::Backup { .. })), "{refused:?}");
         assert_eq!(cluster.backup_status().unwrap().state, "refused");
     }
@@ -383,7 +381,7 @@ impl LogAfterBase {
             blobs.base_waits = true;
             self.told.notify_all();
             while !blobs.by_log.contains(name) {
-                let late = self.told.wait_for(&mut blobs, LIMIT).timed_out();
+                let late = self.told.wait_for(&mut blobs, WITHIN).timed_out();
                 assert!(!late, "the log did not come to upload {name}");
             }
         } else {
@@ -396,7 +394,7 @@ impl LogAfterBase {
     fn wait_for_base(&self) {
         let mut blobs = self.blobs.lock();
         while !blobs.base_waits {
-            let late = self.told.wait_for(&mut blobs, LIMIT).timed_out();
+            let late = self.told.wait_for(&mut blobs, WITHIN).timed_out();
             assert!(!late, "no base came to upload a blob");
         }
     }
@@ -477,7 +475,7 @@ fn a_base_and_the_log_that_upload_the_same_blob_leave_one_that_the_manifest_know
     };
     eventually("all nodes have the blob", || (0..6).all(has_blob));
     std::thread::scope(|scope| {
-        scope.spawn(|| cluster.backup_base(LIMIT, &never).unwrap());
+        scope.spawn(|| cluster.backup_base(WITHIN, &never).unwrap());
         place.wait_for_base();
         ids.for_each(|id| load.push(&row(id), &never).unwrap());
         load.finish(&never).unwrap();
@@ -498,7 +496,7 @@ fn the_place_of_another_cluster_is_refused() {
     let (first, second) = (TempDir::new(), TempDir::new());
     wait(&backed_up(&first, &objects));
     let other = backed_up(&second, &objects);
-    match other.backup_wait(None, LIMIT, &never) {
+    match other.backup_wait(None, WITHIN, &never) {
         Err(Error::Backup { detail, .. }) => {
             assert!(detail.contains("another cluster's backup"), "{detail}")
         }
@@ -599,9 +597,9 @@ fn a_base_uploads_anew_what_the_store_has_lost() {
             load.push(&row, &never).unwrap();
         }
         load.finish(&never).unwrap();
-        cluster.backup_base(LIMIT, &never).unwrap();
+        cluster.backup_base(WITHIN, &never).unwrap();
         put(&cluster, &table, &[(1, 1)]).unwrap();
-        cluster.backup_base(LIMIT, &never).unwrap();
+        cluster.backup_base(WITHIN, &never).unwrap();
 
         let lost = of_bases(&store);
         assert!(lost.len() > 2, "{lost:?}");
@@ -616,7 +614,7 @@ fn a_base_uploads_anew_what_the_store_has_lost() {
                 _ => std::fs::remove_file(path).unwrap(),
             }
         }
-        cluster.backup_base(LIMIT, &never).unwrap();
+        cluster.backup_base(WITHIN, &never).unwrap();
         let events = cluster.events();
         let mended = events.iter().filter(|event| event.what == "backup mended");
         assert_eq!(mended.count(), lost.len(), "{events:?}");
@@ -647,7 +645,7 @@ fn a_history_that_was_left_before_the_first_base_comes_back() {
     cluster.close().unwrap();
     let cluster = backed_up(&dir, &objects);
     let table = accounts(&cluster);
-    cluster.backup_base(LIMIT, &never).unwrap();
+    cluster.backup_base(WITHIN, &never).unwrap();
     // What nobody needs goes in the rounds after it.
     put(&cluster, &table, &[(2, 4)]).unwrap();
     wait(&cluster);

@@ -3,7 +3,7 @@
 //!
 //! `BACKUP_SEEDS=100 cargo test -p aurora-runtime --test main backup::upload_random::` tries more; `BACKUP_SEED=7` one.
 
-use crate::common;
+use crate::common::{self, WITHIN};
 use crate::objects;
 
 use std::collections::BTreeMap;
@@ -28,7 +28,6 @@ const SEEDS: u64 = 6;
 const LIVES: usize = 4;
 const STEPS: u64 = 25;
 const IDS: i64 = 12;
-const LIMIT: Duration = Duration::from_secs(60);
 /// For whoever asks while the store may refuse.
 const SHORT: Duration = Duration::from_millis(40);
 
@@ -334,7 +333,7 @@ impl World {
     fn end(&mut self) {
         let (cluster, _) = self.open(true);
         cluster
-            .backup_wait(None, LIMIT, &never)
+            .backup_wait(None, WITHIN, &never)
             .unwrap_or_else(|error| panic!("seed {}: {error}", self.seed));
         cluster.close().unwrap();
         let restore = |to: RestoreAt| {

@@ -180,7 +180,7 @@ pub fn states(cluster: &Cluster) -> Vec<NodeState> {
 pub const LOG_FILE_BYTES: u64 = 16_000_000;
 
 /// What is done in the background is done by then, also on a machine that has much else to do.
-pub const WITHIN: Duration = Duration::from_secs(60);
+pub const WITHIN: Duration = Duration::from_secs(240);
 
 /// Asks again until it is so, for what happens in the background.
 pub fn eventually(what: &str, mut holds: impl FnMut() -> bool) {

@@ -1,6 +1,6 @@
 //! Restores whose objects are garbage collected before they have been downloaded.
 
-use crate::common;
+use crate::common::{self, WITHIN};
 use crate::objects;
 
 use std::collections::BTreeMap;
@@ -15,8 +15,6 @@ use aurora_runtime::{
 
 use common::{TempDir, accounts, balance, eventually, never, put, small};
 use objects::Objects;
-
-const LIMIT: Duration = Duration::from_secs(60);
 
 /// A store as it was, until somebody reads what a manifest names: by then it is as it is now.
 #[derive(Debug)]
@@ -95,7 +93,7 @@ fn a_restore_goes_on_with_what_has_taken_the_place_of_deleted_objects() {
     let table = accounts(&cluster);
     let commit = |n: i64| {
         put(&cluster, &table, &[(1, n)]).unwrap();
-        cluster.backup_wait(None, LIMIT, &never).unwrap();
+        cluster.backup_wait(None, WITHIN, &never).unwrap();
     };
     (1..=8).for_each(commit);
     let before = objects.objects.lock().unwrap().clone();

@@ -1,6 +1,6 @@
 //! Full restores: cancellation, failures, and the files that they create.
 
-use crate::common;
+use crate::common::{self, WITHIN};
 use crate::objects;
 
 use std::fs;
@@ -8,7 +8,6 @@ use std::ops::Range;
 use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::time::Duration;
 
 use aurora_engine::Table;
 use aurora_runtime::{
@@ -21,7 +20,6 @@ use common::{TempDir, accounts, balance, never, node_dir, put, small, states};
 use objects::Objects;
 
 const ROWS: i64 = 300;
-const LIMIT: Duration = Duration::from_secs(60);
 
 fn from(place: Arc<dyn ObjectPlace>) -> BackupOptions {
     BackupOptions {
@@ -51,7 +49,7 @@ fn backed_up() -> Arc<Objects> {
     let (dir, objects) = (TempDir::new(), Arc::new(Objects::default()));
     let (cluster, table) = with_backup(&dir, &objects);
     fill(&cluster, &table);
-    cluster.backup_base(LIMIT, &never).unwrap();
+    cluster.backup_base(WITHIN, &never).unwrap();
     put(&cluster, &table, &[(1, 100)]).unwrap();
     cluster.close().unwrap();
     objects
@@ -279,7 +277,7 @@ fn the_wait_for_the_last_upload_can_be_ended() {
     };
     let cluster = Cluster::open(options).unwrap();
     let table = accounts(&cluster);
-    cluster.backup_wait(None, LIMIT, &never).unwrap();
+    cluster.backup_wait(None, WITHIN, &never).unwrap();
     silent.fall_silent();
     put(&cluster, &table, &[(1, 1)]).unwrap();
     let asked = std::sync::atomic::AtomicU32::new(0);
@@ -306,13 +304,13 @@ fn damage_at_the_source_does_not_go_up() {
 fn the_base_was_first() -> bool {
     let (dir, objects) = (TempDir::new(), Arc::new(Objects::default()));
     let (cluster, table) = with_backup(&dir, &objects);
-    cluster.backup_wait(None, LIMIT, &never).unwrap();
+    cluster.backup_wait(None, WITHIN, &never).unwrap();
     fill(&cluster, &table);
     put(&cluster, &table, &[(1, 100)]).unwrap();
     // Each node has all of it, so that the base is taken from the first one; and the log is there, which is read from the same layers.
     cluster.repair_now().unwrap();
     cluster.flush_now().unwrap();
-    cluster.backup_wait(None, LIMIT, &never).unwrap();
+    cluster.backup_wait(None, WITHIN, &never).unwrap();
     // In place, in the first block of every layer of three nodes: nobody has read it again since it was written.
     for path in (0..3).flat_map(|node| layers(&dir, node)) {
         let file = fs::OpenOptions::new()
@@ -324,7 +322,7 @@ fn the_base_was_first() -> bool {
         file.read_exact_at(&mut byte, 512 + 20).unwrap();
         file.write_all_at(&[byte[0] ^ 0x20], 512 + 20).unwrap();
     }
-    cluster.backup_base(LIMIT, &never).unwrap();
+    cluster.backup_base(WITHIN, &never).unwrap();
     let found = |event: &aurora_runtime::Event| event.what == "backup found damage";
     let was_first = cluster.events().iter().any(found);
     common::eventually("all of it is mended", || {
@@ -345,7 +343,7 @@ fn a_copied_snapshot_is_a_backup_of_its_own() {
     put(&cluster, &table, &[(1, 100)]).unwrap();
     cluster.snapshot("kept").unwrap();
     put(&cluster, &table, &[(1, 200), (26, 0)]).unwrap();
-    cluster.backup_wait(None, LIMIT, &never).unwrap();
+    cluster.backup_wait(None, WITHIN, &never).unwrap();
     cluster.close().unwrap();
 
     // A copy that is ended anywhere is no backup, and can be repeated; one that is there is left alone.

@@ -1,6 +1,6 @@
 //! Lazy restores: reads during the download, and failures of the object store or the disk.
 
-use crate::common;
+use crate::common::{self, WITHIN};
 use crate::gated;
 use crate::objects;
 
@@ -31,7 +31,6 @@ const LARGE: i64 = 60;
 /// Rows of a bulk load: blobs.
 const LOADED: i64 = 3000;
 const ROWS: i64 = 300;
-const LIMIT: Duration = Duration::from_secs(120);
 
 fn from(place: Arc<dyn ObjectPlace>) -> BackupOptions {
     BackupOptions {
@@ -68,7 +67,7 @@ fn backed_up(options: BackupOptions) {
     }
     let rows: Vec<_> = (0..ROWS).map(|id| (id, id)).collect();
     put(&cluster, &table, &rows).unwrap();
-    cluster.backup_base(LIMIT, &never).unwrap();
+    cluster.backup_base(WITHIN, &never).unwrap();
     put(&cluster, &table, &[(1, 100)]).unwrap();
     cluster.close().unwrap();
 }
@@ -155,7 +154,7 @@ fn the_first_query_does_not_wait_for_the_rest() {
     assert!(matches!(interrupted, Err(Error::Interrupted)));
 
     gated.open();
-    cluster.restore_wait(Some(LIMIT), &never).unwrap();
+    cluster.restore_wait(Some(WITHIN), &never).unwrap();
     let status = cluster.restore_status().unwrap();
     assert!(
         status.complete && status.bytes == status.bytes_in_all,
@@ -187,7 +186,7 @@ fn what_has_come_is_what_a_whole_restore_has() {
     let (cluster, gated) = opened(&dir, &objects);
     check(&cluster);
     gated.open();
-    cluster.restore_wait(Some(LIMIT), &never).unwrap();
+    cluster.restore_wait(Some(WITHIN), &never).unwrap();
     let (other, _) = Cluster::restore(
         OpenOptions::at(&whole.0),
         &from(objects),
@@ -242,7 +241,7 @@ fn a_store_that_goes_away_is_an_error_of_reads_and_of_nothing_else() {
         }
     }
     assert!(away > 10, "{away}");
-    let error = cluster.restore_wait(Some(LIMIT), &never).unwrap_err();
+    let error = cluster.restore_wait(Some(WITHIN), &never).unwrap_err();
     assert!(matches!(error, Error::Incomplete { .. }), "{error}");
     assert!(cluster.restore_status().unwrap().last_error.is_some());
     assert_eq!(states(&cluster), [NodeState::Healthy; 6]);
@@ -258,7 +257,7 @@ fn a_store_that_goes_away_is_an_error_of_reads_and_of_nothing_else() {
     let table = accounts(&cluster);
     assert_eq!(balance(&cluster, &table, ROWS + 1).unwrap(), Some(5));
     objects.be(Mood::Well);
-    cluster.restore_wait(Some(LIMIT), &never).unwrap();
+    cluster.restore_wait(Some(WITHIN), &never).unwrap();
     objects.objects.lock().unwrap().clear();
     check(&cluster);
     assert_eq!(cluster.restore_status().unwrap().last_error, None);
@@ -286,7 +285,7 @@ fn a_store_that_does_not_answer_holds_nobody() {
     drop(txn);
     cluster.close().unwrap();
     let cluster = reopen(&dir.0, objects).unwrap();
-    cluster.restore_wait(Some(LIMIT), &never).unwrap();
+    cluster.restore_wait(Some(WITHIN), &never).unwrap();
     check(&cluster);
 }
 
@@ -324,7 +323,7 @@ fn a_changed_or_missing_object_is_named_and_others_come() {
     }
     assert_eq!(named, [missing.clone(), changed.clone()].into());
     let error = cluster
-        .restore_wait(Some(LIMIT), &never)
+        .restore_wait(Some(WITHIN), &never)
         .unwrap_err()
         .to_string();
     assert!(
@@ -346,7 +345,7 @@ fn a_changed_or_missing_object_is_named_and_others_come() {
         all.insert(missing.clone(), gone);
         all.insert(changed.clone(), sound);
     }
-    cluster.restore_wait(Some(LIMIT), &never).unwrap();
+    cluster.restore_wait(Some(WITHIN), &never).unwrap();
     check(&cluster);
 }
 
@@ -370,7 +369,7 @@ fn a_node_that_is_lost_meanwhile_is_made_anew_when_everything_is_there() {
     assert!(!cluster.restore_status().unwrap().complete);
     gated.open();
     again.open();
-    cluster.restore_wait(Some(LIMIT), &never).unwrap();
+    cluster.restore_wait(Some(WITHIN), &never).unwrap();
     eventually("all six have everything", || {
         cluster.repair_now().is_ok() && states(&cluster) == [NodeState::Healthy; 6]
     });
@@ -445,8 +444,8 @@ fn writes_meanwhile_stay_and_the_cluster_is_backed_up_when_it_is_whole() {
     };
     check(&cluster);
     gated.open();
-    cluster.restore_wait(Some(LIMIT), &never).unwrap();
-    cluster.backup_wait(None, LIMIT, &never).unwrap();
+    cluster.restore_wait(Some(WITHIN), &never).unwrap();
+    cluster.backup_wait(None, WITHIN, &never).unwrap();
     cluster.close().unwrap();
     let again = TempDir::new();
     let (restored, _) = Cluster::restore_at_once(
@@ -494,7 +493,7 @@ fn the_key_is_asked_for_again() {
         ..OpenOptions::at(&dir.0)
     })
     .unwrap();
-    cluster.restore_wait(Some(LIMIT), &never).unwrap();
+    cluster.restore_wait(Some(WITHIN), &never).unwrap();
     check(&cluster);
 }
 
@@ -557,11 +556,11 @@ fn a_full_disk_is_told_before_and_meanwhile() {
         }
     }
     assert!(full > 10, "{full}");
-    assert!(cluster.restore_wait(Some(LIMIT), &never).is_err());
+    assert!(cluster.restore_wait(Some(WITHIN), &never).is_err());
     let told = cluster.restore_status().unwrap().last_error.unwrap();
     assert!(told.contains("no space left"), "{told}");
     disk.set_capacity(None);
-    cluster.restore_wait(Some(LIMIT), &never).unwrap();
+    cluster.restore_wait(Some(WITHIN), &never).unwrap();
     check(&cluster);
     assert_eq!(states(&cluster), [NodeState::Healthy; 6]);
 }
@@ -583,7 +582,7 @@ fn a_node_without_room_gets_its_files_from_the_others() {
     check(&cluster);
     gated.open();
     let error = cluster
-        .restore_wait(Some(LIMIT), &never)
+        .restore_wait(Some(WITHIN), &never)
         .unwrap_err()
         .to_string();
     let status = cluster.restore_status().unwrap();
@@ -597,7 +596,7 @@ fn a_node_without_room_gets_its_files_from_the_others() {
     );
     disk.full.store(false, std::sync::atomic::Ordering::Release);
     objects.objects.lock().unwrap().clear();
-    cluster.restore_wait(Some(LIMIT), &never).unwrap();
+    cluster.restore_wait(Some(WITHIN), &never).unwrap();
     cluster.close().unwrap();
     // Two zones less: one of the three that are left is the one that had no room.
     for gone in [0, 1, 2] {

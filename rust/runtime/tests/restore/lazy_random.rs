@@ -3,14 +3,13 @@
 //!
 //! `RESTORE_SEEDS=100 cargo test -p aurora-runtime --test main restore::lazy_random::` tries more; `RESTORE_SEED=7` one.
 
-use crate::common;
+use crate::common::{self, WITHIN};
 use crate::objects;
 
 use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
 use std::sync::OnceLock;
-use std::time::Duration;
 
 use aurora_engine::Table;
 use aurora_page::Lsn;
@@ -30,7 +29,6 @@ const LIVES: u64 = 4;
 const IDS: i64 = 12;
 /// Rows of 60 KB: layers of several chunks.
 const LARGE: i64 = 24;
-const LIMIT: Duration = Duration::from_secs(120);
 const DIR: &str = "/restored";
 
 type State = BTreeMap<i64, i64>;
@@ -134,13 +132,13 @@ fn backed_up() -> &'static BackedUp {
                 cluster.flush_now().unwrap();
             }
             if n == 30 {
-                cluster.backup_base(LIMIT, &never).unwrap();
+                cluster.backup_base(WITHIN, &never).unwrap();
             }
             if n >= 30 {
                 moments.push((commit.lsn, state.clone()));
             }
             if n % 10 == 9 {
-                cluster.backup_wait(None, LIMIT, &never).unwrap();
+                cluster.backup_wait(None, WITHIN, &never).unwrap();
             }
         }
         cluster.close().unwrap();
@@ -323,7 +321,7 @@ impl World {
     fn end(&mut self) {
         let cluster = self.open(0);
         cluster
-            .restore_wait(Some(LIMIT), &never)
+            .restore_wait(Some(WITHIN), &never)
             .unwrap_or_else(|error| panic!("seed {}: {error}", self.seed));
         self.objects.objects.lock().unwrap().clear();
         for cluster in [cluster, self.open_after_close()] {

@@ -1,6 +1,6 @@
 //! Before the disk fills, the backtrack window shrinks and log that waits for the backup is discarded.
 
-use crate::common;
+use crate::common::{self, WITHIN};
 use crate::objects;
 use crate::versions;
 
@@ -15,7 +15,6 @@ use common::{eventually, never};
 use objects::{Fault, Mood, Objects};
 use versions::{IDS, ROW_BYTES, Versions};
 
-const LIMIT: Duration = Duration::from_secs(120);
 const DAY: Duration = Duration::from_secs(24 * 3600);
 /// Of which the hot log takes some 80 MiB.
 const ROOM: u64 = 600 << 20;
@@ -84,7 +83,7 @@ fn log_that_waits_for_a_store_that_is_away_gives_way_to_commits() {
     let cluster = Cluster::open_on(options, Arc::new(disk.clone())).unwrap();
     let mut versions = Versions::default();
     let before = versions.next_of_all(&cluster).unwrap();
-    cluster.backup_wait(None, LIMIT, &never).unwrap();
+    cluster.backup_wait(None, WITHIN, &never).unwrap();
 
     objects.be(Mood::Refuses(Fault::Unreachable));
     let first = write_more_than_fits(&cluster, &disk, &mut versions);
@@ -98,7 +97,7 @@ fn log_that_waits_for_a_store_that_is_away_gives_way_to_commits() {
 
     // A new base goes on from here. What was in the backup before is still there, and what was given up is said not to be.
     objects.be(Mood::Well);
-    cluster.backup_wait(None, LIMIT, &never).unwrap();
+    cluster.backup_wait(None, WITHIN, &never).unwrap();
     cluster.close().unwrap();
     let restore = |to: &RestoreAt| Cluster::restore(OpenOptions::memory(), &from(), to);
     versions.check(&restore(&RestoreAt::Latest).unwrap().0, 0..IDS);

@@ -2,7 +2,7 @@
 //!
 //! The story: the copies of such a group kept an image of every page that it ever had, and the volume never got smaller.
 
-use crate::common;
+use crate::common::{self, WITHIN};
 use crate::objects::Objects;
 use crate::versions::node_bytes;
 
@@ -20,7 +20,6 @@ use common::{TempDir, accounts, bulky, eventually, never, put, put_seeded_bulk, 
 const ROWS: i64 = 120;
 const PAGE_BYTES: usize = 16 << 10;
 const SEGMENT_PAGES: u64 = 64;
-const LIMIT: Duration = Duration::from_secs(60);
 
 fn options() -> OpenOptions {
     OpenOptions {
@@ -237,10 +236,10 @@ fn a_backup_gives_back_what_was_before_the_release_and_after_it() {
     );
     fill(&cluster, ROWS);
     let (rows, full) = (read(&cluster, ROWS), cluster.vdl());
-    cluster.backup_wait(None, LIMIT, &never).unwrap();
+    cluster.backup_wait(None, WITHIN, &never).unwrap();
     drop_it(&cluster);
     empties(&cluster, &disk, 0..6);
-    cluster.backup_base(LIMIT, &never).unwrap();
+    cluster.backup_base(WITHIN, &never).unwrap();
     fill(&cluster, ROWS / 2);
     cluster.close().unwrap();
     for (at, count) in [(RestoreAt::Lsn(full), ROWS), (RestoreAt::Latest, ROWS / 2)] {

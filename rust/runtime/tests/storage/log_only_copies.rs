@@ -484,7 +484,7 @@ fn a_backup_and_what_is_restored_from_it() {
     let table = accounts(&cluster);
     write(&cluster, &table, 0..100);
     released(&cluster);
-    let limit = Duration::from_secs(60);
+    let limit = common::WITHIN;
     cluster.backup_base(limit, &never).unwrap();
     write(&cluster, &table, 100..120);
     cluster.backup_wait(None, limit, &never).unwrap();

@@ -1,14 +1,14 @@
 //! Volumes on more than six nodes: a group has its six copies on some of them, two in each zone, and whatever is lost within the promise -
 //! a zone and one node more - everything that was acknowledged is found.
 
-use crate::common;
+use crate::common::{self, WITHIN};
 use crate::objects::Objects;
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use aurora_engine::Table;
 use aurora_page::Lsn;
@@ -22,8 +22,6 @@ use common::seeds::{Dice, run_seeds};
 use common::{
     TempDir, accounts, balance, bulky, eventually, has_bulk, never, put, put_bulk, remove_dir,
 };
-
-const LIMIT: Duration = Duration::from_secs(120);
 
 /// So many nodes in each zone, from `az1/node1` on.
 fn nodes(zones: [usize; 3]) -> Vec<NodePlacement> {
@@ -532,7 +530,7 @@ impl Life {
         self.check_in(cluster, about);
         let clone = cluster.clone_to(OpenOptions::memory(), None).unwrap();
         self.check_in(&clone, &format!("{about}, a clone"));
-        cluster.backup_wait(None, LIMIT, &never).unwrap();
+        cluster.backup_wait(None, WITHIN, &never).unwrap();
         let (from, latest) = (self.backup(), RestoreAt::Latest);
         let (restored, _) = Cluster::restore(OpenOptions::memory(), &from, &latest).unwrap();
         self.check_in(&restored, &format!("{about}, a restore"));
@@ -583,8 +581,14 @@ fn place(az: &str, path: impl Into<PathBuf>) -> NodePlacement {
 
 /// Nothing moves any more, and each node of a zone has as many copies as the others, but for one.
 fn level(cluster: &Cluster, about: &str) {
+    let (started, mut pending) = (Instant::now(), None);
     eventually(&format!("{about}: nothing is on its way"), || {
         let status = cluster.status();
+        // After a failure, the output tells slow moves from stuck ones.
+        let moves = status.background.moves_pending;
+        if pending.replace(moves) != Some(moves) {
+            println!("{about}: {moves} moves left at {:.1?}", started.elapsed());
+        }
         let mut staying = status.clone();
         staying
             .nodes
@@ -592,9 +596,7 @@ fn level(cluster: &Cluster, about: &str) {
         let even =
             |loads: &Vec<usize>| loads.iter().max().unwrap() - loads.iter().min().unwrap() <= 1;
         let mut others = status.nodes.iter().filter(|node| node.draining);
-        status.background.moves_pending == 0
-            && loads(&staying).values().all(even)
-            && others.all(|node| node.groups == 0)
+        moves == 0 && loads(&staying).values().all(even) && others.all(|node| node.groups == 0)
     });
     all_healthy_but_lost(cluster, about);
 }
