@@ -90,7 +90,7 @@ def test_stored_column_runs_open_whole(name, tmp_path):
     with au.verify(path, progress=False) as report:
         assert report.ok, report
     if name == "backup":
-        au.restore(path, path := tmp_path / "restored").close()
+        au.restore(path, path := tmp_path / "restored", wait=True).close()
     assert struct.unpack_from("<I", newest_manifests(path)[0].read_bytes(), 8) == (6,)
     assert any(b"ARN1" in blob.read_bytes() for blob in path.rglob("blob-*"))
     with au.open(path, create=False, parallel_query="force") as db:

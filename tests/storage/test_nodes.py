@@ -91,7 +91,8 @@ def test_nodes_come_and_go_while_a_thread_commits(cluster_dir: Path, tmp_path: P
         def commit() -> None:
             # A pace that leaves something of two cores to the copies that move.
             while not stop.wait(0.05):
-                count[0] = write(db, count[0], 100)
+                # Growth has a limit, or a slow machine would get ever more groups to move.
+                count[0] = write(db, count[0], 100 if count[0] < 10_000 else 1)
 
         thread = threading.Thread(target=commit)
         thread.start()
