@@ -55,7 +55,7 @@ def write(db: au.Cluster, first: int, count: int) -> int:
     table = db.create_table("rows", Row, exist_ok=True)
     for start in range(first, first + count, 100):
         with db.transaction() as tx:
-            for number in range(start, start + 100):
+            for number in range(start, min(start + 100, first + count)):
                 tx.upsert(table, Row(number, payload_of(number)))
     return first + count
 
