@@ -300,10 +300,7 @@ impl From<MetaError> for Error {
                 missing: Vec::new(),
                 hint: "the manifest is replicated in the cluster's directory and in six node directories; bring the missing ones back".into(),
             },
-            MetaError::Store(source) => match source.downcast::<io::Error>() {
-                Ok(source) => Error::io(Path::new("the manifest"), *source),
-                Err(source) => source.downcast().map_or_else(Error::corrupt, |error| *error),
-            },
+            MetaError::Store(source) => source.downcast().map_or_else(Error::corrupt, |error| *error),
             other => Error::corrupt(other),
         }
     }

@@ -69,7 +69,7 @@ impl Meta {
         let bytes = next.encode();
         let written = come.iter().try_for_each(|place| {
             let written = store.write_one(place, next.version, &bytes);
-            written.map_err(|refusal| MetaError::Store(Box::new(refusal.error)))
+            written.map_err(|refusal| failed_at(place, refusal.error))
         });
         let swapped = written.and_then(|()| store.cas(self.manifest.version, &next));
         if let Err(error) = swapped {
@@ -120,9 +120,7 @@ pub(crate) enum Unreadable {
 impl From<Unreadable> for MetaError {
     fn from(error: Unreadable) -> MetaError {
         match error {
-            Unreadable::Refused(path, source) => {
-                MetaError::Store(Box::new(Error::io(&path, source)))
-            }
+            Unreadable::Refused(path, source) => failed_at(&path, source),
             Unreadable::Content(error) => error.into(),
         }
     }
@@ -140,7 +138,7 @@ struct Refusal {
 struct Spread {
     held: BTreeSet<usize>,
     in_doubt: BTreeSet<usize>,
-    failed: Option<io::Error>,
+    failed: Option<(usize, io::Error)>,
 }
 
 impl DirMetaStore {
@@ -316,7 +314,7 @@ impl DirMetaStore {
                     if refusal.in_doubt {
                         spread.in_doubt.insert(place);
                     }
-                    spread.failed.get_or_insert(refusal.error);
+                    spread.failed.get_or_insert((place, refusal.error));
                 }
             }
         }
@@ -421,7 +419,7 @@ impl MetaStore for DirMetaStore {
             .in_doubt
             .retain(|place| !self.take_back(&self.places[*place], next.version));
         Err(match spread.failed {
-            Some(error) => MetaError::Store(Box::new(error)),
+            Some((place, error)) => failed_at(&self.places[place], error),
             None => MetaError::TooFew {
                 got,
                 needed: self.needed(),
@@ -429,6 +427,10 @@ impl MetaStore for DirMetaStore {
             },
         })
     }
+}
+
+fn failed_at(path: &Path, source: io::Error) -> MetaError {
+    MetaError::Store(Box::new(Error::io(path, source)))
 }
 
 fn name_of(version: u64) -> String {
@@ -539,6 +541,15 @@ mod tests {
             ),
             "{error}"
         );
+    }
+
+    #[test]
+    fn a_failed_write_names_its_directory() {
+        let disk: Arc<dyn Disk> = Arc::new(MemDisk::new());
+        let meta = store(&disk);
+        disk.remove_dir_all(Path::new("/c/az")).unwrap();
+        let error = Error::from(meta.cas(0, &first()).unwrap_err());
+        assert!(error.to_string().contains("/c/az/node1"), "{error}");
     }
 
     #[test]
