@@ -11,7 +11,8 @@
     tag 1           an index: id u64 | root u64 | unique u8 | state u8 | ready after u64 | name | parts u16
                     | per part: column id u16 | flags u8: 1 descending, 2 with a mark for null,
                     4 an expression, which follows: length u32 | bytes
-    other tags      checks, the auto-increment column, foreign keys, defaults, statistics: nothing that rows depend on
+    other tags      checks, the auto-increment column, foreign keys, defaults, SQL declarations, statistics:
+                    nothing that rows depend on
     name            length u16 | UTF-8
 
 An index is a tree of its own. Its columns are those that it is by and then those of the table's key that it lacks; all
@@ -36,7 +37,7 @@ FIRST_USER_OBJECT: Final = 16
 _LIVE: Final = 1
 _INDEX: Final = 1
 _DESCENDING, _NULL_MARK, _EXPRESSION = 1, 2, 4
-_KNOWN_TAGS: Final = frozenset((1, 2, 3, 4, 5, 6, 32))
+_KNOWN_TAGS: Final = frozenset((1, 2, 3, 4, 5, 6, 7, 32))
 _COLUMNS: Final = 8
 
 

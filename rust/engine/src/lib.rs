@@ -92,6 +92,7 @@ pub use remote::forwarder::{CommitChannel, CommitReply, CommitRequest, Forwarder
 pub use remote::sequencer::{Guest, Received, Violation};
 pub use remote::write_set::{CommitId, TableRef, WriteSet};
 pub use schema::constraints::{Check, CheckSpec, Reference, ReferenceSpec};
+pub use schema::declarations::Declaration;
 pub use schema::definition::{
     CheckDef, DefaultDef, Definition, IndexDef, IndexPart, IndexState, OnDelete, ReferenceDef,
 };

@@ -27,11 +27,13 @@ pub enum FeatureLevel {
     ZoneWals = 5,
     /// Blobs hold column runs. Older code would take them for corrupt pages.
     ColumnRuns = 6,
+    /// Table definitions hold SQL declarations. Older code would fail to read the catalog.
+    SqlDeclarations = 7,
 }
 
 impl FeatureLevel {
     /// The highest level that this release opens.
-    pub const SUPPORTED: FeatureLevel = FeatureLevel::ColumnRuns;
+    pub const SUPPORTED: FeatureLevel = FeatureLevel::SqlDeclarations;
 
     /// The level as the manifest's header stores it.
     pub const fn number(self) -> u32 {
@@ -46,6 +48,9 @@ impl Manifest {
     /// The setting that a volume gets before its first bulk load.
     pub const COLUMN_RUNS_KEY: &str = "column-runs";
 
+    /// The setting that a volume gets before its first SQL declaration.
+    pub const SQL_DECLARATIONS_KEY: &str = "sql-declarations";
+
     /// Whether the nodes on the cluster directory's disk have a WAL for each zone.
     pub fn has_zone_wals(&self) -> bool {
         let mut keys = self.config.keys();
@@ -54,7 +59,9 @@ impl Manifest {
 
     /// The lowest level that covers every feature that the volume uses.
     pub fn feature_level(&self) -> FeatureLevel {
-        if self.config.contains_key(Manifest::COLUMN_RUNS_KEY) {
+        if self.config.contains_key(Manifest::SQL_DECLARATIONS_KEY) {
+            FeatureLevel::SqlDeclarations
+        } else if self.config.contains_key(Manifest::COLUMN_RUNS_KEY) {
             FeatureLevel::ColumnRuns
         } else if self.has_zone_wals() {
             FeatureLevel::ZoneWals

@@ -37,12 +37,9 @@ impl Bank {
             descending: false,
         }];
         let spec = TableSpec {
-            schema: Schema::new(1, columns, key).unwrap(),
-            indexes: Vec::new(),
-            checks: Vec::new(),
-            references: Vec::new(),
             auto: Some(0),
             defaults: vec![("owner".into(), Value::Text("nobody".into()))],
+            ..TableSpec::new(Schema::new(1, columns, key).unwrap())
         };
         let now_us = db.cluster().unwrap().now_us();
         let created = db.step(Thread, |engine| {

@@ -23,7 +23,8 @@ use crate::catalog::{STATE_LIVE, check_name, plain};
 use crate::engine::Engine;
 use crate::engine::feed::{CatalogChange, StoredTable};
 use crate::error::{Attempt, EngineError};
-use crate::schema::definition::{IndexDef, IndexState};
+use crate::schema::declarations::Declaration;
+use crate::schema::definition::{Definition, IndexDef, IndexState};
 use crate::schema::index::Index;
 use crate::schema::table::{FIRST_USER_OBJECT, Table, same_definition, schema_changed};
 use crate::storage::btree::first_layout;
@@ -83,9 +84,72 @@ pub enum Alter {
         /// The name that it gets.
         to: String,
     },
+    /// [`Alter::AddColumn`] with a SQL declaration.
+    AddDeclaredColumn {
+        /// Its name.
+        name: String,
+        /// What its values are.
+        data_type: DataType,
+        /// Whether a value may be null.
+        nullable: bool,
+        /// Its value in the existing rows. It must be within the declared limits.
+        initial: Value,
+        /// What SQL declares about it.
+        declaration: Declaration,
+    },
+    /// A default that SQL computes for each row. It replaces a stored default.
+    SetDefaultExpression {
+        /// The column's name.
+        name: String,
+        /// The SQL expression.
+        to: String,
+    },
+    /// A declared type that holds every value of the present one, and is stored in the same way.
+    WidenDeclaration {
+        /// The column's name.
+        name: String,
+        /// The type and its limits. The column keeps its default and its flags.
+        to: Declaration,
+    },
 }
 
 impl Alter {
+    /// Whether the change stores a SQL declaration, which older releases cannot read.
+    pub fn declares(&self) -> bool {
+        match self {
+            Alter::AddDeclaredColumn {
+                declaration: to, ..
+            }
+            | Alter::WidenDeclaration { to, .. } => !to.is_empty(),
+            Alter::SetDefaultExpression { .. } => true,
+            _ => false,
+        }
+    }
+
+    /// Makes the change in the definition of `table`, which has the new columns already.
+    fn define(&self, table: &Table, definition: &mut Definition) -> Result<(), EngineError> {
+        match self {
+            Alter::SetDefault { name, to, made_for } => {
+                definition.set_default(table, name, to, Some(*made_for))
+            }
+            Alter::SetDefaultExpression { name, to } => {
+                definition.set_default(table, name, &Value::Null, None)?;
+                definition.declare(table, name, |of| of.default = Some(to.clone()))
+            }
+            Alter::AddDeclaredColumn {
+                name, declaration, ..
+            } => {
+                if declaration.default.is_some() {
+                    // Otherwise the initial value would serve as the default.
+                    definition.set_default(table, name, &Value::Null, None)?;
+                }
+                definition.declare(table, name, |of| of.clone_from(declaration))
+            }
+            Alter::WidenDeclaration { name, to } => definition.widen_declaration(table, name, to),
+            _ => Ok(()),
+        }
+    }
+
     fn apply(&self, schema: &Schema) -> Result<Schema, EvolveError> {
         match self {
             Alter::AddColumn {
@@ -93,12 +157,22 @@ impl Alter {
                 data_type,
                 nullable,
                 initial,
+            }
+            | Alter::AddDeclaredColumn {
+                name,
+                data_type,
+                nullable,
+                initial,
+                ..
             } => schema.with_column(name, *data_type, *nullable, initial),
             Alter::DropColumn { name } => schema.without_column(name),
             Alter::RenameColumn { name, to } => schema.with_name(name, to),
             Alter::WidenColumn { name, to } => schema.with_type(name, *to),
             Alter::Nullable { name } => schema.with_nullable(name, true),
-            Alter::SetDefault { .. } | Alter::Rename { .. } => Ok(schema.next_version()),
+            Alter::SetDefault { .. }
+            | Alter::SetDefaultExpression { .. }
+            | Alter::WidenDeclaration { .. }
+            | Alter::Rename { .. } => Ok(schema.next_version()),
         }
     }
 }
@@ -131,35 +205,59 @@ impl<V: Volume> Engine<V> {
     /// Empties a table, whatever its size: its extents are given back as those of a dropped table are, and it goes on
     /// under another number with new roots. Read points before it see the rows.
     pub fn truncate_table(&self, name: &str, now_us: i64) -> Attempt<(Arc<Table>, Option<Commit>)> {
-        check_name(name)?;
-        let mut chains = Chains::default();
-        let truncate = |edit: &mut Edit<'_>, _: &_| {
-            let before = at_head(edit, name)?;
-            check_unreferenced(&before)?;
-            edit.delete_entry(name, &mut chains)?;
-            for object in before.objects() {
-                edit.free_object(object)?;
-            }
-            // After that: where the volume is full, the new roots take what the old ones had.
-            let table = self.emptied(edit, &before)?;
-            // Numbers of an auto-increment column begin anew, as in a new table.
-            edit.forget_sequence(before.id)?;
-            edit.insert_entry(&table, STATE_LIVE, name)?;
-            Ok((before.id, Arc::new(table)))
-        };
-        let note = |_: &mut _, _: Lsn, (was, table): &(ObjectId, Arc<Table>)| {
-            self.note_altered(*was, table);
-        };
-        let ((_, table), commit) = self.mutate_system(now_us, truncate, note)?;
-        self.committing.lock().counts.begin(table.id);
-        Ok((table, commit))
+        let (mut tables, commit) = self.truncate_tables(&[name], now_us)?;
+        Ok((tables.swap_remove(0), commit))
     }
 
-    /// A table like this one, with trees of its own and no rows.
-    fn emptied(&self, edit: &mut Edit<'_>, before: &Table) -> Attempt<Table> {
-        // Numbers are given as for a new table and its indexes.
+    /// Empties several tables atomically. Every table that refers to one of them must be among them.
+    pub fn truncate_tables(
+        &self,
+        names: &[&str],
+        now_us: i64,
+    ) -> Attempt<(Vec<Arc<Table>>, Option<Commit>)> {
+        names.iter().try_for_each(|name| check_name(name))?;
+        let mut chains = Chains::default();
+        let truncate = |edit: &mut Edit<'_>, _: &_| {
+            // Numbers are given as for a new table and its indexes.
+            let mut id = ObjectId(FIRST_USER_OBJECT + self.volume.spent().0);
+            let mut emptied = Vec::new();
+            for name in names {
+                let before = at_head(edit, name)?;
+                let mut children = before.definition.referenced.iter();
+                refuse_link(
+                    &before,
+                    children.find(|child| !names.contains(&child.as_str())),
+                )?;
+                edit.delete_entry(name, &mut chains)?;
+                for object in before.objects() {
+                    edit.free_object(object)?;
+                }
+                // After that: where the volume is full, the new roots take what the old ones had.
+                let table = self.emptied(edit, &before, id)?;
+                id.0 += table.objects().count() as u64;
+                // Numbers of an auto-increment column begin anew, as in a new table.
+                edit.forget_sequence(before.id)?;
+                edit.insert_entry(&table, STATE_LIVE, name)?;
+                emptied.push((before.id, Arc::new(table)));
+            }
+            Ok(emptied)
+        };
+        let note = |_: &mut _, _: Lsn, emptied: &Vec<(ObjectId, Arc<Table>)>| {
+            for (was, table) in emptied {
+                self.note_altered(*was, table);
+            }
+        };
+        let (emptied, commit) = self.mutate_system(now_us, truncate, note)?;
+        let tables: Vec<_> = emptied.into_iter().map(|(_, table)| table).collect();
+        for table in &tables {
+            self.committing.lock().counts.begin(table.id);
+        }
+        Ok((tables, commit))
+    }
+
+    /// A table like this one, with trees of its own and no rows. Its indexes get the numbers after `id`.
+    fn emptied(&self, edit: &mut Edit<'_>, before: &Table, id: ObjectId) -> Attempt<Table> {
         let newest = self.volume.spent();
-        let id = ObjectId(FIRST_USER_OBJECT + newest.0);
         let mut table = plain(&before.name, id, PageId::default(), &before.schema);
         // The mark that the catalogue sets: a table is dropped under the number that it has then.
         table.dropped = self.names.write().mark(id);
@@ -201,10 +299,8 @@ impl<V: Volume> Engine<V> {
         first_layout(&table, self.geometry.page_bytes)?;
         self.check_initials(&table)?;
         let mut definition = before.definition.clone();
-        definition.forget_dropped_defaults(&table);
-        if let Alter::SetDefault { name, to, made_for } = change {
-            definition.set_default(&table, name, to, Some(*made_for))?;
-        }
+        definition.forget_dropped_columns(&table);
+        change.define(&table, &mut definition)?;
         Ok(table.defined(before.version + 1, definition)?)
     }
 
@@ -332,7 +428,7 @@ fn check_users(table: &Table, change: &Alter) -> Attempt<()> {
     let check = table
         .checks
         .iter()
-        .find(|check| check.condition.columns().contains(&place));
+        .find(|check| !check.is_implied && check.condition.columns().contains(&place));
     let dropped = matches!(change, Alter::DropColumn { .. });
     let by = match (index, check) {
         (Some(index), _) => format!("index {:?}", index.name),
@@ -356,7 +452,7 @@ fn check_unlinked(table: &Table) -> Attempt<()> {
     refuse_link(table, parents.chain(&table.definition.referenced).next())
 }
 
-/// Refuses to empty a table while rows of others may refer to its own.
+/// Refuses to drop a table while rows of others may refer to its own.
 pub(super) fn check_unreferenced(table: &Table) -> Attempt<()> {
     let mut referenced = table.definition.referenced.iter();
     refuse_link(table, referenced.find(|name| **name != table.name))

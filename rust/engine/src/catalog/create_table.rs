@@ -52,6 +52,13 @@ impl Edit<'_> {
         for (column, value) in &spec.defaults {
             definition.set_default(&table, column, value, None)?;
         }
+        for (column, declaration) in &spec.declarations {
+            definition.declare(&table, column, |of| of.clone_from(declaration))?;
+        }
+        if let Some(key_name) = &spec.key_name {
+            self.check_constraint_name(&table, &definition, key_name)?;
+            definition.key_name = Some(key_name.clone());
+        }
         let indexes = spec.indexes.iter().cloned();
         let indexes = indexes.chain(spec.references.iter().map(ReferenceSpec::index));
         for (index, number) in indexes.zip(1..) {

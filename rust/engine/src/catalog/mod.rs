@@ -19,6 +19,7 @@ use crate::engine::feed::{CatalogChange, StoredTable};
 use crate::error::{Attempt, EngineError, Stop};
 use crate::schema::cache::Names;
 use crate::schema::constraints::{Check, CheckSpec, Reference, ReferenceSpec};
+use crate::schema::declarations::Declaration;
 use crate::schema::definition::{Definition, IndexDef};
 use crate::schema::index::{Index, IndexSpec};
 use crate::schema::table::{
@@ -465,6 +466,10 @@ pub struct TableSpec {
     pub auto: Option<u16>,
     /// Names of columns with their defaults. A table that is there already keeps its own.
     pub defaults: Vec<(String, Value)>,
+    /// Names of columns with their SQL declarations.
+    pub declarations: Vec<(String, Declaration)>,
+    /// The name of the primary key constraint, unless it is `<table>_pkey`.
+    pub key_name: Option<String>,
 }
 
 impl TableSpec {
@@ -477,7 +482,20 @@ impl TableSpec {
             references: Vec::new(),
             auto: None,
             defaults: Vec::new(),
+            declarations: Vec::new(),
+            key_name: None,
         }
+    }
+
+    /// Whether the table's definition will have SQL declarations or functions, which older releases cannot read.
+    pub fn declares(&self) -> bool {
+        self.key_name.is_some()
+            || self.declarations.iter().any(|(_, of)| !of.is_empty())
+            || self
+                .checks
+                .iter()
+                .any(|check| check.condition.uses_sql_function())
+            || self.indexes.iter().any(IndexSpec::uses_sql_function)
     }
 }
 

@@ -49,6 +49,8 @@ pub struct Check {
     pub name: String,
     /// The condition, bound to the table's columns.
     pub condition: BoundExpr,
+    /// Whether it enforces a column's declared type. Such a check comes and goes with its column.
+    pub is_implied: bool,
 }
 
 /// A foreign key.
@@ -120,7 +122,11 @@ impl Check {
             .bind(&table.schema)
             .map_err(|error| damaged(error.to_string()))?;
         let name = def.name.clone();
-        Ok(Check { name, condition })
+        Ok(Check {
+            name,
+            condition,
+            is_implied: false,
+        })
     }
 
     /// The stored form of what is asked for.

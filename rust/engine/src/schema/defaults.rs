@@ -63,12 +63,14 @@ impl Definition {
             data_type: column.data_type,
             value: encode_value(column.data_type, value.as_ref()),
         });
-        Ok(())
+        self.declare(table, name, |declaration| declaration.default = None)
     }
 
-    /// Forgets the defaults of columns that the table does not have any more.
-    pub(crate) fn forget_dropped_defaults(&mut self, table: &Table) {
+    /// Forgets the defaults and declarations of columns that the table does not have any more.
+    pub(crate) fn forget_dropped_columns(&mut self, table: &Table) {
         let columns = table.schema.columns();
-        (self.defaults).retain(|default| columns.iter().any(|column| column.id == default.column));
+        let is_kept = |id: u16| columns.iter().any(|column| column.id == id);
+        self.defaults.retain(|default| is_kept(default.column));
+        self.declarations.retain(|id, _| is_kept(*id));
     }
 }

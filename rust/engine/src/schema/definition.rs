@@ -13,16 +13,22 @@
 //! tag 4        a foreign key: name | parent's name | on delete u8 | columns u16 | column ids u16
 //! tag 5        a table with foreign keys to this one: name
 //! tag 6        a default: column id u16 | type code u8 | parameter u16 | length u32 | value, of that type
+//! tag 7        SQL declarations: the primary key's name, or an empty one | columns u16 | columns
+//!   column     id u16 | flags u8: 1 hidden, 2 generated always, 4 unpadded | most characters u32, 0 for no limit
+//!              | type: name | default expression: length u32 | UTF-8, empty for none
 //! tag 32       statistics: at u64 | time u64 | rows u64 | columns u16 | columns
 //!   column     id u16 | type code u8 | parameter u16 | nulls u64 | distinct u64 | least | greatest: length u32 | value
 //! name         length u16 | UTF-8
 //! ```
 //! A tag that is not known belongs to a newer version: the table is not touched by this one.
 
+use std::collections::BTreeMap;
+
 use aurora_page::{DataType, Lsn, ObjectId, PageId, decode_value};
 use serde::{Deserialize, Serialize};
 
 use crate::error::EngineError;
+use crate::schema::declarations::Declaration;
 use crate::schema::statistics::{ColumnStatistics, Statistics};
 
 const FORMAT: u8 = 1;
@@ -34,6 +40,7 @@ mod tag {
     pub const REFERENCE: u8 = 4;
     pub const REFERENCED: u8 = 5;
     pub const DEFAULT: u8 = 6;
+    pub const DECLARATIONS: u8 = 7;
     pub const STATISTICS: u8 = 32;
 }
 
@@ -136,6 +143,10 @@ pub struct Definition {
     pub referenced: Vec<String>,
     /// Defaults, of a column one at the most.
     pub defaults: Vec<DefaultDef>,
+    /// SQL declarations, by column id.
+    pub declarations: BTreeMap<u16, Declaration>,
+    /// The name of the primary key constraint, unless it is `<table>_pkey`.
+    pub key_name: Option<String>,
     /// What the last analysis has found.
     pub statistics: Option<Statistics>,
 }
@@ -171,6 +182,16 @@ impl Definition {
         }
         for default in &self.defaults {
             section(&mut out, tag::DEFAULT, |out| default.encode(out));
+        }
+        if self.key_name.is_some() || !self.declarations.is_empty() {
+            section(&mut out, tag::DECLARATIONS, |out| {
+                put_name(out, self.key_name.as_deref().unwrap_or_default());
+                out.extend_from_slice(&(self.declarations.len() as u16).to_le_bytes());
+                for (column, declaration) in &self.declarations {
+                    out.extend_from_slice(&column.to_le_bytes());
+                    declaration.encode(out);
+                }
+            });
         }
         if let Some(statistics) = &self.statistics {
             section(&mut out, tag::STATISTICS, |out| statistics.encode(out));
@@ -208,10 +229,19 @@ impl Definition {
                     .push(ReferenceDef::decode(&mut reader)?),
                 tag::REFERENCED => definition.referenced.push(reader.name("a table's name")?),
                 tag::DEFAULT => definition.defaults.push(DefaultDef::decode(&mut reader)?),
+                tag::DECLARATIONS => {
+                    let key_name = reader.name("a primary key's name")?;
+                    definition.key_name = Some(key_name).filter(|name| !name.is_empty());
+                    for _ in 0..reader.u16("a number of columns")? {
+                        let column = reader.u16("a column id")?;
+                        let declaration = Declaration::decode(&mut reader)?;
+                        definition.declarations.insert(column, declaration);
+                    }
+                }
                 tag::STATISTICS => definition.statistics = Some(Statistics::decode(&mut reader)?),
                 other => {
                     let got = format!("tag {other}, written by a newer version of aurora-engine");
-                    return Err(reader.wrong(offset, "a tag from 1 to 6, or 32", got));
+                    return Err(reader.wrong(offset, "a tag from 1 to 7, or 32", got));
                 }
             }
             if reader.offset != end {
@@ -347,6 +377,32 @@ impl DefaultDef {
             column,
             data_type,
             value,
+        })
+    }
+}
+
+impl Declaration {
+    fn encode(&self, out: &mut Vec<u8>) {
+        out.push(u8::from(self.hidden) | u8::from(self.always) << 1 | u8::from(self.unpadded) << 2);
+        out.extend_from_slice(&self.chars_max.unwrap_or(0).to_le_bytes());
+        put_name(out, &self.sql_type);
+        put_bytes(out, self.default.as_deref().unwrap_or_default().as_bytes());
+    }
+
+    fn decode(reader: &mut Reader<'_>) -> Result<Declaration, EngineError> {
+        let flags = reader.flags("a declaration's flags, 0 to 7", 7)?;
+        let chars_max = reader.u32("a number of characters")?;
+        let sql_type = reader.name("a type's name")?;
+        let offset = reader.offset;
+        let default = String::from_utf8(reader.bytes("a length", "an expression")?)
+            .map_err(|error| reader.wrong(offset, "UTF-8", error.utf8_error().to_string()))?;
+        Ok(Declaration {
+            sql_type,
+            default: Some(default).filter(|text| !text.is_empty()),
+            hidden: flags & 1 != 0,
+            always: flags & 2 != 0,
+            unpadded: flags & 4 != 0,
+            chars_max: Some(chars_max).filter(|most| *most > 0),
         })
     }
 }
@@ -564,6 +620,18 @@ mod tests {
                 data_type: DataType::Int16,
                 value: vec![0, 7, 0],
             }],
+            declarations: BTreeMap::from([(
+                3,
+                Declaration {
+                    sql_type: "character(5)".to_owned(),
+                    default: Some("current_user".to_owned()),
+                    always: true,
+                    unpadded: true,
+                    chars_max: Some(5),
+                    ..Declaration::default()
+                },
+            )]),
+            key_name: Some("by_number".to_owned()),
             statistics: Some(Statistics {
                 at: Lsn(9),
                 time_us: 10,

@@ -50,6 +50,12 @@ pub struct IndexSpec {
 }
 
 impl IndexSpec {
+    /// Whether an expression of the index calls a function that only SQL has.
+    pub fn uses_sql_function(&self) -> bool {
+        let mut parts = self.parts.iter();
+        parts.any(|(on, _)| matches!(on, IndexOn::Expr(expr) if expr.uses_sql_function()))
+    }
+
     /// An index by columns, at these positions in the table.
     pub fn by(name: &str, columns: &[(u16, bool)], unique: bool) -> IndexSpec {
         let part = |(column, descending): &(u16, bool)| (IndexOn::Column(*column), *descending);

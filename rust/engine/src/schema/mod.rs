@@ -2,6 +2,7 @@
 
 pub(crate) mod cache;
 pub(crate) mod constraints;
+pub(crate) mod declarations;
 pub(crate) mod defaults;
 pub(crate) mod definition;
 pub(crate) mod index;

@@ -143,9 +143,10 @@ impl Table {
             .map(|def| Index::resolve(&table, def).map(Arc::new))
             .collect::<Result<Vec<_>, _>>()?;
         let checks = definition.checks.iter();
-        let checks = checks
+        let mut checks = checks
             .map(|def| Check::resolve(&table, def))
-            .collect::<Result<_, _>>()?;
+            .collect::<Result<Vec<_>, _>>()?;
+        checks.extend(definition.implied_checks(&table)?);
         let references = definition.references.iter();
         let references = references
             .map(|def| Reference::resolve(&table, &indexes, def))

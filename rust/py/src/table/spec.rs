@@ -60,7 +60,7 @@ pub fn constraints<'py>(table: &Bound<'py, PyTable>) -> PyResult<Bound<'py, PyTu
     let hooks = hooks(py)?;
     let (check, foreign_key) = (hooks.check_class.bind(py), hooks.foreign_key_class.bind(py));
     let mut found = Vec::with_capacity(head.checks.len() + head.references.len());
-    for one in &head.checks {
+    for one in head.checks.iter().filter(|check| !check.is_implied) {
         found.push(check.call1((one.name.as_str(), Expr::of(one.named(&head))))?);
     }
     for one in &head.references {
@@ -141,7 +141,6 @@ impl Extras {
         };
         Ok(TableSpec {
             defaults: self.defaults.iter().map(default).collect::<PyResult<_>>()?,
-            schema: schema.clone(),
             indexes: self.indexes.iter().map(index).collect::<PyResult<_>>()?,
             checks: self.checks.iter().map(check).collect(),
             references: self
@@ -150,6 +149,7 @@ impl Extras {
                 .map(reference)
                 .collect::<PyResult<_>>()?,
             auto: self.auto.as_ref().map(place).transpose()?,
+            ..TableSpec::new(schema.clone())
         })
     }
 }

@@ -146,6 +146,13 @@ impl Cluster {
         self.parts().storage.read_only.as_deref()
     }
 
+    /// Raises the volume's feature level before its first SQL declaration is stored.
+    pub fn allow_sql_declarations(&self) -> Result<(), Error> {
+        self.check_writable()?;
+        let key = aurora_proto::Manifest::SQL_DECLARATIONS_KEY;
+        self.parts().storage.record_feature(key)
+    }
+
     /// Refuses a write to a cluster that cannot take it, before it buffers anything.
     pub fn check_writable(&self) -> Result<(), Error> {
         self.parts().storage.check_not_read_only()?;

@@ -138,7 +138,11 @@ impl Storing {
 impl Storage {
     /// Raises the volume's feature level before its first column run is stored.
     pub(crate) fn allow_column_runs(&self) -> Result<(), Error> {
-        let key = Manifest::COLUMN_RUNS_KEY;
+        self.record_feature(Manifest::COLUMN_RUNS_KEY)
+    }
+
+    /// Stores the setting that raises the volume's feature level, unless the manifest has it.
+    pub(crate) fn record_feature(&self, key: &str) -> Result<(), Error> {
         if !self.meta.lock().manifest.config.contains_key(key) {
             self.edit(|manifest| Ok(manifest.with_config(key, "1")))?;
         }

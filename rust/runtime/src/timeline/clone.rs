@@ -211,7 +211,11 @@ pub(crate) fn clone_manifest(
 ) -> Result<Manifest, Error> {
     let nodes = make_directories(site, options)?;
     let mut config = BTreeMap::new();
-    for key in [WINDOW_KEY, Manifest::COLUMN_RUNS_KEY] {
+    for key in [
+        WINDOW_KEY,
+        Manifest::COLUMN_RUNS_KEY,
+        Manifest::SQL_DECLARATIONS_KEY,
+    ] {
         config.extend(
             parent
                 .config

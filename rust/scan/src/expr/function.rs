@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use super::datum::{Datum, Kind};
 use super::error::EvalError;
 use super::number::pow10;
-use super::text::{slice, strip};
+use super::text::{lower_chars, slice, strip, upper_chars};
 
 /// A function of its arguments; null if one of them is. Codes are never reused.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
@@ -99,11 +99,15 @@ pub enum Function {
     IsNan = 43,
     /// The same instant, whose calendar is that of a named zone, a constant. A naive timestamp is read as UTC.
     ConvertTimeZone = 44,
+    /// SQL's lower case: each character maps to one character, whatever its neighbours are.
+    LowerChars = 45,
+    /// SQL's upper case: a character without a single upper-case form, such as `ß`, stays.
+    UpperChars = 46,
 }
 
 impl Function {
     /// Every function with its name, in the order of their codes.
-    pub const ALL: [(Function, &'static str); 44] = [
+    pub const ALL: [(Function, &'static str); 46] = [
         (Function::Abs, "abs"),
         (Function::Lower, "lower"),
         (Function::Upper, "upper"),
@@ -148,6 +152,8 @@ impl Function {
         (Function::Pow, "pow"),
         (Function::IsNan, "is_nan"),
         (Function::ConvertTimeZone, "convert_time_zone"),
+        (Function::LowerChars, "lower_chars"),
+        (Function::UpperChars, "upper_chars"),
     ];
 
     /// Whether it says if a text, the first argument, has what the second one says.
@@ -210,7 +216,7 @@ impl Function {
                 "a float",
                 matches!(arguments, [Null | Int | Decimal { .. } | Float]).then_some(Bool),
             ),
-            Function::Lower | Function::Upper => (
+            Function::Lower | Function::Upper | Function::LowerChars | Function::UpperChars => (
                 "a string",
                 matches!(arguments, [Null | Text]).then_some(Text),
             ),
@@ -317,6 +323,8 @@ impl Function {
             (Function::Abs, [Datum::Float(v)]) => Datum::Float(v.abs()),
             (Function::Lower, [Datum::Text(v)]) => Datum::Text(Cow::Owned(v.to_lowercase())),
             (Function::Upper, [Datum::Text(v)]) => Datum::Text(Cow::Owned(v.to_uppercase())),
+            (Function::LowerChars, [Datum::Text(v)]) => Datum::Text(Cow::Owned(lower_chars(v))),
+            (Function::UpperChars, [Datum::Text(v)]) => Datum::Text(Cow::Owned(upper_chars(v))),
             (
                 Function::Trim
                 | Function::TrimStart

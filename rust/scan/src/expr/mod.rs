@@ -265,6 +265,18 @@ impl Expr {
         }
     }
 
+    /// Whether it calls a function that only SQL has. Storing it needs the feature level of SQL declarations.
+    pub fn uses_sql_function(&self) -> bool {
+        let mut found = false;
+        self.walk(&mut |part| {
+            found |= matches!(
+                part,
+                Expr::Call(Function::LowerChars | Function::UpperChars, _)
+            );
+        });
+        found
+    }
+
     /// How deep it is nested.
     pub fn depth(&self) -> usize {
         let mut below = 0;

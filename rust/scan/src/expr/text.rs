@@ -27,6 +27,26 @@ pub(super) fn concat(left: &str, right: &str) -> Result<String, EvalError> {
     Ok([left, right].concat())
 }
 
+pub(super) fn lower_chars(text: &str) -> String {
+    if text.is_ascii() {
+        return text.to_ascii_lowercase();
+    }
+    text.chars()
+        .filter_map(|c| c.to_lowercase().next())
+        .collect()
+}
+
+pub(super) fn upper_chars(text: &str) -> String {
+    if text.is_ascii() {
+        return text.to_ascii_uppercase();
+    }
+    let upper = |c: char| {
+        let mut form = c.to_uppercase();
+        form.next().filter(|_| form.len() == 0).unwrap_or(c)
+    };
+    text.chars().map(upper).collect()
+}
+
 /// So many characters from one on; a negative one is counted from the end, and what lies before the text is left out.
 pub(super) fn slice(text: &str, offset: i128, length: Option<i128>) -> &str {
     let chars = |text: &str| text.chars().count() as i128;

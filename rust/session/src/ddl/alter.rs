@@ -43,6 +43,9 @@ impl Database {
             self.call(waiter, call)?;
             return self.find_table(waiter, name);
         }
+        if spec.declares() {
+            self.allow_declarations(waiter)?;
+        }
         let (table, commit) = self.ddl_step(waiter, |engine, now_us| {
             engine.create_table_with(name, spec, exist_ok, now_us)
         })?;
@@ -78,6 +81,9 @@ impl Database {
             let (table, change) = (table.into(), change.clone());
             return self.call(waiter, calls::AlterTable { table, change });
         }
+        if change.declares() {
+            self.allow_declarations(waiter)?;
+        }
         let (_, commit) = self.ddl_step(waiter, |engine, now_us| {
             engine.alter_table(table, change, now_us)
         })?;
@@ -86,16 +92,18 @@ impl Database {
 
     /// Removes all rows of a table.
     pub fn truncate_table(&self, waiter: impl Waiter, table: &str) -> Result<()> {
+        self.truncate_tables(waiter, &[table.to_owned()])
+    }
+
+    /// Removes all rows of several tables atomically.
+    pub fn truncate_tables(&self, waiter: impl Waiter, tables: &[String]) -> Result<()> {
         if self.is_member() {
-            return self.call(
-                waiter,
-                calls::TruncateTable {
-                    table: table.into(),
-                },
-            );
+            let tables = tables.to_vec();
+            return self.call(waiter, calls::TruncateTables { tables });
         }
+        let names: Vec<&str> = tables.iter().map(String::as_str).collect();
         let (_, commit) = self.ddl_step(waiter, |engine, now_us| {
-            engine.truncate_table(table, now_us)
+            engine.truncate_tables(&names, now_us)
         })?;
         self.confirm(waiter, commit)
     }
@@ -130,6 +138,11 @@ impl Database {
             engine.drop_constraint(table, name, now_us)
         })?;
         self.confirm(waiter, commit)
+    }
+
+    pub(super) fn allow_declarations(&self, waiter: impl Waiter) -> Result<()> {
+        let cluster = self.cluster()?.local()?;
+        waiter.block(|_| cluster.allow_sql_declarations())
     }
 
     fn head_ref(&self, waiter: impl Waiter, table: &TableHandle) -> Result<TableRef> {

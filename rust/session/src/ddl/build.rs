@@ -86,6 +86,9 @@ impl Database {
             self.call_reporting(waiter, member, call, progress)?;
             return self.find_index(waiter, table, &spec.name);
         }
+        if spec.uses_sql_function() {
+            self.allow_declarations(waiter)?;
+        }
         if exist_ok {
             let head = self.head_table(waiter, table)?;
             let mut indexes = head.indexes.iter();
@@ -152,6 +155,9 @@ impl Database {
                 calls::AddConstraint { table, rule },
                 progress,
             );
+        }
+        if matches!(rule, NewRule::Check(check) if check.condition.uses_sql_function()) {
+            self.allow_declarations(waiter)?;
         }
         let mut build = self.long_step(waiter, |engine, _| engine.begin_rule(table, rule))?;
         self.validate(waiter, &mut build, progress)

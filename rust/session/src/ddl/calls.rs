@@ -26,7 +26,7 @@ owner_calls! {
         Err(error) => return Err(error),
     };
     Write AlterTable { table: String, change: Alter } -> () = |at| at.db.alter_table(at, &table, &change)?;
-    Write TruncateTable { table: String } -> () = |at| at.db.truncate_table(at, &table)?;
+    Write TruncateTables { tables: Vec<String> } -> () = |at| at.db.truncate_tables(at, &tables)?;
     Write DropIndex { table: TableRef, name: String } -> () = |at| at.db.drop_index(at, &handle(at, &table)?, &name)?;
     Write DropConstraint { table: TableRef, name: String } -> () =
         |at| at.db.drop_constraint(at, &handle(at, &table)?, &name)?;

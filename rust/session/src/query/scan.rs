@@ -211,6 +211,11 @@ impl Scan {
         self.answer(waiter)
     }
 
+    /// As [`Scan::run`], as a part of a statement that the caller has begun.
+    pub fn run_in_statement(&self, waiter: impl Waiter) -> Result<Answer> {
+        self.answer(waiter)
+    }
+
     /// Counts the rows of the result, without computing its columns.
     pub fn count(&self, waiter: impl Waiter) -> Result<u64> {
         let mut scan = self.clone();
