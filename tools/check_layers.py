@@ -27,7 +27,7 @@ from typing import TYPE_CHECKING, Any
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
 
-# What each layer may depend on: page <- redo <- proto, control <- store, engine <- runtime <- session <- py.
+# What each layer may depend on: page <- redo <- proto, control <- store, engine <- runtime <- session <- sql <- py.
 _BELOW_SHELL = {"page", "redo", "proto", "control", "store", "scan", "engine"}
 ALLOWED: dict[str, set[str]] = {
     "page": set(),
@@ -44,12 +44,14 @@ ALLOWED: dict[str, set[str]] = {
     "fuzz": _BELOW_SHELL | {"sim"},
     "shuttle": _BELOW_SHELL | {"runtime"},
     "session": _BELOW_SHELL | {"runtime"},
-    "py": _BELOW_SHELL | {"files", "runtime", "session"},
+    "datum": set(),
+    "sql": _BELOW_SHELL | {"runtime", "session", "datum"},
+    "py": _BELOW_SHELL | {"files", "runtime", "session", "datum", "sql"},
 }
-SHELLS = {"backup", "files", "runtime", "session", "shuttle", "py"}
+SHELLS = {"backup", "files", "runtime", "session", "datum", "sql", "shuttle", "py"}
 TESTING = {"sim", "fuzz", "shuttle"}
 # Crates that must list their modules in order.
-LAYERED = {"store", "scan", "files", "engine", "backup", "runtime", "session", "py"}
+LAYERED = {"store", "scan", "files", "engine", "backup", "runtime", "session", "datum", "sql", "py"}
 
 # Crates that bring randomness, a clock, threads or an executor of their own.
 BANNED_CRATES = set(

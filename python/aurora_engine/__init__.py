@@ -30,6 +30,8 @@ from aurora_engine._engine import (
     Savepoint,
     Scan,
     Schema,
+    SqlResult,
+    SqlSession,
     Table,
     Transaction,
     View,
@@ -81,7 +83,15 @@ from aurora_engine.cluster.drop import drop_cluster
 from aurora_engine.cluster.open import open  # noqa: A004 - `au.open` is meant
 from aurora_engine.cluster.restore import RestoredCluster, RestoreProof, restore
 from aurora_engine.endpoints import Endpoint, Failover, Reader
-from aurora_engine.exceptions import AuroraError, BackupWarning, EnvironmentFault, OutcomeUnknown, Retryable, UsageError
+from aurora_engine.exceptions import (
+    AuroraError,
+    BackupWarning,
+    EnvironmentFault,
+    OutcomeUnknown,
+    Retryable,
+    SqlError,
+    UsageError,
+)
 from aurora_engine.history import Backtrack, BacktrackWindow, Change, Changes, Snapshot
 from aurora_engine.status import Event, InstanceStatus, NodeStatus, Status
 
@@ -141,6 +151,9 @@ __all__ = [
     "Scan",
     "Schema",
     "Snapshot",
+    "SqlError",
+    "SqlResult",
+    "SqlSession",
     "Status",
     "Table",
     "TableDigest",

@@ -2,7 +2,8 @@
 
 ``verify URL`` verifies a backup or a closed cluster, and reports the result in its exit status. ``status DIR`` shows a
 cluster's status, even while another process has it open. ``--watch`` refreshes it continuously.
-``load DIR TABLE FILE...`` loads files into a table, and creates it if ``--key`` is given.
+``load DIR TABLE FILE...`` loads files into a table, and creates it if ``--key`` is given. ``sql DIR`` runs SQL
+statements, interactively or from a script.
 """
 
 from __future__ import annotations
@@ -18,6 +19,7 @@ from typing import Any
 
 from aurora_engine._files.options import FileOptions
 from aurora_engine._schema.types import annotation_of
+from aurora_engine._shell import Shell
 from aurora_engine._util.paths import file_path, location
 from aurora_engine.backup.verify import verify
 from aurora_engine.cluster.open import open as open_cluster
@@ -29,7 +31,7 @@ _DAMAGED, _NOT_DONE = 1, 2
 
 
 def main(arguments: Sequence[str] | None = None) -> int:
-    """Runs a command. Returns 0 on success, 1 if it found corruption, and 2 if it could not run."""
+    """Runs a command. Returns 0 on success, 1 for corruption or a failed statement, and 2 if it could not run."""
     options = _parser().parse_args(arguments)
     try:
         return int(options.run(options))
@@ -88,6 +90,17 @@ def _load(options: argparse.Namespace) -> int:
     return 0
 
 
+def _sql(options: argparse.Namespace) -> int:
+    if not options.create and not Path(options.directory).is_dir():
+        raise NotADirectoryError(f"{options.directory} is not a directory; pass --create to create a cluster")
+    cluster = open_cluster(options.directory, create=options.create, shared=options.shared, read_only=options.read_only)
+    with cluster as db, db.sql_session() as session:
+        shell = Shell(session)
+        if options.commands:
+            return shell.run_script(f"{command}\n;" for command in options.commands)
+        return shell.interact() if sys.stdin.isatty() else shell.run_script(sys.stdin)
+
+
 def _watch(options: argparse.Namespace) -> int:
     try:
         from rich.console import Console  # noqa: PLC0415 - an extra
@@ -133,7 +146,18 @@ def _parser() -> argparse.ArgumentParser:
     command.add_argument("--json", action="store_true", help="print everything as JSON")
     command.set_defaults(run=_status)
     _add_load_arguments(commands.add_parser("load", help="load CSV, JSON Lines or Parquet files into a table"))
+    _add_sql_arguments(commands.add_parser("sql", help="run SQL statements, interactively or from standard input"))
     return parser
+
+
+def _add_sql_arguments(command: argparse.ArgumentParser) -> None:
+    add = command.add_argument
+    add("directory", type=location, help="the cluster's directory")
+    add("-c", "--command", dest="commands", action="append", metavar="SQL", help="run this and exit; may be repeated")
+    add("--create", action="store_true", help="create the cluster if there is none")
+    add("--shared", action="store_true", help="join the processes that have the cluster open with shared=True")
+    add("--read-only", action="store_true", help="open the cluster read-only, even while another process has it open")
+    command.set_defaults(run=_sql)
 
 
 def _add_load_arguments(command: argparse.ArgumentParser) -> None:

@@ -13,6 +13,7 @@ from typing_extensions import disjoint_base
 
 from aurora_engine._query.isolation import Isolation, LockTimeout
 from aurora_engine._query.partitions import Partitions
+from aurora_engine._query.sql_results import SqlParameters
 from aurora_engine._schema.constraints import Constraint
 from aurora_engine._schema.keys import Descending
 from aurora_engine._schema.rows import AnyRow, ArrowArray, ArrowRows, RowInput
@@ -48,6 +49,9 @@ __all__ = [
     "Savepoint",
     "Scan",
     "Schema",
+    "SqlResult",
+    "SqlRows",
+    "SqlSession",
     "Table",
     "TextFunctions",
     "TextStyle",
@@ -81,6 +85,7 @@ __all__ = [
     "rename_table",
     "set_default",
     "set_not_null",
+    "split_sql",
     "statistics",
     "truncate",
     "widen_column",
@@ -717,6 +722,76 @@ class Scan(Generic[_R_co]):
     def __class_getitem__(cls, key: Any) -> Any: ...
 
 @final
+class SqlResult:
+    """The result of a SQL statement. Iterating over it gives tuples, and printing it shows the first rows.
+
+    A query outside a transaction is streamed from a snapshot. Iteration then keeps 1,000 rows at a time, so a larger
+    result can be iterated only once. ``status``, ``rowcount`` and the ``to_...`` methods fetch and keep all rows.
+    """
+
+    @property
+    def columns(self) -> list[str]:
+        """The names of the columns. They may repeat."""
+    @property
+    def types(self) -> list[str]:
+        """The types of the columns, such as ``integer`` or ``character varying``."""
+    @property
+    def status(self) -> str:
+        """PostgreSQL's command tag, such as ``SELECT 2`` or ``INSERT 0 1``."""
+    @property
+    def rowcount(self) -> int:
+        """The number of rows that were changed or returned. It is -1 for statements such as ``CREATE TABLE``."""
+    @property
+    def _description(self) -> list[tuple[str, int, int | None, int | None, int | None]] | None: ...
+    def __iter__(self) -> SqlRows: ...
+    def to_list(self) -> list[tuple[Any, ...]]:
+        """The rows as tuples."""
+    def to_dicts(self) -> list[dict[str, Any]]:
+        """The rows as dictionaries. Of several columns with one name, the last is kept."""
+    def to_text(self) -> list[tuple[str | None, ...]]:
+        """The rows as PostgreSQL writes them, with ``None`` for null."""
+    def to_arrow(self) -> Any:
+        """The result as a ``pyarrow.Table``. JSON and other values without a matching Arrow type become text."""
+    def to_numpy(self) -> dict[str, Any]:
+        """The columns as NumPy arrays, like ``Scan.to_numpy``. Needs pyarrow."""
+    def __arrow_c_stream__(self, requested_schema: Any = None) -> Any:
+        """The rows as an Arrow PyCapsule stream of record batches. Needs pyarrow."""
+    def _column(self, index: int, as_text: bool) -> list[Any]: ...
+
+@final
+class SqlRows:
+    """An iterator over the rows of a ``SqlResult``."""
+
+    def __iter__(self) -> Self: ...
+    def __next__(self) -> tuple[Any, ...]: ...
+
+@final
+class SqlSession:
+    """A SQL session: ``with db.sql_session() as session``. It behaves like a connection to PostgreSQL.
+
+    It accepts ``BEGIN``, ``COMMIT``, savepoints and ``SET``. Transactions are READ COMMITTED by default. After an error
+    in a transaction, only a rollback is accepted. Threads may share a session; their statements run one at a time.
+    """
+
+    autocommit: bool
+    """If false, any statement but a schema change begins a transaction, which lasts until ``commit``."""
+    @property
+    def transaction_status(self) -> Literal["idle", "open", "failed"]:
+        """Whether the session is in a transaction, and whether a statement of it has failed."""
+    def sql(self, text: str, params: SqlParameters = None) -> SqlResult:
+        """Runs one statement. See ``Cluster.sql`` for the arguments and errors."""
+    def commit(self) -> None:
+        """Commits the open transaction, if any. A failed transaction is rolled back."""
+    def rollback(self) -> None:
+        """Rolls back the open transaction, if any."""
+    def close(self) -> None:
+        """Rolls back the open transaction and ends the session."""
+    def __enter__(self) -> Self: ...
+    def __exit__(self, *_exc: object) -> None: ...
+
+def split_sql(text: str) -> tuple[list[str], str]: ...
+
+@final
 class Transaction:
     """A transaction: ``with db.transaction() as tx``.
 
@@ -739,6 +814,11 @@ class Transaction:
             SerializationFailure, WriteConflict, SnapshotTooOld: Nothing was changed. Run the transaction again, or use
                 ``Cluster.run``.
             CommitUnknown: The commit could not be confirmed as durable.
+        """
+    def sql(self, text: str, params: SqlParameters = None) -> SqlResult:
+        """Runs one SQL query or data change in the transaction, and fetches all its rows. See ``Cluster.sql``.
+
+        A statement that fails changes nothing, and the transaction stays usable.
         """
     @overload
     def get(
@@ -1176,6 +1256,8 @@ class View:
     @property
     def lsn(self) -> int:
         """The LSN of the snapshot. The view sees all commits up to it."""
+    def sql(self, text: str, params: SqlParameters = None) -> SqlResult:
+        """Runs one SQL query on the tables as they were at the view's LSN. See ``Cluster.sql``."""
     def table(self, name: str) -> Table[Any]:
         """Opens a table by the name, and with the columns, that it had at the view's LSN.
 
@@ -1450,6 +1532,20 @@ class Cluster:
     def get_many(self, table: Table[Any] | str, keys: Iterable[Any], *, columns: Sequence[str]) -> list[Any]:
         """Returns the latest durable versions of the rows with these keys, all from one snapshot."""
 
+    def sql(self, text: str, params: SqlParameters = None) -> SqlResult:
+        """Runs one SQL statement in PostgreSQL's dialect, and commits it.
+
+        Args:
+            text: The statement. ``BEGIN`` and ``SET`` need a ``sql_session``.
+            params: The values of ``$1``, ``$2`` and so on. A ``str`` is read as the type that the statement expects.
+                A list is an array, and a dict is ``jsonb``.
+
+        Raises:
+            SqlError: The statement is invalid or not supported, or it failed on a value.
+            AuroraError: Other errors, such as ``DuplicateKey``, keep their classes. All have a ``sqlstate``.
+        """
+    def sql_session(self, *, autocommit: bool = True) -> SqlSession:
+        """Opens a SQL session, which has its own transaction and settings."""
     def view(self, *, at: Commit | int | dt.datetime | None = None, after: Commit | int | None = None) -> View:
         """Opens a consistent, read-only view. By default it shows the latest durable state.
 

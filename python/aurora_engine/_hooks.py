@@ -8,6 +8,7 @@ from aurora_engine._query.notebook import scan_html, table_html
 from aurora_engine._query.numpy import to_numpy
 from aurora_engine._query.pandas import to_pandas
 from aurora_engine._query.partitions import Partitions
+from aurora_engine._query.sql_results import format_table, to_arrow
 from aurora_engine._schema.constraints import Check, ForeignKey
 from aurora_engine._schema.defaults import makers
 from aurora_engine._schema.rows import part_class, row_class
@@ -38,6 +39,8 @@ _engine.register_hooks(
         "to_pandas": to_pandas,
         "table_html": table_html,
         "scan_html": scan_html,
+        "sql_table": format_table,
+        "sql_to_arrow": to_arrow,
         "partitions": Partitions,
         "load_deep_json": load_deep_json,
     }

@@ -26,6 +26,8 @@ class AuroraError(Exception):
     """The base class of all errors. ``details`` maps attribute names to their values."""
 
     details: dict[str, Any]
+    sqlstate: str | None
+    """PostgreSQL's five-character error code, if the error came from a SQL statement."""
 
     def __init__(self, message: str, **details: Any) -> None:
         super().__init__(_shortened(message))
@@ -213,6 +215,16 @@ class InvalidOption(UsageError, ValueError):
     option: str
     expected: str
     got: Any
+
+
+class SqlError(UsageError):
+    """A SQL statement is invalid or not supported, or it failed on a value. ``sqlstate`` tells which.
+
+    A failure that the row API can also report, such as ``DuplicateKey``, keeps its own class and gets a ``sqlstate``.
+    """
+
+    position: int | None
+    """Where the fault is in the statement, counted in characters from 1."""
 
 
 class SchemaError(UsageError):

@@ -18,13 +18,14 @@ from aurora_engine import _engine
 from aurora_engine._files.options import FileOptions
 from aurora_engine._query.isolation import LOCK_TIMEOUT_S, Isolation, LockTimeout
 from aurora_engine._query.load_sources import LoadSource
+from aurora_engine._query.sql_results import SqlParameters
 from aurora_engine._schema.keys import IndexColumn, Key
 from aurora_engine._schema.rows import AnyRow, ArrowRows, Row, RowInput
 from aurora_engine._schema.statistics import TableStatistics
 from aurora_engine._util.replay import replayable
 from aurora_engine._util.retry import RETRIES, check_retries
 from aurora_engine.aio._loop import sleep, to_thread
-from aurora_engine.aio.reads import AsyncScan, AsyncView, in_thread
+from aurora_engine.aio.reads import AsyncScan, AsyncView, in_thread, sql_in
 from aurora_engine.backup import RestorePlan
 from aurora_engine.endpoints import Endpoint, Failover
 from aurora_engine.exceptions import AsyncMisuse, AuroraError
@@ -121,6 +122,10 @@ class Aio(_engine.Aio, Generic[C]):
     ) -> AsyncScan[A]:
         """Starts a query with the options of ``Cluster.scan``: ``await db.aio.scan(t).filter(...).to_polars()``."""
         return AsyncScan(self.cluster.scan(table, lo, hi, **options))
+
+    async def sql(self, text: str, params: SqlParameters = None) -> _engine.SqlResult:
+        """Runs ``Cluster.sql`` in a worker thread and fetches all rows. Cancelling the task stops the statement."""
+        return await sql_in(self.cluster, text, params)
 
     async def insert_many(self, table: _engine.Table[A] | str, rows: Iterable[A | RowInput] | ArrowRows) -> int:
         """Inserts rows atomically in a new transaction, and returns their number."""

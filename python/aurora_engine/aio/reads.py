@@ -10,11 +10,12 @@ from itertools import islice
 from typing import TYPE_CHECKING, Any, Generic, Literal, TypeVar, overload
 
 from aurora_engine._engine import Cancellable
+from aurora_engine._query.sql_results import SqlParameters
 from aurora_engine._schema.rows import AnyRow
 from aurora_engine.aio._loop import to_thread
 
 if TYPE_CHECKING:
-    from aurora_engine._engine import AsyncTransaction, Expr, GroupBy, Index, Scan, Table, View
+    from aurora_engine._engine import AsyncTransaction, Cluster, Expr, GroupBy, Index, Scan, SqlResult, Table, View
 
 R = TypeVar("R", bound=AnyRow)
 T = TypeVar("T")
@@ -30,6 +31,17 @@ async def in_thread(call: Callable[[], T], tx: AsyncTransaction | None = None) -
         return await (to_thread(cancellable.run) if tx is None else tx._in_thread(cancellable.run))  # noqa: SLF001 - made for this
     finally:
         cancellable.cancel()
+
+
+async def sql_in(source: Cluster | View, text: str, params: SqlParameters) -> SqlResult:
+    """Runs a statement in a thread and fetches all its rows there, so that reading the result never blocks."""
+
+    def run() -> SqlResult:
+        result = source.sql(text, params)
+        _ = result.rowcount
+        return result
+
+    return await in_thread(run)
 
 
 def scan_in(tx: AsyncTransaction, *args: Any, **options: Any) -> AsyncScan[Any]:
@@ -188,6 +200,10 @@ class AsyncView:
     def scan(self, table: Table[R] | Index[R] | str, lo: Any = None, hi: Any = None, **options: Any) -> AsyncScan[R]:
         """Like ``View.scan``."""
         return AsyncScan(self._view.scan(table, lo, hi, **options))
+
+    async def sql(self, text: str, params: SqlParameters = None) -> SqlResult:
+        """Like ``View.sql``."""
+        return await sql_in(self._view, text, params)
 
     def __repr__(self) -> str:
         return f"<Async{repr(self._view)[1:]}"

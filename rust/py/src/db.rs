@@ -7,6 +7,7 @@ use aurora_page::Lsn;
 use aurora_runtime::{Cluster, Error};
 pub use aurora_session::Engine;
 use aurora_session::{Backend, Database, Halt, OwnerCall, Waiter};
+use aurora_sql::SqlDatabase;
 use pyo3::prelude::*;
 use pyo3::types::PyDict;
 
@@ -17,6 +18,7 @@ use crate::session::{Gil, OrRaise};
 /// An open cluster.
 pub struct Db {
     pub session: Database,
+    pub sql: Arc<SqlDatabase>,
     /// The handles that table names stand for. They refer to this `Db`, so the `Cluster` object owns them: a cluster
     /// that is dropped without `close` must still release its directory.
     pub named_tables: Weak<Py<PyDict>>,
@@ -34,6 +36,7 @@ impl Db {
     /// Shares an open cluster.
     pub fn new(session: Database, named_tables: Weak<Py<PyDict>>) -> Arc<Db> {
         Arc::new(Db {
+            sql: Arc::new(SqlDatabase::new(session.clone())),
             session,
             named_tables,
         })

@@ -23,6 +23,7 @@
 //! | `files` | splitting and converting the text of files |
 //! | `statement` | the operations of a transaction, for threads and event loops alike |
 //! | `query` | scans and queries |
+//! | `sql` | SQL statements, sessions and results |
 //! | `event_loop` | the futures behind the asyncio classes |
 //! | `transaction` | transactions, savepoints, views and retries |
 //! | `cluster` | the cluster, its instances and their administration |
@@ -41,6 +42,7 @@ mod files;
 mod interpreter;
 mod query;
 mod session;
+mod sql;
 mod statement;
 mod table;
 mod transaction;
@@ -93,6 +95,10 @@ mod _engine {
     use super::interpreter::signals::Cancellable;
     #[pymodule_export]
     use super::query::scan::{GroupBy, Scan};
+    #[pymodule_export]
+    use super::sql::result::{SqlResult, SqlRows};
+    #[pymodule_export]
+    use super::sql::session::{SqlSession, split_sql};
     #[pymodule_export]
     use super::statement::commit::PyCommit;
     #[pymodule_export]

@@ -155,6 +155,29 @@ pub fn raise_session(py: Python<'_>, error: Error) -> PyErr {
     }
 }
 
+/// The exception for an error of a SQL statement. An error of the engine keeps its own class, so that the same handlers
+/// and retries apply with and without SQL.
+#[cold]
+pub fn raise_sql(py: Python<'_>, mut error: aurora_datum::Error) -> PyErr {
+    let (sqlstate, position) = (error.state().0, error.position());
+    let cause = error.take_cause().and_then(|cause| cause.downcast().ok());
+    let Some(cause) = cause else {
+        let raised = Raise::new(py, "SqlError", error.to_string());
+        return raised
+            .with("sqlstate", sqlstate)
+            .with("position", position)
+            .err();
+    };
+    let raised = raise_session(py, *cause);
+    let value = raised.value(py);
+    // Only the package's exceptions have details. `KeyboardInterrupt` stays as it is.
+    if let Ok(details) = value.getattr("details") {
+        let _ = details.set_item("sqlstate", sqlstate);
+        let _ = value.setattr("sqlstate", sqlstate);
+    }
+    raised
+}
+
 /// The exception for a table that does not exist.
 pub fn unknown_table(py: Python<'_>, name: &str) -> PyErr {
     raise_session(py, Error::UnknownTable { table: name.into() })

@@ -30,6 +30,8 @@ use crate::interpreter::signals::signalled;
 use crate::query::options::{mode_name, parse_mode};
 use crate::query::scan::Scan;
 use crate::session::{Gil, OrRaise};
+use crate::sql::result::SqlResult;
+use crate::sql::session::{SqlArgs, SqlSession};
 use crate::statement::commit::PyCommit;
 use crate::statement::lookup::Get;
 use crate::statement::ops::{GetMany, Operation};
@@ -393,6 +395,23 @@ impl Cluster {
         let args = RangeArgs::new(lo, hi, prefix, reverse);
         let scan = Scan::new(&core, table, args, (mode, memory_bytes, show_progress))?;
         Ok(if at.is_none() { scan.floating() } else { scan })
+    }
+
+    /// Runs one SQL statement and commits it.
+    #[pyo3(signature = (text, params=None))]
+    fn sql(
+        &self,
+        text: &Bound<'_, PyAny>,
+        params: Option<&Bound<'_, PyAny>>,
+    ) -> PyResult<SqlResult> {
+        SqlArgs(text, params).run(&self.db)
+    }
+
+    /// A SQL session, with its own transaction and settings.
+    #[pyo3(signature = (*, autocommit=true))]
+    fn sql_session(&self, py: Python<'_>, autocommit: bool) -> PyResult<SqlSession> {
+        self.db.cluster(py)?;
+        Ok(SqlSession::new(&self.db, autocommit))
     }
 
     /// The commit that used a token within the last 24 hours, or None.

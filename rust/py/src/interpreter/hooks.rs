@@ -31,6 +31,8 @@ pub struct Hooks {
     pub to_pandas: Py<PyAny>,
     pub table_html: Py<PyAny>,
     pub scan_html: Py<PyAny>,
+    pub sql_table: Py<PyAny>,
+    pub sql_to_arrow: Py<PyAny>,
     pub partitions: Py<PyAny>,
     pub load_deep_json: Py<PyAny>,
 }

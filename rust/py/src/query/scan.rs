@@ -198,10 +198,7 @@ impl Scan {
             return self.join_scan(py, other.get(), &on);
         }
         if other.is_instance_of::<PyTable>() || other.is_instance_of::<PyString>() {
-            let core = Core {
-                db: self.table.get().db.clone(),
-                txn: self.scan.transaction().clone(),
-            };
+            let core = Core::of(self.table.get().db.clone(), self.scan.transaction().clone());
             let whole = Scan::new(&core, other, RangeArgs::default(), (None, None, None))?;
             return self.join_scan(py, &whole, &on);
         }

@@ -1,7 +1,7 @@
 //! A transaction of the session as the blocking classes, the asyncio classes and views share it.
 
 use std::ops::Deref;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use aurora_engine::Txn;
 use aurora_page::Lsn;
@@ -22,6 +22,8 @@ use crate::table::named::table_named;
 pub struct Core {
     pub db: Arc<Db>,
     pub txn: Arc<Transaction>,
+    /// When its first SQL statement began. This is the value of `now()`.
+    pub first_sql_us: OnceLock<i64>,
 }
 
 impl Deref for Core {
@@ -55,9 +57,12 @@ impl Core {
         Ok((Core::of(db, txn), lsn))
     }
 
-    fn of(db: Arc<Db>, txn: Transaction) -> Core {
-        let txn = Arc::new(txn);
-        Core { db, txn }
+    pub fn of(db: Arc<Db>, txn: impl Into<Arc<Transaction>>) -> Core {
+        Core {
+            db,
+            txn: txn.into(),
+            first_sql_us: OnceLock::new(),
+        }
     }
 
     /// The handle for the definition that the transaction sees of a table, given by handle or by name.

@@ -2,19 +2,34 @@
 
 use aurora_engine::Table;
 use aurora_session::Defaults;
+use aurora_sql::{ComputedDefault, computed_default};
 use pyo3::prelude::*;
 use pyo3::types::{PyDict, PyType};
 
 use crate::convert::to_py::to_py;
 use crate::interpreter::hooks::hooks;
 
+/// A default that is computed for each row.
+pub enum Maker {
+    /// A function of the row class.
+    Python(Py<PyAny>),
+    /// An expression that SQL has stored with the table.
+    Sql(ComputedDefault),
+}
+
 /// The default of each column. The class's defaults are matched by name, because column ids are reused after a backtrack.
-pub fn of_columns(class: &Bound<'_, PyType>, table: &Table) -> PyResult<Defaults<Py<PyAny>>> {
+pub fn of_columns(class: &Bound<'_, PyType>, table: &Table) -> PyResult<Defaults<Maker>> {
     let py = class.py();
     let makers = hooks(py)?.default_makers.bind(py).call1((class,))?;
     let makers = makers.cast::<PyDict>()?;
     Defaults::new(table, |column| {
-        Ok(makers.get_item(&column.name)?.map(Bound::unbind))
+        if let Some(make) = makers.get_item(&column.name)? {
+            return Ok(Some(Maker::Python(make.unbind())));
+        }
+        let position = (table.schema.columns().iter()).position(|other| other.id == column.id);
+        Ok(position
+            .and_then(|position| computed_default(table, position))
+            .map(Maker::Sql))
     })
 }
 

@@ -19,9 +19,9 @@ use crate::db::Db;
 use crate::exceptions::{Raise, describe, invalid_option, none_given};
 use crate::expr::expression::Expr;
 use crate::interpreter::hooks::hooks;
-use crate::session::{Gil, OrRaise, from_python};
+use crate::session::{Gil, OrRaise, from_python, raise_sql};
 use crate::table::arguments::wrong_type;
-use crate::table::defaults;
+use crate::table::defaults::{self, Maker};
 use crate::table::definition::row_class;
 use crate::table::index::{PyIndex, head};
 use crate::table::preview::{self, Preview};
@@ -38,7 +38,7 @@ pub struct PyTable {
     pub described: Arc<Schema>,
     /// The class whose defaults it has: that of its rows, or the one that was given for dicts or tuples.
     pub declared: Py<PyType>,
-    defaults: Defaults<Py<PyAny>>,
+    defaults: Defaults<Maker>,
     /// Handles like this one for definitions that came later.
     pub successors: Mutex<Vec<Py<PyTable>>>,
     /// Shapes of some of the columns, as they were asked for lately.
@@ -280,10 +280,15 @@ impl PyTable {
 
     /// What a column is where a row does not say it: its default, or null.
     pub fn default(&self, py: Python<'_>, index: usize) -> PyResult<Value> {
-        let call = |make: &Py<PyAny>| {
-            let made = make.bind(py).call0();
-            made.and_then(|made| to_value(&self.columns()[index], &made))
-                .map_err(from_python)
+        let call = |maker: &Maker| {
+            let made = match maker {
+                Maker::Python(make) => {
+                    (make.bind(py).call0()).and_then(|made| to_value(&self.columns()[index], &made))
+                }
+                Maker::Sql(default) => (default.value(self.db.session.cluster()?.now_us()))
+                    .map_err(|error| raise_sql(py, error)),
+            };
+            made.map_err(from_python)
         };
         self.defaults.value(index, call).or_raise(py)
     }

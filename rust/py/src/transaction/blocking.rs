@@ -16,6 +16,8 @@ use crate::interpreter::hooks::hooks;
 use crate::query::options::parse_mode;
 use crate::query::scan::Scan;
 use crate::session::{Gil, OrRaise};
+use crate::sql::result::SqlResult;
+use crate::sql::session::SqlArgs;
 use crate::statement::commit::PyCommit;
 use crate::statement::lookup::{Get, GetForUpdate};
 use crate::statement::many::WriteMany;
@@ -229,6 +231,17 @@ impl Transaction {
         let args = RangeArgs::new(lo, hi, prefix, reverse);
         let rows = RowIterator::new(&self.core, table, args, limit, columns, r#where)?;
         Ok(rows.locking(locking))
+    }
+
+    /// Runs one SQL statement in the transaction.
+    #[pyo3(signature = (text, params=None))]
+    fn sql(
+        &self,
+        text: &Bound<'_, PyAny>,
+        params: Option<&Bound<'_, PyAny>>,
+    ) -> PyResult<SqlResult> {
+        self.check_loop(text.py())?;
+        SqlArgs(text, params).run_in(&self.core)
     }
 
     /// Sets a savepoint: `with tx.savepoint()`.

@@ -12,6 +12,8 @@ use crate::db::Db;
 use crate::query::options::parse_mode;
 use crate::query::scan::Scan;
 use crate::session::{Gil, OrRaise, unknown_table};
+use crate::sql::result::SqlResult;
+use crate::sql::session::SqlArgs;
 use crate::statement::lookup::Get;
 use crate::statement::ops::GetMany;
 use crate::statement::range::{RangeArgs, RowIterator};
@@ -124,6 +126,16 @@ impl View {
     ) -> PyResult<RowIterator> {
         let args = RangeArgs::new(lo, hi, prefix, reverse);
         RowIterator::new(&self.core, table, args, limit, columns, r#where)
+    }
+
+    /// Runs one SQL query as of the view's LSN.
+    #[pyo3(signature = (text, params=None))]
+    fn sql(
+        &self,
+        text: &Bound<'_, PyAny>,
+        params: Option<&Bound<'_, PyAny>>,
+    ) -> PyResult<SqlResult> {
+        SqlArgs(text, params).run_in(&self.core)
     }
 
     /// Sets the default parallel query mode for the view's scans.

@@ -1,0 +1,105 @@
+"""Converts SQL results to text tables and to Arrow."""
+
+from __future__ import annotations
+
+import unicodedata
+from collections.abc import Sequence
+from typing import TYPE_CHECKING, Any, TypeAlias
+
+if TYPE_CHECKING:
+    from aurora_engine._engine import SqlResult
+
+SqlParameters: TypeAlias = list[Any] | tuple[Any, ...] | None
+"""The values of ``$1``, ``$2`` and so on."""
+
+_NUMBERS = frozenset(("smallint", "integer", "bigint", "real", "double precision", "numeric"))
+_DECIMAL_DIGITS_MAX = 38
+
+
+def format_table(
+    columns: Sequence[str], types: Sequence[str], rows: Sequence[Sequence[str | None]], count: int, is_complete: bool
+) -> str:
+    """Formats the first rows of a result that has ``count`` rows, or at least that many if it is not complete."""
+    cells = [[_printable(value) for value in row] for row in (columns, *rows)]
+    widths = [max(map(_width, column)) for column in zip(*cells, strict=True)]
+
+    def line(row: list[str]) -> str:
+        padded = []
+        for text, width, kind in zip(row, widths, types, strict=True):
+            padding = " " * (width - _width(text))
+            padded.append(padding + text if kind in _NUMBERS else text + padding)
+        return f" {' | '.join(padded)}".rstrip()
+
+    lines = [line(cells[0]), "+".join("-" * (width + 2) for width in widths), *map(line, cells[1:])]
+    total = f"{'' if is_complete else 'at least '}{count:,} {'row' if count == 1 else 'rows'}"
+    lines.append(f"({total})" if len(rows) == count else f"({total}, {len(rows)} shown)")
+    return "\n".join(lines)
+
+
+def _printable(value: str | None) -> str:
+    """Escapes control characters, which would break the table or act on the terminal."""
+    if value is None:
+        return "NULL"
+    return value if value.isprintable() else "".join(c if c.isprintable() else repr(c)[1:-1] for c in value)
+
+
+def _width(text: str) -> int:
+    """The number of terminal columns that a text takes."""
+    if text.isascii():
+        return len(text)
+    return sum(2 if unicodedata.east_asian_width(c) in "WF" else 1 for c in text if not unicodedata.combining(c))
+
+
+def to_arrow(result: SqlResult) -> Any:
+    """Returns a result as a ``pyarrow.Table``."""
+    import pyarrow as pa  # noqa: PLC0415 - an optional dependency
+
+    described = enumerate(zip(result.types, result._description or (), strict=True))  # noqa: SLF001 - made for this
+    arrays = [_arrow_column(pa, result, index, kind, column[3:]) for index, (kind, column) in described]
+    return pa.Table.from_arrays(arrays, names=result.columns)
+
+
+def _arrow_column(pa: Any, result: SqlResult, index: int, kind: str, digits: tuple[int | None, int | None]) -> Any:
+    element = kind.removesuffix("[]")
+    arrow_type = _arrow_types(pa).get(element)
+    as_text = arrow_type is None and element != "numeric"
+    values = result._column(index, as_text)  # noqa: SLF001 - made for this
+    if as_text:
+        return pa.array(values, pa.string())
+    if element == "uuid":
+        values = _uuid_bytes(values)
+    if element == "numeric":
+        precision, scale = digits
+        fits = precision is not None and scale is not None and 0 <= scale <= precision <= _DECIMAL_DIGITS_MAX
+        arrow_type = pa.decimal128(precision, scale) if fits else None
+    try:
+        # Without a declared precision, the values decide.
+        return pa.array(values, arrow_type if arrow_type is None or element == kind else pa.list_(arrow_type))
+    except (pa.ArrowException, TypeError):
+        # Arrow has no NaN or very long decimals, and one list type cannot hold arrays of varying dimensions.
+        return pa.array(result._column(index, as_text=True), pa.string())  # noqa: SLF001
+
+
+def _uuid_bytes(value: Any) -> Any:
+    return [_uuid_bytes(item) for item in value] if isinstance(value, list) else value and value.bytes
+
+
+def _arrow_types(pa: Any) -> dict[str, Any]:
+    return {
+        "boolean": pa.bool_(),
+        "smallint": pa.int16(),
+        "integer": pa.int32(),
+        "bigint": pa.int64(),
+        "real": pa.float32(),
+        "double precision": pa.float64(),
+        "text": pa.string(),
+        "character varying": pa.string(),
+        "character": pa.string(),
+        "bytea": pa.binary(),
+        "date": pa.date32(),
+        "time without time zone": pa.time64("us"),
+        "timestamp without time zone": pa.timestamp("us"),
+        "timestamp with time zone": pa.timestamp("us", "UTC"),
+        "interval": pa.duration("us"),
+        "uuid": pa.uuid() if hasattr(pa, "uuid") else pa.binary(16),
+    }

@@ -1,0 +1,128 @@
+"""The SQL shell behind ``aurora-engine sql``."""
+
+# ruff: noqa: T201 - a command prints
+from __future__ import annotations
+
+import os
+import sys
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager, suppress
+from pathlib import Path
+
+from aurora_engine._engine import SqlSession, split_sql
+from aurora_engine._query.sql_results import format_table
+from aurora_engine.exceptions import AuroraError, SqlError
+
+_FAILED, _INTERRUPTED = 1, 130
+_HISTORY_LINES = 1000
+_CONTEXT_CHARS = 60
+_PROMPT_MARKS = {"idle": "", "open": "*", "failed": "!"}
+
+
+class Shell:
+    """Runs statements in a session and prints their results."""
+
+    def __init__(self, session: SqlSession) -> None:
+        self._session = session
+
+    def run_script(self, lines: Iterable[str]) -> int:
+        """Runs statements until one fails, and returns the exit status. The last one needs no semicolon."""
+        try:
+            if not all(self._run(statement) for statement in _statements(lines)):
+                return _FAILED
+        except KeyboardInterrupt:
+            print("Canceled.", file=sys.stderr)
+            return _INTERRUPTED
+        except UnicodeError as error:
+            print(f"ERROR: the script is not valid UTF-8: {error}", file=sys.stderr)
+            return _FAILED
+        self._warn_of_open_transaction()
+        return 0
+
+    def interact(self) -> int:
+        """Reads statements from the terminal until its input ends. Ctrl-C cancels a statement or clears the input."""
+        print("End a statement with a semicolon. Type \\q or press Ctrl-D to quit.")
+        pending = ""
+        with _history():
+            while True:
+                try:
+                    mark = _PROMPT_MARKS[self._session.transaction_status]
+                    line = input(f"aurora{'-' if pending else '='}{mark}> ")
+                    if not pending and line.strip().rstrip(";") in ("\\q", "quit", "exit"):
+                        break
+                    statements, rest = split_sql(f"{pending}{line}\n")
+                    pending = rest if rest.strip() else ""
+                    for statement in statements:
+                        self._run(statement)
+                except KeyboardInterrupt:
+                    pending = ""
+                    print("\nCanceled.", file=sys.stderr)
+                except UnicodeError as error:
+                    pending = ""
+                    print(f"ERROR: {error}", file=sys.stderr)
+                except EOFError:
+                    print()
+                    break
+        self._warn_of_open_transaction()
+        return 0
+
+    def _run(self, statement: str) -> bool:
+        statement = statement.strip()
+        try:
+            result = self._session.sql(statement)
+            rows, status = result.to_text(), result.status
+        except AuroraError as error:
+            print(_describe(error, statement), file=sys.stderr)
+            return False
+        if result.columns:
+            print(format_table(result.columns, result.types, rows, len(rows), is_complete=True), flush=True)
+        if status and (not result.columns or status.startswith(("INSERT", "UPDATE", "DELETE"))):
+            print(status, flush=True)
+        return True
+
+    def _warn_of_open_transaction(self) -> None:
+        if self._session.transaction_status != "idle":
+            print("WARNING: the open transaction was rolled back; end it with COMMIT to keep it", file=sys.stderr)
+
+
+def _statements(lines: Iterable[str]) -> Iterator[str]:
+    pending: list[str] = []
+    for line in lines:
+        pending.append(line)
+        if ";" in line:
+            statements, rest = split_sql("".join(pending))
+            pending = [rest]
+            yield from statements
+    yield "".join(pending)
+
+
+def _describe(error: AuroraError, statement: str) -> str:
+    """The message, and the line of the statement with a mark under the fault."""
+    message = f"ERROR {error.sqlstate}: {error}" if error.sqlstate else f"ERROR: {error}"
+    if not isinstance(error, SqlError) or error.position is None:
+        return message
+    before = statement[: error.position - 1].rpartition("\n")[2][-_CONTEXT_CHARS:].expandtabs(1)
+    after = statement[error.position - 1 :].partition("\n")[0][:_CONTEXT_CHARS]
+    return f"{message}\n  {before}{after}\n  {' ' * len(before)}^"
+
+
+@contextmanager
+def _history() -> Iterator[None]:
+    """Enables line editing, and keeps the history in a file that only its owner can read."""
+    try:
+        import readline  # noqa: PLC0415 - the import changes how input() works
+    except ImportError:
+        yield
+        return
+    path = Path(os.environ.get("AURORA_SQL_HISTORY") or Path.home() / ".aurora_sql_history")
+    with suppress(OSError):
+        path.touch(mode=0o600)
+        readline.read_history_file(path)
+    readline.set_history_length(_HISTORY_LINES)
+    try:
+        yield
+    finally:
+        # readline replaces the file, which must not happen to /dev/null.
+        if path.is_file():
+            with suppress(OSError):
+                readline.write_history_file(path)

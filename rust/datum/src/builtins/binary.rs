@@ -1,0 +1,171 @@
+//! Functions on `bytea`: parts, encodings and digests.
+
+use std::ops::Range;
+
+use base64::Engine;
+use base64::engine::general_purpose::{GeneralPurpose, PAD};
+use md5::{Digest, Md5};
+use ring::digest;
+
+use super::strings::{overlay_ranges, substring_range};
+use crate::error::{Error, Result, SqlState, check_size};
+use crate::function::{Declaration, scalar};
+use crate::time::Context;
+use crate::value::Datum;
+use crate::value::bytes::{from_escaped, from_hex, to_escaped, to_hex};
+
+const BASE64: GeneralPurpose = GeneralPurpose::new(
+    &base64::alphabet::STANDARD,
+    PAD.with_decode_allow_trailing_bits(true),
+);
+
+pub(super) const FUNCTIONS: &[Declaration] = &[
+    scalar("||(bytea, bytea) bytea", |_, a| {
+        concat(&[a[0].bytes(), a[1].bytes()])
+    }),
+    scalar("length(bytea) int4", |_, a| {
+        Ok(Datum::count(a[0].bytes().len()))
+    }),
+    scalar("substr substring(bytea, int4, int4?) bytea", |_, a| {
+        concat(&[slice(&a[0], substring_range(a)?)])
+    }),
+    scalar("overlay(bytea, bytea, int4, int4?) bytea", |_, a| {
+        let (head, tail) = overlay_ranges(a, a[1].bytes().len())?;
+        concat(&[slice(&a[0], head), a[1].bytes(), slice(&a[0], tail)])
+    }),
+    scalar("position(bytea, bytea) int4", |_, a| {
+        Ok(Datum::count(
+            memchr::memmem::find(a[0].bytes(), a[1].bytes()).map_or(0, |at| at + 1),
+        ))
+    }),
+    scalar("btrim(bytea, bytea) bytea", |_, a| trim(a, true, true)),
+    scalar("ltrim(bytea, bytea) bytea", |_, a| trim(a, true, false)),
+    scalar("rtrim(bytea, bytea) bytea", |_, a| trim(a, false, true)),
+    scalar("get_byte(bytea, int4) int4", |_, a| {
+        Ok(Datum::Int(a[0].bytes()[index(a, 1)?].into()))
+    }),
+    scalar("get_bit(bytea, int8) int4", |_, a| {
+        Ok(Datum::Int(
+            (a[0].bytes()[index(a, 8)?] >> (a[1].int() % 8) & 1).into(),
+        ))
+    }),
+    scalar("set_byte(bytea, int4, int4) bytea", |_, a| {
+        let (bytes, at) = (a[0].bytes(), index(a, 1)?);
+        concat(&[&bytes[..at], &[a[2].int() as u8], &bytes[at + 1..]])
+    }),
+    scalar("bit_count(bytea) int8", |_, a| {
+        Ok(Datum::Int(
+            a[0].bytes()
+                .iter()
+                .map(|byte| i64::from(byte.count_ones()))
+                .sum(),
+        ))
+    }),
+    scalar("md5(T) text for text bytea", |_, a| {
+        Ok(Datum::text(to_hex(&Md5::digest(a[0].bytes()))))
+    }),
+    scalar("sha256(bytea) bytea", |_, a| sha(a, &digest::SHA256)),
+    scalar("sha384(bytea) bytea", |_, a| sha(a, &digest::SHA384)),
+    scalar("sha512(bytea) bytea", |_, a| sha(a, &digest::SHA512)),
+    scalar("encode(bytea, text) text", encode),
+    scalar("decode(text, text) bytea", decode),
+    scalar("convert_to(text, text) bytea", |_, a| {
+        check_utf8(a[1].str()).and_then(|()| concat(&[a[0].bytes()]))
+    }),
+    scalar("convert_from(bytea, text) text", |_, a| {
+        check_utf8(a[1].str())?;
+        let text = std::str::from_utf8(a[0].bytes())
+            .ok()
+            .filter(|text| !text.contains('\0'));
+        text.map(Datum::text).ok_or_else(|| {
+            SqlState::CHARACTER_NOT_IN_REPERTOIRE
+                .error("invalid byte sequence for encoding \"UTF8\"")
+        })
+    }),
+];
+
+fn concat(parts: &[&[u8]]) -> Result<Datum> {
+    check_size(parts.iter().map(|part| part.len()).sum())?;
+    Ok(Datum::Bytes(parts.concat().into()))
+}
+
+fn slice(value: &Datum, range: Range<usize>) -> &[u8] {
+    let bytes = value.bytes();
+    &bytes[range.start.min(bytes.len())..range.end.min(bytes.len())]
+}
+
+fn trim(a: &[Datum], from_start: bool, from_end: bool) -> Result<Datum> {
+    let mut is_trimmed = [false; 256];
+    for &byte in a[1].bytes() {
+        is_trimmed[usize::from(byte)] = true;
+    }
+    let mut bytes = a[0].bytes();
+    while from_start
+        && let [first, rest @ ..] = bytes
+        && is_trimmed[usize::from(*first)]
+    {
+        bytes = rest;
+    }
+    while from_end
+        && let [rest @ .., last] = bytes
+        && is_trimmed[usize::from(*last)]
+    {
+        bytes = rest;
+    }
+    concat(&[bytes])
+}
+
+/// The byte that holds position `a[1]`, which counts `per_byte` positions in each byte.
+fn index(a: &[Datum], per_byte: i64) -> Result<usize> {
+    let (position, last) = (a[1].int(), a[0].bytes().len() as i64 * per_byte - 1);
+    if !(0..=last).contains(&position) {
+        return Err(SqlState::ARRAY_SUBSCRIPT_ERROR
+            .error(format!("index {position} out of valid range, 0..{last}")));
+    }
+    Ok((position / per_byte) as usize)
+}
+
+fn sha(a: &[Datum], algorithm: &'static digest::Algorithm) -> Result<Datum> {
+    concat(&[digest::digest(algorithm, a[0].bytes()).as_ref()])
+}
+
+fn unknown_encoding(name: &str) -> Error {
+    Error::invalid_parameter(format!("unrecognized encoding: \"{name}\""))
+}
+
+fn encode(_: &Context, a: &[Datum]) -> Result<Datum> {
+    // A full line of Base64 has 76 characters, and a newline after it.
+    const LINE_BYTES: usize = 57;
+    let bytes = a[0].bytes();
+    check_size(bytes.len() * 2)?;
+    let text = match a[1].str().to_ascii_lowercase().as_str() {
+        "hex" => to_hex(bytes),
+        "escape" => to_escaped(bytes),
+        "base64" => bytes
+            .chunks(LINE_BYTES)
+            .map(|line| BASE64.encode(line) + if line.len() == LINE_BYTES { "\n" } else { "" })
+            .collect(),
+        _ => return Err(unknown_encoding(a[1].str())),
+    };
+    check_size(text.len()).map(|()| Datum::text(text))
+}
+
+fn decode(_: &Context, a: &[Datum]) -> Result<Datum> {
+    let text = a[0].str();
+    let bytes = match a[1].str().to_ascii_lowercase().as_str() {
+        "hex" => from_hex(text)?,
+        "escape" => from_escaped(text)?,
+        "base64" => BASE64
+            .decode(text.replace([' ', '\t', '\n', '\r'], ""))
+            .map_err(|_| Error::invalid_parameter("invalid base64 data"))?,
+        _ => return Err(unknown_encoding(a[1].str())),
+    };
+    Ok(Datum::Bytes(bytes.into()))
+}
+
+fn check_utf8(encoding: &str) -> Result<()> {
+    match encoding.to_ascii_lowercase().as_str() {
+        "utf8" | "utf-8" | "unicode" => Ok(()),
+        _ => Err(Error::unsupported(format!("the encoding \"{encoding}\""))),
+    }
+}

@@ -1,0 +1,399 @@
+//! Operators and functions on dates, times, timestamps and intervals.
+
+use std::time::{SystemTime, UNIX_EPOCH};
+
+use crate::error::{Error, Result, SqlState};
+use crate::float;
+use crate::function::{Declaration, scalar};
+use crate::numeric::Numeric;
+use crate::time::arithmetic::{
+    self, add_days, age, bin, date_of, difference, midnight, truncate, truncate_interval,
+};
+use crate::time::calendar::{
+    Civil, DAY_US, HOUR_US, MINUTE_US, SECOND_US, checked_date, checked_timestamp, is_finite,
+    is_finite_date, out_of_range,
+};
+use crate::time::interval::Interval;
+use crate::time::unit::Unit;
+use crate::time::zone::{UTC, Zone};
+use crate::time::{Context, fields, input};
+use crate::types::Type;
+use crate::value::Datum::{self, Date, Time, Timestamp, TimestampTz};
+
+pub(super) const OPERATORS: &[Declaration] = &[
+    scalar("+(date, int4) date", |_, a| {
+        add_days(a[0].date(), a[1].int()).map(Date)
+    }),
+    scalar("+(int4, date) date", |_, a| {
+        add_days(a[1].date(), a[0].int()).map(Date)
+    }),
+    scalar("-(date, int4) date", |_, a| {
+        add_days(a[0].date(), -a[1].int()).map(Date)
+    }),
+    scalar("-(date, date) int4", |_, a| {
+        if !is_finite_date(a[0].date()) || !is_finite_date(a[1].date()) {
+            return Err(SqlState::DATETIME_FIELD_OVERFLOW.error("cannot subtract infinite dates"));
+        }
+        Ok(Datum::Int(i64::from(a[0].date()) - i64::from(a[1].date())))
+    }),
+    scalar("+(date, time) timestamp", |c, a| {
+        add(c, &a[0], Interval::from_micros(a[1].micros()))
+    }),
+    scalar("+(time, date) timestamp", |c, a| {
+        add(c, &a[1], Interval::from_micros(a[0].micros()))
+    }),
+    scalar("+(T, interval) timestamp for date timestamp", |c, a| {
+        add(c, &a[0], a[1].interval())
+    }),
+    scalar("+(interval, T) timestamp for date timestamp", |c, a| {
+        add(c, &a[1], a[0].interval())
+    }),
+    scalar("-(T, interval) timestamp for date timestamp", subtract),
+    scalar("+(timestamptz, interval) timestamptz stable", |c, a| {
+        add(c, &a[0], a[1].interval())
+    }),
+    scalar("+(interval, timestamptz) timestamptz stable", |c, a| {
+        add(c, &a[1], a[0].interval())
+    }),
+    scalar("-(timestamptz, interval) timestamptz stable", subtract),
+    scalar("+(time, interval) time", |c, a| {
+        add(c, &a[0], a[1].interval())
+    }),
+    scalar("+(interval, time) time", |c, a| {
+        add(c, &a[1], a[0].interval())
+    }),
+    scalar("-(time, interval) time", subtract),
+    scalar("-(time, time) interval", |_, a| {
+        span(Ok(Interval::from_micros(a[0].micros() - a[1].micros())))
+    }),
+    scalar("-(T, T) interval for timestamp timestamptz", |_, a| {
+        span(difference(a[0].micros(), a[1].micros()))
+    }),
+    scalar("+(interval, interval) interval", |_, a| {
+        span(a[0].interval().add(a[1].interval()))
+    }),
+    scalar("-(interval, interval) interval", |_, a| {
+        span(a[0].interval().subtract(a[1].interval()))
+    }),
+    scalar("-(interval) interval", |_, a| {
+        span(a[0].interval().negated())
+    }),
+    scalar("*(interval, float8) interval", |_, a| {
+        span(a[0].interval().multiply(a[1].float()))
+    }),
+    scalar("*(float8, interval) interval", |_, a| {
+        span(a[1].interval().multiply(a[0].float()))
+    }),
+    scalar("/(interval, float8) interval", |_, a| {
+        span(a[0].interval().divide(a[1].float()))
+    }),
+];
+
+pub(super) const FUNCTIONS: &[Declaration] = &[
+    scalar("now transaction_timestamp() timestamptz stable", |c, _| {
+        Ok(TimestampTz(c.transaction_us))
+    }),
+    scalar("statement_timestamp() timestamptz stable", |c, _| {
+        Ok(TimestampTz(c.statement_us))
+    }),
+    scalar("clock_timestamp() timestamptz volatile", |_, _| {
+        Ok(TimestampTz(
+            SystemTime::now()
+                .duration_since(UNIX_EPOCH)
+                .unwrap_or_default()
+                .as_micros() as i64,
+        ))
+    }),
+    scalar("current_date() date stable", |c, _| Ok(Date(today(c)))),
+    scalar("localtime() time stable", |c, _| {
+        Ok(Time(c.zone.split(c.transaction_us).1))
+    }),
+    scalar("localtimestamp() timestamp stable", |c, _| {
+        UTC.same_clock(&c.zone, c.transaction_us).map(Timestamp)
+    }),
+    scalar(
+        "extract(text, T) numeric for date time timestamp interval",
+        extract,
+    ),
+    scalar("extract(text, timestamptz) numeric stable", extract),
+    scalar(
+        "date_part(text, T) float8 for date time timestamp interval",
+        date_part,
+    ),
+    scalar("date_part(text, timestamptz) float8 stable", date_part),
+    scalar("date_trunc(text, timestamp) timestamp", |_, a| {
+        truncate(a[0].str(), a[1].micros(), &UTC, Type::Timestamp).map(Timestamp)
+    }),
+    scalar(
+        "date_trunc(text, timestamptz, text?) timestamptz stable",
+        |c, a| {
+            truncate(
+                a[0].str(),
+                a[1].micros(),
+                &a.get(2).map_or_else(|| Ok(c.zone.clone()), zone)?,
+                Type::TimestampTz,
+            )
+            .map(TimestampTz)
+        },
+    ),
+    scalar("date_trunc(text, interval) interval", |_, a| {
+        span(truncate_interval(a[0].str(), a[1].interval()))
+    }),
+    scalar(
+        "date_bin(interval, timestamp, timestamp) timestamp",
+        |_, a| bin(a[0].interval(), a[1].micros(), a[2].micros()).map(Timestamp),
+    ),
+    scalar(
+        "date_bin(interval, timestamptz, timestamptz) timestamptz",
+        |_, a| bin(a[0].interval(), a[1].micros(), a[2].micros()).map(TimestampTz),
+    ),
+    scalar("age(timestamp, timestamp) interval", |_, a| {
+        span(age(a[0].micros(), a[1].micros(), &UTC))
+    }),
+    scalar("age(timestamptz, timestamptz) interval stable", |c, a| {
+        span(age(a[0].micros(), a[1].micros(), &c.zone))
+    }),
+    scalar("age(timestamp) interval stable", |c, a| {
+        span(age(midnight(today(c), &UTC)?, a[0].micros(), &UTC))
+    }),
+    scalar("age(timestamptz) interval stable", |c, a| {
+        span(age(midnight(today(c), &c.zone)?, a[0].micros(), &c.zone))
+    }),
+    scalar(
+        "timezone(T, timestamptz) timestamp for text interval",
+        |_, a| UTC.same_clock(&zone(&a[0])?, a[1].micros()).map(Timestamp),
+    ),
+    scalar(
+        "timezone(T, timestamp) timestamptz for text interval",
+        |_, a| {
+            zone(&a[0])?
+                .same_clock(&UTC, a[1].micros())
+                .map(TimestampTz)
+        },
+    ),
+    scalar("isfinite(date) bool", |_, a| {
+        Ok(Datum::Bool(is_finite_date(a[0].date())))
+    }),
+    scalar("isfinite(T) bool for timestamp timestamptz", |_, a| {
+        Ok(Datum::Bool(is_finite(a[0].micros())))
+    }),
+    scalar("isfinite(interval) bool", |_, _| Ok(Datum::Bool(true))),
+    scalar("justify_hours(interval) interval", |_, a| {
+        span(a[0].interval().justify_hours())
+    }),
+    scalar("justify_days(interval) interval", |_, a| {
+        span(a[0].interval().justify_days())
+    }),
+    scalar("justify_interval(interval) interval", |_, a| {
+        span(a[0].interval().justify())
+    }),
+    scalar("make_date(int4, int4, int4) date", |_, a| {
+        checked_date(make_days(a)?).map(Date)
+    }),
+    scalar("make_time(int4, int4, float8) time", |_, a| {
+        make_time(a).map(Time)
+    }),
+    scalar(
+        "make_timestamp(int4, int4, int4, int4, int4, float8) timestamp",
+        |_, a| UTC.join(make_days(a)?, make_time(&a[3..])?).map(Timestamp),
+    ),
+    scalar(
+        "make_timestamptz(int4, int4, int4, int4, int4, float8, text?) timestamptz stable",
+        |c, a| {
+            let zone = a
+                .get(6)
+                .map_or_else(|| Ok(c.zone.clone()), |name| input::zone(name.str()))?;
+            zone.join(make_days(a)?, make_time(&a[3..])?)
+                .map(TimestampTz)
+        },
+    ),
+    scalar(
+        "make_interval(int4?, int4?, int4?, int4?, int4?, int4?, float8?) interval",
+        make_interval,
+    ),
+    scalar("to_timestamp(float8) timestamptz", |_, a| {
+        from_epoch(a[0].float()).map(TimestampTz)
+    }),
+    scalar(
+        "overlaps(T, T, T, T) bool nulls for time timestamp timestamptz",
+        overlaps,
+    ),
+    scalar(
+        "overlaps(T, T, T, interval) bool stable nulls for time timestamp timestamptz",
+        overlaps,
+    ),
+    scalar(
+        "overlaps(T, interval, T, T) bool stable nulls for time timestamp timestamptz",
+        overlaps,
+    ),
+    scalar(
+        "overlaps(T, interval, T, interval) bool stable nulls for time timestamp timestamptz",
+        overlaps,
+    ),
+];
+
+fn span(interval: Result<Interval>) -> Result<Datum> {
+    interval.map(Datum::Interval)
+}
+
+fn today(context: &Context) -> i32 {
+    date_of(context.transaction_us, &context.zone)
+}
+
+pub(super) fn add(context: &Context, value: &Datum, interval: Interval) -> Result<Datum> {
+    match value {
+        Date(date) => arithmetic::add(midnight(*date, &UTC)?, interval, &UTC).map(Timestamp),
+        Time(us) => Ok(Time((us + interval.micros % DAY_US).rem_euclid(DAY_US))),
+        Timestamp(us) => arithmetic::add(*us, interval, &UTC).map(Timestamp),
+        _ => arithmetic::add(value.micros(), interval, &context.zone).map(TimestampTz),
+    }
+}
+
+fn subtract(context: &Context, a: &[Datum]) -> Result<Datum> {
+    add(context, &a[0], a[1].interval().negated()?)
+}
+
+/// The zone that a name or an offset stands for.
+fn zone(value: &Datum) -> Result<Zone> {
+    let Datum::Interval(offset) = value else {
+        return Zone::lookup(value.str());
+    };
+    let zone =
+        Zone::fixed(offset.micros / SECOND_US).filter(|_| offset.months == 0 && offset.days == 0);
+    zone.ok_or_else(|| {
+        Error::invalid_parameter(format!(
+            "interval time zone \"{offset}\" must not include months or days"
+        ))
+    })
+}
+
+fn field(context: &Context, name: &str, value: &Datum) -> Result<Option<Numeric>> {
+    match value {
+        Date(date) => fields::of_date(name, *date),
+        Time(us) => fields::of_time(name, *us).map(Some),
+        Timestamp(us) => fields::of_timestamp(name, *us, None),
+        TimestampTz(us) => fields::of_timestamp(name, *us, Some(&context.zone)),
+        _ => fields::of_interval(name, value.interval()).map(Some),
+    }
+}
+
+fn extract(context: &Context, a: &[Datum]) -> Result<Datum> {
+    Ok(field(context, a[0].str(), &a[1])?.map_or(Datum::Null, Datum::Numeric))
+}
+
+fn date_part(context: &Context, a: &[Datum]) -> Result<Datum> {
+    let value = if let Date(date) = a[1] {
+        &Timestamp(midnight(date, &UTC)?)
+    } else {
+        &a[1]
+    };
+    let Some(field) = field(context, a[0].str(), value)? else {
+        return Ok(Datum::Null);
+    };
+    // PostgreSQL adds the fraction of a second to the whole seconds as floats, which rounds twice.
+    let micros = || field.unscaled_at(field.scale()).unwrap_or(0) as i64;
+    let in_units_of = |unit: i64| {
+        (micros() / SECOND_US * (SECOND_US / unit)) as f64
+            + (micros() % SECOND_US) as f64 / unit as f64
+    };
+    Ok(Datum::Float8(match (Unit::named(a[0].str()), value) {
+        (
+            Some(Unit::Epoch),
+            Datum::Interval(Interval {
+                months,
+                days,
+                micros,
+            }),
+        ) => {
+            let parts = [
+                f64::from(months / 12) * 365.25,
+                f64::from(months % 12 * 30),
+                f64::from(*days),
+            ];
+            parts.iter().fold(*micros as f64 / 1e6, |seconds, days| {
+                seconds + days * 86_400.0
+            })
+        }
+        (Some(Unit::Second), _) => in_units_of(SECOND_US),
+        (Some(Unit::Millisecond), _) => in_units_of(1000),
+        _ => field.to_f64(),
+    }))
+}
+
+fn make_days(a: &[Datum]) -> Result<i64> {
+    let [year, month, day] = [0, 1, 2].map(|at| a[at].int());
+    let date = Civil::new(year + i64::from(year < 0), month, day);
+    if year == 0 || !date.is_valid() {
+        return Err(out_of_range(&format!(
+            "date field value {year}-{month:02}-{day:02}"
+        )));
+    }
+    Ok(date.days())
+}
+
+fn make_time(a: &[Datum]) -> Result<i64> {
+    let (hour, minute, second) = (a[0].int(), a[1].int(), a[2].float());
+    let time = match (hour, minute, float::to_integer(second * 1e6)) {
+        (0..=24, 0..60, Some(us @ 0..=MINUTE_US)) => Some(hour * HOUR_US + minute * MINUTE_US + us),
+        _ => None,
+    };
+    time.filter(|&time| time <= DAY_US)
+        .ok_or_else(|| out_of_range(&format!("time field value {hour}:{minute:02}:{second:02}")))
+}
+
+fn make_interval(_: &Context, a: &[Datum]) -> Result<Datum> {
+    let [years, months, weeks, days, hours, minutes] =
+        [0, 1, 2, 3, 4, 5].map(|at| a.get(at).map_or(0, Datum::int));
+    let seconds = float::to_integer(a.get(6).map_or(0.0, Datum::float) * 1e6)
+        .ok_or_else(|| out_of_range("interval"))?;
+    let micros = i128::from(hours * 60 + minutes) * i128::from(MINUTE_US) + i128::from(seconds);
+    span(Interval::checked(
+        years * 12 + months,
+        weeks * 7 + days,
+        micros,
+    ))
+}
+
+fn from_epoch(seconds: f64) -> Result<i64> {
+    // PostgreSQL rounds the distance from 2000.
+    const ORIGIN: i64 = Civil::new(2000, 1, 1).days() * 86_400;
+    if seconds.is_infinite() {
+        return Ok(if seconds < 0.0 { i64::MIN } else { i64::MAX });
+    }
+    let us = float::to_integer((seconds - ORIGIN as f64) * 1e6)
+        .ok_or_else(|| out_of_range("timestamp"))?;
+    checked_timestamp(i128::from(us) + i128::from(ORIGIN * SECOND_US))
+}
+
+/// The ends of a period in order. Null sorts last, so a period with one known end starts there.
+fn period(context: &Context, start: &Datum, end: &Datum) -> Result<[Datum; 2]> {
+    let end = match end {
+        Datum::Interval(_) if start.is_null() => Datum::Null,
+        Datum::Interval(length) => add(context, start, *length)?,
+        _ => end.clone(),
+    };
+    let mut ends = [start.clone(), end];
+    ends.sort();
+    Ok(ends)
+}
+
+/// Whether two periods share an instant, or null if a missing end leaves that open.
+fn overlaps(context: &Context, a: &[Datum]) -> Result<Datum> {
+    let mut periods = [
+        period(context, &a[0], &a[1])?,
+        period(context, &a[2], &a[3])?,
+    ];
+    periods.sort();
+    let [[start, end], [later_start, later_end]] = periods;
+    if later_start.is_null() || end.is_null() {
+        return Ok(Datum::Null);
+    }
+    if start != later_start && later_start < end {
+        return Ok(Datum::Bool(true));
+    }
+    Ok(if later_end.is_null() {
+        Datum::Null
+    } else {
+        Datum::Bool(start == later_start)
+    })
+}

@@ -1,0 +1,217 @@
+//! `format`, quoting, and conversions by template.
+
+use crate::error::{Error, Result, SqlState, check_size};
+use crate::function::{Declaration, scalar};
+use crate::numeric::Numeric;
+use crate::scanner::Scanner;
+use crate::template::number::Template;
+use crate::template::{time_input, time_output};
+use crate::time::Context;
+use crate::value::Datum;
+
+pub(super) const FUNCTIONS: &[Declaration] = &[
+    scalar("format(text, any...?) text stable nulls", format),
+    scalar("quote_ident(text) text", |_, a| {
+        quote_identifier(a[0].str()).map(Datum::text)
+    }),
+    scalar("quote_literal(text) text", |_, a| {
+        quote_literal(a[0].str()).map(Datum::text)
+    }),
+    scalar("quote_literal(anyelement) text stable", quote_nullable),
+    scalar("quote_nullable(text) text nulls", quote_nullable),
+    scalar(
+        "quote_nullable(anyelement) text stable nulls",
+        quote_nullable,
+    ),
+    scalar("to_char(timestamp, text) text", |_, a| {
+        text(time_output::timestamp(a[0].micros(), None, a[1].str()))
+    }),
+    scalar("to_char(timestamptz, text) text stable", |c, a| {
+        text(time_output::timestamp(
+            a[0].micros(),
+            Some(&c.zone),
+            a[1].str(),
+        ))
+    }),
+    scalar("to_char(interval, text) text", |_, a| {
+        text(time_output::interval(a[0].interval(), a[1].str()))
+    }),
+    scalar(
+        "to_char(T, text) text for int4 int8 numeric float4 float8",
+        number_to_char,
+    ),
+    scalar("to_date(text, text) date", |_, a| {
+        time_input::date(a[0].str(), a[1].str()).map(Datum::Date)
+    }),
+    scalar("to_timestamp(text, text) timestamptz stable", |c, a| {
+        time_input::timestamp(a[0].str(), a[1].str(), &c.zone).map(Datum::TimestampTz)
+    }),
+];
+
+/// The key words that cannot be every kind of name without quotes.
+const RESERVED: &str = "all analyse analyze and any array as asc asymmetric authorization between \
+    bigint binary bit boolean both case cast char character check coalesce collate collation \
+    column concurrently constraint create cross current_catalog current_date current_role \
+    current_schema current_time current_timestamp current_user dec decimal default deferrable desc \
+    distinct do else end except exists extract false fetch float for foreign freeze from full \
+    grant greatest group grouping having ilike in initially inner inout int integer intersect \
+    interval into is isnull join lateral leading least left like limit localtime localtimestamp \
+    national natural nchar none normalize not notnull null nullif numeric offset on only or order \
+    out outer overlaps overlay placing position precision primary real references returning right \
+    row select session_user setof similar smallint some substring symmetric table tablesample then \
+    time timestamp to trailing treat trim true union unique user using values varchar variadic \
+    verbose when where window with xmlattributes xmlconcat xmlelement xmlexists xmlforest \
+    xmlnamespaces xmlparse xmlpi xmlroot xmlserialize xmltable";
+
+fn text(text: Result<Option<String>>) -> Result<Datum> {
+    Ok(text?.map_or(Datum::Null, Datum::text))
+}
+
+fn number_to_char(_: &Context, a: &[Datum]) -> Result<Datum> {
+    let template = Template::parse(a[1].str())?;
+    let text = match &a[0] {
+        Datum::Int(value) => template.format(&Numeric::integer(*value)),
+        Datum::Float4(_) => template.format_float(a[0].float(), f32::DIGITS as usize),
+        Datum::Float8(value) => template.format_float(*value, f64::DIGITS as usize),
+        value => template.format(value.numeric()),
+    };
+    text.map(Datum::text)
+}
+
+fn quote_identifier(name: &str) -> Result<String> {
+    check_size(name.len() * 2)?;
+    let is_plain = name.starts_with(|c: char| !c.is_ascii_digit())
+        && name
+            .bytes()
+            .all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'_'))
+        && !RESERVED.split(' ').any(|word| word == name);
+    Ok(if is_plain {
+        name.into()
+    } else {
+        format!("\"{}\"", name.replace('"', "\"\""))
+    })
+}
+
+fn quote_literal(text: &str) -> Result<String> {
+    check_size(text.len() * 2)?;
+    let prefix = if text.contains('\\') { "E" } else { "" };
+    Ok(format!(
+        "{prefix}'{}'",
+        text.replace('\'', "''").replace('\\', "\\\\")
+    ))
+}
+
+fn quote_nullable(context: &Context, a: &[Datum]) -> Result<Datum> {
+    if a[0].is_null() {
+        Ok(Datum::text("NULL"))
+    } else {
+        quote_literal(&a[0].cast_to_text(context)).map(Datum::text)
+    }
+}
+
+fn format(context: &Context, a: &[Datum]) -> Result<Datum> {
+    let Some(template) = a[0].non_null() else {
+        return Ok(Datum::Null);
+    };
+    let mut formatter = Formatter {
+        context,
+        scanner: Scanner::new(template.str()),
+        arguments: a,
+        next: 1,
+    };
+    let mut out = String::new();
+    loop {
+        out.push_str(formatter.scanner.take_while(|c| c != '%'));
+        if formatter.scanner.eat("%%") {
+            out.push('%');
+        } else if formatter.scanner.eat("%") {
+            formatter.specifier(&mut out)?;
+        } else {
+            return Ok(Datum::text(out));
+        }
+    }
+}
+
+struct Formatter<'a> {
+    context: &'a Context,
+    scanner: Scanner<'a>,
+    arguments: &'a [Datum],
+    next: usize,
+}
+
+impl Formatter<'_> {
+    fn number(digits: &str) -> Result<i32> {
+        digits.parse().map_err(|_| Error::out_of_range("number is"))
+    }
+
+    /// Reads `n$` if it comes next.
+    fn position(&mut self) -> Result<Option<usize>> {
+        let mut ahead = self.scanner;
+        let digits = ahead.digits();
+        if digits.is_empty() || !ahead.eat("$") {
+            return Ok(None);
+        }
+        self.scanner = ahead;
+        match Self::number(digits)? {
+            0 => Err(Error::invalid_parameter(
+                "format specifies argument 0, but arguments are numbered from 1",
+            )),
+            position => Ok(Some(position as usize)),
+        }
+    }
+
+    fn argument(&mut self, position: Option<usize>) -> Result<Option<String>> {
+        let position = position.unwrap_or(self.next);
+        self.next = position + 1;
+        let value = self
+            .arguments
+            .get(position)
+            .ok_or_else(|| Error::invalid_parameter("too few arguments for format()"))?;
+        Ok(value.to_text(self.context))
+    }
+
+    fn specifier(&mut self, out: &mut String) -> Result<()> {
+        let position = self.position()?;
+        let has_minus = !self.scanner.take_while(|c| c == '-').is_empty();
+        let width = if self.scanner.eat("*") {
+            let text = self
+                .position()
+                .and_then(|position| self.argument(position))?;
+            text.map_or(Ok(0), |text| {
+                text.trim()
+                    .parse()
+                    .map_err(|_| Error::invalid_input("integer", &text))
+            })?
+        } else {
+            match self.scanner.digits() {
+                "" => 0,
+                digits => Self::number(digits)?,
+            }
+        };
+        let kind = self.scanner.take().filter(|c| "sIL".contains(*c));
+        let kind = kind.ok_or_else(|| {
+            Error::invalid_parameter(
+                "unrecognized format() type specifier; for a single \"%\" use \"%%\"",
+            )
+        })?;
+        let text = match (kind, self.argument(position)?) {
+            ('I', None) => {
+                return Err(SqlState::NULL_VALUE_NOT_ALLOWED
+                    .error("null values cannot be formatted as an SQL identifier"));
+            }
+            ('I', Some(name)) => quote_identifier(&name)?,
+            ('L', None) => "NULL".into(),
+            ('L', Some(text)) => quote_literal(&text)?,
+            (_, text) => text.unwrap_or_default(),
+        };
+        let missing = (width.unsigned_abs() as usize).saturating_sub(text.chars().count());
+        check_size(out.len() + text.len() + missing)?;
+        let padding = " ".repeat(missing);
+        out.extend(if has_minus || width < 0 {
+            [text, padding]
+        } else {
+            [padding, text]
+        });
+        Ok(())
+    }
+}

@@ -1,0 +1,206 @@
+//! Reads the parts of `json` and `jsonb` values. One body serves both types.
+
+use std::sync::Arc;
+
+use crate::error::{Error, Result};
+use crate::function::{Declaration, RowIter, rows, scalar, set};
+use crate::json::edit::{position, subscript};
+use crate::json::jsonb::Node;
+use crate::json::reader::{self, Kind};
+use crate::value::Datum::{self, Bool};
+
+pub(super) const FUNCTIONS: &[Declaration] = &[
+    scalar("->(T, text) T for json jsonb", |_, a| {
+        field(&a[0], a[1].str())
+    }),
+    scalar("->>(T, text) text for json jsonb", |_, a| {
+        as_text(field(&a[0], a[1].str())?)
+    }),
+    scalar("->(T, int4) T for json jsonb", |_, a| {
+        element(&a[0], a[1].int())
+    }),
+    scalar("->>(T, int4) text for json jsonb", |_, a| {
+        as_text(element(&a[0], a[1].int())?)
+    }),
+    scalar("#>(T, text[]) T for json jsonb", |_, a| {
+        follow(&a[0], a[1].array().items())
+    }),
+    scalar("#>>(T, text[]) text for json jsonb", |_, a| {
+        as_text(follow(&a[0], a[1].array().items())?)
+    }),
+    scalar("T_extract_path(T, text...) T for json jsonb", |_, a| {
+        follow(&a[0], &a[1..])
+    }),
+    scalar(
+        "T_extract_path_text(T, text...) text for json jsonb",
+        |_, a| as_text(follow(&a[0], &a[1..])?),
+    ),
+    scalar("T_typeof(T) text for json jsonb", |_, a| {
+        Ok(Datum::text(kind(&a[0]).name()))
+    }),
+    scalar("T_array_length(T) int4 for json jsonb", |_, a| {
+        Ok(Datum::count(children(&a[0], Kind::Array)?.len()))
+    }),
+    set("T_array_elements(T) value:T for json jsonb", |_, a| {
+        elements(&a[0], Ok)
+    }),
+    set(
+        "T_array_elements_text(T) value:text for json jsonb",
+        |_, a| elements(&a[0], as_text),
+    ),
+    set("T_each(T) key:text value:T for json jsonb", |_, a| {
+        members(&a[0], Ok)
+    }),
+    set(
+        "T_each_text(T) key:text value:text for json jsonb",
+        |_, a| members(&a[0], as_text),
+    ),
+    set("T_object_keys(T) text for json jsonb", |_, a| {
+        rows(
+            children(&a[0], Kind::Object)?
+                .into_iter()
+                .map(|(key, _)| key)
+                .collect(),
+        )
+    }),
+    scalar("@>(jsonb, jsonb) bool", |_, a| {
+        Ok(Bool(a[0].jsonb().contains(a[1].jsonb())))
+    }),
+    scalar("<@(jsonb, jsonb) bool", |_, a| {
+        Ok(Bool(a[1].jsonb().contains(a[0].jsonb())))
+    }),
+    scalar("? jsonb_exists(jsonb, text) bool", |_, a| {
+        Ok(Bool(a[0].jsonb().has_key(a[1].str())))
+    }),
+    scalar("?| jsonb_exists_any(jsonb, text[]) bool", |_, a| {
+        Ok(Bool(keys(&a[1]).any(|key| a[0].jsonb().has_key(key))))
+    }),
+    scalar("?& jsonb_exists_all(jsonb, text[]) bool", |_, a| {
+        Ok(Bool(keys(&a[1]).all(|key| a[0].jsonb().has_key(key))))
+    }),
+];
+
+/// The strings of an array, without its nulls.
+pub(super) fn keys(array: &Datum) -> impl Iterator<Item = &str> {
+    array
+        .array()
+        .items()
+        .iter()
+        .filter_map(Datum::non_null)
+        .map(Datum::str)
+}
+
+fn kind(value: &Datum) -> Kind {
+    match value {
+        Datum::Jsonb(value) => value.kind(),
+        _ => Kind::of(value.str()),
+    }
+}
+
+/// The keys and the values in an object, or null keys and the elements of an array.
+fn children(value: &Datum, wanted: Kind) -> Result<Vec<(Datum, Datum)>> {
+    if kind(value) != wanted {
+        return Err(Error::invalid_parameter(format!(
+            "expected a JSON {}, but got a JSON {}",
+            wanted.name(),
+            kind(value).name()
+        )));
+    }
+    let Datum::Jsonb(value) = value else {
+        let key = |key| {
+            if wanted == Kind::Object {
+                Datum::text(key)
+            } else {
+                Datum::Null
+            }
+        };
+        return Ok(reader::children(value.str())?
+            .into_iter()
+            .map(|(name, child)| (key(name), Datum::Json(child.into())))
+            .collect());
+    };
+    Ok(match value.node() {
+        Node::Object(members) => members
+            .iter()
+            .map(|(key, child)| (Datum::Text(Arc::clone(key)), Datum::Jsonb(child.clone())))
+            .collect(),
+        _ => value
+            .as_items()
+            .iter()
+            .map(|child| (Datum::Null, Datum::Jsonb(child.clone())))
+            .collect(),
+    })
+}
+
+fn elements(value: &Datum, convert: fn(Datum) -> Result<Datum>) -> Result<RowIter> {
+    Ok(Box::new(
+        children(value, Kind::Array)?
+            .into_iter()
+            .map(move |(_, child)| Ok(vec![convert(child)?])),
+    ))
+}
+
+fn members(value: &Datum, convert: fn(Datum) -> Result<Datum>) -> Result<RowIter> {
+    Ok(Box::new(
+        children(value, Kind::Object)?
+            .into_iter()
+            .map(move |(key, child)| Ok(vec![key, convert(child)?])),
+    ))
+}
+
+fn field(value: &Datum, key: &str) -> Result<Datum> {
+    let found = match value {
+        Datum::Jsonb(value) => value.field(key).cloned().map(Datum::Jsonb),
+        _ if kind(value) != Kind::Object => None,
+        _ => reader::children(value.str())?
+            .iter()
+            .rfind(|child| child.0 == key)
+            .map(|child| Datum::Json(child.1.into())),
+    };
+    Ok(found.unwrap_or_default())
+}
+
+fn element(value: &Datum, subscript: i64) -> Result<Datum> {
+    let found = match value {
+        // A scalar `jsonb` acts as an array of itself.
+        Datum::Jsonb(value) if value.kind() != Kind::Object => {
+            position(subscript, value.as_items().len())
+                .map(|at| Datum::Jsonb(value.as_items()[at].clone()))
+        }
+        _ if kind(value) != Kind::Array => None,
+        _ => {
+            let children = reader::children(value.str())?;
+            position(subscript, children.len()).map(|at| Datum::Json(children[at].1.into()))
+        }
+    };
+    Ok(found.unwrap_or_default())
+}
+
+fn follow(value: &Datum, path: &[Datum]) -> Result<Datum> {
+    path.iter().try_fold(value.clone(), |value, step| {
+        if value.is_null() || step.is_null() {
+            return Ok(Datum::Null);
+        }
+        match subscript(step.str()) {
+            Some(subscript) if kind(&value) == Kind::Array => element(&value, subscript),
+            _ => field(&value, step.str()),
+        }
+    })
+}
+
+/// A string without its quotes, SQL's null for JSON's, and the text of anything else.
+fn as_text(value: Datum) -> Result<Datum> {
+    Ok(match &value {
+        Datum::Jsonb(value) => match value.node() {
+            Node::Null => Datum::Null,
+            Node::String(text) => Datum::Text(text.clone()),
+            _ => Datum::text(value.to_string()),
+        },
+        Datum::Json(text) => match Kind::of(text) {
+            Kind::Null => Datum::Null,
+            Kind::String => Datum::text(reader::unquote(text)?),
+            _ => Datum::text(text.trim_ascii()),
+        },
+        _ => value,
+    })
+}

@@ -1,0 +1,187 @@
+//! Builds and changes `json` and `jsonb` values.
+
+use super::json_access::keys;
+use crate::error::{Error, Result, SqlState};
+use crate::function::{Declaration, scalar};
+use crate::json::edit::Edit;
+use crate::json::jsonb::{Jsonb, Member};
+use crate::json::{reader, write_string};
+use crate::time::Context;
+use crate::value::Datum;
+use crate::value::array::subscript_error;
+use crate::value::to_json::{self, to_jsonb};
+
+pub(super) const FUNCTIONS: &[Declaration] = &[
+    scalar("to_json(anyelement) json stable", to_json),
+    scalar("array_to_json(anyarray, bool?) json stable", to_json),
+    scalar("row_to_json(record, bool?) json stable", to_json),
+    scalar("to_jsonb(anyelement) jsonb stable", |c, a| {
+        to_jsonb(c, &a[0]).map(Datum::Jsonb)
+    }),
+    scalar("json_build_array(any...?) json stable nulls", |c, a| {
+        let mut out = String::from("[");
+        for (index, value) in a.iter().enumerate() {
+            out.push_str(if index > 0 { ", " } else { "" });
+            to_json::write(&mut out, c, value, ",")?;
+        }
+        json(out + "]")
+    }),
+    scalar("jsonb_build_array(any...?) jsonb stable nulls", |c, a| {
+        Jsonb::array(
+            a.iter()
+                .map(|value| to_jsonb(c, value))
+                .collect::<Result<_>>()?,
+        )
+        .map(Datum::Jsonb)
+    }),
+    scalar("json_build_object(any...?) json stable nulls", json_object),
+    scalar(
+        "jsonb_build_object(any...?) jsonb stable nulls",
+        jsonb_object,
+    ),
+    scalar("json_object(text[], text[]?) json", |c, a| {
+        json_object(c, &alternating(a)?)
+    }),
+    scalar("jsonb_object(text[], text[]?) jsonb", |c, a| {
+        jsonb_object(c, &alternating(a)?)
+    }),
+    scalar("json_strip_nulls(json) json", |_, a| {
+        json(reader::strip_nulls(a[0].str())?)
+    }),
+    scalar("jsonb_strip_nulls(jsonb) jsonb", |_, a| {
+        reader::parse(&reader::strip_nulls(&a[0].jsonb().to_string())?).map(Datum::Jsonb)
+    }),
+    scalar("jsonb_pretty(jsonb) text", |_, a| {
+        a[0].jsonb().pretty().map(Datum::text)
+    }),
+    scalar("||(jsonb, jsonb) jsonb", |_, a| {
+        a[0].jsonb().concat(a[1].jsonb()).map(Datum::Jsonb)
+    }),
+    scalar("-(jsonb, text) jsonb", |_, a| {
+        a[0].jsonb()
+            .without_keys(&[a[1].str()].into_iter().collect())
+            .map(Datum::Jsonb)
+    }),
+    scalar("-(jsonb, text[]) jsonb", |_, a| {
+        a[0].jsonb()
+            .without_keys(&keys(&a[1]).collect())
+            .map(Datum::Jsonb)
+    }),
+    scalar("-(jsonb, int4) jsonb", |_, a| {
+        a[0].jsonb().without_element(a[1].int()).map(Datum::Jsonb)
+    }),
+    scalar("#-(jsonb, text[]) jsonb", |_, a| edit(a, Edit::Delete)),
+    scalar("jsonb_set(jsonb, text[], jsonb, bool?) jsonb", |_, a| {
+        edit(
+            a,
+            Edit::Set {
+                value: a[2].jsonb(),
+                create: a.get(3).is_none_or(Datum::bool),
+            },
+        )
+    }),
+    scalar("jsonb_insert(jsonb, text[], jsonb, bool?) jsonb", |_, a| {
+        edit(
+            a,
+            Edit::Insert {
+                value: a[2].jsonb(),
+                after: a.get(3).is_some_and(Datum::bool),
+            },
+        )
+    }),
+];
+
+fn json(text: String) -> Result<Datum> {
+    Ok(Datum::Json(text.into()))
+}
+
+fn to_json(context: &Context, a: &[Datum]) -> Result<Datum> {
+    let mut out = String::new();
+    to_json::write(
+        &mut out,
+        context,
+        &a[0],
+        if a.get(1).is_some_and(Datum::bool) {
+            ",\n "
+        } else {
+            ","
+        },
+    )?;
+    json(out)
+}
+
+fn pairs(a: &[Datum]) -> Result<std::slice::Chunks<'_, Datum>> {
+    if a.len() % 2 == 1 {
+        return Err(Error::invalid_parameter(
+            "argument list must have even number of elements",
+        ));
+    }
+    Ok(a.chunks(2))
+}
+
+/// Writes the key `pair[0]` and the value `pair[1]`.
+pub(super) fn write_member(out: &mut String, context: &Context, pair: &[Datum]) -> Result<()> {
+    write_string(out, &to_json::key(context, &pair[0])?);
+    out.push_str(" : ");
+    to_json::write(out, context, &pair[1], ",")
+}
+
+pub(super) fn member(context: &Context, pair: &[Datum]) -> Result<Member> {
+    Ok((
+        to_json::key(context, &pair[0])?.into(),
+        to_jsonb(context, &pair[1])?,
+    ))
+}
+
+fn json_object(context: &Context, a: &[Datum]) -> Result<Datum> {
+    let mut out = String::from("{");
+    for (index, pair) in pairs(a)?.enumerate() {
+        out.push_str(if index > 0 { ", " } else { "" });
+        write_member(&mut out, context, pair)?;
+    }
+    json(out + "}")
+}
+
+fn jsonb_object(context: &Context, a: &[Datum]) -> Result<Datum> {
+    Jsonb::object(
+        pairs(a)?
+            .map(|pair| member(context, pair))
+            .collect::<Result<_>>()?,
+    )
+    .map(Datum::Jsonb)
+}
+
+/// Keys and values in turn, from one array that has both or from one array of each.
+fn alternating(a: &[Datum]) -> Result<Vec<Datum>> {
+    let (first, lengths) = (a[0].array().items(), a[0].array().lengths());
+    let items = match (a.get(1).map(Datum::array), &lengths[..]) {
+        (None, [] | [_] | [_, 2]) if first.len() % 2 == 0 => first.to_vec(),
+        (Some(values), [] | [_]) if values.lengths() == lengths => first
+            .iter()
+            .zip(values.items())
+            .flat_map(|(key, value)| [key.clone(), value.clone()])
+            .collect(),
+        _ => {
+            return Err(subscript_error(
+                "the arrays must hold one value for each key",
+            ));
+        }
+    };
+    if items.iter().step_by(2).any(Datum::is_null) {
+        return Err(SqlState::NULL_VALUE_NOT_ALLOWED.error("null value not allowed for object key"));
+    }
+    Ok(items)
+}
+
+fn edit(a: &[Datum], edit: Edit) -> Result<Datum> {
+    if a[1].array().dimensions().len() > 1 {
+        return Err(subscript_error("wrong number of array subscripts"));
+    }
+    let path: Vec<_> = a[1]
+        .array()
+        .items()
+        .iter()
+        .map(|step| step.non_null().map(Datum::str))
+        .collect();
+    a[0].jsonb().edited(&path, edit).map(Datum::Jsonb)
+}

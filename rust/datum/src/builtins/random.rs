@@ -1,0 +1,29 @@
+//! Random values. They come from the operating system, so a forked process does not repeat them.
+
+use ring::rand::{SecureRandom, SystemRandom};
+
+use crate::error::{Result, SqlState};
+use crate::function::{Declaration, scalar};
+use crate::value::Datum;
+
+pub(super) const FUNCTIONS: &[Declaration] = &[
+    scalar("random() float8 volatile", |_, _| {
+        let bits = u128::from_le_bytes(random_bytes()?) as u64 >> 12;
+        Ok(Datum::Float8(bits as f64 / (1u64 << 52) as f64))
+    }),
+    scalar("gen_random_uuid() uuid volatile", |_, _| {
+        let mut uuid = random_bytes()?;
+        // Version 4, in the variant of RFC 9562.
+        uuid[6] = uuid[6] & 0x0f | 0x40;
+        uuid[8] = uuid[8] & 0x3f | 0x80;
+        Ok(Datum::Uuid(uuid))
+    }),
+];
+
+fn random_bytes() -> Result<[u8; 16]> {
+    let mut bytes = [0; 16];
+    SystemRandom::new()
+        .fill(&mut bytes)
+        .map_err(|_| SqlState::INTERNAL_ERROR.error("could not generate random values"))?;
+    Ok(bytes)
+}

@@ -1,0 +1,356 @@
+//! String functions. Positions count characters from 1.
+
+use std::ops::Range;
+
+use rustc_hash::FxHashMap;
+
+use crate::error::{Error, Result, SqlState, check_size};
+use crate::function::{Declaration, rows, scalar, set};
+use crate::time::Context;
+use crate::value::Datum;
+
+pub(super) const FUNCTIONS: &[Declaration] = &[
+    scalar("||(text, text) text", |_, a| {
+        concat(&[a[0].str(), a[1].str()])
+    }),
+    scalar("||(text, anynonarray) text stable", |c, a| {
+        concat(&[a[0].str(), &a[1].cast_to_text(c)])
+    }),
+    scalar("||(anynonarray, text) text stable", |c, a| {
+        concat(&[&a[0].cast_to_text(c), a[1].str()])
+    }),
+    scalar("concat(any...) text stable nulls", |c, a| {
+        join(c, a, "", None)
+    }),
+    scalar("concat_ws(text, any...) text stable nulls", |c, a| {
+        a[0].non_null().map_or(Ok(Datum::Null), |separator| {
+            join(c, &a[1..], separator.str(), None)
+        })
+    }),
+    scalar("length char_length character_length(text) int4", |_, a| {
+        Ok(Datum::count(a[0].str().chars().count()))
+    }),
+    scalar(
+        "length char_length character_length(bpchar) int4",
+        |_, a| {
+            Ok(Datum::count(
+                a[0].str().trim_end_matches(' ').chars().count(),
+            ))
+        },
+    ),
+    scalar("octet_length(T) int4 for text bpchar bytea", |_, a| {
+        Ok(Datum::count(a[0].bytes().len()))
+    }),
+    scalar("bit_length(T) int4 for text bytea", |_, a| {
+        Ok(Datum::count(a[0].bytes().len() * 8))
+    }),
+    scalar("lower(text) text", |_, a| {
+        Ok(Datum::text(lower(a[0].str())))
+    }),
+    scalar("upper(text) text", |_, a| {
+        Ok(Datum::text(upper(a[0].str())))
+    }),
+    scalar("initcap(text) text", |_, a| {
+        Ok(Datum::text(initcap(a[0].str())))
+    }),
+    scalar("substr substring(text, int4, int4?) text", |_, a| {
+        Ok(Datum::text(slice(a[0].str(), substring_range(a)?)))
+    }),
+    scalar("left(text, int4) text", |_, a| {
+        Ok(Datum::text(
+            &a[0].str()[..cut(a[0].str(), a[1].int(), a[1].int() < 0)],
+        ))
+    }),
+    scalar("right(text, int4) text", |_, a| {
+        Ok(Datum::text(
+            &a[0].str()[cut(a[0].str(), a[1].int(), a[1].int() >= 0)..],
+        ))
+    }),
+    scalar("overlay(text, text, int4, int4?) text", |_, a| {
+        let (head, tail) = overlay_ranges(a, a[1].str().chars().count())?;
+        concat(&[slice(a[0].str(), head), a[1].str(), slice(a[0].str(), tail)])
+    }),
+    scalar("strpos position(text, text) int4", |_, a| {
+        let text = a[0].str();
+        Ok(Datum::count(
+            text.find(a[1].str())
+                .map_or(0, |at| text[..at].chars().count() + 1),
+        ))
+    }),
+    scalar("^@ starts_with(text, text) bool", |_, a| {
+        Ok(Datum::Bool(a[0].str().starts_with(a[1].str())))
+    }),
+    scalar("btrim(text, text?) text", |_, a| {
+        Ok(Datum::text(a[0].str().trim_matches(trimmed(a))))
+    }),
+    scalar("ltrim(text, text?) text", |_, a| {
+        Ok(Datum::text(a[0].str().trim_start_matches(trimmed(a))))
+    }),
+    scalar("rtrim(text, text?) text", |_, a| {
+        Ok(Datum::text(a[0].str().trim_end_matches(trimmed(a))))
+    }),
+    scalar("lpad(text, int4, text?) text", |_, a| {
+        pad(a).and_then(|(text, padding)| concat(&[&padding, text]))
+    }),
+    scalar("rpad(text, int4, text?) text", |_, a| {
+        pad(a).and_then(|(text, padding)| concat(&[text, &padding]))
+    }),
+    scalar("repeat(text, int4) text", |_, a| {
+        check_size(a[0].str().len().saturating_mul(count(a[1].int())))?;
+        Ok(Datum::text(a[0].str().repeat(count(a[1].int()))))
+    }),
+    scalar("reverse(text) text", |_, a| {
+        Ok(Datum::text(a[0].str().chars().rev().collect::<String>()))
+    }),
+    scalar("replace(text, text, text) text", replace),
+    scalar("translate(text, text, text) text", translate),
+    scalar("split_part(text, text, int4) text", split_part),
+    scalar("string_to_array(text, text, text?) text[] nulls", |_, a| {
+        Ok(split(a)?.map_or(Datum::Null, Datum::list))
+    }),
+    set("string_to_table(text, text, text?) text nulls", |_, a| {
+        rows(split(a)?.unwrap_or_default())
+    }),
+    scalar("ascii(text) int4", |_, a| {
+        Ok(Datum::count(
+            a[0].str().chars().next().map_or(0, |c| c as usize),
+        ))
+    }),
+    scalar("chr(int4) text", chr),
+];
+
+/// A count from SQL, where a negative one means zero.
+pub(super) fn count(value: i64) -> usize {
+    value.try_into().unwrap_or(0)
+}
+
+fn concat(parts: &[&str]) -> Result<Datum> {
+    check_size(parts.iter().map(|part| part.len()).sum())?;
+    Ok(Datum::text(parts.concat()))
+}
+
+/// Joins the texts of values. Nulls are left out, unless there is a text for them.
+pub(super) fn join(
+    context: &Context,
+    values: &[Datum],
+    separator: &str,
+    null: Option<&str>,
+) -> Result<Datum> {
+    let mut out = String::new();
+    for (index, text) in values
+        .iter()
+        .filter_map(|value| value.to_text(context).or_else(|| null.map(String::from)))
+        .enumerate()
+    {
+        check_size(out.len() + separator.len() + text.len())?;
+        out.extend([if index > 0 { separator } else { "" }, &text]);
+    }
+    Ok(Datum::text(out))
+}
+
+// Each character maps to one character, whatever its neighbours are: `ß` has no upper case.
+fn lower_char(c: char) -> char {
+    c.to_lowercase().next().unwrap_or(c)
+}
+
+fn upper_char(c: char) -> char {
+    let mut upper = c.to_uppercase();
+    if upper.len() == 1 {
+        upper.next().unwrap_or(c)
+    } else {
+        c
+    }
+}
+
+pub(super) fn lower(text: &str) -> String {
+    if text.is_ascii() {
+        text.to_ascii_lowercase()
+    } else {
+        text.chars().map(lower_char).collect()
+    }
+}
+
+fn upper(text: &str) -> String {
+    if text.is_ascii() {
+        text.to_ascii_uppercase()
+    } else {
+        text.chars().map(upper_char).collect()
+    }
+}
+
+fn initcap(text: &str) -> String {
+    let mut in_word = false;
+    let convert = |c: char| {
+        if std::mem::replace(&mut in_word, c.is_alphanumeric()) {
+            lower_char(c)
+        } else {
+            upper_char(c)
+        }
+    };
+    text.chars().map(convert).collect()
+}
+
+/// The byte offset after `characters` characters, or the end.
+pub(super) fn offset(text: &str, characters: usize) -> usize {
+    if characters >= text.len() {
+        return text.len();
+    }
+    text.char_indices()
+        .nth(characters)
+        .map_or(text.len(), |(at, _)| at)
+}
+
+fn slice(text: &str, characters: Range<usize>) -> &str {
+    let rest = &text[offset(text, characters.start)..];
+    &rest[..offset(rest, characters.len())]
+}
+
+/// The byte offset that is `distance` characters from the start or from the end.
+fn cut(text: &str, distance: i64, from_end: bool) -> usize {
+    let distance = count(distance.abs());
+    offset(
+        text,
+        if from_end {
+            text.chars().count().saturating_sub(distance)
+        } else {
+            distance
+        },
+    )
+}
+
+fn negative_length() -> Error {
+    SqlState::SUBSTRING_ERROR.error("negative substring length not allowed")
+}
+
+/// The range of `substring(_, start, length)`, counted from 0.
+pub(super) fn substring_range(a: &[Datum]) -> Result<Range<usize>> {
+    let start = a[1].int() - 1;
+    match a.get(2).map(Datum::int) {
+        Some(..0) => Err(negative_length()),
+        Some(length) => Ok(count(start)..count(start + length)),
+        None => Ok(count(start)..usize::MAX),
+    }
+}
+
+/// The ranges that `overlay(_, replacement, start, length)` keeps.
+pub(super) fn overlay_ranges(
+    a: &[Datum],
+    replacement_length: usize,
+) -> Result<(Range<usize>, Range<usize>)> {
+    let start @ 0.. = a[2].int() - 1 else {
+        return Err(negative_length());
+    };
+    let end = start + a.get(3).map_or(replacement_length as i64, Datum::int);
+    if end >= i32::MAX.into() {
+        return Err(Error::out_of_range("integer"));
+    }
+    Ok((0..count(start), count(end)..usize::MAX))
+}
+
+fn trimmed(a: &[Datum]) -> impl Fn(char) -> bool {
+    let mut characters: Vec<char> = a.get(1).map_or(" ", Datum::str).chars().collect();
+    characters.sort_unstable();
+    move |c| characters.binary_search(&c).is_ok()
+}
+
+/// The text cut to the length, and the padding that it lacks.
+fn pad(a: &[Datum]) -> Result<(&str, String)> {
+    let (length, fill) = (count(a[1].int()), a.get(2).map_or(" ", Datum::str));
+    let text = slice(a[0].str(), 0..length);
+    if fill.is_empty() {
+        return Ok((text, String::new()));
+    }
+    // A character has up to four bytes.
+    check_size(length.saturating_mul(4))?;
+    let (missing, fill_length) = (length - text.chars().count(), fill.chars().count());
+    Ok((
+        text,
+        fill.repeat(missing / fill_length) + slice(fill, 0..missing % fill_length),
+    ))
+}
+
+fn replace(_: &Context, a: &[Datum]) -> Result<Datum> {
+    let (text, from, to) = (a[0].str(), a[1].str(), a[2].str());
+    if from.is_empty() {
+        return Ok(a[0].clone());
+    }
+    if to.len() > from.len() {
+        check_size(
+            text.matches(from)
+                .count()
+                .saturating_mul(to.len() - from.len())
+                .saturating_add(text.len()),
+        )?;
+    }
+    Ok(Datum::text(text.replace(from, to)))
+}
+
+fn translate(_: &Context, a: &[Datum]) -> Result<Datum> {
+    let (mut map, mut targets) = (FxHashMap::default(), a[2].str().chars());
+    for c in a[1].str().chars() {
+        map.entry(c).or_insert(targets.next());
+    }
+    let out: String = a[0]
+        .str()
+        .chars()
+        .filter_map(|c| map.get(&c).copied().unwrap_or(Some(c)))
+        .collect();
+    check_size(out.len()).map(|()| Datum::text(out))
+}
+
+fn split_part(_: &Context, a: &[Datum]) -> Result<Datum> {
+    let (text, separator) = (a[0].str(), a[1].str());
+    let part = match a[2].int() {
+        0 => return Err(Error::invalid_parameter("field position must not be zero")),
+        position if separator.is_empty() => (position.abs() == 1).then_some(text),
+        position @ 1.. => text.split(separator).nth(count(position - 1)),
+        position => text
+            .split(separator)
+            .count()
+            .checked_sub(count(-position))
+            .and_then(|index| text.split(separator).nth(index)),
+    };
+    Ok(Datum::text(part.unwrap_or("")))
+}
+
+/// A null separator splits the text into characters.
+fn split(a: &[Datum]) -> Result<Option<Vec<Datum>>> {
+    let Some(text) = a[0].non_null().map(Datum::str) else {
+        return Ok(None);
+    };
+    let null = a.get(2).and_then(Datum::non_null).map(Datum::str);
+    let parts: &mut dyn Iterator<Item = &str> = match a[1].non_null().map(Datum::str) {
+        _ if text.is_empty() => &mut std::iter::empty(),
+        None => &mut text.split_inclusive(|_| true),
+        Some("") => &mut std::iter::once(text),
+        Some(separator) => &mut text.split(separator),
+    };
+    let mut values = Vec::new();
+    for part in parts {
+        push_bounded(
+            &mut values,
+            if Some(part) == null {
+                Datum::Null
+            } else {
+                Datum::text(part)
+            },
+        )?;
+    }
+    Ok(Some(values))
+}
+
+/// Adds a short string to a list, unless the list would take too much memory.
+pub(super) fn push_bounded(values: &mut Vec<Datum>, value: Datum) -> Result<()> {
+    values.push(value);
+    check_size(2 * size_of_val(&values[..]))
+}
+
+fn chr(_: &Context, a: &[Datum]) -> Result<Datum> {
+    let code = u32::try_from(a[0].int())
+        .map_err(|_| Error::invalid_parameter("character number must be positive"))?;
+    let c = char::from_u32(code).filter(|&c| c != '\0');
+    c.map(|c| Datum::text(c.to_string())).ok_or_else(|| {
+        SqlState::PROGRAM_LIMIT_EXCEEDED
+            .error(format!("character number {code} is not valid in text"))
+    })
+}

@@ -1,0 +1,205 @@
+//! Calls every function with awkward values. Errors are fine; panics are not.
+
+use std::sync::Arc;
+
+use super::FUNCTIONS;
+use crate::function::Declared;
+use crate::{Body, Context, Datum, Function, Record, Type, Zone, cast, coercion, resolve_function};
+
+/// The inputs of each type, between bars.
+fn inputs(ty: Type) -> &'static str {
+    match ty {
+        Type::Bool => "t|f",
+        Type::Int2 => "0|-1|-32768|32767",
+        Type::Int4 => "0|1|-1|3|-2147483648|2147483647",
+        Type::Int8 => "0|1|-1|-9223372036854775808|9223372036854775807",
+        Type::Float4 => "0|-1.5|3e38|1e-45|nan|-inf",
+        Type::Float8 => "0|0.5|-1|1.7e308|5e-324|nan|inf|-inf",
+        Type::Numeric => {
+            "0|1|-2.50|0.999999999999999999999|-9223372036854775808|1e-300|1e300|nan|inf|-inf"
+        }
+        Type::Bytea => r"|\x00ff|%\\",
+        Type::Date => "2024-02-29|4714-11-24 BC|5874897-12-31|infinity|-infinity",
+        Type::Time => "00:00|24:00|12:34:56.789",
+        Type::Timestamp | Type::TimestampTz => {
+            "2024-03-31 02:30|4714-11-25 BC|294246-12-31 12:00|infinity|-infinity"
+        }
+        Type::Interval => {
+            "0|1 mon -1 day|2147483647 mons 2147483647 days 9223372036854775807 us|-2147483648 mons -2147483648 days -9223372036854775808 us"
+        }
+        Type::Uuid => "ffffffff-ffff-ffff-ffff-ffffffffffff",
+        Type::Json | Type::Jsonb => r#"null| "é" |[]|{}|[1,[2]]|{"é":{"1":null},"":[0]}"#,
+        Type::Array(Type::Text) => "{}|{é,1}|{NULL}|{-2147483648}|{{a,b},{c,d}}",
+        Type::Array(_) => {
+            "{}|{1,NULL}|{{1,0},{0,1}}|[2147483646:2147483646]={1}|[-2147483648:-2147483648]={-1}"
+        }
+        _ => {
+            r"|é|aé😀 |\|%1$*s_|(é*)(x)?|g|-1|epoch|century|week|hex|Asia/Tokyo|FMS9G990D0th|YYYYMMDD J RM IW TZH"
+        }
+    }
+}
+
+fn samples(context: &Context, ty: Type) -> Vec<Datum> {
+    if ty == Type::Record {
+        return vec![Datum::Record(Arc::new(Record {
+            names: ["é".into()].into(),
+            values: vec![Datum::Null],
+        }))];
+    }
+    inputs(ty)
+        .split('|')
+        .map(|text| Datum::parse(context, text, ty).expect(text))
+        .collect()
+}
+
+fn context() -> Context {
+    Context {
+        zone: Zone::named("Europe/Berlin").unwrap(),
+        ..Context::default()
+    }
+}
+
+fn call(context: &Context, function: &Function, arguments: &[Datum]) {
+    let results = match function.body {
+        Body::Scalar(body) => body(context, arguments).into_iter().collect(),
+        Body::Set(body) => body(context, arguments)
+            .into_iter()
+            .flatten()
+            .take(3)
+            .flatten()
+            .flatten()
+            .collect(),
+        Body::Aggregate(start) => {
+            let mut state = start();
+            let mut results = Vec::from_iter(state.result(context));
+            while results.len() < 3 && state.add(context, arguments).is_ok() {
+                results.push(state.result(context).unwrap_or_default());
+            }
+            results
+        }
+    };
+    for result in results {
+        result.to_text(context);
+    }
+}
+
+#[test]
+fn no_function_panics() {
+    const CALLS_MAX: usize = 300;
+    let context = context();
+    for function in FUNCTIONS.iter() {
+        for count in
+            function.required..=function.parameters.len() + usize::from(function.is_variadic)
+        {
+            let choices: Vec<Vec<Datum>> = (0..count)
+                .map(|index| {
+                    let mut values = samples(
+                        &context,
+                        match function.parameter(index) {
+                            Declared::Exact(ty) => ty,
+                            Declared::Array | Declared::CompatibleArray => Type::Array(&Type::Int4),
+                            Declared::Any => Type::Text,
+                            _ => Type::Int4,
+                        },
+                    );
+                    values.extend((!function.strict).then_some(Datum::Null));
+                    values
+                })
+                .collect();
+            let combinations: usize = choices.iter().map(Vec::len).product();
+            for round in 0..combinations.min(CALLS_MAX) {
+                // A large prime spreads the rounds over the combinations without repeating one.
+                let mut rest = round * 1_000_003 % combinations;
+                let arguments: Vec<Datum> = choices
+                    .iter()
+                    .map(|values| {
+                        let value = values[rest % values.len()].clone();
+                        rest /= values.len();
+                        value
+                    })
+                    .collect();
+                let outcome = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| {
+                    call(&context, function, &arguments)
+                }));
+                assert!(
+                    outcome.is_ok(),
+                    "{} panicked on {arguments:?}",
+                    function.name
+                );
+            }
+        }
+    }
+}
+
+#[test]
+fn no_cast_panics_and_text_round_trips() {
+    let context = context();
+    let names = "bool int2 int4 int8 float4 float8 numeric text bpchar bytea date time timestamp timestamptz interval uuid json jsonb _int4 _text";
+    let types: Vec<Type> = names
+        .split(' ')
+        .map(|name| Type::named(name).unwrap())
+        .collect();
+    for &from in &types {
+        for value in samples(&context, from) {
+            let text = value.to_text(&context).unwrap();
+            assert_eq!(Datum::parse(&context, &text, from).expect(&text), value);
+            for &to in &types {
+                if coercion(from, to).is_some() {
+                    _ = cast(&context, value.clone(), from, to);
+                }
+                for (end, _) in text.char_indices().take(40) {
+                    _ = Datum::parse(&context, &text[..end], to);
+                    _ = Datum::parse(&context, &format!("{}é{}", &text[..end], &text[end..]), to);
+                }
+            }
+        }
+    }
+}
+
+#[test]
+fn every_overload_is_reachable() {
+    for function in FUNCTIONS.iter() {
+        let exact = |declared: &Declared| {
+            if let Declared::Exact(ty) = declared {
+                Some(*ty)
+            } else {
+                None
+            }
+        };
+        if let Some(types) = function
+            .parameters
+            .iter()
+            .map(exact)
+            .collect::<Option<Vec<_>>>()
+        {
+            assert_eq!(
+                resolve_function(function.name, &types).unwrap().function,
+                function,
+                "{types:?}"
+            );
+        }
+    }
+}
+
+#[test]
+fn deep_json_needs_little_stack() {
+    let check = || {
+        let nested = |depth| {
+            Datum::parse(
+                &Context::default(),
+                &("[".repeat(depth) + &"]".repeat(depth)),
+                Type::Jsonb,
+            )
+        };
+        let value = nested(500).unwrap();
+        assert!(value == nested(500).unwrap() && value.jsonb().contains(value.jsonb()));
+        assert_eq!(value.jsonb().to_string().len(), 1000);
+        assert_eq!(nested(100_000).unwrap_err().state().0, "54001");
+    };
+    std::thread::Builder::new()
+        .stack_size(256 << 10)
+        .spawn(check)
+        .unwrap()
+        .join()
+        .unwrap();
+}

@@ -1,0 +1,125 @@
+//! Converts values from one type to another.
+
+use crate::error::{Error, Result, SqlState};
+use crate::float;
+use crate::json::jsonb::{Jsonb, Node};
+use crate::json::reader;
+use crate::numeric::Numeric;
+use crate::time::Context;
+use crate::time::arithmetic::{date_of, midnight};
+use crate::time::calendar::{DAY_US, is_finite};
+use crate::time::interval::Interval;
+use crate::time::zone::{UTC, Zone};
+use crate::types::Type;
+use crate::value::Datum;
+
+/// Converts a value of type `from` to type `to`. Null stays null.
+pub fn cast(context: &Context, value: Datum, from: Type, to: Type) -> Result<Datum> {
+    if from == to {
+        return Ok(value);
+    }
+    let zone_of = |ty| {
+        if ty == Type::TimestampTz {
+            &context.zone
+        } else {
+            &UTC
+        }
+    };
+    let converted = match (&value, to) {
+        (Datum::Null, _) | (Datum::Text(_), Type::Text | Type::Varchar) => return Ok(value),
+        (Datum::Text(text) | Datum::Char(text), Type::Char) => Some(Datum::Char(text.clone())),
+        (_, Type::Text | Type::Varchar) => Some(Datum::text(value.cast_to_text(context))),
+        (_, Type::Char) => Some(Datum::Char(value.cast_to_text(context).into())),
+        (Datum::Text(text) | Datum::Char(text), _) => Some(Datum::parse(context, text, to)?),
+        (Datum::Array(array), Type::Array(to)) => {
+            let from = from.element().unwrap_or(from);
+            Some(array.map(&|item| cast(context, item.clone(), from, *to))?)
+        }
+        (Datum::Bool(value), Type::Int4) => Some(Datum::Int((*value).into())),
+        (Datum::Int(value), _) => from_integer(*value, to)?,
+        (Datum::Float4(_), _) => from_float(value.float(), f32::DIGITS, to)?,
+        (Datum::Float8(value), _) => from_float(*value, f64::DIGITS, to)?,
+        (Datum::Numeric(value), _) => from_numeric(value, to)?,
+        (Datum::Date(date), Type::Timestamp) => Some(Datum::Timestamp(midnight(*date, &UTC)?)),
+        (Datum::Date(date), Type::TimestampTz) => {
+            Some(Datum::TimestampTz(midnight(*date, &context.zone)?))
+        }
+        (Datum::Timestamp(us) | Datum::TimestampTz(us), _) => {
+            from_timestamp(*us, zone_of(from), zone_of(to), to)?
+        }
+        (Datum::Time(us), Type::Interval) => Some(Datum::Interval(Interval::from_micros(*us))),
+        (Datum::Interval(value), Type::Time) => Some(Datum::Time(value.micros.rem_euclid(DAY_US))),
+        (Datum::Json(text), Type::Jsonb) => Some(Datum::Jsonb(reader::parse(text)?)),
+        (Datum::Jsonb(value), _) => from_jsonb(value, to)?,
+        _ => None,
+    };
+    converted
+        .ok_or_else(|| SqlState::CANNOT_COERCE.error(format!("cannot cast type {from} to {to}")))
+}
+
+/// The result of integer arithmetic, if there is one and its type holds it.
+#[inline]
+pub(crate) fn integer(value: Option<i64>, ty: Type) -> Result<Datum> {
+    match value {
+        Some(value) if ty.holds(value) => Ok(Datum::Int(value)),
+        _ => Err(Error::out_of_range(ty)),
+    }
+}
+
+fn from_integer(value: i64, to: Type) -> Result<Option<Datum>> {
+    Ok(Some(match to {
+        Type::Bool => Datum::Bool(value != 0),
+        Type::Int2 | Type::Int4 | Type::Int8 => integer(Some(value), to)?,
+        Type::Float4 => Datum::Float4(value as f32),
+        Type::Float8 => Datum::Float8(value as f64),
+        Type::Numeric => Datum::Numeric(Numeric::integer(value)),
+        _ => return Ok(None),
+    }))
+}
+
+fn from_float(value: f64, digits: u32, to: Type) -> Result<Option<Datum>> {
+    Ok(Some(match to {
+        Type::Int2 | Type::Int4 | Type::Int8 => integer(float::to_integer(value), to)?,
+        Type::Float4 => Datum::Float4(float::narrow(value)?),
+        Type::Float8 => Datum::Float8(value),
+        Type::Numeric => Datum::Numeric(Numeric::from_float(value, digits)?),
+        _ => return Ok(None),
+    }))
+}
+
+fn from_numeric(value: &Numeric, to: Type) -> Result<Option<Datum>> {
+    let through_text = || float::parse(&value.to_string(), to);
+    Ok(Some(match to {
+        _ if to.is_integer() && !value.is_finite() => {
+            return Err(Error::unsupported(format!("converting {value} to {to}")));
+        }
+        Type::Int2 | Type::Int4 | Type::Int8 => integer(value.to_i64(), to)?,
+        Type::Float4 => Datum::Float4(through_text()? as f32),
+        Type::Float8 => Datum::Float8(value.to_f64_quickly().map_or_else(through_text, Ok)?),
+        Type::Numeric => Datum::Numeric(value.clone()),
+        _ => return Ok(None),
+    }))
+}
+
+fn from_timestamp(us: i64, source: &Zone, target: &Zone, to: Type) -> Result<Option<Datum>> {
+    Ok(Some(match to {
+        Type::Date => Datum::Date(date_of(us, source)),
+        Type::Time if is_finite(us) => Datum::Time(source.split(us).1),
+        Type::Time => Datum::Null,
+        Type::Timestamp => Datum::Timestamp(target.same_clock(source, us)?),
+        Type::TimestampTz => Datum::TimestampTz(target.same_clock(source, us)?),
+        _ => return Ok(None),
+    }))
+}
+
+fn from_jsonb(value: &Jsonb, to: Type) -> Result<Option<Datum>> {
+    match (value.node(), to) {
+        (_, Type::Json) => Ok(Some(Datum::Json(value.to_string().into()))),
+        (Node::Bool(value), Type::Bool) => Ok(Some(Datum::Bool(*value))),
+        (Node::Number(number), _) if to != Type::Bool => from_numeric(number, to),
+        _ => Err(Error::invalid_parameter(format!(
+            "cannot cast jsonb {} to type {to}",
+            value.kind().name()
+        ))),
+    }
+}

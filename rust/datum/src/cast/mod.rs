@@ -1,0 +1,5 @@
+//! Casts, modifiers and common types.
+
+pub(crate) mod convert;
+pub(crate) mod modifier;
+pub(crate) mod rules;

@@ -1,0 +1,116 @@
+//! Which casts exist, and at which type different types meet.
+
+use crate::error::{Result, SqlState};
+use crate::types::{Category, Type};
+
+/// Where a cast may be applied. Each context allows the casts of those before it.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub enum Coercion {
+    /// In any expression.
+    Implicit,
+    /// When a value is stored in a column.
+    Assignment,
+    /// Only when the statement asks for it.
+    Explicit,
+}
+
+/// The position in a chain of types, each of which becomes the later ones implicitly.
+fn width(ty: Type) -> Option<u8> {
+    match ty {
+        Type::Int2 | Type::Date => Some(0),
+        Type::Int4 | Type::Timestamp => Some(1),
+        Type::Int8 | Type::TimestampTz => Some(2),
+        Type::Numeric => Some(3),
+        Type::Float4 => Some(4),
+        Type::Float8 => Some(5),
+        _ => None,
+    }
+}
+
+/// The weakest context that allows a cast, if there is such a cast.
+pub fn coercion(from: Type, to: Type) -> Option<Coercion> {
+    if let (Some(source), Some(target)) = (width(from), width(to)) {
+        let context = if source <= target {
+            Coercion::Implicit
+        } else {
+            Coercion::Assignment
+        };
+        return (from.category() == to.category()).then_some(context);
+    }
+    Some(match (from, to) {
+        _ if from == to => Coercion::Implicit,
+        (Type::Unknown, _) | (Type::Time, Type::Interval) => Coercion::Implicit,
+        (_, Type::Unknown) => return None,
+        (Type::Array(from), Type::Array(to)) => return coercion(*from, *to),
+        (Type::Timestamp | Type::TimestampTz | Type::Interval, Type::Time)
+        | (Type::Json, Type::Jsonb)
+        | (Type::Jsonb, Type::Json) => Coercion::Assignment,
+        (Type::Int4, Type::Bool) | (Type::Bool, Type::Int4) | (Type::Jsonb, Type::Bool) => {
+            Coercion::Explicit
+        }
+        (Type::Jsonb, _) if to.category() == Category::Number => Coercion::Explicit,
+        _ if from.is_string() && to.is_string() => Coercion::Implicit,
+        _ if to.is_string() => Coercion::Assignment,
+        _ if from.is_string() => Coercion::Explicit,
+        _ => return None,
+    })
+}
+
+pub(crate) fn is_implicit(from: Type, to: Type) -> bool {
+    coercion(from, to) == Some(Coercion::Implicit)
+}
+
+/// Whether a cast gives the same result in every [`Context`](crate::Context).
+pub fn cast_is_immutable(from: Type, to: Type) -> bool {
+    let (from, to) = (from.element().unwrap_or(from), to.element().unwrap_or(to));
+    let reads_time =
+        (from.is_string() || from == Type::Unknown) && to.category() == Category::Datetime;
+    // A record may hold a timestamp with a time zone.
+    let uses_zone = matches!(from, Type::TimestampTz | Type::Record) || to == Type::TimestampTz;
+    from == to || !reads_time && !uses_zone
+}
+
+/// The type of a `UNION`, `CASE` or `VALUES` column. `construct` names it in an error.
+pub fn common_type(types: &[Type], construct: &str) -> Result<Type> {
+    let known = types.iter().copied().filter(|&ty| ty != Type::Unknown);
+    let mut common = known.clone().next().unwrap_or(Type::Text);
+    for ty in known.clone() {
+        if ty.category() != common.category() {
+            return Err(SqlState::DATATYPE_MISMATCH.error(format!(
+                "{construct} types {common} and {ty} cannot be matched"
+            )));
+        }
+        if !common.is_preferred() && is_implicit(common, ty) && !is_implicit(ty, common) {
+            common = ty;
+        }
+    }
+    match known.into_iter().find(|&ty| !is_implicit(ty, common)) {
+        Some(ty) => Err(SqlState::CANNOT_COERCE.error(format!(
+            "{construct} could not convert type {ty} to {common}"
+        ))),
+        None => Ok(common),
+    }
+}
+
+/// The type at which `=` and `<` compare two types, if they can be compared.
+pub fn comparison_type(left: Type, right: Type) -> Option<Type> {
+    let either = |ty| left == ty || right == ty;
+    let ty = match (left, right) {
+        (Type::Unknown | Type::Varchar, Type::Unknown | Type::Varchar) => Type::Text,
+        (ty, Type::Unknown) | (Type::Unknown, ty) => ty,
+        _ if left == right => left,
+        (Type::Array(_), _) => return None,
+        _ if left.is_string() && right.is_string() => {
+            if either(Type::Text) {
+                Type::Text
+            } else {
+                Type::Char
+            }
+        }
+        _ if either(Type::Float4) && left.category() == right.category() => Type::Float8,
+        _ if is_implicit(left, right) => right,
+        _ if is_implicit(right, left) => left,
+        _ => return None,
+    };
+    ty.is_comparable().then_some(ty)
+}

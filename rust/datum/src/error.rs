@@ -1,0 +1,211 @@
+//! Errors and their SQLSTATE codes.
+
+use std::fmt::{self, Display};
+
+/// The result of anything that can fail with a SQLSTATE.
+pub type Result<T, E = Error> = std::result::Result<T, E>;
+
+/// A five-character SQLSTATE code. The constants have PostgreSQL's condition names.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct SqlState(pub &'static str);
+
+macro_rules! states {
+    ($($name:ident = $code:literal,)*) => {
+        impl SqlState {
+            $(#[doc = $code] pub const $name: SqlState = SqlState($code);)*
+        }
+    };
+}
+
+states! {
+    FEATURE_NOT_SUPPORTED = "0A000",
+    CONNECTION_DOES_NOT_EXIST = "08003",
+    TRANSACTION_RESOLUTION_UNKNOWN = "08007",
+    PROTOCOL_VIOLATION = "08P01",
+    CARDINALITY_VIOLATION = "21000",
+    DATA_EXCEPTION = "22000",
+    STRING_DATA_RIGHT_TRUNCATION = "22001",
+    NUMERIC_VALUE_OUT_OF_RANGE = "22003",
+    NULL_VALUE_NOT_ALLOWED = "22004",
+    INVALID_DATETIME_FORMAT = "22007",
+    DATETIME_FIELD_OVERFLOW = "22008",
+    INVALID_TIME_ZONE_DISPLACEMENT_VALUE = "22009",
+    INVALID_USE_OF_ESCAPE_CHARACTER = "2200C",
+    SEQUENCE_GENERATOR_LIMIT_EXCEEDED = "2200H",
+    SUBSTRING_ERROR = "22011",
+    DIVISION_BY_ZERO = "22012",
+    INVALID_PRECEDING_OR_FOLLOWING_SIZE = "22013",
+    INVALID_ARGUMENT_FOR_NTILE_FUNCTION = "22014",
+    INTERVAL_FIELD_OVERFLOW = "22015",
+    INVALID_ARGUMENT_FOR_NTH_VALUE_FUNCTION = "22016",
+    INVALID_REGULAR_EXPRESSION = "2201B",
+    INVALID_ARGUMENT_FOR_LOGARITHM = "2201E",
+    INVALID_ARGUMENT_FOR_POWER_FUNCTION = "2201F",
+    INVALID_ARGUMENT_FOR_WIDTH_BUCKET_FUNCTION = "2201G",
+    INVALID_ROW_COUNT_IN_LIMIT_CLAUSE = "2201W",
+    INVALID_ROW_COUNT_IN_RESULT_OFFSET_CLAUSE = "2201X",
+    CHARACTER_NOT_IN_REPERTOIRE = "22021",
+    INVALID_PARAMETER_VALUE = "22023",
+    INVALID_ESCAPE_SEQUENCE = "22025",
+    ARRAY_SUBSCRIPT_ERROR = "2202E",
+    INVALID_TEXT_REPRESENTATION = "22P02",
+    UNTRANSLATABLE_CHARACTER = "22P05",
+    NOT_NULL_VIOLATION = "23502",
+    FOREIGN_KEY_VIOLATION = "23503",
+    UNIQUE_VIOLATION = "23505",
+    CHECK_VIOLATION = "23514",
+    ACTIVE_SQL_TRANSACTION = "25001",
+    READ_ONLY_SQL_TRANSACTION = "25006",
+    NO_ACTIVE_SQL_TRANSACTION = "25P01",
+    IN_FAILED_SQL_TRANSACTION = "25P02",
+    DEPENDENT_OBJECTS_STILL_EXIST = "2BP01",
+    INVALID_SAVEPOINT_SPECIFICATION = "3B001",
+    INVALID_SCHEMA_NAME = "3F000",
+    SERIALIZATION_FAILURE = "40001",
+    DEADLOCK_DETECTED = "40P01",
+    SYNTAX_ERROR = "42601",
+    INVALID_NAME = "42602",
+    DUPLICATE_COLUMN = "42701",
+    AMBIGUOUS_COLUMN = "42702",
+    UNDEFINED_COLUMN = "42703",
+    UNDEFINED_OBJECT = "42704",
+    DUPLICATE_OBJECT = "42710",
+    DUPLICATE_ALIAS = "42712",
+    AMBIGUOUS_FUNCTION = "42725",
+    GROUPING_ERROR = "42803",
+    DATATYPE_MISMATCH = "42804",
+    WRONG_OBJECT_TYPE = "42809",
+    INVALID_FOREIGN_KEY = "42830",
+    CANNOT_COERCE = "42846",
+    UNDEFINED_FUNCTION = "42883",
+    GENERATED_ALWAYS = "428C9",
+    UNDEFINED_TABLE = "42P01",
+    UNDEFINED_PARAMETER = "42P02",
+    DUPLICATE_TABLE = "42P07",
+    AMBIGUOUS_ALIAS = "42P09",
+    INVALID_COLUMN_REFERENCE = "42P10",
+    INVALID_TABLE_DEFINITION = "42P16",
+    INDETERMINATE_DATATYPE = "42P18",
+    INVALID_RECURSION = "42P19",
+    WINDOWING_ERROR = "42P20",
+    DISK_FULL = "53100",
+    OUT_OF_MEMORY = "53200",
+    PROGRAM_LIMIT_EXCEEDED = "54000",
+    STATEMENT_TOO_COMPLEX = "54001",
+    TOO_MANY_COLUMNS = "54011",
+    CANT_CHANGE_RUNTIME_PARAM = "55P02",
+    LOCK_NOT_AVAILABLE = "55P03",
+    QUERY_CANCELED = "57014",
+    IO_ERROR = "58030",
+    INTERNAL_ERROR = "XX000",
+    DATA_CORRUPTED = "XX001",
+}
+
+impl SqlState {
+    pub(crate) fn error(self, message: impl Into<String>) -> Error {
+        Error::new(self, message)
+    }
+}
+
+type Cause = Box<dyn std::error::Error + Send + Sync>;
+
+/// A failed SQL operation. It is one pointer wide, which keeps results small.
+#[derive(Debug)]
+pub struct Error(Box<Details>);
+
+#[derive(Debug)]
+struct Details {
+    state: SqlState,
+    message: String,
+    position: Option<usize>,
+    cause: Option<Cause>,
+}
+
+impl Error {
+    /// An error with a code and a message.
+    #[cold]
+    pub fn new(state: SqlState, message: impl Into<String>) -> Error {
+        Error(Box::new(Details {
+            state,
+            message: message.into(),
+            position: None,
+            cause: None,
+        }))
+    }
+
+    /// The error for valid SQL that this engine does not implement.
+    pub fn unsupported(what: impl Display) -> Error {
+        Error::new(
+            SqlState::FEATURE_NOT_SUPPORTED,
+            format!("{what} is not supported"),
+        )
+    }
+
+    /// The SQLSTATE code.
+    pub fn state(&self) -> SqlState {
+        self.0.state
+    }
+
+    /// Sets the position in the statement, unless the error already has one.
+    #[must_use]
+    pub fn at(mut self, position: Option<usize>) -> Error {
+        self.0.position = self.0.position.or(position);
+        self
+    }
+
+    /// The position in the statement, if it is known.
+    pub fn position(&self) -> Option<usize> {
+        self.0.position
+    }
+
+    /// Attaches the error of a lower layer.
+    #[must_use]
+    pub fn caused_by(mut self, cause: impl std::error::Error + Send + Sync + 'static) -> Error {
+        self.0.cause = Some(Box::new(cause));
+        self
+    }
+
+    /// Removes and returns the error of a lower layer.
+    pub fn take_cause(&mut self) -> Option<Box<dyn std::error::Error + Send + Sync>> {
+        self.0.cause.take()
+    }
+
+    pub(crate) fn invalid_input(type_name: impl Display, text: &str) -> Error {
+        SqlState::INVALID_TEXT_REPRESENTATION.error(format!(
+            "invalid input syntax for type {type_name}: \"{text}\""
+        ))
+    }
+
+    pub(crate) fn invalid_parameter(message: impl Into<String>) -> Error {
+        SqlState::INVALID_PARAMETER_VALUE.error(message)
+    }
+
+    pub(crate) fn out_of_range(what: impl Display) -> Error {
+        SqlState::NUMERIC_VALUE_OUT_OF_RANGE.error(format!("{what} out of range"))
+    }
+
+    pub(crate) fn division_by_zero() -> Error {
+        SqlState::DIVISION_BY_ZERO.error("division by zero")
+    }
+}
+
+impl Display for Error {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.0.message)
+    }
+}
+
+impl std::error::Error for Error {
+    fn source(&self) -> Option<&(dyn std::error::Error + 'static)> {
+        self.0.cause.as_deref().map(|cause| cause as _)
+    }
+}
+
+/// Refuses a value of `bytes` bytes if it is beyond the limit of one value.
+pub(crate) fn check_size(bytes: usize) -> Result<()> {
+    if bytes >= 1 << 30 {
+        return Err(SqlState::PROGRAM_LIMIT_EXCEEDED
+            .error("the result exceeds the limit of 1 GB for one value"));
+    }
+    Ok(())
+}

@@ -1,0 +1,227 @@
+//! How functions are declared.
+//!
+//! A declaration pairs a body with a signature such as `lpad(text, int4, text?) text`:
+//!
+//! - Several names before the parenthesis are aliases. An operator's name is its symbol.
+//! - A parameter with `?` may be left out, and one with `...` repeats at least once.
+//! - The result is a type, or columns such as `key:text value:json`.
+//! - `stable` or `volatile` may follow, and `nulls` for a function that is not strict.
+//! - `for int4 int8` at the end declares one function for each type, which replaces `T`.
+
+use std::fmt;
+
+use crate::error::Result;
+use crate::time::Context;
+use crate::types::Type;
+use crate::value::Datum;
+
+/// What a function's result depends on besides its arguments.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub enum Volatility {
+    /// Nothing.
+    Immutable,
+    /// The [`Context`].
+    Stable,
+    /// Each call may give another result.
+    Volatile,
+}
+
+/// The rows of a set-returning function, computed on demand.
+pub type RowIter = Box<dyn Iterator<Item = Result<Vec<Datum>>> + Send>;
+
+/// The state of an aggregate over one group.
+pub trait Accumulator: Send {
+    /// Takes the arguments of one row.
+    fn add(&mut self, context: &Context, arguments: &[Datum]) -> Result<()>;
+
+    /// The aggregate of the rows so far. More rows may be added afterwards.
+    fn result(&self, context: &Context) -> Result<Datum>;
+}
+
+/// The code of a function. Its arguments must have the types that resolution gave.
+#[derive(Clone, Copy)]
+pub enum Body {
+    /// Gives one value.
+    Scalar(fn(&Context, &[Datum]) -> Result<Datum>),
+    /// Gives any number of rows.
+    Set(fn(&Context, &[Datum]) -> Result<RowIter>),
+    /// Starts a group.
+    Aggregate(fn() -> Box<dyn Accumulator>),
+}
+
+/// The declared type of a parameter or a result.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Declared {
+    Exact(Type),
+    /// Any type, unrelated to the other parameters.
+    Any,
+    /// These three stand for one element type, without casts.
+    Element,
+    NonArray,
+    Array,
+    /// These two stand for the common type of their arguments.
+    Compatible,
+    CompatibleArray,
+}
+
+/// One overload of a built-in function, operator or aggregate.
+pub struct Function {
+    /// The name, or an operator's symbol.
+    pub name: &'static str,
+    /// The code.
+    pub body: Body,
+    /// If an argument is null, the caller must not call the body: the result is null or no rows,
+    /// and an aggregate skips the row.
+    pub strict: bool,
+    /// What the result depends on.
+    pub volatility: Volatility,
+    /// The named columns of a set-returning function, if it has any.
+    pub columns: &'static [(&'static str, Type)],
+    pub(crate) parameters: Vec<Declared>,
+    pub(crate) required: usize,
+    pub(crate) is_variadic: bool,
+    pub(crate) result: Declared,
+}
+
+impl Function {
+    pub(crate) fn takes(&self, count: usize) -> bool {
+        count >= self.required && (self.is_variadic || count <= self.parameters.len())
+    }
+
+    pub(crate) fn parameter(&self, index: usize) -> Declared {
+        self.parameters[index.min(self.parameters.len() - 1)]
+    }
+}
+
+impl fmt::Debug for Function {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.name)
+    }
+}
+
+impl PartialEq for Function {
+    fn eq(&self, other: &Function) -> bool {
+        std::ptr::eq(self, other)
+    }
+}
+
+pub(crate) struct Declaration {
+    signature: &'static str,
+    body: Body,
+}
+
+pub(crate) const fn scalar(
+    signature: &'static str,
+    body: fn(&Context, &[Datum]) -> Result<Datum>,
+) -> Declaration {
+    Declaration {
+        signature,
+        body: Body::Scalar(body),
+    }
+}
+
+pub(crate) const fn set(
+    signature: &'static str,
+    body: fn(&Context, &[Datum]) -> Result<RowIter>,
+) -> Declaration {
+    Declaration {
+        signature,
+        body: Body::Set(body),
+    }
+}
+
+pub(crate) const fn aggregate(
+    signature: &'static str,
+    body: fn() -> Box<dyn Accumulator>,
+) -> Declaration {
+    Declaration {
+        signature,
+        body: Body::Aggregate(body),
+    }
+}
+
+/// Rows of one column.
+pub(crate) fn rows(values: Vec<Datum>) -> Result<RowIter> {
+    Ok(Box::new(values.into_iter().map(|value| Ok(vec![value]))))
+}
+
+impl Declaration {
+    /// Adds the functions that are declared. It runs once in a process, so it may leak.
+    pub fn expand(&self, functions: &mut Vec<Function>) {
+        let (signature, types) = self
+            .signature
+            .split_once(" for ")
+            .unwrap_or((self.signature, "T"));
+        for ty in types.split(' ') {
+            let signature: &str = if ty == "T" {
+                signature
+            } else {
+                signature.replace('T', ty).leak()
+            };
+            let (names, rest) = signature
+                .split_once('(')
+                .expect("a signature has parameters");
+            let (parameters, tail) = rest.split_once(") ").expect("a signature has a result");
+            functions.extend(
+                names
+                    .split(' ')
+                    .map(|name| self.function(name, parameters, tail)),
+            );
+        }
+    }
+
+    fn function(&self, name: &'static str, parameters: &str, tail: &'static str) -> Function {
+        let words = || parameters.split_terminator(", ");
+        let (mut strict, mut volatility, mut result, mut columns) =
+            (true, Volatility::Immutable, Declared::Any, Vec::new());
+        for word in tail.split(' ') {
+            match (word, word.split_once(':')) {
+                ("nulls", _) => strict = false,
+                ("stable", _) => volatility = Volatility::Stable,
+                ("volatile", _) => volatility = Volatility::Volatile,
+                (_, Some((column, ty))) => {
+                    result = Declared::Exact(if columns.is_empty() {
+                        exact(ty)
+                    } else {
+                        Type::Record
+                    });
+                    columns.push((column, exact(ty)));
+                }
+                _ => result = declared(word),
+            }
+        }
+        Function {
+            name,
+            body: self.body,
+            strict,
+            volatility,
+            columns: columns.leak(),
+            parameters: words()
+                .map(|word| declared(word.trim_end_matches(['?', '.'])))
+                .collect(),
+            required: words().filter(|word| !word.ends_with('?')).count(),
+            is_variadic: parameters.contains("..."),
+            result,
+        }
+    }
+}
+
+fn exact(name: &str) -> Type {
+    let ty = name.strip_suffix("[]").map_or_else(
+        || Type::named(name),
+        |element| Type::named(element)?.array(),
+    );
+    ty.unwrap_or_else(|| panic!("a signature names the unknown type {name}"))
+}
+
+fn declared(name: &str) -> Declared {
+    match name {
+        "any" => Declared::Any,
+        "anyelement" => Declared::Element,
+        "anynonarray" => Declared::NonArray,
+        "anyarray" => Declared::Array,
+        "anycompatible" => Declared::Compatible,
+        "anycompatiblearray" => Declared::CompatibleArray,
+        _ => Declared::Exact(exact(name)),
+    }
+}

@@ -1,0 +1,291 @@
+//! The `jsonb` tree: its order, its text and containment.
+
+use std::cmp::Ordering;
+use std::fmt::{self, Display, Write};
+use std::hash::{Hash, Hasher};
+use std::sync::Arc;
+
+use super::reader::Kind;
+use super::{check_depth, descend, write_string};
+use crate::error::{Result, check_size};
+use crate::numeric::Numeric;
+
+/// A parsed JSON value. Its parts are shared, and `Display` gives its canonical text.
+#[derive(Clone, Debug)]
+pub struct Jsonb(Arc<Tree>);
+
+#[derive(Debug)]
+struct Tree {
+    node: Node,
+    depth: u32,
+    /// The size in memory or as text. A shared part counts each time, so this bounds every walk.
+    bytes: usize,
+}
+
+pub(crate) type Member = (Arc<str>, Jsonb);
+
+#[derive(Debug)]
+pub(crate) enum Node {
+    Null,
+    String(Arc<str>),
+    Number(Numeric),
+    Bool(bool),
+    Array(Vec<Jsonb>),
+    /// Sorted by `key_order`, without duplicates.
+    Object(Vec<Member>),
+}
+
+const NODE_BYTES: usize = size_of::<Tree>() + 24;
+
+fn key_order(a: &str, b: &str) -> Ordering {
+    a.len().cmp(&b.len()).then_with(|| a.cmp(b))
+}
+
+impl Jsonb {
+    pub(crate) fn scalar(node: Node) -> Jsonb {
+        let bytes = match &node {
+            Node::String(text) => text.len(),
+            Node::Number(number) => number.heap_bytes() * 3 + usize::from(number.scale()),
+            _ => 0,
+        };
+        Jsonb(Arc::new(Tree {
+            node,
+            depth: 0,
+            bytes: NODE_BYTES + bytes,
+        }))
+    }
+
+    fn container(node: Node, child_depth: Option<u32>, bytes: usize) -> Result<Jsonb> {
+        let depth = child_depth.unwrap_or(0) + 1;
+        check_depth(depth as usize)?;
+        check_size(bytes)?;
+        Ok(Jsonb(Arc::new(Tree {
+            node,
+            depth,
+            bytes: NODE_BYTES + bytes,
+        })))
+    }
+
+    pub(crate) fn array(items: Vec<Jsonb>) -> Result<Jsonb> {
+        let depth = items.iter().map(|item| item.0.depth).max();
+        let bytes = items.iter().map(Jsonb::heap_bytes).sum();
+        Jsonb::container(Node::Array(items), depth, bytes)
+    }
+
+    /// Of several members with one key, the last is kept.
+    pub(crate) fn object(mut members: Vec<Member>) -> Result<Jsonb> {
+        members.reverse();
+        members.sort_by(|a, b| key_order(&a.0, &b.0));
+        members.dedup_by(|a, b| a.0 == b.0);
+        let depth = members.iter().map(|(_, value)| value.0.depth).max();
+        let bytes = members
+            .iter()
+            .map(|(key, value)| 32 + key.len() + value.heap_bytes())
+            .sum();
+        Jsonb::container(Node::Object(members), depth, bytes)
+    }
+
+    pub(crate) fn node(&self) -> &Node {
+        &self.0.node
+    }
+
+    pub(crate) fn heap_bytes(&self) -> usize {
+        self.0.bytes
+    }
+
+    pub(crate) fn kind(&self) -> Kind {
+        match self.node() {
+            Node::Null => Kind::Null,
+            Node::String(_) => Kind::String,
+            Node::Number(_) => Kind::Number,
+            Node::Bool(_) => Kind::Boolean,
+            Node::Array(_) => Kind::Array,
+            Node::Object(_) => Kind::Object,
+        }
+    }
+
+    pub(crate) fn is_scalar(&self) -> bool {
+        self.0.depth == 0
+    }
+
+    /// The elements of an array. Any other value counts as an array of itself.
+    pub(crate) fn as_items(&self) -> &[Jsonb] {
+        match self.node() {
+            Node::Array(items) => items,
+            _ => std::slice::from_ref(self),
+        }
+    }
+
+    pub(crate) fn field(&self, key: &str) -> Option<&Jsonb> {
+        let Node::Object(members) = self.node() else {
+            return None;
+        };
+        members
+            .binary_search_by(|member| key_order(&member.0, key))
+            .ok()
+            .map(|at| &members[at].1)
+    }
+
+    fn is_string(&self, text: &str) -> bool {
+        matches!(self.node(), Node::String(own) if **own == *text)
+    }
+
+    /// The operator `?`.
+    pub(crate) fn has_key(&self, key: &str) -> bool {
+        self.field(key).is_some() || self.as_items().iter().any(|item| item.is_string(key))
+    }
+
+    /// The operator `@>`. Only at the top does an array contain a bare scalar.
+    pub(crate) fn contains(&self, other: &Jsonb) -> bool {
+        if other.is_scalar() {
+            self.as_items().iter().any(|item| item.covers(other))
+        } else {
+            self.covers(other)
+        }
+    }
+
+    fn covers(&self, other: &Jsonb) -> bool {
+        match (self.node(), other.node()) {
+            (Node::Object(_), Node::Object(wanted)) => descend(|| {
+                wanted
+                    .iter()
+                    .all(|(key, value)| self.field(key).is_some_and(|own| own.covers(value)))
+            }),
+            (Node::Array(items), Node::Array(wanted))
+                if wanted.len() > 16 && other.0.depth == 1 =>
+            {
+                let items: rustc_hash::FxHashSet<_> = items.iter().collect();
+                wanted.iter().all(|value| items.contains(value))
+            }
+            (Node::Array(items), Node::Array(wanted)) => descend(|| {
+                wanted
+                    .iter()
+                    .all(|value| items.iter().any(|own| own.covers(value)))
+            }),
+            _ => self.nested_order(other).is_eq(),
+        }
+    }
+
+    fn nested_order(&self, other: &Jsonb) -> Ordering {
+        match (self.node(), other.node()) {
+            (Node::String(a), Node::String(b)) => a.cmp(b),
+            (Node::Number(a), Node::Number(b)) => a.cmp(b),
+            (Node::Bool(a), Node::Bool(b)) => a.cmp(b),
+            (Node::Array(a), Node::Array(b)) => a
+                .len()
+                .cmp(&b.len())
+                .then_with(|| first_difference(a.iter().zip(b).map(|(a, b)| a.nested_order(b)))),
+            (Node::Object(a), Node::Object(b)) => a.len().cmp(&b.len()).then_with(|| {
+                first_difference(
+                    a.iter()
+                        .zip(b)
+                        .map(|(a, b)| a.0.cmp(&b.0).then_with(|| a.1.nested_order(&b.1))),
+                )
+            }),
+            _ => self.kind().cmp(&other.kind()),
+        }
+    }
+
+    /// The text with each element and member on a line of its own.
+    pub(crate) fn pretty(&self) -> Result<String> {
+        check_size(self.0.bytes / NODE_BYTES * 4 * self.0.depth as usize)?;
+        let mut out = String::new();
+        self.write(&mut out, Some(0));
+        Ok(out)
+    }
+
+    fn write(&self, out: &mut String, indent: Option<usize>) {
+        let inner = indent.map(|indent| indent + 4);
+        let new_line = |out: &mut String, indent: Option<usize>| {
+            if let Some(indent) = indent {
+                _ = write!(out, "\n{:indent$}", "");
+            }
+        };
+        let child = |out: &mut String, index: usize, key: Option<&str>, value: &Jsonb| {
+            if index > 0 {
+                out.push_str(if indent.is_some() { "," } else { ", " });
+            }
+            new_line(out, inner);
+            if let Some(key) = key {
+                write_string(out, key);
+                out.push_str(": ");
+            }
+            descend(|| value.write(out, inner));
+        };
+        match self.node() {
+            Node::Null => out.push_str("null"),
+            Node::String(text) => write_string(out, text),
+            Node::Number(number) => _ = write!(out, "{number}"),
+            Node::Bool(value) => _ = write!(out, "{value}"),
+            Node::Array(items) => {
+                out.push('[');
+                for (index, item) in items.iter().enumerate() {
+                    child(out, index, None, item);
+                }
+                new_line(out, indent);
+                out.push(']');
+            }
+            Node::Object(members) => {
+                out.push('{');
+                for (index, (key, value)) in members.iter().enumerate() {
+                    child(out, index, Some(key), value);
+                }
+                new_line(out, indent);
+                out.push('}');
+            }
+        }
+    }
+}
+
+fn first_difference(mut orders: impl Iterator<Item = Ordering>) -> Ordering {
+    descend(|| {
+        orders
+            .find(|order| order.is_ne())
+            .unwrap_or(Ordering::Equal)
+    })
+}
+
+impl Display for Jsonb {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let mut out = String::new();
+        self.write(&mut out, None);
+        f.write_str(&out)
+    }
+}
+
+impl Ord for Jsonb {
+    fn cmp(&self, other: &Jsonb) -> Ordering {
+        // At the top, PostgreSQL puts the empty array before every scalar.
+        let has_items = |value: &Jsonb| !value.as_items().is_empty();
+        has_items(self)
+            .cmp(&has_items(other))
+            .then_with(|| self.nested_order(other))
+    }
+}
+
+impl PartialOrd for Jsonb {
+    fn partial_cmp(&self, other: &Jsonb) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
+impl PartialEq for Jsonb {
+    fn eq(&self, other: &Jsonb) -> bool {
+        self.nested_order(other).is_eq()
+    }
+}
+
+impl Eq for Jsonb {}
+
+impl Hash for Jsonb {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        match self.node() {
+            Node::Null => state.write_u8(2),
+            Node::String(text) => text.hash(state),
+            Node::Number(number) => number.hash(state),
+            Node::Bool(value) => value.hash(state),
+            Node::Array(items) => descend(|| items.hash(state)),
+            Node::Object(members) => descend(|| members.hash(state)),
+        }
+    }
+}

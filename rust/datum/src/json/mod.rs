@@ -1,0 +1,43 @@
+//! JSON text and `jsonb`.
+
+pub(crate) mod edit;
+pub(crate) mod jsonb;
+pub(crate) mod reader;
+
+use std::fmt::Write;
+
+use crate::error::{Result, SqlState};
+
+/// Arrays and objects nest at most this deeply, which bounds every recursion over them.
+const DEPTH_MAX: usize = 500;
+
+fn check_depth(depth: usize) -> Result<()> {
+    if depth > DEPTH_MAX {
+        return Err(SqlState::STATEMENT_TOO_COMPLEX
+            .error(format!("JSON is nested more than {DEPTH_MAX} levels deep")));
+    }
+    Ok(())
+}
+
+/// Runs one level of a recursion. The caller's thread may have little stack left.
+fn descend<R>(level: impl FnOnce() -> R) -> R {
+    stacker::maybe_grow(32 << 10, 1 << 20, level)
+}
+
+/// Writes `text` as a JSON string.
+pub(crate) fn write_string(out: &mut String, text: &str) {
+    out.push('"');
+    for c in text.chars() {
+        match c {
+            '"' | '\\' => out.extend(['\\', c]),
+            '\u{8}' => out.push_str("\\b"),
+            '\u{c}' => out.push_str("\\f"),
+            '\n' => out.push_str("\\n"),
+            '\r' => out.push_str("\\r"),
+            '\t' => out.push_str("\\t"),
+            ..' ' => _ = write!(out, "\\u{:04x}", c as u32),
+            _ => out.push(c),
+        }
+    }
+    out.push('"');
+}

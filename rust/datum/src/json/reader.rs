@@ -1,0 +1,289 @@
+//! Reads JSON text. The type `json` keeps its text, so its parts are slices of it.
+
+use std::borrow::Cow;
+
+use super::jsonb::{Jsonb, Node};
+use super::{check_depth, descend, write_string};
+use crate::error::{Error, Result, SqlState, check_size};
+use crate::numeric::Numeric;
+use crate::scanner::Scanner;
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Kind {
+    Null,
+    String,
+    Number,
+    Boolean,
+    Array,
+    Object,
+}
+
+impl Kind {
+    /// The kind of value that `text` starts with.
+    pub fn of(text: &str) -> Kind {
+        match text.trim_ascii_start().as_bytes().first() {
+            Some(b'{') => Kind::Object,
+            Some(b'[') => Kind::Array,
+            Some(b'"') => Kind::String,
+            Some(b't' | b'f') => Kind::Boolean,
+            Some(b'n') => Kind::Null,
+            _ => Kind::Number,
+        }
+    }
+
+    pub fn name(self) -> &'static str {
+        ["null", "string", "number", "boolean", "array", "object"][self as usize]
+    }
+}
+
+fn invalid() -> Error {
+    SqlState::INVALID_TEXT_REPRESENTATION.error("invalid input syntax for type json")
+}
+
+pub(crate) fn validate(text: &str) -> Result<()> {
+    let mut reader = Reader::new(text);
+    reader.value()?;
+    reader.end()
+}
+
+pub(crate) fn parse(text: &str) -> Result<Jsonb> {
+    let mut reader = Reader::new(text);
+    let value = reader.jsonb()?;
+    reader.end().map(|()| value)
+}
+
+/// The keys and values of an object, or the elements of an array with empty keys.
+pub(crate) fn children(text: &str) -> Result<Vec<(Cow<'_, str>, &str)>> {
+    let mut children = Vec::new();
+    Reader::new(text).container(&mut |reader, key| {
+        children.push((key.map_or(Ok("".into()), unquote)?, reader.value()?));
+        check_size(size_of_val(&children[..]))
+    })?;
+    Ok(children)
+}
+
+/// The text without white space and without the members whose value is null.
+pub(crate) fn strip_nulls(text: &str) -> Result<String> {
+    let mut out = String::new();
+    Reader::new(text).copy_without_nulls(&mut out).map(|()| out)
+}
+
+/// The contents of a valid JSON string.
+pub(crate) fn unquote(token: &str) -> Result<Cow<'_, str>> {
+    let body = token
+        .trim_ascii()
+        .strip_prefix('"')
+        .and_then(|rest| rest.strip_suffix('"'))
+        .ok_or_else(invalid)?;
+    if !body.contains('\\') {
+        return Ok(body.into());
+    }
+    let (mut scanner, mut out) = (Scanner::new(body), String::new());
+    loop {
+        out.push_str(scanner.take_while(|c| c != '\\'));
+        if !scanner.eat("\\") {
+            return Ok(out.into());
+        }
+        out.push(match scanner.take().ok_or_else(invalid)? {
+            'b' => '\u{8}',
+            'f' => '\u{c}',
+            'n' => '\n',
+            'r' => '\r',
+            't' => '\t',
+            'u' => unicode_escape(&mut scanner)?,
+            other => other,
+        });
+    }
+}
+
+fn unicode_escape(scanner: &mut Scanner) -> Result<char> {
+    let code = match scanner.hex(4).ok_or_else(invalid)? {
+        0 => {
+            return Err(
+                SqlState::UNTRANSLATABLE_CHARACTER.error("\\u0000 cannot be converted to text")
+            );
+        }
+        high @ 0xd800..0xdc00 if scanner.eat("\\u") => match scanner.hex(4) {
+            Some(low @ 0xdc00..0xe000) => 0x10000 + ((high - 0xd800) << 10) + (low - 0xdc00),
+            _ => high,
+        },
+        code => code,
+    };
+    char::from_u32(code).ok_or_else(invalid)
+}
+
+struct Reader<'a> {
+    scanner: Scanner<'a>,
+    depth: usize,
+    /// The memory of the scalars that were built. A short number such as `1e100000` takes much.
+    bytes: usize,
+}
+
+/// Reads one child of a container. It is given the quoted key, if the container is an object.
+type ReadChild<'a, 'f> = &'f mut dyn FnMut(&mut Reader<'a>, Option<&'a str>) -> Result<()>;
+
+impl<'a> Reader<'a> {
+    fn new(text: &'a str) -> Self {
+        Reader {
+            scanner: Scanner::new(text),
+            depth: 0,
+            bytes: 0,
+        }
+    }
+
+    /// Skips white space, and says what comes next.
+    fn kind(&mut self) -> Kind {
+        self.scanner
+            .take_while(|c| matches!(c, ' ' | '\t' | '\n' | '\r'));
+        Kind::of(self.scanner.rest)
+    }
+
+    fn eat(&mut self, token: &str) -> bool {
+        self.kind();
+        self.scanner.eat(token)
+    }
+
+    fn expect(&mut self, token: &str) -> Result<()> {
+        if self.eat(token) {
+            Ok(())
+        } else {
+            Err(invalid())
+        }
+    }
+
+    fn end(&mut self) -> Result<()> {
+        self.kind();
+        if self.scanner.is_done() {
+            Ok(())
+        } else {
+            Err(invalid())
+        }
+    }
+
+    fn container(&mut self, read_child: ReadChild<'a, '_>) -> Result<()> {
+        let is_object = self.kind() == Kind::Object;
+        let (open, close) = if is_object { ("{", "}") } else { ("[", "]") };
+        self.expect(open)?;
+        self.depth += 1;
+        check_depth(self.depth)?;
+        let mut has_more = !self.eat(close);
+        while has_more {
+            let key = match self.kind() {
+                Kind::String if is_object => Some(
+                    self.value()
+                        .and_then(|key| self.expect(":").map(|()| key))?,
+                ),
+                _ if is_object => return Err(invalid()),
+                _ => None,
+            };
+            descend(|| read_child(self, key))?;
+            has_more = self.eat(",");
+            if !has_more {
+                self.expect(close)?;
+            }
+        }
+        self.depth -= 1;
+        Ok(())
+    }
+
+    /// Checks the next value and returns its text.
+    fn value(&mut self) -> Result<&'a str> {
+        let kind = self.kind();
+        let start = self.scanner;
+        let is_valid = match kind {
+            Kind::Null => self.scanner.eat("null"),
+            Kind::Boolean => self.scanner.eat("true") || self.scanner.eat("false"),
+            Kind::Number => skip_number(&mut self.scanner),
+            Kind::String => skip_string(&mut self.scanner),
+            Kind::Array | Kind::Object => self
+                .container(&mut |reader, _| reader.value().map(drop))
+                .map(|()| true)?,
+        };
+        if is_valid {
+            Ok(self.scanner.since(start))
+        } else {
+            Err(invalid())
+        }
+    }
+
+    fn jsonb(&mut self) -> Result<Jsonb> {
+        let scalar = Jsonb::scalar(match self.kind() {
+            Kind::Null => self.value().map(|_| Node::Null)?,
+            Kind::Boolean => Node::Bool(self.value()? == "true"),
+            Kind::Number => Node::Number(Numeric::parse(self.value()?)?),
+            Kind::String => Node::String(unquote(self.value()?)?.into()),
+            Kind::Array => {
+                let mut items = Vec::new();
+                self.container(&mut |reader, _| reader.jsonb().map(|item| items.push(item)))?;
+                return Jsonb::array(items);
+            }
+            Kind::Object => {
+                let mut members = Vec::new();
+                self.container(&mut |reader, key| {
+                    members.push((unquote(key.unwrap_or_default())?.into(), reader.jsonb()?));
+                    Ok(())
+                })?;
+                return Jsonb::object(members);
+            }
+        });
+        self.bytes += scalar.heap_bytes();
+        check_size(self.bytes).map(|()| scalar)
+    }
+
+    fn copy_without_nulls(&mut self, out: &mut String) -> Result<()> {
+        let (open, close) = match self.kind() {
+            Kind::Array => ('[', ']'),
+            Kind::Object => ('{', '}'),
+            Kind::String => return unquote(self.value()?).map(|text| write_string(out, &text)),
+            _ => return self.value().map(|text| out.push_str(text)),
+        };
+        out.push(open);
+        let start = out.len();
+        self.container(&mut |reader, key| {
+            if key.is_some() && reader.eat("null") {
+                return Ok(());
+            }
+            if out.len() > start {
+                out.push(',');
+            }
+            if let Some(key) = key {
+                write_string(out, &unquote(key)?);
+                out.push(':');
+            }
+            reader.copy_without_nulls(out)
+        })?;
+        out.push(close);
+        Ok(())
+    }
+}
+
+fn skip_number(scanner: &mut Scanner) -> bool {
+    scanner.eat("-");
+    if !scanner.eat("0") && scanner.digits().is_empty()
+        || scanner.eat(".") && scanner.digits().is_empty()
+    {
+        return false;
+    }
+    if scanner.eat_ignoring_case("e") {
+        _ = scanner.eat("+") || scanner.eat("-");
+        return !scanner.digits().is_empty();
+    }
+    true
+}
+
+fn skip_string(scanner: &mut Scanner) -> bool {
+    if !scanner.eat("\"") {
+        return false;
+    }
+    loop {
+        scanner.take_while(|c| c >= ' ' && c != '"' && c != '\\');
+        if !scanner.eat("\\") {
+            return scanner.eat("\"");
+        }
+        match scanner.take() {
+            Some('"' | '\\' | '/' | 'b' | 'f' | 'n' | 'r' | 't') => {}
+            Some('u') if scanner.hex(4).is_some() => {}
+            _ => return false,
+        }
+    }
+}

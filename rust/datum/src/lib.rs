@@ -1,0 +1,69 @@
+//! SQL types, values, casts, and the built-in functions, operators and aggregates.
+//!
+//! The behaviour is that of PostgreSQL 15 with UTF-8, the collation "C", `DateStyle` ISO and
+//! `IntervalStyle` postgres. What is not implemented fails with SQLSTATE 0A000.
+//!
+//! A [`Datum`] does not carry its full type. The binder knows the types: it resolves each call once
+//! and casts the arguments to the parameters' types, so a function's body can rely on their variants.
+//!
+//! ```
+//! use aurora_datum::{Body, Context, Datum, Type, resolve_operator};
+//!
+//! # fn main() -> aurora_datum::Result<()> {
+//! let context = Context::default();
+//! let divide = resolve_operator("/", &[Type::Numeric, Type::Unknown])?;
+//! let one = Datum::parse(&context, "1", divide.parameters[0])?;
+//! let three = Datum::parse(&context, "3", divide.parameters[1])?;
+//! let Body::Scalar(body) = divide.function.body else { unreachable!() };
+//! let third = body(&context, &[one, three])?;
+//! assert_eq!(third.to_text(&context).unwrap(), "0.33333333333333333333");
+//! # Ok(())
+//! # }
+//! ```
+//!
+//! | module | contents |
+//! |---|---|
+//! | `error` | errors and SQLSTATE codes |
+//! | `types` | types and their modifiers |
+//! | `scanner` | a cursor over text, for the input functions |
+//! | `float` | text and range checks of floating-point numbers |
+//! | `numeric` | decimal numbers of arbitrary precision |
+//! | `time` | the calendar, time zones, intervals, and their text |
+//! | `json` | JSON text and `jsonb` |
+//! | `value` | values, their order and their text |
+//! | `cast` | casts, modifiers and common types |
+//! | `pattern` | `LIKE`, `SIMILAR TO` and regular expressions |
+//! | `template` | the templates of `to_char` and `to_timestamp` |
+//! | `function` | how functions are declared |
+//! | `builtins` | the functions, operators and aggregates, by topic |
+//! | `resolve` | overload resolution |
+
+mod builtins;
+mod cast;
+mod error;
+mod float;
+mod function;
+mod json;
+mod numeric;
+mod pattern;
+mod resolve;
+mod scanner;
+mod template;
+mod time;
+mod types;
+mod value;
+
+pub use cast::convert::cast;
+pub use cast::modifier::apply_modifier;
+pub use cast::rules::{Coercion, cast_is_immutable, coercion, common_type, comparison_type};
+pub use error::{Error, Result, SqlState};
+pub use function::{Accumulator, Body, Function, RowIter, Volatility};
+pub use json::jsonb::Jsonb;
+pub use numeric::Numeric;
+pub use resolve::{Resolved, resolve_function, resolve_operator};
+pub use time::Context;
+pub use time::interval::Interval;
+pub use time::zone::Zone;
+pub use types::{Modifier, Type, format_type};
+pub use value::array::Array;
+pub use value::{Datum, Record};

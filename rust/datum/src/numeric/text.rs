@@ -1,0 +1,107 @@
+//! Conversions between `numeric`, text and floats.
+
+use std::fmt::{self, Display};
+
+use num_bigint::BigInt;
+
+use super::{Numeric, Repr, SCALE_MAX, WHOLE_DIGITS_MAX, overflow, shift};
+use crate::error::{Error, Result};
+use crate::scanner::{all_digits, split_sign, trim};
+
+impl Numeric {
+    pub(crate) fn parse(text: &str) -> Result<Numeric> {
+        let invalid = || Error::invalid_input("numeric", text);
+        let (negative, number) = split_sign(trim(text));
+        if number.starts_with(char::is_alphabetic) {
+            return match number.to_ascii_lowercase().as_str() {
+                "nan" if number == trim(text) => Ok(Numeric::NAN),
+                "inf" | "infinity" => Ok(Numeric::infinite(negative)),
+                _ => Err(invalid()),
+            };
+        }
+        let (mantissa, exponent) = number.split_once(['e', 'E']).unwrap_or((number, "0"));
+        let (whole, fraction) = mantissa.split_once('.').unwrap_or((mantissa, ""));
+        let is_number = |digits: &str| !digits.is_empty() && all_digits(digits);
+        if whole.len() + fraction.len() == 0
+            || !all_digits(whole)
+            || !all_digits(fraction)
+            || !is_number(split_sign(exponent).1)
+        {
+            return Err(invalid());
+        }
+        let exponent = exponent
+            .parse::<i32>()
+            .ok()
+            .filter(|e| e.unsigned_abs() < 1 << 30)
+            .ok_or_else(overflow)?;
+        let scale = fraction.len() as i64 - i64::from(exponent);
+        let digits = whole
+            .bytes()
+            .chain(fraction.bytes())
+            .skip_while(|&digit| digit == b'0');
+        let count = digits.clone().count() as i64;
+        if scale > SCALE_MAX || count > 0 && count - scale > WHOLE_DIGITS_MAX {
+            return Err(overflow());
+        }
+        let magnitude = if count == 0 || count <= 38 && scale >= 0 {
+            Numeric::new(
+                digits.fold(0, |n, digit| n * 10 + i128::from(digit - b'0')),
+                scale.max(0) as u16,
+            )
+        } else {
+            let unscaled =
+                BigInt::parse_bytes(&digits.collect::<Vec<_>>(), 10).ok_or_else(invalid)?;
+            Numeric::checked(shift(&unscaled, (-scale).max(0)), scale.max(0))?
+        };
+        Ok(if negative {
+            magnitude.negated()
+        } else {
+            magnitude
+        })
+    }
+
+    /// The float rounded to `digits` significant digits.
+    pub(crate) fn from_float(value: f64, digits: u32) -> Result<Numeric> {
+        Ok(Numeric::parse(&format!("{value:.*e}", digits as usize - 1))?.trimmed())
+    }
+
+    pub(crate) fn from_f64(value: f64) -> Result<Numeric> {
+        Numeric::from_float(value, f64::DIGITS)
+    }
+
+    /// The nearest float, which may be infinite or zero.
+    pub(crate) fn to_f64(&self) -> f64 {
+        self.to_f64_quickly()
+            .unwrap_or_else(|| self.to_string().parse().unwrap_or(f64::NAN))
+    }
+
+    /// The nearest float, if one division of exact floats gives it.
+    pub(crate) fn to_f64_quickly(&self) -> Option<f64> {
+        match self.0 {
+            Repr::Small(value, scale @ ..=18) if value.unsigned_abs() < 1 << 53 => {
+                Some(value as f64 / super::POWERS_OF_TEN[usize::from(scale)] as f64)
+            }
+            _ => None,
+        }
+    }
+}
+
+impl Display for Numeric {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if self.is_negative() {
+            f.write_str("-")?;
+        }
+        let digits = match &self.0 {
+            Repr::Small(value, _) => value.unsigned_abs().to_string(),
+            Repr::Big(value, _) => value.magnitude().to_string(),
+            Repr::Infinite { .. } => return f.write_str("Infinity"),
+            Repr::NaN => return f.write_str("NaN"),
+        };
+        let scale = usize::from(self.scale());
+        match digits.len().saturating_sub(scale) {
+            _ if scale == 0 => f.write_str(&digits),
+            0 => write!(f, "0.{digits:0>scale$}"),
+            whole => write!(f, "{}.{}", &digits[..whole], &digits[whole..]),
+        }
+    }
+}

@@ -1,0 +1,231 @@
+//! Chooses among the overloads of a function or an operator, by PostgreSQL's rules.
+
+use crate::builtins::{is_unsupported, overloads};
+use crate::cast::rules::{common_type, is_implicit};
+use crate::error::{Error, Result, SqlState};
+use crate::function::{Declared, Function};
+use crate::types::{Category, Type};
+
+/// The overload that a call means.
+#[derive(Debug)]
+pub struct Resolved {
+    /// The function.
+    pub function: &'static Function,
+    /// The type to which the caller casts each argument.
+    pub parameters: Vec<Type>,
+    /// The type of the result. A set with several columns gives `Record`.
+    pub result: Type,
+}
+
+/// Resolves a call of a function or an aggregate.
+pub fn resolve_function(name: &str, arguments: &[Type]) -> Result<Resolved> {
+    let candidates = candidates(name, arguments);
+    let function = match exact(&candidates, arguments) {
+        Some(function) => function,
+        None => best(candidates, arguments).map_err(|state| {
+            if is_unsupported(name) {
+                return Error::unsupported(format!("function {name}"));
+            }
+            let types: Vec<String> = arguments.iter().map(Type::to_string).collect();
+            let fault = if state == SqlState::UNDEFINED_FUNCTION {
+                "does not exist"
+            } else {
+                "is not unique"
+            };
+            state.error(format!("function {name}({}) {fault}", types.join(", ")))
+        })?,
+    };
+    instantiate(function, arguments)
+}
+
+/// Resolves an operator. A prefix operator has one argument.
+pub fn resolve_operator(symbol: &str, arguments: &[Type]) -> Result<Resolved> {
+    let candidates = candidates(symbol, arguments);
+    let alike = match *arguments {
+        [Type::Unknown, ty] | [ty, Type::Unknown] => &[ty, ty],
+        _ => arguments,
+    };
+    let function = match exact(&candidates, alike) {
+        Some(function) => function,
+        None => best(candidates, arguments).map_err(|state| {
+            if is_unsupported(symbol) {
+                return Error::unsupported(format!("operator {symbol}"));
+            }
+            let mut words: Vec<String> = arguments.iter().map(Type::to_string).collect();
+            words.insert(words.len().saturating_sub(1), symbol.into());
+            let fault = if state == SqlState::UNDEFINED_FUNCTION {
+                "does not exist"
+            } else {
+                "is not unique"
+            };
+            state.error(format!("operator {fault}: {}", words.join(" ")))
+        })?,
+    };
+    instantiate(function, arguments)
+}
+
+fn candidates(name: &str, arguments: &[Type]) -> Vec<&'static Function> {
+    overloads(name)
+        .iter()
+        .filter(|function| function.takes(arguments.len()))
+        .collect()
+}
+
+/// Each parameter with the type of its argument.
+fn pairs<'a>(
+    function: &'a Function,
+    arguments: &'a [Type],
+) -> impl Iterator<Item = (Declared, Type)> + 'a {
+    arguments
+        .iter()
+        .enumerate()
+        .map(|(index, &ty)| (function.parameter(index), ty))
+}
+
+fn exact(candidates: &[&'static Function], arguments: &[Type]) -> Option<&'static Function> {
+    candidates.iter().copied().find(|function| {
+        pairs(function, arguments).all(|(declared, ty)| declared == Declared::Exact(ty))
+    })
+}
+
+/// The types that the polymorphic parameters of one call stand for.
+struct Binding {
+    /// Missing if all its arguments are of unknown type.
+    element: Option<Type>,
+    compatible: Type,
+}
+
+/// Checks that the arguments fit the function with implicit casts.
+fn bind(function: &Function, arguments: &[Type]) -> Option<Binding> {
+    let (mut element, mut compatible) = (None, Vec::new());
+    for (declared, ty) in pairs(function, arguments).filter(|pair| pair.1 != Type::Unknown) {
+        let mut is_element = |ty| (*element.get_or_insert(ty) == ty).then_some(());
+        match declared {
+            Declared::Exact(parameter) => is_implicit(ty, parameter).then_some(())?,
+            Declared::Any => {}
+            Declared::NonArray if ty.element().is_some() => return None,
+            Declared::Element | Declared::NonArray => is_element(ty)?,
+            Declared::Array => is_element(ty.element()?)?,
+            Declared::Compatible => compatible.push(ty),
+            Declared::CompatibleArray => compatible.push(ty.element()?),
+        }
+    }
+    Some(Binding {
+        element,
+        compatible: common_type(&compatible, "argument").ok()?,
+    })
+}
+
+fn category(declared: Declared) -> Category {
+    match declared {
+        Declared::Exact(ty) => ty.category(),
+        _ => Category::Pseudo,
+    }
+}
+
+fn is_preferred_in(declared: Declared, category: Category) -> bool {
+    matches!(declared, Declared::Exact(ty) if ty.is_preferred() && ty.category() == category)
+}
+
+fn best(
+    mut candidates: Vec<&'static Function>,
+    arguments: &[Type],
+) -> Result<&'static Function, SqlState> {
+    candidates.retain(|function| bind(function, arguments).is_some());
+    // Most exact matches win, then most casts to the preferred type of the argument's category.
+    let score = |function: &Function| {
+        let count = |test: fn(Declared, Type) -> bool| {
+            pairs(function, arguments)
+                .filter(|&(declared, ty)| test(declared, ty))
+                .count()
+        };
+        (
+            count(|declared, ty| declared == Declared::Exact(ty)),
+            count(|declared, ty| {
+                declared == Declared::Exact(ty) || is_preferred_in(declared, ty.category())
+            }),
+        )
+    };
+    let top = candidates
+        .iter()
+        .map(|function| score(function))
+        .max()
+        .ok_or(SqlState::UNDEFINED_FUNCTION)?;
+    candidates.retain(|function| score(function) == top);
+    if let Some(narrowed) = by_category_of_unknowns(&candidates, arguments) {
+        candidates = narrowed;
+    }
+    let mut known = arguments.iter().filter(|&&ty| ty != Type::Unknown);
+    if candidates.len() > 1
+        && let Some(&ty) = known.next()
+        && known.all(|&other| other == ty)
+    {
+        // As a last resort, the unknown arguments have the one type of all the others.
+        candidates.retain(|function| bind(function, &vec![ty; arguments.len()]).is_some());
+    }
+    match candidates[..] {
+        [function] => Ok(function),
+        _ => Err(SqlState::AMBIGUOUS_FUNCTION),
+    }
+}
+
+/// Takes each unknown argument for a string if a candidate accepts one, or else for the category on
+/// which all candidates agree.
+fn by_category_of_unknowns(
+    candidates: &[&'static Function],
+    arguments: &[Type],
+) -> Option<Vec<&'static Function>> {
+    let mut kept = candidates.to_vec();
+    for index in (0..arguments.len()).filter(|&index| arguments[index] == Type::Unknown) {
+        let declared = || candidates.iter().map(|function| function.parameter(index));
+        let first = category(declared().next()?);
+        let chosen = if declared().any(|other| category(other) == Category::String) {
+            Category::String
+        } else {
+            declared()
+                .all(|other| category(other) == first)
+                .then_some(first)?
+        };
+        let has_preferred = declared().any(|other| is_preferred_in(other, chosen));
+        kept.retain(|function| {
+            let own = function.parameter(index);
+            category(own) == chosen && is_preferred_in(own, chosen) == has_preferred
+        });
+    }
+    (!kept.is_empty()).then_some(kept)
+}
+
+fn instantiate(function: &'static Function, arguments: &[Type]) -> Result<Resolved> {
+    let undetermined = || {
+        SqlState::DATATYPE_MISMATCH
+            .error("could not determine polymorphic type because input has type unknown")
+    };
+    let binding = bind(function, arguments).ok_or_else(undetermined)?;
+    let array_of = |ty: Type| {
+        let array = ty.array().filter(|&array| array != ty);
+        array.ok_or_else(|| {
+            SqlState::UNDEFINED_OBJECT
+                .error(format!("could not find array type for data type {ty}"))
+        })
+    };
+    let concrete = |declared, argument| match declared {
+        Declared::Exact(ty) => Ok(ty),
+        Declared::Any => Ok(if argument == Type::Unknown {
+            Type::Text
+        } else {
+            argument
+        }),
+        Declared::Element | Declared::NonArray => binding.element.ok_or_else(undetermined),
+        Declared::Array => array_of(binding.element.ok_or_else(undetermined)?),
+        Declared::Compatible => Ok(binding.compatible),
+        Declared::CompatibleArray => array_of(binding.compatible),
+    };
+    let parameters = pairs(function, arguments)
+        .map(|(declared, ty)| concrete(declared, ty))
+        .collect::<Result<_>>()?;
+    Ok(Resolved {
+        function,
+        parameters,
+        result: concrete(function.result, Type::Unknown)?,
+    })
+}

@@ -1,0 +1,107 @@
+//! A cursor over text, for the input functions.
+
+/// The white space that input functions skip.
+pub(crate) fn is_space(c: char) -> bool {
+    matches!(c, ' ' | '\t'..='\r')
+}
+
+pub(crate) fn trim(text: &str) -> &str {
+    text.trim_matches(is_space)
+}
+
+/// Splits off a leading sign, and says whether it is a minus.
+pub(crate) fn split_sign(text: &str) -> (bool, &str) {
+    (
+        text.starts_with('-'),
+        text.strip_prefix(['+', '-']).unwrap_or(text),
+    )
+}
+
+/// Whether `text` has only digits. An empty text does.
+pub(crate) fn all_digits(text: &str) -> bool {
+    text.bytes().all(|byte| byte.is_ascii_digit())
+}
+
+#[derive(Clone, Copy)]
+pub(crate) struct Scanner<'a> {
+    pub rest: &'a str,
+}
+
+impl<'a> Scanner<'a> {
+    pub fn new(text: &'a str) -> Self {
+        Scanner { rest: text }
+    }
+
+    pub fn is_done(&self) -> bool {
+        self.rest.is_empty()
+    }
+
+    pub fn peek(&self) -> Option<char> {
+        self.rest.chars().next()
+    }
+
+    pub fn sees(&self, test: fn(char) -> bool) -> bool {
+        self.peek().is_some_and(test)
+    }
+
+    pub fn take(&mut self) -> Option<char> {
+        let c = self.peek()?;
+        self.advance(c.len_utf8());
+        Some(c)
+    }
+
+    pub fn advance(&mut self, bytes: usize) -> &'a str {
+        let (taken, rest) = self.rest.split_at(bytes);
+        self.rest = rest;
+        taken
+    }
+
+    /// Skips `prefix` if it comes next.
+    pub fn eat(&mut self, prefix: &str) -> bool {
+        self.rest
+            .strip_prefix(prefix)
+            .map(|rest| self.rest = rest)
+            .is_some()
+    }
+
+    pub fn eat_ignoring_case(&mut self, prefix: &str) -> bool {
+        let found = self
+            .rest
+            .get(..prefix.len())
+            .is_some_and(|s| s.eq_ignore_ascii_case(prefix));
+        if found {
+            self.advance(prefix.len());
+        }
+        found
+    }
+
+    pub fn take_while(&mut self, test: impl Fn(char) -> bool) -> &'a str {
+        self.advance(self.rest.find(|c| !test(c)).unwrap_or(self.rest.len()))
+    }
+
+    pub fn digits(&mut self) -> &'a str {
+        self.take_while(|c| c.is_ascii_digit())
+    }
+
+    pub fn letters(&mut self) -> &'a str {
+        self.take_while(|c| c.is_ascii_alphabetic())
+    }
+
+    /// Skips white space and returns its length.
+    pub fn skip_space(&mut self) -> usize {
+        self.take_while(is_space).len()
+    }
+
+    /// Reads exactly `count` hexadecimal digits, or nothing.
+    pub fn hex(&mut self, count: usize) -> Option<u32> {
+        self.rest
+            .get(..count)
+            .filter(|text| text.bytes().all(|byte| byte.is_ascii_hexdigit()))?;
+        u32::from_str_radix(self.advance(count), 16).ok()
+    }
+
+    /// The text that was read since the cursor stood at `start`.
+    pub fn since(&self, start: Scanner<'a>) -> &'a str {
+        &start.rest[..start.rest.len() - self.rest.len()]
+    }
+}

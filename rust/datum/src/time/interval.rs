@@ -1,0 +1,164 @@
+//! Intervals and their arithmetic.
+
+use std::cmp::Ordering;
+use std::fmt::{self, Display, Write};
+use std::hash::{Hash, Hasher};
+
+use super::calendar::{DAY_US, join, out_of_range};
+use super::output::write_time;
+use crate::error::{Error, Result};
+use crate::float;
+
+/// A span of time. Months and days are kept apart because their lengths vary; comparisons count
+/// a month as 30 days and a day as 24 hours.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Interval {
+    /// Whole months.
+    pub months: i32,
+    /// Whole days.
+    pub days: i32,
+    /// Microseconds, which may be more than a day.
+    pub micros: i64,
+}
+
+impl Interval {
+    pub(crate) fn from_micros(micros: i64) -> Interval {
+        Interval {
+            months: 0,
+            days: 0,
+            micros,
+        }
+    }
+
+    pub(crate) fn checked(months: i64, days: i64, micros: i128) -> Result<Interval> {
+        match (months.try_into(), days.try_into(), micros.try_into()) {
+            (Ok(months), Ok(days), Ok(micros)) => Ok(Interval {
+                months,
+                days,
+                micros,
+            }),
+            _ => Err(out_of_range("interval")),
+        }
+    }
+
+    /// The fields in types that leave room for arithmetic.
+    pub(crate) fn wide(self) -> (i64, i64, i128) {
+        (self.months.into(), self.days.into(), self.micros.into())
+    }
+
+    /// The length in microseconds that comparisons use.
+    pub(crate) fn span(self) -> i128 {
+        join(
+            i64::from(self.months) * 30 + i64::from(self.days),
+            self.micros,
+        )
+    }
+
+    pub(crate) fn add(self, other: Interval) -> Result<Interval> {
+        let (a, b) = (self.wide(), other.wide());
+        Interval::checked(a.0 + b.0, a.1 + b.1, a.2 + b.2)
+    }
+
+    pub(crate) fn subtract(self, other: Interval) -> Result<Interval> {
+        let (a, b) = (self.wide(), other.wide());
+        Interval::checked(a.0 - b.0, a.1 - b.1, a.2 - b.2)
+    }
+
+    pub(crate) fn negated(self) -> Result<Interval> {
+        Interval::default().subtract(self)
+    }
+
+    pub(crate) fn multiply(self, factor: f64) -> Result<Interval> {
+        self.scaled(&|field| field * factor)
+    }
+
+    pub(crate) fn divide(self, divisor: f64) -> Result<Interval> {
+        if divisor == 0.0 {
+            return Err(Error::division_by_zero());
+        }
+        self.scaled(&|field| field / divisor)
+    }
+
+    /// Scales each field. The fraction of a month becomes days, and that of a day becomes time.
+    fn scaled(self, scale: &dyn Fn(f64) -> f64) -> Result<Interval> {
+        let six_digits = |x: f64| (x * 1e6).round_ties_even() / 1e6;
+        let whole = |x: f64| float::to_integer(x).ok_or_else(|| out_of_range("interval"));
+        let (months, days) = (scale(self.months.into()), scale(self.days.into()));
+        let extra_days = six_digits(months.fract() * 30.0);
+        let seconds = six_digits((days.fract() + extra_days - extra_days.trunc()) * 86_400.0);
+        let days = days.trunc() + extra_days.trunc() + (seconds / 86_400.0).trunc();
+        let micros = scale(self.micros as f64) + seconds % 86_400.0 * 1e6;
+        Interval::checked(whole(months.trunc())?, whole(days)?, whole(micros)?.into())
+    }
+
+    /// Turns every 24 hours into a day, and gives days and time the same sign.
+    pub(crate) fn justify_hours(self) -> Result<Interval> {
+        let (total, day) = (join(self.days.into(), self.micros), i128::from(DAY_US));
+        Interval::checked(self.months.into(), (total / day) as i64, total % day)
+    }
+
+    /// Turns every 30 days into a month, and gives months and days the same sign.
+    pub(crate) fn justify_days(self) -> Result<Interval> {
+        let (months, days, micros) = self.wide();
+        Interval::checked((months * 30 + days) / 30, (months * 30 + days) % 30, micros)
+    }
+
+    pub(crate) fn justify(self) -> Result<Interval> {
+        let days = (self.span() / i128::from(DAY_US)) as i64;
+        Interval::checked(days / 30, days % 30, self.span() % i128::from(DAY_US))
+    }
+}
+
+impl Display for Interval {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let mut out = String::new();
+        // A positive field shows its sign after a negative one.
+        let mut plus = "";
+        for (count, unit) in [
+            (self.months / 12, "year"),
+            (self.months % 12, "mon"),
+            (self.days, "day"),
+        ] {
+            if count != 0 {
+                let sign = if count > 0 { plus } else { "" };
+                write!(
+                    out,
+                    "{sign}{count} {unit}{} ",
+                    if count == 1 { "" } else { "s" }
+                )?;
+                plus = if count < 0 { "+" } else { "" };
+            }
+        }
+        if self.micros != 0 || out.is_empty() {
+            out.push_str(if self.micros < 0 { "-" } else { plus });
+            write_time(&mut out, self.micros);
+        }
+        f.write_str(out.trim_end())
+    }
+}
+
+impl Ord for Interval {
+    fn cmp(&self, other: &Interval) -> Ordering {
+        self.span().cmp(&other.span())
+    }
+}
+
+impl PartialOrd for Interval {
+    fn partial_cmp(&self, other: &Interval) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
+impl PartialEq for Interval {
+    fn eq(&self, other: &Interval) -> bool {
+        self.span() == other.span()
+    }
+}
+
+impl Eq for Interval {}
+
+impl Hash for Interval {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        self.span().hash(state);
+    }
+}

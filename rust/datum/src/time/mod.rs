@@ -1,0 +1,28 @@
+//! The calendar, time zones, intervals, and their text.
+//!
+//! Dates count days and timestamps count microseconds since 1970-01-01, in the proleptic Gregorian
+//! calendar. The smallest and the largest integer stand for `-infinity` and `infinity`. A timestamp
+//! without a time zone is handled as one in UTC.
+
+pub(crate) mod arithmetic;
+pub(crate) mod calendar;
+pub(crate) mod fields;
+pub(crate) mod input;
+pub(crate) mod interval;
+mod interval_input;
+pub(crate) mod output;
+pub(crate) mod unit;
+pub(crate) mod zone;
+
+use zone::Zone;
+
+/// What the value of a stable expression may depend on.
+#[derive(Clone, Debug, Default)]
+pub struct Context {
+    /// The session's time zone.
+    pub zone: Zone,
+    /// When the transaction began, in microseconds since 1970.
+    pub transaction_us: i64,
+    /// When the statement began, in microseconds since 1970.
+    pub statement_us: i64,
+}

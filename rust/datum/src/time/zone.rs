@@ -1,0 +1,223 @@
+//! Time zones. Offsets are seconds east of UTC.
+
+use std::sync::Arc;
+
+use jiff::tz::{AmbiguousOffset, Offset, TimeZone};
+
+use super::calendar::{
+    CYCLE_DAYS, Civil, DAY_US, SECOND_US, checked_timestamp, is_finite, join, split,
+};
+use super::output::write_offset;
+use crate::error::{Error, Result};
+use crate::scanner::Scanner;
+
+/// A time zone. It is cheap to clone, and UTC by default.
+#[derive(Clone, Debug, Default)]
+pub struct Zone(Option<Arc<Named>>);
+
+#[derive(Debug)]
+struct Named {
+    name: String,
+    rules: Rules,
+}
+
+#[derive(Debug)]
+enum Rules {
+    Fixed { offset: i64, abbreviation: String },
+    Changing(TimeZone),
+}
+
+pub(crate) static UTC: Zone = Zone(None);
+
+/// A fixed offset is less than a week.
+const OFFSET_END: i64 = 7 * 24 * 3600;
+
+/// The common abbreviations, by their offset in minutes.
+#[rustfmt::skip]
+const ABBREVIATIONS: &[(i64, &str)] = &[
+    (-600, "hst"), (-540, "akst"), (-480, "pst akdt"), (-420, "mst pdt"), (-360, "cst mdt"),
+    (-300, "est cdt"), (-240, "ast edt"), (-210, "nst"), (-180, "adt brt"), (-150, "ndt"),
+    (0, "z zulu ut utc uct gmt wet"), (60, "cet met bst wat"), (120, "cest mest eet ist sast"),
+    (180, "eest msk eat idt"), (300, "pkt"), (420, "ict"), (480, "hkt sgt awst pht"),
+    (540, "jst kst"), (570, "acst"), (600, "aest"), (630, "acdt"), (660, "aedt"), (720, "nzst"),
+    (780, "nzdt"),
+];
+
+impl Zone {
+    /// UTC.
+    pub fn utc() -> Zone {
+        Zone(None)
+    }
+
+    /// The zone that `SET TIME ZONE` selects: hours east of UTC, an IANA name, or a POSIX rule.
+    pub fn named(name: &str) -> Result<Zone> {
+        let zone = match name.parse::<f64>() {
+            Ok(hours) => Zone::fixed((hours * 3600.0) as i64).filter(|_| hours.is_finite()),
+            Err(_) => Zone::find(name),
+        };
+        zone.ok_or_else(|| {
+            Error::invalid_parameter(format!(
+                "invalid value for parameter \"TimeZone\": \"{name}\""
+            ))
+        })
+    }
+
+    /// The name that `SHOW TIME ZONE` gives.
+    pub fn name(&self) -> &str {
+        self.0.as_ref().map_or("UTC", |zone| &zone.name)
+    }
+
+    fn new(name: String, rules: Rules) -> Zone {
+        Zone(Some(Arc::new(Named { name, rules })))
+    }
+
+    pub(crate) fn fixed(offset: i64) -> Option<Zone> {
+        if offset.unsigned_abs() >= OFFSET_END as u64 {
+            return None;
+        }
+        let mut abbreviation = String::new();
+        write_offset(&mut abbreviation, offset, false);
+        let name = format!(
+            "<{abbreviation}>{}{}",
+            if offset > 0 { '-' } else { '+' },
+            &abbreviation[1..]
+        );
+        Some(Zone::new(
+            name,
+            Rules::Fixed {
+                offset,
+                abbreviation,
+            },
+        ))
+    }
+
+    /// The zone of an abbreviation, an IANA name or a POSIX rule, as `AT TIME ZONE` takes them.
+    pub(crate) fn lookup(name: &str) -> Result<Zone> {
+        let known = ABBREVIATIONS
+            .iter()
+            .find(|(_, names)| names.split(' ').any(|n| n.eq_ignore_ascii_case(name)));
+        let zone = match known {
+            Some((0, _)) => Some(Zone::utc()),
+            Some((minutes, _)) => Zone::fixed(minutes * 60),
+            None => Zone::find(name),
+        };
+        zone.ok_or_else(|| Error::invalid_parameter(format!("time zone \"{name}\" not recognized")))
+    }
+
+    fn find(name: &str) -> Option<Zone> {
+        if name.eq_ignore_ascii_case("utc") {
+            return Some(Zone::utc());
+        }
+        if let Ok(zone) = TimeZone::get(name)
+            && !zone.is_unknown()
+        {
+            return Some(Zone::new(
+                zone.iana_name().unwrap_or(name).into(),
+                Rules::Changing(zone),
+            ));
+        }
+        let name = name.to_ascii_uppercase();
+        let rules = fixed_posix(&name).or_else(|| {
+            // A rule without dates changes when the United States do.
+            let dates = if name.contains(',') {
+                ""
+            } else {
+                ",M3.2.0,M11.1.0"
+            };
+            TimeZone::posix(&format!("{name}{dates}"))
+                .ok()
+                .map(Rules::Changing)
+        })?;
+        Some(Zone::new(name, rules))
+    }
+
+    fn rules(&self) -> Option<&Rules> {
+        self.0.as_ref().map(|zone| &zone.rules)
+    }
+
+    pub(crate) fn offset_at(&self, instant: i64) -> i64 {
+        match self.rules() {
+            None => 0,
+            Some(Rules::Fixed { offset, .. }) => *offset,
+            Some(Rules::Changing(zone)) => {
+                zone.to_offset(equivalent(instant.into())).seconds().into()
+            }
+        }
+    }
+
+    pub(crate) fn abbreviation_at(&self, instant: i64) -> String {
+        match self.rules() {
+            None => "UTC".into(),
+            Some(Rules::Fixed { abbreviation, .. }) => abbreviation.clone(),
+            Some(Rules::Changing(zone)) => zone
+                .to_offset_info(equivalent(instant.into()))
+                .abbreviation()
+                .into(),
+        }
+    }
+
+    /// The local day and time of day at a finite instant.
+    pub(crate) fn split(&self, instant: i64) -> (i64, i64) {
+        split(instant.saturating_add(self.offset_at(instant) * SECOND_US))
+    }
+
+    /// The instant of a local day and time. A skipped or repeated time gives the later instant.
+    pub(crate) fn join(&self, days: i64, time: i64) -> Result<i64> {
+        let local = join(days, time);
+        let offset = match self.rules() {
+            None => 0,
+            Some(Rules::Fixed { offset, .. }) => *offset,
+            Some(Rules::Changing(zone)) => {
+                let (AmbiguousOffset::Unambiguous { offset }
+                | AmbiguousOffset::Gap { before: offset, .. }
+                | AmbiguousOffset::Fold { after: offset, .. }) = zone
+                    .to_ambiguous_timestamp(Offset::UTC.to_datetime(equivalent(local)))
+                    .offset();
+                offset.seconds().into()
+            }
+        };
+        checked_timestamp(local - i128::from(offset * SECOND_US))
+    }
+
+    /// The instant at which this zone's clocks show what those of `source` show at `instant`.
+    pub(crate) fn same_clock(&self, source: &Zone, instant: i64) -> Result<i64> {
+        if !is_finite(instant) {
+            return Ok(instant);
+        }
+        let (days, time) = source.split(instant);
+        self.join(days, time)
+    }
+}
+
+/// An instant with the same offset in the years that `jiff` supports.
+fn equivalent(us: i128) -> jiff::Timestamp {
+    let start = |year| join(Civil::new(year, 1, 1).days(), 0);
+    let us = match us - start(9000) {
+        beyond @ 0.. => start(9000) + beyond % i128::from(CYCLE_DAYS * DAY_US),
+        _ => us.max(start(-9000)),
+    };
+    jiff::Timestamp::from_second((us as i64).div_euclid(SECOND_US)).unwrap_or_default()
+}
+
+/// Reads a POSIX rule without daylight saving time, such as `UTC+3`. Its offset counts westwards.
+fn fixed_posix(name: &str) -> Option<Rules> {
+    let mut scanner = Scanner::new(name);
+    let abbreviation = if scanner.eat("<") {
+        let quoted = scanner.take_while(|c| c != '>');
+        scanner.take().map(|_| quoted)?
+    } else {
+        scanner.take_while(|c| !matches!(c, '0'..='9' | ',' | '+' | '-'))
+    };
+    let is_east = !scanner.eat("+") && scanner.eat("-");
+    let mut seconds = i64::from(scanner.digits().parse::<u8>().ok()?) * 3600;
+    for unit in [60, 1] {
+        if scanner.eat(":") {
+            seconds += unit * scanner.digits().parse::<i64>().ok().filter(|&n| n < 60)?;
+        }
+    }
+    let offset = if is_east { seconds } else { -seconds };
+    (scanner.is_done() && seconds < OFFSET_END).then(|| Rules::Fixed {
+        offset,
+        abbreviation: abbreviation.into(),
+    })
+}

@@ -1,0 +1,300 @@
+//! Types and their modifiers.
+
+use std::fmt::{self, Display};
+
+use crate::error::{Error, Result, SqlState};
+
+/// A SQL type.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+pub enum Type {
+    /// A string literal or a parameter that has not been given a type yet.
+    Unknown,
+    /// `boolean`
+    Bool,
+    /// `smallint`
+    Int2,
+    /// `integer`
+    Int4,
+    /// `bigint`
+    Int8,
+    /// `real`
+    Float4,
+    /// `double precision`
+    Float8,
+    /// `numeric`
+    Numeric,
+    /// `text`
+    Text,
+    /// `character varying`
+    Varchar,
+    /// `character`, which is padded with spaces.
+    Char,
+    /// `bytea`
+    Bytea,
+    /// `date`
+    Date,
+    /// `time without time zone`
+    Time,
+    /// `timestamp without time zone`
+    Timestamp,
+    /// `timestamp with time zone`
+    TimestampTz,
+    /// `interval`
+    Interval,
+    /// `uuid`
+    Uuid,
+    /// `json`
+    Json,
+    /// `jsonb`
+    Jsonb,
+    /// An anonymous row.
+    Record,
+    /// An array of any number of dimensions. Its element type is not an array.
+    Array(&'static Type),
+}
+
+/// Overload resolution and `UNION` convert only within one category.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Category {
+    Unknown,
+    Bool,
+    Number,
+    String,
+    Datetime,
+    Timespan,
+    Array,
+    Pseudo,
+    Other,
+}
+
+struct Entry {
+    ty: Type,
+    /// The catalog name of the array type: the type's own name after an underscore.
+    array_name: &'static str,
+    sql_name: &'static str,
+    oid: u32,
+    array_oid: u32,
+}
+
+const fn entry(ty: Type, names: [&'static str; 2], oid: u32, array_oid: u32) -> Entry {
+    Entry {
+        ty,
+        array_name: names[0],
+        sql_name: names[1],
+        oid,
+        array_oid,
+    }
+}
+
+#[rustfmt::skip]
+static CATALOG: [Entry; 21] = [
+    entry(Type::Unknown, ["_unknown", "unknown"], 705, 0),
+    entry(Type::Bool, ["_bool", "boolean"], 16, 1000),
+    entry(Type::Int2, ["_int2", "smallint"], 21, 1005),
+    entry(Type::Int4, ["_int4", "integer"], 23, 1007),
+    entry(Type::Int8, ["_int8", "bigint"], 20, 1016),
+    entry(Type::Float4, ["_float4", "real"], 700, 1021),
+    entry(Type::Float8, ["_float8", "double precision"], 701, 1022),
+    entry(Type::Numeric, ["_numeric", "numeric"], 1700, 1231),
+    entry(Type::Text, ["_text", "text"], 25, 1009),
+    entry(Type::Varchar, ["_varchar", "character varying"], 1043, 1015),
+    entry(Type::Char, ["_bpchar", "character"], 1042, 1014),
+    entry(Type::Bytea, ["_bytea", "bytea"], 17, 1001),
+    entry(Type::Date, ["_date", "date"], 1082, 1182),
+    entry(Type::Time, ["_time", "time without time zone"], 1083, 1183),
+    entry(Type::Timestamp, ["_timestamp", "timestamp without time zone"], 1114, 1115),
+    entry(Type::TimestampTz, ["_timestamptz", "timestamp with time zone"], 1184, 1185),
+    entry(Type::Interval, ["_interval", "interval"], 1186, 1187),
+    entry(Type::Uuid, ["_uuid", "uuid"], 2950, 2951),
+    entry(Type::Json, ["_json", "json"], 114, 199),
+    entry(Type::Jsonb, ["_jsonb", "jsonb"], 3802, 3807),
+    entry(Type::Record, ["_record", "record"], 2249, 2287),
+];
+
+impl Type {
+    /// The type with this catalog name or alias, which must be in lower case.
+    pub fn named(name: &str) -> Option<Type> {
+        match name {
+            "int" => Some(Type::Int4),
+            "float" => Some(Type::Float8),
+            "decimal" | "dec" => Some(Type::Numeric),
+            "char" => Some(Type::Char),
+            "char varying" => Some(Type::Varchar),
+            _ if name.starts_with('_') => CATALOG.iter().find(|e| e.array_name == name)?.ty.array(),
+            _ => CATALOG
+                .iter()
+                .find(|e| &e.array_name[1..] == name || e.sql_name == name)
+                .map(|e| e.ty),
+        }
+    }
+
+    /// The entry of this type, or of its element.
+    fn entry(self) -> &'static Entry {
+        let scalar = self.element().unwrap_or(self);
+        CATALOG
+            .iter()
+            .find(|entry| entry.ty == scalar)
+            .unwrap_or(&CATALOG[0])
+    }
+
+    /// The name in PostgreSQL's catalog, such as `int4` or `_int4`.
+    pub fn name(self) -> &'static str {
+        &self.entry().array_name[usize::from(self.element().is_none())..]
+    }
+
+    /// The object identifier in PostgreSQL's catalog.
+    pub fn oid(self) -> u32 {
+        match self {
+            Type::Array(_) => self.entry().array_oid,
+            _ => self.entry().oid,
+        }
+    }
+
+    /// The type of arrays of this type. An array type gives itself, and `Unknown` has none.
+    pub fn array(self) -> Option<Type> {
+        (self != Type::Unknown).then(|| Type::Array(&self.entry().ty))
+    }
+
+    /// The element type, if this is an array type.
+    pub fn element(self) -> Option<Type> {
+        match self {
+            Type::Array(element) => Some(*element),
+            _ => None,
+        }
+    }
+
+    /// Whether this is `smallint`, `integer` or `bigint`.
+    pub fn is_integer(self) -> bool {
+        matches!(self, Type::Int2 | Type::Int4 | Type::Int8)
+    }
+
+    /// Whether values of this type can be compared, sorted and grouped.
+    pub fn is_comparable(self) -> bool {
+        !matches!(self, Type::Json | Type::Array(Type::Json))
+    }
+
+    pub(crate) fn is_string(self) -> bool {
+        matches!(self, Type::Text | Type::Varchar | Type::Char)
+    }
+
+    pub(crate) fn category(self) -> Category {
+        match self {
+            Type::Unknown => Category::Unknown,
+            Type::Bool => Category::Bool,
+            Type::Int2 | Type::Int4 | Type::Int8 | Type::Float4 | Type::Float8 | Type::Numeric => {
+                Category::Number
+            }
+            Type::Text | Type::Varchar | Type::Char => Category::String,
+            Type::Date | Type::Time | Type::Timestamp | Type::TimestampTz => Category::Datetime,
+            Type::Interval => Category::Timespan,
+            Type::Record | Type::Array(Type::Record) => Category::Pseudo,
+            Type::Array(_) => Category::Array,
+            Type::Bytea | Type::Uuid | Type::Json | Type::Jsonb => Category::Other,
+        }
+    }
+
+    /// Whether this type wins a tie within its category.
+    pub(crate) fn is_preferred(self) -> bool {
+        matches!(
+            self,
+            Type::Bool | Type::Float8 | Type::Text | Type::TimestampTz | Type::Interval
+        )
+    }
+
+    /// Whether this integer type can hold `value`.
+    #[inline]
+    pub(crate) fn holds(self, value: i64) -> bool {
+        match self {
+            Type::Int2 => i16::try_from(value).is_ok(),
+            Type::Int4 => i32::try_from(value).is_ok(),
+            _ => true,
+        }
+    }
+}
+
+impl Display for Type {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.entry().sql_name)?;
+        f.write_str(if self.element().is_some() { "[]" } else { "" })
+    }
+}
+
+/// What stands in parentheses after a type's name.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
+pub enum Modifier {
+    /// The type is not restricted.
+    #[default]
+    None,
+    /// The number of characters of `character` or `character varying`.
+    Length(u32),
+    /// The digits of `numeric`.
+    Numeric {
+        /// The number of significant digits.
+        precision: u16,
+        /// The number of digits after the decimal point.
+        scale: i16,
+    },
+    /// The number of fractional digits of a second.
+    Precision(u8),
+}
+
+impl Modifier {
+    /// Validates the arguments of a type's name. An array type takes those of its element.
+    pub fn new(ty: Type, arguments: &[i64]) -> Result<Modifier> {
+        let ty = ty.element().unwrap_or(ty);
+        let within = |what: &str, value: i64, min: i64, max: i64| {
+            if (min..=max).contains(&value) {
+                return Ok(value);
+            }
+            Err(Error::invalid_parameter(format!(
+                "{what} {value} of type {ty} must be between {min} and {max}"
+            )))
+        };
+        let has_seconds = matches!(
+            ty,
+            Type::Time | Type::Timestamp | Type::TimestampTz | Type::Interval
+        );
+        match (ty, arguments) {
+            (_, []) => Ok(Modifier::None),
+            (Type::Varchar | Type::Char, &[length]) => {
+                Ok(Modifier::Length(
+                    within("length", length, 1, 10 << 20)? as u32
+                ))
+            }
+            (Type::Numeric, &[precision] | &[precision, _]) => Ok(Modifier::Numeric {
+                precision: within("precision", precision, 1, 1000)? as u16,
+                scale: within("scale", arguments.get(1).copied().unwrap_or(0), -1000, 1000)? as i16,
+            }),
+            (_, &[digits]) if has_seconds => {
+                Ok(Modifier::Precision(
+                    within("precision", digits.min(6), 0, 6)? as u8,
+                ))
+            }
+            _ if has_seconds || matches!(ty, Type::Varchar | Type::Char | Type::Numeric) => {
+                Err(Error::invalid_parameter("invalid type modifier"))
+            }
+            _ => Err(SqlState::SYNTAX_ERROR.error(format!(
+                "type modifier is not allowed for type \"{}\"",
+                ty.name()
+            ))),
+        }
+    }
+}
+
+/// The SQL name of a type with its modifier, such as `character varying(10)`.
+pub fn format_type(ty: Type, modifier: Modifier) -> String {
+    let mut name = ty.to_string();
+    let arguments = match modifier {
+        // A bare `character` would mean `character(1)`.
+        Modifier::None if ty.entry().ty == Type::Char => {
+            return name.replace("character", "bpchar");
+        }
+        Modifier::None => return name,
+        Modifier::Length(length) => format!("({length})"),
+        Modifier::Numeric { precision, scale } => format!("({precision},{scale})"),
+        Modifier::Precision(digits) => format!("({digits})"),
+    };
+    let at = name.find(" with").or(name.find('[')).unwrap_or(name.len());
+    name.insert_str(at, &arguments);
+    name
+}

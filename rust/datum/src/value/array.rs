@@ -1,0 +1,230 @@
+//! Arrays with any number of dimensions and any lower bounds.
+
+use std::cmp::Ordering;
+
+use super::Datum;
+use crate::error::{Error, Result, SqlState, check_size};
+
+pub(crate) const DIMENSIONS_MAX: usize = 6;
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) struct Dimension {
+    pub lower: i64,
+    pub length: usize,
+}
+
+impl Dimension {
+    pub fn from_one(length: usize) -> Dimension {
+        Dimension { lower: 1, length }
+    }
+
+    pub fn upper(self) -> i64 {
+        self.lower + self.length as i64 - 1
+    }
+}
+
+/// A SQL array. The last subscript varies fastest, and an empty array has no dimensions.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub struct Array {
+    dimensions: Vec<Dimension>,
+    items: Vec<Datum>,
+}
+
+pub(crate) fn check_dimension_count(count: usize) -> Result<()> {
+    if count > DIMENSIONS_MAX {
+        return Err(SqlState::PROGRAM_LIMIT_EXCEEDED.error(format!(
+            "number of array dimensions ({count}) exceeds the maximum allowed ({DIMENSIONS_MAX})"
+        )));
+    }
+    Ok(())
+}
+
+pub(crate) fn subscript_error(message: &str) -> Error {
+    SqlState::ARRAY_SUBSCRIPT_ERROR.error(message)
+}
+
+impl Array {
+    /// An array of one dimension whose first subscript is 1.
+    pub fn new(items: Vec<Datum>) -> Array {
+        let dimensions = if items.is_empty() {
+            Vec::new()
+        } else {
+            vec![Dimension::from_one(items.len())]
+        };
+        Array { dimensions, items }
+    }
+
+    /// The product of the dimensions' lengths must be the number of items.
+    pub(crate) fn shaped(dimensions: Vec<Dimension>, items: Vec<Datum>) -> Result<Array> {
+        check_dimension_count(dimensions.len())?;
+        if dimensions
+            .iter()
+            .any(|d| d.lower < i32::MIN.into() || d.upper() >= i32::MAX.into())
+        {
+            return Err(SqlState::PROGRAM_LIMIT_EXCEEDED.error("array bound is out of range"));
+        }
+        check_size(size_of_val(&items[..]) + items.iter().map(Datum::heap_bytes).sum::<usize>())?;
+        Ok(if items.is_empty() {
+            Array::default()
+        } else {
+            Array { dimensions, items }
+        })
+    }
+
+    /// Joins arrays of one shape along a new first dimension, as `ARRAY[a, b]` does.
+    pub fn stack(arrays: &[Datum]) -> Result<Array> {
+        let empty = Array::default();
+        let parts: Vec<&Array> = arrays
+            .iter()
+            .map(|part| part.non_null().map_or(&empty, Datum::array))
+            .collect();
+        let Some(first) = parts.first() else {
+            return Ok(Array::default());
+        };
+        if parts.iter().any(|part| part.dimensions != first.dimensions) {
+            return Err(subscript_error(
+                "multidimensional arrays must have array expressions with matching dimensions",
+            ));
+        }
+        check_size(size_of_val(first.items()).saturating_mul(parts.len()))?;
+        let dimensions = [&[Dimension::from_one(parts.len())], first.dimensions()].concat();
+        Array::shaped(
+            dimensions,
+            parts
+                .iter()
+                .flat_map(|part| part.items())
+                .cloned()
+                .collect(),
+        )
+    }
+
+    /// All elements, in the order of their subscripts.
+    pub fn items(&self) -> &[Datum] {
+        &self.items
+    }
+
+    /// The length of each dimension.
+    pub fn lengths(&self) -> Vec<usize> {
+        self.dimensions
+            .iter()
+            .map(|dimension| dimension.length)
+            .collect()
+    }
+
+    pub(crate) fn dimensions(&self) -> &[Dimension] {
+        &self.dimensions
+    }
+
+    /// The element at these subscripts, or null if there is none.
+    pub fn get(&self, subscripts: &[i64]) -> Datum {
+        let index =
+            self.dimensions
+                .iter()
+                .zip(subscripts)
+                .try_fold(0, |index, (dimension, &subscript)| {
+                    (dimension.lower..=dimension.upper())
+                        .contains(&subscript)
+                        .then(|| index * dimension.length + (subscript - dimension.lower) as usize)
+                });
+        let item = index
+            .filter(|_| subscripts.len() == self.dimensions.len())
+            .and_then(|index| self.items.get(index));
+        item.cloned().unwrap_or_default()
+    }
+
+    /// The part within inclusive bounds. A missing bound is the array's own.
+    pub fn slice(&self, bounds: &[(Option<i64>, Option<i64>)]) -> Array {
+        if bounds.len() > self.dimensions.len() || self.items.is_empty() {
+            return Array::default();
+        }
+        let (mut indexes, mut dimensions) = (vec![0], Vec::new());
+        for (level, dimension) in self.dimensions.iter().enumerate() {
+            let (lower, upper) = bounds.get(level).copied().unwrap_or_default();
+            let lower = lower.unwrap_or(i64::MIN).max(dimension.lower);
+            let upper = upper.unwrap_or(i64::MAX).min(dimension.upper());
+            if lower > upper {
+                return Array::default();
+            }
+            let offsets =
+                (lower - dimension.lower) as usize..(upper - dimension.lower) as usize + 1;
+            dimensions.push(Dimension::from_one(offsets.len()));
+            indexes = indexes
+                .iter()
+                .flat_map(|index| {
+                    offsets
+                        .clone()
+                        .map(move |offset| index * dimension.length + offset)
+                })
+                .collect();
+        }
+        Array {
+            dimensions,
+            items: indexes
+                .into_iter()
+                .map(|index| self.items[index].clone())
+                .collect(),
+        }
+    }
+
+    /// An array of the same shape with converted elements.
+    pub(crate) fn map(&self, convert: &dyn Fn(&Datum) -> Result<Datum>) -> Result<Datum> {
+        let (mut items, mut bytes) = (Vec::with_capacity(self.items.len()), 0);
+        for item in &self.items {
+            let item = convert(item)?;
+            bytes += item.heap_bytes();
+            check_size(bytes)?;
+            items.push(item);
+        }
+        Ok(Array {
+            dimensions: self.dimensions.clone(),
+            items,
+        }
+        .into())
+    }
+
+    /// The bounds as text, such as `[1:2][0:3]`.
+    pub(crate) fn bounds_text(&self) -> String {
+        self.dimensions
+            .iter()
+            .map(|d| format!("[{}:{}]", d.lower, d.upper()))
+            .collect()
+    }
+
+    /// How many nested lists begin at the item with this index. As many end before it.
+    pub(super) fn lists_starting_at(&self, index: usize) -> usize {
+        let mut stride = 1;
+        self.dimensions
+            .iter()
+            .rev()
+            .take_while(|dimension| {
+                stride *= dimension.length;
+                index.is_multiple_of(stride)
+            })
+            .count()
+    }
+}
+
+impl Ord for Array {
+    fn cmp(&self, other: &Array) -> Ordering {
+        let shape = |array: &Array| {
+            let lower_bounds: Vec<i64> = array
+                .dimensions
+                .iter()
+                .map(|dimension| dimension.lower)
+                .collect();
+            (array.dimensions.len(), array.lengths(), lower_bounds)
+        };
+        match self.items.cmp(&other.items) {
+            Ordering::Equal if self.dimensions != other.dimensions => {
+                shape(self).cmp(&shape(other))
+            }
+            order => order,
+        }
+    }
+}
+
+impl PartialOrd for Array {
+    fn partial_cmp(&self, other: &Array) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}

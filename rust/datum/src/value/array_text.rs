@@ -1,0 +1,229 @@
+//! Arrays and records as text.
+
+use std::iter::repeat_n;
+
+use super::array::{Array, Dimension, check_dimension_count, subscript_error};
+use super::{Datum, Record};
+use crate::error::{Error, Result, SqlState, check_size};
+use crate::scanner::{Scanner, is_space};
+use crate::time::Context;
+use crate::types::Type;
+
+pub(super) fn parse_array(context: &Context, text: &str, element: Type) -> Result<Datum> {
+    let mut reader = Reader {
+        text,
+        scanner: Scanner::new(text),
+        lengths: Vec::new(),
+        depth: None,
+        items: Vec::new(),
+    };
+    let declared = reader.bounds()?;
+    reader.list(0)?;
+    reader.scanner.skip_space();
+    let lengths = reader.lengths.iter().flatten().copied();
+    let is_as_declared =
+        declared.is_empty() || declared.iter().map(|d| d.length).eq(lengths.clone());
+    if !reader.scanner.is_done() || !is_as_declared {
+        return Err(reader.malformed());
+    }
+    let dimensions = if declared.is_empty() {
+        lengths.map(Dimension::from_one).collect()
+    } else {
+        declared
+    };
+    Array::shaped(dimensions, reader.items)?.map(&|item| {
+        item.non_null().map_or(Ok(Datum::Null), |item| {
+            Datum::parse(context, item.str(), element)
+        })
+    })
+}
+
+struct Reader<'a> {
+    text: &'a str,
+    scanner: Scanner<'a>,
+    /// The length of the lists at each level, once the first has ended.
+    lengths: Vec<Option<usize>>,
+    /// The level of the elements.
+    depth: Option<usize>,
+    /// The elements as text.
+    items: Vec<Datum>,
+}
+
+impl Reader<'_> {
+    fn malformed(&self) -> Error {
+        SqlState::INVALID_TEXT_REPRESENTATION
+            .error(format!("malformed array literal: \"{}\"", self.text))
+    }
+
+    fn eat(&mut self, token: &str) -> bool {
+        self.scanner.skip_space();
+        self.scanner.eat(token)
+    }
+
+    fn expect(&mut self, token: &str) -> Result<()> {
+        if self.eat(token) {
+            Ok(())
+        } else {
+            Err(self.malformed())
+        }
+    }
+
+    fn bound(&mut self) -> Result<i64> {
+        let digits = self
+            .scanner
+            .take_while(|c| matches!(c, '0'..='9' | '+' | '-'));
+        digits
+            .parse::<i32>()
+            .map(i64::from)
+            .map_err(|_| self.malformed())
+    }
+
+    /// Reads a prefix such as `[0:2]=`.
+    fn bounds(&mut self) -> Result<Vec<Dimension>> {
+        let mut dimensions = Vec::new();
+        while self.eat("[") {
+            let first = self.bound()?;
+            let (lower, upper) = if self.scanner.eat(":") {
+                (first, self.bound()?)
+            } else {
+                (1, first)
+            };
+            self.expect("]")?;
+            if upper < lower {
+                return Err(subscript_error(
+                    "upper bound cannot be less than lower bound",
+                ));
+            }
+            dimensions.push(Dimension {
+                lower,
+                length: (upper - lower + 1) as usize,
+            });
+            check_dimension_count(dimensions.len())?;
+        }
+        if !dimensions.is_empty() {
+            self.expect("=")?;
+        }
+        Ok(dimensions)
+    }
+
+    fn list(&mut self, level: usize) -> Result<()> {
+        self.expect("{")?;
+        check_dimension_count(level + 1)?;
+        if self.lengths.len() == level {
+            self.lengths.push(None);
+        }
+        let mut length = 0;
+        while !self.eat("}") {
+            if length > 0 {
+                self.expect(",")?;
+            }
+            self.scanner.skip_space();
+            if self.scanner.peek() == Some('{') {
+                self.list(level + 1)?;
+            } else {
+                self.depth = self.depth.or(Some(level));
+                let item = self
+                    .item()
+                    .filter(|_| self.depth == Some(level))
+                    .ok_or_else(|| self.malformed())?;
+                self.items.push(item);
+                check_size(size_of_val(&self.items[..]))?;
+            }
+            length += 1;
+        }
+        let is_too_deep = self
+            .depth
+            .is_some_and(|depth| depth + 1 != self.lengths.len());
+        if is_too_deep || *self.lengths[level].get_or_insert(length) != length {
+            return Err(self.malformed());
+        }
+        Ok(())
+    }
+
+    /// Reads an element, which may be null. Gives nothing if it is malformed.
+    fn item(&mut self) -> Option<Datum> {
+        let is_quoted = self.scanner.eat("\"");
+        let mut item = String::new();
+        // Escaped white space is not trimmed, and an escaped `NULL` is a string.
+        let mut escaped_end = 0;
+        loop {
+            item.push_str(self.scanner.take_while(|c| {
+                !matches!(c, '"' | '\\') && (is_quoted || !matches!(c, ',' | '{' | '}'))
+            }));
+            if !self.scanner.eat("\\") {
+                break;
+            }
+            item.push(self.scanner.take()?);
+            escaped_end = item.len();
+        }
+        if is_quoted {
+            return self.scanner.eat("\"").then(|| Datum::text(item));
+        }
+        item.truncate(item.trim_end_matches(is_space).len().max(escaped_end));
+        let is_null = escaped_end == 0 && item.eq_ignore_ascii_case("null");
+        (!item.is_empty()).then(|| {
+            if is_null {
+                Datum::Null
+            } else {
+                Datum::text(item)
+            }
+        })
+    }
+}
+
+/// Writes an element or a field, in quotes if it must be.
+fn write_item(out: &mut String, text: &str, is_element: bool) {
+    let special = if is_element { "{},\"\\" } else { "(),\"\\" };
+    let looks_null = text.is_empty() || is_element && text.eq_ignore_ascii_case("null");
+    if !looks_null && !text.contains(|c| is_space(c) || special.contains(c)) {
+        return out.push_str(text);
+    }
+    out.push('"');
+    for c in text.chars() {
+        if matches!(c, '"' | '\\') {
+            out.push(if is_element { '\\' } else { c });
+        }
+        out.push(c);
+    }
+    out.push('"');
+}
+
+pub(super) fn format_array(context: &Context, array: &Array) -> String {
+    if array.items().is_empty() {
+        return "{}".into();
+    }
+    let has_bounds = array
+        .dimensions()
+        .iter()
+        .any(|dimension| dimension.lower != 1);
+    let mut out = if has_bounds {
+        array.bounds_text() + "="
+    } else {
+        String::new()
+    };
+    for (index, item) in array.items().iter().enumerate() {
+        if index > 0 {
+            out.push(',');
+        }
+        out.extend(repeat_n('{', array.lists_starting_at(index)));
+        match item.to_text(context) {
+            Some(text) => write_item(&mut out, &text, true),
+            None => out.push_str("NULL"),
+        }
+        out.extend(repeat_n('}', array.lists_starting_at(index + 1)));
+    }
+    out
+}
+
+pub(super) fn format_record(context: &Context, record: &Record) -> String {
+    let mut out = String::from("(");
+    for (index, value) in record.values.iter().enumerate() {
+        if index > 0 {
+            out.push(',');
+        }
+        if let Some(text) = value.to_text(context) {
+            write_item(&mut out, &text, false);
+        }
+    }
+    out + ")"
+}

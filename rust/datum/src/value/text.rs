@@ -1,0 +1,94 @@
+//! The input and output functions of the types.
+
+use super::{Datum, array_text, bytes};
+use crate::error::{Error, Result, SqlState};
+use crate::float;
+use crate::json::reader;
+use crate::numeric::Numeric;
+use crate::scanner::{all_digits, split_sign, trim};
+use crate::time::interval::Interval;
+use crate::time::{Context, input, output};
+use crate::types::Type;
+
+impl Datum {
+    /// Reads a value of type `ty` from its text.
+    pub fn parse(context: &Context, text: &str, ty: Type) -> Result<Datum> {
+        let invalid = || Error::invalid_input(ty, text);
+        Ok(match ty {
+            Type::Unknown | Type::Text | Type::Varchar => Datum::text(text),
+            Type::Char => Datum::Char(text.into()),
+            Type::Bool => Datum::Bool(parse_bool(text).ok_or_else(invalid)?),
+            Type::Int2 | Type::Int4 | Type::Int8 => Datum::Int(parse_integer(text, ty)?),
+            Type::Float4 => Datum::Float4(float::parse(text, ty)? as f32),
+            Type::Float8 => Datum::Float8(float::parse(text, ty)?),
+            Type::Numeric => Datum::Numeric(Numeric::parse(text)?),
+            Type::Bytea => Datum::Bytes(
+                text.strip_prefix("\\x")
+                    .map_or_else(|| bytes::from_escaped(text), bytes::from_hex)?
+                    .into(),
+            ),
+            Type::Date => Datum::Date(input::date(context, text)?),
+            Type::Time => Datum::Time(input::time(context, text)?),
+            Type::Timestamp => Datum::Timestamp(input::timestamp(context, text, ty)?),
+            Type::TimestampTz => Datum::TimestampTz(input::timestamp(context, text, ty)?),
+            Type::Interval => Datum::Interval(Interval::parse(text)?),
+            Type::Uuid => Datum::Uuid(bytes::parse_uuid(text).ok_or_else(invalid)?),
+            Type::Json => reader::validate(text).map(|()| Datum::Json(text.into()))?,
+            Type::Jsonb => Datum::Jsonb(reader::parse(text)?),
+            Type::Record => return Err(Error::unsupported("input of anonymous composite types")),
+            Type::Array(element) => array_text::parse_array(context, text, *element)?,
+        })
+    }
+
+    /// The text that a client is sent, unless the value is null.
+    pub fn to_text(&self, context: &Context) -> Option<String> {
+        Some(match self {
+            Datum::Null => return None,
+            Datum::Bool(value) => if *value { "t" } else { "f" }.into(),
+            Datum::Int(value) => value.to_string(),
+            Datum::Float4(value) => float::format4(*value),
+            Datum::Float8(value) => float::format8(*value),
+            Datum::Numeric(value) => value.to_string(),
+            Datum::Text(text) | Datum::Char(text) | Datum::Json(text) => String::from(&**text),
+            Datum::Bytes(value) => format!("\\x{}", bytes::to_hex(value)),
+            Datum::Date(days) => output::date(*days),
+            Datum::Time(us) => Interval::from_micros(*us).to_string(),
+            Datum::Timestamp(us) => output::timestamp(*us, None, false),
+            Datum::TimestampTz(us) => output::timestamp(*us, Some(&context.zone), false),
+            Datum::Interval(value) => value.to_string(),
+            Datum::Uuid(value) => bytes::format_uuid(value),
+            Datum::Jsonb(value) => value.to_string(),
+            Datum::Array(array) => array_text::format_array(context, array),
+            Datum::Record(record) => array_text::format_record(context, record),
+        })
+    }
+
+    /// The text that a cast gives. It spells out booleans and drops padding.
+    pub(crate) fn cast_to_text(&self, context: &Context) -> String {
+        match self {
+            Datum::Bool(value) => value.to_string(),
+            Datum::Char(text) => text.trim_end_matches(' ').into(),
+            _ => self.to_text(context).unwrap_or_default(),
+        }
+    }
+}
+
+fn parse_bool(text: &str) -> Option<bool> {
+    let word = trim(text).to_ascii_lowercase();
+    let abbreviates = |words: [&str; 4]| words.iter().any(|full| full.starts_with(&word));
+    let is_true = abbreviates(["true", "yes", "on", "1"]);
+    (is_true != abbreviates(["false", "no", "off", "0"])).then_some(is_true)
+}
+
+fn parse_integer(text: &str, ty: Type) -> Result<i64> {
+    let number = trim(text);
+    number
+        .parse()
+        .ok()
+        .filter(|&value| ty.holds(value))
+        .ok_or_else(|| match split_sign(number).1 {
+            digits if digits.is_empty() || !all_digits(digits) => Error::invalid_input(ty, text),
+            _ => SqlState::NUMERIC_VALUE_OUT_OF_RANGE
+                .error(format!("value \"{text}\" is out of range for type {ty}")),
+        })
+}

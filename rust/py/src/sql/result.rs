@@ -1,0 +1,243 @@
+//! The result of a SQL statement.
+
+use aurora_datum::{Context, Datum, Modifier};
+use aurora_sql::{Outcome, OutputColumn};
+use parking_lot::{Mutex, MutexGuard};
+use pyo3::prelude::*;
+use pyo3::types::{PyDict, PyList, PyString, PyTuple};
+
+use crate::interpreter::hooks::hooks;
+use crate::interpreter::lock::lock;
+use crate::interpreter::signals::check_interrupted;
+use crate::session::raise_sql;
+use crate::sql::host::with_host;
+use crate::sql::values::{datum_to_py, row_to_py};
+
+/// The rows that `repr` shows.
+const PREVIEW_ROWS: usize = 20;
+/// The rows that are converted between two checks for Ctrl-C.
+const CHECK_ROWS: usize = 4096;
+
+/// The result of a SQL statement. Iterating over it gives tuples.
+#[pyclass(module = "aurora_engine._engine", frozen)]
+pub struct SqlResult(Mutex<Outcome>);
+
+impl SqlResult {
+    pub fn new(outcome: Outcome) -> SqlResult {
+        SqlResult(Mutex::new(outcome))
+    }
+
+    /// The outcome with all its remaining rows.
+    fn whole(&self, py: Python<'_>) -> PyResult<MutexGuard<'_, Outcome>> {
+        let mut guard = lock(py, &self.0);
+        if !guard.is_complete() {
+            let outcome = &mut *guard;
+            with_host(py, |host| outcome.fetch_all(host))?;
+        }
+        Ok(guard)
+    }
+
+    fn map_columns<T>(&self, py: Python<'_>, convert: impl Fn(&OutputColumn) -> T) -> Vec<T> {
+        lock(py, &self.0)
+            .columns()
+            .unwrap_or_default()
+            .iter()
+            .map(convert)
+            .collect()
+    }
+
+    fn map_rows<'py, T: IntoPyObject<'py>>(
+        &self,
+        py: Python<'py>,
+        convert: impl Fn(&[Datum], &Context) -> PyResult<T>,
+    ) -> PyResult<Bound<'py, PyList>> {
+        let (outcome, rows) = (self.whole(py)?, PyList::empty(py));
+        for index in 0.. {
+            let Some(row) = outcome.row(index).map_err(|error| raise_sql(py, error))? else {
+                break;
+            };
+            rows.append(convert(row, outcome.context())?)?;
+            if index % CHECK_ROWS == CHECK_ROWS - 1 {
+                check_interrupted(py)?;
+            }
+        }
+        Ok(rows)
+    }
+}
+
+fn text_row<'py>(
+    py: Python<'py>,
+    row: &[Datum],
+    context: &Context,
+) -> PyResult<Bound<'py, PyTuple>> {
+    PyTuple::new(py, row.iter().map(|value| value.to_text(context)))
+}
+
+#[pymethods]
+impl SqlResult {
+    /// The names of the columns.
+    #[getter]
+    fn columns(&self, py: Python<'_>) -> Vec<String> {
+        self.map_columns(py, |column| column.name.clone())
+    }
+
+    /// The SQL types of the columns.
+    #[getter]
+    fn types(&self, py: Python<'_>) -> Vec<String> {
+        self.map_columns(py, |column| column.ty.to_string())
+    }
+
+    /// Each column's name, type OID, length, precision and scale; None if the statement returns no rows.
+    #[getter]
+    fn _description<'py>(&self, py: Python<'py>) -> PyResult<Option<Bound<'py, PyList>>> {
+        let describe = |column: &OutputColumn| {
+            let (length, precision, scale) = match column.modifier {
+                Modifier::None => (None, None, None),
+                Modifier::Length(length) => (Some(length), None, None),
+                Modifier::Numeric { precision, scale } => (None, Some(precision), Some(scale)),
+                Modifier::Precision(digits) => (None, Some(digits.into()), None),
+            };
+            (
+                column.name.clone(),
+                column.ty.oid(),
+                length,
+                precision,
+                scale,
+            )
+        };
+        let outcome = lock(py, &self.0);
+        outcome
+            .columns()
+            .map(|columns| PyList::new(py, columns.iter().map(describe)))
+            .transpose()
+    }
+
+    /// The command tag.
+    #[getter]
+    fn status(&self, py: Python<'_>) -> PyResult<String> {
+        Ok(self.whole(py)?.tag())
+    }
+
+    /// The number of rows that were changed or returned, or -1.
+    #[getter]
+    fn rowcount(&self, py: Python<'_>) -> PyResult<i64> {
+        Ok(self.whole(py)?.row_count().map_or(-1, u64::cast_signed))
+    }
+
+    fn __iter__(slf: Py<Self>) -> SqlRows {
+        SqlRows {
+            result: slf,
+            next: 0,
+        }
+    }
+
+    /// The rows as tuples.
+    fn to_list<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyList>> {
+        self.map_rows(py, |row, _| row_to_py(py, row))
+    }
+
+    /// The rows as dictionaries.
+    fn to_dicts<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyList>> {
+        let names = self.map_columns(py, |column| PyString::new(py, &column.name));
+        self.map_rows(py, |row, _| {
+            let dict = PyDict::new(py);
+            for (name, value) in names.iter().zip(row) {
+                dict.set_item(name, datum_to_py(py, value)?)?;
+            }
+            Ok(dict)
+        })
+    }
+
+    /// The rows as tuples of PostgreSQL's text, with None for null.
+    fn to_text<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyList>> {
+        self.map_rows(py, |row, context| text_row(py, row, context))
+    }
+
+    /// The values of one column, or their text.
+    fn _column<'py>(
+        &self,
+        py: Python<'py>,
+        index: usize,
+        as_text: bool,
+    ) -> PyResult<Bound<'py, PyList>> {
+        self.map_rows(py, |row, context| {
+            match row.get(index).unwrap_or(&Datum::Null) {
+                value if as_text => Ok(value.to_text(context).into_pyobject(py)?),
+                value => datum_to_py(py, value),
+            }
+        })
+    }
+
+    /// The result as a pyarrow table.
+    fn to_arrow<'py>(slf: &Bound<'py, Self>) -> PyResult<Bound<'py, PyAny>> {
+        hooks(slf.py())?.sql_to_arrow.bind(slf.py()).call1((slf,))
+    }
+
+    /// The result as one NumPy array per column.
+    fn to_numpy<'py>(slf: &Bound<'py, Self>) -> PyResult<Bound<'py, PyAny>> {
+        hooks(slf.py())?
+            .to_numpy
+            .bind(slf.py())
+            .call1((SqlResult::to_arrow(slf)?,))
+    }
+
+    #[pyo3(signature = (requested_schema=None))]
+    fn __arrow_c_stream__<'py>(
+        slf: &Bound<'py, Self>,
+        requested_schema: Option<Bound<'py, PyAny>>,
+    ) -> PyResult<Bound<'py, PyAny>> {
+        SqlResult::to_arrow(slf)?.call_method1("__arrow_c_stream__", (requested_schema,))
+    }
+
+    /// Shows rows that are already fetched, so it never waits or fails.
+    fn __repr__(&self, py: Python<'_>) -> PyResult<String> {
+        let (columns, types) = (self.columns(py), self.types(py));
+        let outcome = lock(py, &self.0);
+        if outcome.columns().is_none() {
+            return Ok(format!("<SqlResult {}>", outcome.tag()));
+        }
+        let shown = (0..PREVIEW_ROWS).map_while(|index| outcome.row(index).ok().flatten());
+        let rows = shown
+            .map(|row| text_row(py, row, outcome.context()))
+            .collect::<PyResult<Vec<_>>>()?;
+        let arguments = (
+            columns,
+            types,
+            rows,
+            outcome.fetched(),
+            outcome.is_complete(),
+        );
+        hooks(py)?.sql_table.bind(py).call1(arguments)?.extract()
+    }
+}
+
+/// An iterator over the rows of a SQL result.
+#[pyclass(module = "aurora_engine._engine")]
+pub struct SqlRows {
+    result: Py<SqlResult>,
+    next: usize,
+}
+
+#[pymethods]
+impl SqlRows {
+    fn __iter__(slf: Py<Self>) -> Py<Self> {
+        slf
+    }
+
+    fn __next__<'py>(&mut self, py: Python<'py>) -> PyResult<Option<Bound<'py, PyTuple>>> {
+        let outcome = &mut *lock(py, &self.result.get().0);
+        if self.next == outcome.fetched() && !outcome.is_complete() {
+            // `list(result)` does not return to the interpreter between rows.
+            check_interrupted(py)?;
+            with_host(py, |host| outcome.advance(host))?;
+        }
+        let Some(row) = outcome
+            .row(self.next)
+            .map_err(|error| raise_sql(py, error))?
+        else {
+            return Ok(None);
+        };
+        self.next += 1;
+        row_to_py(py, row).map(Some)
+    }
+}

@@ -1,0 +1,171 @@
+//! Runs SQL statements: by themselves, in a transaction, or in a session.
+
+use aurora_datum::{Error, SqlState};
+use aurora_sql::{Outcome, Request, Session, TransactionStatus};
+use parking_lot::Mutex;
+use pyo3::prelude::*;
+use pyo3::types::{PyString, PyTuple};
+
+use crate::db::Db;
+use crate::exceptions::{describe, invalid_option};
+use crate::interpreter::lock::lock;
+use crate::session::raise_sql;
+use crate::sql::host::with_host;
+use crate::sql::parameters::{parameters, valid_text};
+use crate::sql::result::SqlResult;
+use crate::statement::txn::Core;
+
+/// The `text` and `params` arguments of a `sql` method.
+pub struct SqlArgs<'a, 'py>(pub &'a Bound<'py, PyAny>, pub Option<&'a Bound<'py, PyAny>>);
+
+impl SqlArgs<'_, '_> {
+    /// Runs the statement and commits it.
+    pub fn run(self, db: &Db) -> PyResult<SqlResult> {
+        self.with_request(|request| db.sql.run(request))
+    }
+
+    /// Runs the statement in a transaction or view.
+    pub fn run_in(self, core: &Core) -> PyResult<SqlResult> {
+        let cluster = core.db.cluster(self.0.py())?;
+        let transaction_us = *core.first_sql_us.get_or_init(|| cluster.now_us());
+        self.with_request(|request| core.db.sql.run_in(&core.txn, transaction_us, request))
+    }
+
+    fn with_request(
+        self,
+        run: impl FnOnce(Request<'_>) -> aurora_datum::Result<Outcome> + Send,
+    ) -> PyResult<SqlResult> {
+        let SqlArgs(text, params) = self;
+        let py = text.py();
+        let not_text = |_| invalid_option(py, "text", "a SQL statement as a str", &describe(text));
+        let text = valid_text(text.cast::<PyString>().map_err(not_text)?)?;
+        let parameters = &parameters(params)?;
+        with_host(py, |host| {
+            run(Request {
+                text,
+                parameters,
+                host,
+            })
+        })
+        .map(SqlResult::new)
+    }
+}
+
+/// A SQL session, which behaves like a connection to PostgreSQL.
+#[pyclass(module = "aurora_engine._engine", frozen)]
+pub struct SqlSession(Mutex<Option<Session>>);
+
+impl SqlSession {
+    pub fn new(db: &Db, autocommit: bool) -> SqlSession {
+        let mut session = Session::new(db.sql.clone());
+        session.autocommit = autocommit;
+        SqlSession(Mutex::new(Some(session)))
+    }
+
+    fn status(&self, py: Python<'_>) -> TransactionStatus {
+        lock(py, &self.0)
+            .as_ref()
+            .map_or(TransactionStatus::Idle, Session::status)
+    }
+}
+
+fn open<'a>(py: Python<'_>, session: &'a mut Option<Session>) -> PyResult<&'a mut Session> {
+    let closed = || {
+        Error::new(
+            SqlState::CONNECTION_DOES_NOT_EXIST,
+            "the session is closed; open a new one",
+        )
+    };
+    session.as_mut().ok_or_else(|| raise_sql(py, closed()))
+}
+
+#[pymethods]
+impl SqlSession {
+    /// Runs one statement.
+    #[pyo3(signature = (text, params=None))]
+    fn sql(
+        &self,
+        text: &Bound<'_, PyAny>,
+        params: Option<&Bound<'_, PyAny>>,
+    ) -> PyResult<SqlResult> {
+        let mut session = lock(text.py(), &self.0);
+        let session = open(text.py(), &mut session)?;
+        SqlArgs(text, params).with_request(|request| session.run(request))
+    }
+
+    /// Commits the open transaction, if any. A failed one is rolled back.
+    fn commit(&self, py: Python<'_>) -> PyResult<()> {
+        let mut session = lock(py, &self.0);
+        let session = open(py, &mut session)?;
+        with_host(py, |host| session.commit(host)).map(drop)
+    }
+
+    /// Rolls the open transaction back, if any.
+    fn rollback(&self, py: Python<'_>) -> PyResult<()> {
+        open(py, &mut lock(py, &self.0)).map(Session::rollback)
+    }
+
+    /// Rolls the open transaction back and ends the session.
+    fn close(&self, py: Python<'_>) {
+        *lock(py, &self.0) = None;
+    }
+
+    /// Whether a statement outside a transaction commits by itself.
+    #[getter]
+    fn autocommit(&self, py: Python<'_>) -> PyResult<bool> {
+        Ok(open(py, &mut lock(py, &self.0))?.autocommit)
+    }
+
+    #[setter]
+    fn set_autocommit(&self, py: Python<'_>, autocommit: bool) -> PyResult<()> {
+        let mut session = lock(py, &self.0);
+        let session = open(py, &mut session)?;
+        if session.autocommit != autocommit && session.status() != TransactionStatus::Idle {
+            let message =
+                "autocommit cannot be changed inside a transaction; commit or roll back first";
+            return Err(raise_sql(
+                py,
+                Error::new(SqlState::ACTIVE_SQL_TRANSACTION, message),
+            ));
+        }
+        session.autocommit = autocommit;
+        Ok(())
+    }
+
+    /// "idle", "open" or "failed".
+    #[getter]
+    fn transaction_status(&self, py: Python<'_>) -> &'static str {
+        match self.status(py) {
+            TransactionStatus::Idle => "idle",
+            TransactionStatus::Open => "open",
+            TransactionStatus::Failed => "failed",
+        }
+    }
+
+    fn __enter__(slf: Py<Self>) -> Py<Self> {
+        slf
+    }
+
+    #[pyo3(signature = (*_exc))]
+    fn __exit__(&self, py: Python<'_>, _exc: &Bound<'_, PyTuple>) {
+        self.close(py);
+    }
+
+    fn __repr__(&self, py: Python<'_>) -> String {
+        let is_closed = lock(py, &self.0).is_none();
+        format!(
+            "<SqlSession {}>",
+            if is_closed {
+                "closed"
+            } else {
+                self.transaction_status(py)
+            }
+        )
+    }
+}
+
+/// Splits a script into its complete statements and the rest.
+#[pyfunction]
+pub fn split_sql(text: &str) -> (Vec<&str>, &str) {
+    aurora_sql::split(text)
+}

@@ -1,0 +1,292 @@
+//! UPDATE and DELETE, and what they share with INSERT: assignments, defaults and RETURNING.
+
+use aurora_datum::{Error, Result, SqlState, Type};
+use sqlparser::ast;
+
+use crate::bind::expr::without_parentheses;
+use crate::bind::from::plain_table;
+use crate::bind::scope::{Clause, path_of};
+use crate::bind::subquery::column_of;
+use crate::bind::{Binder, Bound, fail, syntax_error, unsupported};
+use crate::catalog::{ColumnDefault, SqlColumn, SqlTable};
+use crate::plan::{Action, Change, ChangeKind, Expr, JoinKind, OutputColumn, Plan, Query, Target};
+use crate::syntax::{parse_expr, refuse};
+
+pub(super) fn is_default(tree: &ast::Expr) -> bool {
+    matches!(without_parentheses(tree), ast::Expr::Identifier(word) if word.quote_style.is_none() && word.value.eq_ignore_ascii_case("default"))
+}
+
+pub(super) fn column_position(table: &SqlTable, name: &str) -> Result<usize> {
+    table
+        .columns
+        .iter()
+        .position(|column| column.name == name && !column.hidden)
+        .ok_or_else(|| {
+            Error::new(
+                SqlState::UNDEFINED_COLUMN,
+                format!(
+                    "column \"{name}\" of relation \"{}\" does not exist",
+                    table.name()
+                ),
+            )
+        })
+}
+
+pub(super) fn generated_always<T>(column: &SqlColumn) -> Result<T> {
+    fail(
+        SqlState::GENERATED_ALWAYS,
+        format!(
+            "column \"{}\" is GENERATED ALWAYS, so it takes only DEFAULT",
+            column.name
+        ),
+    )
+}
+
+impl Binder<'_> {
+    pub(super) fn update(&mut self, update: &ast::Update) -> Result<Bound> {
+        let ast::Update {
+            update_token: _,
+            optimizer_hints: _,
+            table,
+            on_cluster,
+            assignments,
+            from,
+            selection,
+            returning,
+            output,
+            or,
+            order_by,
+            limit,
+            settings,
+        } = update;
+        if !order_by.is_empty() || limit.is_some() || !table.joins.is_empty() {
+            return syntax_error("UPDATE takes no JOIN, ORDER BY or LIMIT: use FROM or a subquery");
+        }
+        refuse(&[(
+            on_cluster.is_some() || output.is_some() || or.is_some() || settings.is_some(),
+            "this clause of UPDATE",
+        )])?;
+        let from = match from {
+            None => &[][..],
+            Some(ast::UpdateTableFromKind::AfterSet(from)) => from,
+            Some(ast::UpdateTableFromKind::BeforeSet(_)) => {
+                return syntax_error("FROM must follow SET");
+            }
+        };
+        let (target, source) = self.changed_rows(&table.relation, from, selection.as_ref())?;
+        let kind = ChangeKind::Update {
+            assignments: self.assignments(&target.table, assignments)?,
+            recheck: source.row_conditions(),
+        };
+        self.change(target, source, kind, returning.as_deref())
+    }
+
+    pub(super) fn delete(&mut self, delete: &ast::Delete) -> Result<Bound> {
+        let ast::Delete {
+            delete_token: _,
+            optimizer_hints: _,
+            tables,
+            from,
+            on_cluster,
+            using,
+            selection,
+            returning,
+            output,
+            order_by,
+            limit,
+            settings,
+        } = delete;
+        refuse(&[(
+            on_cluster.is_some() || output.is_some() || settings.is_some(),
+            "this clause of DELETE",
+        )])?;
+        let table = match from {
+            ast::FromTable::WithFromKeyword(from)
+                if from.len() == 1 && from[0].joins.is_empty() && tables.is_empty() =>
+            {
+                &from[0].relation
+            }
+            _ => return syntax_error("DELETE FROM takes one table: name others with USING"),
+        };
+        if !order_by.is_empty() || limit.is_some() {
+            return syntax_error("DELETE takes no ORDER BY or LIMIT: use a subquery");
+        }
+        let (target, source) = self.changed_rows(
+            table,
+            using.as_deref().unwrap_or_default(),
+            selection.as_ref(),
+        )?;
+        let kind = ChangeKind::Delete {
+            recheck: source.row_conditions(),
+        };
+        self.change(target, source, kind, returning.as_deref())
+    }
+
+    /// The rows of a table that a change applies to, joined with those of other tables.
+    fn changed_rows(
+        &mut self,
+        table: &ast::TableFactor,
+        others: &[ast::TableWithJoins],
+        condition: Option<&ast::Expr>,
+    ) -> Result<(Target, Plan)> {
+        let (name, alias) = plain_table(table)?;
+        let table = self.table(name)?;
+        let mut source = self.scan(table.clone(), alias)?;
+        let target = Target {
+            table,
+            slots: source.plan.own_slots(),
+        };
+        if !others.is_empty() {
+            source.plan = source
+                .plan
+                .joined(JoinKind::Inner, self.from(others)?, Vec::new());
+        }
+        source.scope.extend(std::mem::take(&mut self.level.scope))?;
+        self.level.scope = source.scope;
+        Ok((target, source.plan.filtered(self.where_clause(condition)?)))
+    }
+
+    /// Completes a change. The optimizer finds out which slots of the source it reads.
+    pub(super) fn change(
+        &mut self,
+        target: Target,
+        source: Plan,
+        kind: ChangeKind,
+        returning: Option<&[ast::SelectItem]>,
+    ) -> Result<Bound> {
+        self.writes = true;
+        let outputs = self.in_clause(Clause::Plain("RETURNING"), |binder| {
+            binder.outputs(returning.unwrap_or_default(), &[])
+        })?;
+        let columns = outputs.iter().map(|output| OutputColumn {
+            name: output.name.clone().unwrap_or_default(),
+            ty: output.value.ty,
+            modifier: output.modifier,
+        });
+        let columns = returning.map(|_| columns.collect());
+        let returning = outputs.into_iter().map(|output| output.value).collect();
+        let source = Query {
+            plan: source,
+            slots: Vec::new(),
+        };
+        Ok((
+            Action::Change(Box::new(Change {
+                target,
+                source,
+                kind,
+                returning,
+            })),
+            columns,
+        ))
+    }
+
+    /// The default of a column; `None` for the next number of the auto-increment column.
+    pub(super) fn default_of(&mut self, column: &SqlColumn) -> Result<Option<Expr>> {
+        Ok(Some(match &column.default {
+            ColumnDefault::Auto { .. } => return Ok(None),
+            ColumnDefault::None => Expr::null(column.ty),
+            ColumnDefault::Value(value) => Expr::constant(value.clone(), column.ty),
+            ColumnDefault::Expression(text) => {
+                let value = self.expr_in(Clause::Default, &parse_expr(text)?)?;
+                self.assign(value, column)?
+            }
+        }))
+    }
+
+    pub(super) fn assignments(
+        &mut self,
+        table: &SqlTable,
+        written: &[ast::Assignment],
+    ) -> Result<Vec<(usize, Expr)>> {
+        let mut assignments: Vec<(usize, Expr)> = Vec::new();
+        for ast::Assignment { target, value } in written {
+            let (names, values) = self.in_clause(Clause::Plain("UPDATE"), |binder| {
+                binder.assigned_values(target, value)
+            })?;
+            if names.len() != values.len() {
+                return syntax_error("number of columns does not match number of values");
+            }
+            for (name, value) in names.iter().zip(values) {
+                let (position, value) = self
+                    .assignment(table, name, value)
+                    .map_err(|error| self.locate(error, name))?;
+                if assignments.iter().any(|(known, _)| *known == position) {
+                    return syntax_error(format!(
+                        "multiple assignments to same column \"{}\"",
+                        table.columns[position].name
+                    ));
+                }
+                assignments.push((position, value));
+            }
+        }
+        Ok(assignments)
+    }
+
+    /// The columns of one assignment and their values; `None` for DEFAULT.
+    fn assigned_values<'t>(
+        &mut self,
+        target: &'t ast::AssignmentTarget,
+        tree: &ast::Expr,
+    ) -> Result<(&'t [ast::ObjectName], Vec<Option<Expr>>)> {
+        let (names, trees) = match (target, tree) {
+            (ast::AssignmentTarget::ColumnName(name), _) => {
+                (std::slice::from_ref(name), std::slice::from_ref(tree))
+            }
+            (ast::AssignmentTarget::Tuple(names), ast::Expr::Tuple(trees)) => {
+                (&names[..], &trees[..])
+            }
+            (ast::AssignmentTarget::Tuple(names), ast::Expr::Subquery(query)) => {
+                let rows = self.subquery_rows(query)?;
+                // Each column runs the subquery by itself, so all runs must give the same row.
+                let mut may_differ = rows.plan.contains(&Expr::is_volatile);
+                rows.plan.walk(&mut |plan| {
+                    may_differ |= matches!(plan, Plan::Lock { .. } | Plan::Limit { .. })
+                });
+                refuse(&[(
+                    may_differ && rows.columns.len() > 1,
+                    "assigning several columns from a subquery that is volatile, limited or locking",
+                )])?;
+                return Ok((
+                    names,
+                    rows.columns
+                        .iter()
+                        .map(|column| Some(column_of(&rows, column)))
+                        .collect(),
+                ));
+            }
+            (ast::AssignmentTarget::Tuple(names), _) => match self.expr(tree)? {
+                Expr {
+                    kind: crate::plan::ExprKind::Record(_, fields),
+                    ty: Type::Record,
+                } => return Ok((names, fields.into_iter().map(Some).collect())),
+                _ => {
+                    return unsupported(
+                        "assigning a list of columns from anything but a row or a subquery",
+                    );
+                }
+            },
+        };
+        let values = trees
+            .iter()
+            .map(|tree| (!is_default(tree)).then(|| self.expr(tree)).transpose());
+        Ok((names, values.collect::<Result<_>>()?))
+    }
+
+    fn assignment(
+        &mut self,
+        table: &SqlTable,
+        name: &ast::ObjectName,
+        value: Option<Expr>,
+    ) -> Result<(usize, Expr)> {
+        let position = column_position(table, &path_of(name)?.join("."))?;
+        let column = &table.columns[position];
+        let value = match (value, &column.default) {
+            (Some(_), ColumnDefault::Auto { always: true }) => return generated_always(column),
+            (Some(value), _) => self.assign(value, column)?,
+            (None, _) => self.default_of(column)?.ok_or_else(|| {
+                Error::unsupported("setting a serial or identity column to DEFAULT")
+            })?,
+        };
+        Ok((position, value))
+    }
+}

@@ -1,0 +1,178 @@
+//! Casts, the types of literals and parameters, and constant folding.
+
+use aurora_datum::{
+    Coercion, Context, Datum, Modifier, Result, SqlState, Type, Volatility, coercion, common_type,
+};
+use sqlparser::ast;
+
+use crate::bind::scope::Clause;
+use crate::bind::{Binder, fail};
+use crate::catalog::SqlColumn;
+use crate::execute::evaluate_constant;
+use crate::plan::{Expr, ExprKind};
+
+/// An operand of at most this many parts is repeated rather than kept in a slot.
+const REPEATED_PARTS_MAX: usize = 24;
+
+/// An operation on constants as a constant. One that fails stays, because the query may never reach it.
+pub(super) fn folded(kind: ExprKind, ty: Type) -> Expr {
+    let expr = Expr::new(kind, ty);
+    let mut is_constant = expr.own_volatility() == Volatility::Immutable;
+    expr.each_operand(&mut |operand| is_constant &= matches!(operand.kind, ExprKind::Constant(_)));
+    match is_constant.then(|| evaluate_constant(&expr, 0, &Context::default())) {
+        Some(Ok(value)) => Expr::constant(value, ty),
+        _ => expr,
+    }
+}
+
+pub(super) fn modified(value: Expr, modifier: Modifier, context: Coercion) -> Expr {
+    let ty = value.ty;
+    match modifier {
+        Modifier::None => value,
+        _ => folded(ExprKind::Modify(Box::new(value), modifier, context), ty),
+    }
+}
+
+/// Whether a literal can mean another value in another session or at another time.
+fn depends_on_session(text: &str, ty: Type) -> bool {
+    match ty.element().unwrap_or(ty) {
+        Type::TimestampTz => true,
+        Type::Date | Type::Time | Type::Timestamp => {
+            let text = text.to_ascii_lowercase();
+            ["now", "today", "tomorrow", "yesterday"]
+                .iter()
+                .any(|word| text.contains(word))
+        }
+        _ => false,
+    }
+}
+
+fn count_parts(expr: &Expr, parts: &mut usize) {
+    *parts += 1;
+    if *parts <= REPEATED_PARTS_MAX {
+        expr.each_operand(&mut |operand| count_parts(operand, parts));
+    }
+}
+
+impl Binder<'_> {
+    /// Casts a value. The caller has checked that the cast exists.
+    pub(super) fn cast(&mut self, mut value: Expr, to: Type) -> Result<Expr> {
+        if let ExprKind::Parameter(index) = value.kind {
+            if self.parameters[index] == Type::Unknown {
+                self.parameters[index] = to;
+            }
+            value.ty = self.parameters[index];
+        }
+        if value.ty == to || to == Type::Unknown {
+            return Ok(value);
+        }
+        match (&value.kind, value.ty, to) {
+            (ExprKind::Constant(Datum::Null), ..) => return Ok(Expr::null(to)),
+            (ExprKind::Constant(Datum::Text(text)), Type::Unknown, _) => {
+                let parsed = Datum::parse(&Context::default(), text, to)?;
+                if !depends_on_session(text, to) {
+                    return Ok(Expr::constant(parsed, to));
+                }
+            }
+            // These have one representation. Without a cast the optimizer still sees a column.
+            (ExprKind::Slot(_) | ExprKind::Parameter(_), Type::Varchar, Type::Text) => {
+                return Ok(Expr { ty: to, ..value });
+            }
+            _ => {}
+        }
+        Ok(folded(ExprKind::Cast(Box::new(value)), to))
+    }
+
+    /// A value whose type is text if nothing has decided it.
+    pub(super) fn typed(&mut self, value: Expr) -> Result<Expr> {
+        match (&value.kind, value.ty) {
+            (ExprKind::Parameter(index), Type::Unknown)
+                if self.parameters[*index] != Type::Unknown =>
+            {
+                Ok(Expr {
+                    ty: self.parameters[*index],
+                    ..value
+                })
+            }
+            (_, Type::Unknown) => self.cast(value, Type::Text),
+            _ => Ok(value),
+        }
+    }
+
+    /// Casts a value that a construct needs in one type.
+    pub(super) fn expect(&mut self, value: Expr, to: Type, construct: &str) -> Result<Expr> {
+        if coercion(value.ty, to).is_none_or(|needed| needed > Coercion::Assignment) {
+            let message = format!(
+                "argument of {construct} must be type {to}, not type {}",
+                value.ty
+            );
+            return fail(SqlState::DATATYPE_MISMATCH, message);
+        }
+        self.cast(value, to)
+    }
+
+    pub(super) fn boolean(&mut self, tree: &ast::Expr, construct: &str) -> Result<Expr> {
+        let value = self.expr(tree)?;
+        self.expect(value, Type::Bool, construct)
+            .map_err(|error| self.locate(error, tree))
+    }
+
+    pub(super) fn condition(&mut self, clause: Clause, tree: &ast::Expr) -> Result<Expr> {
+        self.in_clause(clause, |binder| binder.boolean(tree, clause.name()))
+    }
+
+    /// Casts a value that is stored in a column.
+    pub(super) fn assign(&mut self, value: Expr, column: &SqlColumn) -> Result<Expr> {
+        if coercion(value.ty, column.ty).is_none_or(|needed| needed > Coercion::Assignment) {
+            let (name, ty) = (&column.name, column.ty);
+            let message = format!(
+                "column \"{name}\" is of type {ty} but expression is of type {}: cast it",
+                value.ty
+            );
+            return fail(SqlState::DATATYPE_MISMATCH, message);
+        }
+        Ok(modified(
+            self.cast(value, column.ty)?,
+            column.modifier,
+            Coercion::Assignment,
+        ))
+    }
+
+    /// Casts values to their common type.
+    pub(super) fn unify(
+        &mut self,
+        values: Vec<Expr>,
+        construct: &str,
+    ) -> Result<(Vec<Expr>, Type)> {
+        let types: Vec<Type> = values.iter().map(|value| value.ty).collect();
+        let ty = common_type(&types, construct)?;
+        let values = values.into_iter().map(|value| self.cast(value, ty));
+        Ok((values.collect::<Result<_>>()?, ty))
+    }
+
+    /// Builds an expression that uses a value several times, and computes a large or volatile one only once.
+    pub(super) fn sharing(
+        &mut self,
+        value: Expr,
+        build: impl FnOnce(&mut Self, &Expr) -> Result<Expr>,
+    ) -> Result<Expr> {
+        let mut parts = 0;
+        count_parts(&value, &mut parts);
+        let is_small = parts <= REPEATED_PARTS_MAX && !value.has_subquery() && !value.is_volatile();
+        // Rows are compared field by field, so they must stay visible.
+        if is_small
+            || matches!(value.kind, ExprKind::Record(..))
+                && !value.has_subquery()
+                && !value.is_volatile()
+        {
+            return build(self, &value);
+        }
+        let slot = self.new_slot("operand");
+        let body = build(self, &Expr::slot(slot, value.ty))?;
+        let ty = body.ty;
+        Ok(Expr::new(
+            ExprKind::Let(slot, Box::new(value), Box::new(body)),
+            ty,
+        ))
+    }
+}

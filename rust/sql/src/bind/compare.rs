@@ -1,0 +1,280 @@
+//! Comparisons of values and of rows, null tests, BETWEEN, IN, ANY and ALL.
+
+use aurora_datum::{Error, Result, SqlState, Type, common_type, comparison_type};
+use sqlparser::ast;
+
+use crate::bind::coerce::folded;
+use crate::bind::expr::{negated_if, without_parentheses};
+use crate::bind::literal::array_of;
+use crate::bind::{Binder, fail, syntax_error, unsupported};
+use crate::plan::{Comparison, Expr, ExprKind, Quantifier};
+
+pub(super) fn comparison_of(symbol: &str) -> Option<Comparison> {
+    use Comparison::{Eq, Ge, Gt, Le, Lt, Ne};
+    [Eq, Ne, Lt, Le, Gt, Ge]
+        .into_iter()
+        .find(|comparison| comparison.symbol() == symbol)
+}
+
+/// Refuses to sort, group or deduplicate a type that has no order.
+pub(super) fn check_comparable(ty: Type) -> Result<()> {
+    match ty.is_comparable() {
+        true => Ok(()),
+        false => fail(
+            SqlState::UNDEFINED_FUNCTION,
+            format!("type {ty} cannot be compared: cast it to jsonb or text"),
+        ),
+    }
+}
+
+fn compared_as(left: Type, symbol: &str, right: Type) -> Result<Type> {
+    comparison_type(left, right).ok_or_else(|| {
+        Error::new(
+            SqlState::UNDEFINED_FUNCTION,
+            format!("operator does not exist: {left} {symbol} {right}"),
+        )
+    })
+}
+
+/// The pairs of fields, if both values are written as rows.
+fn field_pairs(left: &Expr, right: &Expr) -> Result<Option<Vec<(Expr, Expr)>>> {
+    let (ExprKind::Record(_, left), ExprKind::Record(_, right)) = (&left.kind, &right.kind) else {
+        return Ok(None);
+    };
+    if left.len() != right.len() {
+        return syntax_error("unequal number of entries in row expressions");
+    }
+    Ok(Some(
+        left.iter().cloned().zip(right.iter().cloned()).collect(),
+    ))
+}
+
+impl Binder<'_> {
+    /// Casts a value for a comparison. Integers of all widths compare as they are.
+    fn comparand(&mut self, value: Expr, ty: Type) -> Result<Expr> {
+        match value.ty.is_integer() && ty.is_integer() {
+            true => Ok(value),
+            false => self.cast(value, ty),
+        }
+    }
+
+    fn comparands(
+        &mut self,
+        left: Expr,
+        symbol: &str,
+        right: Expr,
+    ) -> Result<(Box<Expr>, Box<Expr>)> {
+        let ty = compared_as(left.ty, symbol, right.ty)?;
+        Ok((
+            Box::new(self.comparand(left, ty)?),
+            Box::new(self.comparand(right, ty)?),
+        ))
+    }
+
+    pub(super) fn compare(
+        &mut self,
+        comparison: Comparison,
+        left: Expr,
+        right: Expr,
+    ) -> Result<Expr> {
+        if let Some(pairs) = field_pairs(&left, &right)? {
+            return self.compare_rows(comparison, pairs);
+        }
+        let (left, right) = self.comparands(left, comparison.symbol(), right)?;
+        Ok(folded(
+            ExprKind::Compare(comparison, left, right),
+            Type::Bool,
+        ))
+    }
+
+    fn compare_rows(
+        &mut self,
+        comparison: Comparison,
+        mut pairs: Vec<(Expr, Expr)>,
+    ) -> Result<Expr> {
+        use Comparison::{Eq, Ge, Le, Lt, Ne};
+        if let Eq | Ne = comparison {
+            let fields = pairs
+                .into_iter()
+                .map(|(left, right)| self.compare(comparison, left, right));
+            let fields = fields.collect::<Result<_>>()?;
+            return Ok(if comparison == Eq {
+                Expr::all(fields)
+            } else {
+                Expr::any(fields)
+            });
+        }
+        // The first pair that is not equal decides.
+        let Some((last_left, last_right)) = pairs.pop() else {
+            return syntax_error("cannot compare rows of zero length");
+        };
+        let first = pairs.first().cloned();
+        let mut cases = Vec::new();
+        for (left, right) in pairs {
+            let is_equal = self.compare(Eq, left.clone(), right.clone())?;
+            cases.push(
+                Expr::new(
+                    ExprKind::Same(Box::new(is_equal), Box::new(Expr::boolean(true))),
+                    Type::Bool,
+                )
+                .negated(),
+            );
+            cases.push(self.compare(comparison, left, right)?);
+        }
+        cases.push(self.compare(comparison, last_left, last_right)?);
+        let mut conditions = vec![Expr::new(ExprKind::Case(cases), Type::Bool)];
+        // The implied bound on the first field lets keyset pagination use an index.
+        if let Some((left, right)) = first {
+            conditions.insert(
+                0,
+                self.compare(
+                    if matches!(comparison, Lt | Le) {
+                        Le
+                    } else {
+                        Ge
+                    },
+                    left,
+                    right,
+                )?,
+            );
+        }
+        Ok(Expr::all(conditions))
+    }
+
+    pub(super) fn same(&mut self, left: Expr, right: Expr) -> Result<Expr> {
+        if let Some(pairs) = field_pairs(&left, &right)? {
+            let fields = pairs
+                .into_iter()
+                .map(|(left, right)| self.same(left, right));
+            return Ok(Expr::all(fields.collect::<Result<_>>()?));
+        }
+        let (left, right) = self.comparands(left, "=", right)?;
+        Ok(Expr::new(ExprKind::Same(left, right), Type::Bool))
+    }
+
+    /// A row is null if all its fields are, and not null if none is.
+    pub(super) fn null_test(&mut self, tree: &ast::Expr, is_null: bool) -> Result<Expr> {
+        let value = self.expr(tree)?;
+        let fields = match value.kind {
+            ExprKind::Record(_, fields) => fields,
+            // The row of a table in an outer join. Where it is absent, its fields are null too.
+            ExprKind::Case(mut cases)
+                if matches!(without_parentheses(tree), ast::Expr::Identifier(_)) =>
+            {
+                match cases.pop().map(|row| row.kind) {
+                    Some(ExprKind::Record(_, fields)) => fields,
+                    _ => return unsupported("IS NULL on a computed row"),
+                }
+            }
+            _ if value.ty == Type::Record => return unsupported("IS NULL on a computed row"),
+            _ => vec![value],
+        };
+        Ok(Expr::all(
+            fields
+                .into_iter()
+                .map(|field| negated_if(!is_null, field.tested_for_null()))
+                .collect(),
+        ))
+    }
+
+    pub(super) fn truth_test(&mut self, tree: &ast::Expr, truth: Expr) -> Result<Expr> {
+        let value = self.boolean(tree, "IS")?;
+        self.same(value, truth)
+    }
+
+    pub(super) fn between(
+        &mut self,
+        value: &ast::Expr,
+        low: &ast::Expr,
+        high: &ast::Expr,
+    ) -> Result<Expr> {
+        let (value, low, high) = (self.expr(value)?, self.expr(low)?, self.expr(high)?);
+        self.sharing(value, |binder, value| {
+            let above = binder.compare(Comparison::Ge, value.clone(), low)?;
+            Ok(Expr::all(vec![
+                above,
+                binder.compare(Comparison::Le, value.clone(), high)?,
+            ]))
+        })
+    }
+
+    pub(super) fn in_list(&mut self, value: &ast::Expr, list: &[ast::Expr]) -> Result<Expr> {
+        let (value, items) = (self.expr(value)?, self.exprs(list)?);
+        let types: Vec<Type> = [&value]
+            .into_iter()
+            .chain(&items)
+            .map(|item| item.ty)
+            .collect();
+        let common = common_type(&types, "IN")
+            .ok()
+            .filter(|ty| *ty != Type::Record && ty.element().is_none());
+        if let Some(ty) = common.filter(|_| items.len() > 1) {
+            let items = items
+                .into_iter()
+                .map(|item| self.cast(item, ty))
+                .collect::<Result<_>>()?;
+            let array = folded(ExprKind::Array(items), array_of(ty)?);
+            return self.compare_array(Comparison::Eq, Quantifier::Any, value, array);
+        }
+        self.sharing(value, |binder, value| {
+            let tests = items
+                .into_iter()
+                .map(|item| binder.compare(Comparison::Eq, value.clone(), item));
+            Ok(Expr::any(tests.collect::<Result<_>>()?))
+        })
+    }
+
+    fn compare_array(
+        &mut self,
+        comparison: Comparison,
+        quantifier: Quantifier,
+        value: Expr,
+        array: Expr,
+    ) -> Result<Expr> {
+        let element = array.ty.element().unwrap_or(Type::Unknown);
+        let ty = compared_as(value.ty, comparison.symbol(), element)?;
+        let value = self.comparand(value, ty)?;
+        let array = match element.is_integer() && ty.is_integer() {
+            true => array,
+            false => self.cast(array, array_of(ty)?)?,
+        };
+        Ok(Expr::new(
+            ExprKind::CompareArray(comparison, quantifier, Box::new(value), Box::new(array)),
+            Type::Bool,
+        ))
+    }
+
+    /// `value operator ANY (...)` or `ALL`, over an array or a subquery.
+    pub(super) fn quantified(
+        &mut self,
+        value: &ast::Expr,
+        symbol: &str,
+        quantifier: Quantifier,
+        over: &ast::Expr,
+    ) -> Result<Expr> {
+        if let ast::Expr::Subquery(query) = without_parentheses(over) {
+            return self.quantified_subquery(value, symbol, quantifier, query);
+        }
+        let (value, mut array) = (self.expr(value)?, self.expr(over)?);
+        if array.ty != Type::Unknown && array.ty.element().is_none() {
+            return fail(
+                SqlState::WRONG_OBJECT_TYPE,
+                "ANY and ALL need an array or a subquery on their right side",
+            );
+        }
+        if let Some(comparison) = comparison_of(symbol) {
+            return self.compare_array(comparison, quantifier, value, array);
+        }
+        if array.ty == Type::Unknown {
+            array = self.cast(array, array_of(Type::Text)?)?;
+        }
+        let slot = self.new_slot("element");
+        let element = Expr::slot(slot, array.ty.element().unwrap_or(Type::Text));
+        let test = self.operator(symbol, vec![value, element])?;
+        let test = self.expect(test, Type::Bool, "ANY or ALL")?;
+        Ok(Expr::new(
+            ExprKind::TestArray(slot, quantifier, Box::new(array), Box::new(test)),
+            Type::Bool,
+        ))
+    }
+}

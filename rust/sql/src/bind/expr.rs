@@ -1,0 +1,476 @@
+//! Expressions: the dispatch over their syntax, operators, CASE and subscripts.
+
+use aurora_datum::{Result, SqlState, Type, resolve_operator};
+use sqlparser::ast::{self, BinaryOperator as Binary, UnaryOperator as Unary};
+
+use crate::bind::coerce::folded;
+use crate::bind::compare::comparison_of;
+use crate::bind::literal::number;
+use crate::bind::scope::{Clause, path_of};
+use crate::bind::{Binder, fail, syntax_error, unsupported};
+use crate::plan::{Comparison, Expr, ExprKind, Quantifier};
+use crate::recurse;
+use crate::syntax::{name_of, refuse};
+
+pub(super) fn negated_if(negate: bool, condition: Expr) -> Expr {
+    if negate {
+        folded(ExprKind::Not(Box::new(condition)), Type::Bool)
+    } else {
+        condition
+    }
+}
+
+pub(super) fn without_parentheses(mut tree: &ast::Expr) -> &ast::Expr {
+    while let ast::Expr::Nested(inner) = tree {
+        tree = inner;
+    }
+    tree
+}
+
+pub(super) fn symbol_of(operator: &Binary) -> String {
+    match operator {
+        Binary::PGCustomBinaryOperator(path) if path.len() == 1 || path[0] == "pg_catalog" => {
+            path.last().cloned().unwrap_or_default()
+        }
+        _ => operator.to_string(),
+    }
+}
+
+impl Binder<'_> {
+    pub(super) fn expr(&mut self, tree: &ast::Expr) -> Result<Expr> {
+        recurse(|| self.value(tree)).map_err(|error| self.locate(error, tree))
+    }
+
+    pub(super) fn exprs<'t>(
+        &mut self,
+        trees: impl IntoIterator<Item = &'t ast::Expr>,
+    ) -> Result<Vec<Expr>> {
+        trees.into_iter().map(|tree| self.expr(tree)).collect()
+    }
+
+    pub(super) fn expr_in(&mut self, clause: Clause, tree: &ast::Expr) -> Result<Expr> {
+        self.in_clause(clause, |binder| binder.expr(tree))
+    }
+
+    fn value(&mut self, tree: &ast::Expr) -> Result<Expr> {
+        use ast::Expr as Tree;
+        match tree {
+            Tree::Identifier(name) => match self.keyword_value(name)? {
+                Some(value) => Ok(value),
+                None => self.column_reference(std::slice::from_ref(name)),
+            },
+            Tree::CompoundIdentifier(path) => self.column_reference(path),
+            Tree::QualifiedWildcard(name, _) => self.relation(&path_of(name)?)?.whole_row(),
+            Tree::CompoundFieldAccess { root, access_chain } => self.access(root, access_chain),
+            Tree::Nested(inner) => self.expr(inner),
+            Tree::Value(value) => self.literal(&value.value),
+            Tree::TypedString(ast::TypedString {
+                data_type,
+                value,
+                uses_odbc_syntax: false,
+            }) => {
+                let value = self.literal(&value.value)?;
+                self.cast_to_written(value, data_type)
+            }
+            Tree::Interval(interval) => self.interval(interval),
+            Tree::Cast {
+                kind: ast::CastKind::Cast | ast::CastKind::DoubleColon,
+                expr,
+                data_type,
+                format: None,
+            } => self.written_cast(expr, data_type),
+            Tree::Array(ast::Array { elem, named: true }) => self.array(elem, None),
+            Tree::Array(_) => syntax_error("syntax error at or near \"[\": write ARRAY[...]"),
+            Tree::Tuple(fields) => Ok(record(self.exprs(fields)?)),
+            Tree::UnaryOp { op, expr } => self.unary(*op, expr),
+            Tree::BinaryOp {
+                op: op @ (Binary::And | Binary::Or),
+                ..
+            } => self.logic(op, tree),
+            Tree::BinaryOp {
+                left,
+                op: Binary::Overlaps,
+                right,
+            } => match (&**left, &**right) {
+                (Tree::Tuple(left), Tree::Tuple(right)) if left.len() == 2 && right.len() == 2 => {
+                    self.call_on("overlaps", left.iter().chain(right))
+                }
+                _ => syntax_error("write (start, end) OVERLAPS (start, end)"),
+            },
+            Tree::BinaryOp { left, op, right } => self.binary(left, &symbol_of(op), right),
+            Tree::Case {
+                operand,
+                conditions,
+                else_result,
+                case_token: _,
+                end_token: _,
+            } => self.case(operand.as_deref(), conditions, else_result.as_deref()),
+            Tree::Collate { expr, collation } => self.collate(expr, collation),
+            Tree::Function(function) => self.function(function),
+            Tree::Subquery(query) => self.scalar_subquery(query),
+            Tree::Exists { subquery, negated } => Ok(negated_if(*negated, self.exists(subquery)?)),
+            _ => self.predicate(tree),
+        }
+    }
+
+    fn predicate(&mut self, tree: &ast::Expr) -> Result<Expr> {
+        use ast::Expr as Tree;
+        let (negated, condition) = match tree {
+            Tree::IsNull(value) => (false, self.null_test(value, true)?),
+            Tree::IsNotNull(value) => (false, self.null_test(value, false)?),
+            Tree::IsTrue(value) => (false, self.truth_test(value, Expr::boolean(true))?),
+            Tree::IsNotTrue(value) => (true, self.truth_test(value, Expr::boolean(true))?),
+            Tree::IsFalse(value) => (false, self.truth_test(value, Expr::boolean(false))?),
+            Tree::IsNotFalse(value) => (true, self.truth_test(value, Expr::boolean(false))?),
+            Tree::IsUnknown(value) => (false, self.truth_test(value, Expr::null(Type::Bool))?),
+            Tree::IsNotUnknown(value) => (true, self.truth_test(value, Expr::null(Type::Bool))?),
+            Tree::IsDistinctFrom(left, right) | Tree::IsNotDistinctFrom(left, right) => {
+                let (left, right) = (self.expr(left)?, self.expr(right)?);
+                (
+                    matches!(tree, Tree::IsDistinctFrom(..)),
+                    self.same(left, right)?,
+                )
+            }
+            Tree::Between {
+                expr,
+                negated,
+                low,
+                high,
+            } => (*negated, self.between(expr, low, high)?),
+            Tree::In {
+                expr,
+                target: ast::InTarget::List(list),
+                negated,
+                global: false,
+            } => (*negated, self.in_list(expr, list)?),
+            Tree::In {
+                expr,
+                target: ast::InTarget::Subquery(query),
+                negated,
+                global: false,
+            } => (
+                *negated,
+                self.quantified_subquery(expr, "=", Quantifier::Any, query)?,
+            ),
+            Tree::AnyOp {
+                left,
+                compare_op,
+                right,
+                is_some: _,
+            } => (
+                false,
+                self.quantified(left, &symbol_of(compare_op), Quantifier::Any, right)?,
+            ),
+            Tree::AllOp {
+                left,
+                compare_op,
+                right,
+            } => (
+                false,
+                self.quantified(left, &symbol_of(compare_op), Quantifier::All, right)?,
+            ),
+            Tree::Like {
+                negated,
+                any,
+                expr,
+                pattern,
+                escape_char,
+            }
+            | Tree::ILike {
+                negated,
+                any,
+                expr,
+                pattern,
+                escape_char,
+            } => {
+                let not = if *negated { "!" } else { "" };
+                let symbol = format!(
+                    "{not}{}",
+                    if matches!(tree, Tree::Like { .. }) {
+                        "~~"
+                    } else {
+                        "~~*"
+                    }
+                );
+                refuse(&[(*any && escape_char.is_some(), "LIKE ANY with ESCAPE")])?;
+                match any {
+                    true => (
+                        false,
+                        self.quantified(expr, &symbol, Quantifier::Any, pattern)?,
+                    ),
+                    false => (
+                        false,
+                        self.like(expr, &symbol, pattern, escape_char.as_deref())?,
+                    ),
+                }
+            }
+            Tree::SimilarTo {
+                negated,
+                expr,
+                pattern,
+                escape_char,
+            } => {
+                let value = self.expr(expr)?;
+                let pattern = self.call_on(
+                    "similar_to_escape",
+                    [&**pattern].into_iter().chain(escape_char.as_deref()),
+                )?;
+                (*negated, self.operator("~", vec![value, pattern])?)
+            }
+            _ => return self.function_with_keywords(tree),
+        };
+        Ok(negated_if(negated, condition))
+    }
+
+    fn like(
+        &mut self,
+        value: &ast::Expr,
+        symbol: &str,
+        pattern: &ast::Expr,
+        escape: Option<&ast::Expr>,
+    ) -> Result<Expr> {
+        let value = self.expr(value)?;
+        let pattern = match escape {
+            Some(escape) => self.call_on("like_escape", [pattern, escape])?,
+            None => self.expr(pattern)?,
+        };
+        self.operator(symbol, vec![value, pattern])
+    }
+
+    fn unary(&mut self, operator: Unary, operand: &ast::Expr) -> Result<Expr> {
+        match (operator, without_parentheses(operand)) {
+            (Unary::Not, _) => Ok(negated_if(true, self.boolean(operand, "NOT")?)),
+            // The sign belongs to the literal, so that the smallest integer is an integer.
+            (
+                Unary::Minus,
+                ast::Expr::Value(ast::ValueWithSpan {
+                    value: ast::Value::Number(digits, _),
+                    ..
+                }),
+            ) => number(&format!("-{digits}")),
+            _ => {
+                let operand = self.expr(operand)?;
+                self.operator(&operator.to_string(), vec![operand])
+            }
+        }
+    }
+
+    /// Binds a chain of AND or of OR as one list, without recursion.
+    fn logic(&mut self, operator: &Binary, tree: &ast::Expr) -> Result<Expr> {
+        let construct = if *operator == Binary::And {
+            "AND"
+        } else {
+            "OR"
+        };
+        let (mut pending, mut operands) = (vec![tree], Vec::new());
+        while let Some(tree) = pending.pop() {
+            match without_parentheses(tree) {
+                ast::Expr::BinaryOp { left, op, right } if op == operator => {
+                    pending.extend([&**right, &**left])
+                }
+                _ => operands.push(self.boolean(tree, construct)?),
+            }
+        }
+        Ok(if *operator == Binary::And {
+            Expr::all(operands)
+        } else {
+            Expr::any(operands)
+        })
+    }
+
+    fn binary(&mut self, left: &ast::Expr, symbol: &str, right: &ast::Expr) -> Result<Expr> {
+        if let (Some(_), ast::Expr::BinaryOp { op, .. }) = (comparison_of(symbol), left)
+            && comparison_of(&symbol_of(op)).is_some()
+        {
+            return syntax_error(format!(
+                "syntax error at or near \"{symbol}\": join comparisons with AND"
+            ));
+        }
+        let left = self.expr(left)?;
+        if let (ExprKind::Record(..), ast::Expr::Subquery(query)) = (&left.kind, right) {
+            return self.compare_with_row_of(left, symbol, query);
+        }
+        let right = self.expr(right)?;
+        self.infix(left, symbol, right)
+    }
+
+    pub(super) fn infix(&mut self, left: Expr, symbol: &str, right: Expr) -> Result<Expr> {
+        match comparison_of(symbol) {
+            Some(comparison) => self.compare(comparison, left, right),
+            None => self.operator(symbol, vec![left, right]),
+        }
+    }
+
+    pub(super) fn operator(&mut self, symbol: &str, operands: Vec<Expr>) -> Result<Expr> {
+        let types: Vec<Type> = operands.iter().map(|operand| operand.ty).collect();
+        let resolved = resolve_operator(symbol, &types)?;
+        let operands = self.arguments(&resolved, operands)?;
+        Ok(folded(
+            ExprKind::Call(resolved.function, operands),
+            resolved.result,
+        ))
+    }
+
+    fn case(
+        &mut self,
+        operand: Option<&ast::Expr>,
+        cases: &[ast::CaseWhen],
+        otherwise: Option<&ast::Expr>,
+    ) -> Result<Expr> {
+        let build = |binder: &mut Self, operand: Option<&Expr>| {
+            let set_calls = binder.level.set_calls.len();
+            let mut conditions = Vec::new();
+            // PostgreSQL lets ELSE lead the choice of the type.
+            let mut results =
+                vec![otherwise.map_or(Ok(Expr::null(Type::Unknown)), |tree| binder.expr(tree))?];
+            for ast::CaseWhen { condition, result } in cases {
+                conditions.push(match operand {
+                    Some(operand) => {
+                        let value = binder.expr(condition)?;
+                        binder.compare(Comparison::Eq, operand.clone(), value)?
+                    }
+                    None => binder.boolean(condition, "CASE/WHEN")?,
+                });
+                results.push(binder.expr(result)?);
+            }
+            refuse(&[(
+                binder.level.set_calls.len() > set_calls,
+                "a set-returning function in CASE",
+            )])?;
+            let (mut results, ty) = binder.unify(results, "CASE")?;
+            let otherwise = results.remove(0);
+            let pairs = conditions
+                .into_iter()
+                .zip(results)
+                .flat_map(<[Expr; 2]>::from);
+            Ok(Expr::new(
+                ExprKind::Case(pairs.chain([otherwise]).collect()),
+                ty,
+            ))
+        };
+        let Some(operand) = operand else {
+            return build(self, None);
+        };
+        let operand = self.expr(operand)?;
+        let operand = self.typed(operand)?;
+        self.sharing(operand, |binder, operand| build(binder, Some(operand)))
+    }
+
+    /// All text is ordered by code point, so only the names of that order are accepted.
+    fn collate(&mut self, tree: &ast::Expr, collation: &ast::ObjectName) -> Result<Expr> {
+        let value = self.expr(tree)?;
+        if !matches!(
+            value.ty.element().unwrap_or(value.ty),
+            Type::Text | Type::Varchar | Type::Char | Type::Unknown
+        ) {
+            return fail(
+                SqlState::DATATYPE_MISMATCH,
+                format!("collations are not supported by type {}", value.ty),
+            );
+        }
+        match path_of(collation)?.last().map(String::as_str) {
+            Some("C" | "POSIX" | "default" | "ucs_basic") => Ok(value),
+            _ => unsupported(format_args!("collation {collation}")),
+        }
+    }
+
+    /// Fields and subscripts after a value.
+    fn access(&mut self, root: &ast::Expr, mut chain: &[ast::AccessExpr]) -> Result<Expr> {
+        let mut value = match root {
+            ast::Expr::Identifier(first) => {
+                let mut path = vec![first.clone()];
+                while let [ast::AccessExpr::Dot(ast::Expr::Identifier(name)), rest @ ..] = chain {
+                    path.push(name.clone());
+                    chain = rest;
+                }
+                self.column_reference(&path)?
+            }
+            _ => self.expr(root)?,
+        };
+        let mut subscripts = Vec::new();
+        for step in chain {
+            match (step, &value.kind) {
+                (ast::AccessExpr::Subscript(subscript), _) => subscripts.push(subscript),
+                (
+                    ast::AccessExpr::Dot(ast::Expr::Identifier(name)),
+                    ExprKind::Record(names, fields),
+                ) if subscripts.is_empty() => {
+                    let name = name_of(name);
+                    let Some(position) = names.iter().position(|field| *field == name) else {
+                        return fail(
+                            SqlState::UNDEFINED_COLUMN,
+                            format!("the record has no column \"{name}\""),
+                        );
+                    };
+                    value = fields[position].clone();
+                }
+                _ => return unsupported("a field of a computed record"),
+            }
+        }
+        self.subscripted(value, &subscripts)
+    }
+
+    fn subscripted(&mut self, value: Expr, subscripts: &[&ast::Subscript]) -> Result<Expr> {
+        let ty = value.ty;
+        if subscripts.is_empty() {
+            return Ok(value);
+        }
+        if ty == Type::Jsonb {
+            return subscripts
+                .iter()
+                .try_fold(value, |value, subscript| match subscript {
+                    ast::Subscript::Index { index } => {
+                        let key = self.expr(index)?;
+                        let key = self.explicit_cast(key, Type::Text)?;
+                        self.call("jsonb_extract_path", vec![value, key])
+                    }
+                    ast::Subscript::Slice { .. } => fail(
+                        SqlState::DATATYPE_MISMATCH,
+                        "jsonb subscript does not support slices",
+                    ),
+                });
+        }
+        let Some(element) = ty.element() else {
+            return fail(
+                SqlState::DATATYPE_MISMATCH,
+                format!("cannot subscript type {ty}"),
+            );
+        };
+        let is_slice = subscripts
+            .iter()
+            .any(|subscript| matches!(subscript, ast::Subscript::Slice { .. }));
+        let (mut operands, mut given) = (vec![value], Vec::new());
+        for subscript in subscripts {
+            let (low, high) = match subscript {
+                ast::Subscript::Index { index } => (is_slice.then(|| number("1")), Some(index)),
+                ast::Subscript::Slice {
+                    lower_bound,
+                    upper_bound,
+                    stride: None,
+                } => (
+                    lower_bound.as_ref().map(|low| self.expr(low)),
+                    upper_bound.as_ref(),
+                ),
+                ast::Subscript::Slice { .. } => return unsupported("a slice with a stride"),
+            };
+            given.push((low.is_some(), high.is_some()));
+            for bound in [low, high.map(|high| self.expr(high))]
+                .into_iter()
+                .flatten()
+            {
+                operands.push(self.expect(bound?, Type::Int4, "an array subscript")?);
+            }
+        }
+        Ok(match is_slice {
+            true => Expr::new(ExprKind::Slice(operands, given), ty),
+            false => Expr::new(ExprKind::Element(operands), element),
+        })
+    }
+}
+
+pub(super) fn record(fields: Vec<Expr>) -> Expr {
+    let names = (1..=fields.len())
+        .map(|number| format!("f{number}"))
+        .collect();
+    Expr::new(ExprKind::Record(names, fields), Type::Record)
+}

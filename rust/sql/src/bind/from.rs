@@ -1,0 +1,488 @@
+//! The FROM clause: tables, subqueries, functions and joins.
+
+use std::sync::Arc;
+
+use aurora_datum::{Body, Error, Modifier, Result, SqlState};
+use sqlparser::ast::{self, JoinConstraint, JoinOperator, TableFactor};
+
+use crate::bind::function::{function_name, resolve};
+use crate::bind::scope::{Clause, Column, Relation, Scope, find_column, path_of};
+use crate::bind::with::rename;
+use crate::bind::{Binder, Rows, fail, syntax_error, unsupported};
+use crate::catalog::SqlTable;
+use crate::plan::{Access, Comparison, Expr, ExprKind, JoinKind, Plan, Scan, SetCall, Slot};
+use crate::syntax::{name_of, refuse, table_name};
+
+/// Tables in one statement. The time to order a join grows with the cube of their number.
+const RELATIONS_MAX: usize = 100;
+
+/// A bound part of a FROM clause.
+pub(super) struct Source {
+    pub plan: Plan,
+    pub scope: Scope,
+}
+
+fn aliased(mut rows: Rows, name: String, alias: Option<&ast::TableAlias>) -> Result<Source> {
+    if let Some(alias) = alias {
+        rename(&mut rows.columns, alias)?;
+    }
+    let name = alias.map_or(name, |alias| name_of(&alias.name));
+    Ok(Source {
+        plan: rows.plan,
+        scope: Scope::of(Relation::new(name, rows.columns)),
+    })
+}
+
+impl Binder<'_> {
+    /// Binds a FROM clause, and adds its names to the current level.
+    pub(super) fn from(&mut self, items: &[ast::TableWithJoins]) -> Result<Plan> {
+        let mut plan: Option<Plan> = None;
+        for item in items {
+            let source = self.joins(item)?;
+            self.level.scope.extend(source.scope)?;
+            check_size(&self.level.scope)?;
+            plan = Some(match plan {
+                Some(plan) => plan.joined(JoinKind::Inner, source.plan, Vec::new()),
+                None => source.plan,
+            });
+        }
+        Ok(plan.unwrap_or_else(Plan::one_row))
+    }
+
+    /// Binds something that sees other names in place of those of the current level.
+    fn seeing<T>(&mut self, scope: Scope, bind: impl FnOnce(&mut Self) -> Result<T>) -> Result<T> {
+        let before = std::mem::replace(&mut self.level.scope, scope);
+        let bound = bind(self);
+        self.level.scope = before;
+        bound
+    }
+
+    fn joins(&mut self, item: &ast::TableWithJoins) -> Result<Source> {
+        let mut left = self.factor(&item.relation)?;
+        for ast::Join {
+            relation,
+            global,
+            join_operator,
+        } in &item.joins
+        {
+            refuse(&[(*global, "GLOBAL JOIN")])?;
+            let mut visible = self.level.scope.clone();
+            visible.extend(left.scope.clone())?;
+            check_size(&visible)?;
+            let right = self.seeing(visible, |binder| binder.factor(relation))?;
+            left = self
+                .join(left, join_operator, right)
+                .map_err(|error| self.locate(error, relation))?;
+        }
+        Ok(left)
+    }
+
+    fn join(
+        &mut self,
+        mut left: Source,
+        operator: &JoinOperator,
+        mut right: Source,
+    ) -> Result<Source> {
+        let (constraint, keeps_left, keeps_right) = match operator {
+            JoinOperator::CrossJoin(constraint @ JoinConstraint::None) => {
+                (constraint, false, false)
+            }
+            JoinOperator::Join(constraint) | JoinOperator::Inner(constraint) => {
+                (constraint, false, false)
+            }
+            JoinOperator::Left(constraint) | JoinOperator::LeftOuter(constraint) => {
+                (constraint, true, false)
+            }
+            JoinOperator::Right(constraint) | JoinOperator::RightOuter(constraint) => {
+                (constraint, false, true)
+            }
+            JoinOperator::FullOuter(constraint) => (constraint, true, true),
+            _ => return unsupported("this kind of join"),
+        };
+        if keeps_right && !right.plan.outer_slots().is_disjoint(&left.plan.slots()) {
+            return fail(
+                SqlState::INVALID_COLUMN_REFERENCE,
+                "a LATERAL reference needs an inner or a left join",
+            );
+        }
+        let mut scope = left.scope.clone();
+        scope.extend(right.scope.clone())?;
+        let (conditions, merged) = match constraint {
+            JoinConstraint::On(tree) => (
+                vec![self.seeing(scope.clone(), |binder| {
+                    binder.condition(Clause::Plain("JOIN/ON"), tree)
+                })?],
+                Vec::new(),
+            ),
+            JoinConstraint::None if matches!(operator, JoinOperator::CrossJoin(_)) => {
+                Default::default()
+            }
+            JoinConstraint::None => return syntax_error("JOIN needs ON or USING"),
+            JoinConstraint::Using(_) | JoinConstraint::UsingAlias(..) | JoinConstraint::Natural => {
+                let names = shared_names(constraint, &left.scope, &right.scope)?;
+                self.merge_columns(
+                    &names,
+                    (&mut left.scope, &mut right.scope),
+                    &mut scope,
+                    (keeps_left, keeps_right),
+                )?
+            }
+        };
+        let left_count = left.scope.relations.len();
+        for (position, relation) in scope.relations.iter_mut().enumerate() {
+            relation.is_optional |= if position < left_count {
+                keeps_right
+            } else {
+                keeps_left
+            };
+        }
+        if let JoinConstraint::UsingAlias(names, alias) = constraint {
+            let relations = vec![Relation::new(
+                name_of(alias),
+                scope.columns[..names.len()].to_vec(),
+            )];
+            scope.extend(Scope {
+                relations,
+                columns: Vec::new(),
+            })?;
+        }
+        let plan = match (keeps_left, keeps_right) {
+            (false, false) => left.plan.joined(JoinKind::Inner, right.plan, conditions),
+            (true, false) => left.plan.joined(JoinKind::Left, right.plan, conditions),
+            (false, true) => right.plan.joined(JoinKind::Left, left.plan, conditions),
+            (true, true) => left.plan.joined(JoinKind::Full, right.plan, conditions),
+        };
+        Ok(Source {
+            plan: plan.computing(merged),
+            scope,
+        })
+    }
+
+    /// USING: each pair of columns becomes one, at the front. Returns the conditions, and the columns to compute.
+    #[expect(clippy::type_complexity, reason = "the two lists are described above")]
+    fn merge_columns(
+        &mut self,
+        names: &[String],
+        (left, right): (&mut Scope, &mut Scope),
+        joined: &mut Scope,
+        keeps: (bool, bool),
+    ) -> Result<(Vec<Expr>, Vec<(Slot, Expr)>)> {
+        let take = |scope: &mut Scope, name: &str, side: &str| {
+            let column = find_column(&scope.columns, name)?.cloned();
+            scope.columns.retain(|column| column.name != name);
+            let message = || {
+                format!(
+                    "column \"{name}\" specified in USING clause does not exist in {side} table"
+                )
+            };
+            column.ok_or_else(|| Error::new(SqlState::UNDEFINED_COLUMN, message()))
+        };
+        let (mut conditions, mut computed) = (Vec::new(), Vec::new());
+        joined.columns.clear();
+        for name in names {
+            if joined.columns.iter().any(|column| column.name == *name) {
+                return fail(
+                    SqlState::DUPLICATE_COLUMN,
+                    format!("column name \"{name}\" appears more than once in USING clause"),
+                );
+            }
+            let (ours, theirs) = (take(left, name, "left")?, take(right, name, "right")?);
+            let (mut values, ty) = self.unify(vec![ours.expr(), theirs.expr()], "JOIN/USING")?;
+            conditions.push(self.compare(Comparison::Eq, ours.expr(), theirs.expr())?);
+            let value = match keeps {
+                (true, true) => Expr::new(ExprKind::Coalesce(values), ty),
+                (_, keeps_right) => values.swap_remove(usize::from(keeps_right)),
+            };
+            let slot = value.as_slot().unwrap_or_else(|| {
+                computed.push((self.new_slot(name), value));
+                computed[computed.len() - 1].0
+            });
+            joined.columns.push(Column {
+                name: name.clone(),
+                slot,
+                ty,
+                modifier: Modifier::None,
+            });
+        }
+        joined
+            .columns
+            .extend(left.columns.drain(..).chain(right.columns.drain(..)));
+        Ok((conditions, computed))
+    }
+
+    fn factor(&mut self, factor: &TableFactor) -> Result<Source> {
+        crate::recurse(|| self.unlocated_factor(factor)).map_err(|error| self.locate(error, factor))
+    }
+
+    fn unlocated_factor(&mut self, factor: &TableFactor) -> Result<Source> {
+        match factor {
+            TableFactor::Table {
+                name,
+                alias,
+                args:
+                    Some(ast::TableFunctionArgs {
+                        args,
+                        settings: None,
+                    }),
+                with_ordinality,
+                ..
+            }
+            | TableFactor::Function {
+                name,
+                alias,
+                args,
+                with_ordinality,
+                lateral: _,
+            } => {
+                let arguments = self.in_clause(Clause::Plain("functions in FROM"), |binder| {
+                    binder.written_arguments(args)
+                })?;
+                self.functions(
+                    function_name(name)?,
+                    arguments,
+                    *with_ordinality,
+                    alias.as_ref(),
+                )
+            }
+            TableFactor::UNNEST {
+                alias,
+                array_exprs,
+                with_offset: false,
+                with_offset_alias: None,
+                with_ordinality,
+            } => {
+                let arguments = self.in_clause(Clause::Plain("functions in FROM"), |binder| {
+                    binder.exprs(array_exprs)
+                })?;
+                self.functions("unnest".into(), arguments, *with_ordinality, alias.as_ref())
+            }
+            TableFactor::Table { .. } => {
+                let (name, alias) = plain_table(factor)?;
+                self.named_source(name, alias)
+            }
+            TableFactor::Derived {
+                lateral,
+                subquery,
+                alias,
+                sample: None,
+            } => {
+                let visible = if *lateral {
+                    self.level.scope.clone()
+                } else {
+                    Scope::default()
+                };
+                aliased(
+                    self.seeing(visible, |binder| binder.query(subquery))?,
+                    String::new(),
+                    alias.as_ref(),
+                )
+            }
+            TableFactor::NestedJoin {
+                table_with_joins,
+                alias,
+            } => {
+                let source = self.joins(table_with_joins)?;
+                match alias {
+                    Some(_) => aliased(
+                        Rows {
+                            plan: source.plan,
+                            columns: source.scope.columns,
+                        },
+                        String::new(),
+                        alias.as_ref(),
+                    ),
+                    None => Ok(source),
+                }
+            }
+            _ => unsupported("this item of FROM"),
+        }
+    }
+
+    /// A WITH query, or else a stored table.
+    fn named_source(
+        &mut self,
+        name: &ast::ObjectName,
+        alias: Option<&ast::TableAlias>,
+    ) -> Result<Source> {
+        if let [only] = &path_of(name)?[..]
+            && let Some(rows) = self.common_table(only)?
+        {
+            return aliased(rows, only.clone(), alias);
+        }
+        let table = self.table(name)?;
+        self.scan(table, alias)
+    }
+
+    /// `TABLE name`.
+    pub(super) fn whole_table(&mut self, table: &ast::Table) -> Result<Rows> {
+        let path: Vec<ast::Ident> = table
+            .schema_name
+            .iter()
+            .chain(&table.table_name)
+            .cloned()
+            .collect();
+        let Source { plan, scope } = self.named_source(&path.into(), None)?;
+        Ok(Rows {
+            plan,
+            columns: scope.columns,
+        })
+    }
+
+    pub(super) fn table(&mut self, name: &ast::ObjectName) -> Result<Arc<SqlTable>> {
+        let plain = table_name(name).map_err(|error| self.locate(error, name))?;
+        if let Some(known) = self.tables.iter().find(|known| known.name() == plain) {
+            return Ok(known.clone());
+        }
+        let Some(table) = self
+            .catalog
+            .map_or(Ok(None), |catalog| catalog.table(&plain))?
+        else {
+            let error = Error::new(
+                SqlState::UNDEFINED_TABLE,
+                format!("relation \"{plain}\" does not exist"),
+            );
+            return Err(self.locate(error, name));
+        };
+        self.tables.push(table.clone());
+        Ok(table)
+    }
+
+    pub(super) fn scan(
+        &mut self,
+        table: Arc<SqlTable>,
+        alias: Option<&ast::TableAlias>,
+    ) -> Result<Source> {
+        let name = alias.map_or(table.name().to_owned(), |alias| name_of(&alias.name));
+        let (columns, slots) = self.table_columns(&name, &table.columns);
+        let scan = Scan {
+            table: table.clone(),
+            alias: name.clone(),
+            columns: slots.iter().copied().enumerate().collect(),
+            conditions: Vec::new(),
+            access: Access::default(),
+            reads_few: false,
+        };
+        let mut source = aliased(
+            Rows {
+                plan: Plan::Scan(Box::new(scan)),
+                columns,
+            },
+            name,
+            alias,
+        )?;
+        source.scope.relations[0].table = Some((table, slots));
+        Ok(source)
+    }
+
+    /// A function in FROM. `unnest` of several arrays is one call for each.
+    fn functions(
+        &mut self,
+        name: String,
+        arguments: Vec<Expr>,
+        with_ordinality: bool,
+        alias: Option<&ast::TableAlias>,
+    ) -> Result<Source> {
+        let lists = if name == "unnest" {
+            arguments.into_iter().map(|array| vec![array]).collect()
+        } else {
+            vec![arguments]
+        };
+        let only_name = alias
+            .filter(|_| lists.len() == 1)
+            .map_or(name.clone(), |alias| name_of(&alias.name));
+        let (mut calls, mut columns) = (Vec::new(), Vec::new());
+        let mut add_column = |binder: &mut Self, name: &str, ty| {
+            let slot = binder.new_slot(name);
+            columns.push(Column {
+                name: name.to_owned(),
+                slot,
+                ty,
+                modifier: Modifier::None,
+            });
+            slot
+        };
+        for arguments in lists {
+            let resolved = resolve(&name, &arguments)?;
+            let function = resolved.function;
+            if matches!(function.body, Body::Aggregate(_)) {
+                return fail(
+                    SqlState::GROUPING_ERROR,
+                    "aggregate functions are not allowed in FROM",
+                );
+            }
+            let slots = match function.columns {
+                [] => vec![add_column(self, &only_name, resolved.result)],
+                named => named
+                    .iter()
+                    .map(|(name, ty)| add_column(self, name, *ty))
+                    .collect(),
+            };
+            calls.push(SetCall {
+                function,
+                arguments: self.arguments(&resolved, arguments)?,
+                slots,
+            });
+        }
+        let ordinality =
+            with_ordinality.then(|| add_column(self, "ordinality", aurora_datum::Type::Int8));
+        let is_scalar = columns.len() == 1;
+        let mut source = aliased(
+            Rows {
+                plan: Plan::Functions { calls, ordinality },
+                columns,
+            },
+            name,
+            alias,
+        )?;
+        source.scope.relations[0].is_scalar = is_scalar;
+        Ok(source)
+    }
+}
+
+fn check_size(scope: &Scope) -> Result<()> {
+    match scope.relations.len() <= RELATIONS_MAX {
+        true => Ok(()),
+        false => fail(
+            SqlState::STATEMENT_TOO_COMPLEX,
+            format!("a FROM clause can join at most {RELATIONS_MAX} tables"),
+        ),
+    }
+}
+
+/// The name and alias of a table that has no other clause. ONLY changes nothing, because no table inherits.
+pub(super) fn plain_table(
+    factor: &TableFactor,
+) -> Result<(&ast::ObjectName, Option<&ast::TableAlias>)> {
+    match factor {
+        TableFactor::Table {
+            name,
+            alias,
+            with_hints,
+            partitions,
+            index_directives,
+            inheritance: _,
+            args: None,
+            version: None,
+            with_ordinality: false,
+            json_path: None,
+            sample: None,
+        } if with_hints.is_empty() && partitions.is_empty() && index_directives.is_empty() => {
+            Ok((name, alias.as_ref()))
+        }
+        _ => unsupported("this clause after a table's name"),
+    }
+}
+
+/// The names of the columns that USING or NATURAL joins on.
+fn shared_names(constraint: &JoinConstraint, left: &Scope, right: &Scope) -> Result<Vec<String>> {
+    if let JoinConstraint::Using(names) | JoinConstraint::UsingAlias(names, _) = constraint {
+        return names
+            .iter()
+            .map(|name| Ok(path_of(name)?.join(".")))
+            .collect();
+    }
+    let names = left.columns.iter().map(|column| column.name.clone());
+    Ok(names
+        .filter(|name| right.columns.iter().any(|column| column.name == *name))
+        .collect())
+}

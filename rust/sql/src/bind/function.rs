@@ -1,0 +1,392 @@
+//! Function calls, and the functions that have a syntax of their own.
+
+use std::cmp::Ordering;
+
+use aurora_datum::{Body, Resolved, Result, SqlState, Type, resolve_function};
+use sqlparser::ast::{
+    self, FunctionArg, FunctionArgExpr, FunctionArgumentClause, FunctionArguments,
+};
+
+use crate::bind::coerce::folded;
+use crate::bind::compare::check_comparable;
+use crate::bind::expr::record;
+use crate::bind::literal::text_constant;
+use crate::bind::scope::{Clause, path_of};
+use crate::bind::{Binder, fail, syntax_error, unsupported};
+use crate::plan::{Comparison, Expr, ExprKind, SetCall};
+use crate::syntax::{name_of, refuse};
+
+/// A call as it was written.
+pub(super) struct Call<'t> {
+    pub name: String,
+    pub arguments: &'t [FunctionArg],
+    pub distinct: bool,
+    pub order: &'t [ast::OrderByExpr],
+    pub within_group: &'t [ast::OrderByExpr],
+    pub filter: Option<&'t ast::Expr>,
+}
+
+impl Call<'_> {
+    pub fn is_star(&self) -> bool {
+        matches!(
+            self.arguments,
+            [FunctionArg::Unnamed(FunctionArgExpr::Wildcard)]
+        )
+    }
+
+    fn has_aggregate_syntax(&self) -> bool {
+        self.distinct
+            || self.filter.is_some()
+            || !self.order.is_empty()
+            || !self.within_group.is_empty()
+            || self.is_star()
+    }
+}
+
+pub(super) fn function_name(name: &ast::ObjectName) -> Result<String> {
+    match &path_of(name)?[..] {
+        [name] => Ok(name.clone()),
+        [schema, name] if schema == "pg_catalog" => Ok(name.clone()),
+        _ => fail(
+            SqlState::UNDEFINED_FUNCTION,
+            format!("function {name} does not exist"),
+        ),
+    }
+}
+
+pub(super) fn resolve(name: &str, arguments: &[Expr]) -> Result<Resolved> {
+    let types: Vec<Type> = arguments.iter().map(|argument| argument.ty).collect();
+    resolve_function(name, &types)
+}
+
+impl Binder<'_> {
+    pub(super) fn function(&mut self, function: &ast::Function) -> Result<Expr> {
+        let ast::Function {
+            name,
+            uses_odbc_syntax,
+            parameters,
+            args,
+            within_group,
+            filter,
+            null_treatment,
+            over,
+        } = function;
+        refuse(&[
+            (
+                *uses_odbc_syntax || *parameters != FunctionArguments::None,
+                "this form of a function call",
+            ),
+            (null_treatment.is_some(), "IGNORE NULLS or RESPECT NULLS"),
+        ])?;
+        let name = function_name(name)?;
+        let mut call = Call {
+            name,
+            arguments: &[],
+            distinct: false,
+            order: &[],
+            within_group,
+            filter: filter.as_deref(),
+        };
+        match args {
+            FunctionArguments::None => {}
+            FunctionArguments::Subquery(query) if call.name == "array" => {
+                return self.array_subquery(query);
+            }
+            FunctionArguments::Subquery(_) => {
+                return syntax_error("a subquery as an argument needs its own parentheses");
+            }
+            FunctionArguments::List(ast::FunctionArgumentList {
+                duplicate_treatment,
+                args,
+                clauses,
+            }) => {
+                call.arguments = args;
+                call.distinct = *duplicate_treatment == Some(ast::DuplicateTreatment::Distinct);
+                match &clauses[..] {
+                    [] => {}
+                    [FunctionArgumentClause::OrderBy(order)] => call.order = order,
+                    [clause, ..] => {
+                        return unsupported(format_args!("{clause} in a function call"));
+                    }
+                }
+            }
+        }
+        match over {
+            Some(window) => self.window_call(&call, window),
+            None => self.plain_call(&call),
+        }
+    }
+
+    fn plain_call(&mut self, call: &Call<'_>) -> Result<Expr> {
+        let name = call.name.as_str();
+        if crate::bind::window::window_function(name).is_some() && call.within_group.is_empty() {
+            return fail(
+                SqlState::WRONG_OBJECT_TYPE,
+                format!("window function {name} requires an OVER clause"),
+            );
+        }
+        let arguments = self.written_arguments(call.arguments)?;
+        if !call.within_group.is_empty() {
+            return self.aggregate(call, arguments);
+        }
+        if !call.has_aggregate_syntax()
+            && let Some(value) = self.construct(name, &arguments)?
+        {
+            return Ok(value);
+        }
+        let resolved = resolve(name, &arguments)?;
+        match resolved.function.body {
+            Body::Aggregate(_) => self.aggregate(call, arguments),
+            _ if call.has_aggregate_syntax() => fail(
+                SqlState::WRONG_OBJECT_TYPE,
+                format!("{name} is not an aggregate function"),
+            ),
+            Body::Set(_) => self.set_call_in_output(&resolved, arguments),
+            Body::Scalar(_) => Ok(folded(
+                ExprKind::Call(resolved.function, self.arguments(&resolved, arguments)?),
+                resolved.result,
+            )),
+        }
+    }
+
+    pub(super) fn written_arguments(&mut self, arguments: &[FunctionArg]) -> Result<Vec<Expr>> {
+        if let [FunctionArg::Unnamed(FunctionArgExpr::Wildcard)] = arguments {
+            return Ok(Vec::new());
+        }
+        let bind = |argument: &FunctionArg| match argument {
+            FunctionArg::Unnamed(FunctionArgExpr::Expr(tree)) => self.expr(tree),
+            FunctionArg::Unnamed(FunctionArgExpr::QualifiedWildcard(name)) => {
+                self.relation(&path_of(name)?)?.whole_row()
+            }
+            FunctionArg::Unnamed(_) => syntax_error("syntax error at or near \"*\""),
+            _ => unsupported("a named argument"),
+        };
+        arguments.iter().map(bind).collect()
+    }
+
+    /// Casts arguments to the types that the function takes.
+    pub(super) fn arguments(
+        &mut self,
+        resolved: &Resolved,
+        arguments: Vec<Expr>,
+    ) -> Result<Vec<Expr>> {
+        arguments
+            .into_iter()
+            .zip(&resolved.parameters)
+            .map(|(argument, ty)| self.cast(argument, *ty))
+            .collect()
+    }
+
+    /// Calls a scalar function.
+    pub(super) fn call(&mut self, name: &str, arguments: Vec<Expr>) -> Result<Expr> {
+        let resolved = resolve(name, &arguments)?;
+        Ok(folded(
+            ExprKind::Call(resolved.function, self.arguments(&resolved, arguments)?),
+            resolved.result,
+        ))
+    }
+
+    pub(super) fn call_on<'t>(
+        &mut self,
+        name: &str,
+        trees: impl IntoIterator<Item = &'t ast::Expr>,
+    ) -> Result<Expr> {
+        let arguments = self.exprs(trees)?;
+        self.call(name, arguments)
+    }
+
+    /// What looks like a function but is not one of the table of functions.
+    pub(super) fn construct(&mut self, name: &str, arguments: &[Expr]) -> Result<Option<Expr>> {
+        Ok(Some(match (name, arguments) {
+            ("coalesce", [_, ..]) => {
+                let (values, ty) = self.unify(arguments.to_vec(), "COALESCE")?;
+                Expr::new(ExprKind::Coalesce(values), ty)
+            }
+            ("greatest" | "least", [_, ..]) => {
+                let (values, ty) = self.unify(arguments.to_vec(), &name.to_uppercase())?;
+                check_comparable(ty)?;
+                Expr::new(
+                    ExprKind::Extreme(
+                        if name == "least" {
+                            Ordering::Less
+                        } else {
+                            Ordering::Greater
+                        },
+                        values,
+                    ),
+                    ty,
+                )
+            }
+            ("nullif", [value, other]) => self.sharing(value.clone(), |binder, value| {
+                let is_equal = binder.compare(Comparison::Eq, value.clone(), other.clone())?;
+                let ty = aurora_datum::comparison_type(value.ty, other.ty)
+                    .filter(|ty| !(ty.is_integer() && value.ty.is_integer()));
+                let value = binder.cast(value.clone(), ty.unwrap_or(value.ty))?;
+                let ty = value.ty;
+                Ok(Expr::new(
+                    ExprKind::Case(vec![is_equal, Expr::null(ty), value]),
+                    ty,
+                ))
+            })?,
+            ("row", _) => record(arguments.to_vec()),
+            ("grouping", [_, ..]) => self.grouping(arguments)?,
+            ("pg_typeof", [value]) => text_constant(&value.ty.to_string()),
+            ("current_setting", [name]) => {
+                let name = self.expect(name.clone(), Type::Text, "current_setting")?;
+                Expr::new(ExprKind::Setting(Box::new(name)), Type::Text)
+            }
+            ("current_timestamp", []) => self.call("now", Vec::new())?,
+            ("current_schema", []) => text_constant("public"),
+            ("current_catalog" | "current_database", []) => text_constant("aurora"),
+            ("current_user" | "session_user" | "current_role" | "user", []) => {
+                text_constant("admin")
+            }
+            ("version", []) => text_constant(concat!(
+                "PostgreSQL 15.0 (aurora-engine ",
+                env!("CARGO_PKG_VERSION"),
+                ")"
+            )),
+            ("current_time", _) => {
+                return unsupported("current_time, whose type is time with time zone,");
+            }
+            ("nextval" | "currval" | "setval" | "lastval", _) => {
+                return unsupported("a named sequence");
+            }
+            (_, [value]) => match Type::named(name) {
+                Some(ty) if ty.name() == name => self.explicit_cast(value.clone(), ty)?,
+                _ => return Ok(None),
+            },
+            _ => return Ok(None),
+        }))
+    }
+
+    /// The value of a keyword that the parser takes for a column.
+    pub(super) fn keyword_value(&mut self, word: &ast::Ident) -> Result<Option<Expr>> {
+        match (word.quote_style, name_of(word).as_str()) {
+            (None, name @ ("current_schema" | "current_role")) => self.construct(name, &[]),
+            (None, "default") => syntax_error("DEFAULT is not allowed in this context"),
+            _ => Ok(None),
+        }
+    }
+
+    fn set_call_in_output(&mut self, resolved: &Resolved, arguments: Vec<Expr>) -> Result<Expr> {
+        let function = resolved.function;
+        if !matches!(self.level.clause, Clause::Output | Clause::GroupBy) {
+            return unsupported(format_args!(
+                "a set-returning function in {}",
+                self.level.clause.name()
+            ));
+        }
+        let arguments = self.arguments(resolved, arguments)?;
+        let known = self
+            .level
+            .set_calls
+            .iter()
+            .find(|call| call.function == function && call.arguments == arguments);
+        let slots = match known {
+            Some(call) => call.slots.clone(),
+            None => {
+                let slots: Vec<_> = (0..function.columns.len().max(1))
+                    .map(|_| self.new_slot(function.name))
+                    .collect();
+                self.level.set_calls.push(SetCall {
+                    function,
+                    arguments,
+                    slots: slots.clone(),
+                });
+                slots
+            }
+        };
+        if let [slot] = slots[..] {
+            return Ok(Expr::slot(slot, resolved.result));
+        }
+        let names = function
+            .columns
+            .iter()
+            .map(|(name, _)| (*name).to_owned())
+            .collect();
+        let fields = slots
+            .iter()
+            .zip(function.columns)
+            .map(|(slot, (_, ty))| Expr::slot(*slot, *ty))
+            .collect();
+        Ok(Expr::new(ExprKind::Record(names, fields), Type::Record))
+    }
+
+    pub(super) fn function_with_keywords(&mut self, tree: &ast::Expr) -> Result<Expr> {
+        use ast::Expr as Tree;
+        const PLAIN: ast::CeilFloorKind =
+            ast::CeilFloorKind::DateTimeField(ast::DateTimeField::NoDateTime);
+        match tree {
+            Tree::AtTimeZone {
+                timestamp,
+                time_zone,
+            } => self.call_on("timezone", [&**time_zone, timestamp]),
+            Tree::Extract {
+                field,
+                syntax: ast::ExtractSyntax::From,
+                expr,
+            } => {
+                let field = match field {
+                    ast::DateTimeField::Custom(name) => name.value.clone(),
+                    _ => field.to_string(),
+                };
+                let value = self.expr(expr)?;
+                self.call("extract", vec![text_constant(&field.to_lowercase()), value])
+            }
+            Tree::Ceil { expr, field } if *field == PLAIN => self.call_on("ceil", [&**expr]),
+            Tree::Floor { expr, field } if *field == PLAIN => self.call_on("floor", [&**expr]),
+            Tree::Position { expr, r#in } => self.call_on("position", [&**r#in, expr]),
+            Tree::Substring {
+                expr,
+                substring_from,
+                substring_for,
+                special: _,
+                shorthand,
+            } => {
+                let mut arguments = self.exprs(
+                    [expr]
+                        .into_iter()
+                        .chain(substring_from)
+                        .chain(substring_for)
+                        .map(|tree| &**tree),
+                )?;
+                if substring_from.is_none() && substring_for.is_some() {
+                    arguments.insert(1, crate::bind::literal::integer_constant(1));
+                }
+                self.call(if *shorthand { "substr" } else { "substring" }, arguments)
+            }
+            Tree::Trim {
+                trim_where,
+                trim_what,
+                expr,
+                trim_characters,
+            } => {
+                let name = match trim_where {
+                    Some(ast::TrimWhereField::Leading) => "ltrim",
+                    Some(ast::TrimWhereField::Trailing) => "rtrim",
+                    Some(ast::TrimWhereField::Both) | None => "btrim",
+                };
+                self.call_on(
+                    name,
+                    [&**expr]
+                        .into_iter()
+                        .chain(trim_what.as_deref())
+                        .chain(trim_characters.iter().flatten()),
+                )
+            }
+            Tree::Overlay {
+                expr,
+                overlay_what,
+                overlay_from,
+                overlay_for,
+            } => self.call_on(
+                "overlay",
+                [&**expr, overlay_what, overlay_from]
+                    .into_iter()
+                    .chain(overlay_for.as_deref()),
+            ),
+            _ => unsupported(format_args!("the expression {:.60}", tree.to_string())),
+        }
+    }
+}

@@ -1,0 +1,236 @@
+//! GROUP BY: grouping sets, and the rewrite of expressions over groups.
+
+use aurora_datum::{Result, SqlState};
+use sqlparser::ast;
+
+use crate::bind::compare::check_comparable;
+use crate::bind::expr::without_parentheses;
+use crate::bind::scope::{Clause, find_column};
+use crate::bind::select::Output;
+use crate::bind::{Binder, fail};
+use crate::plan::{Expr, ExprKind, Slot, SlotSet};
+use crate::syntax::name_of;
+
+const GROUPING_SETS_MAX: usize = 4096;
+
+pub(super) struct Groups {
+    pub keys: Vec<(Slot, Expr)>,
+    pub sets: Vec<Vec<usize>>,
+}
+
+fn too_many_sets<T>() -> Result<T> {
+    fail(
+        SqlState::STATEMENT_TOO_COMPLEX,
+        format!("too many grouping sets: the limit is {GROUPING_SETS_MAX}"),
+    )
+}
+
+impl Binder<'_> {
+    pub(super) fn group_by(
+        &mut self,
+        items: &[ast::Expr],
+        outputs: &[Output<'_>],
+    ) -> Result<Groups> {
+        let mut groups = Groups {
+            keys: Vec::new(),
+            sets: vec![Vec::new()],
+        };
+        for item in items {
+            let choices = self.grouping_sets(item, outputs, &mut groups)?;
+            if groups.sets.len() * choices.len() > GROUPING_SETS_MAX {
+                return too_many_sets();
+            }
+            let extended = |set: &Vec<usize>| {
+                choices
+                    .iter()
+                    .map(|choice| [&set[..], choice].concat())
+                    .collect::<Vec<_>>()
+            };
+            groups.sets = groups.sets.iter().flat_map(extended).collect();
+        }
+        for set in &mut groups.sets {
+            set.sort_unstable();
+            set.dedup();
+        }
+        Ok(groups)
+    }
+
+    /// The sets that one item of GROUP BY stands for.
+    fn grouping_sets(
+        &mut self,
+        item: &ast::Expr,
+        outputs: &[Output<'_>],
+        groups: &mut Groups,
+    ) -> Result<Vec<Vec<usize>>> {
+        let mut keys = |trees: &[ast::Expr]| -> Result<Vec<usize>> {
+            trees
+                .iter()
+                .map(|tree| {
+                    self.group_key(tree, outputs, groups)
+                        .map_err(|error| self.locate(error, tree))
+                })
+                .collect()
+        };
+        let (ast::Expr::GroupingSets(lists) | ast::Expr::Rollup(lists) | ast::Expr::Cube(lists)) =
+            item
+        else {
+            return Ok(vec![match item {
+                ast::Expr::Tuple(trees) => keys(trees)?,
+                _ => keys(std::slice::from_ref(item))?,
+            }]);
+        };
+        let lists = lists
+            .iter()
+            .map(|list| keys(list))
+            .collect::<Result<Vec<_>>>()?;
+        Ok(match item {
+            ast::Expr::Rollup(_) => (0..=lists.len())
+                .rev()
+                .map(|length| lists[..length].concat())
+                .collect(),
+            ast::Expr::Cube(_) if lists.len() > GROUPING_SETS_MAX.ilog2() as usize => {
+                return too_many_sets();
+            }
+            ast::Expr::Cube(_) => {
+                let subset = |mask: usize| {
+                    (0..lists.len())
+                        .filter(|bit| mask >> bit & 1 == 1)
+                        .flat_map(|bit| lists[bit].clone())
+                        .collect()
+                };
+                (0..1 << lists.len()).rev().map(subset).collect()
+            }
+            _ => lists,
+        })
+    }
+
+    fn group_key(
+        &mut self,
+        tree: &ast::Expr,
+        outputs: &[Output<'_>],
+        groups: &mut Groups,
+    ) -> Result<usize> {
+        // Unlike in ORDER BY, a column of the input hides an output column of its name.
+        let is_input = match without_parentheses(tree) {
+            ast::Expr::Identifier(name) => {
+                find_column(&self.level.scope.columns, &name_of(name))?.is_some()
+            }
+            _ => false,
+        };
+        let output = if is_input {
+            None
+        } else {
+            crate::bind::order::find_output(tree, outputs, "GROUP BY")?
+        };
+        let key = match output {
+            Some(position) => outputs[position].value.clone(),
+            None => self.expr_in(Clause::GroupBy, tree)?,
+        };
+        let (key, level) = (self.typed(key)?, &self.level);
+        let read = key.slots();
+        if level
+            .aggregates
+            .iter()
+            .any(|call| read.contains(&call.slot))
+        {
+            return fail(
+                SqlState::GROUPING_ERROR,
+                "aggregate functions are not allowed in GROUP BY",
+            );
+        }
+        if level
+            .windows
+            .iter()
+            .flat_map(|window| &window.calls)
+            .any(|call| read.contains(&call.slot))
+        {
+            return fail(
+                SqlState::WINDOWING_ERROR,
+                "window functions are not allowed in GROUP BY",
+            );
+        }
+        check_comparable(key.ty)?;
+        Ok(groups
+            .position(&key)
+            .unwrap_or_else(|| self.add_key(groups, key)))
+    }
+
+    fn add_key(&mut self, groups: &mut Groups, key: Expr) -> usize {
+        let name = key
+            .as_slot()
+            .map_or("key".to_owned(), |slot| self.slot_names[slot].clone());
+        groups.keys.push((self.new_slot(name), key));
+        groups.keys.len() - 1
+    }
+
+    /// Makes an expression read the keys of the groups. `input` has the slots of the rows that are grouped.
+    pub(super) fn over_groups(
+        &mut self,
+        expr: &mut Expr,
+        groups: &mut Groups,
+        input: &SlotSet,
+    ) -> Result<()> {
+        if let Some(position) = groups
+            .position(expr)
+            .filter(|_| !matches!(expr.kind, ExprKind::Constant(_)) || groups.sets.len() > 1)
+        {
+            expr.kind = ExprKind::Slot(groups.keys[position].0);
+            return Ok(());
+        }
+        if let Some(slot) = expr.as_slot().filter(|slot| input.contains(slot)) {
+            if !self.follows_from_key(slot, groups) {
+                let name = &self.slot_names[slot];
+                let message = format!(
+                    "column \"{name}\" must appear in the GROUP BY clause or be used in an aggregate function"
+                );
+                return fail(SqlState::GROUPING_ERROR, message);
+            }
+            let position = self.add_key(groups, expr.clone());
+            groups.sets.iter_mut().for_each(|set| set.push(position));
+            expr.kind = ExprKind::Slot(groups.keys[position].0);
+            return Ok(());
+        }
+        let mut outcome = Ok(());
+        let mut rewrite = |part: &mut Expr| {
+            if outcome.is_ok() {
+                outcome = self.over_groups(part, groups, input);
+            }
+        };
+        expr.each_operand_mut(&mut rewrite);
+        if let ExprKind::Subquery(subquery) = &mut expr.kind {
+            subquery.query.plan.each_expr_mut(&mut rewrite);
+        }
+        outcome
+    }
+
+    /// Whether every grouping set has the primary key of the column's table.
+    fn follows_from_key(&self, slot: Slot, groups: &Groups) -> bool {
+        let mut tables = self
+            .level
+            .scope
+            .relations
+            .iter()
+            .filter_map(|relation| relation.table.as_ref());
+        tables
+            .find(|(_, slots)| slots.contains(&slot))
+            .is_some_and(|(table, slots)| {
+                let has = |set: &Vec<usize>, column: usize| {
+                    set.iter()
+                        .any(|key| groups.keys[*key].1.as_slot() == Some(slots[column]))
+                };
+                groups
+                    .sets
+                    .iter()
+                    .all(|set| table.key().into_iter().all(|column| has(set, column)))
+            })
+    }
+}
+
+impl Groups {
+    pub fn position(&self, expr: &Expr) -> Option<usize> {
+        // A column is the same key whether it is read as varchar or as text.
+        self.keys
+            .iter()
+            .position(|(_, key)| key == expr || key.as_slot().is_some() && key.kind == expr.kind)
+    }
+}

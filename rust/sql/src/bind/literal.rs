@@ -1,0 +1,209 @@
+//! Literals, parameters, written casts and array constructors.
+
+use aurora_datum::{Coercion, Context, Datum, Error, Interval, Result, SqlState, Type, coercion};
+use sqlparser::ast;
+
+use crate::bind::coerce::{folded, modified};
+use crate::bind::{Binder, fail, syntax_error, unsupported};
+use crate::plan::{Expr, ExprKind};
+use crate::syntax::type_of;
+
+/// PostgreSQL's protocol counts parameters in 16 bits.
+const PARAMETERS_MAX: usize = 65_535;
+
+pub(super) fn text_constant(text: &str) -> Expr {
+    Expr::constant(Datum::text(text), Type::Text)
+}
+
+pub(super) fn integer_constant(value: i64) -> Expr {
+    let ty = if i32::try_from(value).is_ok() {
+        Type::Int4
+    } else {
+        Type::Int8
+    };
+    Expr::constant(Datum::Int(value), ty)
+}
+
+pub(super) fn number(text: &str) -> Result<Expr> {
+    match text.parse::<i64>() {
+        Ok(value) => Ok(integer_constant(value)),
+        Err(_) => Ok(Expr::constant(
+            Datum::parse(&Context::default(), text, Type::Numeric)?,
+            Type::Numeric,
+        )),
+    }
+}
+
+/// `INTERVAL '3' DAY`: a bare number counts the unit, and what is smaller than the unit is dropped.
+fn interval_in(unit: &ast::DateTimeField, text: &str) -> Result<Expr> {
+    use ast::DateTimeField as Unit;
+    let text = match text.trim().parse::<f64>() {
+        Ok(_) => format!("{text} {}", unit.to_string().to_lowercase()),
+        Err(_) => text.to_owned(),
+    };
+    let Datum::Interval(Interval {
+        months,
+        days,
+        micros,
+    }) = Datum::parse(&Context::default(), &text, Type::Interval)?
+    else {
+        return unsupported("this interval");
+    };
+    let (months, days, micros) = match unit {
+        Unit::Year => (months - months % 12, 0, 0),
+        Unit::Month => (months, 0, 0),
+        Unit::Day => (months, days, 0),
+        Unit::Hour => (months, days, micros - micros % 3_600_000_000),
+        Unit::Minute => (months, days, micros - micros % 60_000_000),
+        Unit::Second => (months, days, micros),
+        _ => return syntax_error(format!("{unit} is not a field of an interval")),
+    };
+    Ok(Expr::constant(
+        Datum::Interval(Interval {
+            months,
+            days,
+            micros,
+        }),
+        Type::Interval,
+    ))
+}
+
+impl Binder<'_> {
+    pub(super) fn literal(&mut self, value: &ast::Value) -> Result<Expr> {
+        use ast::Value;
+        match value {
+            Value::Number(text, _) => number(text),
+            Value::SingleQuotedString(text)
+            | Value::EscapedStringLiteral(text)
+            | Value::UnicodeStringLiteral(text)
+            | Value::DollarQuotedString(ast::DollarQuotedString { value: text, .. }) => {
+                match text.contains('\0') {
+                    true => fail(
+                        SqlState::CHARACTER_NOT_IN_REPERTOIRE,
+                        "text cannot contain a zero byte: use bytea",
+                    ),
+                    false => Ok(Expr::constant(Datum::text(text.as_str()), Type::Unknown)),
+                }
+            }
+            Value::Boolean(value) => Ok(Expr::boolean(*value)),
+            Value::Null => Ok(Expr::null(Type::Unknown)),
+            Value::Placeholder(name) => self.parameter(name),
+            _ => unsupported(format_args!("the literal {value}")),
+        }
+    }
+
+    fn parameter(&mut self, name: &str) -> Result<Expr> {
+        let Some(number) = name
+            .strip_prefix('$')
+            .and_then(|digits| digits.parse::<usize>().ok())
+        else {
+            return syntax_error(format!(
+                "syntax error at or near \"{name}\": write parameters as $1, $2 and so on"
+            ));
+        };
+        if !(1..=PARAMETERS_MAX).contains(&number) || self.catalog.is_none() {
+            return fail(
+                SqlState::UNDEFINED_PARAMETER,
+                format!("there is no parameter {name}"),
+            );
+        }
+        if self.parameters.len() < number {
+            self.parameters.resize(number, Type::Unknown);
+        }
+        Ok(Expr::new(
+            ExprKind::Parameter(number - 1),
+            self.parameters[number - 1],
+        ))
+    }
+
+    pub(super) fn interval(&mut self, interval: &ast::Interval) -> Result<Expr> {
+        let ast::Interval {
+            value,
+            leading_field,
+            leading_precision: None,
+            last_field: None,
+            fractional_seconds_precision: None,
+        } = interval
+        else {
+            return unsupported("an interval with a precision or a range of fields");
+        };
+        let value = self.expr(value)?;
+        match (&value.kind, value.ty, leading_field) {
+            (ExprKind::Constant(Datum::Text(text)), Type::Unknown, Some(unit)) => {
+                interval_in(unit, text)
+            }
+            (ExprKind::Constant(Datum::Text(_)), Type::Unknown, None) => {
+                self.cast(value, Type::Interval)
+            }
+            _ => syntax_error(
+                "INTERVAL must be followed by a string: cast other values with ::interval",
+            ),
+        }
+    }
+
+    pub(super) fn written_cast(
+        &mut self,
+        tree: &ast::Expr,
+        data_type: &ast::DataType,
+    ) -> Result<Expr> {
+        let value = match (tree, type_of(data_type)?.0.element()) {
+            (ast::Expr::Array(array), Some(element)) => self.array(&array.elem, Some(element))?,
+            _ => self.expr(tree)?,
+        };
+        self.cast_to_written(value, data_type)
+    }
+
+    pub(super) fn cast_to_written(
+        &mut self,
+        value: Expr,
+        data_type: &ast::DataType,
+    ) -> Result<Expr> {
+        let (ty, modifier) = type_of(data_type)?;
+        Ok(modified(
+            self.explicit_cast(value, ty)?,
+            modifier,
+            Coercion::Explicit,
+        ))
+    }
+
+    pub(super) fn explicit_cast(&mut self, value: Expr, to: Type) -> Result<Expr> {
+        match coercion(value.ty, to) {
+            Some(_) => self.cast(value, to),
+            None => fail(
+                SqlState::CANNOT_COERCE,
+                format!("cannot cast type {} to {to}", value.ty),
+            ),
+        }
+    }
+
+    /// `ARRAY[...]`. A cast around it gives the type of its elements.
+    pub(super) fn array(&mut self, trees: &[ast::Expr], element: Option<Type>) -> Result<Expr> {
+        let mut items = Vec::with_capacity(trees.len());
+        for tree in trees {
+            items.push(match tree {
+                ast::Expr::Array(inner) => self.array(&inner.elem, element)?,
+                _ => self.expr(tree)?,
+            });
+        }
+        let (items, ty) = match element {
+            Some(element) => {
+                let is_nested = items.iter().any(|item| item.ty.element().is_some());
+                let ty = element.array().filter(|_| is_nested).unwrap_or(element);
+                let items = items.into_iter().map(|item| self.explicit_cast(item, ty));
+                (items.collect::<Result<_>>()?, ty)
+            }
+            None if items.is_empty() => {
+                let message =
+                    "cannot determine type of empty array: cast it, as in ARRAY[]::integer[]";
+                return fail(SqlState::INDETERMINATE_DATATYPE, message);
+            }
+            None => self.unify(items, "ARRAY")?,
+        };
+        Ok(folded(ExprKind::Array(items), array_of(ty)?))
+    }
+}
+
+pub(super) fn array_of(ty: Type) -> Result<Type> {
+    ty.array()
+        .ok_or_else(|| Error::unsupported(format_args!("an array of {ty}")))
+}

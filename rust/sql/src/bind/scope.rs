@@ -1,0 +1,306 @@
+//! The names that an expression can see, and what its clause allows.
+
+use std::sync::Arc;
+
+use aurora_datum::{Error, Modifier, Result, SqlState, Type};
+use sqlparser::ast;
+
+use crate::bind::{Binder, fail, unsupported};
+use crate::catalog::{SqlColumn, SqlTable};
+use crate::plan::{AggregateCall, Expr, ExprKind, OutputColumn, SetCall, Slot, Window};
+use crate::syntax::name_of;
+
+#[derive(Clone, Debug)]
+pub(super) struct Column {
+    pub name: String,
+    pub slot: Slot,
+    pub ty: Type,
+    pub modifier: Modifier,
+}
+
+impl Column {
+    pub fn expr(&self) -> Expr {
+        Expr::slot(self.slot, self.ty)
+    }
+
+    pub fn output(&self) -> OutputColumn {
+        OutputColumn {
+            name: self.name.clone(),
+            ty: self.ty,
+            modifier: self.modifier,
+        }
+    }
+}
+
+/// An item of a FROM clause.
+#[derive(Clone)]
+pub(super) struct Relation {
+    pub name: String,
+    pub columns: Vec<Column>,
+    /// For a stored table, the slots of all its columns, hidden ones too.
+    pub table: Option<(Arc<SqlTable>, Vec<Slot>)>,
+    /// A function with one column: its name stands for that column and not for a record.
+    pub is_scalar: bool,
+    /// Whether an outer join can replace its row by nulls.
+    pub is_optional: bool,
+}
+
+impl Relation {
+    pub fn new(name: String, columns: Vec<Column>) -> Relation {
+        Relation {
+            name,
+            columns,
+            table: None,
+            is_scalar: false,
+            is_optional: false,
+        }
+    }
+
+    /// The value of its name.
+    pub fn whole_row(&self) -> Result<Expr> {
+        if let (true, [column]) = (self.is_scalar, &self.columns[..]) {
+            return Ok(column.expr());
+        }
+        let names = self
+            .columns
+            .iter()
+            .map(|column| column.name.clone())
+            .collect();
+        let fields = self.columns.iter().map(Column::expr).collect();
+        let record = Expr::new(ExprKind::Record(names, fields), Type::Record);
+        match (&self.table, self.is_optional) {
+            (_, false) => Ok(record),
+            (Some((table, slots)), true) => {
+                let key = table.key()[0];
+                let is_absent = Expr::slot(slots[key], table.columns[key].ty).tested_for_null();
+                let cases = vec![is_absent, Expr::null(Type::Record), record];
+                Ok(Expr::new(ExprKind::Case(cases), Type::Record))
+            }
+            (None, true) => {
+                unsupported("a whole row of a subquery on the nullable side of an outer join")
+            }
+        }
+    }
+}
+
+#[derive(Clone, Default)]
+pub(super) struct Scope {
+    pub relations: Vec<Relation>,
+    /// The columns that need no table name, in the order of `*`.
+    pub columns: Vec<Column>,
+}
+
+impl Scope {
+    pub fn of(relation: Relation) -> Scope {
+        Scope {
+            columns: relation.columns.clone(),
+            relations: vec![relation],
+        }
+    }
+
+    pub fn extend(&mut self, other: Scope) -> Result<()> {
+        for relation in other.relations {
+            if !relation.name.is_empty()
+                && self
+                    .relations
+                    .iter()
+                    .any(|known| known.name == relation.name)
+            {
+                let message = format!("table name \"{}\" specified more than once", relation.name);
+                return fail(SqlState::DUPLICATE_ALIAS, message);
+            }
+            self.relations.push(relation);
+        }
+        self.columns.extend(other.columns);
+        Ok(())
+    }
+}
+
+/// The only column of a name, if there is one.
+pub(super) fn find_column<'c>(columns: &'c [Column], name: &str) -> Result<Option<&'c Column>> {
+    let mut found = columns.iter().filter(|column| column.name == name);
+    match (found.next(), found.next()) {
+        (_, Some(_)) => fail(
+            SqlState::AMBIGUOUS_COLUMN,
+            format!("column reference \"{name}\" is ambiguous"),
+        ),
+        (column, None) => Ok(column),
+    }
+}
+
+/// Where an expression stands.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub(super) enum Clause {
+    /// The select list and ORDER BY, which allow everything.
+    #[default]
+    Output,
+    GroupBy,
+    Having,
+    AggregateArgument,
+    WindowArgument,
+    Default,
+    /// A clause of this name without aggregates, window functions or set-returning functions.
+    Plain(&'static str),
+}
+
+impl Clause {
+    pub fn name(self) -> &'static str {
+        match self {
+            Clause::Output => "SELECT",
+            Clause::GroupBy => "GROUP BY",
+            Clause::Having => "HAVING",
+            Clause::AggregateArgument => "the arguments of an aggregate",
+            Clause::WindowArgument => "window definitions and arguments",
+            Clause::Default => "DEFAULT expressions",
+            Clause::Plain(name) => name,
+        }
+    }
+}
+
+/// One SELECT while it is bound. An expression reads the result of a call that is listed here from its slot.
+#[derive(Default)]
+pub(super) struct Level {
+    pub scope: Scope,
+    pub clause: Clause,
+    pub aggregates: Vec<AggregateCall>,
+    pub groupings: Vec<(Slot, Vec<Expr>)>,
+    pub windows: Vec<Window>,
+    pub named_windows: Vec<(String, ast::WindowSpec)>,
+    pub set_calls: Vec<SetCall>,
+}
+
+impl Binder<'_> {
+    /// Binds something in a new level, whose outer level is the current one.
+    pub(super) fn nested<T>(
+        &mut self,
+        scope: Scope,
+        bind: impl FnOnce(&mut Self) -> Result<T>,
+    ) -> Result<T> {
+        let inner = Level {
+            scope,
+            ..Level::default()
+        };
+        self.outer.push(std::mem::replace(&mut self.level, inner));
+        let bound = crate::recurse(|| bind(self));
+        self.level = self.outer.pop().unwrap_or_default();
+        bound
+    }
+
+    pub(super) fn in_clause<T>(
+        &mut self,
+        clause: Clause,
+        bind: impl FnOnce(&mut Self) -> Result<T>,
+    ) -> Result<T> {
+        let before = std::mem::replace(&mut self.level.clause, clause);
+        let bound = bind(self);
+        self.level.clause = before;
+        bound
+    }
+
+    fn scopes(&self) -> impl Iterator<Item = &Scope> {
+        std::iter::once(&self.level)
+            .chain(self.outer.iter().rev())
+            .map(|level| &level.scope)
+    }
+
+    /// Gives each column of a table a slot. Returns the visible columns and all slots.
+    pub(super) fn table_columns(
+        &mut self,
+        alias: &str,
+        columns: &[SqlColumn],
+    ) -> (Vec<Column>, Vec<Slot>) {
+        let (mut visible, mut slots) = (Vec::new(), Vec::new());
+        for column in columns {
+            let slot = self.new_slot(format!("{alias}.{}", column.name));
+            slots.push(slot);
+            if !column.hidden {
+                visible.push(Column {
+                    name: column.name.clone(),
+                    slot,
+                    ty: column.ty,
+                    modifier: column.modifier,
+                });
+            }
+        }
+        (visible, slots)
+    }
+
+    /// Columns like these, in new slots.
+    pub(super) fn fresh_columns(&mut self, columns: &[Column]) -> Vec<Column> {
+        let fresh = |column: &Column| Column {
+            slot: self.new_slot(&column.name),
+            ..column.clone()
+        };
+        columns.iter().map(fresh).collect()
+    }
+
+    /// The relation that `t`, `public.t` or `aurora.public.t` names.
+    pub(super) fn relation(&self, path: &[String]) -> Result<&Relation> {
+        let (name, schema) = path
+            .split_last()
+            .map_or(("", path), |(name, schema)| (name.as_str(), schema));
+        let qualifies = schema.len() <= 2
+            && schema
+                .iter()
+                .rev()
+                .zip(["public", "aurora"])
+                .all(|(got, only)| got == only);
+        let mut relations = self.scopes().flat_map(|scope| &scope.relations);
+        relations
+            .find(|relation| qualifies && relation.name == name)
+            .ok_or_else(|| {
+                Error::new(
+                    SqlState::UNDEFINED_TABLE,
+                    format!("missing FROM-clause entry for table \"{name}\""),
+                )
+            })
+    }
+
+    pub(super) fn column_reference(&self, path: &[ast::Ident]) -> Result<Expr> {
+        if self.level.clause == Clause::Default {
+            return unsupported("a column in a DEFAULT expression");
+        }
+        let path: Vec<String> = path.iter().map(name_of).collect();
+        let undefined = || {
+            let message = format!("column \"{}\" does not exist", path.join("."));
+            Error::new(SqlState::UNDEFINED_COLUMN, message)
+        };
+        let (name, table) = path.split_last().ok_or_else(undefined)?;
+        if !table.is_empty() {
+            let found = find_column(&self.relation(table)?.columns, name)?;
+            return found.map(Column::expr).ok_or_else(undefined);
+        }
+        for scope in self.scopes() {
+            if let Some(column) = find_column(&scope.columns, name)? {
+                return Ok(column.expr());
+            }
+        }
+        self.relation(&path).map_err(|_| undefined())?.whole_row()
+    }
+
+    /// The length or precision of an expression's type, where it is known.
+    pub(super) fn modifier_of(&self, expr: &Expr) -> Modifier {
+        match expr.kind {
+            ExprKind::Modify(_, modifier, _) => modifier,
+            ExprKind::Slot(slot) => {
+                let mut columns = self
+                    .scopes()
+                    .flat_map(|scope| &scope.relations)
+                    .flat_map(|relation| &relation.columns);
+                columns
+                    .find(|column| column.slot == slot)
+                    .map_or(Modifier::None, |column| column.modifier)
+            }
+            _ => Modifier::None,
+        }
+    }
+}
+
+/// The folded parts of a name.
+pub(super) fn path_of(name: &ast::ObjectName) -> Result<Vec<String>> {
+    let part = |part: &ast::ObjectNamePart| match part.as_ident() {
+        Some(ident) => Ok(name_of(ident)),
+        None => unsupported("a computed name"),
+    };
+    name.0.iter().map(part).collect()
+}

@@ -1,0 +1,555 @@
+//! One SELECT. Its operators come in this order: FROM, WHERE, groups, HAVING, windows, set-returning functions, output
+//! columns, ORDER BY, DISTINCT, LIMIT.
+
+use aurora_datum::{Modifier, Result, SqlState, Type};
+use sqlparser::ast;
+
+use crate::bind::compare::check_comparable;
+use crate::bind::function::function_name;
+use crate::bind::group::Groups;
+use crate::bind::order::{Tail, directed, find_output};
+use crate::bind::scope::{Clause, Column, path_of};
+use crate::bind::{Binder, Rows, fail, syntax_error, unsupported};
+use crate::plan::{Aggregate, Expr, JoinKind, Plan, SetCall, Slot, SlotSet, SortKey};
+use crate::syntax::{name_of, refuse, type_of};
+
+const OUTPUT_COLUMNS_MAX: usize = 1664;
+
+/// A column of the select list, or a key that is computed with them.
+pub(super) struct Output<'t> {
+    /// `None` for a key that is not part of the result.
+    pub name: Option<String>,
+    pub tree: Option<&'t ast::Expr>,
+    pub value: Expr,
+    pub modifier: Modifier,
+}
+
+impl<'t> Output<'t> {
+    pub fn of(column: &Column) -> Output<'t> {
+        Output {
+            name: Some(column.name.clone()),
+            tree: None,
+            value: column.expr(),
+            modifier: column.modifier,
+        }
+    }
+}
+
+/// Sort keys and DISTINCT, as positions among the outputs.
+#[derive(Default)]
+pub(super) struct Arrangement {
+    order: Vec<(usize, SortKey)>,
+    distinct: Option<Vec<usize>>,
+}
+
+/// The name that PostgreSQL gives a column without an alias, and whether a cast around it keeps that name.
+fn name_for(tree: &ast::Expr) -> Option<(String, bool)> {
+    use ast::Expr as Tree;
+    let of_type = |data_type| {
+        type_of(data_type)
+            .ok()
+            .map(|(ty, _)| (ty.element().unwrap_or(ty).name().to_owned(), false))
+    };
+    let name = match tree {
+        Tree::Identifier(name) => name_of(name),
+        Tree::CompoundIdentifier(path) => name_of(path.last()?),
+        Tree::CompoundFieldAccess { root, access_chain } => {
+            let field = access_chain.iter().rev().find_map(|step| match step {
+                ast::AccessExpr::Dot(field) => Some(field),
+                ast::AccessExpr::Subscript(_) => None,
+            });
+            return name_for(field.unwrap_or(root));
+        }
+        Tree::Nested(inner) | Tree::Collate { expr: inner, .. } => return name_for(inner),
+        Tree::Cast {
+            expr, data_type, ..
+        } => {
+            return name_for(expr)
+                .filter(|(_, is_strong)| *is_strong)
+                .or_else(|| of_type(data_type));
+        }
+        Tree::TypedString(typed) => return of_type(&typed.data_type),
+        Tree::Interval(_) => return Some(("interval".into(), false)),
+        Tree::Case { else_result, .. } => {
+            return else_result
+                .as_deref()
+                .and_then(name_for)
+                .filter(|(_, is_strong)| *is_strong)
+                .or(Some(("case".into(), false)));
+        }
+        Tree::Function(function) => function_name(&function.name).ok()?,
+        Tree::Trim {
+            trim_where: Some(ast::TrimWhereField::Leading),
+            ..
+        } => "ltrim".into(),
+        Tree::Trim {
+            trim_where: Some(ast::TrimWhereField::Trailing),
+            ..
+        } => "rtrim".into(),
+        Tree::Trim { .. } => "btrim".into(),
+        Tree::Substring {
+            shorthand: true, ..
+        } => "substr".into(),
+        Tree::Substring { .. } => "substring".into(),
+        Tree::Exists { negated: false, .. } => "exists".into(),
+        Tree::BinaryOp {
+            op: ast::BinaryOperator::Overlaps,
+            ..
+        } => "overlaps".into(),
+        Tree::Array(_) => "array".into(),
+        Tree::Tuple(_) => "row".into(),
+        Tree::Extract { .. } => "extract".into(),
+        Tree::Position { .. } => "position".into(),
+        Tree::Overlay { .. } => "overlay".into(),
+        Tree::AtTimeZone { .. } => "timezone".into(),
+        Tree::Ceil { .. } => "ceil".into(),
+        Tree::Floor { .. } => "floor".into(),
+        Tree::Subquery(query) => return first_name(&query.body).map(|name| (name, true)),
+        _ => return None,
+    };
+    Some((name, true))
+}
+
+fn first_name(body: &ast::SetExpr) -> Option<String> {
+    match body {
+        ast::SetExpr::Select(select) => match select.projection.first()? {
+            ast::SelectItem::ExprWithAlias { alias, .. } => Some(name_of(alias)),
+            ast::SelectItem::UnnamedExpr(tree) => name_for(tree).map(|(name, _)| name),
+            _ => None,
+        },
+        ast::SetExpr::Query(query) => first_name(&query.body),
+        ast::SetExpr::SetOperation { left, .. } => first_name(left),
+        ast::SetExpr::Values(_) => Some("column1".into()),
+        _ => None,
+    }
+}
+
+/// The clauses of other dialects.
+fn refuse_foreign_clauses(select: &ast::Select) -> Result<()> {
+    let ast::Select {
+        select_token: _,
+        optimizer_hints: _,
+        distinct: _,
+        projection: _,
+        from: _,
+        selection: _,
+        group_by: _,
+        having: _,
+        named_window: _,
+        top_before_distinct: _,
+        window_before_qualify: _,
+        select_modifiers,
+        top,
+        exclude,
+        into,
+        lateral_views,
+        prewhere,
+        connect_by,
+        cluster_by,
+        distribute_by,
+        sort_by,
+        qualify,
+        value_table_mode,
+        flavor,
+    } = select;
+    let has_list = !(lateral_views.is_empty()
+        && connect_by.is_empty()
+        && cluster_by.is_empty()
+        && distribute_by.is_empty()
+        && sort_by.is_empty());
+    let has_other = select_modifiers.is_some()
+        || exclude.is_some()
+        || prewhere.is_some()
+        || value_table_mode.is_some();
+    refuse(&[
+        (into.is_some(), "SELECT INTO"),
+        (top.is_some(), "TOP"),
+        (qualify.is_some(), "QUALIFY"),
+        (
+            has_list || has_other || *flavor != ast::SelectFlavor::Standard,
+            "this clause of SELECT",
+        ),
+    ])
+}
+
+/// Joins each row with the rows of set-returning functions. One that reads another's result comes after it.
+fn with_set_calls(mut plan: Plan, mut calls: Vec<SetCall>) -> Plan {
+    while !calls.is_empty() {
+        let pending: SlotSet = calls.iter().flat_map(|call| call.slots.clone()).collect();
+        let (ready, later) = calls.into_iter().partition(|call| {
+            call.arguments
+                .iter()
+                .all(|argument| argument.slots().is_disjoint(&pending))
+        });
+        plan = plan.joined(
+            JoinKind::Inner,
+            Plan::Functions {
+                calls: ready,
+                ordinality: None,
+            },
+            Vec::new(),
+        );
+        calls = later;
+    }
+    plan
+}
+
+impl Binder<'_> {
+    /// Binds a SELECT in the current level. `expected` has the types that its literals and parameters take.
+    pub(super) fn select(
+        &mut self,
+        select: &ast::Select,
+        tail: Tail<'_>,
+        expected: &[Type],
+    ) -> Result<Rows> {
+        refuse_foreign_clauses(select)?;
+        let group_by = match &select.group_by {
+            ast::GroupByExpr::Expressions(items, modifiers) if modifiers.is_empty() => items,
+            _ => return unsupported("this form of GROUP BY"),
+        };
+        let from = self.from(&select.from)?;
+        let conditions = self.where_clause(select.selection.as_ref())?;
+        let mut plan = from.filtered(conditions);
+        self.define_windows(&select.named_window)?;
+        let mut outputs = self.outputs(&select.projection, expected)?;
+        let groups = self.group_by(group_by, &outputs)?;
+        let having = select
+            .having
+            .as_ref()
+            .map(|having| self.condition(Clause::Having, having))
+            .transpose()?;
+        let arrangement = self.arrangement(select.distinct.as_ref(), tail, &mut outputs)?;
+        let level = &self.level;
+        let is_grouped = !(group_by.is_empty()
+            && having.is_none()
+            && level.aggregates.is_empty()
+            && level.groupings.is_empty());
+        if !tail.locks.is_empty() {
+            let is_derived = is_grouped
+                || arrangement.distinct.is_some()
+                || !level.windows.is_empty()
+                || !level.set_calls.is_empty();
+            refuse(&[(
+                is_derived,
+                "FOR UPDATE with groups, DISTINCT, window functions or set-returning functions",
+            )])?;
+            return self.locking_select(plan, outputs, arrangement, tail);
+        }
+        if is_grouped {
+            plan = self.grouped(plan, groups, having, &mut outputs)?;
+        }
+        for mut window in std::mem::take(&mut self.level.windows) {
+            window.input = plan;
+            plan = Plan::Window(Box::new(window));
+        }
+        let plan = with_set_calls(plan, std::mem::take(&mut self.level.set_calls));
+        self.arranged(plan, outputs, arrangement, tail)
+    }
+
+    pub(super) fn where_clause(&mut self, tree: Option<&ast::Expr>) -> Result<Vec<Expr>> {
+        tree.into_iter()
+            .map(|tree| self.condition(Clause::Plain("WHERE"), tree))
+            .collect()
+    }
+
+    pub(super) fn outputs<'t>(
+        &mut self,
+        items: &'t [ast::SelectItem],
+        expected: &[Type],
+    ) -> Result<Vec<Output<'t>>> {
+        let mut outputs = Vec::new();
+        for item in items {
+            let (tree, name) = match item {
+                ast::SelectItem::UnnamedExpr(tree) => (
+                    tree,
+                    name_for(tree).map_or("?column?".into(), |(name, _)| name),
+                ),
+                ast::SelectItem::ExprWithAlias { expr, alias } => (expr, name_of(alias)),
+                _ => {
+                    let columns = self
+                        .wildcard(item)
+                        .map_err(|error| self.locate(error, item))?;
+                    outputs.extend(columns.iter().map(Output::of));
+                    continue;
+                }
+            };
+            let value = self.expr(tree)?;
+            let value = match expected.get(outputs.len()) {
+                Some(ty) if value.ty == Type::Unknown => self.cast(value, *ty)?,
+                _ => self.typed(value)?,
+            };
+            outputs.push(Output {
+                name: Some(name),
+                tree: Some(tree),
+                modifier: self.modifier_of(&value),
+                value,
+            });
+        }
+        match outputs.len() <= OUTPUT_COLUMNS_MAX {
+            true => Ok(outputs),
+            false => fail(
+                SqlState::TOO_MANY_COLUMNS,
+                format!("a select list can have at most {OUTPUT_COLUMNS_MAX} entries"),
+            ),
+        }
+    }
+
+    fn wildcard(&self, item: &ast::SelectItem) -> Result<&[Column]> {
+        use ast::{SelectItem as Item, SelectItemQualifiedWildcardKind as Of};
+        let is_plain = |options: &ast::WildcardAdditionalOptions| {
+            *options == ast::WildcardAdditionalOptions::default()
+        };
+        match item {
+            Item::Wildcard(_) if self.level.scope.relations.is_empty() => {
+                syntax_error("SELECT * needs a FROM clause")
+            }
+            Item::Wildcard(options) if is_plain(options) => Ok(&self.level.scope.columns),
+            Item::QualifiedWildcard(Of::ObjectName(name), options) if is_plain(options) => {
+                Ok(&self.relation(&path_of(name)?)?.columns)
+            }
+            _ => unsupported(format_args!("the select item {item}")),
+        }
+    }
+
+    /// The position of a key among the outputs. A key that is not there is added without a name.
+    fn output_for<'t>(
+        &mut self,
+        tree: &'t ast::Expr,
+        outputs: &mut Vec<Output<'t>>,
+        clause: &str,
+    ) -> Result<usize> {
+        let position =
+            match find_output(tree, outputs, clause).map_err(|error| self.locate(error, tree))? {
+                Some(position) => position,
+                None => {
+                    let value = self.expr(tree)?;
+                    outputs
+                        .iter()
+                        .position(|output| output.value == value)
+                        .unwrap_or_else(|| {
+                            outputs.push(Output {
+                                name: None,
+                                tree: Some(tree),
+                                value,
+                                modifier: Modifier::None,
+                            });
+                            outputs.len() - 1
+                        })
+                }
+            };
+        outputs[position].value = self.typed(outputs[position].value.clone())?;
+        Ok(position)
+    }
+
+    pub(super) fn arrangement<'t>(
+        &mut self,
+        distinct: Option<&'t ast::Distinct>,
+        tail: Tail<'t>,
+        outputs: &mut Vec<Output<'t>>,
+    ) -> Result<Arrangement> {
+        let (visible, mut arrangement) = (outputs.len(), Arrangement::default());
+        for key in tail.order {
+            let position = self.output_for(&key.expr, outputs, "ORDER BY")?;
+            arrangement
+                .order
+                .push((position, directed(outputs[position].value.clone(), key)?));
+        }
+        let keys: Vec<usize> = match distinct {
+            None | Some(ast::Distinct::All) => return Ok(arrangement),
+            Some(ast::Distinct::Distinct) if outputs.len() > visible => {
+                let message =
+                    "for SELECT DISTINCT, ORDER BY expressions must appear in select list";
+                return fail(SqlState::INVALID_COLUMN_REFERENCE, message);
+            }
+            Some(ast::Distinct::Distinct) => (0..visible).collect(),
+            Some(ast::Distinct::On(trees)) => {
+                let keys = trees
+                    .iter()
+                    .map(|tree| self.output_for(tree, outputs, "DISTINCT ON"))
+                    .collect::<Result<Vec<_>>>()?;
+                let leading: Vec<usize> = arrangement
+                    .order
+                    .iter()
+                    .map(|(position, _)| *position)
+                    .take_while(|position| keys.contains(position))
+                    .collect();
+                if leading.len() < arrangement.order.len()
+                    && keys.iter().any(|key| !leading.contains(key))
+                {
+                    let message =
+                        "SELECT DISTINCT ON expressions must match initial ORDER BY expressions";
+                    return fail(SqlState::INVALID_COLUMN_REFERENCE, message);
+                }
+                keys
+            }
+        };
+        for key in &keys {
+            outputs[*key].value = self.typed(outputs[*key].value.clone())?;
+            check_comparable(outputs[*key].value.ty)?;
+        }
+        Ok(Arrangement {
+            distinct: Some(keys),
+            ..arrangement
+        })
+    }
+
+    /// Groups the rows, and rewrites all that is computed from the groups.
+    fn grouped(
+        &mut self,
+        plan: Plan,
+        mut groups: Groups,
+        mut having: Option<Expr>,
+        outputs: &mut [Output<'_>],
+    ) -> Result<Plan> {
+        let mut read = SlotSet::new();
+        groups
+            .keys
+            .iter()
+            .for_each(|(_, key)| key.add_slots(&mut read));
+        let (before, mut after): (Vec<_>, Vec<_>) = std::mem::take(&mut self.level.set_calls)
+            .into_iter()
+            .partition(|call| call.slots.iter().any(|slot| read.contains(slot)));
+        let input = with_set_calls(plan, before);
+        let slots = input.slots();
+        let mut groupings = Vec::new();
+        for (slot, arguments) in &self.level.groupings {
+            let Some(keys) = arguments
+                .iter()
+                .map(|argument| groups.position(argument))
+                .collect()
+            else {
+                return fail(
+                    SqlState::GROUPING_ERROR,
+                    "the arguments of GROUPING must be grouping expressions",
+                );
+            };
+            groupings.push((*slot, keys));
+        }
+        let mut windows: Vec<Plan> = self
+            .level
+            .windows
+            .drain(..)
+            .map(|window| Plan::Window(Box::new(window)))
+            .collect();
+        let values = outputs
+            .iter_mut()
+            .map(|output| &mut output.value)
+            .chain(&mut having);
+        let values = values
+            .chain(windows.iter_mut().flat_map(Plan::exprs_mut))
+            .chain(after.iter_mut().flat_map(|call| &mut call.arguments));
+        for value in values {
+            self.over_groups(value, &mut groups, &slots)?;
+        }
+        self.level.set_calls = after;
+        for window in windows {
+            if let Plan::Window(window) = window {
+                self.level.windows.push(*window);
+            }
+        }
+        let (Groups { keys, sets }, calls) = (groups, std::mem::take(&mut self.level.aggregates));
+        Ok(Plan::Aggregate(Box::new(Aggregate {
+            input,
+            keys,
+            sets,
+            calls,
+            groupings,
+        }))
+        .filtered(Vec::from_iter(having)))
+    }
+
+    /// Computes the outputs. Returns the rows and the slot of every output, unnamed ones too.
+    fn computed(&mut self, plan: Plan, outputs: Vec<Output<'_>>) -> (Rows, Vec<Slot>) {
+        // A column of an outer query is copied, because an outer join above may set this query's slots to null.
+        // So is a repeated column, because a grouping set above may have only one of the two.
+        let own = plan.slots();
+        let (mut computed, mut columns, mut slots) = (Vec::new(), Vec::new(), Vec::new());
+        for Output {
+            name,
+            value,
+            modifier,
+            tree: _,
+        } in outputs
+        {
+            let ty = value.ty;
+            let slot = value
+                .as_slot()
+                .filter(|slot| own.contains(slot) && !slots.contains(slot))
+                .unwrap_or_else(|| {
+                    let slot = self.new_slot(name.as_deref().unwrap_or("key"));
+                    computed.push((slot, value));
+                    slot
+                });
+            slots.push(slot);
+            columns.extend(name.map(|name| Column {
+                name,
+                slot,
+                ty,
+                modifier,
+            }));
+        }
+        (
+            Rows {
+                plan: plan.computing(computed),
+                columns,
+            },
+            slots,
+        )
+    }
+
+    pub(super) fn arranged(
+        &mut self,
+        plan: Plan,
+        outputs: Vec<Output<'_>>,
+        arrangement: Arrangement,
+        tail: Tail<'_>,
+    ) -> Result<Rows> {
+        let (Rows { mut plan, columns }, slots) = self.computed(plan, outputs);
+        let order = arrangement
+            .order
+            .iter()
+            .map(|(position, _)| slots[*position])
+            .collect();
+        let key = |(position, key): (usize, SortKey)| SortKey {
+            value: Expr::slot(slots[position], key.value.ty),
+            ..key
+        };
+        plan = plan.sorted(arrangement.order.into_iter().map(key).collect());
+        if let Some(keys) = arrangement.distinct {
+            plan = Plan::Distinct {
+                input: Box::new(plan),
+                keys: keys.iter().map(|position| slots[*position]).collect(),
+            };
+        }
+        Ok(Rows {
+            plan: self.limit(plan, tail, order)?,
+            columns,
+        })
+    }
+
+    /// FOR UPDATE computes the outputs last, because taking a lock can bring a newer row.
+    fn locking_select(
+        &mut self,
+        plan: Plan,
+        outputs: Vec<Output<'_>>,
+        arrangement: Arrangement,
+        tail: Tail<'_>,
+    ) -> Result<Rows> {
+        let (locks, recheck) = (self.row_locks(tail.locks)?, plan.row_conditions());
+        let (positions, keys): (Vec<usize>, _) = arrangement.order.into_iter().unzip();
+        let plan = Plan::Lock {
+            input: Box::new(plan.sorted(keys)),
+            locks,
+            recheck,
+        };
+        let (Rows { plan, columns }, slots) = self.computed(plan, outputs);
+        Ok(Rows {
+            plan: self.limit(
+                plan,
+                tail,
+                positions.iter().map(|position| slots[*position]).collect(),
+            )?,
+            columns,
+        })
+    }
+}

@@ -1,0 +1,269 @@
+//! Columns, and the conversion between SQL's values and stored ones.
+
+use aurora_datum::{Context, Datum, Error, Modifier, Numeric, Result, SqlState, Type, format_type};
+use aurora_engine::{Declaration, Table};
+use aurora_page::{DATE_DAYS, DataType, TIME_US_END, TIMESTAMP_US, Value, ValueRef, decimal_max};
+
+use super::storage::{declared_type, implied_type, stored_type};
+
+#[derive(Clone, Debug)]
+pub struct SqlColumn {
+    pub name: String,
+    pub ty: Type,
+    pub modifier: Modifier,
+    pub stored: DataType,
+    pub nullable: bool,
+    pub default: ColumnDefault,
+    /// Whether it is the row id of a table that was declared without a key.
+    pub hidden: bool,
+}
+
+#[derive(Clone, Debug)]
+pub enum ColumnDefault {
+    None,
+    Value(Datum),
+    /// SQL text, to be computed for each row.
+    Expression(String),
+    /// The next number of the auto-increment column.
+    Auto {
+        always: bool,
+    },
+}
+
+impl SqlColumn {
+    /// A nullable column without a default.
+    pub fn new(name: String, ty: Type, modifier: Modifier) -> Result<SqlColumn> {
+        let stored = stored_type(ty, modifier)?;
+        Ok(SqlColumn {
+            name,
+            ty,
+            modifier,
+            stored,
+            nullable: true,
+            default: ColumnDefault::None,
+            hidden: false,
+        })
+    }
+
+    /// The column at a position of a table.
+    pub fn of(table: &Table, position: usize) -> Result<SqlColumn> {
+        let (column, nothing) = (&table.schema.columns()[position], Declaration::default());
+        let declaration = table.declaration(position).unwrap_or(&nothing);
+        let (ty, modifier) = match declaration.sql_type.as_str() {
+            "" => implied_type(column.data_type),
+            text => declared_type(text).ok_or_else(|| {
+                Error::unsupported(format!("type {text} of column \"{}\"", column.name))
+            })?,
+        };
+        let mut column = SqlColumn {
+            name: column.name.clone(),
+            ty,
+            modifier,
+            stored: column.data_type,
+            nullable: column.nullable,
+            default: ColumnDefault::None,
+            hidden: declaration.hidden,
+        };
+        column.default = match (&declaration.default, table.default_of(position)) {
+            _ if table.auto.map(usize::from) == Some(position) => ColumnDefault::Auto {
+                always: declaration.always,
+            },
+            (Some(text), _) => ColumnDefault::Expression(text.clone()),
+            (None, Value::Null) => ColumnDefault::None,
+            (None, value) => ColumnDefault::Value(column.to_datum(value.as_ref())?),
+        };
+        Ok(column)
+    }
+
+    /// What the engine must record about the column beside its stored type and its constant default.
+    pub fn declaration(&self) -> Declaration {
+        let chars_max = match (self.ty, self.modifier) {
+            (Type::Varchar | Type::Char, Modifier::Length(length)) => Some(length),
+            _ => None,
+        };
+        let is_implied = implied_type(self.stored) == (self.ty, self.modifier);
+        Declaration {
+            sql_type: if is_implied {
+                String::new()
+            } else {
+                self.type_name()
+            },
+            default: match &self.default {
+                ColumnDefault::Expression(text) => Some(text.clone()),
+                _ => None,
+            },
+            hidden: self.hidden,
+            always: matches!(self.default, ColumnDefault::Auto { always: true }),
+            unpadded: self.ty == Type::Char && chars_max.is_some(),
+            chars_max,
+        }
+    }
+
+    pub fn type_name(&self) -> String {
+        format_type(self.ty, self.modifier)
+    }
+
+    /// Whether stored values compare and sort as SQL's do.
+    pub fn is_native(&self) -> bool {
+        match (self.stored, self.ty) {
+            (DataType::Text, Type::Text | Type::Varchar) => true,
+            // Without a length, the padding is a part of the stored value.
+            (DataType::Text, Type::Char) => self.modifier != Modifier::None,
+            (DataType::Text | DataType::Json, _) => false,
+            _ => true,
+        }
+    }
+
+    /// The SQL value of a stored one, which must not be a reference to overflow pages.
+    #[inline]
+    pub fn to_datum(&self, value: ValueRef<'_>) -> Result<Datum> {
+        Ok(match (value, self.stored) {
+            (ValueRef::Null, _) => Datum::Null,
+            (ValueRef::Bool(value), _) => Datum::Bool(value),
+            (ValueRef::Int(value), _) => Datum::Int(value),
+            (ValueRef::Float32(value), _) => Datum::Float4(value),
+            (ValueRef::Float64(value), _) => Datum::Float8(value),
+            (ValueRef::Decimal(unscaled), DataType::Decimal { scale, .. }) => {
+                Datum::Numeric(Numeric::new(unscaled, scale.into()))
+            }
+            (ValueRef::Date(days), _) => Datum::Date(days),
+            (ValueRef::Time(us), _) => Datum::Time(us),
+            (ValueRef::Timestamp(us), DataType::Timestamp { zoned: true }) => {
+                Datum::TimestampTz(us)
+            }
+            (ValueRef::Timestamp(us), _) => Datum::Timestamp(us),
+            (ValueRef::Text(text), _) if matches!(self.ty, Type::Text | Type::Varchar) => {
+                Datum::text(text)
+            }
+            (ValueRef::Text(text) | ValueRef::Json(text), _) => return self.read_text(text),
+            (ValueRef::Bytes(bytes), _) => Datum::Bytes(bytes.into()),
+            (ValueRef::Uuid(bytes), _) => Datum::Uuid(bytes),
+            (ValueRef::Decimal(_) | ValueRef::Overflow(_), _) => return Err(self.mismatch()),
+        })
+    }
+
+    fn read_text(&self, text: &str) -> Result<Datum> {
+        match (self.ty, self.modifier) {
+            (Type::Char, Modifier::Length(length)) => {
+                let missing = (length as usize).saturating_sub(text.chars().count());
+                let mut padded = String::with_capacity(text.len() + missing);
+                padded.push_str(text);
+                padded.extend(std::iter::repeat_n(' ', missing));
+                Ok(Datum::Char(padded.into()))
+            }
+            (Type::Json, _) => Ok(Datum::Json(text.into())),
+            (ty, _) => Datum::parse(&Context::default(), text, ty).map_err(|error| {
+                let message = format!("column \"{}\" holds an invalid value: {error}", self.name);
+                Error::new(error.state(), message)
+            }),
+        }
+    }
+
+    /// The stored form of a value of the column's type.
+    pub fn to_value(&self, datum: &Datum) -> Result<Value> {
+        if datum.is_null() {
+            return Ok(Value::Null);
+        }
+        if !self.is_native() {
+            let text = datum.to_text(&Context::default()).unwrap_or_default();
+            return Ok(if self.stored == DataType::Json {
+                Value::Json(text)
+            } else {
+                Value::Text(text)
+            });
+        }
+        self.key_value(datum).ok_or_else(|| self.unstorable(datum))
+    }
+
+    /// The stored value that equals a SQL value, if there can be one.
+    pub fn key_value(&self, datum: &Datum) -> Option<Value> {
+        let decimal = |number: &Numeric, precision: u8, scale: u8| {
+            let unscaled = number.unscaled_at(scale.into())?;
+            (unscaled.checked_abs()? <= decimal_max(precision)).then_some(Value::Decimal(unscaled))
+        };
+        let integer = |value: i64| {
+            let (least, greatest) = self.stored.int_range()?;
+            (least..=greatest)
+                .contains(&value)
+                .then_some(Value::Int(value))
+        };
+        match (datum, self.stored) {
+            (Datum::Int(value), DataType::Decimal { precision, scale }) => {
+                decimal(&Numeric::new((*value).into(), 0), precision, scale)
+            }
+            (Datum::Int(value), _) => integer(*value),
+            (Datum::Numeric(number), DataType::Decimal { precision, scale }) => {
+                decimal(number, precision, scale)
+            }
+            (Datum::Numeric(number), _) => integer(number.unscaled_at(0)?.try_into().ok()?),
+            (Datum::Text(text), DataType::Text) => Some(Value::Text(text.to_string())),
+            (Datum::Char(text), DataType::Text) => {
+                Some(Value::Text(text.trim_end_matches(' ').to_owned()))
+            }
+            (Datum::Bool(value), DataType::Bool) => Some(Value::Bool(*value)),
+            (Datum::Float4(value), DataType::Float32) => Some(Value::Float32(*value)),
+            (Datum::Float4(value), DataType::Float64) => Some(Value::Float64((*value).into())),
+            (Datum::Float8(value), DataType::Float64) => Some(Value::Float64(*value)),
+            (Datum::Float8(value), DataType::Float32) => {
+                let narrow = *value as f32;
+                (value.is_nan() || f64::from(narrow).to_bits() == value.to_bits())
+                    .then_some(Value::Float32(narrow))
+            }
+            (Datum::Date(days), DataType::Date) => {
+                DATE_DAYS.contains(days).then_some(Value::Date(*days))
+            }
+            (Datum::Time(us), DataType::Time) => {
+                (0..TIME_US_END).contains(us).then_some(Value::Time(*us))
+            }
+            (Datum::Timestamp(us), DataType::Timestamp { zoned: false })
+            | (Datum::TimestampTz(us), DataType::Timestamp { zoned: true }) => {
+                TIMESTAMP_US.contains(us).then_some(Value::Timestamp(*us))
+            }
+            (Datum::Bytes(bytes), DataType::Bytes) => Some(Value::Bytes(bytes.to_vec())),
+            (Datum::Uuid(bytes), DataType::Uuid) => Some(Value::Uuid(*bytes)),
+            _ => None,
+        }
+    }
+
+    fn unstorable(&self, datum: &Datum) -> Error {
+        let (state, holds) = match (datum, self.stored.int_range()) {
+            (Datum::Int(_), Some((least, greatest))) if implied_type(self.stored).0 != self.ty => (
+                SqlState::NUMERIC_VALUE_OUT_OF_RANGE,
+                format!(
+                    "{least} to {greatest}, like the key that it was declared to reference; without the foreign key, ALTER COLUMN ... TYPE {} widens it",
+                    self.ty
+                ),
+            ),
+            (Datum::Int(_), Some((least, greatest))) => (
+                SqlState::NUMERIC_VALUE_OUT_OF_RANGE,
+                format!("{least} to {greatest}"),
+            ),
+            (Datum::Numeric(_), _) => (
+                SqlState::NUMERIC_VALUE_OUT_OF_RANGE,
+                format!("finite values of type {}", self.type_name()),
+            ),
+            (Datum::Time(_), _) => (
+                SqlState::DATETIME_FIELD_OVERFLOW,
+                "times before 24:00".to_owned(),
+            ),
+            (Datum::Date(_) | Datum::Timestamp(_) | Datum::TimestampTz(_), _) => (
+                SqlState::DATETIME_FIELD_OVERFLOW,
+                "the years 1 to 9999".to_owned(),
+            ),
+            _ => return self.mismatch(),
+        };
+        let value = datum.to_text(&Context::default()).unwrap_or_default();
+        Error::new(
+            state,
+            format!(
+                "{value} is out of range for column \"{}\", which holds {holds}",
+                self.name
+            ),
+        )
+    }
+
+    fn mismatch(&self) -> Error {
+        let message = format!("a value does not have the type of column \"{}\"", self.name);
+        Error::new(SqlState::INTERNAL_ERROR, message)
+    }
+}

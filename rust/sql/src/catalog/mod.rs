@@ -1,0 +1,129 @@
+//! Tables as SQL sees them, and values as the engine stores them.
+
+mod column;
+mod storage;
+
+use std::fmt;
+use std::sync::Arc;
+
+use aurora_datum::Result;
+use aurora_engine::Table;
+use aurora_page::Lsn;
+use aurora_session::{Database, TableHandle, Waiter};
+
+pub use column::{ColumnDefault, SqlColumn};
+
+use crate::error::OrSql;
+
+/// One definition of a table.
+pub struct SqlTable {
+    pub handle: TableHandle,
+    /// In the engine's order, hidden ones included.
+    pub columns: Vec<SqlColumn>,
+    /// The name of the primary key constraint.
+    pub key_name: String,
+}
+
+impl SqlTable {
+    pub fn new(handle: TableHandle) -> Result<SqlTable> {
+        let table = &handle.table;
+        let columns =
+            (0..table.schema.columns().len()).map(|position| SqlColumn::of(table, position));
+        Ok(SqlTable {
+            columns: columns.collect::<Result<_>>()?,
+            key_name: key_name(table),
+            handle,
+        })
+    }
+
+    pub fn table(&self) -> &Arc<Table> {
+        &self.handle.table
+    }
+
+    pub fn name(&self) -> &str {
+        &self.table().name
+    }
+
+    /// The positions of the key's columns.
+    pub fn key(&self) -> Vec<usize> {
+        self.table()
+            .schema
+            .key()
+            .iter()
+            .map(|part| part.column.into())
+            .collect()
+    }
+}
+
+impl PartialEq for SqlTable {
+    fn eq(&self, other: &SqlTable) -> bool {
+        let (own, other) = (self.table(), other.table());
+        (own.id, own.version) == (other.id, other.version)
+    }
+}
+
+impl fmt::Debug for SqlTable {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.name())
+    }
+}
+
+/// The name of a table's primary key constraint.
+pub fn key_name(table: &Table) -> String {
+    let declared = table.definition.key_name.clone();
+    declared.unwrap_or_else(|| format!("{}_pkey", table.name))
+}
+
+/// Where the binder and the optimizer look tables up.
+pub trait Catalog {
+    fn table(&self, name: &str) -> Result<Option<Arc<SqlTable>>>;
+
+    /// A cheap estimate of a table's number of rows.
+    fn rows(&self, table: &SqlTable) -> Result<f64>;
+}
+
+/// The engine's catalog at a read point, or in the newest durable state.
+pub struct EngineCatalog<'a, W: Waiter> {
+    pub db: &'a Database,
+    pub waiter: W,
+    pub at: Option<Lsn>,
+}
+
+impl<W: Waiter> Catalog for EngineCatalog<'_, W> {
+    fn table(&self, name: &str) -> Result<Option<Arc<SqlTable>>> {
+        use aurora_engine::EngineError::TableName;
+        let handle = match TableHandle::named(self.db, self.waiter, name, self.at) {
+            // No table can have this name.
+            Err(aurora_session::Error::Cluster(aurora_runtime::Error::Engine(TableName {
+                ..
+            }))) => None,
+            handle => handle.or_sql()?,
+        };
+        handle
+            .map(|handle| SqlTable::new(handle).map(Arc::new))
+            .transpose()
+    }
+
+    fn rows(&self, table: &SqlTable) -> Result<f64> {
+        const VARIABLE_BYTES: usize = 24;
+        let table = table.table();
+        let size = self
+            .db
+            .step(self.waiter, |engine| {
+                engine.table_size(table, engine.readable())
+            })
+            .or_sql()?;
+        let analyzed = table.definition.statistics.as_ref().map(|found| found.rows);
+        let widths = table
+            .schema
+            .columns()
+            .iter()
+            .map(|column| column.data_type.fixed_width());
+        let row_bytes: usize = widths.map(|width| width.unwrap_or(VARIABLE_BYTES)).sum();
+        let by_size = size.bytes / row_bytes.max(1) as u64;
+        Ok(size
+            .rows
+            .or(analyzed.filter(|rows| *rows > 0))
+            .unwrap_or(by_size) as f64)
+    }
+}

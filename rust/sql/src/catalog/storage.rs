@@ -1,0 +1,78 @@
+//! Which type of the engine stores each SQL type.
+
+use aurora_datum::{Error, Modifier, Result, SqlState, Type};
+use aurora_page::DataType;
+
+/// The engine's type for a SQL type. What the engine has no type for is stored in PostgreSQL's text form.
+pub(super) fn stored_type(ty: Type, modifier: Modifier) -> Result<DataType> {
+    Ok(match ty {
+        Type::Bool => DataType::Bool,
+        Type::Int2 => DataType::Int16,
+        Type::Int4 => DataType::Int32,
+        Type::Int8 => DataType::Int64,
+        Type::Float4 => DataType::Float32,
+        Type::Float8 => DataType::Float64,
+        Type::Numeric => decimal_type(modifier).unwrap_or(DataType::Text),
+        Type::Bytea => DataType::Bytes,
+        Type::Date => DataType::Date,
+        Type::Time => DataType::Time,
+        Type::Timestamp => DataType::Timestamp { zoned: false },
+        Type::TimestampTz => DataType::Timestamp { zoned: true },
+        Type::Uuid => DataType::Uuid,
+        Type::Json | Type::Jsonb => DataType::Json,
+        Type::Unknown | Type::Record | Type::Array(Type::Record) => {
+            let message = format!("a column cannot have type {ty}; cast it to another type");
+            return Err(Error::new(SqlState::INVALID_TABLE_DEFINITION, message));
+        }
+        Type::Text | Type::Varchar | Type::Char | Type::Interval | Type::Array(_) => DataType::Text,
+    })
+}
+
+fn decimal_type(modifier: Modifier) -> Option<DataType> {
+    let Modifier::Numeric { precision, scale } = modifier else {
+        return None;
+    };
+    let (precision, scale) = (precision.try_into().ok()?, scale.try_into().ok()?);
+    Some(DataType::Decimal { precision, scale }).filter(|decimal| decimal.is_valid())
+}
+
+/// The SQL type of a column that declares none.
+pub(super) fn implied_type(stored: DataType) -> (Type, Modifier) {
+    let ty = match stored {
+        DataType::Bool => Type::Bool,
+        DataType::Int8 | DataType::Int16 => Type::Int2,
+        DataType::Int32 => Type::Int4,
+        DataType::Int64 => Type::Int8,
+        DataType::Float32 => Type::Float4,
+        DataType::Float64 => Type::Float8,
+        DataType::Decimal { precision, scale } => {
+            let (precision, scale) = (precision.into(), scale.into());
+            return (Type::Numeric, Modifier::Numeric { precision, scale });
+        }
+        DataType::Date => Type::Date,
+        DataType::Time => Type::Time,
+        DataType::Timestamp { zoned: false } => Type::Timestamp,
+        DataType::Timestamp { zoned: true } => Type::TimestampTz,
+        DataType::Text => Type::Text,
+        DataType::Bytes => Type::Bytea,
+        DataType::Uuid => Type::Uuid,
+        DataType::Json => Type::Jsonb,
+    };
+    (ty, Modifier::None)
+}
+
+/// Reads what [`aurora_datum::format_type`] wrote.
+pub(super) fn declared_type(text: &str) -> Option<(Type, Modifier)> {
+    let element = text.trim_end_matches("[]");
+    let (name, arguments) = match element.split_once('(') {
+        Some((before, rest)) => {
+            let (arguments, after) = rest.split_once(')')?;
+            let arguments = arguments.split(',').map(|number| number.parse().ok());
+            ([before, after].concat(), arguments.collect::<Option<_>>()?)
+        }
+        None => (element.to_owned(), Vec::new()),
+    };
+    let ty = Type::named(&name)?;
+    let ty = if element == text { ty } else { ty.array()? };
+    Some((ty, Modifier::new(ty, &arguments).ok()?))
+}

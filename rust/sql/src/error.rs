@@ -1,0 +1,180 @@
+//! The SQLSTATE of each error of the engine.
+
+use aurora_datum::{Error, Result, SqlState};
+use aurora_engine::{EngineError, ErrorClass};
+use aurora_page::{EvolveError, KeyError, ValueError};
+use aurora_runtime::Error as ClusterError;
+use aurora_scan::ScanError;
+use aurora_scan::expr::EvalError;
+use aurora_session::Error as SessionError;
+
+const CANNOT_CONNECT_NOW: SqlState = SqlState("57P03");
+const OBJECT_NOT_IN_PREREQUISITE_STATE: SqlState = SqlState("55000");
+
+/// Converts the result of a lower layer.
+pub trait OrSql<T> {
+    /// The value, or an error with a SQLSTATE. Its cause is always an [`aurora_session::Error`].
+    fn or_sql(self) -> Result<T>;
+}
+
+impl<T, E: Into<SessionError>> OrSql<T> for Result<T, E> {
+    #[inline]
+    fn or_sql(self) -> Result<T> {
+        self.map_err(|error| from_session(error.into()))
+    }
+}
+
+#[cold]
+fn from_session(error: SessionError) -> Error {
+    let message = match &error {
+        // Formatting the caller's error would run the caller's code.
+        SessionError::Caller(_) | SessionError::Cluster(ClusterError::Interrupted) => {
+            "the statement was canceled".to_owned()
+        }
+        other => other.to_string(),
+    };
+    Error::new(session_state(&error), message).caused_by(error)
+}
+
+/// The error of the cluster that caused this one, if any.
+pub fn cluster_cause(error: &Error) -> Option<&ClusterError> {
+    match std::error::Error::source(error)?.downcast_ref()? {
+        SessionError::Cluster(error) => Some(error),
+        _ => None,
+    }
+}
+
+fn session_state(error: &SessionError) -> SqlState {
+    use SessionError as E;
+    match error {
+        E::Cluster(error) => cluster_state(error),
+        E::Caller(_) => SqlState::QUERY_CANCELED,
+        E::Forked { .. } | E::Inherited { .. } => SqlState::CONNECTION_DOES_NOT_EXIST,
+        E::NotBegun | E::Ended => SqlState::NO_ACTIVE_SQL_TRANSACTION,
+        E::AlreadyBegun => SqlState::ACTIVE_SQL_TRANSACTION,
+        E::CommitUnknown { .. } => SqlState::TRANSACTION_RESOLUTION_UNKNOWN,
+        E::ForeignTable { .. } | E::UnknownTable { .. } => SqlState::UNDEFINED_TABLE,
+        E::MissingValue { .. } | E::Assignment { source: None, .. } => SqlState::NOT_NULL_VIOLATION,
+        E::Assignment {
+            source: Some(source),
+            ..
+        } => evaluation_state(source),
+        E::Evaluation { source, .. } | E::Scan(ScanError::Eval { source, .. }) => {
+            evaluation_state(source)
+        }
+        E::Scan(ScanError::Memory { .. }) => SqlState::OUT_OF_MEMORY,
+        E::Scan(_) => SqlState::DATA_CORRUPTED,
+        E::InvalidArgument { .. } => SqlState::INVALID_PARAMETER_VALUE,
+        E::Expression { .. } | E::JoinInput(_) => SqlState::DATATYPE_MISMATCH,
+        E::ParallelQueryRefused { .. } => SqlState::FEATURE_NOT_SUPPORTED,
+        E::UnknownColumn { .. } => SqlState::UNDEFINED_COLUMN,
+        E::UnknownIndex { .. } => SqlState::UNDEFINED_OBJECT,
+        E::RowNotFound { .. } | E::Internal(_) => SqlState::INTERNAL_ERROR,
+    }
+}
+
+fn evaluation_state(error: &EvalError) -> SqlState {
+    match error {
+        EvalError::DivisionByZero => SqlState::DIVISION_BY_ZERO,
+        EvalError::OutOfRange { .. } => SqlState::NUMERIC_VALUE_OUT_OF_RANGE,
+        _ => SqlState::INTERNAL_ERROR,
+    }
+}
+
+fn cluster_state(error: &ClusterError) -> SqlState {
+    use ClusterError as E;
+    match error {
+        E::Engine(error) => engine_state(error),
+        E::Interrupted => SqlState::QUERY_CANCELED,
+        E::InvalidOption { .. } | E::OutsideWindow { .. } => SqlState::INVALID_PARAMETER_VALUE,
+        E::Unavailable { .. } => SqlState::FEATURE_NOT_SUPPORTED,
+        E::ReadOnly { .. } => SqlState::READ_ONLY_SQL_TRANSACTION,
+        E::DiskFull { .. } | E::VolumeFull { .. } => SqlState::DISK_FULL,
+        E::Corrupt { .. } => SqlState::DATA_CORRUPTED,
+        E::Io { .. } | E::LogFailed { .. } | E::Backup { .. } | E::Incomplete { .. } => {
+            SqlState::IO_ERROR
+        }
+        E::WriterCrashed | E::InstanceGone { .. } => SqlState::SERIALIZATION_FAILURE,
+        E::CallUnknown | E::CommitUnknown { .. } => SqlState::TRANSACTION_RESOLUTION_UNKNOWN,
+        E::QuorumLost { .. } | E::Fenced { .. } | E::ReplicaLag { .. } => CANNOT_CONNECT_NOW,
+        E::Closed => SqlState::CONNECTION_DOES_NOT_EXIST,
+        _ => OBJECT_NOT_IN_PREREQUISITE_STATE,
+    }
+}
+
+fn engine_state(error: &EngineError) -> SqlState {
+    use EngineError as E;
+    match error {
+        E::RowBreaks { source, .. } | E::LoadRow { source, .. } => engine_state(source),
+        E::Deadlock { .. } => SqlState::DEADLOCK_DETECTED,
+        E::LockNotAvailable { .. } | E::LockTimeout { .. } => SqlState::LOCK_NOT_AVAILABLE,
+        E::ReadOnlyInstance { .. } | E::ReadOnlyTransaction { .. } => {
+            SqlState::READ_ONLY_SQL_TRANSACTION
+        }
+        E::TransactionClosed { .. } => SqlState::NO_ACTIVE_SQL_TRANSACTION,
+        E::UnknownSavepoint { .. } => SqlState::INVALID_SAVEPOINT_SPECIFICATION,
+
+        E::DuplicateKey { .. } | E::LoadDuplicate { .. } | E::LoadRepeat { .. } => {
+            SqlState::UNIQUE_VIOLATION
+        }
+        E::CheckViolation { .. } => SqlState::CHECK_VIOLATION,
+        E::ParentMissing { .. } | E::ParentReferenced { .. } => SqlState::FOREIGN_KEY_VIOLATION,
+        E::Value { source, .. } => value_state(source),
+        E::Key { source, .. } => key_state(source),
+        E::IndexKey { source, .. } => key_state(source),
+        E::IndexExpr { .. } => SqlState::DATA_EXCEPTION,
+        E::AutoIncrementEnd { .. } => SqlState::SEQUENCE_GENERATOR_LIMIT_EXCEEDED,
+        E::ValueTooLarge { .. }
+        | E::RowTooLarge { .. }
+        | E::TransactionTooLarge { .. }
+        | E::InitialsTooLarge { .. } => SqlState::PROGRAM_LIMIT_EXCEEDED,
+
+        E::UnknownTable { .. } | E::TableDropped { .. } => SqlState::UNDEFINED_TABLE,
+        E::TableExists { .. } | E::TableDiffers { .. } | E::IndexExists { .. } => {
+            SqlState::DUPLICATE_TABLE
+        }
+        E::TableName { .. } => SqlState::INVALID_NAME,
+        E::UnknownColumn { .. } => SqlState::UNDEFINED_COLUMN,
+        E::UnknownIndex { .. } | E::UnknownConstraint { .. } => SqlState::UNDEFINED_OBJECT,
+        E::ColumnInUse { .. } | E::TableReferenced { .. } => {
+            SqlState::DEPENDENT_OBJECTS_STILL_EXIST
+        }
+        E::SchemaTooWide { .. } => SqlState::TOO_MANY_COLUMNS,
+        E::Schema { .. } | E::IndexSpec { .. } | E::ConstraintSpec { .. } => {
+            SqlState::INVALID_TABLE_DEFINITION
+        }
+        E::KeyColumn { .. } => SqlState::FEATURE_NOT_SUPPORTED,
+        E::Alter { source, .. } => match source {
+            EvolveError::Initial(source) => value_state(source),
+            EvolveError::UnknownColumn { .. } => SqlState::UNDEFINED_COLUMN,
+            EvolveError::NoInitial { .. } => SqlState::NOT_NULL_VIOLATION,
+            EvolveError::InKey { .. } | EvolveError::NotWider { .. } => {
+                SqlState::FEATURE_NOT_SUPPORTED
+            }
+            _ => SqlState::INVALID_TABLE_DEFINITION,
+        },
+
+        other => match other.class() {
+            ErrorClass::Retry => SqlState::SERIALIZATION_FAILURE,
+            ErrorClass::Volume => CANNOT_CONNECT_NOW,
+            ErrorClass::Corrupt => SqlState::DATA_CORRUPTED,
+            ErrorClass::Caller => OBJECT_NOT_IN_PREREQUISITE_STATE,
+        },
+    }
+}
+
+fn key_state(error: &KeyError) -> SqlState {
+    match error {
+        KeyError::Value(source) => value_state(source),
+        KeyError::TooLong { .. } | KeyError::Overflow { .. } => SqlState::PROGRAM_LIMIT_EXCEEDED,
+        _ => SqlState::INTERNAL_ERROR,
+    }
+}
+
+fn value_state(error: &ValueError) -> SqlState {
+    match error {
+        ValueError::Null { .. } => SqlState::NOT_NULL_VIOLATION,
+        ValueError::Mismatch { .. } => SqlState::DATA_EXCEPTION,
+        ValueError::Count { .. } => SqlState::INTERNAL_ERROR,
+    }
+}

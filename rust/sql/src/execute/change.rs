@@ -1,0 +1,402 @@
+//! INSERT, UPDATE and DELETE.
+//!
+//! A subquery must not see the statement's own changes. So all new rows and RETURNING are computed before the first
+//! write. ON CONFLICT is the exception: each row depends on the writes before it.
+
+use aurora_datum::{Datum, Error, Result, SqlState};
+use aurora_engine::{IndexSource, LockWaiting};
+use aurora_page::{KeyBuf, Lsn, Value};
+use rustc_hash::FxHashSet;
+
+use super::env::{Env, internal};
+use super::lock::{key_in_slots, lock_row, still_passes};
+use super::operator::Node;
+use super::rows::{Reservation, Rows, bytes_of, is_identical, restore};
+use super::write::{Write, apply_all, check_row, number_row, refers_to_itself, stored_value};
+use crate::catalog::SqlTable;
+use crate::error::OrSql;
+use crate::plan::{Change, ChangeKind, ConflictAction, Expr, OnConflict, Slot, UniqueKey};
+
+struct Changer<'p> {
+    change: &'p Change,
+    table: &'p SqlTable,
+    slots: &'p [Slot],
+    /// The keys of the rows that the statement has changed.
+    touched: FxHashSet<KeyBuf>,
+    missed_a_row: bool,
+    writes: Vec<Write>,
+    /// Whether nothing can observe an inserted row, so that it need not wait in `writes`.
+    inserts_at_once: Option<bool>,
+    reserved: Reservation<'p>,
+    count: u64,
+    returned: Rows<'p>,
+}
+
+/// Runs a change. Returns the number of changed rows, and the rows of RETURNING.
+pub(super) fn run<'p>(env: &mut Env<'_, 'p>, change: &'p Change) -> Result<(u64, Rows<'p>)> {
+    loop {
+        if let Some(outcome) = attempt(env, change)? {
+            return Ok(outcome);
+        }
+        env.caches.release();
+    }
+}
+
+/// Gives `None`, with nothing written, if a row vanished before it was locked. Its key may have changed, and only a read
+/// of the newer snapshot finds it again.
+fn attempt<'p>(env: &mut Env<'_, 'p>, change: &'p Change) -> Result<Option<(u64, Rows<'p>)>> {
+    let (run, source) = (env.run, &change.source);
+    let read_at = env.snapshot()?;
+    let rows = Node::new(run, &source.plan).read_all(env, &source.slots)?;
+    let mut changer = Changer {
+        change,
+        table: &change.target.table,
+        slots: &change.target.slots,
+        touched: FxHashSet::default(),
+        missed_a_row: false,
+        writes: Vec::new(),
+        inserts_at_once: None,
+        reserved: Reservation::new(&run.memory),
+        count: 0,
+        returned: Rows::new(&run.memory, change.returning.len()),
+    };
+    let early = changer.assign_early(env, &rows)?;
+    for (number, row) in rows.iter().enumerate() {
+        env.tick()?;
+        restore(env.slots, &source.slots, row);
+        match &change.kind {
+            ChangeKind::Insert {
+                values,
+                on_conflict,
+            } => changer.insert(env, values, on_conflict.as_ref())?,
+            ChangeKind::Update {
+                assignments,
+                recheck,
+            } => {
+                if let Some(key) = changer.lock(env, recheck, (row, read_at))? {
+                    let early = early
+                        .as_ref()
+                        .map(|early| early.row(number).split_at(changer.slots.len()));
+                    let values = match early {
+                        Some((old, new)) if changer.has_row(env, old) => new.to_vec(),
+                        _ => new_values(env, assignments)?,
+                    };
+                    let write = changer.assign(env, key, assignments, values)?;
+                    changer.postpone(env, write)?;
+                }
+            }
+            ChangeKind::Delete { recheck } => {
+                if let Some(key) = changer.lock(env, recheck, (row, read_at))? {
+                    changer.postpone(env, Write::Delete(key))?;
+                }
+            }
+        }
+    }
+    if changer.missed_a_row {
+        return Ok(None);
+    }
+    drop(rows);
+    apply_all(env, changer.table, changer.writes)?;
+    Ok(Some((changer.count, changer.returned)))
+}
+
+fn new_values<'p>(env: &mut Env<'_, 'p>, assignments: &'p [(usize, Expr)]) -> Result<Vec<Datum>> {
+    env.list(assignments.iter().map(|(_, value)| value))
+}
+
+impl<'p> Changer<'p> {
+    /// Computes assignments that have a subquery before a lock moves the snapshot.
+    ///
+    /// For each source row, the result has the target row as it was read, and then the new values.
+    fn assign_early(&self, env: &mut Env<'_, 'p>, source: &Rows<'p>) -> Result<Option<Rows<'p>>> {
+        let ChangeKind::Update { assignments, .. } = &self.change.kind else {
+            return Ok(None);
+        };
+        if !assignments.iter().any(|(_, value)| value.has_subquery()) {
+            return Ok(None);
+        }
+        let mut early = Rows::new(&env.run.memory, self.slots.len() + assignments.len());
+        for row in source.iter() {
+            env.tick()?;
+            restore(env.slots, &self.change.source.slots, row);
+            if let Some(key) = key_in_slots(env, self.table, self.slots)?
+                && let (Some(row), at) = env.step(|engine, txn| {
+                    Ok((engine.get(txn, self.table.table(), &key)?, txn.snapshot()))
+                })?
+            {
+                env.decode(
+                    self.table,
+                    (&row, at),
+                    self.slots.iter().copied().enumerate(),
+                )?;
+            }
+            let values = new_values(env, assignments)?;
+            early.push(
+                self.slots
+                    .iter()
+                    .map(|slot| env.slots[*slot].clone())
+                    .chain(values),
+            )?;
+        }
+        Ok(Some(early))
+    }
+
+    /// Whether the target's slots hold this row.
+    fn has_row(&self, env: &Env<'_, 'p>, row: &[Datum]) -> bool {
+        self.slots
+            .iter()
+            .zip(row)
+            .all(|(slot, value)| is_identical(&env.slots[*slot], value))
+    }
+
+    /// Counts the row that is in the target's slots, and computes RETURNING.
+    fn report(&mut self, env: &mut Env<'_, 'p>) -> Result<()> {
+        self.count += 1;
+        if env.run.statement.columns.is_none() {
+            return Ok(());
+        }
+        self.returned.push(env.list(&self.change.returning)?)
+    }
+
+    fn postpone(&mut self, env: &mut Env<'_, 'p>, write: Write) -> Result<()> {
+        let bytes_in = |slot: Slot| bytes_of(&env.slots[slot..=slot]);
+        let bytes: usize = match &write {
+            Write::Insert(_) | Write::Move(..) => self.slots.iter().copied().map(bytes_in).sum(),
+            Write::Update(_, changes) => changes
+                .iter()
+                .map(|(position, _)| bytes_in(self.slots[usize::from(*position)]))
+                .sum(),
+            Write::Delete(_) => 0,
+        };
+        self.reserved.grow(size_of::<Write>() + bytes)?;
+        self.writes.push(write);
+        self.report(env)
+    }
+
+    /// Locks the target row of a source row, and reads it. Returns its key if it is to be changed.
+    fn lock(
+        &mut self,
+        env: &mut Env<'_, 'p>,
+        recheck: &'p [Expr],
+        (row, read_at): (&[Datum], Lsn),
+    ) -> Result<Option<KeyBuf>> {
+        let Some(key) =
+            key_in_slots(env, self.table, self.slots)?.filter(|key| !self.touched.contains(key))
+        else {
+            return Ok(None);
+        };
+        let Some(at) = lock_row(env, (self.table, self.slots), &key, LockWaiting::Wait)? else {
+            self.missed_a_row |= env.snapshot()? != read_at;
+            return Ok(None);
+        };
+        if at != read_at && !still_passes(env, recheck, (&self.change.source.slots, row))? {
+            return Ok(None);
+        }
+        self.touched.insert(key.clone());
+        Ok(Some(key))
+    }
+
+    /// Turns the old row in the target's slots into the new one, and returns the write for that.
+    fn assign(
+        &self,
+        env: &mut Env<'_, 'p>,
+        key: KeyBuf,
+        assignments: &'p [(usize, Expr)],
+        values: Vec<Datum>,
+    ) -> Result<Write> {
+        let key_parts = self.table.table().schema.key();
+        let (mut changes, mut assigns_key) = (Vec::with_capacity(values.len()), false);
+        for ((position, _), datum) in assignments.iter().zip(values) {
+            let value = stored_value(self.table, *position, &datum)?;
+            env.slots[self.slots[*position]] = datum;
+            if key_parts
+                .iter()
+                .any(|part| usize::from(part.column) == *position)
+            {
+                assigns_key = true;
+            } else {
+                changes.push((*position as u16, value));
+            }
+        }
+        if !assigns_key || key_in_slots(env, self.table, self.slots)?.as_ref() == Some(&key) {
+            return Ok(Write::Update(key, changes));
+        }
+        let row = self
+            .slots
+            .iter()
+            .enumerate()
+            .map(|(position, slot)| stored_value(self.table, position, &env.slots[*slot]));
+        Ok(Write::Move(key, row.collect::<Result<_>>()?))
+    }
+
+    fn insert(
+        &mut self,
+        env: &mut Env<'_, 'p>,
+        values: &'p [Option<Expr>],
+        on_conflict: Option<&'p OnConflict>,
+    ) -> Result<()> {
+        let (new, row) = self.new_row(env, values)?;
+        if let Some(on_conflict) = on_conflict {
+            return self.upsert(env, on_conflict, &new, row);
+        }
+        restore(env.slots, self.slots, &new);
+        let mut exprs = values.iter().flatten().chain(&self.change.returning);
+        let decide = || !exprs.any(Expr::has_subquery) && !refers_to_itself(self.table);
+        if *self.inserts_at_once.get_or_insert_with(decide) {
+            Write::Insert(row).apply(env, self.table)?;
+            return self.report(env);
+        }
+        self.postpone(env, Write::Insert(row))
+    }
+
+    /// The row to insert, as SQL sees it and as it is stored.
+    fn new_row(
+        &self,
+        env: &mut Env<'_, 'p>,
+        values: &'p [Option<Expr>],
+    ) -> Result<(Vec<Datum>, Vec<Value>)> {
+        let (mut new, mut row) = (
+            Vec::with_capacity(values.len()),
+            Vec::with_capacity(values.len()),
+        );
+        for expr in values {
+            new.push(
+                expr.as_ref()
+                    .map_or(Ok(Datum::Null), |expr| env.value(expr))?,
+            );
+        }
+        // As in PostgreSQL, a row that is rejected has still used up its number.
+        let checked =
+            new.iter()
+                .zip(values)
+                .enumerate()
+                .try_for_each(|(position, (datum, expr))| {
+                    row.push(if expr.is_some() {
+                        stored_value(self.table, position, datum)?
+                    } else {
+                        Value::Null
+                    });
+                    Ok(())
+                });
+        let generated = values.iter().position(Option::is_none);
+        if checked.is_ok() || generated.is_some() {
+            row.resize(values.len(), Value::Null);
+            number_row(env, self.table, &mut row)?;
+        }
+        if let Some(position) = generated {
+            new[position] = self.table.columns[position].to_datum(row[position].as_ref())?;
+        }
+        checked.map(|()| (new, row))
+    }
+
+    fn upsert(
+        &mut self,
+        env: &mut Env<'_, 'p>,
+        on_conflict: &'p OnConflict,
+        new: &[Datum],
+        row: Vec<Value>,
+    ) -> Result<()> {
+        let mut conflict = self.find_conflict(env, &on_conflict.keys, &row)?;
+        loop {
+            env.tick()?;
+            let Some(key) = conflict else {
+                match Write::Insert(row.clone()).apply(env, self.table) {
+                    // The insert has waited for the other row's transaction, so a second look finds that row.
+                    Err(error) if error.state() == SqlState::UNIQUE_VIOLATION => {
+                        conflict = Some(
+                            self.find_conflict(env, &on_conflict.keys, &row)?
+                                .ok_or(error)?,
+                        );
+                        continue;
+                    }
+                    inserted => inserted?,
+                }
+                self.touched
+                    .insert(self.table.table().key_of(&row).or_sql()?);
+                restore(env.slots, self.slots, new);
+                return self.report(env);
+            };
+            check_row(self.table, &row)?;
+            let ConflictAction::Update {
+                excluded,
+                assignments,
+                condition,
+            } = &on_conflict.action
+            else {
+                return Ok(());
+            };
+            if self.touched.contains(&key) {
+                let message = "ON CONFLICT DO UPDATE command cannot affect row a second time";
+                return Err(Error::new(SqlState::CARDINALITY_VIOLATION, message));
+            }
+            let is_there =
+                lock_row(env, (self.table, self.slots), &key, LockWaiting::Wait)?.is_some();
+            // The row may have been deleted, or have lost the conflicting values, before its lock was free.
+            conflict = self.find_conflict(env, &on_conflict.keys, &row)?;
+            if is_there && conflict.as_ref() == Some(&key) {
+                restore(env.slots, excluded, new);
+                return if env.passes(condition)? {
+                    self.update_now(env, key, assignments)
+                } else {
+                    Ok(())
+                };
+            }
+        }
+    }
+
+    fn update_now(
+        &mut self,
+        env: &mut Env<'_, 'p>,
+        key: KeyBuf,
+        assignments: &'p [(usize, Expr)],
+    ) -> Result<()> {
+        let values = new_values(env, assignments)?;
+        self.assign(env, key, assignments, values)?
+            .apply(env, self.table)?;
+        self.touched
+            .extend(key_in_slots(env, self.table, self.slots)?);
+        self.report(env)
+    }
+
+    /// The primary key of a row that has the same values as `row` in one of the unique keys.
+    fn find_conflict(
+        &self,
+        env: &Env<'_, 'p>,
+        keys: &[UniqueKey],
+        row: &[Value],
+    ) -> Result<Option<KeyBuf>> {
+        let table = self.table.table();
+        for unique in keys {
+            let found = match unique {
+                UniqueKey::Primary => {
+                    let key = table.key_of(row).or_sql()?;
+                    env.step(|engine, txn| engine.get(txn, table, &key))?
+                        .map(|_| key)
+                }
+                UniqueKey::Index(index) => {
+                    let value = |(source, _): (&IndexSource, bool)| match source {
+                        IndexSource::Column(position) => Ok(row[usize::from(*position)].clone()),
+                        IndexSource::Expr(_) => {
+                            Err(internal("ON CONFLICT names an index on an expression"))
+                        }
+                    };
+                    let values = index.parts().map(value).collect::<Result<Vec<_>>>()?;
+                    if values.iter().any(Value::is_null) {
+                        continue;
+                    }
+                    let prefix = index.tree.key(&values).or_sql()?;
+                    env.step(
+                        |engine, txn| match engine.index_get(txn, table, index, &prefix)? {
+                            Some(found) => Ok(Some(table.key_of(&found.values()?)?)),
+                            None => Ok(None),
+                        },
+                    )?
+                }
+            };
+            if found.is_some() {
+                return Ok(found);
+            }
+        }
+        Ok(None)
+    }
+}

@@ -1,0 +1,229 @@
+//! What the operators and expressions of a running statement share.
+
+use std::ops::Deref;
+use std::sync::Arc;
+use std::time::Instant;
+
+use aurora_datum::{Datum, Error, Result, SqlState};
+use aurora_engine::{Attempt, RowView, Stop, Txn};
+use aurora_page::{Lsn, ValueRef};
+use aurora_session::{Engine, LongValues, Transaction, Waiter};
+use rustc_hash::FxHashMap;
+
+use super::Inputs;
+use super::host::{LockLimit, Timed};
+use super::operator::{Counts, Spool};
+use super::rows::{KeySet, Memory, Rows};
+use super::subquery::SubqueryState;
+use crate::catalog::{SqlColumn, SqlTable};
+use crate::error::OrSql;
+use crate::plan::Slot;
+use crate::recurse;
+
+/// Units of work between two checks for interrupts and timeouts.
+const TICKS_PER_CHECK: u32 = 256;
+/// Levels of a tree between two checks of the stack.
+const LEVELS_PER_CHECK: u32 = 8;
+
+/// The part of an execution that operators borrow.
+pub(super) struct Run {
+    inputs: Inputs,
+    pub memory: Memory,
+}
+
+impl Run {
+    pub fn new(inputs: Inputs) -> Run {
+        Run {
+            memory: Memory::new(inputs.settings.memory_bytes),
+            inputs,
+        }
+    }
+
+    pub fn transaction(&self) -> Result<&Arc<Transaction>> {
+        self.txn
+            .as_ref()
+            .ok_or_else(|| internal("a table is read without a transaction"))
+    }
+}
+
+impl Deref for Run {
+    type Target = Inputs;
+
+    fn deref(&self) -> &Inputs {
+        &self.inputs
+    }
+}
+
+/// The error for a plan that breaks the rules of [`crate::plan`].
+#[cold]
+pub(super) fn internal(fault: &str) -> Error {
+    Error::new(SqlState::INTERNAL_ERROR, format!("invalid plan: {fault}"))
+}
+
+/// Identifies a part of the plan.
+pub(super) fn address<T>(part: &T) -> usize {
+    std::ptr::from_ref(part).addr()
+}
+
+/// State that no single operator owns.
+#[derive(Default)]
+pub(super) struct Caches<'p> {
+    /// By address.
+    pub subqueries: FxHashMap<usize, Box<SubqueryState<'p>>>,
+    /// The elements of IN lists, by address; `None` for a list that may differ from row to row.
+    pub lists: FxHashMap<usize, Option<KeySet<'p>>>,
+    /// By index in the statement.
+    pub shared: FxHashMap<usize, Box<Spool<'p>>>,
+    /// By the id of the recursion.
+    pub work_tables: FxHashMap<usize, Arc<Rows<'p>>>,
+    /// By the address of the operator.
+    pub counts: FxHashMap<usize, Counts>,
+    ticks: u32,
+}
+
+impl Caches<'_> {
+    /// Frees all rows and cursors.
+    pub fn release(&mut self) {
+        self.subqueries.clear();
+        self.lists.clear();
+        self.shared.clear();
+        self.work_tables.clear();
+    }
+}
+
+/// A statement while a thread runs it.
+pub(super) struct Env<'a, 'p> {
+    pub run: &'p Run,
+    pub slots: &'a mut [Datum],
+    pub caches: &'a mut Caches<'p>,
+    pub waiter: Timed<'a>,
+    depth: u32,
+}
+
+impl<'a, 'p> Env<'a, 'p> {
+    pub fn new(
+        run: &'p Run,
+        slots: &'a mut [Datum],
+        caches: &'a mut Caches<'p>,
+        host: &'a dyn super::Host,
+        deadline: Option<Instant>,
+    ) -> Env<'a, 'p> {
+        Env {
+            run,
+            slots,
+            caches,
+            waiter: Timed {
+                host,
+                deadline,
+                lock_limit: None,
+            },
+            depth: 0,
+        }
+    }
+
+    /// Counts a unit of work. Every loop whose length depends on data calls it.
+    #[inline]
+    pub fn tick(&mut self) -> Result<()> {
+        self.caches.ticks = self.caches.ticks.wrapping_add(1);
+        if self.caches.ticks.is_multiple_of(TICKS_PER_CHECK) {
+            return self.check_interrupt();
+        }
+        Ok(())
+    }
+
+    #[cold]
+    pub fn check_interrupt(&self) -> Result<()> {
+        self.waiter.finish(self.waiter.check_interrupt())
+    }
+
+    /// As [`recurse`], but cheap enough for each row.
+    #[inline]
+    pub fn deeper<T>(&mut self, level: impl FnOnce(&mut Self) -> T) -> T {
+        self.depth += 1;
+        let result = match self.depth.is_multiple_of(LEVELS_PER_CHECK) {
+            true => recurse(|| level(self)),
+            false => level(self),
+        };
+        self.depth -= 1;
+        result
+    }
+
+    pub fn set_null(&mut self, slots: &[Slot]) {
+        slots
+            .iter()
+            .for_each(|slot| self.slots[*slot] = Datum::Null);
+    }
+
+    /// Runs a step of the transaction to its end.
+    pub fn step<T>(&self, mut step: impl FnMut(&Engine, &mut Txn) -> Attempt<T>) -> Result<T> {
+        let limit = self.run.settings.lock_timeout.map(LockLimit::new);
+        let waiter = Timed {
+            lock_limit: limit.as_ref(),
+            ..self.waiter
+        };
+        waiter.finish(self.run.transaction()?.step(waiter, |engine, txn| {
+            let attempt = step(engine, txn);
+            if let Some(limit) = &limit {
+                limit.set_waiting(matches!(attempt, Err(Stop::WaitLock(_))));
+            }
+            attempt
+        }))
+    }
+
+    pub fn snapshot(&self) -> Result<Lsn> {
+        self.step(|_, txn| Ok(txn.snapshot()))
+    }
+
+    pub fn check_writable(&self) -> Result<()> {
+        let Some(txn) = &self.run.txn else {
+            return Ok(());
+        };
+        txn.database()
+            .cluster()
+            .and_then(|cluster| Ok(cluster.check_writable()?))
+            .or_sql()
+    }
+
+    /// Writes columns of a row that was read at `at` to their slots.
+    #[inline]
+    pub fn decode(
+        &mut self,
+        table: &SqlTable,
+        (row, at): (&RowView, Lsn),
+        columns: impl Iterator<Item = (usize, Slot)>,
+    ) -> Result<()> {
+        for (position, slot) in columns {
+            let column = &table.columns[position];
+            self.slots[slot] = match row.value(position) {
+                Ok(ValueRef::Overflow(_)) | Err(_) => {
+                    self.read_slowly(column, position, (row, at))?
+                }
+                Ok(value) => column.to_datum(value)?,
+            };
+        }
+        Ok(())
+    }
+
+    /// Reads a value within a step, which fetches overflow pages and reports damage.
+    #[cold]
+    fn read_slowly(
+        &self,
+        column: &SqlColumn,
+        position: usize,
+        (row, at): (&RowView, Lsn),
+    ) -> Result<Datum> {
+        let mut long = LongValues::default();
+        let value = self.step(|engine, _| match row.value(position)? {
+            ValueRef::Overflow(reference) => {
+                let kind = aurora_scan::expr::Kind::of(column.stored);
+                Ok(aurora_scan::long_value(
+                    kind,
+                    long.get(engine, at, reference)?.to_vec(),
+                ))
+            }
+            value => Ok(value.to_owned()),
+        })?;
+        self.check_interrupt()?;
+        column.to_datum(value.as_ref())
+    }
+}

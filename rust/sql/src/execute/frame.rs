@@ -1,0 +1,214 @@
+//! The partitions of a window, and the frame of each row.
+
+use std::ops::Range;
+
+use aurora_datum::{Datum, Error, Interval, Numeric, Result, SqlState};
+
+use super::env::{Env, internal};
+use super::expression::integer_of;
+use super::rows::{Rows, restore};
+use super::sort::compare_by;
+use crate::plan::{Expr, Frame, FrameBound, FrameUnit, Window};
+
+/// The sorted rows of one partition.
+pub(super) struct Partition<'w, 'p> {
+    window: &'p Window,
+    /// The partition keys, the sort keys, then the kept slots.
+    rows: &'w Rows<'p>,
+    order: &'w [usize],
+    /// The peer group of each row.
+    pub groups: Vec<usize>,
+    /// The first row of each peer group, then the number of rows.
+    pub group_starts: Vec<usize>,
+}
+
+#[derive(Clone, Copy, PartialEq)]
+enum Side {
+    Start,
+    End,
+}
+
+/// The offsets of a frame's start and end; null for a bound that has none.
+pub(super) type Offsets = [Datum; 2];
+
+pub(super) fn offsets<'p>(env: &mut Env<'_, 'p>, frame: &'p Frame) -> Result<Offsets> {
+    let mut offset_of = |bound: &'p FrameBound, side: &str| {
+        let FrameBound::Offset { offset, .. } = bound else {
+            return Ok(Datum::Null);
+        };
+        let value = env.value(offset)?;
+        if value.is_null() {
+            return Err(Error::new(
+                SqlState::NULL_VALUE_NOT_ALLOWED,
+                format!("frame {side} offset must not be null"),
+            ));
+        }
+        if is_invalid_offset(&value) {
+            let message = format!("frame {side} offset must not be negative");
+            return Err(Error::new(
+                SqlState::INVALID_PRECEDING_OR_FOLLOWING_SIZE,
+                message,
+            ));
+        }
+        Ok(value)
+    };
+    Ok([
+        offset_of(&frame.start, "starting")?,
+        offset_of(&frame.end, "ending")?,
+    ])
+}
+
+fn is_invalid_offset(offset: &Datum) -> bool {
+    match offset {
+        Datum::Int(value) => *value < 0,
+        Datum::Float4(value) => *value < 0.0 || value.is_nan(),
+        Datum::Float8(value) => *value < 0.0 || value.is_nan(),
+        Datum::Numeric(value) => *value < Numeric::new(0, 0),
+        Datum::Interval(value) => {
+            *value
+                < Interval {
+                    months: 0,
+                    days: 0,
+                    micros: 0,
+                }
+        }
+        _ => false,
+    }
+}
+
+impl<'w, 'p> Partition<'w, 'p> {
+    pub fn new(window: &'p Window, rows: &'w Rows<'p>, order: &'w [usize]) -> Partition<'w, 'p> {
+        let keys =
+            |row: usize| &rows.row(order[row])[window.partition.len()..][..window.order.len()];
+        let (mut groups, mut group_starts) = (Vec::with_capacity(order.len()), Vec::new());
+        for row in 0..order.len() {
+            if row == 0 || keys(row) != keys(row - 1) {
+                group_starts.push(row);
+            }
+            groups.push(group_starts.len() - 1);
+        }
+        group_starts.push(order.len());
+        Partition {
+            window,
+            rows,
+            order,
+            groups,
+            group_starts,
+        }
+    }
+
+    pub fn len(&self) -> usize {
+        self.order.len()
+    }
+
+    /// Writes a row to the slots.
+    pub fn restore(&self, env: &mut Env<'_, 'p>, row: usize) {
+        let keys = self.window.partition.len() + self.window.order.len();
+        restore(
+            env.slots,
+            &self.window.keep,
+            &self.rows.row(self.order[row])[keys..],
+        );
+    }
+
+    pub fn frame(
+        &self,
+        env: &mut Env<'_, 'p>,
+        frame: &'p Frame,
+        offsets: &Offsets,
+        row: usize,
+    ) -> Result<Range<usize>> {
+        let start = self.bound(
+            env,
+            frame.unit,
+            (&frame.start, &offsets[0], Side::Start),
+            row,
+        )?;
+        let end = self.bound(env, frame.unit, (&frame.end, &offsets[1], Side::End), row)?;
+        Ok(start..end.max(start))
+    }
+
+    /// The first row of a frame, or the one after its last.
+    fn bound(
+        &self,
+        env: &mut Env<'_, 'p>,
+        unit: FrameUnit,
+        (bound, offset, side): (&'p FrameBound, &Datum, Side),
+        row: usize,
+    ) -> Result<usize> {
+        let distance = match bound {
+            FrameBound::Unbounded => return Ok(if side == Side::Start { 0 } else { self.len() }),
+            FrameBound::CurrentRow => 0,
+            FrameBound::Offset {
+                edge: Some(edge),
+                preceding,
+                ..
+            } if unit == FrameUnit::Range => {
+                return self.bound_by_value(env, (edge, *preceding, side), row);
+            }
+            FrameBound::Offset { preceding, .. } => {
+                integer_of(offset).unwrap_or(0) * if *preceding { -1 } else { 1 }
+            }
+        };
+        let moved = |from: usize, limit: usize| {
+            let from = (from + usize::from(side == Side::End)) as i64;
+            from.saturating_add(distance).clamp(0, limit as i64) as usize
+        };
+        Ok(match unit {
+            FrameUnit::Rows => moved(row, self.len()),
+            FrameUnit::Range | FrameUnit::Groups => {
+                self.group_starts[moved(self.groups[row], self.group_starts.len() - 1)]
+            }
+        })
+    }
+
+    fn bound_by_value(
+        &self,
+        env: &mut Env<'_, 'p>,
+        (edge, preceding, side): (&'p Expr, bool, Side),
+        row: usize,
+    ) -> Result<usize> {
+        let [key] = &self.window.order[..] else {
+            return Err(internal("RANGE with an offset takes one sort key"));
+        };
+        let value = |number: &usize| &self.rows.row(*number)[self.window.partition.len()];
+        self.restore(env, row);
+        let edge = match env.value(edge) {
+            Ok(edge) => Some(edge),
+            Err(error)
+                if matches!(
+                    error.state(),
+                    SqlState::NUMERIC_VALUE_OUT_OF_RANGE | SqlState::DATETIME_FIELD_OVERFLOW
+                ) =>
+            {
+                None
+            }
+            Err(error) => return Err(error),
+        };
+        // A time of day wraps around at midnight, where other types overflow.
+        let current = value(&self.order[row]);
+        let has_wrapped = |edge: &Datum| {
+            let ordering = compare_by(key, edge, current);
+            matches!(edge, Datum::Time(_))
+                && if preceding {
+                    ordering.is_gt()
+                } else {
+                    ordering.is_lt()
+                }
+        };
+        Ok(match edge.filter(|edge| !has_wrapped(edge)) {
+            Some(edge) => self.order.partition_point(|number| {
+                let ordering = compare_by(key, value(number), &edge);
+                ordering.is_lt() || ordering.is_eq() && side == Side::End
+            }),
+            // The edge lies beyond all values, but not beyond the nulls.
+            None => self.order.partition_point(|number| {
+                if value(number).is_null() {
+                    key.nulls_first
+                } else {
+                    !preceding
+                }
+            }),
+        })
+    }
+}

@@ -1,0 +1,140 @@
+//! FOR UPDATE, and the locking read that it shares with UPDATE and DELETE.
+
+use aurora_datum::{Datum, Result};
+use aurora_engine::LockWaiting;
+use aurora_page::{KeyBuf, Lsn, Value};
+use smallvec::SmallVec;
+
+use super::env::{Env, Run};
+use super::operator::{Node, Operator};
+use super::rows::{Rows, is_identical, restore};
+use crate::catalog::SqlTable;
+use crate::error::OrSql;
+use crate::plan::{Expr, Plan, RowLock, Slot};
+
+/// The primary key of the row whose columns are in `slots`; `None` for the null row of an outer join.
+pub(super) fn key_in_slots(
+    env: &Env<'_, '_>,
+    table: &SqlTable,
+    slots: &[Slot],
+) -> Result<Option<KeyBuf>> {
+    let mut values: SmallVec<[Value; 4]> = SmallVec::new();
+    for part in table.table().schema.key() {
+        let position = usize::from(part.column);
+        match &env.slots[slots[position]] {
+            Datum::Null => return Ok(None),
+            datum => values.push(table.columns[position].to_value(datum)?),
+        }
+    }
+    table.table().key(&values).map(Some).or_sql()
+}
+
+/// Locks a row and writes it to `slots`. Returns its read point, or `None` if it is gone or was skipped.
+pub(super) fn lock_row(
+    env: &mut Env<'_, '_>,
+    (table, slots): (&SqlTable, &[Slot]),
+    key: &[u8],
+    waiting: LockWaiting,
+) -> Result<Option<Lsn>> {
+    let (row, at) = env.step(|engine, txn| {
+        Ok((
+            engine.get_for_update(txn, table.table(), key, waiting)?,
+            txn.snapshot(),
+        ))
+    })?;
+    let Some(row) = row else { return Ok(None) };
+    env.decode(table, (&row, at), slots.iter().copied().enumerate())?;
+    Ok(Some(at))
+}
+
+/// Whether a locked row still meets the conditions. `read` has the slots and the values with which it met them.
+pub(super) fn still_passes<'p>(
+    env: &mut Env<'_, 'p>,
+    recheck: &'p [Expr],
+    (slots, values): (&[Slot], &[Datum]),
+) -> Result<bool> {
+    let is_unchanged = |slot: &Slot| {
+        let place = slots.iter().position(|read| read == slot);
+        place.is_some_and(|place| is_identical(&env.slots[*slot], &values[place]))
+    };
+    // A volatile condition must not get a second chance to reject a row that has not changed.
+    let changed: Vec<&Expr> = recheck
+        .iter()
+        .filter(|condition| !condition.slots().iter().all(is_unchanged))
+        .collect();
+    env.passes(changed)
+}
+
+/// Taking a lock may move the snapshot, so it reads all rows first. It locks each only when it is asked for.
+pub(super) struct LockRows<'p> {
+    input: Node<'p>,
+    locks: &'p [RowLock],
+    recheck: &'p [Expr],
+    slots: Vec<Slot>,
+    rows: Rows<'p>,
+    read_at: Lsn,
+    next: usize,
+}
+
+impl<'p> LockRows<'p> {
+    pub fn new(
+        run: &'p Run,
+        input: &'p Plan,
+        locks: &'p [RowLock],
+        recheck: &'p [Expr],
+    ) -> LockRows<'p> {
+        let (slots, rows) = (
+            input.slots().into_iter().collect(),
+            Rows::new(&run.memory, 0),
+        );
+        LockRows {
+            input: Node::new(run, input),
+            locks,
+            recheck,
+            slots,
+            rows,
+            read_at: Lsn::NONE,
+            next: 0,
+        }
+    }
+
+    fn lock(&self, env: &mut Env<'_, 'p>, row: &[Datum]) -> Result<bool> {
+        restore(env.slots, &self.slots, row);
+        let mut has_moved = false;
+        for RowLock {
+            table,
+            slots,
+            waiting,
+        } in self.locks
+        {
+            let Some(key) = key_in_slots(env, table, slots)? else {
+                env.set_null(slots);
+                continue;
+            };
+            let Some(at) = lock_row(env, (table, slots), &key, *waiting)? else {
+                return Ok(false);
+            };
+            has_moved |= at != self.read_at;
+        }
+        Ok(!has_moved || still_passes(env, self.recheck, (&self.slots, row))?)
+    }
+}
+
+impl<'p> Operator<'p> for LockRows<'p> {
+    fn open(&mut self, env: &mut Env<'_, 'p>) -> Result<()> {
+        (self.read_at, self.next) = (env.snapshot()?, 0);
+        self.rows = self.input.read_all(env, &self.slots)?;
+        Ok(())
+    }
+
+    fn next(&mut self, env: &mut Env<'_, 'p>) -> Result<bool> {
+        while self.next < self.rows.len() {
+            env.tick()?;
+            self.next += 1;
+            if self.lock(env, self.rows.row(self.next - 1))? {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+}

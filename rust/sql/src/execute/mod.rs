@@ -1,0 +1,250 @@
+//! Runs plans. Each operator pulls rows from its inputs one at a time, and writes its own to the slots.
+//!
+//! | module | contents |
+//! |---|---|
+//! | `host` | how the caller blocks, and time limits |
+//! | `rows` | rows in memory, their hash table and the memory limit |
+//! | `env` | the slots and everything else that operators share |
+//! | `expression`, `subquery` | the values of expressions |
+//! | `operator` | the interface of operators, and the tree of them |
+//! | `key_ranges`, `scan`, `push_down`, `pushed` | reads of tables, by rows and through parallel query |
+//! | `sources`, `streaming`, `join`, `aggregate`, `sort`, `window`, `frame`, `set`, `lock` | the other operators |
+//! | `change`, `write` | INSERT, UPDATE and DELETE |
+//! | `display`, `explain` | expressions and plans as text |
+
+mod aggregate;
+mod change;
+mod display;
+mod env;
+mod explain;
+mod expression;
+mod frame;
+mod host;
+mod join;
+mod key_ranges;
+mod lock;
+mod operator;
+mod push_down;
+mod pushed;
+mod rows;
+mod scan;
+mod set;
+mod sort;
+mod sources;
+mod streaming;
+mod subquery;
+mod window;
+mod write;
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use aurora_datum::{Context, Datum, Result};
+use aurora_session::{Thread, Transaction};
+
+pub use host::{Host, Via};
+
+use crate::plan::{Action, Expr, Plan, Query, Slot, Statement};
+use crate::recurse;
+use crate::settings::Settings;
+use env::{Caches, Env, Run};
+use operator::Node;
+use rows::Rows;
+
+/// What one execution of a statement is given.
+pub struct Inputs {
+    pub statement: Arc<Statement>,
+    /// `None` if the statement has no tables.
+    pub txn: Option<Arc<Transaction>>,
+    pub parameters: Vec<Datum>,
+    pub context: Context,
+    pub settings: Arc<Settings>,
+    /// Whether to count the rows of each operator, for EXPLAIN ANALYZE.
+    pub analyze: bool,
+}
+
+/// A running statement.
+pub struct Execution {
+    /// It borrows from `_run`, so it is declared, and therefore dropped, first.
+    state: State<'static>,
+    _run: Arc<Run>,
+}
+
+struct State<'p> {
+    run: &'p Run,
+    output: Output<'p>,
+    slots: Vec<Datum>,
+    caches: Caches<'p>,
+    changed_rows: u64,
+    /// What remains of `statement_timeout`. The time between fetches does not count.
+    time_left: Option<Duration>,
+}
+
+enum Output<'p> {
+    Streamed(Node<'p>, &'p [Slot]),
+    /// All rows, and how many were fetched.
+    Stored(Rows<'p>, usize),
+    Ended,
+}
+
+impl Execution {
+    /// Starts a statement. One that changes or locks rows runs to its end here.
+    ///
+    /// The caller has called `begin_statement`, and undoes the changes of a statement that fails.
+    pub fn start(inputs: Inputs, host: &dyn Host) -> Result<Execution> {
+        let run = Arc::new(Run::new(inputs));
+        // SAFETY: the `Run` never moves or changes owner while `_run` holds it, which is longer than `state` lives.
+        // No method of `Execution` returns anything that borrows from it.
+        let borrowed: &'static Run = unsafe { &*Arc::as_ptr(&run) };
+        let mut execution = Execution {
+            state: State::new(borrowed),
+            _run: run,
+        };
+        execution.state.start(host)?;
+        Ok(execution)
+    }
+
+    /// Appends the values of up to `rows_max` rows, and returns their count. Fewer rows mean the end.
+    pub fn fetch(
+        &mut self,
+        host: &dyn Host,
+        rows_max: usize,
+        out: &mut Vec<Datum>,
+    ) -> Result<usize> {
+        let fetched = self
+            .state
+            .enter(host, |env, output| output.fetch(env, rows_max, out));
+        if !matches!(fetched, Ok(count) if count == rows_max) {
+            self.state.output = Output::Ended;
+            self.state.caches.release();
+        }
+        fetched
+    }
+
+    /// The rows that it inserted, updated or deleted.
+    pub fn changed_rows(&self) -> u64 {
+        self.state.changed_rows
+    }
+
+    /// The plan with the rows and loops of each operator. Call it after the last row was fetched.
+    pub fn explain(&mut self, host: &dyn Host) -> Result<Vec<String>> {
+        self.state.enter(host, |env, _| explain::statement(env))
+    }
+}
+
+/// The plan as lines of text. The statement does not run.
+pub fn explain(inputs: Inputs, host: &dyn Host) -> Result<Vec<String>> {
+    let run = Run::new(Inputs {
+        analyze: false,
+        ..inputs
+    });
+    State::new(&run).enter(host, |env, _| explain::statement(env))
+}
+
+/// The value of an expression without tables, parameters or subqueries.
+pub fn evaluate_constant(expr: &Expr, slot_count: usize, context: &Context) -> Result<Datum> {
+    let statement = Statement {
+        action: Action::Query(Query {
+            plan: Plan::one_row(),
+            slots: Vec::new(),
+        }),
+        columns: None,
+        parameters: Vec::new(),
+        slot_names: Vec::new(),
+        shared: Vec::new(),
+        tables: Vec::new(),
+        writes: false,
+    };
+    let run = Run::new(Inputs {
+        statement: Arc::new(statement),
+        txn: None,
+        parameters: Vec::new(),
+        context: context.clone(),
+        settings: Arc::default(),
+        analyze: false,
+    });
+    let mut state = State::new(&run);
+    state.slots.resize(slot_count, Datum::Null);
+    state.enter(&Thread, |env, _| env.value(expr))
+}
+
+impl<'p> State<'p> {
+    fn new(run: &'p Run) -> State<'p> {
+        State {
+            run,
+            output: Output::Ended,
+            slots: vec![Datum::Null; run.statement.slot_names.len()],
+            caches: Caches::default(),
+            changed_rows: 0,
+            time_left: run.settings.statement_timeout,
+        }
+    }
+
+    fn start(&mut self, host: &dyn Host) -> Result<()> {
+        let run = self.run;
+        self.changed_rows = self.enter(host, |env, output| {
+            if run.statement.writes {
+                env.check_writable()?;
+            }
+            let query = match &run.statement.action {
+                Action::Query(query) => query,
+                Action::Change(change) => {
+                    let (count, returned) = change::run(env, change)?;
+                    *output = Output::Stored(returned, 0);
+                    return Ok(count);
+                }
+            };
+            let mut root = Node::new(run, &query.plan);
+            *output = if run.statement.writes {
+                Output::Stored(root.read_all(env, &query.slots)?, 0)
+            } else {
+                root.open(env)?;
+                Output::Streamed(root, &query.slots)
+            };
+            Ok(0)
+        })?;
+        Ok(())
+    }
+
+    /// Does work on the caller's thread, and on the statement's clock.
+    fn enter<T>(
+        &mut self,
+        host: &dyn Host,
+        work: impl FnOnce(&mut Env<'_, 'p>, &mut Output<'p>) -> Result<T>,
+    ) -> Result<T> {
+        let deadline = self
+            .time_left
+            .and_then(|left| Instant::now().checked_add(left));
+        let mut env = Env::new(self.run, &mut self.slots, &mut self.caches, host, deadline);
+        let result = recurse(|| work(&mut env, &mut self.output));
+        self.time_left =
+            deadline.map(|deadline| deadline.saturating_duration_since(Instant::now()));
+        result
+    }
+}
+
+impl<'p> Output<'p> {
+    fn fetch(
+        &mut self,
+        env: &mut Env<'_, 'p>,
+        rows_max: usize,
+        out: &mut Vec<Datum>,
+    ) -> Result<usize> {
+        let mut count = 0;
+        match self {
+            Output::Streamed(root, slots) => {
+                while count < rows_max && root.next(env)? {
+                    out.extend(slots.iter().map(|slot| env.slots[*slot].clone()));
+                    count += 1;
+                }
+            }
+            Output::Stored(rows, fetched) => {
+                count = rows_max.min(rows.len() - *fetched);
+                (*fetched..*fetched + count).for_each(|row| out.extend_from_slice(rows.row(row)));
+                *fetched += count;
+            }
+            Output::Ended => {}
+        }
+        Ok(count)
+    }
+}

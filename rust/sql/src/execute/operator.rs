@@ -1,0 +1,222 @@
+//! The interface of operators, and the tree of them that mirrors a plan.
+
+use arrow_array::ArrayRef;
+use aurora_datum::{Result, Volatility};
+
+use super::aggregate::HashAggregate;
+use super::env::{Env, Run, address};
+use super::join::{HashJoin, NestedLoop};
+use super::lock::LockRows;
+use super::rows::{Rows, restore};
+use super::scan::TableScan;
+use super::set::{Append, Recursion, SetOperation};
+use super::sort::Sort;
+use super::sources::{FunctionScan, SharedScan, ValuesScan, WorkTableScan};
+use super::streaming::{Compute, Distinct, Filter, Limit};
+use super::window::WindowScan;
+use crate::plan::{JoinKind, Plan, SetKind, Slot};
+use crate::recurse;
+
+pub(super) trait Operator<'p>: Send {
+    /// Goes before the first row. It may be called again at any time, and then sees the new outer slots.
+    fn open(&mut self, env: &mut Env<'_, 'p>) -> Result<()>;
+
+    /// Writes the next row to the slots. After false it is not called before the next `open`.
+    fn next(&mut self, env: &mut Env<'_, 'p>) -> Result<bool>;
+
+    /// Lets the next run omit the rows whose value in `slot` is not among the integers `keys`.
+    fn restrict(&mut self, _slot: Slot, _keys: &ArrayRef) {}
+}
+
+/// The work of an operator, for EXPLAIN ANALYZE.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Counts {
+    pub rows: u64,
+    pub loops: u64,
+    /// Whether parallel query computed its groups.
+    pub is_pushed: bool,
+}
+
+/// An operator, and what is done around every call of one.
+pub(super) struct Node<'p> {
+    operator: Box<dyn Operator<'p> + 'p>,
+    /// The address of its plan, if its rows are counted.
+    counted: Option<usize>,
+    is_open: bool,
+}
+
+impl<'p> Node<'p> {
+    pub fn new(run: &'p Run, plan: &'p Plan) -> Node<'p> {
+        Node {
+            operator: recurse(|| build(run, plan)),
+            counted: run.analyze.then(|| address(plan)),
+            is_open: false,
+        }
+    }
+
+    pub fn open(&mut self, env: &mut Env<'_, 'p>) -> Result<()> {
+        if let Some(plan) = self.counted {
+            env.caches.counts.entry(plan).or_default().loops += 1;
+        }
+        self.is_open = true;
+        env.deeper(|env| self.operator.open(env))
+    }
+
+    /// Writes the next row to the slots. At the end it stays false.
+    #[inline]
+    pub fn next(&mut self, env: &mut Env<'_, 'p>) -> Result<bool> {
+        env.tick()?;
+        self.is_open = self.is_open && env.deeper(|env| self.operator.next(env))?;
+        if let Some(plan) = self.counted {
+            env.caches.counts.entry(plan).or_default().rows += u64::from(self.is_open);
+        }
+        Ok(self.is_open)
+    }
+
+    pub fn restrict(&mut self, slot: Slot, keys: &ArrayRef) {
+        recurse(|| self.operator.restrict(slot, keys));
+    }
+
+    /// Runs it from the start, and keeps some slots of each row.
+    pub fn read_all(&mut self, env: &mut Env<'_, 'p>, slots: &[Slot]) -> Result<Rows<'p>> {
+        let mut rows = Rows::new(&env.run.memory, slots.len());
+        self.open(env)?;
+        while self.next(env)? {
+            rows.push_slots(env.slots, slots)?;
+        }
+        Ok(rows)
+    }
+}
+
+fn build<'p>(run: &'p Run, plan: &'p Plan) -> Box<dyn Operator<'p> + 'p> {
+    let node = |plan| Node::new(run, plan);
+    match plan {
+        Plan::Scan(scan) => Box::new(TableScan::new(scan)),
+        Plan::Values { rows, slots } => Box::new(ValuesScan::new(rows, slots)),
+        Plan::Functions { calls, ordinality } => Box::new(FunctionScan::new(calls, *ordinality)),
+        Plan::Shared { index, slots } => Box::new(SharedScan::new(*index, slots)),
+        Plan::WorkTable { id, slots } => Box::new(WorkTableScan::new(*id, slots)),
+        Plan::Filter { input, conditions } => Box::new(Filter {
+            input: node(input),
+            conditions,
+        }),
+        Plan::Compute { input, columns } => Box::new(Compute {
+            input: node(input),
+            columns,
+        }),
+        Plan::Join(join) if join.keys.is_empty() && join.kind != JoinKind::Full => {
+            Box::new(NestedLoop::new(run, join))
+        }
+        Plan::Join(join) => Box::new(HashJoin::new(run, join)),
+        Plan::Aggregate(aggregate) => Box::new(HashAggregate::new(run, aggregate, address(plan))),
+        Plan::Window(window) => Box::new(WindowScan::new(run, window)),
+        Plan::Sort {
+            input,
+            keys,
+            keep,
+            first,
+        } => Box::new(Sort::new(run, node(input), keys, keep, first.as_ref())),
+        Plan::Distinct { input, keys } => Box::new(Distinct::new(run, node(input), keys)),
+        Plan::Limit {
+            input,
+            offset,
+            count,
+            ties,
+        } => Box::new(Limit::new(
+            node(input),
+            offset.as_ref(),
+            count.as_ref(),
+            ties,
+        )),
+        Plan::Set {
+            kind: SetKind::Union,
+            inputs,
+            slots,
+            ..
+        } => Box::new(Append::new(run, inputs, slots)),
+        Plan::Set {
+            kind,
+            all,
+            inputs,
+            slots,
+        } => Box::new(SetOperation::new(run, (*kind, *all), inputs, slots)),
+        Plan::Recursive {
+            id,
+            first,
+            step,
+            all,
+            slots,
+        } => Box::new(Recursion::new(run, *id, [first, step], *all, slots)),
+        Plan::Lock {
+            input,
+            locks,
+            recheck,
+        } => Box::new(LockRows::new(run, input, locks, recheck)),
+    }
+}
+
+/// Whether two runs with the same outer slots may give different rows.
+pub(super) fn is_volatile(plan: &Plan) -> bool {
+    let mut found = plan.contains(&|expr| expr.own_volatility() == Volatility::Volatile);
+    plan.walk(&mut |plan| {
+        if let Plan::Functions { calls, .. } = plan {
+            found |= calls
+                .iter()
+                .any(|call| call.function.volatility == Volatility::Volatile);
+        }
+    });
+    found
+}
+
+/// Whether every run within the statement gives the same rows.
+pub(super) fn is_constant(plan: &Plan) -> bool {
+    plan.outer_slots().is_empty() && !plan.reads_work_table() && !is_volatile(plan)
+}
+
+/// The rows of an operator that runs once, and only as far as they are read.
+pub(super) struct Spool<'p> {
+    input: Node<'p>,
+    slots: &'p [Slot],
+    rows: Rows<'p>,
+    has_begun: bool,
+}
+
+impl<'p> Spool<'p> {
+    pub fn new(run: &'p Run, input: Node<'p>, slots: &'p [Slot]) -> Spool<'p> {
+        Spool {
+            input,
+            slots,
+            rows: Rows::new(&run.memory, slots.len()),
+            has_begun: false,
+        }
+    }
+
+    /// Writes a row to `targets`. Each reader asks for the rows in order.
+    pub fn read(&mut self, env: &mut Env<'_, 'p>, index: usize, targets: &[Slot]) -> Result<bool> {
+        env.tick()?;
+        if !std::mem::replace(&mut self.has_begun, true) {
+            self.input.open(env)?;
+        }
+        if index >= self.rows.len() {
+            if !self.input.next(env)? {
+                return Ok(false);
+            }
+            self.rows.push_slots(env.slots, self.slots)?;
+        }
+        restore(env.slots, targets, self.rows.row(index));
+        Ok(true)
+    }
+
+    /// Starts anew unless all rows were read: the input cannot go on once its slots were overwritten.
+    pub fn discard_if_partial(&mut self) {
+        if self.input.is_open {
+            self.rows.clear();
+            self.has_begun = false;
+        }
+    }
+
+    /// The operator, to run it without keeping its rows. The next `read` starts it again.
+    pub fn bypass(&mut self) -> &mut Node<'p> {
+        &mut self.input
+    }
+}

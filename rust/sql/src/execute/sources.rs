@@ -1,0 +1,179 @@
+//! Operators that have no input and read no table.
+
+use std::sync::Arc;
+
+use aurora_datum::{Body, Datum, Result, RowIter};
+
+use super::env::{Env, internal};
+use super::operator::{Node, Operator, Spool};
+use super::rows::{Rows, restore};
+use crate::plan::{Expr, SetCall, Slot};
+
+pub(super) struct ValuesScan<'p> {
+    rows: &'p [Vec<Expr>],
+    slots: &'p [Slot],
+    next: usize,
+}
+
+impl<'p> ValuesScan<'p> {
+    pub fn new(rows: &'p [Vec<Expr>], slots: &'p [Slot]) -> ValuesScan<'p> {
+        ValuesScan {
+            rows,
+            slots,
+            next: 0,
+        }
+    }
+}
+
+impl<'p> Operator<'p> for ValuesScan<'p> {
+    fn open(&mut self, _: &mut Env<'_, 'p>) -> Result<()> {
+        self.next = 0;
+        Ok(())
+    }
+
+    fn next(&mut self, env: &mut Env<'_, 'p>) -> Result<bool> {
+        let Some(row) = self.rows.get(self.next) else {
+            return Ok(false);
+        };
+        self.next += 1;
+        for (slot, expr) in self.slots.iter().zip(row) {
+            env.slots[*slot] = env.value(expr)?;
+        }
+        Ok(true)
+    }
+}
+
+pub(super) struct FunctionScan<'p> {
+    calls: &'p [SetCall],
+    ordinality: Option<Slot>,
+    /// `None` for a call that has ended.
+    running: Vec<Option<RowIter>>,
+    count: i64,
+}
+
+impl<'p> FunctionScan<'p> {
+    pub fn new(calls: &'p [SetCall], ordinality: Option<Slot>) -> FunctionScan<'p> {
+        FunctionScan {
+            calls,
+            ordinality,
+            running: Vec::new(),
+            count: 0,
+        }
+    }
+}
+
+fn start<'p>(env: &mut Env<'_, 'p>, call: &'p SetCall) -> Result<Option<RowIter>> {
+    let (arguments, context) = (env.list(&call.arguments)?, &env.run.context);
+    let is_null = call.function.strict && arguments.iter().any(Datum::is_null);
+    match call.function.body {
+        Body::Set(_) if is_null => Ok(None),
+        Body::Set(body) => body(context, &arguments).map(Some),
+        Body::Scalar(body) => {
+            let value = if is_null {
+                Datum::Null
+            } else {
+                body(context, &arguments)?
+            };
+            Ok(Some(Box::new(std::iter::once(Ok(vec![value])))))
+        }
+        Body::Aggregate(_) => Err(internal("an aggregate is called as a table function")),
+    }
+}
+
+impl<'p> Operator<'p> for FunctionScan<'p> {
+    fn open(&mut self, env: &mut Env<'_, 'p>) -> Result<()> {
+        self.running = self
+            .calls
+            .iter()
+            .map(|call| start(env, call))
+            .collect::<Result<_>>()?;
+        self.count = 0;
+        Ok(())
+    }
+
+    fn next(&mut self, env: &mut Env<'_, 'p>) -> Result<bool> {
+        for (call, running) in self.calls.iter().zip(&mut self.running) {
+            match running.as_mut().and_then(Iterator::next) {
+                Some(row) => restore(env.slots, &call.slots, &row?),
+                None => {
+                    *running = None;
+                    env.set_null(&call.slots);
+                }
+            }
+        }
+        self.count += 1;
+        if let Some(slot) = self.ordinality {
+            env.slots[slot] = Datum::Int(self.count);
+        }
+        Ok(self.running.iter().any(Option::is_some))
+    }
+}
+
+pub(super) struct SharedScan<'p> {
+    index: usize,
+    slots: &'p [Slot],
+    next: usize,
+}
+
+impl<'p> SharedScan<'p> {
+    pub fn new(index: usize, slots: &'p [Slot]) -> SharedScan<'p> {
+        SharedScan {
+            index,
+            slots,
+            next: 0,
+        }
+    }
+}
+
+impl<'p> Operator<'p> for SharedScan<'p> {
+    fn open(&mut self, _: &mut Env<'_, 'p>) -> Result<()> {
+        self.next = 0;
+        Ok(())
+    }
+
+    fn next(&mut self, env: &mut Env<'_, 'p>) -> Result<bool> {
+        let run = env.run;
+        let mut spool = env.caches.shared.remove(&self.index).unwrap_or_else(|| {
+            let query = &run.statement.shared[self.index];
+            Box::new(Spool::new(run, Node::new(run, &query.plan), &query.slots))
+        });
+        let found = spool.read(env, self.next, self.slots)?;
+        env.caches.shared.insert(self.index, spool);
+        self.next += 1;
+        Ok(found)
+    }
+}
+
+pub(super) struct WorkTableScan<'p> {
+    id: usize,
+    slots: &'p [Slot],
+    rows: Option<Arc<Rows<'p>>>,
+    next: usize,
+}
+
+impl<'p> WorkTableScan<'p> {
+    pub fn new(id: usize, slots: &'p [Slot]) -> WorkTableScan<'p> {
+        WorkTableScan {
+            id,
+            slots,
+            rows: None,
+            next: 0,
+        }
+    }
+}
+
+impl<'p> Operator<'p> for WorkTableScan<'p> {
+    fn open(&mut self, env: &mut Env<'_, 'p>) -> Result<()> {
+        (self.rows, self.next) = (env.caches.work_tables.get(&self.id).cloned(), 0);
+        Ok(())
+    }
+
+    fn next(&mut self, env: &mut Env<'_, 'p>) -> Result<bool> {
+        let Some(rows) = self.rows.as_ref().filter(|rows| self.next < rows.len()) else {
+            return Ok(false);
+        };
+        restore(env.slots, self.slots, rows.row(self.next));
+        self.next += 1;
+        Ok(true)
+    }
+}

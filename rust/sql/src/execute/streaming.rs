@@ -1,0 +1,183 @@
+//! Operators that pass on the rows of one input as they come.
+
+use arrow_array::ArrayRef;
+use aurora_datum::{Datum, Error, Result, SqlState};
+
+use super::env::{Env, Run};
+use super::expression::integer_of;
+use super::operator::{Node, Operator};
+use super::rows::{KeySet, gather};
+use crate::plan::{Expr, Slot};
+
+pub(super) struct Filter<'p> {
+    pub input: Node<'p>,
+    pub conditions: &'p [Expr],
+}
+
+impl<'p> Operator<'p> for Filter<'p> {
+    fn open(&mut self, env: &mut Env<'_, 'p>) -> Result<()> {
+        self.input.open(env)
+    }
+
+    fn next(&mut self, env: &mut Env<'_, 'p>) -> Result<bool> {
+        while self.input.next(env)? {
+            if env.passes(self.conditions)? {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    fn restrict(&mut self, slot: Slot, keys: &ArrayRef) {
+        self.input.restrict(slot, keys);
+    }
+}
+
+pub(super) struct Compute<'p> {
+    pub input: Node<'p>,
+    pub columns: &'p [(Slot, Expr)],
+}
+
+impl<'p> Operator<'p> for Compute<'p> {
+    fn open(&mut self, env: &mut Env<'_, 'p>) -> Result<()> {
+        self.input.open(env)
+    }
+
+    fn next(&mut self, env: &mut Env<'_, 'p>) -> Result<bool> {
+        if !self.input.next(env)? {
+            return Ok(false);
+        }
+        for (slot, expr) in self.columns {
+            env.slots[*slot] = env.value(expr)?;
+        }
+        Ok(true)
+    }
+
+    fn restrict(&mut self, slot: Slot, keys: &ArrayRef) {
+        self.input.restrict(slot, keys);
+    }
+}
+
+pub(super) struct Distinct<'p> {
+    input: Node<'p>,
+    keys: &'p [Slot],
+    seen: KeySet<'p>,
+    key: Vec<Datum>,
+}
+
+impl<'p> Distinct<'p> {
+    pub fn new(run: &'p Run, input: Node<'p>, keys: &'p [Slot]) -> Distinct<'p> {
+        Distinct {
+            input,
+            keys,
+            seen: KeySet::new(&run.memory, keys.len()),
+            key: Vec::new(),
+        }
+    }
+}
+
+impl<'p> Operator<'p> for Distinct<'p> {
+    fn open(&mut self, env: &mut Env<'_, 'p>) -> Result<()> {
+        self.seen.clear();
+        self.input.open(env)
+    }
+
+    fn next(&mut self, env: &mut Env<'_, 'p>) -> Result<bool> {
+        while self.input.next(env)? {
+            gather(env.slots, self.keys, &mut self.key);
+            if self.seen.insert(&self.key)?.1 {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+}
+
+pub(super) struct Limit<'p> {
+    input: Node<'p>,
+    offset: Option<&'p Expr>,
+    count: Option<&'p Expr>,
+    ties: &'p [Slot],
+    to_skip: u64,
+    to_give: u64,
+    /// The values of `ties` in the last row within the count.
+    last: Vec<Datum>,
+}
+
+impl<'p> Limit<'p> {
+    pub fn new(
+        input: Node<'p>,
+        offset: Option<&'p Expr>,
+        count: Option<&'p Expr>,
+        ties: &'p [Slot],
+    ) -> Limit<'p> {
+        Limit {
+            input,
+            offset,
+            count,
+            ties,
+            to_skip: 0,
+            to_give: 0,
+            last: Vec::new(),
+        }
+    }
+}
+
+fn row_count<'p>(
+    env: &mut Env<'_, 'p>,
+    expr: Option<&'p Expr>,
+    clause: &str,
+    state: SqlState,
+) -> Result<Option<u64>> {
+    let Some(expr) = expr else { return Ok(None) };
+    let negative = |_| Error::new(state, format!("{clause} must not be negative"));
+    integer_of(&env.value(expr)?)
+        .map(u64::try_from)
+        .transpose()
+        .map_err(negative)
+}
+
+impl<'p> Operator<'p> for Limit<'p> {
+    fn open(&mut self, env: &mut Env<'_, 'p>) -> Result<()> {
+        self.to_skip = row_count(
+            env,
+            self.offset,
+            "OFFSET",
+            SqlState::INVALID_ROW_COUNT_IN_RESULT_OFFSET_CLAUSE,
+        )?
+        .unwrap_or(0);
+        self.to_give = row_count(
+            env,
+            self.count,
+            "LIMIT",
+            SqlState::INVALID_ROW_COUNT_IN_LIMIT_CLAUSE,
+        )?
+        .unwrap_or(u64::MAX);
+        self.last.clear();
+        if self.to_give == 0 {
+            return Ok(());
+        }
+        self.input.open(env)
+    }
+
+    fn next(&mut self, env: &mut Env<'_, 'p>) -> Result<bool> {
+        if self.to_give == 0 {
+            let has_row = !self.last.is_empty() && self.input.next(env)?;
+            return Ok(has_row
+                && self
+                    .ties
+                    .iter()
+                    .map(|slot| &env.slots[*slot])
+                    .eq(&self.last));
+        }
+        while self.to_skip > 0 && self.input.next(env)? {
+            self.to_skip -= 1;
+        }
+        let has_row = self.input.next(env)?;
+        self.to_give -= 1;
+        if self.to_give == 0 {
+            gather(env.slots, self.ties, &mut self.last);
+        }
+        Ok(has_row)
+    }
+}

@@ -1,0 +1,296 @@
+//! Window functions.
+
+use std::ops::Range;
+
+use aurora_datum::{Datum, Error, Function, Result, SqlState};
+
+use super::aggregate::{accumulator, skips};
+use super::env::{Env, Run};
+use super::expression::integer_of;
+use super::frame::{Offsets, Partition, offsets};
+use super::operator::{Node, Operator};
+use super::rows::{Rows, restore};
+use super::sort::{compare_rows, sorted};
+use crate::plan::{Window, WindowCall, WindowFunction};
+
+pub(super) struct WindowScan<'p> {
+    plan: &'p Window,
+    input: Node<'p>,
+    /// The partition keys, the sort keys, then the kept slots.
+    rows: Rows<'p>,
+    order: Vec<usize>,
+    offsets: Vec<Offsets>,
+    /// The current partition as a part of `order`, and the results of each call on it.
+    partition: Range<usize>,
+    results: Vec<Rows<'p>>,
+    next: usize,
+}
+
+impl<'p> WindowScan<'p> {
+    pub fn new(run: &'p Run, plan: &'p Window) -> WindowScan<'p> {
+        WindowScan {
+            plan,
+            input: Node::new(run, &plan.input),
+            rows: Rows::new(
+                &run.memory,
+                plan.partition.len() + plan.order.len() + plan.keep.len(),
+            ),
+            order: Vec::new(),
+            offsets: Vec::new(),
+            partition: 0..0,
+            results: Vec::new(),
+            next: 0,
+        }
+    }
+
+    fn compute_partition(&mut self, env: &mut Env<'_, 'p>) -> Result<()> {
+        let rest = &self.order[self.next..];
+        let key = |row: &usize| &self.rows.row(*row)[..self.plan.partition.len()];
+        let count = rest
+            .iter()
+            .take_while(|row| key(row) == key(&rest[0]))
+            .count();
+        let partition = Partition::new(self.plan, &self.rows, &rest[..count]);
+        self.results.clear();
+        for (call, offsets) in self.plan.calls.iter().zip(&self.offsets) {
+            self.results.push(
+                Calculation {
+                    call,
+                    offsets,
+                    partition: &partition,
+                }
+                .results(env)?,
+            );
+        }
+        self.partition = self.next..self.next + count;
+        Ok(())
+    }
+}
+
+impl<'p> Operator<'p> for WindowScan<'p> {
+    fn open(&mut self, env: &mut Env<'_, 'p>) -> Result<()> {
+        let (plan, mut keys) = (self.plan, Vec::new());
+        self.offsets = plan
+            .calls
+            .iter()
+            .map(|call| offsets(env, &call.frame))
+            .collect::<Result<_>>()?;
+        (self.partition, self.next) = (0..0, 0);
+        self.rows.clear();
+        self.input.open(env)?;
+        while self.input.next(env)? {
+            env.values(
+                plan.partition
+                    .iter()
+                    .chain(plan.order.iter().map(|key| &key.value)),
+                &mut keys,
+            )?;
+            self.rows.push(
+                keys.drain(..)
+                    .chain(plan.keep.iter().map(|slot| env.slots[*slot].clone())),
+            )?;
+        }
+        let split = plan.partition.len();
+        self.order = sorted(env, &self.rows, |a, b| {
+            a[..split]
+                .cmp(&b[..split])
+                .then_with(|| compare_rows(&plan.order, &a[split..], &b[split..]))
+        })?;
+        Ok(())
+    }
+
+    fn next(&mut self, env: &mut Env<'_, 'p>) -> Result<bool> {
+        let Some(row) = self.order.get(self.next).copied() else {
+            return Ok(false);
+        };
+        if self.next == self.partition.end {
+            self.compute_partition(env)?;
+        }
+        let plan = self.plan;
+        restore(
+            env.slots,
+            &plan.keep,
+            &self.rows.row(row)[plan.partition.len() + plan.order.len()..],
+        );
+        for (call, results) in plan.calls.iter().zip(&self.results) {
+            restore(
+                env.slots,
+                &[call.slot],
+                results.row(self.next - self.partition.start),
+            );
+        }
+        self.next += 1;
+        Ok(true)
+    }
+}
+
+/// One call on one partition.
+struct Calculation<'w, 'p> {
+    call: &'p WindowCall,
+    offsets: &'w Offsets,
+    partition: &'w Partition<'w, 'p>,
+}
+
+impl<'p> Calculation<'_, 'p> {
+    fn results(&self, env: &mut Env<'_, 'p>) -> Result<Rows<'p>> {
+        if let WindowFunction::Aggregate(function) = self.call.function {
+            return self.aggregate(env, function);
+        }
+        let mut results = Rows::new(&env.run.memory, 1);
+        for row in 0..self.partition.len() {
+            env.tick()?;
+            results.push([self.result(env, row)?])?;
+        }
+        Ok(results)
+    }
+
+    fn result(&self, env: &mut Env<'_, 'p>, row: usize) -> Result<Datum> {
+        let Partition {
+            groups,
+            group_starts,
+            ..
+        } = self.partition;
+        let (group, count) = (groups[row], self.partition.len());
+        let target = match self.call.function {
+            WindowFunction::RowNumber => return Ok(Datum::Int(row as i64 + 1)),
+            WindowFunction::Rank => return Ok(Datum::Int(group_starts[group] as i64 + 1)),
+            WindowFunction::DenseRank => return Ok(Datum::Int(group as i64 + 1)),
+            WindowFunction::PercentRank => {
+                return Ok(Datum::Float8(
+                    group_starts[group] as f64 / (count - 1).max(1) as f64,
+                ));
+            }
+            WindowFunction::CumeDist => {
+                return Ok(Datum::Float8(group_starts[group + 1] as f64 / count as f64));
+            }
+            WindowFunction::Ntile => {
+                let buckets = self.positive(
+                    env,
+                    0,
+                    0,
+                    ("ntile", SqlState::INVALID_ARGUMENT_FOR_NTILE_FUNCTION),
+                )?;
+                return Ok(buckets.map_or(Datum::Null, |buckets| {
+                    Datum::Int(bucket_of(row, count, buckets) as i64)
+                }));
+            }
+            WindowFunction::Lag => return self.neighbour(env, row, -1),
+            WindowFunction::Lead => return self.neighbour(env, row, 1),
+            WindowFunction::FirstValue => self.frame(env, row)?.next(),
+            WindowFunction::LastValue => self.frame(env, row)?.next_back(),
+            WindowFunction::NthValue => {
+                let place = self.positive(
+                    env,
+                    1,
+                    row,
+                    (
+                        "nth_value",
+                        SqlState::INVALID_ARGUMENT_FOR_NTH_VALUE_FUNCTION,
+                    ),
+                )?;
+                let mut frame = self.frame(env, row)?;
+                place.and_then(|place| frame.nth(place - 1))
+            }
+            WindowFunction::Aggregate(_) => None,
+        };
+        target.map_or(Ok(Datum::Null), |target| self.argument(env, 0, target))
+    }
+
+    fn frame(&self, env: &mut Env<'_, 'p>, row: usize) -> Result<Range<usize>> {
+        self.partition
+            .frame(env, &self.call.frame, self.offsets, row)
+    }
+
+    fn argument(&self, env: &mut Env<'_, 'p>, position: usize, row: usize) -> Result<Datum> {
+        self.partition.restore(env, row);
+        self.call
+            .arguments
+            .get(position)
+            .map_or(Ok(Datum::Null), |argument| env.value(argument))
+    }
+
+    fn positive(
+        &self,
+        env: &mut Env<'_, 'p>,
+        position: usize,
+        row: usize,
+        (name, state): (&str, SqlState),
+    ) -> Result<Option<usize>> {
+        match integer_of(&self.argument(env, position, row)?) {
+            Some(..=0) => Err(Error::new(
+                state,
+                format!("argument of {name} must be greater than zero"),
+            )),
+            value => Ok(value.map(|value| value as usize)),
+        }
+    }
+
+    fn neighbour(&self, env: &mut Env<'_, 'p>, row: usize, direction: i64) -> Result<Datum> {
+        let Some(distance) = integer_of(&self.argument(env, 1, row)?) else {
+            return Ok(Datum::Null);
+        };
+        match usize::try_from(
+            distance
+                .saturating_mul(direction)
+                .saturating_add(row as i64),
+        ) {
+            Ok(target) if target < self.partition.len() => self.argument(env, 0, target),
+            _ => self.argument(env, 2, row),
+        }
+    }
+
+    /// The accumulator is carried over from row to row while the frame only grows at its end.
+    fn aggregate(&self, env: &mut Env<'_, 'p>, function: &Function) -> Result<Rows<'p>> {
+        let (arguments, counted) = self.aggregate_inputs(env, function)?;
+        let (context, mut results) = (&env.run.context, Rows::new(&env.run.memory, 1));
+        let (mut state, mut added, mut result) = (accumulator(function)?, 0..0, None);
+        for row in 0..self.partition.len() {
+            env.tick()?;
+            let frame = self.frame(env, row)?;
+            if frame.start != added.start || frame.end < added.end {
+                (state, added, result) = (accumulator(function)?, frame.start..frame.start, None);
+            }
+            for number in counted[added.end]..counted[frame.end] {
+                env.tick()?;
+                state.add(context, arguments.row(number))?;
+                result = None;
+            }
+            added = frame;
+            let value = result.map_or_else(|| state.result(context), Ok)?;
+            results.push([value.clone()])?;
+            result = Some(value);
+        }
+        Ok(results)
+    }
+
+    /// The arguments of the rows that the aggregate takes, and how many of those come before each row and the end.
+    fn aggregate_inputs(
+        &self,
+        env: &mut Env<'_, 'p>,
+        function: &Function,
+    ) -> Result<(Rows<'p>, Vec<usize>)> {
+        let mut arguments = Rows::new(&env.run.memory, self.call.arguments.len());
+        let (mut counted, mut values) = (vec![0], Vec::new());
+        for row in 0..self.partition.len() {
+            env.tick()?;
+            self.partition.restore(env, row);
+            if env.passes(&self.call.filter)? {
+                env.values(&self.call.arguments, &mut values)?;
+                if !skips(function, &values) {
+                    arguments.push(values.drain(..))?;
+                }
+            }
+            counted.push(arguments.len());
+        }
+        Ok((arguments, counted))
+    }
+}
+
+/// Counted from 1. The first `count % buckets` buckets have one row more than the others.
+fn bucket_of(row: usize, count: usize, buckets: usize) -> usize {
+    let (size, large) = (count / buckets, count % buckets);
+    match row.checked_sub(large * (size + 1)) {
+        None => row / (size + 1) + 1,
+        Some(rest) => large + rest / size + 1,
+    }
+}

@@ -1,0 +1,48 @@
+//! SQL on top of [`aurora_session`]: PostgreSQL's dialect, from text to rows.
+//!
+//! ```text
+//! text ── syntax ──> tree ── bind ──> plan ── optimize ──> plan ── execute ──> rows
+//! ```
+//!
+//! The dialect ends at the binder. A plan spells out every cast and function, so the optimizer and the executor never
+//! ask which dialect a statement had. What is not supported is refused with SQLSTATE 0A000, and never ignored.
+//!
+//! A module imports only from those listed before it.
+//!
+//! | module | contents |
+//! |---|---|
+//! | `error` | the SQLSTATE of each error of the engine |
+//! | `syntax` | the parser, its limits, and statements that control a session |
+//! | `catalog` | tables as SQL sees them, and values as the engine stores them |
+//! | `plan` | bound expressions and operators |
+//! | `lower` | expressions in the form that the storage nodes evaluate |
+//! | `settings` | session variables |
+//! | `execute` | runs plans |
+//! | `bind` | resolves names and types |
+//! | `optimize` | chooses join order, join methods and indexes |
+//! | `schema` | statements that change the schema |
+//! | `session` | transaction state, the plan cache and results |
+
+mod bind;
+mod catalog;
+mod error;
+mod execute;
+mod lower;
+mod optimize;
+mod plan;
+mod schema;
+mod session;
+mod settings;
+mod syntax;
+
+pub use execute::Host;
+pub use plan::OutputColumn;
+pub use schema::{ComputedDefault, computed_default};
+pub use session::{Outcome, Parameter, Request, Session, SqlDatabase, TransactionStatus};
+pub use syntax::split;
+
+/// Runs one level of a recursion over a tree, on an additional stack if little of the current one is left.
+#[inline]
+pub(crate) fn recurse<T>(level: impl FnOnce() -> T) -> T {
+    stacker::maybe_grow(256 << 10, 4 << 20, level)
+}

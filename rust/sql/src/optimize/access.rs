@@ -1,0 +1,301 @@
+//! Chooses the key or index range that a scan reads, and lets an index stand in for a sort.
+
+use std::sync::Arc;
+
+use aurora_engine::{Index, IndexSource};
+
+use crate::optimize::Optimizer;
+use crate::optimize::estimate::{UNKNOWN_SHARE, list_length};
+use crate::plan::{
+    Access, Bound, Comparison, Expr, ExprKind, JoinKind, Plan, Quantifier, Scan, Slot, SlotSet,
+    SortKey,
+};
+
+// Costs, in rows of a range of the primary key.
+const SEEK_COST: f64 = 4.0;
+const INDEX_ROW_COST: f64 = 4.0;
+/// A whole table is read in batches, and filtered where it is stored.
+const BATCH_ROW_COST: f64 = 0.3;
+
+/// The primary key or an index.
+struct Path {
+    index: Option<Arc<Index>>,
+    /// The columns by which it is ordered, and whether each descends.
+    parts: Vec<(usize, bool)>,
+    /// How many of them are its own. The primary key follows those of an index.
+    own: usize,
+    is_unique: bool,
+}
+
+fn paths(scan: &Scan) -> Vec<Path> {
+    let table = scan.table.table();
+    let key: Vec<_> = table
+        .schema
+        .key()
+        .iter()
+        .map(|part| (usize::from(part.column), part.descending))
+        .collect();
+    let mut paths = vec![Path {
+        index: None,
+        parts: key.clone(),
+        own: key.len(),
+        is_unique: true,
+    }];
+    for index in table.indexes.iter().filter(|index| index.is_ready()) {
+        let plain = index
+            .parts()
+            .map_while(|(source, descending)| match source {
+                IndexSource::Column(position) => Some((usize::from(*position), descending)),
+                IndexSource::Expr(_) => None,
+            });
+        let mut parts: Vec<_> = plain.collect();
+        let (own, is_whole) = (parts.len(), parts.len() == index.def.parts.len());
+        let rest: Vec<_> = key
+            .iter()
+            .filter(|(column, _)| is_whole && parts.iter().all(|(known, _)| known != column))
+            .copied()
+            .collect();
+        parts.extend(rest);
+        paths.push(Path {
+            index: Some(index.clone()),
+            parts,
+            own,
+            is_unique: is_whole && index.def.unique,
+        });
+    }
+    for path in &mut paths {
+        let native = path
+            .parts
+            .iter()
+            .take_while(|(column, _)| scan.table.columns[*column].is_native())
+            .count();
+        path.is_unique &= native >= path.own;
+        path.own = path.own.min(native);
+        path.parts.truncate(native);
+    }
+    paths
+}
+
+/// What a condition says about one column, in values that are known before the scan starts.
+enum Restriction<'e> {
+    Compare(Comparison, &'e Expr),
+    Any(&'e Expr),
+}
+
+/// The value is computed for the range and again for the condition, so it must be repeatable and cheap.
+fn restriction<'e>(condition: &'e Expr, own: &SlotSet) -> Option<(&'e Expr, Restriction<'e>)> {
+    let is_column = |expr: &Expr| expr.as_slot().is_some_and(|slot| own.contains(&slot));
+    let is_known =
+        |expr: &Expr| expr.slots().is_disjoint(own) && !expr.is_volatile() && !expr.has_subquery();
+    match &condition.kind {
+        ExprKind::Compare(comparison, left, right) if is_column(left) && is_known(right) => {
+            Some((left, Restriction::Compare(*comparison, right)))
+        }
+        ExprKind::Compare(comparison, left, right) if is_column(right) && is_known(left) => {
+            Some((right, Restriction::Compare(comparison.mirrored(), left)))
+        }
+        ExprKind::CompareArray(Comparison::Eq, Quantifier::Any, value, array)
+            if is_column(value) && is_known(array) =>
+        {
+            Some((value, Restriction::Any(array)))
+        }
+        _ => None,
+    }
+}
+
+fn slot_of(scan: &Scan, column: usize) -> Option<Slot> {
+    scan.columns
+        .iter()
+        .find(|(position, _)| *position == column)
+        .map(|(_, slot)| *slot)
+}
+
+fn is_restricted(access: &Access) -> bool {
+    !access.equal.is_empty()
+        || access.any.is_some()
+        || access.low.is_some()
+        || access.high.is_some()
+}
+
+/// Whether the primary key or an index of a scan in the plan begins with the column of this slot.
+pub(super) fn is_indexed(plan: &Plan, slot: Slot) -> bool {
+    let mut found = false;
+    plan.walk(&mut |plan| {
+        if let Plan::Scan(scan) = plan {
+            found |= paths(scan).iter().any(|path| {
+                path.parts
+                    .first()
+                    .is_some_and(|(column, _)| slot_of(scan, *column) == Some(slot))
+            });
+        }
+    });
+    found
+}
+
+/// The cheapest way to read a scan.
+pub(super) struct Choice {
+    pub access: Access,
+    pub cost: f64,
+    /// The rows in the range.
+    pub rows: f64,
+}
+
+impl Optimizer<'_> {
+    /// `more` are conditions that hold besides those of the scan.
+    pub(super) fn choose_access(&self, scan: &Scan, table_rows: f64, more: &[Expr]) -> Choice {
+        let whole = Choice {
+            access: Access::default(),
+            cost: table_rows * BATCH_ROW_COST,
+            rows: table_rows,
+        };
+        let ranges = paths(scan)
+            .into_iter()
+            .map(|path| self.range_of(scan, &path, table_rows, more));
+        let ranges = ranges.filter(|choice| is_restricted(&choice.access));
+        // A range of the primary key never loses: it may be far shorter than its estimate.
+        let best = ranges.min_by(|a, b| a.cost.total_cmp(&b.cost));
+        best.filter(|best| best.access.index.is_none() || best.cost < table_rows * 1.5)
+            .unwrap_or(whole)
+    }
+
+    fn range_of(&self, scan: &Scan, path: &Path, table_rows: f64, more: &[Expr]) -> Choice {
+        let own = scan.columns.iter().map(|(_, slot)| *slot).collect();
+        let restrictions: Vec<_> = scan
+            .conditions
+            .iter()
+            .chain(more)
+            .filter_map(|condition| restriction(condition, &own))
+            .collect();
+        let (mut access, mut rows, mut seeks) = (
+            Access {
+                index: path.index.clone(),
+                ..Access::default()
+            },
+            table_rows,
+            1.0,
+        );
+        for (column, _) in &path.parts[..path.own] {
+            let slot = slot_of(scan, *column);
+            let on_column = || {
+                restrictions
+                    .iter()
+                    .filter(|(column, _)| column.as_slot() == slot)
+            };
+            let equal = on_column().find_map(|(column, restriction)| match restriction {
+                Restriction::Compare(Comparison::Eq, value) => Some((column, value)),
+                _ => None,
+            });
+            if let Some((column, value)) = equal {
+                access.equal.push((*value).clone());
+                rows /= self.distinct(column);
+                continue;
+            }
+            if let Some((column, Restriction::Any(array))) =
+                on_column().find(|(_, restriction)| matches!(restriction, Restriction::Any(_)))
+            {
+                (access.any, seeks) = (Some((*array).clone()), list_length(array));
+                rows *= seeks / self.distinct(column);
+                break;
+            }
+            for (_, restriction) in on_column() {
+                let (side, value, inclusive) = match restriction {
+                    Restriction::Compare(is @ (Comparison::Gt | Comparison::Ge), value) => {
+                        (&mut access.low, value, *is == Comparison::Ge)
+                    }
+                    Restriction::Compare(is @ (Comparison::Lt | Comparison::Le), value) => {
+                        (&mut access.high, value, *is == Comparison::Le)
+                    }
+                    _ => continue,
+                };
+                if side.is_none() {
+                    *side = Some(Bound {
+                        value: (*value).clone(),
+                        inclusive,
+                    });
+                    rows *= UNKNOWN_SHARE;
+                }
+            }
+            break;
+        }
+        rows = if path.is_unique && access.equal.len() == path.own {
+            1.0
+        } else {
+            rows.max(1.5)
+        };
+        let row_cost = if path.index.is_some() {
+            INDEX_ROW_COST
+        } else {
+            1.0
+        };
+        Choice {
+            access,
+            cost: seeks * SEEK_COST + rows * row_cost,
+            rows,
+        }
+    }
+
+    /// Makes a plan give its rows in an order, if an index has them so. With a limit, that is worth a full index scan.
+    pub(super) fn provide_order(
+        &self,
+        plan: &mut Plan,
+        keys: &[SortKey],
+        is_limited: bool,
+    ) -> bool {
+        let scan = match plan {
+            Plan::Compute { input, .. } | Plan::Filter { input, .. } => {
+                return crate::recurse(|| self.provide_order(input, keys, is_limited));
+            }
+            Plan::Join(join) if join.kind != JoinKind::Full => {
+                return crate::recurse(|| self.provide_order(&mut join.left, keys, is_limited));
+            }
+            Plan::Scan(scan) => scan,
+            _ => return false,
+        };
+        let may_switch = is_limited && scan.access.equal.is_empty() && scan.access.any.is_none();
+        for path in paths(scan) {
+            let is_current = path.index == scan.access.index && is_restricted(&scan.access);
+            let access = self.range_of(scan, &path, 1.0, &[]).access;
+            let is_as_narrow = is_limited
+                && !access.equal.is_empty()
+                && access.equal.len() >= scan.access.equal.len();
+            if (is_current || may_switch || is_as_narrow)
+                && access.any.is_none()
+                && let Some(reverse) = direction(scan, &path, access.equal.len(), keys)
+            {
+                scan.access = Access {
+                    ordered: true,
+                    reverse,
+                    ..access
+                };
+                return true;
+            }
+        }
+        false
+    }
+}
+
+/// Whether a path must be read backwards to give an order; `None` if it cannot. Its first `fixed` columns are constant.
+fn direction(scan: &Scan, path: &Path, fixed: usize, keys: &[SortKey]) -> Option<bool> {
+    let (constant, varying) = path.parts.split_at(fixed);
+    let (mut parts, mut reverse) = (varying.iter(), None);
+    for key in keys {
+        let slot = Some(key.value.as_slot()?);
+        if constant
+            .iter()
+            .any(|(column, _)| slot_of(scan, *column) == slot)
+        {
+            continue;
+        }
+        let (column, descending) = parts
+            .next()
+            .filter(|(column, _)| slot_of(scan, *column) == slot)?;
+        // The engine sorts null as the smallest value.
+        let nulls_agree =
+            !scan.table.columns[*column].nullable || key.nulls_first != key.descending;
+        let backwards = key.descending != *descending;
+        if !nulls_agree || *reverse.get_or_insert(backwards) != backwards {
+            return None;
+        }
+    }
+    Some(reverse.unwrap_or(false))
+}

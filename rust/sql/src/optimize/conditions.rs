@@ -1,0 +1,171 @@
+//! Splits, rewrites and classifies conditions.
+
+use aurora_datum::{Datum, Type};
+use aurora_page::TIME_US_END;
+
+use crate::plan::{Comparison, Expr, ExprKind, Quantifier, Slot, SlotSet};
+use crate::recurse;
+
+/// Adds the parts of a condition that must all be true.
+pub(super) fn split(condition: Expr, parts: &mut Vec<Expr>) {
+    match condition.kind {
+        ExprKind::And(operands) => operands
+            .into_iter()
+            .for_each(|operand| recurse(|| split(operand, parts))),
+        ExprKind::Or(branches) => split_branches(branches, parts),
+        ExprKind::Constant(Datum::Bool(true)) => {}
+        _ => parts.push(on_dates(&condition).unwrap_or(condition)),
+    }
+}
+
+pub(super) fn split_all(conditions: Vec<Expr>) -> Vec<Expr> {
+    let mut parts = Vec::new();
+    conditions
+        .into_iter()
+        .for_each(|condition| split(condition, &mut parts));
+    parts
+}
+
+/// `a AND b OR a AND c` is `a AND (b OR c)`. The common part is often the condition of a join.
+fn split_branches(branches: Vec<Expr>, parts: &mut Vec<Expr>) {
+    let mut branches: Vec<Vec<Expr>> = branches
+        .into_iter()
+        .map(|branch| recurse(|| split_all(vec![branch])))
+        .collect();
+    let is_common =
+        |part: &&Expr| branches.iter().all(|branch| branch.contains(part)) && !part.is_volatile();
+    let common: Vec<Expr> = branches
+        .first()
+        .into_iter()
+        .flatten()
+        .filter(is_common)
+        .cloned()
+        .collect();
+    branches
+        .iter_mut()
+        .for_each(|branch| branch.retain(|part| !common.contains(part)));
+    parts.extend(common);
+    if branches.iter().all(|branch| !branch.is_empty()) {
+        parts.push(Expr::any(branches.into_iter().map(Expr::all).collect()));
+    }
+}
+
+/// Compares a date column with a constant midnight as dates, so that an index on it applies.
+fn on_dates(condition: &Expr) -> Option<Expr> {
+    let ExprKind::Compare(comparison, left, right) = &condition.kind else {
+        return None;
+    };
+    match (&left.kind, &right.kind) {
+        (ExprKind::Cast(date), ExprKind::Constant(Datum::Timestamp(us)))
+            if date.ty == Type::Date && us % TIME_US_END == 0 =>
+        {
+            let day = Datum::Date(i32::try_from(us / TIME_US_END).ok()?);
+            Some(Expr::compare(
+                *comparison,
+                (**date).clone(),
+                Expr::constant(day, Type::Date),
+            ))
+        }
+        _ => None,
+    }
+}
+
+/// What an OR of conditions on several tables implies for the one with these slots.
+pub(super) fn implied_for(condition: &Expr, slots: &SlotSet) -> Option<Expr> {
+    let ExprKind::Or(branches) = &condition.kind else {
+        return None;
+    };
+    let own_part = |branch: &Expr| {
+        let mut parts = split_all(vec![branch.clone()]);
+        parts.retain(|part| {
+            part.slots().is_subset(slots) && !part.has_subquery() && !can_fail(part)
+        });
+        (!parts.is_empty()).then(|| Expr::all(parts))
+    };
+    branches
+        .iter()
+        .map(own_part)
+        .collect::<Option<_>>()
+        .map(Expr::any)
+}
+
+fn can_fail(expr: &Expr) -> bool {
+    expr.contains(&|part| {
+        matches!(
+            part.kind,
+            ExprKind::Call(..) | ExprKind::Cast(_) | ExprKind::Modify(..)
+        )
+    })
+}
+
+/// Replaces slots by the expressions that compute them.
+pub(super) fn substitute(expr: &mut Expr, columns: &[(Slot, Expr)]) {
+    if let Some((_, value)) = columns
+        .iter()
+        .find(|(slot, _)| expr.as_slot() == Some(*slot))
+    {
+        expr.kind = value.kind.clone();
+        return;
+    }
+    expr.each_operand_mut(&mut |operand| substitute(operand, columns));
+    if let ExprKind::Subquery(subquery) = &mut expr.kind {
+        subquery
+            .query
+            .plan
+            .each_expr_mut(&mut |part| substitute(part, columns));
+    }
+}
+
+/// Whether the value is null when these slots are.
+pub(super) fn is_null_with(expr: &Expr, nulls: &SlotSet) -> bool {
+    let is_strict = match &expr.kind {
+        ExprKind::Slot(slot) => return nulls.contains(slot),
+        ExprKind::Call(function, _) => function.strict,
+        ExprKind::Cast(_) | ExprKind::Modify(..) | ExprKind::Compare(..) | ExprKind::Not(_) => true,
+        _ => false,
+    };
+    let mut is_null = false;
+    expr.each_operand(&mut |operand| {
+        is_null = is_null || is_strict && is_null_with(operand, nulls)
+    });
+    is_null
+}
+
+/// Whether the condition cannot be true when these slots are null.
+pub(super) fn rejects_nulls(condition: &Expr, nulls: &SlotSet) -> bool {
+    match &condition.kind {
+        ExprKind::Not(operand) if matches!(&operand.kind, ExprKind::IsNull(value) if is_null_with(value, nulls)) => {
+            true
+        }
+        ExprKind::CompareArray(_, Quantifier::Any, value, _) => is_null_with(value, nulls),
+        _ => is_null_with(condition, nulls),
+    }
+}
+
+/// The sides of an equality if one reads only `left` and the other only `right`, apart from outer slots.
+pub(super) fn equality<'e>(
+    condition: &'e Expr,
+    left: &SlotSet,
+    right: &SlotSet,
+) -> Option<(&'e Expr, &'e Expr)> {
+    let ExprKind::Compare(Comparison::Eq, first, second) = &condition.kind else {
+        return None;
+    };
+    let reads_only = |expr: &Expr, own: &SlotSet, other: &SlotSet| {
+        let read = expr.slots();
+        !read.is_disjoint(own) && read.is_disjoint(other)
+    };
+    let mut orders = [(&**first, &**second), (&**second, &**first)].into_iter();
+    orders
+        .find(|(ours, theirs)| reads_only(ours, left, right) && reads_only(theirs, right, left))
+        .filter(|_| !condition.is_volatile())
+}
+
+/// Removes the conditions that may be tested before the operator that writes `above` has run.
+pub(super) fn take_independent(conditions: &mut Vec<Expr>, above: &SlotSet) -> Vec<Expr> {
+    conditions
+        .extract_if(.., |condition| {
+            condition.slots().is_disjoint(above) && !condition.is_volatile()
+        })
+        .collect()
+}

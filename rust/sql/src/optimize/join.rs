@@ -1,0 +1,292 @@
+//! Join order and join methods.
+
+use aurora_datum::{Error, Result, SqlState};
+
+use crate::optimize::conditions::{
+    equality, implied_for, rejects_nulls, split, split_all, take_independent,
+};
+use crate::optimize::{Optimizer, Planned};
+use crate::plan::{Expr, Join, JoinKind, Plan, SlotSet};
+use crate::recurse;
+
+// Costs of a hash join, in the unit of those of a scan.
+const BUILD_ROW_COST: f64 = 2.0;
+const PROBE_ROW_COST: f64 = 0.5;
+
+/// One input of a group of inner joins, or several that are already joined.
+struct Part {
+    planned: Planned,
+    slots: SlotSet,
+    /// The slots of other parts that it reads, through LATERAL.
+    needs: SlotSet,
+}
+
+/// Collects the inputs and conditions of adjacent inner joins.
+fn flatten(plan: Plan, inputs: &mut Vec<Plan>, conditions: &mut Vec<Expr>) {
+    match plan {
+        Plan::Join(join) if join.kind == JoinKind::Inner => {
+            let Join {
+                left,
+                right,
+                conditions: own,
+                ..
+            } = *join;
+            recurse(|| flatten(left, inputs, conditions));
+            recurse(|| flatten(right, inputs, conditions));
+            own.into_iter()
+                .for_each(|condition| split(condition, conditions));
+        }
+        Plan::Filter {
+            input,
+            conditions: own,
+        } if !own.iter().any(Expr::is_volatile) => {
+            recurse(|| flatten(*input, inputs, conditions));
+            own.into_iter()
+                .for_each(|condition| split(condition, conditions));
+        }
+        input => inputs.push(input),
+    }
+}
+
+impl Optimizer<'_> {
+    /// Plans inner joins, or a single input, with the conditions on their rows.
+    pub(super) fn inner_joins(&mut self, plan: Plan, above: Vec<Expr>) -> Result<Planned> {
+        let (mut all, mut inputs, mut conditions) = (plan.slots(), Vec::new(), Vec::new());
+        flatten(plan, &mut inputs, &mut conditions);
+        // The conditions of a subquery come first, because they may guard a cast or a division in those above.
+        conditions.extend(above);
+        let mut last: Vec<Expr> = conditions
+            .extract_if(.., |condition| condition.is_volatile())
+            .collect();
+        let later_joins = self.unnest(&mut conditions, &mut inputs, &mut all, &mut last);
+        let mut parts = Vec::new();
+        for input in inputs {
+            let (slots, needs) = (input.slots(), &input.outer_slots() & &all);
+            let mut own = take_independent(&mut conditions, &(&all - &slots));
+            own.extend(
+                conditions
+                    .iter()
+                    .filter_map(|condition| implied_for(condition, &slots)),
+            );
+            parts.push(Part {
+                planned: self.input(input, own)?,
+                slots,
+                needs,
+            });
+        }
+        while let Some((left, right)) = self.best_pair(&parts, &conditions, &all) {
+            let second = parts.remove(left.max(right));
+            let first = parts.remove(left.min(right));
+            let (left, right) = if left < right {
+                (first, second)
+            } else {
+                (second, first)
+            };
+            let slots = &left.slots | &right.slots;
+            let own = take_independent(&mut conditions, &(&all - &slots));
+            let swaps = right.needs.is_empty()
+                && self.join_cost(&right.planned, &left.planned, &own)?.0
+                    < self.join_cost(&left.planned, &right.planned, &own)?.0;
+            let (left, right) = if swaps { (right, left) } else { (left, right) };
+            parts.push(Part {
+                planned: self.join(JoinKind::Inner, left.planned, right.planned, own)?,
+                slots,
+                needs: SlotSet::new(),
+            });
+        }
+        let Ok([Part { mut planned, .. }]) = <[Part; 1]>::try_from(parts) else {
+            return Err(Error::new(
+                SqlState::INTERNAL_ERROR,
+                "no join order satisfies the LATERAL references",
+            ));
+        };
+        for (kind, right, conditions) in later_joins {
+            planned = self.join_unplanned(kind, planned, right, conditions)?;
+        }
+        Ok(self.filter(planned, [conditions, last].concat()))
+    }
+
+    /// The two parts whose join has the fewest rows. Those that no condition connects come last.
+    fn best_pair(
+        &self,
+        parts: &[Part],
+        conditions: &[Expr],
+        all: &SlotSet,
+    ) -> Option<(usize, usize)> {
+        let read: Vec<SlotSet> = conditions
+            .iter()
+            .map(|condition| &condition.slots() & all)
+            .collect();
+        let mut best: Option<((bool, f64), (usize, usize))> = None;
+        for (l, left) in parts
+            .iter()
+            .enumerate()
+            .filter(|(_, left)| left.needs.is_empty())
+        {
+            let fits = |(r, right): &(usize, &Part)| {
+                if right.needs.is_empty() {
+                    *r > l
+                } else {
+                    right.needs.is_subset(&left.slots)
+                }
+            };
+            for (r, right) in parts.iter().enumerate().filter(fits) {
+                let is_within = |read: &SlotSet| {
+                    read.iter()
+                        .all(|slot| left.slots.contains(slot) || right.slots.contains(slot))
+                };
+                let own: Vec<&Expr> = conditions
+                    .iter()
+                    .zip(&read)
+                    .filter(|(_, read)| is_within(read))
+                    .map(|(condition, _)| condition)
+                    .collect();
+                let rows = self.matches(
+                    (&left.slots, left.planned.rows),
+                    (&right.slots, right.planned.rows),
+                    &own,
+                );
+                let rank = (own.is_empty() && right.needs.is_empty(), rows);
+                if best.is_none_or(|(known, _)| rank < known) {
+                    best = Some((rank, (l, r)));
+                }
+            }
+        }
+        best.map(|(_, pair)| pair)
+    }
+
+    /// The expected number of pairs of rows that meet the conditions.
+    fn matches(&self, left: (&SlotSet, f64), right: (&SlotSet, f64), conditions: &[&Expr]) -> f64 {
+        let keys: Vec<_> = conditions
+            .iter()
+            .filter_map(|condition| equality(condition, left.0, right.0))
+            .collect();
+        let others = conditions
+            .iter()
+            .copied()
+            .filter(|condition| equality(condition, left.0, right.0).is_none());
+        (left.1 * right.1 * self.share(others) / self.join_values(&keys, (left.1, right.1)))
+            .clamp(1.0, 1e30)
+    }
+
+    /// The cost of the cheaper method, and whether that is a lookup in the right table for each left row.
+    fn join_cost(
+        &mut self,
+        left: &Planned,
+        right: &Planned,
+        conditions: &[Expr],
+    ) -> Result<(f64, bool)> {
+        let hash = right.rows * BUILD_ROW_COST + left.rows * PROBE_ROW_COST;
+        let Plan::Scan(scan) = &right.plan else {
+            return Ok((hash, false));
+        };
+        let table_rows = self.table_rows(scan)?;
+        let once = self.choose_access(scan, table_rows, &[]).cost;
+        let each = self.choose_access(scan, table_rows, conditions).cost;
+        // Both methods read the left side, but only the hash join reads the right one as it is planned.
+        let lookups = left.rows * each - once;
+        Ok(if each < once && lookups < hash {
+            (lookups, true)
+        } else {
+            (hash, false)
+        })
+    }
+
+    fn join(
+        &mut self,
+        kind: JoinKind,
+        left: Planned,
+        mut right: Planned,
+        mut conditions: Vec<Expr>,
+    ) -> Result<Planned> {
+        let (left_slots, right_slots) = (left.plan.slots(), right.plan.slots());
+        let matches = self.matches(
+            (&left_slots, left.rows),
+            (&right_slots, right.rows),
+            &Vec::from_iter(&conditions),
+        );
+        let rows = match kind {
+            JoinKind::Inner => matches,
+            JoinKind::Left => matches.max(left.rows),
+            JoinKind::Full => matches.max(left.rows + right.rows),
+            JoinKind::Semi => matches.min(left.rows),
+            JoinKind::Anti => (left.rows / 2.0).max(1.0),
+        };
+        let mut keys = Vec::new();
+        let is_lookup = kind != JoinKind::Full && self.join_cost(&left, &right, &conditions)?.1;
+        if is_lookup && let Plan::Scan(scan) = &mut right.plan {
+            scan.conditions.append(&mut conditions);
+            let table_rows = self.table_rows(scan)?;
+            (scan.access, scan.reads_few) =
+                (self.choose_access(scan, table_rows, &[]).access, true);
+        } else if right.plan.outer_slots().is_disjoint(&left_slots) {
+            conditions.retain(|condition| {
+                let pair = equality(condition, &left_slots, &right_slots);
+                keys.extend(pair.map(|(left, right)| (left.clone(), right.clone())));
+                pair.is_none()
+            });
+        }
+        let join = Join {
+            kind,
+            left: left.plan,
+            right: right.plan,
+            keys,
+            conditions,
+            keep: Vec::new(),
+        };
+        Ok(Planned {
+            plan: Plan::Join(Box::new(join)),
+            rows,
+        })
+    }
+
+    /// A left, semi or anti join. A condition that reads no left slot filters the right side first.
+    fn join_unplanned(
+        &mut self,
+        kind: JoinKind,
+        left: Planned,
+        right: Plan,
+        conditions: Vec<Expr>,
+    ) -> Result<Planned> {
+        let mut conditions = split_all(conditions);
+        let own = take_independent(&mut conditions, &left.plan.slots());
+        let right = self.plan(right, own)?;
+        self.join(kind, left, right, conditions)
+    }
+
+    pub(super) fn outer_join(&mut self, join: Join, mut above: Vec<Expr>) -> Result<Planned> {
+        let Join {
+            kind,
+            left,
+            right,
+            conditions,
+            ..
+        } = join;
+        let (left_slots, right_slots) = (left.slots(), right.slots());
+        let is_required = |slots| {
+            above
+                .iter()
+                .any(|condition| rejects_nulls(condition, slots))
+        };
+        let planned = match kind {
+            JoinKind::Left if is_required(&right_slots) => {
+                return self.plan(left.joined(JoinKind::Inner, right, conditions), above);
+            }
+            JoinKind::Full if is_required(&left_slots) => {
+                return self.plan(left.joined(JoinKind::Left, right, conditions), above);
+            }
+            JoinKind::Full if is_required(&right_slots) => {
+                return self.plan(right.joined(JoinKind::Left, left, conditions), above);
+            }
+            JoinKind::Full => {
+                let (left, right) = (self.plan(left, Vec::new())?, self.plan(right, Vec::new())?);
+                self.join(kind, left, right, split_all(conditions))?
+            }
+            _ => {
+                let left = self.plan(left, take_independent(&mut above, &right_slots))?;
+                self.join_unplanned(kind, left, right, conditions)?
+            }
+        };
+        Ok(self.filter(planned, above))
+    }
+}

@@ -1,0 +1,95 @@
+//! Turns a bound plan into one that is fast to run, with the same rows.
+//!
+//! 1. `shared` moves each WITH query that is read once to its reader.
+//! 2. `pushdown` moves conditions towards the scans. On the way `unnest` turns subqueries into joins, `join` orders the
+//!    joins and picks their methods, and `access` picks indexes.
+//! 3. `prune` drops the columns that nothing reads, and plans the remaining subqueries.
+
+mod access;
+mod conditions;
+mod estimate;
+mod join;
+mod prune;
+mod pushdown;
+mod shared;
+mod unnest;
+
+use aurora_datum::Result;
+use rustc_hash::FxHashMap;
+
+use crate::catalog::Catalog;
+use crate::optimize::estimate::ColumnEstimate;
+use crate::plan::{Action, Change, Plan, Query, Slot, SlotSet, Statement};
+
+/// A plan and the number of rows that it is expected to give.
+struct Planned {
+    plan: Plan,
+    rows: f64,
+}
+
+struct Optimizer<'a> {
+    catalog: &'a dyn Catalog,
+    slot_names: &'a mut Vec<String>,
+    /// What is known about the slots of stored columns.
+    columns: FxHashMap<Slot, ColumnEstimate>,
+    shared_rows: Vec<f64>,
+}
+
+pub fn optimize(statement: &mut Statement, catalog: &dyn Catalog) -> Result<()> {
+    shared::inline(statement);
+    let Statement {
+        action,
+        slot_names,
+        shared,
+        ..
+    } = statement;
+    let mut optimizer = Optimizer {
+        catalog,
+        slot_names,
+        columns: FxHashMap::default(),
+        shared_rows: Vec::new(),
+    };
+    for query in shared {
+        let rows = optimizer.query(query)?;
+        optimizer.shared_rows.push(rows);
+    }
+    match action {
+        Action::Query(query) => optimizer.query(query).map(drop),
+        Action::Change(change) => optimizer.change(change),
+    }
+}
+
+fn take(plan: &mut Plan) -> Plan {
+    std::mem::replace(plan, Plan::one_row())
+}
+
+impl Optimizer<'_> {
+    /// Returns the expected number of rows.
+    fn query(&mut self, query: &mut Query) -> Result<f64> {
+        let Planned { mut plan, rows } = self.plan(take(&mut query.plan), Vec::new())?;
+        self.prune(&mut plan, query.slots.iter().copied().collect())?;
+        query.plan = plan;
+        Ok(rows)
+    }
+
+    fn change(&mut self, change: &mut Change) -> Result<()> {
+        let target = &change.target;
+        let mut read: SlotSet = target
+            .table
+            .key()
+            .into_iter()
+            .map(|column| target.slots[column])
+            .collect();
+        for expr in change.exprs_mut() {
+            self.plan_subqueries(expr)?;
+            expr.add_slots(&mut read);
+        }
+        change.source.slots = (&read & &change.source.plan.slots()).into_iter().collect();
+        self.query(&mut change.source).map(drop)
+    }
+
+    fn new_slot(&mut self, name: &str) -> Slot {
+        self.slot_names.push(name.to_owned());
+        self.slot_names.len() - 1
+    }
+}

@@ -1,0 +1,114 @@
+//! INSERT, UPDATE and DELETE.
+//!
+//! A change reads all rows of its source before it locks or writes one. So it reads one snapshot, and never sees its
+//! own changes.
+
+use std::sync::Arc;
+
+use aurora_engine::Index;
+
+use crate::catalog::SqlTable;
+use crate::plan::{Expr, Query, Slot};
+
+#[derive(Clone, Debug)]
+pub struct Change {
+    pub target: Target,
+    /// Its slots are all that the expressions below read of it.
+    pub source: Query,
+    pub kind: ChangeKind,
+    /// Computed with the target's slots holding the new row, or the deleted one.
+    pub returning: Vec<Expr>,
+}
+
+#[derive(Clone, Debug)]
+pub struct Target {
+    pub table: Arc<SqlTable>,
+    /// The slot of each of its columns.
+    pub slots: Vec<Slot>,
+}
+
+/// The source of an update or a delete has the target's key among its slots. The row is locked and read again into the
+/// target's slots, and is skipped unless `recheck` still holds. A row that the source gives twice is changed once.
+#[derive(Clone, Debug)]
+pub enum ChangeKind {
+    /// One value for each column. `None` asks for the next number of the auto-increment column.
+    Insert {
+        values: Vec<Option<Expr>>,
+        on_conflict: Option<OnConflict>,
+    },
+    /// Column positions and their new values.
+    Update {
+        assignments: Vec<(usize, Expr)>,
+        recheck: Vec<Expr>,
+    },
+    Delete {
+        recheck: Vec<Expr>,
+    },
+}
+
+#[derive(Clone, Debug)]
+pub struct OnConflict {
+    pub keys: Vec<UniqueKey>,
+    pub action: ConflictAction,
+}
+
+#[derive(Clone, Debug)]
+pub enum UniqueKey {
+    Primary,
+    /// A unique index on plain columns.
+    Index(Arc<Index>),
+}
+
+#[derive(Clone, Debug)]
+pub enum ConflictAction {
+    Nothing,
+    /// The target's slots hold the existing row, and `excluded` the one that was to be inserted.
+    Update {
+        excluded: Vec<Slot>,
+        assignments: Vec<(usize, Expr)>,
+        condition: Option<Expr>,
+    },
+}
+
+impl Change {
+    /// Its expressions, apart from those of the source.
+    pub fn exprs_mut(&mut self) -> Vec<&mut Expr> {
+        let mut all: Vec<&mut Expr> = self.returning.iter_mut().collect();
+        match &mut self.kind {
+            ChangeKind::Insert {
+                values,
+                on_conflict,
+            } => {
+                all.extend(values.iter_mut().flatten());
+                if let Some(OnConflict {
+                    action:
+                        ConflictAction::Update {
+                            assignments,
+                            condition,
+                            ..
+                        },
+                    ..
+                }) = on_conflict
+                {
+                    all.extend(
+                        assignments
+                            .iter_mut()
+                            .map(|(_, value)| value)
+                            .chain(condition),
+                    );
+                }
+            }
+            ChangeKind::Update {
+                assignments,
+                recheck,
+            } => all.extend(
+                assignments
+                    .iter_mut()
+                    .map(|(_, value)| value)
+                    .chain(recheck),
+            ),
+            ChangeKind::Delete { recheck } => all.extend(recheck),
+        }
+        all
+    }
+}

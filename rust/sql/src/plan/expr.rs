@@ -1,0 +1,295 @@
+//! Bound expressions. Operands have the types that their operation takes.
+
+use std::cmp::Ordering;
+
+use aurora_datum::{Coercion, Datum, Function, Modifier, Type, Volatility, cast_is_immutable};
+
+use crate::plan::{Query, Slot, SlotSet};
+use crate::recurse;
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct Expr {
+    pub kind: ExprKind,
+    pub ty: Type,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Comparison {
+    Eq,
+    Ne,
+    Lt,
+    Le,
+    Gt,
+    Ge,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Quantifier {
+    Any,
+    All,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub enum ExprKind {
+    Constant(Datum),
+    Slot(Slot),
+    /// Counted from zero.
+    Parameter(usize),
+    /// A scalar function or operator.
+    Call(&'static Function, Vec<Expr>),
+    /// To the type of this expression.
+    Cast(Box<Expr>),
+    Modify(Box<Expr>, Modifier, Coercion),
+    /// By the order of [`Datum`]; null if either side is.
+    Compare(Comparison, Box<Expr>, Box<Expr>),
+    /// IS NOT DISTINCT FROM.
+    Same(Box<Expr>, Box<Expr>),
+    /// Whether the value itself is null. A record with null fields is not.
+    IsNull(Box<Expr>),
+    Not(Box<Expr>),
+    And(Vec<Expr>),
+    Or(Vec<Expr>),
+    /// Conditions and results in turn, then the result for all other cases.
+    Case(Vec<Expr>),
+    Coalesce(Vec<Expr>),
+    /// GREATEST or LEAST: the value that compares so with all others. Nulls are skipped.
+    Extreme(Ordering, Vec<Expr>),
+    /// Writes the first value to the slot, then gives the second. An operand that is used twice is computed once.
+    Let(Slot, Box<Expr>, Box<Expr>),
+    /// Compares a value with the elements of an array. IN lists take this form.
+    CompareArray(Comparison, Quantifier, Box<Expr>, Box<Expr>),
+    /// Writes each element of the array to the slot and tests the condition, with SQL's rules for null.
+    TestArray(Slot, Quantifier, Box<Expr>, Box<Expr>),
+    /// If the items are arrays, the result has one more dimension.
+    Array(Vec<Expr>),
+    /// An array, then one subscript for each dimension.
+    Element(Vec<Expr>),
+    /// An array, then the bounds that are given. The flags say which are, for each dimension.
+    Slice(Vec<Expr>, Vec<(bool, bool)>),
+    Record(std::sync::Arc<[String]>, Vec<Expr>),
+    /// The value of the session variable with this name.
+    Setting(Box<Expr>),
+    Subquery(Box<Subquery>),
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct Subquery {
+    pub kind: SubqueryKind,
+    pub query: Query,
+    /// The outer slots that `query` reads. The optimizer sets them.
+    pub outer: Vec<Slot>,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub enum SubqueryKind {
+    /// The only value, or null without a row.
+    Scalar,
+    Exists,
+    Array,
+    /// Whether the condition, which reads the query's slots, holds for any row or for all, with SQL's rules for null.
+    Test(Quantifier, Expr),
+}
+
+impl Comparison {
+    pub fn holds(self, ordering: Ordering) -> bool {
+        match self {
+            Comparison::Eq => ordering.is_eq(),
+            Comparison::Ne => ordering.is_ne(),
+            Comparison::Lt => ordering.is_lt(),
+            Comparison::Le => ordering.is_le(),
+            Comparison::Gt => ordering.is_gt(),
+            Comparison::Ge => ordering.is_ge(),
+        }
+    }
+
+    /// The comparison with its sides swapped.
+    pub fn mirrored(self) -> Comparison {
+        match self {
+            Comparison::Lt => Comparison::Gt,
+            Comparison::Le => Comparison::Ge,
+            Comparison::Gt => Comparison::Lt,
+            Comparison::Ge => Comparison::Le,
+            symmetric => symmetric,
+        }
+    }
+
+    pub fn symbol(self) -> &'static str {
+        match self {
+            Comparison::Eq => "=",
+            Comparison::Ne => "<>",
+            Comparison::Lt => "<",
+            Comparison::Le => "<=",
+            Comparison::Gt => ">",
+            Comparison::Ge => ">=",
+        }
+    }
+}
+
+/// Lists the operands of an expression, by shared or by mutable reference.
+macro_rules! operands {
+    ($kind:expr, $visit:ident $(, $mutable:tt)?) => {
+        match $kind {
+            ExprKind::Constant(_) | ExprKind::Slot(_) | ExprKind::Parameter(_) => {}
+            ExprKind::Cast(operand)
+            | ExprKind::Modify(operand, ..)
+            | ExprKind::IsNull(operand)
+            | ExprKind::Not(operand)
+            | ExprKind::Setting(operand) => $visit(operand),
+            ExprKind::Compare(_, left, right)
+            | ExprKind::Same(left, right)
+            | ExprKind::Let(_, left, right)
+            | ExprKind::CompareArray(_, _, left, right)
+            | ExprKind::TestArray(_, _, left, right) => {
+                $visit(left);
+                $visit(right);
+            }
+            ExprKind::Call(_, operands)
+            | ExprKind::And(operands)
+            | ExprKind::Or(operands)
+            | ExprKind::Case(operands)
+            | ExprKind::Coalesce(operands)
+            | ExprKind::Extreme(_, operands)
+            | ExprKind::Array(operands)
+            | ExprKind::Element(operands)
+            | ExprKind::Slice(operands, _)
+            | ExprKind::Record(_, operands) => {
+                for operand in operands {
+                    $visit(operand);
+                }
+            }
+            ExprKind::Subquery(subquery) => {
+                if let SubqueryKind::Test(_, condition) = &$($mutable)? subquery.kind {
+                    $visit(condition);
+                }
+            }
+        }
+    };
+}
+
+impl Expr {
+    pub fn new(kind: ExprKind, ty: Type) -> Expr {
+        Expr { kind, ty }
+    }
+
+    pub fn constant(value: Datum, ty: Type) -> Expr {
+        Expr::new(ExprKind::Constant(value), ty)
+    }
+
+    pub fn null(ty: Type) -> Expr {
+        Expr::constant(Datum::Null, ty)
+    }
+
+    pub fn boolean(value: bool) -> Expr {
+        Expr::constant(Datum::Bool(value), Type::Bool)
+    }
+
+    pub fn slot(slot: Slot, ty: Type) -> Expr {
+        Expr::new(ExprKind::Slot(slot), ty)
+    }
+
+    pub fn compare(comparison: Comparison, left: Expr, right: Expr) -> Expr {
+        let kind = ExprKind::Compare(comparison, Box::new(left), Box::new(right));
+        Expr::new(kind, Type::Bool)
+    }
+
+    /// The conjunction; true without conditions.
+    pub fn all(mut conditions: Vec<Expr>) -> Expr {
+        match conditions.len() {
+            0 => Expr::boolean(true),
+            1 => conditions.remove(0),
+            _ => Expr::new(ExprKind::And(conditions), Type::Bool),
+        }
+    }
+
+    /// The disjunction; false without conditions.
+    pub fn any(mut conditions: Vec<Expr>) -> Expr {
+        match conditions.len() {
+            0 => Expr::boolean(false),
+            1 => conditions.remove(0),
+            _ => Expr::new(ExprKind::Or(conditions), Type::Bool),
+        }
+    }
+
+    pub fn negated(self) -> Expr {
+        Expr::new(ExprKind::Not(Box::new(self)), Type::Bool)
+    }
+
+    pub fn tested_for_null(self) -> Expr {
+        Expr::new(ExprKind::IsNull(Box::new(self)), Type::Bool)
+    }
+
+    pub fn as_slot(&self) -> Option<Slot> {
+        match self.kind {
+            ExprKind::Slot(slot) => Some(slot),
+            _ => None,
+        }
+    }
+
+    /// Visits the direct operands. The plan of a subquery is not among them.
+    pub fn each_operand<'e>(&'e self, visit: &mut dyn FnMut(&'e Expr)) {
+        recurse(|| operands!(&self.kind, visit));
+    }
+
+    pub fn each_operand_mut(&mut self, visit: &mut dyn FnMut(&mut Expr)) {
+        recurse(|| operands!(&mut self.kind, visit, mut));
+    }
+
+    /// Whether the test holds for this expression or a part of it, the plans of subqueries included.
+    pub fn contains(&self, test: &dyn Fn(&Expr) -> bool) -> bool {
+        let mut found = test(self);
+        self.each_operand(&mut |operand| found = found || operand.contains(test));
+        match &self.kind {
+            ExprKind::Subquery(subquery) => found || subquery.query.plan.contains(test),
+            _ => found,
+        }
+    }
+
+    pub fn has_subquery(&self) -> bool {
+        self.contains(&|expr| matches!(expr.kind, ExprKind::Subquery(_)))
+    }
+
+    /// The volatility of this operation alone.
+    pub fn own_volatility(&self) -> Volatility {
+        match &self.kind {
+            ExprKind::Call(function, _) => function.volatility,
+            ExprKind::Cast(operand) if !cast_is_immutable(operand.ty, self.ty) => {
+                Volatility::Stable
+            }
+            ExprKind::Setting(_) | ExprKind::Parameter(_) | ExprKind::Subquery(_) => {
+                Volatility::Stable
+            }
+            _ => Volatility::Immutable,
+        }
+    }
+
+    /// Whether two evaluations on one row may differ.
+    pub fn is_volatile(&self) -> bool {
+        self.contains(&|expr| expr.own_volatility() == Volatility::Volatile)
+    }
+
+    /// The slots that it reads and does not write itself.
+    pub fn slots(&self) -> SlotSet {
+        let mut slots = SlotSet::new();
+        self.add_slots(&mut slots);
+        slots
+    }
+
+    pub fn add_slots(&self, slots: &mut SlotSet) {
+        self.each_operand(&mut |operand| operand.add_slots(slots));
+        match &self.kind {
+            ExprKind::Slot(slot) => {
+                slots.insert(*slot);
+            }
+            ExprKind::Let(own, ..) | ExprKind::TestArray(own, ..) => {
+                slots.remove(own);
+            }
+            ExprKind::Subquery(subquery) => {
+                for own in &subquery.query.slots {
+                    slots.remove(own);
+                }
+                slots.extend(subquery.query.plan.outer_slots());
+            }
+            _ => {}
+        }
+    }
+}

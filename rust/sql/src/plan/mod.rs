@@ -1,0 +1,65 @@
+//! Bound statements.
+//!
+//! Every column that a statement reads or computes has a [`Slot`] of its own in one array of values. An operator
+//! produces a row by writing its slots. So a join copies nothing, the optimizer can move a condition without
+//! renumbering it, and a correlated subquery simply reads the slots of the outer row.
+
+mod change;
+mod expr;
+mod operator;
+mod slots;
+
+use std::sync::Arc;
+
+use aurora_datum::{Modifier, Type};
+
+pub use change::{Change, ChangeKind, ConflictAction, OnConflict, Target, UniqueKey};
+pub use expr::{Comparison, Expr, ExprKind, Quantifier, Subquery, SubqueryKind};
+pub use operator::{
+    Access, Aggregate, AggregateCall, Bound, Frame, FrameBound, FrameUnit, Join, JoinKind, Plan,
+    RowLock, Scan, SetCall, SetKind, SortKey, Window, WindowCall, WindowFunction,
+};
+pub use slots::{Slot, SlotSet};
+
+use crate::catalog::SqlTable;
+
+/// A column of a result.
+#[derive(Clone, Debug)]
+pub struct OutputColumn {
+    /// Its name. Names may repeat.
+    pub name: String,
+    /// Its type.
+    pub ty: Type,
+    /// Its length or precision, if it is a table's column or a cast.
+    pub modifier: Modifier,
+}
+
+/// An operator tree, and the slots that hold the columns of each row.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Query {
+    pub plan: Plan,
+    pub slots: Vec<Slot>,
+}
+
+#[derive(Clone, Debug)]
+pub enum Action {
+    Query(Query),
+    Change(Box<Change>),
+}
+
+/// A query or a data change. It is immutable, so sessions share it.
+#[derive(Clone, Debug)]
+pub struct Statement {
+    pub action: Action,
+    /// The columns of the result; `None` for a change without RETURNING.
+    pub columns: Option<Vec<OutputColumn>>,
+    pub parameters: Vec<Type>,
+    /// The name of each slot, for EXPLAIN.
+    pub slot_names: Vec<String>,
+    /// The queries that [`Plan::Shared`] reads. They are not correlated, and each runs at most once.
+    pub shared: Vec<Query>,
+    /// The definitions that the plan rests on.
+    pub tables: Vec<Arc<SqlTable>>,
+    /// Whether it changes or locks rows.
+    pub writes: bool,
+}

@@ -1,0 +1,494 @@
+//! Operators. The binder leaves the fields that say how to run one at their defaults, and the optimizer sets them.
+
+use std::sync::Arc;
+
+use aurora_datum::Function;
+use aurora_engine::{Index, LockWaiting};
+
+use crate::catalog::SqlTable;
+use crate::plan::{Expr, Query, Slot, SlotSet};
+use crate::recurse;
+
+#[derive(Clone, Debug, PartialEq)]
+pub enum Plan {
+    Scan(Box<Scan>),
+    /// Rows of expressions. A query without FROM has one row without columns.
+    Values {
+        rows: Vec<Vec<Expr>>,
+        slots: Vec<Slot>,
+    },
+    /// Set-returning functions side by side. One that ends early gives nulls. `ordinality` counts from 1.
+    Functions {
+        calls: Vec<SetCall>,
+        ordinality: Option<Slot>,
+    },
+    /// The rows of one of the statement's shared queries.
+    Shared {
+        index: usize,
+        slots: Vec<Slot>,
+    },
+    Filter {
+        input: Box<Plan>,
+        conditions: Vec<Expr>,
+    },
+    /// Adds columns to each row.
+    Compute {
+        input: Box<Plan>,
+        columns: Vec<(Slot, Expr)>,
+    },
+    Join(Box<Join>),
+    Aggregate(Box<Aggregate>),
+    Window(Box<Window>),
+    /// `keep` lists the input's slots that later operators read. Only the first `first` rows are read, if it is set.
+    Sort {
+        input: Box<Plan>,
+        keys: Vec<SortKey>,
+        keep: Vec<Slot>,
+        first: Option<Expr>,
+    },
+    /// The first row with each value of the keys, in the input's order.
+    Distinct {
+        input: Box<Plan>,
+        keys: Vec<Slot>,
+    },
+    /// Null counts are absent ones. Rows that equal the last in the slots `ties` are kept too, if there are such slots.
+    Limit {
+        input: Box<Plan>,
+        offset: Option<Expr>,
+        count: Option<Expr>,
+        ties: Vec<Slot>,
+    },
+    /// A union has any number of inputs; the others have two. Only a union keeps its duplicates without `all`: a
+    /// `Distinct` above it removes them.
+    Set {
+        kind: SetKind,
+        all: bool,
+        inputs: Vec<Query>,
+        slots: Vec<Slot>,
+    },
+    /// The rows of `first`, then those of `step` on the rows of the round before, until there are none.
+    Recursive {
+        id: usize,
+        first: Box<Query>,
+        step: Box<Query>,
+        all: bool,
+        slots: Vec<Slot>,
+    },
+    /// The rows of the last round of the `Recursive` with this id.
+    WorkTable {
+        id: usize,
+        slots: Vec<Slot>,
+    },
+    /// FOR UPDATE. `recheck` is tested again on a row that changed before it was locked.
+    Lock {
+        input: Box<Plan>,
+        locks: Vec<RowLock>,
+        recheck: Vec<Expr>,
+    },
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct Scan {
+    pub table: Arc<SqlTable>,
+    pub alias: String,
+    /// The positions of the columns that are read, and their slots.
+    pub columns: Vec<(usize, Slot)>,
+    /// All conditions, also those that `access` stands for: it only has to cover the rows that pass.
+    pub conditions: Vec<Expr>,
+    pub access: Access,
+    /// Whether a limit or a lookup is expected to read few rows, so that a scan in batches would waste work.
+    pub reads_few: bool,
+}
+
+/// The range of the primary key or of an index that a scan reads. Its expressions are computed when the scan starts.
+/// Each has a type whose values compare with those of the column without a cast.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Access {
+    /// `None` stands for the primary key.
+    pub index: Option<Arc<Index>>,
+    /// The values of the first columns.
+    pub equal: Vec<Expr>,
+    /// An array of values of the next column. It excludes `low` and `high`.
+    pub any: Option<Expr>,
+    /// Bounds on the value of the next column, whichever way the index orders it.
+    pub low: Option<Bound>,
+    pub high: Option<Bound>,
+    /// Whether the rows must come in the order of the index, because the plan has no sort.
+    pub ordered: bool,
+    pub reverse: bool,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct Bound {
+    pub value: Expr,
+    pub inclusive: bool,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct SetCall {
+    /// A set-returning function, or a scalar one, which gives one row.
+    pub function: &'static Function,
+    pub arguments: Vec<Expr>,
+    pub slots: Vec<Slot>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum JoinKind {
+    Inner,
+    Left,
+    Full,
+    /// The left rows that have a match, once each.
+    Semi,
+    /// The left rows that have none.
+    Anti,
+}
+
+/// With keys, or if it is a full join, a hash join: it reads `right` once and keeps its rows. Otherwise a nested loop:
+/// it runs `right` again for each left row, whose slots `right` may read. Both keep the order of the left rows.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Join {
+    pub kind: JoinKind,
+    pub left: Plan,
+    pub right: Plan,
+    /// Pairs of a left and a right expression that must be equal and not null.
+    pub keys: Vec<(Expr, Expr)>,
+    pub conditions: Vec<Expr>,
+    /// The slots of `right` that the conditions or later operators read.
+    pub keep: Vec<Slot>,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct Aggregate {
+    pub input: Plan,
+    pub keys: Vec<(Slot, Expr)>,
+    /// The grouping sets, as positions in `keys`. A plain GROUP BY has one with all keys. An empty set gives a row even
+    /// without input. Keys outside of a set are null in its rows.
+    pub sets: Vec<Vec<usize>>,
+    pub calls: Vec<AggregateCall>,
+    /// GROUPING(): a bit for each listed key, the last the lowest, that is set if the key is not in the row's set.
+    pub groupings: Vec<(Slot, Vec<usize>)>,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct AggregateCall {
+    pub slot: Slot,
+    pub function: &'static Function,
+    pub arguments: Vec<Expr>,
+    pub distinct: bool,
+    pub filter: Option<Expr>,
+    pub order: Vec<SortKey>,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct SortKey {
+    pub value: Expr,
+    pub descending: bool,
+    pub nulls_first: bool,
+}
+
+/// Sorts its input by partition and order, and adds columns to each row.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Window {
+    pub input: Plan,
+    pub partition: Vec<Expr>,
+    pub order: Vec<SortKey>,
+    pub calls: Vec<WindowCall>,
+    /// The input's slots that the calls or later operators read.
+    pub keep: Vec<Slot>,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct WindowCall {
+    pub slot: Slot,
+    pub function: WindowFunction,
+    /// `Lag` and `Lead` always have three: the value, the offset and the default.
+    pub arguments: Vec<Expr>,
+    pub filter: Option<Expr>,
+    pub frame: Frame,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub enum WindowFunction {
+    RowNumber,
+    Rank,
+    DenseRank,
+    PercentRank,
+    CumeDist,
+    Ntile,
+    Lag,
+    Lead,
+    FirstValue,
+    LastValue,
+    NthValue,
+    Aggregate(&'static Function),
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct Frame {
+    pub unit: FrameUnit,
+    pub start: FrameBound,
+    pub end: FrameBound,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum FrameUnit {
+    Rows,
+    Range,
+    Groups,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub enum FrameBound {
+    /// The start or the end of the partition.
+    Unbounded,
+    CurrentRow,
+    /// `offset` must not be null or negative. For RANGE, `edge` is the current row's sort value moved by the offset; it
+    /// compares with sort values without a cast.
+    Offset {
+        offset: Expr,
+        preceding: bool,
+        edge: Option<Expr>,
+    },
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum SetKind {
+    Union,
+    Intersect,
+    Except,
+}
+
+/// A table whose rows FOR UPDATE locks.
+#[derive(Clone, Debug, PartialEq)]
+pub struct RowLock {
+    pub table: Arc<SqlTable>,
+    /// The slot of each of its columns.
+    pub slots: Vec<Slot>,
+    pub waiting: LockWaiting,
+}
+
+/// Defines the traversal of an operator's inputs and expressions, by shared or by mutable reference.
+macro_rules! traversal {
+    ($inputs:ident, $exprs:ident, $iter:ident $(, $mutable:tt)?) => {
+        /// The operators directly below this one.
+        pub fn $inputs(&$($mutable)? self) -> Vec<&$($mutable)? Plan> {
+            match self {
+                Plan::Scan(_) | Plan::Values { .. } | Plan::Functions { .. } | Plan::Shared { .. } | Plan::WorkTable { .. } => Vec::new(),
+                Plan::Filter { input, .. }
+                | Plan::Compute { input, .. }
+                | Plan::Sort { input, .. }
+                | Plan::Distinct { input, .. }
+                | Plan::Limit { input, .. }
+                | Plan::Lock { input, .. } => vec![input],
+                Plan::Join(join) => vec![&$($mutable)? join.left, &$($mutable)? join.right],
+                Plan::Aggregate(aggregate) => vec![&$($mutable)? aggregate.input],
+                Plan::Window(window) => vec![&$($mutable)? window.input],
+                Plan::Set { inputs, .. } => inputs.$iter().map(|query| &$($mutable)? query.plan).collect(),
+                Plan::Recursive { first, step, .. } => vec![&$($mutable)? first.plan, &$($mutable)? step.plan],
+            }
+        }
+
+        /// The expressions of this operator alone.
+        pub fn $exprs(&$($mutable)? self) -> Vec<&$($mutable)? Expr> {
+            let mut all = Vec::new();
+            match self {
+                Plan::Shared { .. } | Plan::WorkTable { .. } | Plan::Distinct { .. } | Plan::Set { .. } | Plan::Recursive { .. } => {}
+                Plan::Scan(scan) => {
+                    let Access { equal, any, low, high, .. } = &$($mutable)? scan.access;
+                    all.extend(scan.conditions.$iter().chain(equal).chain(any));
+                    all.extend(low.$iter().chain(high).map(|bound| &$($mutable)? bound.value));
+                }
+                Plan::Values { rows, .. } => all.extend(rows.$iter().flatten()),
+                Plan::Functions { calls, .. } => all.extend(calls.$iter().flat_map(|call| call.arguments.$iter())),
+                Plan::Filter { conditions, .. } | Plan::Lock { recheck: conditions, .. } => all.extend(conditions),
+                Plan::Compute { columns, .. } => all.extend(columns.$iter().map(|(_, value)| value)),
+                Plan::Sort { keys, first, .. } => all.extend(keys.$iter().map(|key| &$($mutable)? key.value).chain(first)),
+                Plan::Limit { offset, count, .. } => all.extend(offset.$iter().chain(count)),
+                Plan::Join(join) => {
+                    all.extend(join.keys.$iter().flat_map(|(left, right)| [left, right]));
+                    all.extend(join.conditions.$iter());
+                }
+                Plan::Aggregate(aggregate) => {
+                    all.extend(aggregate.keys.$iter().map(|(_, value)| value));
+                    for call in aggregate.calls.$iter() {
+                        all.extend(call.arguments.$iter().chain(call.filter.$iter()));
+                        all.extend(call.order.$iter().map(|key| &$($mutable)? key.value));
+                    }
+                }
+                Plan::Window(window) => {
+                    all.extend(window.partition.$iter());
+                    all.extend(window.order.$iter().map(|key| &$($mutable)? key.value));
+                    for call in window.calls.$iter() {
+                        all.extend(call.arguments.$iter().chain(call.filter.$iter()));
+                        for bound in [&$($mutable)? call.frame.start, &$($mutable)? call.frame.end] {
+                            if let FrameBound::Offset { offset, edge, .. } = bound {
+                                all.push(offset);
+                                all.extend(edge);
+                            }
+                        }
+                    }
+                }
+            }
+            all
+        }
+    };
+}
+
+impl Plan {
+    traversal!(inputs, exprs, iter);
+    traversal!(inputs_mut, exprs_mut, iter_mut, mut);
+
+    /// One row without columns.
+    pub fn one_row() -> Plan {
+        Plan::Values {
+            rows: vec![Vec::new()],
+            slots: Vec::new(),
+        }
+    }
+
+    pub fn filtered(self, conditions: Vec<Expr>) -> Plan {
+        match conditions.is_empty() {
+            true => self,
+            false => Plan::Filter {
+                input: Box::new(self),
+                conditions,
+            },
+        }
+    }
+
+    pub fn computing(self, columns: Vec<(Slot, Expr)>) -> Plan {
+        match columns.is_empty() {
+            true => self,
+            false => Plan::Compute {
+                input: Box::new(self),
+                columns,
+            },
+        }
+    }
+
+    pub fn sorted(self, keys: Vec<SortKey>) -> Plan {
+        match keys.is_empty() {
+            true => self,
+            false => Plan::Sort {
+                input: Box::new(self),
+                keys,
+                keep: Vec::new(),
+                first: None,
+            },
+        }
+    }
+
+    /// The conditions of WHERE and of inner joins, which every row of an unoptimized FROM clause meets.
+    pub fn row_conditions(&self) -> Vec<Expr> {
+        match self {
+            Plan::Filter { input, conditions } => {
+                [input.row_conditions(), conditions.clone()].concat()
+            }
+            Plan::Join(join) if join.kind == JoinKind::Inner => [
+                join.left.row_conditions(),
+                join.right.row_conditions(),
+                join.conditions.clone(),
+            ]
+            .concat(),
+            Plan::Join(join) if join.kind == JoinKind::Left => join.left.row_conditions(),
+            _ => Vec::new(),
+        }
+    }
+
+    /// Visits the expressions of this operator and of all below it.
+    pub fn each_expr_mut(&mut self, visit: &mut dyn FnMut(&mut Expr)) {
+        self.exprs_mut().into_iter().for_each(&mut *visit);
+        for input in self.inputs_mut() {
+            recurse(|| input.each_expr_mut(visit));
+        }
+    }
+
+    /// A nested loop.
+    pub fn joined(self, kind: JoinKind, right: Plan, conditions: Vec<Expr>) -> Plan {
+        Plan::Join(Box::new(Join {
+            kind,
+            left: self,
+            right,
+            keys: Vec::new(),
+            conditions,
+            keep: Vec::new(),
+        }))
+    }
+
+    /// Visits this operator and all below it, but not those of subqueries.
+    pub fn walk<'p>(&'p self, visit: &mut dyn FnMut(&'p Plan)) {
+        visit(self);
+        for input in self.inputs() {
+            recurse(|| input.walk(visit));
+        }
+    }
+
+    /// Whether the test holds for any expression in the tree.
+    pub fn contains(&self, test: &dyn Fn(&Expr) -> bool) -> bool {
+        let mut found = false;
+        self.walk(&mut |plan| found = found || plan.exprs().iter().any(|expr| expr.contains(test)));
+        found
+    }
+
+    /// The slots that this operator alone writes.
+    pub fn own_slots(&self) -> Vec<Slot> {
+        match self {
+            Plan::Scan(scan) => scan.columns.iter().map(|(_, slot)| *slot).collect(),
+            Plan::Values { slots, .. }
+            | Plan::Shared { slots, .. }
+            | Plan::Set { slots, .. }
+            | Plan::Recursive { slots, .. }
+            | Plan::WorkTable { slots, .. } => slots.clone(),
+            Plan::Functions { calls, ordinality } => calls
+                .iter()
+                .flat_map(|call| &call.slots)
+                .chain(ordinality)
+                .copied()
+                .collect(),
+            Plan::Compute { columns, .. } => columns.iter().map(|(slot, _)| *slot).collect(),
+            Plan::Aggregate(aggregate) => {
+                let keys = aggregate.keys.iter().map(|(slot, _)| *slot);
+                let calls = aggregate.calls.iter().map(|call| call.slot);
+                keys.chain(calls)
+                    .chain(aggregate.groupings.iter().map(|(slot, _)| *slot))
+                    .collect()
+            }
+            Plan::Window(window) => window.calls.iter().map(|call| call.slot).collect(),
+            Plan::Filter { .. }
+            | Plan::Join(_)
+            | Plan::Sort { .. }
+            | Plan::Distinct { .. }
+            | Plan::Limit { .. }
+            | Plan::Lock { .. } => Vec::new(),
+        }
+    }
+
+    /// The slots that the tree writes.
+    pub fn slots(&self) -> SlotSet {
+        let mut slots = SlotSet::new();
+        self.walk(&mut |plan| slots.extend(plan.own_slots()));
+        slots
+    }
+
+    /// The slots that the tree reads from outside of itself.
+    pub fn outer_slots(&self) -> SlotSet {
+        let mut read = SlotSet::new();
+        self.walk(&mut |plan| {
+            plan.exprs()
+                .iter()
+                .for_each(|expr| expr.add_slots(&mut read))
+        });
+        &read - &self.slots()
+    }
+
+    /// Whether it reads the work table of a recursion outside of itself. Its rows then differ from round to round.
+    pub fn reads_work_table(&self) -> bool {
+        let (mut read, mut own) = (Vec::new(), Vec::new());
+        self.walk(&mut |plan| match plan {
+            Plan::WorkTable { id, .. } => read.push(*id),
+            Plan::Recursive { id, .. } => own.push(*id),
+            _ => {}
+        });
+        read.iter().any(|id| !own.contains(id))
+    }
+}

@@ -1,0 +1,258 @@
+//! CREATE TABLE.
+
+use aurora_datum::{Error, Modifier, Result, SqlState, Type};
+use aurora_engine::{IndexOn, TableSpec};
+use aurora_page::{Column, KeyPart, Schema, SchemaError};
+use sqlparser::ast::helpers::stmt_create_table::CreateTableBuilder;
+use sqlparser::ast::{self, CreateTableOptions};
+
+use super::constraints::{Constraint, Kind, Target, adopt_key_types, check_key_types};
+use super::names::{Names, check_new_column};
+use super::{Ddl, fail};
+use crate::catalog::{ColumnDefault, SqlColumn};
+use crate::error::OrSql;
+use crate::syntax::refuse;
+
+/// The engine's limit.
+const COLUMNS_MAX: usize = 1024;
+
+impl Ddl<'_> {
+    pub(super) fn create_table(&self, create: &ast::CreateTable) -> Result<String> {
+        check_clauses(create)?;
+        let name = self.new_table_name(&create.name)?;
+        let mut names = self.names(&name)?;
+        let tag = if create.query.is_some() {
+            "CREATE TABLE AS"
+        } else {
+            "CREATE TABLE"
+        };
+        if create.if_not_exists && names.has_relation(&name) {
+            return Ok(tag.to_owned());
+        }
+        names.claim_relation(&name)?;
+        let created = match &create.query {
+            Some(query) => self.create_table_as(&name, create, query),
+            None => self
+                .create_declared(&name, create, &mut names)
+                .map(|()| tag.to_owned()),
+        };
+        match created {
+            // Another session was faster.
+            Err(error)
+                if create.if_not_exists
+                    && error.state() == SqlState::DUPLICATE_TABLE
+                    && self.table(&name).is_ok() =>
+            {
+                Ok(tag.to_owned())
+            }
+            created => created,
+        }
+    }
+
+    fn create_declared(
+        &self,
+        name: &str,
+        create: &ast::CreateTable,
+        names: &mut Names,
+    ) -> Result<()> {
+        check_width(create.columns.len())?;
+        let (mut columns, mut constraints, mut start) = (Vec::new(), Vec::new(), 1);
+        for def in &create.columns {
+            let new = self.new_column(def)?;
+            check_new_column(&columns, &new.column.name)?;
+            columns.push(new.column);
+            constraints.extend(new.constraints);
+            start = start.max(new.start);
+        }
+        for constraint in &create.constraints {
+            constraints.push(Constraint::of_table(constraint)?);
+        }
+        let mut spec = self.table_spec(name, columns, &constraints, names)?;
+        if let Some(auto) = spec.auto.filter(|_| start > 1) {
+            spec.declarations[usize::from(auto)].1.default = Some(start.to_string());
+        }
+        let table = self
+            .db
+            .create_table(self.waiter, name, &spec, false)
+            .or_sql()?;
+        self.start_numbers(&table, start)
+            .inspect_err(|_| self.remove_table(&table))
+    }
+
+    fn table_spec(
+        &self,
+        name: &str,
+        mut columns: Vec<SqlColumn>,
+        constraints: &[Constraint<'_>],
+        names: &mut Names,
+    ) -> Result<TableSpec> {
+        let mut keys = constraints
+            .iter()
+            .filter(|constraint| matches!(constraint.kind, Kind::PrimaryKey));
+        let (mut key, mut key_name) = (Vec::new(), None);
+        if let Some(constraint) = keys.next() {
+            key = self.key_positions(&columns, constraint)?;
+            key_name = Some(names.claim(constraint.name.clone(), &[], "pkey")?);
+        }
+        if keys.next().is_some() {
+            return Err(second_primary_key(name));
+        }
+        for position in &key {
+            columns[*position].nullable = false;
+        }
+        let (mut indexes, mut checks, mut references) = (Vec::new(), Vec::new(), Vec::new());
+        let mut unique_columns: Vec<Vec<_>> = vec![
+            key.iter()
+                .map(|position| (IndexOn::Column(*position as u16), false))
+                .collect(),
+        ];
+        for constraint in constraints {
+            let table = Target {
+                name,
+                columns: &columns,
+                key: &key,
+            };
+            match constraint.kind {
+                Kind::PrimaryKey => {}
+                Kind::Unique => {
+                    let index = self.unique_spec(&table, constraint, names)?;
+                    // As in PostgreSQL, a repeated constraint gets no second index.
+                    if constraint.name.is_some() || !unique_columns.contains(&index.parts) {
+                        unique_columns.push(index.parts.clone());
+                        indexes.push(index);
+                    }
+                }
+                Kind::Check(expr) => {
+                    checks.push(self.check_spec(&table, constraint.name.clone(), expr, names)?)
+                }
+                Kind::ForeignKey(foreign) => {
+                    let reference = self.reference_spec(&table, constraint, foreign, names)?;
+                    adopt_key_types(&mut columns, &reference);
+                    references.push(reference);
+                }
+            }
+        }
+        references
+            .iter()
+            .try_for_each(|reference| check_key_types(&columns, reference))?;
+        Ok(TableSpec {
+            indexes,
+            checks,
+            references: references.into_iter().map(|(spec, _)| spec).collect(),
+            key_name: key_name.filter(|key_name| *key_name != format!("{name}_pkey")),
+            ..spec_of_columns(columns, key)?
+        })
+    }
+}
+
+/// Refuses every clause but the few that are handled.
+fn check_clauses(create: &ast::CreateTable) -> Result<()> {
+    let handled = CreateTableBuilder::new(create.name.clone())
+        .if_not_exists(create.if_not_exists)
+        .columns(create.columns.clone())
+        .constraints(create.constraints.clone())
+        .query(create.query.clone())
+        .with_data(
+            create
+                .with_data
+                .filter(|with| create.query.is_some() && with.statistics.is_none()),
+        )
+        .build();
+    refuse(&[
+        (create.temporary, "a temporary table"),
+        (create.unlogged, "an unlogged table"),
+        (create.like.is_some(), "CREATE TABLE ... LIKE"),
+        (create.inherits.is_some(), "INHERITS"),
+        (
+            create.partition_by.is_some() || create.partition_of.is_some(),
+            "partitioning",
+        ),
+        (
+            create.table_options != CreateTableOptions::None,
+            "a storage option of a table",
+        ),
+        (handled != *create, "this form of CREATE TABLE"),
+    ])
+}
+
+pub(super) fn check_width(columns: usize) -> Result<()> {
+    if columns <= COLUMNS_MAX {
+        return Ok(());
+    }
+    fail(
+        SqlState::TOO_MANY_COLUMNS,
+        format!("a table can have at most {COLUMNS_MAX} columns, its hidden key included"),
+    )
+}
+
+pub(super) fn second_primary_key(table: &str) -> Error {
+    let message = format!("table \"{table}\" cannot have more than one primary key");
+    Error::new(SqlState::INVALID_TABLE_DEFINITION, message)
+}
+
+/// A table without constraints other than its key. If `key` is empty, it gets a hidden one.
+pub(super) fn spec_of_columns(
+    mut columns: Vec<SqlColumn>,
+    mut key: Vec<usize>,
+) -> Result<TableSpec> {
+    let is_auto = |column: &SqlColumn| matches!(column.default, ColumnDefault::Auto { .. });
+    refuse(&[(
+        columns.iter().filter(|column| is_auto(column)).count() > 1,
+        "more than one serial or identity column in a table",
+    )])?;
+    if key.is_empty() {
+        // The engine numbers one column. A serial column need not be unique, so a random id then completes the key.
+        let serial = columns.iter().position(is_auto);
+        key.extend(serial.into_iter().chain([columns.len()]));
+        columns.push(row_id(&columns, serial.is_none())?);
+    }
+    check_width(columns.len())?;
+    let stored = (0..).zip(&columns).map(|(id, column)| Column {
+        id,
+        name: column.name.clone(),
+        data_type: column.stored,
+        nullable: column.nullable,
+    });
+    let key = key.iter().map(|position| KeyPart {
+        column: *position as u16,
+        descending: false,
+    });
+    let schema = Schema::new(1, stored.collect(), key.collect()).map_err(|error| match error {
+        SchemaError::ColumnName { .. } => Error::new(SqlState::INVALID_NAME, error.to_string()),
+        _ => Error::new(SqlState::INVALID_TABLE_DEFINITION, error.to_string()),
+    })?;
+    let mut spec = TableSpec::new(schema);
+    spec.auto = columns
+        .iter()
+        .position(is_auto)
+        .map(|position| position as u16);
+    for column in &columns {
+        if let ColumnDefault::Value(value) = &column.default {
+            spec.defaults
+                .push((column.name.clone(), column.to_value(value)?));
+        }
+        spec.declarations
+            .push((column.name.clone(), column.declaration()));
+    }
+    Ok(spec)
+}
+
+fn row_id(columns: &[SqlColumn], is_numbered: bool) -> Result<SqlColumn> {
+    let mut name = "rowid".to_owned();
+    while columns.iter().any(|column| column.name == name) {
+        name.push('_');
+    }
+    let (ty, default) = match is_numbered {
+        true => (Type::Int8, ColumnDefault::Auto { always: false }),
+        false => (
+            Type::Uuid,
+            ColumnDefault::Expression("gen_random_uuid()".to_owned()),
+        ),
+    };
+    Ok(SqlColumn {
+        nullable: false,
+        hidden: true,
+        default,
+        ..SqlColumn::new(name, ty, Modifier::None)?
+    })
+}

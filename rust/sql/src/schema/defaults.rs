@@ -1,0 +1,94 @@
+//! Column defaults. A constant is stored as a value, and anything else as SQL text.
+
+use aurora_datum::{Context, Datum, Error, Result, SqlState, Type, Volatility};
+use aurora_engine::Table;
+use aurora_page::Value;
+use sqlparser::ast;
+
+use super::Ddl;
+use crate::bind::bind_default;
+use crate::catalog::{ColumnDefault, SqlColumn};
+use crate::execute::evaluate_constant;
+use crate::plan::{Expr, ExprKind};
+use crate::syntax::{parse_expr, refuse, with_large_stack};
+
+/// A column's default expression, for inserts that do not come through SQL.
+pub struct ComputedDefault(Result<(SqlColumn, Expr, usize), (SqlState, String)>);
+
+/// The default expression of a column, if it has one.
+pub fn computed_default(table: &Table, position: usize) -> Option<ComputedDefault> {
+    let is_auto = table.auto.map(usize::from) == Some(position);
+    let text = table
+        .declaration(position)?
+        .default
+        .as_ref()
+        .filter(|_| !is_auto)?;
+    let bound = with_large_stack(|| -> Result<_> {
+        let column = SqlColumn::of(table, position)?;
+        let (expr, slots) = bind_default(text, &parse_expr(text)?, &column)?;
+        Ok((column, expr, slots))
+    });
+    Some(ComputedDefault(
+        bound.map_err(|error| (error.state(), error.to_string())),
+    ))
+}
+
+impl ComputedDefault {
+    /// The value for one row. The time zone is UTC.
+    pub fn value(&self, now_us: i64) -> Result<Value> {
+        let (column, expr, slots) = self
+            .0
+            .as_ref()
+            .map_err(|(state, message)| Error::new(*state, message))?;
+        let context = Context {
+            transaction_us: now_us,
+            statement_us: now_us,
+            ..Context::default()
+        };
+        column.to_value(&evaluate_constant(expr, *slots, &context)?)
+    }
+}
+
+/// Whether an expression has one value for all time. As in PostgreSQL, a literal is read once, when it is declared.
+pub(super) fn is_fixed(expr: &Expr) -> bool {
+    !expr.contains(&|part| {
+        let reads_literal =
+            matches!(&part.kind, ExprKind::Cast(literal) if literal.ty == Type::Unknown);
+        part.own_volatility() != Volatility::Immutable && !reads_literal
+    })
+}
+
+impl Ddl<'_> {
+    /// The default that an expression gives a column.
+    pub(super) fn default(&self, expr: &ast::Expr, column: &SqlColumn) -> Result<ColumnDefault> {
+        let (bound, slots) = bind_default(self.text, expr, column)?;
+        refuse(&[(bound.has_subquery(), "a subquery in a default")])?;
+        if is_fixed(&bound) {
+            return Ok(match evaluate_constant(&bound, slots, self.context)? {
+                Datum::Null => ColumnDefault::None,
+                value => ColumnDefault::Value(value),
+            });
+        }
+        let text = expr.to_string();
+        let reads_back = parse_expr(&text).is_ok_and(|again| again == *expr);
+        refuse(&[(!reads_back, "this form of a default expression")])?;
+        Ok(ColumnDefault::Expression(text))
+    }
+
+    /// The value of a new column in the existing rows; `None` if each row needs its own.
+    pub(super) fn initial_value(&self, column: &SqlColumn) -> Result<Option<Value>> {
+        let value = match &column.default {
+            ColumnDefault::None => Datum::Null,
+            ColumnDefault::Value(value) => value.clone(),
+            ColumnDefault::Auto { .. } => return Ok(None),
+            ColumnDefault::Expression(text) => {
+                let (bound, slots) = bind_default(text, &parse_expr(text)?, column)?;
+                if bound.is_volatile() {
+                    return Ok(None);
+                }
+                evaluate_constant(&bound, slots, self.context)?
+            }
+        };
+        column.to_value(&value).map(Some)
+    }
+}

@@ -1,0 +1,99 @@
+//! The plans of a database, by text and parameter types.
+
+use std::hash::{Hash, Hasher};
+use std::sync::Arc;
+use std::time::Duration;
+
+use aurora_datum::Type;
+use parking_lot::{Mutex, MutexGuard};
+use quick_cache::unsync::Cache;
+use quick_cache::{Equivalent, Weighter};
+use rustc_hash::FxBuildHasher;
+
+use super::prepared::Prepared;
+use super::request::Request;
+
+/// The size of a plan is roughly proportional to that of its text, so the cache is bounded in bytes of text.
+const TEXT_BYTES_MAX: u64 = 1 << 20;
+/// What each entry counts for in addition to its text. It limits the cache to about 1,000 plans.
+const ENTRY_BYTES: u64 = 1 << 10;
+/// Longer statements are usually lists of literals, which run once.
+const STATEMENT_BYTES_MAX: usize = 32 << 10;
+
+#[derive(PartialEq, Eq)]
+struct Key {
+    text: Box<str>,
+    types: Box<[Type]>,
+}
+
+impl Hash for Key {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        self.text.hash(state);
+        self.types.iter().for_each(|ty| ty.hash(state));
+    }
+}
+
+/// A key that borrows from a request.
+struct Lookup<'a>(Request<'a>);
+
+impl Hash for Lookup<'_> {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        self.0.text.hash(state);
+        self.0.types().for_each(|ty| ty.hash(state));
+    }
+}
+
+impl Equivalent<Key> for Lookup<'_> {
+    fn equivalent(&self, key: &Key) -> bool {
+        self.0.text == &*key.text && self.0.types().eq(key.types.iter().copied())
+    }
+}
+
+#[derive(Clone)]
+struct ByText;
+
+impl Weighter<Key, Arc<Prepared>> for ByText {
+    fn weight(&self, key: &Key, _: &Arc<Prepared>) -> u64 {
+        ENTRY_BYTES + key.text.len() as u64
+    }
+}
+
+type Plans = Cache<Key, Arc<Prepared>, ByText, FxBuildHasher>;
+
+pub(super) struct PlanCache(Mutex<Plans>);
+
+impl PlanCache {
+    pub fn new() -> PlanCache {
+        let entries = (TEXT_BYTES_MAX / ENTRY_BYTES) as usize;
+        let lifecycle = quick_cache::unsync::DefaultLifecycle::default();
+        PlanCache(Mutex::new(Cache::with(
+            entries,
+            TEXT_BYTES_MAX,
+            ByText,
+            FxBuildHasher,
+            lifecycle,
+        )))
+    }
+
+    /// A fork may inherit the mutex locked, and must then do without the cache.
+    fn lock(&self) -> Option<MutexGuard<'_, Plans>> {
+        self.0.try_lock_for(Duration::from_millis(1))
+    }
+
+    #[inline]
+    pub fn get(&self, request: Request<'_>) -> Option<Arc<Prepared>> {
+        self.lock()?.get(&Lookup(request)).cloned()
+    }
+
+    pub fn insert(&self, request: Request<'_>, prepared: &Arc<Prepared>) {
+        if request.text.len() <= STATEMENT_BYTES_MAX
+            && let Some(mut plans) = self.lock()
+        {
+            let key = Key {
+                text: request.text.into(),
+                types: request.types().collect(),
+            };
+            plans.insert(key, prepared.clone());
+        }
+    }
+}

@@ -1,0 +1,349 @@
+//! A session: the transaction block and the settings of one connection.
+//!
+//! ```text
+//! Idle ── BEGIN ──> Open ── an error ──> Failed ── ROLLBACK TO ──> Open
+//!                    └────────────────────┴── COMMIT or ROLLBACK ──> Idle
+//! ```
+
+use std::sync::Arc;
+
+use aurora_datum::{Error, Result, SqlState};
+use aurora_engine::Savepoint;
+use aurora_session::Transaction;
+
+use super::database::{Command, Data, SqlDatabase, schema_change_in_transaction, show};
+use super::outcome::Outcome;
+use super::request::Request;
+use crate::error::OrSql;
+use crate::execute::{Host, Via};
+use crate::settings::{Modes, Settings};
+use crate::syntax::{Control, TransactionModes};
+
+/// Whether a session is in a transaction block.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum TransactionStatus {
+    /// It is not.
+    Idle,
+    /// It is.
+    Open,
+    /// A statement of the block has failed, so only a rollback is accepted.
+    Failed,
+}
+
+struct Block {
+    /// It begins with the first query or data change, which takes the snapshot.
+    txn: Option<Arc<Transaction>>,
+    began_us: i64,
+    is_failed: bool,
+    marks: Vec<Mark>,
+    after_rollback: Arc<Settings>,
+    /// The current settings without those of `SET LOCAL`.
+    after_commit: Arc<Settings>,
+}
+
+/// A savepoint, with the settings that a rollback to it restores.
+struct Mark {
+    name: String,
+    /// `None` until the transaction begins.
+    savepoint: Option<Savepoint>,
+    settings: Arc<Settings>,
+    after_commit: Arc<Settings>,
+}
+
+/// The state of one connection. Dropping it rolls its transaction back.
+pub struct Session {
+    /// If false, any statement but a schema change begins a transaction block.
+    pub autocommit: bool,
+    database: Arc<SqlDatabase>,
+    settings: Arc<Settings>,
+    block: Option<Block>,
+}
+
+impl Session {
+    /// A session with the default settings.
+    pub fn new(database: Arc<SqlDatabase>) -> Session {
+        Session {
+            autocommit: true,
+            settings: database.defaults.clone(),
+            database,
+            block: None,
+        }
+    }
+
+    /// Whether it is in a transaction block.
+    pub fn status(&self) -> TransactionStatus {
+        match &self.block {
+            None => TransactionStatus::Idle,
+            Some(block) if block.is_failed => TransactionStatus::Failed,
+            Some(_) => TransactionStatus::Open,
+        }
+    }
+
+    /// Runs a statement. An error fails the transaction block, if there is one.
+    pub fn run(&mut self, request: Request<'_>) -> Result<Outcome> {
+        let outcome = self.dispatch(request);
+        if outcome.is_err()
+            && let Some(block) = &mut self.block
+        {
+            block.is_failed = true;
+            if block.marks.is_empty() {
+                // Nothing can be saved, so others need not wait for the locks.
+                block.txn = None;
+            }
+        }
+        outcome
+    }
+
+    /// Ends the transaction block, if any. Returns false if the block had failed and was rolled back instead.
+    pub fn commit(&mut self, host: &dyn Host) -> Result<bool> {
+        let Some(block) = self.block.take() else {
+            return Ok(true);
+        };
+        self.restore(block.after_rollback);
+        if block.is_failed {
+            return Ok(false);
+        }
+        if let Some(txn) = block.txn {
+            txn.commit(Via(host)).or_sql()?;
+        }
+        self.restore(block.after_commit);
+        Ok(true)
+    }
+
+    /// Discards the transaction block, if any.
+    pub fn rollback(&mut self) {
+        if let Some(block) = self.block.take() {
+            self.restore(block.after_rollback);
+        }
+    }
+
+    /// Sets the settings that apply between transactions.
+    fn restore(&mut self, mut settings: Arc<Settings>) {
+        if settings.modes != settings.default_modes {
+            Arc::make_mut(&mut settings).modes = settings.default_modes;
+        }
+        self.settings = settings;
+    }
+
+    fn dispatch(&mut self, request: Request<'_>) -> Result<Outcome> {
+        let command = self.database.command(request)?;
+        let (begins, is_exit) = match &command {
+            Command::Empty
+            | Command::Control(
+                Control::Commit { .. } | Control::Rollback { .. } | Control::RollbackTo(_),
+            ) => (false, true),
+            Command::SchemaChange(_) => (false, false),
+            Command::Control(_) | Command::Data(_) => (!self.autocommit, false),
+        };
+        if self.status() == TransactionStatus::Failed && !is_exit {
+            let message = "current transaction is aborted, so statements are refused; run ROLLBACK or ROLLBACK TO SAVEPOINT";
+            return Err(Error::new(SqlState::IN_FAILED_SQL_TRANSACTION, message));
+        }
+        if begins {
+            self.begin()?;
+        }
+        match command {
+            Command::Empty => Ok(Outcome::command("")),
+            Command::Control(control) => self.control(request, control),
+            Command::SchemaChange(tree) if self.block.is_some() => {
+                Err(schema_change_in_transaction(&tree))
+            }
+            Command::SchemaChange(tree) => {
+                self.database.change_schema(request, &tree, &self.settings)
+            }
+            Command::Data(data) => self.data(request, data),
+        }
+    }
+
+    fn begin(&mut self) -> Result<()> {
+        if self.block.is_none() {
+            self.block = Some(Block {
+                txn: None,
+                began_us: self.database.now_us()?,
+                is_failed: false,
+                marks: Vec::new(),
+                after_rollback: self.settings.clone(),
+                after_commit: self.settings.clone(),
+            });
+        }
+        Ok(())
+    }
+
+    fn data(&mut self, request: Request<'_>, data: Data) -> Result<Outcome> {
+        let (database, settings) = (&self.database, &self.settings);
+        let Some(block) = &mut self.block else {
+            return database.autocommit(request, data, settings);
+        };
+        let txn = match &block.txn {
+            Some(txn) => txn,
+            None => {
+                let txn = database.begin(request.host, settings, settings.modes.read_only)?;
+                for mark in &mut block.marks {
+                    mark.savepoint = Some(txn.savepoint(Via(request.host), None).or_sql()?);
+                }
+                block.txn.insert(txn)
+            }
+        };
+        let context = database.context(settings, Some(block.began_us))?;
+        let prepared = database.begin_statement(request, data, txn, &context)?;
+        // A failed statement needs no savepoint of its own: the only way on is a rollback to an earlier one.
+        database.run_whole(request, &prepared, txn, settings, context)
+    }
+
+    fn control(&mut self, request: Request<'_>, control: Control) -> Result<Outcome> {
+        let host = request.host;
+        let tag = match control {
+            Control::Show(name) => return show(&name, &self.settings),
+            Control::Begin(modes) => {
+                self.begin()?;
+                self.set(true, |settings| apply(modes, &mut settings.modes))?;
+                if request.starts_with("START") {
+                    "START TRANSACTION"
+                } else {
+                    "BEGIN"
+                }
+            }
+            Control::Commit { chain } => self.end(host, true, chain)?,
+            Control::Rollback { chain } => self.end(host, false, chain)?,
+            Control::Savepoint(name) => {
+                let block = in_block(&mut self.block, "SAVEPOINT")?;
+                let savepoint = block
+                    .txn
+                    .as_ref()
+                    .map(|txn| txn.savepoint(Via(host), None))
+                    .transpose()
+                    .or_sql()?;
+                let (settings, after_commit) = (self.settings.clone(), block.after_commit.clone());
+                block.marks.push(Mark {
+                    name,
+                    savepoint,
+                    settings,
+                    after_commit,
+                });
+                "SAVEPOINT"
+            }
+            Control::Release(name) => {
+                let block = in_block(&mut self.block, "RELEASE SAVEPOINT")?;
+                let index = block.find(&name)?;
+                if let (Some(txn), Some(savepoint)) = (&block.txn, block.marks[index].savepoint) {
+                    txn.release(Via(host), savepoint).or_sql()?;
+                }
+                block.marks.truncate(index);
+                "RELEASE"
+            }
+            Control::RollbackTo(name) => {
+                self.rollback_to(host, &name)?;
+                "ROLLBACK"
+            }
+            Control::SetTransaction(modes) => {
+                self.set(true, |settings| apply(modes, &mut settings.modes))?;
+                "SET"
+            }
+            Control::SetSessionCharacteristics(modes) => {
+                self.set(false, |settings| apply(modes, &mut settings.default_modes))?;
+                "SET"
+            }
+            Control::Set { name, value, local } => {
+                self.set(local, |settings| settings.set(&name, value.as_deref()))?;
+                if request.starts_with("RESET") {
+                    "RESET"
+                } else {
+                    "SET"
+                }
+            }
+            Control::ResetAll => {
+                self.set(false, |settings| {
+                    *settings = Settings {
+                        modes: settings.modes,
+                        ..Settings::default()
+                    };
+                    Ok(())
+                })?;
+                "RESET"
+            }
+        };
+        Ok(Outcome::command(tag))
+    }
+
+    /// Runs `COMMIT` or `ROLLBACK`, and returns its tag.
+    fn end(&mut self, host: &dyn Host, commits: bool, chain: bool) -> Result<&'static str> {
+        let modes = self.settings.modes;
+        if chain {
+            in_block(&mut self.block, "AND CHAIN")?;
+        }
+        let is_committed = commits && self.commit(host)?;
+        self.rollback();
+        if chain {
+            self.begin()?;
+            Arc::make_mut(&mut self.settings).modes = modes;
+        }
+        Ok(if is_committed { "COMMIT" } else { "ROLLBACK" })
+    }
+
+    fn rollback_to(&mut self, host: &dyn Host, name: &str) -> Result<()> {
+        let block = in_block(&mut self.block, "ROLLBACK TO SAVEPOINT")?;
+        let index = block.find(name)?;
+        block.marks.truncate(index + 1);
+        let mark = &block.marks[index];
+        if let (Some(txn), Some(savepoint)) = (&block.txn, mark.savepoint) {
+            txn.rollback_to(Via(host), savepoint).or_sql()?;
+        }
+        self.settings = mark.settings.clone();
+        block.after_commit = mark.after_commit.clone();
+        block.is_failed = false;
+        Ok(())
+    }
+
+    /// Changes the settings. A local change lasts until the end of the transaction.
+    fn set(&mut self, local: bool, change: impl Fn(&mut Settings) -> Result<()>) -> Result<()> {
+        let mut changed = Settings::clone(&self.settings);
+        change(&mut changed)?;
+        let Some(block) = &mut self.block else {
+            if !local {
+                self.restore(Arc::new(changed));
+            }
+            return Ok(());
+        };
+        let (old, new) = (self.settings.modes, changed.modes);
+        let is_late = block.txn.is_some() || !block.marks.is_empty();
+        if is_late && (new.isolation != old.isolation || (old.read_only && !new.read_only)) {
+            let message = "the isolation level and READ WRITE must be set before the transaction's first query or savepoint";
+            return Err(Error::new(SqlState::ACTIVE_SQL_TRANSACTION, message));
+        }
+        if !local {
+            change(Arc::make_mut(&mut block.after_commit))?;
+        }
+        self.settings = Arc::new(changed);
+        Ok(())
+    }
+}
+
+impl Block {
+    /// The index of the newest savepoint with this name.
+    fn find(&self, name: &str) -> Result<usize> {
+        self.marks
+            .iter()
+            .rposition(|mark| mark.name == name)
+            .ok_or_else(|| {
+                let message = format!("savepoint \"{name}\" does not exist");
+                Error::new(SqlState::INVALID_SAVEPOINT_SPECIFICATION, message)
+            })
+    }
+}
+
+fn in_block<'a>(block: &'a mut Option<Block>, what: &str) -> Result<&'a mut Block> {
+    block.as_mut().ok_or_else(|| {
+        let message = format!("{what} can only be used in a transaction block; run BEGIN first");
+        Error::new(SqlState::NO_ACTIVE_SQL_TRANSACTION, message)
+    })
+}
+
+#[expect(
+    clippy::unnecessary_wraps,
+    reason = "it is one of the changes that `Session::set` takes"
+)]
+fn apply(given: TransactionModes, modes: &mut Modes) -> Result<()> {
+    modes.isolation = given.isolation.unwrap_or(modes.isolation);
+    modes.read_only = given.read_only.unwrap_or(modes.read_only);
+    Ok(())
+}

@@ -1,0 +1,211 @@
+//! What a statement returns: its command tag and its rows.
+
+use std::borrow::Cow;
+use std::sync::Arc;
+
+use aurora_datum::{Context, Datum, Error, Modifier, Result, SqlState, Type};
+
+use crate::execute::{Execution, Host};
+use crate::plan::{Action, ChangeKind, OutputColumn, Statement};
+
+/// The number of rows that are fetched at a time.
+const BATCH_ROWS: usize = 1000;
+const INVALID_CURSOR_STATE: SqlState = SqlState("24000");
+
+enum Source {
+    Plan(Arc<Statement>),
+    /// A statement without a plan, with its command tag.
+    Command(Cow<'static, str>, Option<Vec<OutputColumn>>),
+}
+
+enum Rest {
+    None,
+    Unread(Box<Execution>),
+    Failed,
+}
+
+/// The result of a statement.
+///
+/// It holds a window of the rows. [`Outcome::fetch_all`] extends the window to the last row, and [`Outcome::advance`]
+/// replaces it, so that a large result can be read in constant memory.
+pub struct Outcome {
+    source: Source,
+    context: Context,
+    /// The rows from `first_row` up to `end_row`, one after another.
+    values: Vec<Datum>,
+    first_row: usize,
+    end_row: usize,
+    rest: Rest,
+    changed_rows: u64,
+    memory_bytes: usize,
+}
+
+impl Outcome {
+    fn new(source: Source) -> Outcome {
+        Outcome {
+            source,
+            context: Context::default(),
+            values: Vec::new(),
+            first_row: 0,
+            end_row: 0,
+            rest: Rest::None,
+            changed_rows: 0,
+            memory_bytes: usize::MAX,
+        }
+    }
+
+    /// The outcome of a statement without rows.
+    pub(super) fn command(tag: impl Into<Cow<'static, str>>) -> Outcome {
+        Outcome::new(Source::Command(tag.into(), None))
+    }
+
+    /// Rows of text. `names` is not empty.
+    pub(super) fn text(tag: &'static str, names: &[&str], values: Vec<String>) -> Outcome {
+        let column = |name: &&str| OutputColumn {
+            name: (*name).to_owned(),
+            ty: Type::Text,
+            modifier: Modifier::None,
+        };
+        Outcome {
+            end_row: values.len() / names.len(),
+            values: values.into_iter().map(Datum::text).collect(),
+            ..Outcome::new(Source::Command(
+                tag.into(),
+                Some(names.iter().map(column).collect()),
+            ))
+        }
+    }
+
+    /// Fetches the first rows. So a small result releases its snapshot at once, and reports its errors early.
+    pub(super) fn start(
+        statement: Arc<Statement>,
+        mut execution: Execution,
+        context: Context,
+        memory_bytes: usize,
+        host: &dyn Host,
+    ) -> Result<Outcome> {
+        let has_rows = statement.columns.is_some();
+        let changed_rows = execution.changed_rows();
+        let mut outcome = Outcome {
+            context,
+            changed_rows,
+            memory_bytes,
+            ..Outcome::new(Source::Plan(statement))
+        };
+        if has_rows {
+            outcome.end_row = execution.fetch(host, BATCH_ROWS, &mut outcome.values)?;
+            if outcome.end_row == BATCH_ROWS {
+                outcome.rest = Rest::Unread(Box::new(execution));
+            }
+        }
+        Ok(outcome)
+    }
+
+    /// The columns; `None` if the statement is of a kind that returns no rows.
+    pub fn columns(&self) -> Option<&[OutputColumn]> {
+        match &self.source {
+            Source::Plan(statement) => statement.columns.as_deref(),
+            Source::Command(_, columns) => columns.as_deref(),
+        }
+    }
+
+    /// What the text of a value depends on.
+    pub fn context(&self) -> &Context {
+        &self.context
+    }
+
+    /// Whether the last row has been fetched.
+    pub fn is_complete(&self) -> bool {
+        matches!(self.rest, Rest::None)
+    }
+
+    /// The number of rows fetched so far.
+    pub fn fetched(&self) -> usize {
+        self.end_row
+    }
+
+    /// The number of rows that were changed, or else fetched; `None` for other statements.
+    pub fn row_count(&self) -> Option<u64> {
+        match &self.source {
+            Source::Plan(statement) if matches!(statement.action, Action::Change(_)) => {
+                Some(self.changed_rows)
+            }
+            _ => self.columns().map(|_| self.end_row as u64),
+        }
+    }
+
+    /// The command tag, such as `INSERT 0 3`. That of a query counts the rows fetched so far.
+    pub fn tag(&self) -> String {
+        let verb = match &self.source {
+            Source::Command(tag, _) => return tag.to_string(),
+            Source::Plan(statement) => match &statement.action {
+                Action::Query(_) => "SELECT",
+                Action::Change(change) => match change.kind {
+                    ChangeKind::Insert { .. } => "INSERT 0",
+                    ChangeKind::Update { .. } => "UPDATE",
+                    ChangeKind::Delete { .. } => "DELETE",
+                },
+            },
+        };
+        format!("{verb} {}", self.row_count().unwrap_or(0))
+    }
+
+    /// The row with this index; `None` if it has not been fetched.
+    pub fn row(&self, index: usize) -> Result<Option<&[Datum]>> {
+        let Some(offset) = index.checked_sub(self.first_row) else {
+            let message = "the rows were streamed and are no longer available; run the query again";
+            return Err(Error::new(INVALID_CURSOR_STATE, message));
+        };
+        let width = self.columns().map_or(0, <[_]>::len);
+        Ok((index < self.end_row).then(|| &self.values[offset * width..][..width]))
+    }
+
+    /// Discards the fetched rows and fetches the next ones, if there are any.
+    pub fn advance(&mut self, host: &dyn Host) -> Result<()> {
+        let (values, end_row) = (self.values.len(), self.end_row);
+        self.fetch(host)?;
+        if self.end_row > end_row {
+            self.values.drain(..values);
+            self.first_row = end_row;
+        }
+        Ok(())
+    }
+
+    /// Fetches and keeps all remaining rows.
+    pub fn fetch_all(&mut self, host: &dyn Host) -> Result<()> {
+        let (mut counted, mut bytes) = (0, 0);
+        while !self.is_complete() {
+            let added = &self.values[counted..];
+            bytes += size_of_val(added) + added.iter().map(Datum::heap_bytes).sum::<usize>();
+            counted = self.values.len();
+            if bytes > self.memory_bytes {
+                let message = "the result is larger than aurora_query_memory; raise that setting, add a LIMIT, \
+                               or iterate over the rows outside a transaction";
+                return Err(Error::new(SqlState::OUT_OF_MEMORY, message));
+            }
+            self.fetch(host)?;
+        }
+        Ok(())
+    }
+
+    fn fetch(&mut self, host: &dyn Host) -> Result<()> {
+        let execution = match &mut self.rest {
+            Rest::None => return Ok(()),
+            Rest::Unread(execution) => execution,
+            Rest::Failed => {
+                return Err(Error::new(
+                    INVALID_CURSOR_STATE,
+                    "the query has failed; run it again",
+                ));
+            }
+        };
+        let fetched = execution.fetch(host, BATCH_ROWS, &mut self.values);
+        match fetched {
+            Ok(BATCH_ROWS) => {}
+            Ok(_) => self.rest = Rest::None,
+            Err(_) => self.rest = Rest::Failed,
+        }
+        self.end_row += fetched?;
+        Ok(())
+    }
+}

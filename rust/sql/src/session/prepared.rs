@@ -1,0 +1,128 @@
+//! A plan with what it assumes about its tables.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
+
+use aurora_datum::{Result, Type};
+use aurora_engine::Attempt;
+use aurora_page::Lsn;
+use aurora_session::{Database, Engine};
+use sqlparser::ast;
+
+use super::request::{Explain, Request, data_statement};
+use crate::bind::bind;
+use crate::catalog::{Catalog, EngineCatalog};
+use crate::error::OrSql;
+use crate::execute::{Host, Via};
+use crate::optimize::optimize;
+use crate::plan::Statement;
+
+/// A plan is replaced when one of its tables has grown or shrunk by this factor.
+const ROWS_FACTOR_MAX: f64 = 4.0;
+/// Tables with fewer rows count as equally small.
+const ROWS_MIN: f64 = 16.0;
+/// Row estimates are compared at most this often.
+const ESTIMATE_INTERVAL_US: u64 = 10_000;
+
+/// An optimized statement. Sessions share it.
+pub(super) struct Prepared {
+    pub statement: Arc<Statement>,
+    pub explain: Option<Explain>,
+    /// Table ids and versions are reused on another branch.
+    branch: u64,
+    /// The last read point that had the plan's table definitions.
+    valid_at: AtomicU64,
+    /// The estimated rows of each table when the plan was made.
+    rows: Vec<f64>,
+    estimated_us: AtomicI64,
+}
+
+impl Prepared {
+    /// Plans a statement for a read point, or for the newest state. It needs a large stack.
+    pub fn new(
+        db: &Database,
+        request: Request<'_>,
+        tree: &ast::Statement,
+        at: Option<Lsn>,
+    ) -> Result<Prepared> {
+        let (tree, explain) = data_statement(tree)?;
+        let cluster = db.cluster().or_sql()?;
+        let branch = cluster.engine().branch();
+        let catalog = EngineCatalog {
+            db,
+            waiter: Via(request.host),
+            at,
+        };
+        let types: Vec<Type> = request.types().collect();
+        let mut statement = bind(request.text, tree, &catalog, &types)?;
+        if !statement.parameters.is_empty() {
+            request.check_count(request.highest_placeholder().unwrap_or(0))?;
+        }
+        optimize(&mut statement, &catalog)?;
+        let rows = statement
+            .tables
+            .iter()
+            .map(|table| catalog.rows(table))
+            .collect::<Result<_>>()?;
+        Ok(Prepared {
+            statement: Arc::new(statement),
+            explain,
+            branch,
+            valid_at: AtomicU64::new(u64::MAX),
+            rows,
+            estimated_us: AtomicI64::new(cluster.now_us()),
+        })
+    }
+
+    /// Whether running it changes or locks rows.
+    pub fn writes(&self) -> bool {
+        self.statement.writes && self.explain != Some(Explain::Plan)
+    }
+
+    /// Whether every table name still stands for the same definition at a read point.
+    #[inline]
+    pub fn is_valid_at(&self, engine: &Engine, branch: u64, at: Lsn) -> Attempt<bool> {
+        if branch != self.branch {
+            return Ok(false);
+        }
+        if self.valid_at.load(Ordering::Relaxed) == at.0 {
+            return Ok(true);
+        }
+        for table in &self.statement.tables {
+            let planned = table.table();
+            let seen = engine.table(&planned.name, at)?;
+            if seen.is_none_or(|seen| (seen.id, seen.version) != (planned.id, planned.version)) {
+                return Ok(false);
+            }
+        }
+        self.valid_at.store(at.0, Ordering::Relaxed);
+        Ok(true)
+    }
+
+    /// Whether the tables are still about as large as the optimizer assumed.
+    #[inline]
+    pub fn fits_table_sizes(
+        &self,
+        db: &Database,
+        host: &dyn Host,
+        at: Lsn,
+        now_us: i64,
+    ) -> Result<bool> {
+        if now_us.abs_diff(self.estimated_us.load(Ordering::Relaxed)) < ESTIMATE_INTERVAL_US {
+            return Ok(true);
+        }
+        let catalog = EngineCatalog {
+            db,
+            waiter: Via(host),
+            at: Some(at),
+        };
+        for (table, planned) in self.statement.tables.iter().zip(&self.rows) {
+            let factor = catalog.rows(table)?.max(ROWS_MIN) / planned.max(ROWS_MIN);
+            if factor.max(factor.recip()) > ROWS_FACTOR_MAX {
+                return Ok(false);
+            }
+        }
+        self.estimated_us.store(now_us, Ordering::Relaxed);
+        Ok(true)
+    }
+}

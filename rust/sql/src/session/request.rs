@@ -1,0 +1,196 @@
+//! A statement as the caller gives it, and its syntax tree.
+
+use aurora_datum::{Context, Datum, Error, Result, SqlState, Type};
+use sqlparser::ast;
+use sqlparser::dialect::PostgreSqlDialect;
+use sqlparser::tokenizer::{Token, Tokenizer};
+
+use crate::execute::Host;
+use crate::syntax::with_large_stack;
+
+/// The value of a parameter.
+#[derive(Clone, Debug)]
+pub struct Parameter {
+    /// The value. It is null or text if the type is unknown.
+    pub value: Datum,
+    /// Its type. The statement determines one that is [`Type::Unknown`], and the text is read as that type.
+    pub ty: Type,
+}
+
+/// A statement to run.
+#[derive(Clone, Copy)]
+pub struct Request<'a> {
+    /// One SQL statement.
+    pub text: &'a str,
+    /// The values of `$1`, `$2` and so on.
+    pub parameters: &'a [Parameter],
+    /// How the caller blocks and is interrupted.
+    pub host: &'a dyn Host,
+}
+
+impl Request<'_> {
+    pub(super) fn types(&self) -> impl Iterator<Item = Type> {
+        self.parameters.iter().map(|parameter| parameter.ty)
+    }
+
+    fn tokens(&self) -> Vec<Token> {
+        Tokenizer::new(&PostgreSqlDialect {}, self.text)
+            .tokenize()
+            .unwrap_or_default()
+    }
+
+    /// The highest parameter number in the text. A plan cannot tell, because it also has the types of unused parameters.
+    pub(super) fn highest_placeholder(&self) -> Option<usize> {
+        let number = |token| match token {
+            Token::Placeholder(name) => name.strip_prefix('$')?.parse().ok(),
+            _ => None,
+        };
+        self.tokens().into_iter().filter_map(number).max()
+    }
+
+    /// Whether this keyword comes first. Statements that mean the same can have different command tags.
+    pub(super) fn starts_with(&self, keyword: &str) -> bool {
+        let tokens = self.tokens();
+        let first = tokens.iter().find(|token| matches!(token, Token::Word(_)));
+        matches!(first, Some(Token::Word(word)) if word.value.eq_ignore_ascii_case(keyword))
+    }
+
+    pub(super) fn check_count(&self, expected: usize) -> Result<()> {
+        let given = self.parameters.len();
+        if given == expected {
+            return Ok(());
+        }
+        let message =
+            format!("wrong number of parameters: the statement takes {expected}, got {given}");
+        Err(Error::new(SqlState::SYNTAX_ERROR, message))
+    }
+
+    /// The parameters as values of the types that the plan expects.
+    pub(super) fn values(&self, types: &[Type], context: &Context) -> Result<Vec<Datum>> {
+        self.check_count(types.len())?;
+        let convert = |(parameter, &ty): (&Parameter, &Type)| match (&parameter.value, parameter.ty)
+        {
+            (Datum::Text(text), Type::Unknown) if !matches!(ty, Type::Text | Type::Varchar) => {
+                Datum::parse(context, text, ty)
+            }
+            (value, _) => Ok(value.clone()),
+        };
+        self.parameters.iter().zip(types).map(convert).collect()
+    }
+}
+
+/// A syntax tree. Dropping one recurses, so it needs a large stack.
+pub(super) struct Tree(Option<Box<ast::Statement>>);
+
+impl Tree {
+    pub fn new(statement: Box<ast::Statement>) -> Tree {
+        Tree(Some(statement))
+    }
+
+    /// Calls `read` on a large stack.
+    pub fn with<T>(&self, read: impl FnOnce(&ast::Statement) -> T) -> T {
+        match &self.0 {
+            Some(statement) => with_large_stack(|| read(statement)),
+            None => unreachable!("the tree is taken only when it is dropped"),
+        }
+    }
+}
+
+impl Drop for Tree {
+    fn drop(&mut self) {
+        with_large_stack(|| drop(self.0.take()));
+    }
+}
+
+/// What `EXPLAIN` asks for.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Explain {
+    Plan,
+    Analyze,
+}
+
+/// The query or data change within a statement, and whether it is explained. Refuses any other statement.
+pub(super) fn data_statement(tree: &ast::Statement) -> Result<(&ast::Statement, Option<Explain>)> {
+    use ast::Statement as S;
+    let is_data = |tree: &S| {
+        matches!(
+            tree,
+            S::Query(_) | S::Insert(_) | S::Update { .. } | S::Delete(_)
+        )
+    };
+    let S::Explain {
+        describe_alias,
+        analyze,
+        verbose,
+        query_plan,
+        estimate,
+        statement,
+        format,
+        options,
+    } = tree
+    else {
+        return if is_data(tree) {
+            Ok((tree, None))
+        } else {
+            Err(Error::unsupported(command_name(tree)))
+        };
+    };
+    crate::syntax::refuse(&[
+        (*describe_alias != ast::DescribeAlias::Explain, "DESCRIBE"),
+        (*verbose, "EXPLAIN VERBOSE"),
+        (
+            *query_plan || *estimate || format.is_some(),
+            "this form of EXPLAIN",
+        ),
+    ])?;
+    if !is_data(statement) {
+        return Err(Error::unsupported(format!(
+            "EXPLAIN of {}",
+            command_name(statement)
+        )));
+    }
+    let mut analyze = *analyze;
+    for option in options.iter().flatten() {
+        let name = option.name.value.to_ascii_lowercase();
+        let argument = option
+            .arg
+            .as_ref()
+            .map(|argument| argument.to_string().to_ascii_lowercase());
+        match (name.as_str(), argument.as_deref().unwrap_or("on")) {
+            ("analyze", "on" | "true" | "1") => analyze = true,
+            ("analyze", "off" | "false" | "0") => analyze = false,
+            ("format", "text")
+            | (
+                "costs" | "timing" | "summary" | "verbose" | "buffers" | "settings" | "wal",
+                "off" | "false" | "0",
+            ) => {}
+            _ => return Err(Error::unsupported(format!("EXPLAIN option {option}"))),
+        }
+    }
+    Ok((
+        statement,
+        Some(if analyze {
+            Explain::Analyze
+        } else {
+            Explain::Plan
+        }),
+    ))
+}
+
+/// The keywords that name a statement, such as `CREATE VIEW`.
+pub(super) fn command_name(tree: &ast::Statement) -> String {
+    let text = tree.to_string();
+    let mut words = text
+        .split_whitespace()
+        .filter(|word| !matches!(*word, "OR" | "REPLACE" | "UNIQUE"));
+    let mut name = words.next().unwrap_or("this statement").to_owned();
+    if matches!(name.as_str(), "CREATE" | "ALTER" | "DROP") {
+        for word in words {
+            name = format!("{name} {word}");
+            if !matches!(word, "MATERIALIZED" | "TEMPORARY" | "TEMP" | "RECURSIVE") {
+                break;
+            }
+        }
+    }
+    name
+}

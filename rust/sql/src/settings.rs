@@ -1,0 +1,287 @@
+//! Session variables: what `SET` changes and `SHOW` reports.
+
+use std::time::Duration;
+
+use aurora_datum::{Error, Result, SqlState, Zone};
+use aurora_engine::Isolation;
+use aurora_runtime::PqMode;
+
+/// The settings that `SET` can change.
+const VARIABLE: [&str; 10] = [
+    "TimeZone",
+    "application_name",
+    "aurora_parallel_query",
+    "aurora_query_memory",
+    "default_transaction_isolation",
+    "default_transaction_read_only",
+    "lock_timeout",
+    "statement_timeout",
+    "transaction_isolation",
+    "transaction_read_only",
+];
+
+/// The settings that have one value, with other spellings of it. Clients set them when they connect.
+const FIXED: [(&str, &str, &[&str]); 11] = [
+    ("DateStyle", "ISO, MDY", &["iso"]),
+    ("IntervalStyle", "postgres", &[]),
+    ("bytea_output", "hex", &[]),
+    ("client_encoding", "UTF8", &["utf-8", "unicode"]),
+    ("extra_float_digits", "1", &["2", "3"]),
+    ("integer_datetimes", "on", &["true"]),
+    (
+        "search_path",
+        "\"$user\", public",
+        &["public", "$user,public"],
+    ),
+    ("server_encoding", "UTF8", &[]),
+    ("server_version", "15.0", &[]),
+    ("server_version_num", "150000", &[]),
+    ("standard_conforming_strings", "on", &["true"]),
+];
+
+/// Units with their sizes in the smallest one, largest first.
+type Units = [(&'static str, u64); 5];
+const MILLISECONDS: Units = [
+    ("d", 86_400_000),
+    ("h", 3_600_000),
+    ("min", 60_000),
+    ("s", 1000),
+    ("ms", 1),
+];
+const BYTES: Units = [
+    ("TB", 1 << 40),
+    ("GB", 1 << 30),
+    ("MB", 1 << 20),
+    ("kB", 1 << 10),
+    ("B", 1),
+];
+
+/// The variables of a session.
+#[derive(Clone, Debug)]
+pub struct Settings {
+    pub zone: Zone,
+    pub statement_timeout: Option<Duration>,
+    pub lock_timeout: Option<Duration>,
+    /// `None` uses the cluster's mode.
+    pub parallel_query: Option<PqMode>,
+    /// The memory limit of one statement.
+    pub memory_bytes: usize,
+    pub application_name: String,
+    /// The modes of the current transaction.
+    pub modes: Modes,
+    /// The modes with which a transaction begins.
+    pub default_modes: Modes,
+}
+
+/// The isolation level and access mode of a transaction.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Modes {
+    pub isolation: Isolation,
+    pub read_only: bool,
+}
+
+impl Default for Settings {
+    fn default() -> Settings {
+        let modes = Modes {
+            isolation: Isolation::ReadCommitted,
+            read_only: false,
+        };
+        Settings {
+            zone: Zone::utc(),
+            statement_timeout: None,
+            lock_timeout: None,
+            parallel_query: None,
+            memory_bytes: 2 << 30,
+            application_name: String::new(),
+            modes,
+            default_modes: modes,
+        }
+    }
+}
+
+/// The name of a setting as PostgreSQL spells it.
+pub fn canonical_name(name: &str) -> Result<&'static str> {
+    let mut names = VARIABLE.into_iter().chain(FIXED.map(|(name, ..)| name));
+    names
+        .find(|known| known.eq_ignore_ascii_case(name))
+        .ok_or_else(|| {
+            let message = format!(
+                "unrecognized configuration parameter \"{name}\"; SHOW ALL lists the parameters"
+            );
+            Error::new(SqlState::UNDEFINED_OBJECT, message)
+        })
+}
+
+impl Settings {
+    /// The value of a setting as text.
+    pub fn show(&self, name: &str) -> Result<String> {
+        let on_or_off = |is_on| if is_on { "on" } else { "off" };
+        let timeout = |limit: Option<Duration>| {
+            format_quantity(
+                limit.map_or(0, |limit| limit.as_millis() as u64),
+                MILLISECONDS,
+            )
+        };
+        let text = match canonical_name(name)? {
+            "statement_timeout" => return Ok(timeout(self.statement_timeout)),
+            "lock_timeout" => return Ok(timeout(self.lock_timeout)),
+            "aurora_query_memory" => return Ok(format_quantity(self.memory_bytes as u64, BYTES)),
+            "TimeZone" => self.zone.name(),
+            "application_name" => &self.application_name,
+            "aurora_parallel_query" => match self.parallel_query {
+                None => "default",
+                Some(PqMode::Off) => "off",
+                Some(PqMode::Auto) => "on",
+                Some(PqMode::Force) => "force",
+            },
+            "default_transaction_isolation" => isolation_name(self.default_modes.isolation),
+            "default_transaction_read_only" => on_or_off(self.default_modes.read_only),
+            "transaction_isolation" => isolation_name(self.modes.isolation),
+            "transaction_read_only" => on_or_off(self.modes.read_only),
+            name => FIXED
+                .iter()
+                .find(|fixed| fixed.0 == name)
+                .map_or("", |fixed| fixed.1),
+        };
+        Ok(text.to_owned())
+    }
+
+    /// Every setting with its value, by name.
+    pub fn show_all(&self) -> Result<Vec<(&'static str, String)>> {
+        let mut names: Vec<_> = VARIABLE
+            .into_iter()
+            .chain(FIXED.map(|(name, ..)| name))
+            .collect();
+        names.sort_by_key(|name| name.to_ascii_lowercase());
+        names
+            .into_iter()
+            .map(|name| Ok((name, self.show(name)?)))
+            .collect()
+    }
+
+    /// Changes a setting. `None` restores its default.
+    pub fn set(&mut self, name: &str, value: Option<&str>) -> Result<()> {
+        let name = canonical_name(name)?;
+        let Some(value) = value else {
+            return self.set(name, Some(&Settings::default().show(name)?));
+        };
+        let invalid = |expected: &str| {
+            let message =
+                format!("invalid value for parameter \"{name}\": \"{value}\"; expected {expected}");
+            Error::new(SqlState::INVALID_PARAMETER_VALUE, message)
+        };
+        let lower = value.to_ascii_lowercase();
+        let boolean = || parse_boolean(&lower).ok_or_else(|| invalid("on or off"));
+        let isolation = || {
+            parse_isolation(&lower)
+                .ok_or_else(|| invalid("read committed, repeatable read or serializable"))
+        };
+        let timeout = || match parse_quantity(value, MILLISECONDS, 1) {
+            Some(ms) if ms <= i32::MAX as u64 => Ok((ms > 0).then(|| Duration::from_millis(ms))),
+            _ => Err(invalid(
+                "milliseconds or a duration such as '5s', up to 24 days",
+            )),
+        };
+        match name {
+            "TimeZone" => self.zone = Zone::named(value)?,
+            "application_name" => value.clone_into(&mut self.application_name),
+            "statement_timeout" => self.statement_timeout = timeout()?,
+            "lock_timeout" => self.lock_timeout = timeout()?,
+            "aurora_query_memory" => {
+                let bytes =
+                    parse_quantity(value, BYTES, 1 << 10).filter(|bytes| *bytes >= 64 << 10);
+                let bytes =
+                    bytes.ok_or_else(|| invalid("a size such as '512MB', of at least 64kB"))?;
+                self.memory_bytes = usize::try_from(bytes).unwrap_or(usize::MAX);
+            }
+            "aurora_parallel_query" => {
+                self.parallel_query = match (lower.as_str(), parse_boolean(&lower)) {
+                    ("default", _) => None,
+                    ("force", _) => Some(PqMode::Force),
+                    ("auto", _) | (_, Some(true)) => Some(PqMode::Auto),
+                    (_, Some(false)) => Some(PqMode::Off),
+                    _ => return Err(invalid("off, on or force")),
+                };
+            }
+            "default_transaction_isolation" => self.default_modes.isolation = isolation()?,
+            "default_transaction_read_only" => self.default_modes.read_only = boolean()?,
+            "transaction_isolation" => self.modes.isolation = isolation()?,
+            "transaction_read_only" => self.modes.read_only = boolean()?,
+            _ => check_fixed(name, value)?,
+        }
+        Ok(())
+    }
+}
+
+fn check_fixed(name: &str, value: &str) -> Result<()> {
+    let is_given = |known: &&str| {
+        known
+            .replace(' ', "")
+            .eq_ignore_ascii_case(&value.replace(' ', ""))
+    };
+    match FIXED.iter().find(|fixed| fixed.0 == name) {
+        Some((_, only, spellings)) if !is_given(only) && !spellings.iter().any(is_given) => {
+            let is_constant = name.starts_with("server_") || name == "integer_datetimes";
+            let state = if is_constant {
+                SqlState::CANT_CHANGE_RUNTIME_PARAM
+            } else {
+                SqlState::FEATURE_NOT_SUPPORTED
+            };
+            Err(Error::new(
+                state,
+                format!("parameter \"{name}\" cannot be changed; its value is {only}"),
+            ))
+        }
+        _ => Ok(()),
+    }
+}
+
+fn isolation_name(isolation: Isolation) -> &'static str {
+    match isolation {
+        Isolation::ReadCommitted => "read committed",
+        Isolation::Snapshot => "repeatable read",
+        Isolation::Serializable => "serializable",
+    }
+}
+
+fn parse_isolation(text: &str) -> Option<Isolation> {
+    match text {
+        "read uncommitted" | "read committed" => Some(Isolation::ReadCommitted),
+        "repeatable read" => Some(Isolation::Snapshot),
+        "serializable" => Some(Isolation::Serializable),
+        _ => None,
+    }
+}
+
+fn parse_boolean(text: &str) -> Option<bool> {
+    match text {
+        "on" | "true" | "t" | "yes" | "y" | "1" => Some(true),
+        "off" | "false" | "f" | "no" | "n" | "0" => Some(false),
+        _ => None,
+    }
+}
+
+/// Reads a number with an optional unit. `bare` is the size of the unit that applies without one.
+fn parse_quantity(text: &str, units: Units, bare: u64) -> Option<u64> {
+    let text = text.trim();
+    let (number, unit) = text.split_at(text.trim_end_matches(char::is_alphabetic).len());
+    let size = match unit {
+        "" => bare,
+        _ => units.iter().find(|(name, _)| *name == unit)?.1,
+    };
+    let quantity = number.trim().parse::<f64>().ok()? * size as f64;
+    (0.0..1e18)
+        .contains(&quantity)
+        .then(|| quantity.round() as u64)
+}
+
+/// Writes a quantity in the largest unit that divides it.
+fn format_quantity(quantity: u64, units: Units) -> String {
+    match units
+        .iter()
+        .find(|(_, size)| quantity > 0 && quantity.is_multiple_of(*size))
+    {
+        Some((name, size)) => format!("{}{name}", quantity / size),
+        None => "0".to_owned(),
+    }
+}

@@ -1,0 +1,132 @@
+//! The parser, its limits, and the statements that control a session.
+
+mod control;
+mod dialect;
+mod limits;
+mod names;
+mod script;
+mod tokens;
+mod types;
+
+use aurora_datum::{Error, Result, SqlState};
+use sqlparser::ast;
+use sqlparser::parser::{Parser, ParserError};
+use sqlparser::tokenizer::{Location, Span, Token, TokenWithSpan};
+
+pub use control::{Control, TransactionModes};
+pub use limits::with_large_stack;
+pub use names::{is_reserved, name_of, table_name};
+pub use script::split;
+pub use types::type_of;
+
+use dialect::Postgres;
+
+/// One statement.
+#[derive(Debug)]
+pub enum Parsed {
+    Sql(Box<ast::Statement>),
+    Control(Control),
+    /// The text has only white space, comments and semicolons.
+    Empty,
+}
+
+/// Parses one statement. Call it, and drop the tree, inside [`with_large_stack`].
+pub fn parse(text: &str) -> Result<Parsed> {
+    let tokens = tokens::of_statement(text)?;
+    if tokens.is_empty() {
+        return Ok(Parsed::Empty);
+    }
+    if let Some(control) = control::parse(text, &tokens)? {
+        return Ok(Parsed::Control(control));
+    }
+    tokens::check_kind(text, &tokens)?;
+    let statement =
+        parse_all(text, tokens, |parser| parser.parse_statement()).map_err(|error| {
+            let clause =
+                (error.state() == SqlState::SYNTAX_ERROR).then(|| tokens::unparsed_clause(text));
+            clause.flatten().map_or(error, Error::unsupported)
+        })?;
+    Ok(Parsed::Sql(Box::new(statement)))
+}
+
+/// Parses an expression, such as a stored default.
+pub fn parse_expr(text: &str) -> Result<ast::Expr> {
+    parse_all(text, tokens::of_statement(text)?, |parser| {
+        parser.parse_expr()
+    })
+}
+
+fn parse_all<T>(
+    text: &str,
+    tokens: Vec<TokenWithSpan>,
+    rule: impl FnOnce(&mut Parser<'_>) -> Result<T, ParserError>,
+) -> Result<T> {
+    limits::check_depth(&tokens)?;
+    let mut parser = Parser::new(&Postgres)
+        .with_recursion_limit(limits::RECURSION_MAX)
+        .with_tokens_with_locations(tokens::respelled(tokens));
+    let tree = rule(&mut parser).map_err(|error| from_parser(text, error))?;
+    match parser.peek_token_ref() {
+        next if next.token == Token::EOF => Ok(tree),
+        next => Err(unexpected(text, Some(next))),
+    }
+}
+
+/// The position of a span's start, in characters counted from 1.
+pub fn position(text: &str, span: Span) -> Option<usize> {
+    let earlier_lines = usize::try_from(span.start.line.checked_sub(1)?).ok()?;
+    let lines = text.split_inclusive('\n').take(earlier_lines);
+    let before: usize = lines.map(|line| line.chars().count()).sum();
+    Some(before + usize::try_from(span.start.column).ok()?)
+}
+
+/// Refuses the first clause that is present.
+pub fn refuse(clauses: &[(bool, &str)]) -> Result<()> {
+    match clauses.iter().find(|(is_present, _)| *is_present) {
+        Some((_, clause)) => Err(Error::unsupported(clause)),
+        None => Ok(()),
+    }
+}
+
+/// The syntax error for a token, or for the end of the text.
+fn unexpected(text: &str, token: Option<&TokenWithSpan>) -> Error {
+    let (place, at) = match token {
+        Some(token) => (near(&token.token.to_string()), position(text, token.span)),
+        None => ("at end of input".to_owned(), Some(text.chars().count() + 1)),
+    };
+    Error::new(SqlState::SYNTAX_ERROR, format!("syntax error {place}")).at(at)
+}
+
+fn near(token: &str) -> String {
+    const CHARS_MAX: usize = 60;
+    let shown: String = token.chars().take(CHARS_MAX).collect();
+    format!("at or near \"{shown}\"")
+}
+
+/// The parser reports the location only as a part of its message.
+fn from_parser(text: &str, error: ParserError) -> Error {
+    let (ParserError::ParserError(message) | ParserError::TokenizerError(message)) = error else {
+        return limits::too_deep();
+    };
+    let located = message
+        .rsplit_once(" at Line: ")
+        .and_then(|(fault, place)| {
+            let (line, column) = place.split_once(", Column: ")?;
+            let start = Location::new(line.parse().ok()?, column.parse().ok()?);
+            Some((fault, position(text, Span::new(start, start))))
+        });
+    let (fault, at) = located.unwrap_or((&message, None));
+    let expectation = fault.strip_prefix("Expected: ");
+    let (message, at) = match expectation.and_then(|rest| rest.split_once(", found: ")) {
+        Some((expected, "EOF")) if at.is_none() => (
+            format!("syntax error at end of input: expected {expected}"),
+            Some(text.chars().count() + 1),
+        ),
+        Some((expected, found)) => (
+            format!("syntax error {}: expected {expected}", near(found)),
+            at,
+        ),
+        None => (format!("syntax error: {fault}"), at),
+    };
+    Error::new(SqlState::SYNTAX_ERROR, message).at(at)
+}

@@ -1,0 +1,274 @@
+//! Splits a statement into tokens, and checks and adjusts them before they are parsed.
+
+use aurora_datum::{Error, Result, SqlState};
+use sqlparser::tokenizer::{Span, Token, TokenWithSpan, Tokenizer};
+
+use super::dialect::Postgres;
+use super::{limits, position, unexpected};
+
+/// The first words of the statements that go to the parser.
+const PARSED: &str = "select insert update delete with values table explain create alter drop truncate analyze \
+    prepare execute deallocate discard";
+
+/// The first words of PostgreSQL's other statements.
+const REFUSED: &str = "call checkpoint close cluster comment copy declare do fetch grant import listen load lock merge \
+    move notify reassign refresh reindex revoke security unlisten vacuum";
+
+/// What PostgreSQL can create, alter or drop, other than tables and indexes.
+const REFUSED_OBJECTS: &str = "access aggregate cast collation conversion database default domain event extension \
+    foreign function group language large materialized operator owned policy procedure publication role routine rule \
+    schema sequence server statistics subscription system tablespace text transform trigger type user view";
+
+/// The words that may stand between CREATE and the kind of object.
+const OBJECT_OPTIONS: &str =
+    "or replace constraint temp temporary global local unlogged recursive trusted procedural";
+
+/// Whether a token is this word, without quotes.
+pub(super) fn is_word(token: &TokenWithSpan, wanted: &str) -> bool {
+    matches!(&token.token, Token::Word(word) if word.quote_style.is_none() && word.value.eq_ignore_ascii_case(wanted))
+}
+
+fn is_among(token: &TokenWithSpan, words: &str) -> bool {
+    words.split(' ').any(|word| is_word(token, word))
+}
+
+/// Whether the tokens begin with these words, which spaces separate.
+pub(super) fn begins_with(tokens: &[TokenWithSpan], words: &str) -> bool {
+    let mut tokens = tokens.iter();
+    words
+        .split(' ')
+        .all(|word| tokens.next().is_some_and(|token| is_word(token, word)))
+}
+
+/// The tokens of a single statement, without white space, comments and semicolons.
+pub(super) fn of_statement(text: &str) -> Result<Vec<TokenWithSpan>> {
+    limits::check_size(text)?;
+    if text.contains('\0') {
+        let message = "the statement contains a zero byte; remove it";
+        return Err(Error::new(SqlState::CHARACTER_NOT_IN_REPERTOIRE, message));
+    }
+    let mut tokens = Tokenizer::new(&Postgres, text)
+        .tokenize_with_location()
+        .map_err(|error| {
+            let at = position(text, Span::new(error.location, error.location));
+            Error::new(
+                SqlState::SYNTAX_ERROR,
+                format!("syntax error: {}", error.message),
+            )
+            .at(at)
+        })?;
+    tokens.retain(|token| !matches!(token.token, Token::Whitespace(_)));
+    tokens.dedup_by(join_strings);
+    if tokens.iter().any(|token| matches!(&token.token, Token::CustomBinaryOperator(symbol) if symbol.ends_with(['+', '-']))) {
+        tokens = tokens.into_iter().flat_map(split_signs).collect();
+    }
+    let is_end = |token: &TokenWithSpan| token.token == Token::SemiColon;
+    while tokens.pop_if(|last| is_end(last)).is_some() {}
+    tokens.drain(..tokens.iter().take_while(|token| is_end(token)).count());
+    for (index, token) in tokens.iter().enumerate() {
+        let touches_word = || {
+            let next = tokens
+                .get(index + 1)
+                .filter(|next| next.span.start == token.span.end);
+            next.is_some_and(
+                |next| matches!(&next.token, Token::Word(word) if word.quote_style.is_none()),
+            )
+        };
+        let fault = match &token.token {
+            Token::SemiColon => {
+                // The body of a function may contain semicolons.
+                check_kind_is_supported(&tokens)?;
+                "the text has several statements; run them one at a time"
+            }
+            Token::Word(word) if word.value.is_empty() => "a quoted identifier cannot be empty",
+            Token::Number(_, has_suffix) if *has_suffix || touches_word() => {
+                "a letter follows a number; separate them with a space"
+            }
+            Token::DoubleEq => {
+                let error = Error::new(
+                    SqlState::UNDEFINED_FUNCTION,
+                    "operator == does not exist; use =",
+                );
+                return Err(error.at(position(text, token.span)));
+            }
+            _ => continue,
+        };
+        return Err(Error::new(SqlState::SYNTAX_ERROR, fault).at(position(text, token.span)));
+    }
+    Ok(tokens)
+}
+
+/// Refuses a statement by its first words, whether or not the parser could read the rest.
+pub(super) fn check_kind(text: &str, tokens: &[TokenWithSpan]) -> Result<()> {
+    check_kind_is_supported(tokens)?;
+    let has_body = |token: &TokenWithSpan| token.token == Token::LParen || is_among(token, "as of");
+    match tokens.first() {
+        _ if begins_with(tokens, "create table") && !tokens.iter().any(has_body) => {
+            Err(unexpected(text, None))
+        }
+        Some(first) if first.token == Token::LParen || is_among(first, PARSED) => Ok(()),
+        first => Err(unexpected(text, first)),
+    }
+}
+
+fn check_kind_is_supported(tokens: &[TokenWithSpan]) -> Result<()> {
+    let Some((first, rest)) = tokens.split_first() else {
+        return Ok(());
+    };
+    let upper = |token: &TokenWithSpan| token.token.to_string().to_ascii_uppercase();
+    if is_among(first, REFUSED) {
+        return Err(Error::unsupported(upper(first)));
+    }
+    if is_among(first, "create alter drop") {
+        let mut words = rest
+            .iter()
+            .skip_while(|token| is_among(token, OBJECT_OPTIONS));
+        if let Some(object) = words
+            .next()
+            .filter(|token| is_among(token, REFUSED_OBJECTS))
+        {
+            let has_two_words = is_among(
+                object,
+                "access default event foreign large materialized text",
+            );
+            let second = words.next().filter(|_| has_two_words);
+            let name: Vec<String> = [first, object]
+                .into_iter()
+                .chain(second)
+                .map(upper)
+                .collect();
+            return Err(Error::unsupported(name.join(" ")));
+        }
+    }
+    Ok(())
+}
+
+/// The valid clause that the parser could not read, if the tokens have one.
+pub(super) fn unparsed_clause(text: &str) -> Option<&'static str> {
+    let tokens = of_statement(text).ok()?;
+    let has = |words: &str| (0..tokens.len()).any(|index| begins_with(&tokens[index..], words));
+    let has_exclusion = ["current row", "group", "ties", "no others"]
+        .iter()
+        .any(|rows| has(&format!("exclude {rows}")));
+    let is_analyze = begins_with(&tokens, "analyze");
+    let clauses = [
+        (has("between symmetric"), "BETWEEN SYMMETRIC"),
+        (has_exclusion, "EXCLUDE in a window frame"),
+        (has("rows from"), "ROWS FROM"),
+        (
+            begins_with(&tokens, "create") && (has("including") || has("excluding")),
+            "CREATE TABLE ... LIKE",
+        ),
+        (is_analyze && has("verbose"), "ANALYZE VERBOSE"),
+        (
+            is_analyze && tokens.iter().any(|token| token.token == Token::Comma),
+            "ANALYZE with a list of tables",
+        ),
+    ];
+    clauses
+        .into_iter()
+        .find_map(|(is_present, clause)| is_present.then_some(clause))
+}
+
+/// An operator can end in a sign only if it has a character that no operator of standard SQL has.
+fn split_signs(token: TokenWithSpan) -> Vec<TokenWithSpan> {
+    let Token::CustomBinaryOperator(symbol) = &token.token else {
+        return vec![token];
+    };
+    let head = symbol.trim_end_matches(['+', '-']);
+    match Tokenizer::new(&Postgres, head).tokenize() {
+        Ok(first) if !symbol.contains(|sign| "~!@#%^&|`?".contains(sign)) => {
+            let signs = symbol[head.len()..].chars().map(|sign| {
+                if sign == '+' {
+                    Token::Plus
+                } else {
+                    Token::Minus
+                }
+            });
+            first
+                .into_iter()
+                .chain(signs)
+                .map(|part| TokenWithSpan::new(part, token.span))
+                .collect()
+        }
+        _ => vec![token],
+    }
+}
+
+/// String literals with a line break between them are one literal.
+fn join_strings(next: &mut TokenWithSpan, before: &mut TokenWithSpan) -> bool {
+    match (&mut before.token, &next.token) {
+        (Token::SingleQuotedString(text), Token::SingleQuotedString(more))
+            if next.span.start.line > before.span.end.line =>
+        {
+            text.push_str(more);
+            before.span.end = next.span.end;
+            true
+        }
+        _ => false,
+    }
+}
+
+/// Replaces the forms that the parser lacks with equivalent ones.
+pub(super) fn respelled(mut tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
+    type_result_columns(&mut tokens);
+    let replacement = |tokens: &[TokenWithSpan], index: usize| -> Option<(usize, Vec<Token>)> {
+        let (before, rest) = (
+            index.checked_sub(1).map(|before| &tokens[before]),
+            &tokens[index..],
+        );
+        let is_name =
+            || before.is_some_and(|before| before.token == Token::Period || is_word(before, "as"));
+        let is_call = || rest.get(1).is_some_and(|next| next.token == Token::LParen);
+        let word = Token::make_keyword;
+        if is_word(&rest[0], "isnull") && !is_name() && !is_call() {
+            Some((1, vec![word("IS"), word("NULL")]))
+        } else if index == 0 && is_word(&rest[0], "table") {
+            Some((1, vec![word("SELECT"), Token::Mul, word("FROM")]))
+        } else if !is_word(&rest[0], "for") {
+            None
+        } else if begins_with(rest, "for no key update") {
+            Some((3, vec![word("FOR")]))
+        } else {
+            begins_with(rest, "for key share").then(|| (2, vec![word("FOR")]))
+        }
+    };
+    if (0..tokens.len()).all(|index| replacement(&tokens, index).is_none()) {
+        return tokens;
+    }
+    let (mut respelled, mut index) = (Vec::with_capacity(tokens.len()), 0);
+    while let Some(token) = tokens.get(index) {
+        let (taken, new) =
+            replacement(&tokens, index).unwrap_or_else(|| (1, vec![token.token.clone()]));
+        respelled.extend(
+            new.into_iter()
+                .map(|new| TokenWithSpan::new(new, token.span)),
+        );
+        index += taken;
+    }
+    respelled
+}
+
+/// Gives the columns of `CREATE TABLE t (a, b) AS` the type `unknown`, because the parser demands one.
+fn type_result_columns(tokens: &mut Vec<TokenWithSpan>) {
+    if !begins_with(tokens, "create table") {
+        return;
+    }
+    let find = |wanted: Token| tokens.iter().position(|token| token.token == wanted);
+    let (Some(open), Some(close)) = (find(Token::LParen), find(Token::RParen)) else {
+        return;
+    };
+    let is_name = |item: &[TokenWithSpan]| matches!(item, [TokenWithSpan { token: Token::Word(_), .. }, end] if matches!(end.token, Token::Comma | Token::RParen));
+    let is_list = open < close
+        && !tokens[..open].iter().any(|token| is_word(token, "as"))
+        && begins_with(&tokens[close + 1..], "as")
+        && tokens[open + 1..=close].chunks(2).all(is_name);
+    if is_list {
+        let typed = |item: &[TokenWithSpan]| {
+            let ty = TokenWithSpan::new(Token::make_word("unknown", None), item[0].span);
+            [item[0].clone(), ty, item[1].clone()]
+        };
+        let columns: Vec<_> = tokens[open + 1..=close].chunks(2).flat_map(typed).collect();
+        tokens.splice(open + 1..=close, columns);
+    }
+}

@@ -1,0 +1,143 @@
+//! Names of types.
+
+use aurora_datum::{Error, Modifier, Result, SqlState, Type};
+use sqlparser::ast::{
+    self, ArrayElemTypeDef, CharacterLength, DataType, ExactNumberInfo, TimezoneInfo,
+};
+
+use super::names::name_parts;
+
+/// PostgreSQL's types that are not supported, as opposed to names that are no type at all.
+const REFUSED: &str = "bit box cid cidr circle daterange inet int2vector int4range int8range jsonpath line lseg macaddr \
+    macaddr8 money name numrange oid oidvector path pg_lsn point polygon regclass regnamespace regproc regrole regtype \
+    tid timetz tsquery tsrange tstzrange tsvector varbit void xid xid8 xml";
+
+/// The type that a name stands for, and its modifier.
+pub fn type_of(data_type: &DataType) -> Result<(Type, Modifier)> {
+    let (mut element, mut is_array) = (data_type, false);
+    while let DataType::Array(
+        ArrayElemTypeDef::SquareBracket(inner, _) | ArrayElemTypeDef::Qualified(inner, _),
+    ) = element
+    {
+        (element, is_array) = (inner, true);
+    }
+    let (mut ty, arguments) = scalar_type(element)?;
+    if is_array {
+        ty = ty.array().ok_or_else(|| undefined(&format!("{ty}[]")))?;
+    }
+    Ok((ty, Modifier::new(ty, &arguments)?))
+}
+
+fn scalar_type(data_type: &DataType) -> Result<(Type, Vec<i64>)> {
+    use DataType as D;
+    let ty = match data_type {
+        D::Bool | D::Boolean => Type::Bool,
+        D::SmallInt(None) | D::Int2(None) => Type::Int2,
+        D::Int(None) | D::Integer(None) | D::Int4(None) => Type::Int4,
+        D::BigInt(None) | D::Int8(None) => Type::Int8,
+        D::Real | D::Float4 | D::Float(ExactNumberInfo::Precision(1..=24)) => Type::Float4,
+        D::DoublePrecision
+        | D::Float8
+        | D::Float(ExactNumberInfo::None | ExactNumberInfo::Precision(25..=53)) => Type::Float8,
+        D::Float(ExactNumberInfo::Precision(_)) => {
+            let message = "the precision of type float must be between 1 and 53";
+            return Err(Error::new(SqlState::INVALID_PARAMETER_VALUE, message));
+        }
+        D::Text => Type::Text,
+        D::Bytea => Type::Bytea,
+        D::Date => Type::Date,
+        D::Uuid => Type::Uuid,
+        D::JSON => Type::Json,
+        D::JSONB => Type::Jsonb,
+        _ => return type_with_arguments(data_type),
+    };
+    Ok((ty, Vec::new()))
+}
+
+fn type_with_arguments(data_type: &DataType) -> Result<(Type, Vec<i64>)> {
+    use DataType as D;
+    use TimezoneInfo::{Tz, WithTimeZone};
+    let number = |number: &u64| i64::try_from(*number).unwrap_or(i64::MAX);
+    let optional = |digits: &Option<u64>| digits.iter().map(number).collect();
+    let length = |length: &Option<CharacterLength>, default: &[i64]| match length {
+        None => Ok(default.to_vec()),
+        Some(CharacterLength::IntegerLength { length, unit: None }) => Ok(vec![number(length)]),
+        Some(_) => Err(invalid(data_type)),
+    };
+    Ok(match data_type {
+        D::Numeric(digits) | D::Decimal(digits) | D::Dec(digits) => match digits {
+            ExactNumberInfo::None => (Type::Numeric, Vec::new()),
+            ExactNumberInfo::Precision(precision) => (Type::Numeric, vec![number(precision)]),
+            ExactNumberInfo::PrecisionAndScale(precision, scale) => {
+                (Type::Numeric, vec![number(precision), *scale])
+            }
+        },
+        D::Char(chars) | D::Character(chars) => (Type::Char, length(chars, &[1])?),
+        D::Varchar(chars) | D::CharVarying(chars) | D::CharacterVarying(chars) => {
+            (Type::Varchar, length(chars, &[])?)
+        }
+        D::Time(_, Tz | WithTimeZone) => {
+            return Err(Error::unsupported("type time with time zone"));
+        }
+        D::Time(digits, _) => (Type::Time, optional(digits)),
+        D::Timestamp(digits, Tz | WithTimeZone) => (Type::TimestampTz, optional(digits)),
+        D::Timestamp(digits, _) => (Type::Timestamp, optional(digits)),
+        D::Interval {
+            fields: None,
+            precision,
+        } => (Type::Interval, optional(precision)),
+        D::Interval { .. } => return Err(Error::unsupported("an interval type with fields")),
+        D::Custom(name, arguments) => {
+            let argument = |argument: &ast::TypeModifier| match argument {
+                ast::TypeModifier::Number(digits, _) => {
+                    digits.parse().map_err(|_| invalid(data_type))
+                }
+                _ => Err(invalid(data_type)),
+            };
+            (
+                named_type(name)?,
+                arguments.iter().map(argument).collect::<Result<_>>()?,
+            )
+        }
+        D::Bit(_) | D::BitVarying(_) | D::VarBit(_) => return Err(undefined("bit")),
+        D::Collate(..) => return Err(Error::unsupported("COLLATE on a type")),
+        D::Int(_)
+        | D::Integer(_)
+        | D::SmallInt(_)
+        | D::BigInt(_)
+        | D::Float(_)
+        | D::Unspecified => {
+            return Err(invalid(data_type));
+        }
+        _ => return Err(undefined(&data_type.to_string().to_ascii_lowercase())),
+    })
+}
+
+fn named_type(name: &ast::ObjectName) -> Result<Type> {
+    match &name_parts(name)?[..] {
+        // In quotes, "char" is a one-byte type of PostgreSQL's catalog.
+        [.., last] if last == "char" => Err(Error::unsupported("type \"char\"")),
+        [name] => Type::named(name).ok_or_else(|| undefined(name)),
+        [schema, name] if schema == "pg_catalog" => {
+            Type::named(name).ok_or_else(|| undefined(name))
+        }
+        parts => Err(undefined(&parts.join("."))),
+    }
+}
+
+fn undefined(name: &str) -> Error {
+    if REFUSED.split(' ').any(|refused| refused == name) {
+        return Error::unsupported(format!("type {name}"));
+    }
+    Error::new(
+        SqlState::UNDEFINED_OBJECT,
+        format!("type \"{name}\" does not exist"),
+    )
+}
+
+fn invalid(data_type: &DataType) -> Error {
+    Error::new(
+        SqlState::SYNTAX_ERROR,
+        format!("invalid type name \"{data_type}\""),
+    )
+}
