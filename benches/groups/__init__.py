@@ -13,6 +13,7 @@ SECTIONS = {
     "Reads": ("reads", "random_keys"),
     "Loads": ("load", "insert_many"),
     "Queries": ("tpch", "large_tpch", "scan"),
+    "SQL": ("sql_lookups", "sql_tpch"),
     "Mixed workloads": ("mixes", "sysbench"),
     "Startup, disk space and memory": ("open", "reopen", "bytes", "rss"),
     "Replicas and failover": ("replica_lag", "replica_scan", "failover", "postgres_replication"),

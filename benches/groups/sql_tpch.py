@@ -1,0 +1,99 @@
+"""All of TPC-H in SQL with primary keys only, beside DuckDB and PostgreSQL, and Q1 and Q6 beside `db.scan`."""
+
+from __future__ import annotations
+
+import io
+from functools import partial
+from statistics import geometric_mean
+from typing import TYPE_CHECKING, Any
+
+import duckdb
+import pyarrow.csv
+import pyarrow.parquet
+
+import aurora_engine as au
+from benches import report
+from benches.peers.sysbench import Missing, Postgres
+from benches.queries import timed, timed_pairs
+from benches.report import Budget, Row
+from benches.tpch import Q1, Q6, generate_file
+from benches.tpch_sql import KEYS, QUERIES, same_rows
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterator
+    from pathlib import Path
+
+    from benches.groups import Context
+
+GROUP = "sql_tpch"
+POSTGRES_SECONDS_MAX = 20
+"""Without an index PostgreSQL needs hours for Q17 and Q20. A query that is stopped counts with this time."""
+
+
+def _second_run(work: Callable[[], Any]) -> float:
+    work()
+    return timed(work)
+
+
+def _postgres_times(folder: Path, files: dict[str, Path], duck: Any) -> dict[int, float]:
+    with Postgres(folder, 0) as server, server.connect() as connection:
+        connection.autocommit = True
+        for table, file in files.items():
+            columns = ", ".join(f"{name} {kind}" for name, kind, *_ in duck.sql(f"describe {table}").fetchall())
+            connection.execute(f"create table {table} ({columns})")
+            with connection.cursor().copy(f"copy {table} from stdin (format csv)") as copy:
+                for batch in pyarrow.parquet.ParquetFile(file).iter_batches():
+                    text = io.BytesIO()
+                    pyarrow.csv.write_csv(batch, text, pyarrow.csv.WriteOptions(include_header=False))
+                    copy.write(text.getvalue())
+            connection.execute(f"alter table {table} add primary key ({', '.join(KEYS[table])})")
+        connection.execute("vacuum analyze")
+        connection.execute(f"set statement_timeout = '{POSTGRES_SECONDS_MAX}s'")
+        times = dict.fromkeys(QUERIES, float(POSTGRES_SECONDS_MAX))
+        for number, query in QUERIES.items():
+            try:
+                times[number] = _second_run(partial(connection.execute, query))
+            except Exception as error:
+                if getattr(error, "sqlstate", None) != "57014":
+                    raise
+        return times
+
+
+def _mean_row(ours: dict[int, float], name: str, theirs: dict[int, float], budget: Budget | None) -> Row:
+    mean, peer = (geometric_mean(times.values()) * 1e3 for times in (ours, theirs))
+    note = ", ".join(f"Q{number} {ours[number] / theirs[number]:.2g} x" for number in QUERIES)
+    return Row(GROUP, "22 TPC-H queries in SQL, geometric mean", mean, "ms", name, peer, mean / peer, budget, note)
+
+
+def run(context: Context) -> Iterator[Row]:
+    """Load all three, check our answers against DuckDB's, and time the second run of each query."""
+    context.folder.chmod(0o755)
+    files = {table: generate_file(table, context.folder, context.scale) for table in KEYS}
+    with duckdb.connect(context.folder / "duck.db") as duck:
+        ours, theirs = {}, {}
+        with au.open(context.folder / "cluster") as db:
+            for table, file in files.items():
+                db.load(table, file, key=KEYS[table], show_progress=False)
+                db.analyze(table)
+                duck.execute(f"create table {table} as from '{file}'")
+
+            def ask(query: str) -> Any:
+                return db.sql(query).to_list()
+
+            for number, query in QUERIES.items():
+                if not same_rows(ask(query), duck.execute(query).fetchall()):
+                    raise AssertionError(f"the answer to Q{number} differs from DuckDB's")
+                ours[number], theirs[number] = timed(partial(ask, query)), timed(partial(duck.execute, query))
+                report.progress(f"Q{number}: {ours[number]:.3f} s, DuckDB {theirs[number]:.3f} s")
+            for number, scan in ((6, Q6), (1, Q1)):
+                sql, direct, ratio = timed_pairs(
+                    partial(ask, QUERIES[number]), scan.on(db).to_arrow, 3 * context.rounds
+                )
+                yield Row(
+                    GROUP, f"Q{number} in SQL", sql * 1e3, "ms", "db.scan", direct * 1e3, ratio, Budget("<=", 1.2)
+                )
+        yield _mean_row(ours, "DuckDB", theirs, None)
+        try:
+            yield _mean_row(ours, "PostgreSQL", _postgres_times(context.folder, files, duck), Budget("<=", 0.5))
+        except Missing as missing:
+            report.progress(f"PostgreSQL is not installed: {missing}")
