@@ -28,6 +28,7 @@ TEST_ARGS ?=
 BENCH_ARGS ?=
 PYTEST_ARGS ?=
 DEMO_ARGS ?=
+FILES ?=
 SEED ?=
 KIND ?=
 MINUTES ?= 1
@@ -57,7 +58,7 @@ PROBE := benches/peers/probe
 PROBE_SOURCES := $(wildcard $(PROBE)/src/*.rs) $(PROBE)/Cargo.toml $(PROBE)/Cargo.lock $(PROBE)/pyproject.toml
 PYTHON_PATHS := $(wildcard python tests tools examples benches)
 # Crates that run under AddressSanitizer: all that hold or parse raw bytes, without the Python binding.
-ASAN_CRATES := page redo proto control store scan files engine backup runtime session
+ASAN_CRATES := page redo proto control store scan files engine backup runtime session datum
 
 ##@ Use it
 .PHONY: help
@@ -81,7 +82,7 @@ test: | $(PY) ## Lints and every test, the random ones with small, seeded counts
 	@tools/run_steps.sh build+dev-tools lint,test-rust,sim+test-python
 
 .PHONY: test-full
-test-full: ## The same tests with the full counts of random cases
+test-full: postgres ## The same tests with the full counts of random cases, and generated SQL against PostgreSQL
 	@AURORA_TEST_TIER=full tools/run_steps.sh build+dev-tools test-rust,sim+test-python
 
 .PHONY: test-long
@@ -183,6 +184,19 @@ fmt: $(VENV)/.dev ## Format Rust and Python
 	cargo fmt --manifest-path $(PROBE)/Cargo.toml
 	$(PY) -m ruff check --fix-only $(PYTHON_PATHS)
 	$(PY) -m ruff format $(PYTHON_PATHS)
+
+.PHONY: record-sql
+record-sql: debug-engine postgres ## Record PostgreSQL's answers in tests/sql/cases; FILES=path for some files
+	$(PY) -m tests.sql.record $(FILES)
+
+# The places are those in which tests/sql/postgres.py looks.
+.PHONY: postgres
+postgres: ## Install Debian's PostgreSQL, the reference for the SQL tests, if there is none
+	@compgen -G '/usr/lib/postgresql/*/bin/initdb' >/dev/null || command -v initdb >/dev/null || { \
+		command -v apt-get >/dev/null || { echo "PostgreSQL is needed: install it and put initdb on PATH" >&2; exit 1; }; \
+		sudo=$$(test "$$EUID" = 0 || echo sudo); \
+		$$sudo apt-get update --quiet; \
+		$$sudo env DEBIAN_FRONTEND=noninteractive apt-get install --quiet --yes --no-install-recommends postgresql; }
 
 .PHONY: wheel
 wheel: $(VENV)/.dev ## Build the wheel into dist/ (abi3, link-time optimised)

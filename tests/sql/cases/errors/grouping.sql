@@ -1,0 +1,45 @@
+-- Aggregates and ungrouped columns in the wrong places.
+CREATE TABLE t (id int PRIMARY KEY, g int, v int, code text NOT NULL UNIQUE);
+= CREATE TABLE
+SELECT g, count(*) FROM t;
+! 42803
+SELECT * FROM t GROUP BY g;
+! 42803
+SELECT v FROM t GROUP BY code;
+! 42803
+SELECT g FROM t GROUP BY g + 1;
+! 42803
+SELECT g FROM t GROUP BY g HAVING v > 0;
+! 42803
+SELECT g FROM t GROUP BY g ORDER BY v;
+! 42803
+SELECT g FROM t ORDER BY count(*);
+! 42803
+SELECT (SELECT t.v) FROM t GROUP BY g;
+! 42803
+SELECT sum(v) OVER () FROM t GROUP BY g;
+! 42803
+SELECT v FROM (SELECT * FROM t) s GROUP BY id;
+! 42803
+SELECT v FROM t GROUP BY ROLLUP (id);
+! 42803
+SELECT g FROM t WHERE count(*) > 1;
+! 42803
+SELECT 1 FROM t a JOIN t b ON max(a.v) = b.v;
+! 42803
+SELECT max(count(*)) FROM t;
+! 42803
+SELECT count(*) FROM t GROUP BY 1;
+! 42803
+SELECT g FROM t GROUP BY 2;
+! 42P10
+SELECT count(*) AS n FROM t HAVING n > 1;
+! 42703
+SELECT grouping(v) FROM t GROUP BY g;
+! 42803
+SELECT array_agg(DISTINCT g ORDER BY v) FROM t;
+! 42P10
+SELECT abs(DISTINCT v) FROM t;
+! 42809
+SELECT count(g, v) FROM t;
+! 42883

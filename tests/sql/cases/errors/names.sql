@@ -1,0 +1,67 @@
+-- Names that are unknown, ambiguous or out of scope.
+CREATE TABLE a (id int PRIMARY KEY, x int);
+= CREATE TABLE
+CREATE TABLE b (id int PRIMARY KEY, y int);
+= CREATE TABLE
+SELECT * FROM missing;
+! 42P01
+SELECT * FROM "A";
+! 42P01
+SELECT missing FROM a;
+! 42703
+SELECT a.y FROM a, b;
+! 42703
+SELECT b.id FROM a;
+! 42P01
+SELECT b.* FROM a;
+! 42P01
+SELECT a.id FROM a AS other;
+! 42P01
+SELECT id FROM a WHERE x = "text";
+! 42703
+SELECT id FROM a, b;
+! 42702
+SELECT n FROM (SELECT 1 AS n, 2 AS n) s;
+! 42702
+SELECT 1 FROM a, a;
+! 42712
+SELECT 1 FROM a t JOIN b t ON true;
+! 42712
+SELECT x AS n FROM a WHERE n > 0;
+! 42703
+SELECT x AS n, n + 1 FROM a;
+! 42703
+SELECT x AS n FROM a ORDER BY n + 1;
+! 42703
+SELECT id AS n, x AS n FROM a ORDER BY n;
+! 42702
+SELECT id FROM a ORDER BY 2;
+! 42P10
+SELECT id FROM a ORDER BY 'id';
+! 42601
+SELECT 1 FROM a JOIN b USING (x);
+! 42703
+SELECT 1 FROM a, b JOIN b c ON a.id = c.id;
+! 42P01
+SELECT 1 FROM a, (SELECT a.x) s;
+! 42P01
+SELECT 1 FROM a RIGHT JOIN LATERAL (SELECT a.x) s ON true;
+! 42P10
+SELECT a.x FROM (a JOIN b USING (id)) j;
+! 42P01
+SELECT * FROM a t (p, q, r);
+! 42P10
+SELECT id FROM a LIMIT x;
+! 42P10
+SELECT missing(1);
+! 42883
+SELECT 1::missing;
+! 42704
+SELECT *;
+! 42601
+INSERT INTO missing VALUES (1);
+! 42P01
+UPDATE a SET missing = 1;
+! 42703
+DELETE FROM a RETURNING y;
+! 42703

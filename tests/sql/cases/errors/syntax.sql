@@ -1,0 +1,51 @@
+-- Common mistakes, and the syntax of other dialects.
+CREATE TABLE t (id int, s text);
+= CREATE TABLE
+SELECT id, FROM t;
+! 42601
+SELECT id FROM t WHERE;
+! 42601
+SELECT (1 + 2;
+! 42601
+SELECT 'open;
+! 42601
+SELECT "" FROM t;
+! 42601
+SELECT 1abc;
+! 42601
+SELECT id FROM t WHERE id IN ();
+! 42601
+SELECT id FROM t ORDER BY id WHERE id = 1;
+! 42601
+SELECT * FROM t JOIN t u;
+! 42601
+SELECT order FROM t;
+! 42601
+SELECT id FROM t LIMIT 1, 2;
+! 42601
+SELECT id FROM t WHERE id == 1;
+! 42883
+SELECT ifnull(id, 0) FROM t;
+! 42883
+SELECT (SELECT id, s FROM t);
+! 42601
+SELECT id IN (SELECT id, s FROM t) FROM t;
+! 42601
+SELECT (1, 2) = (1, 2, 3);
+! 42601
+SELECT DEFAULT;
+! 42601
+VALUES (1), (1, 2);
+! 42601
+INSERT INTO t SET id = 1;
+! 42601
+UPDATE t SET id = 1 LIMIT 1;
+! 42601
+DELETE t WHERE id = 1;
+! 42601
+CREATE TABLE u (id int,);
+! 42601
+CREATE TABLE u (id int AUTO_INCREMENT);
+! 42601
+CREATE TABLE user (id int);
+! 42601

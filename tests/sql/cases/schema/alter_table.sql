@@ -1,0 +1,109 @@
+CREATE TABLE t (id int PRIMARY KEY, a int, b text);
+= CREATE TABLE
+INSERT INTO t VALUES (1, 1, 'x'), (2, NULL, 'x');
+= INSERT 0 2
+ALTER TABLE t ADD COLUMN c int;
+= ALTER TABLE
+ALTER TABLE t ADD d numeric(4, 1) NOT NULL DEFAULT 1 + 1;
+= ALTER TABLE
+ALTER TABLE t ADD COLUMN e int NOT NULL;
+! 23502
+ALTER TABLE t ADD COLUMN a int;
+! 42701
+ALTER TABLE t ADD COLUMN IF NOT EXISTS a text;
+= ALTER TABLE
+-- A new default leaves the existing rows as they are.
+ALTER TABLE t ALTER COLUMN d SET DEFAULT 9, ALTER c SET DEFAULT 5;
+= ALTER TABLE
+INSERT INTO t (id) VALUES (3);
+= INSERT 0 1
+SELECT * FROM t;
+: id integer | a integer | b text | c integer | d numeric
+| 1 | 1 | x | NULL | 2.0
+| 2 | NULL | x | NULL | 2.0
+| 3 | NULL | NULL | 5 | 9.0
+SELECT sum(d), count(c) FROM t WHERE d < 5;
+: sum numeric | count bigint
+| 4.0 | 0
+ALTER TABLE t ALTER COLUMN d DROP DEFAULT;
+= ALTER TABLE
+INSERT INTO t (id) VALUES (4);
+! 23502
+ALTER TABLE t ALTER COLUMN d DROP NOT NULL;
+= ALTER TABLE
+INSERT INTO t (id) VALUES (4);
+= INSERT 0 1
+ALTER TABLE t ALTER COLUMN a SET NOT NULL;
+! 23502
+UPDATE t SET a = id;
+= UPDATE 4
+ALTER TABLE t ALTER COLUMN a SET NOT NULL;
+= ALTER TABLE
+UPDATE t SET a = NULL;
+! 23502
+ALTER TABLE t ALTER COLUMN id DROP NOT NULL;
+! 42P16
+
+-- New constraints are validated against the existing rows.
+ALTER TABLE t ADD CONSTRAINT b_once UNIQUE (b);
+! 23505
+ALTER TABLE t ADD CONSTRAINT small CHECK (a < 4);
+! 23514
+ALTER TABLE t ADD CONSTRAINT up FOREIGN KEY (c) REFERENCES t;
+! 23503
+ALTER TABLE t ADD CONSTRAINT small CHECK (a < 5), ADD UNIQUE (a);
+= ALTER TABLE
+ALTER TABLE t ADD CONSTRAINT small CHECK (a < 6);
+! 42710
+ALTER TABLE t ADD PRIMARY KEY (a);
+! 42P16
+-- Constraints follow a renamed column.
+ALTER TABLE t RENAME COLUMN a TO z;
+= ALTER TABLE
+UPDATE t SET z = 5 WHERE id = 1;
+! 23514
+UPDATE t SET z = 2 WHERE id = 1;
+! 23505
+SELECT a FROM t;
+! 42703
+ALTER TABLE t RENAME z TO b;
+! 42701
+ALTER TABLE t DROP CONSTRAINT small, DROP CONSTRAINT t_a_key;
+= ALTER TABLE
+UPDATE t SET z = 5;
+= UPDATE 4
+ALTER TABLE t DROP CONSTRAINT small;
+! 42704
+ALTER TABLE t DROP CONSTRAINT IF EXISTS small;
+= ALTER TABLE
+
+-- A dropped column takes its values and indexes along.
+CREATE INDEX t_b ON t (b, z);
+= CREATE INDEX
+ALTER TABLE t DROP COLUMN b, DROP COLUMN IF EXISTS missing;
+= ALTER TABLE
+DROP INDEX t_b;
+! 42704
+ALTER TABLE t ADD COLUMN b text;
+= ALTER TABLE
+ALTER TABLE t DROP COLUMN missing;
+! 42703
+-- One failed action undoes the others.
+ALTER TABLE t ADD COLUMN f int, ADD COLUMN z int;
+! 42701
+ALTER TABLE t RENAME TO u;
+= ALTER TABLE
+SELECT * FROM u;
+: id integer | z integer | c integer | d numeric | b text
+| 1 | 5 | NULL | 2.0 | NULL
+| 2 | 5 | NULL | 2.0 | NULL
+| 3 | 5 | 5 | 9.0 | NULL
+| 4 | 5 | 5 | NULL | NULL
+ALTER TABLE t ADD COLUMN x int;
+! 42P01
+ALTER TABLE IF EXISTS t ADD COLUMN x int;
+= ALTER TABLE
+CREATE TABLE t (id int);
+= CREATE TABLE
+ALTER TABLE u RENAME TO t;
+! 42P07

@@ -1,0 +1,154 @@
+"""A throw-away PostgreSQL server on a loopback port, as the reference for the SQL engine's answers."""
+
+import contextlib
+import os
+import pwd
+import secrets
+import shutil
+import signal
+import socket
+import subprocess
+import tempfile
+from collections.abc import Iterator
+from pathlib import Path
+
+import psycopg
+
+from tests.sql.case_files import Answer, Parameters, format_error, format_result
+from tests.support import PATIENCE_S, eventually
+
+# The version whose dialect the engine follows.
+VERSION = 15
+NOT_INSTALLED = "PostgreSQL is not installed; run `make postgres`"
+
+_USER = "tester"
+_SETTINGS = {
+    "listen_addresses": "127.0.0.1",
+    "unix_socket_directories": "",
+    "fsync": "off",
+    "autovacuum": "off",
+    "jit": "off",
+    "max_connections": "10",
+    "max_parallel_workers_per_gather": "0",
+    "shared_buffers": "16MB",
+    "timezone": "UTC",
+}
+
+
+def find_programs() -> Path | None:
+    """The directory of the server's programs: Debian's for ``VERSION``, else Debian's newest, else the one on PATH."""
+    debian = {float(path.parts[-3]): path.parent for path in Path("/usr/lib/postgresql").glob("*/bin/initdb")}
+    if debian:
+        return debian.get(VERSION, debian[max(debian)])
+    on_path = shutil.which("initdb")
+    return Path(on_path).resolve().parent if on_path else None
+
+
+class Session:
+    """A connection in autocommit mode."""
+
+    def __init__(self, connection: psycopg.Connection) -> None:
+        self._connection = connection
+        # Read in advance, because a look-up between two statements would be part of their transaction.
+        self._type_names = dict(connection.execute("SELECT oid, format_type(oid, NULL) FROM pg_type"))
+
+    def ask(self, statement: str, parameters: Parameters | None = None) -> tuple[Answer, str]:
+        """Returns the server's answer, and the message if that is an error."""
+        texts = parameters and [None if value is None else _as_text(value) for value in parameters]
+        try:
+            result = psycopg.RawCursor(self._connection).execute(statement, texts).pgresult
+        except psycopg.Error as error:
+            if error.sqlstate is None:
+                raise
+            return format_error(error.sqlstate), error.diag.message_primary
+        columns = range(result.nfields)
+        names = [result.fname(column).decode() for column in columns]
+        types = [self._type_names[result.ftype(column)] for column in columns]
+        rows = [[_decode(result.get_value(row, column)) for column in columns] for row in range(result.ntuples)]
+        return format_result(names, types, rows, _decode(result.command_status) or ""), ""
+
+
+def _as_text(value: str | float | bool) -> str:
+    return str(value).lower() if isinstance(value, bool) else str(value)
+
+
+def _decode(value: bytes | None) -> str | None:
+    return None if value is None else value.decode()
+
+
+class Server:
+    def __init__(self, port: int, password: str) -> None:
+        self._address = {"host": "127.0.0.1", "port": port, "user": _USER, "password": password}
+
+    def connect(self, database: str = "postgres") -> psycopg.Connection:
+        return psycopg.connect(**self._address, dbname=database, autocommit=True, prepare_threshold=None)
+
+    def is_ready(self) -> bool:
+        try:
+            self.connect().close()
+        except psycopg.OperationalError:
+            return False
+        return True
+
+    @property
+    def version(self) -> int:
+        with self.connect() as connection:
+            return connection.info.server_version // 10_000
+
+    @contextlib.contextmanager
+    def fresh_session(self) -> Iterator[Session]:
+        """A session in an empty database. There can be one at a time."""
+        with self.connect() as admin:
+            admin.execute("CREATE DATABASE test")
+            try:
+                with contextlib.closing(self.connect("test")) as connection:
+                    yield Session(connection)
+            finally:
+                admin.execute("DROP DATABASE test WITH (FORCE)")
+
+
+@contextlib.contextmanager
+def running_server() -> Iterator[Server]:
+    """Starts a server in a temporary directory, and removes both afterwards."""
+    programs = find_programs()
+    if programs is None:
+        raise FileNotFoundError(NOT_INSTALLED)
+    with tempfile.TemporaryDirectory(prefix="aurora-postgres-") as name:
+        directory = Path(name)
+        # Every local user can reach the port, and a superuser can run programs.
+        password = secrets.token_hex()
+        (directory / "password").write_text(password)
+        log = directory / "log"
+        with log.open("w") as output:
+            options = {"cwd": directory, "stdout": output, "stderr": output, **_unprivileged_owner(directory)}
+            initdb = [programs / "initdb", "--pgdata=data", f"--username={_USER}", "--pwfile=password", "--auth=md5"]
+            if subprocess.call([*initdb, "--encoding=UTF8", "--locale=C", "--no-sync"], **options) != 0:
+                raise RuntimeError(f"initdb failed:\n{log.read_text()}")
+            port = _free_port()
+            settings = [f"--{setting}={value}" for setting, value in _SETTINGS.items()]
+            process = subprocess.Popen([programs / "postgres", "-D", "data", f"--port={port}", *settings], **options)
+        try:
+            server = Server(port, password)
+            if not eventually(lambda: process.poll() is not None or server.is_ready()) or process.poll() is not None:
+                raise RuntimeError(f"PostgreSQL did not start:\n{log.read_text()}")
+            yield server
+        finally:
+            # An immediate shutdown, without a checkpoint.
+            process.send_signal(signal.SIGQUIT)
+            process.wait(PATIENCE_S)
+
+
+def _unprivileged_owner(directory: Path) -> dict:
+    """PostgreSQL refuses to run as root. Gives root's directory to "nobody", and returns the options to run as such."""
+    if os.geteuid() != 0:
+        return {}
+    user = pwd.getpwnam("nobody")
+    for path in (directory, *directory.iterdir()):
+        os.chown(path, user.pw_uid, user.pw_gid)
+    return {"user": user.pw_uid, "group": user.pw_gid, "extra_groups": []}
+
+
+def _free_port() -> int:
+    with socket.socket() as listener:
+        listener.bind(("127.0.0.1", 0))
+        return listener.getsockname()[1]

@@ -1,0 +1,42 @@
+"""Rewrites the answers in case files with those of a real PostgreSQL: ``python -m tests.sql.record [FILE...]``."""
+
+import argparse
+from pathlib import Path
+
+from tests.sql import case_files, postgres
+
+
+def record(server: postgres.Server, path: Path) -> None:
+    file = case_files.read(path)
+    changed_count = 0
+    with server.fresh_session() as session:
+        for case in file.cases:
+            answer, message = session.ask(case.statement, case.parameters)
+            if case_files.difference(case.statement, case.answer, answer) is None:
+                continue
+            case.answer = answer
+            changed_count += 1
+            # A typing mistake would otherwise become a test of the error that it causes.
+            if message:
+                print(f"  {answer[0]} {message}: {' '.join(case.statement.split())[:80]}")
+    if changed_count:
+        file.write()
+    print(f"{path}: {len(file.cases)} statements, {changed_count} answers changed")
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(prog="python -m tests.sql.record", description=__doc__)
+    parser.add_argument("files", nargs="*", type=Path, help="case files or directories (default: all cases)")
+    chosen = parser.parse_args().files or [case_files.CASES]
+    if postgres.find_programs() is None:
+        parser.exit(1, f"{postgres.NOT_INSTALLED}\n")
+    with postgres.running_server() as server:
+        if server.version != postgres.VERSION:
+            print(f"This is PostgreSQL {server.version}; some answers may differ from those of {postgres.VERSION}.")
+        for given in chosen:
+            for path in case_files.paths(given) if given.is_dir() else [given]:
+                record(server, path)
+
+
+if __name__ == "__main__":
+    main()

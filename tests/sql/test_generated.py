@@ -1,0 +1,70 @@
+"""Generated statements get the same answers with and without push-down, and in the full tier those of PostgreSQL."""
+
+import contextlib
+import functools
+from collections.abc import Callable, Iterator
+
+import pytest
+
+import aurora_engine as au
+from tests.sql import case_files, generator, postgres
+from tests.support import QUICK, count
+
+SEEDS = range(int(count(quick=4, full=40)))
+QUERIES_PER_SEED = int(count(quick=75, full=100))
+REPORTS_MAX = 5
+# A duplicate key, and the statements after it in its transaction. Two engines could agree on any other error, too.
+EXPECTED_ERRORS = [case_files.format_error("23505"), case_files.format_error("25P02")]
+
+# Runs a statement. Returns the answer, and the message if that is an error.
+Ask = Callable[[str], tuple[case_files.Answer, str]]
+
+
+@pytest.fixture(scope="module")
+def server() -> Iterator[postgres.Server | None]:
+    if QUICK:
+        yield None
+        return
+    if postgres.find_programs() is None:
+        pytest.skip(postgres.NOT_INSTALLED)
+    with postgres.running_server() as running:
+        yield running
+
+
+@pytest.fixture
+def engines(server) -> Iterator[dict[str, Ask]]:
+    """Each has an empty database of its own. The first one is the reference."""
+    with contextlib.ExitStack() as stack:
+        by_name = {"PostgreSQL": stack.enter_context(server.fresh_session()).ask} if server else {}
+        for push_down in ("off", "force"):
+            session = stack.enter_context(au.open(memory=True)).sql_session()
+            session.sql(f"SET aurora_parallel_query = {push_down}")
+            by_name[f"push-down {push_down}"] = functools.partial(case_files.ask_engine, session)
+        yield by_name
+
+
+def disagreements(engines: dict[str, Ask], statement: str) -> list[str]:
+    (reference, (expected, error)), *others = [(name, ask(statement)) for name, ask in engines.items()]
+    if case_files.is_error(expected) and expected not in EXPECTED_ERRORS:
+        return [f"{reference} failed: {expected[0]} {error}"]
+    differences = [(name, case_files.difference(statement, expected, *answer)) for name, answer in others]
+    return [f"{name} differs from {reference}:\n{difference}" for name, difference in differences if difference]
+
+
+@pytest.mark.parametrize("seed", SEEDS)
+def test_generated_statements_get_the_same_answers(engines, seed):
+    # The schema and the changes so far, with the failures in their places: a script that reproduces them.
+    report = [f"-- seed {seed}"]
+    failure_count = shown_length = 0
+    for statement in generator.script(seed, QUERIES_PER_SEED):
+        found = disagreements(engines, statement.sql)
+        if found or not statement.is_query:
+            report.append(f"{statement.sql};")
+        if found:
+            report += [f"-- {line}" for line in "\n".join(found).splitlines()]
+            failure_count, shown_length = failure_count + 1, len(report)
+            # After a change that went wrong, the databases no longer hold the same rows.
+            if failure_count == REPORTS_MAX or not statement.is_query:
+                break
+    if failure_count:
+        pytest.fail("\n".join(report[:shown_length]), pytrace=False)

@@ -1,0 +1,76 @@
+"""Parallel query changes no answer, and EXPLAIN says what it covers."""
+
+from collections.abc import Iterator
+
+import pytest
+
+import aurora_engine as au
+
+SETUP = [
+    """CREATE TABLE t (id int PRIMARY KEY, big bigint, price numeric(12, 2), code char(5), note text, day date,
+        small smallint NOT NULL, wide numeric, ratio float8, doc jsonb)""",
+    """INSERT INTO t SELECT n, CASE WHEN n % 11 > 0 THEN 9223372036854775807 - n END,
+        CASE WHEN n % 7 > 0 THEN n / 8.0 END, 'c' || n % 3,
+        CASE WHEN n % 1000 = 0 THEN repeat(md5(n::text), 2000) ELSE 'v' || n % 5 END,
+        date '2020-01-01' + n % 400, n % 4, n / 7.0, n / 3.0, to_jsonb(n) FROM generate_series(1, 2500) n""",
+    "CREATE TABLE few (id int PRIMARY KEY, name text)",
+    "INSERT INTO few VALUES (1, 'a'), (3, 'b'), (100000, 'c')",
+]
+# It has more than the 38 digits of the storage layer's decimals.
+HUGE = "price * price * price * price * price * price * price * price * big"
+
+
+@pytest.fixture(scope="module")
+def db() -> Iterator[au.Cluster]:
+    with au.open(memory=True) as db:
+        for statement in SETUP:
+            db.sql(statement)
+        yield db
+
+
+def rows(session: au.SqlSession, mode: str, query: str) -> list[tuple[str | None, ...]]:
+    session.sql(f"SET aurora_parallel_query = {mode}")
+    return session.sql(query).to_text()
+
+
+@pytest.mark.parametrize("has_own_changes", [False, True])
+@pytest.mark.parametrize(
+    "query",
+    [
+        "SELECT * FROM t WHERE id % 250 = 0",
+        "SELECT count(*), sum(big), avg(big), sum(price), avg(price), avg(small), count(wide), count(doc) FROM t",
+        "SELECT min(code), max(note), min(day), max(small), min(price) FROM t",
+        "SELECT sum(big), avg(small), sum(small + 1), min(note), count(*) FROM t WHERE small < 0",
+        "SELECT code, small, sum(price * (1 - price) * 1.10), avg(small * 0.5) FROM t GROUP BY code, small",
+        "SELECT extract(year FROM day), price IS NULL, count(*) FROM t GROUP BY 1, 2",
+        "SELECT sum(ratio), sum(wide), sum(CASE WHEN small = 9 THEN price ELSE 0 END) FROM t",
+        f"SELECT sum({HUGE}) FROM t",
+        f"SELECT count(*) FROM t WHERE {HUGE} > 0 AND note ~ '1'",
+        "SELECT name, count(*) FROM t JOIN few ON few.id = t.small GROUP BY name",
+        "SELECT count(*) FROM t WHERE price > (SELECT avg(price) FROM t)",
+        "SELECT id, (SELECT count(*) FROM t WHERE small < few.id) FROM few",
+    ],
+)
+def test_the_answer_is_the_same_in_every_mode(db, query, has_own_changes):
+    with db.sql_session(autocommit=False) as session:
+        if has_own_changes:
+            session.sql("UPDATE t SET price = price + 1 WHERE id BETWEEN 240 AND 260")
+        off, on, force = (sorted(rows(session, mode, query), key=str) for mode in ("off", "on", "force"))
+        session.rollback()
+    assert off == on == force
+
+
+@pytest.mark.parametrize(
+    ("mode", "query", "expected"),
+    [
+        ("on", "SELECT code, avg(price) FROM t WHERE small = 1 GROUP BY code", "scan, filter and aggregate"),
+        ("on", "SELECT sum(ratio) FROM t WHERE small = 1", "scan and filter"),
+        ("on", "SELECT id FROM t WHERE small = 1 AND wide > 1.5", "scan and 1 of 2 conditions"),
+        ("on", "SELECT * FROM few", "not used, because the table is small"),
+        ("off", "SELECT * FROM t", "not used, because aurora_parallel_query is off"),
+    ],
+)
+def test_explain_says_what_is_pushed_down(db, mode, query, expected):
+    with db.sql_session() as session:
+        lines = [str(line).strip() for (line,) in rows(session, mode, f"EXPLAIN {query}")]
+    assert f"Parallel query: {expected}" in lines

@@ -1,0 +1,45 @@
+"""What the engine does not support is refused with SQLSTATE 0A000, and never ignored."""
+
+import pytest
+
+import aurora_engine as au
+
+REFUSED = [
+    "SELECT TOP 1 id FROM t",
+    "SELECT id INTO u FROM t",
+    "SELECT id FROM t FOR SHARE",
+    "SELECT id FROM t TABLESAMPLE SYSTEM (10)",
+    "SELECT 2 BETWEEN SYMMETRIC 3 AND 1",
+    "SELECT 'a' COLLATE \"de_DE\"",
+    "SELECT nextval('s')",
+    "SELECT * FROM pg_catalog.pg_class",
+    "SELECT * FROM ROWS FROM (generate_series(1, 1), unnest(ARRAY['x', 'y']))",
+    "SELECT sum(id) OVER (ORDER BY id ROWS 1 PRECEDING EXCLUDE TIES) FROM t",
+    "SELECT (SELECT max(t.id)) FROM t",
+    "SELECT n FROM t o GROUP BY n HAVING EXISTS (SELECT FROM t WHERE id = count(o.id))",
+    "SELECT (WITH c AS (SELECT id FROM t WHERE n = o.id) SELECT count(*) FROM c, c d) FROM t o",
+    "WITH RECURSIVE a AS (SELECT * FROM t), t AS (SELECT 1) SELECT * FROM a",
+    "WITH RECURSIVE c (r) AS (SELECT ROW(1) UNION ALL SELECT ROW(r) FROM c) SELECT count(*) FROM c",
+    "UPDATE t SET (id, n) = (SELECT g, g FROM generate_series(1, 9) g WHERE random() < 0.1)",
+    "SELECT r IS NULL FROM (SELECT ROW(n) AS r FROM t) s",
+    "INSERT INTO t VALUES (DEFAULT, 2), (100, 3)",
+    "WITH gone AS (DELETE FROM t RETURNING id) SELECT * FROM gone",
+    "MERGE INTO t USING t s ON t.id = s.id WHEN MATCHED THEN DELETE",
+    "CREATE VIEW v AS SELECT * FROM t",
+    "CREATE TYPE mood AS ENUM ('ok')",
+    "CREATE SCHEMA s",
+    "COPY t TO STDOUT",
+]
+
+
+def test_unsupported_statements_are_refused_and_change_nothing():
+    with au.open(memory=True) as db:
+        db.sql("CREATE TABLE t (id serial PRIMARY KEY, n integer)")
+        db.sql("INSERT INTO t VALUES (1, 1)")
+        states = {}
+        for statement in REFUSED:
+            with pytest.raises(au.SqlError) as refusal:
+                db.sql(statement).to_list()
+            states[statement] = refusal.value.sqlstate
+        assert states == dict.fromkeys(REFUSED, "0A000")
+        assert db.sql("TABLE t").to_list() == [(1, 1)]

@@ -1,0 +1,96 @@
+"""The ``sql`` command: single statements, scripts and the interactive shell."""
+
+import io
+import os
+import pty
+import select
+import signal
+import subprocess
+import sys
+
+import pytest
+
+import aurora_engine as au
+from aurora_engine.__main__ import main
+from tests.support import PATIENCE_S
+
+
+@pytest.fixture
+def run(cluster_dir, monkeypatch, capsys):
+    def run(*arguments, script=""):
+        monkeypatch.setattr(sys, "stdin", io.StringIO(script))
+        return main(["sql", str(cluster_dir), *arguments]), *capsys.readouterr()
+
+    return run
+
+
+def test_a_script_prints_tables_and_stops_at_its_first_error(run):
+    script = """
+        CREATE TABLE t (id int PRIMARY KEY, note text);  -- a comment; with a semicolon
+        INSERT INTO t VALUES (1, 'a;
+b'), (20, NULL); SELECT * FROM t ORDER BY id;
+        SELECT id,
+  missing FROM t;
+        DROP TABLE t
+    """
+    status, out, err = run("--create", script=script)
+    assert out == "CREATE TABLE\nINSERT 0 2\n id | note\n----+-------\n  1 | a;\\nb\n 20 | NULL\n(2 rows)\n"
+    assert (status, err[:12], err.splitlines()[1:]) == (1, "ERROR 42703:", ["    missing FROM t;", "    ^"])
+
+    status, out, err = run("-c", "BEGIN -- no semicolon", "-c", "DELETE FROM t")
+    assert (status, out) == (0, "BEGIN\nDELETE 2\n")
+    assert "rolled back" in err
+    assert run("--read-only", script="SELECT count(*) FROM t") == (0, " count\n-------\n     2\n(1 row)\n", "")
+
+
+def test_a_missing_cluster_is_not_created(run, cluster_dir):
+    status, _, err = run("-c", "SELECT 1")
+    assert (status, "--create" in err, cluster_dir.exists()) == (2, True, False)
+
+
+def read_until(terminal, expected):
+    seen = b""
+    while expected not in seen:
+        assert select.select([terminal], [], [], PATIENCE_S)[0], seen
+        seen += os.read(terminal, 4096)
+    return seen
+
+
+def test_the_shell_joins_a_shared_cluster_and_survives_errors_and_ctrl_c(cluster_dir, tmp_path):
+    history = tmp_path / "history"
+    command = [sys.executable, "-m", "aurora_engine", "sql", str(cluster_dir), "--shared"]
+    environment = os.environ | {"AURORA_SQL_HISTORY": str(history), "TERM": "dumb"}
+    terminal, device = pty.openpty()
+    with (
+        au.open(cluster_dir, shared=True, lease=PATIENCE_S) as db,
+        subprocess.Popen(command, stdin=device, stdout=device, stderr=device, env=environment) as shell,
+    ):
+
+        def enter(line, prompt):
+            os.write(terminal, line + b"\n")
+            return read_until(terminal, prompt)
+
+        try:
+            db.sql("CREATE TABLE t AS SELECT 1 AS id")
+            read_until(terminal, b"aurora=> ")
+            enter(b"SELECT *", b"aurora-> ")
+            assert b"(1 row)" in enter(b"FROM t;", b"aurora=> ")
+            db.sql("ALTER TABLE t ADD COLUMN added int")
+            enter(b"SELECT *", b"aurora-> ")
+            assert b"added" in enter(b"FROM t;", b"aurora=> ")
+            assert b"22012" in enter(b"BEGIN; SELECT 1 / 0;", b"aurora=!> ")
+            with db.transaction() as tx:
+                tx.sql("UPDATE t SET added = 1")
+                enter(b"rollback; delete from t;", b"ROLLBACK")
+                shell.send_signal(signal.SIGINT)
+                assert b"Canceled" in read_until(terminal, b"aurora=> ")
+            enter(b"insert into t values (2);", b"aurora=> ")
+            os.write(terminal, b"\\q\n")
+            assert shell.wait(PATIENCE_S) == 0
+        finally:
+            shell.kill()
+            os.close(terminal)
+            os.close(device)
+        assert db.sql("SELECT * FROM t ORDER BY id").to_list() == [(1, 1), (2, None)]
+    assert "values" in history.read_text()
+    assert history.stat().st_mode & 0o077 == 0
