@@ -36,6 +36,7 @@ nav:
       - how-to/schema.md
       - how-to/transactions.md
       - how-to/queries.md
+      - how-to/sql.md
       - how-to/bulk-load.md
       - how-to/asyncio.md
       - how-to/web-services.md
@@ -51,6 +52,7 @@ nav:
       - reference/types.md
       - reference/files.md
       - reference/expressions.md
+      - reference/sql.md
       - reference/s3.md
       - reference/errors.md
       - reference/status-events-metrics.md
@@ -63,6 +65,7 @@ nav:
           - reference/api/tables.md
           - reference/api/transactions.md
           - reference/api/queries.md
+          - reference/api/sql.md
           - reference/api/asyncio.md
           - reference/api/backup.md
           - reference/api/status.md
@@ -87,6 +90,7 @@ nav:
       - design/timelines.md
       - design/backup.md
       - design/query.md
+      - design/sql.md
       - design/binding.md
       - design/performance.md
       - design/encodings.md
