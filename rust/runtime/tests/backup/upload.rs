@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use aurora_page::{Lsn, Value};
 use aurora_runtime::{
@@ -118,7 +118,9 @@ fn a_store_that_refuses_delays_and_touches_no_commit() {
         put(&cluster, &table, &[(1, 1)]).unwrap();
         let refused = cluster.backup_wait(None, Duration::from_millis(300), &never);
         assert!(matches!(refused, Err(Error::Backup { .. })), "{refused:?}");
-        until(|| cluster.backup_status().unwrap().state == "failing");
+        eventually("the backup fails", || {
+            cluster.backup_status().unwrap().state == "failing"
+        });
         let status = cluster.backup_status().unwrap();
         assert!(status.last_error.is_some() && status.restorable.is_none());
         assert!(
@@ -151,7 +153,7 @@ fn a_store_that_keeps_everything_gets_a_base_once() {
     let table = accounts(&cluster);
     wait(&cluster);
     let told = |what: &str| cluster.events().iter().any(|event| event.what == what);
-    until(|| told("backup cannot delete"));
+    eventually("a delete fails", || told("backup cannot delete"));
     put(&cluster, &table, &[(1, 0)]).unwrap();
     cluster.backup_base(WITHIN, &never).unwrap();
     let bases = objects.names("base");
@@ -163,14 +165,6 @@ fn a_store_that_keeps_everything_gets_a_base_once() {
     assert!(!told("backup failed"));
 }
 
-fn until(done: impl Fn() -> bool) {
-    let begun = Instant::now();
-    while !done() {
-        assert!(begun.elapsed() < WITHIN, "it does not come");
-        std::thread::yield_now();
-    }
-}
-
 #[test]
 fn lost_answers_are_looked_up() {
     let (dir, objects) = (TempDir::new(), Arc::new(Objects::default()));
@@ -179,7 +173,9 @@ fn lost_answers_are_looked_up() {
     wait(&cluster);
     objects.be(Mood::LosesAnswers);
     put(&cluster, &table, &[(1, 1)]).unwrap();
-    until(|| cluster.backup_status().unwrap().state == "failing");
+    eventually("the backup fails", || {
+        cluster.backup_status().unwrap().state == "failing"
+    });
     objects.be(Mood::Well);
     wait(&cluster);
     put(&cluster, &table, &[(1, 2)]).unwrap();

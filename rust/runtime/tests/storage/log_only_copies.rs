@@ -1,6 +1,6 @@
 //! Volumes of three full copies and three tails keep the same promises with about half the bytes.
 
-use crate::common;
+use crate::common::{self, WITHIN};
 use crate::objects;
 
 use std::path::Path;
@@ -484,10 +484,9 @@ fn a_backup_and_what_is_restored_from_it() {
     let table = accounts(&cluster);
     write(&cluster, &table, 0..100);
     released(&cluster);
-    let limit = common::WITHIN;
-    cluster.backup_base(limit, &never).unwrap();
+    cluster.backup_base(WITHIN, &never).unwrap();
     write(&cluster, &table, 100..120);
-    cluster.backup_wait(None, limit, &never).unwrap();
+    cluster.backup_wait(None, WITHIN, &never).unwrap();
     cluster.close().unwrap();
     remove_dir(&home.0);
     let (memory, _) = Cluster::restore(OpenOptions::memory(), &from, &RestoreAt::Latest).unwrap();
@@ -505,7 +504,7 @@ fn a_backup_and_what_is_restored_from_it() {
         }
         .unwrap();
         check(&restored, 120, "restored");
-        restored.restore_wait(Some(limit), &never).unwrap();
+        restored.restore_wait(Some(WITHIN), &never).unwrap();
         assert_eq!(bytes(&restored, &TAILS), 0, "they begin with nothing");
         write(&restored, &accounts(&restored), 120..130);
         restored.close().unwrap();
