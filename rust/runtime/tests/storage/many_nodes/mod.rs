@@ -1,0 +1,108 @@
+//! Volumes on more than six nodes: a group has its six copies on some of them, two in each zone, and whatever is lost within the promise -
+//! a zone and one node more - everything that was acknowledged is found.
+
+mod membership;
+mod placement;
+mod random_history;
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::time::{Duration, Instant};
+
+use aurora_runtime::{Cluster, NodePlacement, NodeState, NodeStatus, OpenOptions, Status};
+
+use crate::common::{bulky, eventually, has_bulk, put_bulk};
+
+/// So many nodes in each zone, from `az1/node1` on.
+fn nodes(zones: [usize; 3]) -> Vec<NodePlacement> {
+    let zones = (1..).zip(zones);
+    let nodes = zones.flat_map(|(zone, count)| (0..count).map(move |_| format!("az{zone}")));
+    let place = |(number, az): (i32, String)| NodePlacement {
+        path: PathBuf::from(&az).join(format!("node{number}")),
+        az,
+    };
+    (1..).zip(nodes).map(place).collect()
+}
+
+/// Segments of 32 pages, of which a few large rows fill one.
+fn spread(dir: impl Into<PathBuf>, zones: [usize; 3]) -> OpenOptions {
+    OpenOptions {
+        nodes: Some(nodes(zones)),
+        segment_bytes: Some(1 << 20),
+        rebuild_after: Duration::ZERO,
+        ..OpenOptions::at(dir)
+    }
+}
+
+/// Writes large rows until the volume has so many groups; gives how many rows there are.
+fn grow(cluster: &Cluster, from: i64, groups: u64) -> i64 {
+    let table = bulky(cluster);
+    let mut next = from;
+    while cluster.status().segments < groups {
+        put_bulk(cluster, &table, next).unwrap();
+        next += 1;
+    }
+    next
+}
+
+fn check_bulk(cluster: &Cluster, rows: i64, about: &str) {
+    let table = bulky(cluster);
+    cluster.engine().evict_all();
+    for id in 0..rows {
+        assert!(has_bulk(cluster, &table, id), "{about}: row {id}");
+    }
+}
+
+/// Copies that the nodes of each zone have, tails for themselves.
+fn loads(status: &Status) -> BTreeMap<(&str, bool), Vec<usize>> {
+    let mut loads: BTreeMap<(&str, bool), Vec<usize>> = BTreeMap::new();
+    for node in &status.nodes {
+        let kind = (&*node.az, node.tail);
+        loads.entry(kind).or_default().push(node.groups);
+    }
+    loads
+}
+
+fn all_healthy(cluster: &Cluster, about: &str) {
+    eventually(&format!("{about}: every copy has everything"), || {
+        let status = cluster.status();
+        let healthy = |node: &NodeStatus| node.state == NodeState::Healthy;
+        status.nodes.iter().all(healthy) && status.copies == [(6, status.segments)]
+    });
+}
+
+fn place(az: &str, path: impl Into<PathBuf>) -> NodePlacement {
+    NodePlacement {
+        az: az.into(),
+        path: path.into(),
+    }
+}
+
+/// Nothing moves any more, and each node of a zone has as many copies as the others, but for one.
+fn level(cluster: &Cluster, about: &str) {
+    let (started, mut pending) = (Instant::now(), None);
+    eventually(&format!("{about}: nothing is on its way"), || {
+        let status = cluster.status();
+        // After a failure, the output tells slow moves from stuck ones.
+        let moves = status.background.moves_pending;
+        if pending.replace(moves) != Some(moves) {
+            println!("{about}: {moves} moves left at {:.1?}", started.elapsed());
+        }
+        let mut staying = status.clone();
+        staying
+            .nodes
+            .retain(|node| !node.draining && node.state != NodeState::Lost);
+        let even =
+            |loads: &Vec<usize>| loads.iter().max().unwrap() - loads.iter().min().unwrap() <= 1;
+        let mut others = status.nodes.iter().filter(|node| node.draining);
+        moves == 0 && loads(&staying).values().all(even) && others.all(|node| node.groups == 0)
+    });
+    all_healthy_but_lost(cluster, about);
+}
+
+fn all_healthy_but_lost(cluster: &Cluster, about: &str) {
+    eventually(&format!("{about}: six copies of each group"), || {
+        let status = cluster.status();
+        status.copies == [(6, status.segments)]
+    });
+}
