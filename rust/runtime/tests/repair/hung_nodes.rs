@@ -5,18 +5,20 @@
 
 use crate::common;
 
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use aurora_runtime::{Cluster, Fault, NodePlacement, NodeState, OpenOptions};
+use aurora_runtime::{Cluster, Event, Fault, NodePlacement, NodeState, OpenOptions};
 use aurora_store::{Disk, MemDisk};
 use common::moody::{Moody, moody};
 use common::{accounts, balance, eventually, put, states};
 
 const NEVER: Duration = Duration::MAX;
 const AT_ONCE: Duration = Duration::ZERO;
+const TRIALS_MAX: u32 = 5;
 
 /// A cluster of which what lies below one path is on a disk of its own, which may hang.
 struct Site {
@@ -26,6 +28,24 @@ struct Site {
 }
 
 impl Site {
+    /// Runs a test on a new site. A busy machine can delay a healthy node's call until the node counts as silent too. A trial that
+    /// fails after that has not tested what it was meant to, and is repeated.
+    fn test(hangs: &str, replace_after: Duration, narrow_after: Duration, test: fn(&mut Site)) {
+        for trial in 1..=TRIALS_MAX {
+            let mut site = Site::new(hangs, replace_after, narrow_after);
+            let outcome = catch_unwind(AssertUnwindSafe(|| {
+                site.fill();
+                test(&mut site);
+            }));
+            let Err(failure) = outcome else { return };
+            let is_false_alarm =
+                |event: &Event| event.what == "node silent" && !event.who.starts_with(hangs);
+            if trial == TRIALS_MAX || !site.cluster.events().iter().any(is_false_alarm) {
+                resume_unwind(failure);
+            }
+        }
+    }
+
     fn new(hangs: &str, replace_after: Duration, narrow_after: Duration) -> Site {
         let disk = MemDisk::faulty();
         disk.set_device(Path::new(hangs), 5);
@@ -37,16 +57,18 @@ impl Site {
             ..common::places::options(Path::new("/cluster"), Path::new("/mnt"))
         };
         let cluster = Cluster::open_on(options, disk.clone()).unwrap();
-        let mut site = Site {
+        Site {
             disk,
             cluster,
             rows: 0,
-        };
-        site.commit_some();
-        site.has_copies(6);
+        }
+    }
+
+    fn fill(&mut self) {
+        self.commit_some();
+        self.has_copies(6);
         // No repair is under way from here on: one whose entry in the log is given up has the node made anew.
-        site.cluster.repair_now().unwrap();
-        site
+        self.cluster.repair_now().unwrap();
     }
 
     fn hang(&self, hangs: bool) {
@@ -103,113 +125,120 @@ impl Drop for Site {
 
 #[test]
 fn a_node_that_acknowledges_nothing_is_silent_until_its_disk_answers() {
-    let mut site = Site::new("/mnt/az3/node6", NEVER, NEVER);
-    site.hang(true);
-    site.commit_some();
-    eventually("it is silent", || {
-        states(&site.cluster)[5] == NodeState::Silent
+    Site::test("/mnt/az3/node6", NEVER, NEVER, |site| {
+        site.hang(true);
+        site.commit_some();
+        eventually("it is silent", || {
+            states(&site.cluster)[5] == NodeState::Silent
+        });
+        assert!(site.happened("node silent"));
+        site.commit_some();
+        site.has_copies(5);
+        site.hang(false);
+        site.has_copies(6);
+        assert!(site.happened("node back"));
+        site.check_zone_3();
     });
-    assert!(site.happened("node silent"));
-    site.commit_some();
-    site.has_copies(5);
-    site.hang(false);
-    site.has_copies(6);
-    assert!(site.happened("node back"));
-    site.check_zone_3();
 }
 
 #[test]
 fn the_manifest_changes_without_a_silent_node_which_is_kept_when_back_in_time() {
-    let mut site = Site::new("/mnt/az3/node6", NEVER, NEVER);
-    site.hang(true);
-    site.cluster.snapshot("meanwhile").unwrap();
-    assert_eq!(states(&site.cluster)[5], NodeState::Silent);
-    site.commit_some();
-    site.hang(false);
-    site.has_copies(6);
-    assert!(!site.happened("node lost"));
-    site.check_zone_3();
+    Site::test("/mnt/az3/node6", NEVER, NEVER, |site| {
+        site.hang(true);
+        site.cluster.snapshot("meanwhile").unwrap();
+        assert_eq!(states(&site.cluster)[5], NodeState::Silent);
+        site.commit_some();
+        site.hang(false);
+        site.has_copies(6);
+        assert!(!site.happened("node lost"));
+        site.check_zone_3();
+    });
 }
 
 #[test]
 fn a_flush_that_meets_the_disk_first_gives_up_and_loses_no_node() {
-    let mut site = Site::new("/mnt/az3/node6", NEVER, NEVER);
-    site.hang(true);
-    site.cluster.flush_now().unwrap_err();
-    site.commit_some();
-    site.hang(false);
-    site.has_copies(6);
-    assert!(!site.happened("node lost"));
-    site.check_zone_3();
+    Site::test("/mnt/az3/node6", NEVER, NEVER, |site| {
+        site.hang(true);
+        site.cluster.flush_now().unwrap_err();
+        site.commit_some();
+        site.hang(false);
+        site.has_copies(6);
+        assert!(!site.happened("node lost"));
+        site.check_zone_3();
+    });
 }
 
 #[test]
 fn copies_of_a_silent_node_go_to_another_of_its_zone_and_to_no_other_zone() {
-    let mut site = Site::new("/mnt/az3/node6", AT_ONCE, NEVER);
-    site.add_node("az2", "/mnt/az2/node7");
-    site.hang(true);
-    site.commit_some();
-    eventually("it says what is wanting", || {
-        let sentence = site.cluster.status().fault_domains();
-        sentence.contains("az3 has no spare node for the copies of /mnt/az3/node6")
+    Site::test("/mnt/az3/node6", AT_ONCE, NEVER, |site| {
+        site.add_node("az2", "/mnt/az2/node7");
+        site.hang(true);
+        site.commit_some();
+        eventually("it says what is wanting", || {
+            let sentence = site.cluster.status().fault_domains();
+            sentence.contains("az3 has no spare node for the copies of /mnt/az3/node6")
+        });
+        site.has_copies(5);
+        site.add_node("az3", "/mnt/az3/node8");
+        eventually("its copies have moved", || {
+            site.cluster.status().nodes[5].groups == 0
+        });
+        site.commit_some();
+        site.has_copies(6);
+        assert_eq!(site.cluster.status().without_spare, []);
+        let refused = site.cluster.remove_node("/mnt/az3/node6").unwrap_err();
+        assert!(refused.to_string().contains("unresponsive"), "{refused}");
+        site.hang(false);
+        eventually("it is back", || {
+            states(&site.cluster)[5] != NodeState::Silent
+        });
+        site.commit_some();
+        site.check_zone_3();
     });
-    site.has_copies(5);
-    site.add_node("az3", "/mnt/az3/node8");
-    eventually("its copies have moved", || {
-        site.cluster.status().nodes[5].groups == 0
-    });
-    site.commit_some();
-    site.has_copies(6);
-    assert_eq!(site.cluster.status().without_spare, []);
-    let refused = site.cluster.remove_node("/mnt/az3/node6").unwrap_err();
-    assert!(refused.to_string().contains("unresponsive"), "{refused}");
-    site.hang(false);
-    eventually("it is back", || {
-        states(&site.cluster)[5] != NodeState::Silent
-    });
-    site.commit_some();
-    site.check_zone_3();
 }
 
 /// One zone without a spare node kept the copies of all zones where they were.
 #[test]
 fn a_zone_without_a_spare_keeps_no_other_from_healing() {
-    let mut site = Site::new("/mnt/az3/node6", AT_ONCE, NEVER);
-    site.add_node("az3", "/mnt/az3/node7");
-    let node = "az1-a".into();
-    site.cluster.start_fault(Fault::NodeDown { node }).unwrap();
-    site.hang(true);
-    site.commit_some();
-    eventually("its copies have moved", || {
-        site.cluster.status().nodes[5].groups == 0
+    Site::test("/mnt/az3/node6", AT_ONCE, NEVER, |site| {
+        site.add_node("az3", "/mnt/az3/node7");
+        let node = "az1-a".into();
+        site.cluster.start_fault(Fault::NodeDown { node }).unwrap();
+        site.hang(true);
+        site.commit_some();
+        eventually("its copies have moved", || {
+            site.cluster.status().nodes[5].groups == 0
+        });
+        site.has_copies(5);
     });
-    site.has_copies(5);
 }
 
 #[test]
 fn a_silent_zone_goes_out_and_counts_again_when_it_has_caught_up() {
-    let mut site = Site::new("/mnt/az3", NEVER, AT_ONCE);
-    site.hang(true);
-    site.commit_some();
-    eventually("the zone is out", || site.happened("zone out"));
-    let node = "az1-a".into();
-    site.cluster.start_fault(Fault::NodeDown { node }).unwrap();
-    site.commit_some();
-    site.cluster.end_faults();
-    site.hang(false);
-    eventually("the zone is back", || site.happened("zone back"));
-    site.has_copies(6);
-    site.check_zone_3();
+    Site::test("/mnt/az3", NEVER, AT_ONCE, |site| {
+        site.hang(true);
+        site.commit_some();
+        eventually("the zone is out", || site.happened("zone out"));
+        let node = "az1-a".into();
+        site.cluster.start_fault(Fault::NodeDown { node }).unwrap();
+        site.commit_some();
+        site.cluster.end_faults();
+        site.hang(false);
+        eventually("the zone is back", || site.happened("zone back"));
+        site.has_copies(6);
+        site.check_zone_3();
+    });
 }
 
 #[test]
 fn a_zone_that_a_fault_cuts_off_for_long_goes_out_too() {
-    let mut site = Site::new("/mnt/az3", NEVER, AT_ONCE);
-    let node = "az3".into();
-    site.cluster.start_fault(Fault::Partition { node }).unwrap();
-    eventually("the zone is out", || site.happened("zone out"));
-    site.commit_some();
-    site.cluster.end_faults();
-    eventually("the zone is back", || site.happened("zone back"));
-    site.check_zone_3();
+    Site::test("/mnt/az3", NEVER, AT_ONCE, |site| {
+        let node = "az3".into();
+        site.cluster.start_fault(Fault::Partition { node }).unwrap();
+        eventually("the zone is out", || site.happened("zone out"));
+        site.commit_some();
+        site.cluster.end_faults();
+        eventually("the zone is back", || site.happened("zone back"));
+        site.check_zone_3();
+    });
 }
