@@ -10,6 +10,7 @@ use std::time::Duration;
 use aurora_engine::Table;
 use aurora_runtime::{Cluster, Error, NodeState, OpenOptions};
 use aurora_store::{Disk, MemDisk};
+use common::moody::moody;
 use common::{
     TempDir, accounts, balance, bulky, eventually, has_bulk, node_dir, put, put_bulk, small, states,
 };
@@ -252,46 +253,55 @@ fn a_power_cut_in_the_middle_of_a_repair_costs_nothing() {
     );
 }
 
-/// The disk stops after it has written two zones' WALs. Four nodes have the commit, but one of them is being rebuilt and can never
-/// finish.
+/// A cluster whose first node is being rebuilt and can never finish, because it cannot write layers.
+fn with_a_failing_rebuild(disk: Arc<dyn Disk>) -> (Cluster, Arc<Table>) {
+    let disk = moody(disk, "/c/az1/node1/layers".into());
+    let options = OpenOptions {
+        segment_bytes: Some(4 << 20),
+        rebuild_after: Duration::ZERO,
+        ..OpenOptions::at("/c")
+    };
+    let cluster = Cluster::open_on(options, disk.clone()).unwrap();
+    let table = filled(&cluster, 100);
+    disk.read_only.store(true, Ordering::Release);
+    disk.remove_dir_all(Path::new("/c/az1/node1")).unwrap();
+    eventually("the rebuild has begun, and fails", || {
+        let status = cluster.status();
+        let is_rebuilt = count(&cluster, "node lost", &path_of(0)) > 0
+            && status.nodes[0].state == NodeState::Repairing;
+        is_rebuilt && status.background.last_error.is_some()
+    });
+    (cluster, table)
+}
+
+/// The third zone's WAL fails during a commit. Four nodes have the commit, but one of them is being rebuilt.
 #[test]
 fn a_commit_does_not_wait_for_a_rebuild_that_keeps_failing() {
-    let ends = |changes: u64| {
+    let disk = moody(Arc::new(MemDisk::faulty()), "/c/az3".into());
+    let (cluster, table) = with_a_failing_rebuild(disk.clone());
+    disk.read_only.store(true, Ordering::Release);
+    let error = put(&cluster, &table, &[(1, 2)]).unwrap_err().to_string();
+    assert!(error.contains("keeps failing"), "{error}");
+    assert!(error.matches("reopen the cluster").count() <= 1, "{error}");
+}
+
+/// The whole disk stops at some write of the commit, and several WALs have the same advice to give.
+#[test]
+fn a_commit_ends_when_the_disk_stops_during_a_rebuild() {
+    let commit_until = |changes: u64| {
         let disk = MemDisk::faulty();
-        let options = OpenOptions {
-            segment_bytes: Some(64 << 20),
-            repair_bytes_per_s: 1 << 20,
-            rebuild_after: Duration::ZERO,
-            ..OpenOptions::at("/c")
-        };
-        let cluster = Cluster::open_on(options, Arc::new(disk.clone())).unwrap();
-        let (small, large) = (accounts(&cluster), bulky(&cluster));
-        (0..400).for_each(|id| put_bulk(&cluster, &large, id).unwrap());
-        cluster.flush_now().unwrap();
-        disk.remove_dir_all(Path::new("/c/az1/node1")).unwrap();
-        eventually("it is being rebuilt, or has been", || {
-            let progress = cluster.status().nodes[0].progress;
-            progress > Some(0.0) || count(&cluster, "node repaired", &path_of(0)) > 0
-        });
+        let (cluster, table) = with_a_failing_rebuild(Arc::new(disk.clone()));
         disk.stop_after(changes);
-        put(&cluster, &small, &[(1, 1)])
-            .err()
-            .map(|error| error.to_string())
-    };
-    // The rebuild's own writes use up some of the changes, so a busy machine may miss the moment.
-    let is_reached = (0..5).any(|_| {
-        let errors: Vec<String> = std::thread::scope(|scope| {
-            let runs = [2, 3, 4, 5].map(|changes| scope.spawn(move || ends(changes)));
-            runs.into_iter()
-                .filter_map(|run| run.join().unwrap())
-                .collect()
-        });
-        for error in &errors {
+        if let Err(error) = put(&cluster, &table, &[(1, 2)]) {
+            let error = error.to_string();
             assert!(error.matches("reopen the cluster").count() <= 1, "{error}");
         }
-        errors.iter().any(|error| error.contains("keeps failing"))
+    };
+    std::thread::scope(|scope| {
+        for changes in 2..=5 {
+            scope.spawn(move || commit_until(changes));
+        }
     });
-    assert!(is_reached);
 }
 
 /// A close in the middle of the filling: the next opening goes on.
@@ -301,7 +311,8 @@ fn a_close_in_the_middle_of_the_filling_is_no_end() {
     let open = || {
         let options = OpenOptions {
             segment_bytes: Some(64 << 20),
-            repair_bytes_per_s: 4 << 20,
+            // The first part comes at once, and the rest would take minutes.
+            repair_bytes_per_s: 128 << 10,
             rebuild_after: Duration::ZERO,
             ..OpenOptions::at("/c")
         };

@@ -100,6 +100,7 @@ fn the_floor_follows_a_short_window_and_stops_at_an_open_view() {
         );
         std::thread::sleep(Duration::from_millis(60));
     }
+    eventually("the floor reaches the view", || cluster.floor() >= held.lsn);
     assert_eq!(
         cluster.floor(),
         held.lsn,
