@@ -12,6 +12,8 @@ import hypothesis
 import pytest
 
 import aurora_engine as au
+from aurora_engine.cluster.backups import BackupControl
+from tests import deadlines
 from tests.follower import opening_followers, runs_through_a_follower
 from tests.s3 import S3, MetadataService, isolate_from_aws, moto_server
 from tests.support import PATIENCE_S, QUICK
@@ -26,6 +28,24 @@ hypothesis.settings.load_profile(os.environ.get("HYPOTHESIS_PROFILE", "quick" if
 # it waited for ever.
 if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:
     signal.signal(signal.SIGINT, signal.default_int_handler)
+
+
+def pytest_configure(config: pytest.Config) -> None:
+    config.pluginmanager.register(deadlines)
+
+
+@pytest.fixture(scope="session", autouse=True)
+def patient_opens() -> Iterator[None]:
+    """Lets an open wait for the first upload round however busy the machine is, because its warnings depend on that."""
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(BackupControl, "_backup_await_start", deadlines.patient(BackupControl._backup_await_start))
+        yield
+
+
+@pytest.fixture
+def impatient_opens(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Restores the product's limits on that wait, for a test whose store does not answer."""
+    monkeypatch.delattr(BackupControl, "_backup_await_start")
 
 
 @pytest.fixture(autouse=True)

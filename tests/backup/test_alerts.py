@@ -83,7 +83,7 @@ def test_a_backup_that_fails_at_close_warns(tmp_path: Path) -> None:
 
 def test_denied_access_warns_at_open(s3: S3) -> None:
     s3.fault = lambda _: s3_error(403, "AccessDenied")
-    with pytest.warns(au.BackupWarning, match="access denied|has not answered"):
+    with pytest.warns(au.BackupWarning, match="access denied"):
         db = au.open(memory=True, backup=s3.url())
     with pytest.warns(au.BackupWarning, match="access denied"):
         db.close()

@@ -20,7 +20,9 @@ import pytest
 import aurora_engine as au
 from aurora_engine import exceptions as ex
 from aurora_engine import progress
+from tests.deadlines import deadline
 from tests.interrupts import ctrl_c, is_running
+from tests.support import PATIENCE_S
 
 PART_BYTES = 8 << 20
 """What a restore asks for at once."""
@@ -187,14 +189,14 @@ os.kill(os.getpid(), signal.SIGKILL)
 
 def test_kill_9_in_the_middle_loses_no_commit(tmp_path: Path) -> None:
     backup = fill(tmp_path, bytes(32))
-    killed = subprocess.run([sys.executable, "-c", KILLED, backup, tmp_path / "restored"], check=False, timeout=120)
+    killed = subprocess.run([sys.executable, "-c", KILLED, backup, tmp_path / "restored"], check=False, timeout=PATIENCE_S)
     assert killed.returncode == -signal.SIGKILL
     with pytest.raises(ex.InvalidOption, match="restore_key"):
         au.open(tmp_path / "restored")
     with au.open(tmp_path / "restored", restore_key=lambda: bytes(32)) as db:
         table = db.table("blobs", Blob)
         assert db.get(table, 700) == Blob(700, b"changed")
-        db.wait_restored(timeout=120)
+        db.wait_restored(timeout=PATIENCE_S)
         shutil.rmtree(backup)
         check(db)
         assert db.scan(table).count() == 6_000
@@ -256,6 +258,7 @@ def test_ctrl_c_ends_what_waits_for_a_silent_store(
     assert not (tmp_path / "restored").exists()
 
 
+@pytest.mark.usefixtures("impatient_opens")
 def test_ctrl_c_ends_the_wait_of_a_cluster_that_closes(silent: str, tmp_path: Path) -> None:
     """Closing waits up to ten seconds for the last commits to be in the backup; it did not hear Ctrl-C meanwhile."""
     with pytest.warns(au.BackupWarning, match="has not answered"):
@@ -263,7 +266,7 @@ def test_ctrl_c_ends_the_wait_of_a_cluster_that_closes(silent: str, tmp_path: Pa
     table = db.create_table("blobs", Blob)
     with db.transaction() as tx:
         tx.insert(table, Blob(1, b"one"))
-    with ctrl_c(once=lambda: db.closed, before_s=CLOSE_WAIT_S):
+    with deadline(CLOSE_WAIT_S), ctrl_c(once=lambda: db.closed, before_s=CLOSE_WAIT_S):
         db.close()
     assert db.closed
     with au.open(tmp_path / "db", backup=False) as db:

@@ -153,6 +153,7 @@ def test_wrong_keys_and_a_wrong_endpoint_are_not_waited_for(s3: S3) -> None:
 
 
 @pytest.mark.filterwarnings("ignore::aurora_engine.BackupWarning")
+@pytest.mark.usefixtures("impatient_opens")
 @pytest.mark.parametrize("trouble", ["overloaded", "silent", "wrong keys"])
 def test_a_store_in_trouble_does_not_stop_the_open(s3: S3, trouble: str) -> None:
     answers = {

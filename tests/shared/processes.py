@@ -267,10 +267,16 @@ class Processes:
 
         def opens() -> bool:
             process.run("if 'db' in globals(): db.close()")
-            with contextlib.suppress(au.exceptions.Retryable):
+            try:
                 process.open(**options)
-                return True
-            return False
+            except (au.exceptions.Retryable, au.exceptions.OutcomeUnknown):
+                return False
+            except au.exceptions.InvalidOption as error:
+                # The owner may admit an attempt that has given up, and keeps its name until it notices.
+                if error.option != "name":
+                    raise
+                return False
+            return True
 
         self.lease = SHORT_LEASE_S
         assert eventually(opens)

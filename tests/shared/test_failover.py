@@ -10,7 +10,8 @@ import pytest
 
 import aurora_engine as au
 from aurora_engine import exceptions as ex
-from tests.shared.processes import Process, Processes, despite_retryable
+from tests.deadlines import CLAIM_S, HEAD_START_S, deadline
+from tests.shared.processes import SHORT_LEASE_S, Process, Processes, despite_retryable
 from tests.support import PATIENCE_S, eventually
 
 
@@ -36,14 +37,15 @@ def test_a_hand_over_keeps_transactions_locks_and_views(processes: Processes, ho
     epoch = owner.run("put(1, 100); put(2, 100); db.status().epoch")
     holder.run("tx = begin(isolation='serializable'); tx.update(accounts, 1, balance=1)")
     other.run("view = db.view(); tx = begin(); tx.update(accounts, 2, balance=2)")
-    if how == "exit":
-        owner.exit()
-    else:
-        owner.run(f"db.{how}(); None")
-    assert other.run("db.instances[0]") in {holder.worker_name, other.worker_name}
-    assert other.run("db.status().epoch") > epoch
-    with pytest.raises(ex.LockNotAvailable):
-        other.run("tx.get(accounts, 1, for_update=True, nowait=True)")
+    with deadline(CLAIM_S):
+        if how == "exit":
+            owner.exit()
+        else:
+            owner.run(f"db.{how}(); None")
+        assert other.run("db.instances[0]") in {holder.worker_name, other.worker_name}
+        assert other.run("db.status().epoch") > epoch
+        with pytest.raises(ex.LockNotAvailable):
+            other.run("tx.get(accounts, 1, for_update=True, nowait=True)")
     holder.run("tx.insert(accounts, Account(3, 3)); tx.commit(); None")
     assert other.run("tx.commit(); balances()") == {1: 1, 2: 2, 3: 3}
     assert other.run("[row.balance for row in view.range(accounts)]") == [100, 100]
@@ -55,9 +57,10 @@ def test_a_hand_over_keeps_conflicts(processes: Processes) -> None:
     writer.run("tx = begin(); tx.get(accounts, 1); None")
     skewed.run("tx = begin(isolation='serializable'); tx.get(accounts, 1); tx.upsert(accounts, Account(2, 2))")
     owner.run("put(1, 50)")
-    owner.exit()
-    with pytest.raises(ex.WriteConflict):
-        writer.run("finish(tx, lambda: tx.update(accounts, 1, balance=101))")
+    with deadline(CLAIM_S):
+        owner.exit()
+        with pytest.raises(ex.WriteConflict):
+            writer.run("finish(tx, lambda: tx.update(accounts, 1, balance=101))")
     with pytest.raises(ex.SerializationFailure):
         skewed.run("tx.commit()")
     assert writer.run("balances()") == {1: 50}
@@ -68,8 +71,9 @@ def test_a_lock_wait_continues_across_a_hand_over(processes: Processes) -> None:
     holder.run("tx = begin(); tx.upsert(accounts, Account(1, 1))")
     waiter.start("with db.transaction(lock_timeout=None) as tx: tx.update(accounts, 1, balance=col('balance') + 1)")
     assert not waiter.has_result(within_s=0.1)
-    owner.exit()
-    holder.run("db.status(); None")
+    with deadline(CLAIM_S):
+        owner.exit()
+        holder.run("db.status(); None")
     assert not waiter.has_result()
     holder.run("tx.commit(); None")
     waiter.result()
@@ -101,7 +105,10 @@ def test_busy_processes_see_no_error_while_owners_exit(processes: Processes) -> 
         goal = owner.run("balances()[1]") + 20
         has_moved = f"balances()[1] > {goal} or any(thread.done() for thread in busy)"
         assert shows(workers[0], has_moved, True)
-        owner.exit()
+        with deadline(CLAIM_S):
+            owner.exit()
+            for worker in workers:
+                worker.run("db.status(); None")
     added = sum(worker.run("done.set(); sum(thread.result() for thread in busy)") for worker in workers)
     assert workers[0].run("balances()") == {1: added}
 
@@ -202,8 +209,9 @@ def order_of_promotion(template: Process, path: Path, end) -> list[str]:
             assert shows(worker, "len(db.instances)", len(named) + 2)
             for process in (worker, *named.values()):
                 despite_retryable(process, "db.status(); None")
-            end(owner)
-            order.append(owner_seen_by(worker))
+            with deadline(HEAD_START_S):
+                end(owner)
+                order.append(owner_seen_by(worker))
             owner = named.pop(order[-1], worker)
         return order
 
@@ -222,9 +230,11 @@ def test_a_stopped_member_loses_its_locks_and_rejoins(processes: Processes) -> N
     member.stop()
     despite_retryable(owner, "put(1, 2)")
     assert shows(owner, "db.instances", (owner.worker_name,))
-    assert ("lease expired", member.worker_name) in owner.run("[(event.what, event.who) for event in db.events()]")
+    events = despite_retryable(owner, "[(event.what, event.who) for event in db.events()]")
+    assert ("lease expired", member.worker_name) in events
     member.resume()
-    with pytest.raises(ex.Retryable):
+    # If the owner misses its lease now, the outcome of the commit is unknown instead.
+    with deadline(SHORT_LEASE_S), pytest.raises(ex.Retryable):
         member.run("tx.commit()")
     assert despite_retryable(member, "balances()") == {1: 2}
     despite_retryable(member, "put(1, 3)")

@@ -69,7 +69,9 @@ class Writers:
         self.live[name] = process
 
     def instances(self) -> tuple[str, ...]:
-        return despite_retryable(next(iter(self.live.values())), "db.instances")
+        """The writers, as the first one sees them. All are asked, so that nobody waits for one that has died."""
+        seen = [despite_retryable(process, "db.instances") for process in self.live.values()]
+        return seen[0]
 
     def wait_for_commits(self) -> None:
         """Waits until each writer has made some more commits. Raises the error of one that has failed."""
