@@ -19,6 +19,8 @@ HEAD_START_S = 1
 """How long a member with a long lease lets the one that ranks before it take over."""
 BACKUP_START_S = 1
 """The shortest time after which an open stops waiting for the first upload round."""
+STATUS_S = 5
+"""How long the status command waits for the owner."""
 TRIALS_MAX = 5
 
 _missed: list[float] = []

@@ -181,7 +181,7 @@ def test_loops_that_come_at_the_same_time_do_not_dead_lock(db: au.Cluster, accou
     for thread in threads:
         thread.start()
     for thread in threads:
-        thread.join(timeout=60)
+        thread.join(timeout=PATIENCE_S)
         assert not thread.is_alive()
     assert [row.balance for row in db.scan(accounts, 0, 24)] == list(range(24))
 

@@ -16,6 +16,7 @@ import pytest
 
 import aurora_engine as au
 from aurora_engine import exceptions as ex
+from tests.support import PATIENCE_S
 
 
 class Count(au.Row, key="id"):
@@ -65,8 +66,6 @@ async def test_an_error_waits_for_the_commit_that_causes_it(
 
 
 STATEMENTS = {name: case for name, case in CASES.items() if name != "commit"}
-HANG_S = 20
-"""Ends a test that would otherwise hang."""
 
 
 @pytest.fixture
@@ -104,7 +103,7 @@ async def losing(db: au.Cluster, counts: au.Table[Count], loser: au.AsyncTransac
 
 async def finished(awaitable: Any) -> None:
     """Waits for an operation's future without retrieving its outcome."""
-    done, _ = await asyncio.wait([awaitable], timeout=HANG_S)
+    done, _ = await asyncio.wait([awaitable], timeout=PATIENCE_S)
     assert done
 
 
@@ -258,5 +257,5 @@ async def test_a_held_error_follows_the_fate_of_its_cause(
             cluster.faults.crash_writer()
         elif fate == "close":
             cluster.close()
-    outcomes = await asyncio.wait_for(asyncio.gather(committing, failing, return_exceptions=True), HANG_S)
+    outcomes = await asyncio.wait_for(asyncio.gather(committing, failing, return_exceptions=True), PATIENCE_S)
     assert isinstance(outcomes[1], error)

@@ -238,7 +238,7 @@ def test_a_takeover_ends_the_owner(cluster_dir: Path) -> None:
         import time, aurora_engine as au
         db = au.open({str(cluster_dir)!r})
         print("open", flush=True)
-        time.sleep(60)
+        time.sleep({PATIENCE_S})
     """)
     with subprocess.Popen([sys.executable, "-c", program], stdout=subprocess.PIPE, text=True) as owner:
         assert owner.stdout is not None
@@ -361,7 +361,7 @@ def test_destructors_in_a_fork_are_silent(cluster_dir: Path) -> None:
         db.close()
     """)
     done = subprocess.run(
-        [sys.executable, "-W", "ignore", "-c", program], capture_output=True, text=True, check=False, timeout=60
+        [sys.executable, "-W", "ignore", "-c", program], capture_output=True, text=True, check=False, timeout=PATIENCE_S
     )
     assert (done.returncode, done.stderr) == (0, "")
 

@@ -15,7 +15,7 @@ import pytest
 
 import aurora_engine as au
 from aurora_engine import exceptions as ex
-from tests.support import eventually
+from tests.support import PATIENCE_S, eventually
 
 KEY = bytes(range(32))
 
@@ -133,7 +133,7 @@ def test_drills_by_schedule(tmp_path: Path) -> None:
         db.backup_now()
         begun = time.monotonic()
         while not ((last := db.last_drill) and last.ok and last.compared):
-            assert time.monotonic() - begun < 60, str(last)
+            assert time.monotonic() - begun < PATIENCE_S, str(last)
             time.sleep(0.02)
         backup = db.status().backup
         assert backup is not None

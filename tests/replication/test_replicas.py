@@ -303,7 +303,7 @@ os.kill(os.getpid(), signal.SIGKILL)
 
 
 def test_kill_9_leaves_replicas_and_endpoints(tmp_path: Path) -> None:
-    killed = subprocess.run([sys.executable, "-c", KILLED, tmp_path / "c"], check=False, timeout=120)
+    killed = subprocess.run([sys.executable, "-c", KILLED, tmp_path / "c"], check=False, timeout=PATIENCE_S)
     assert killed.returncode == -signal.SIGKILL
     with au.open(tmp_path / "c") as db:
         assert ranks(db) == [("instance-1", "writer", 1, "large"), ("reports", "replica", 9, "large")]

@@ -22,6 +22,7 @@ from aurora_engine.__main__ import main
 from aurora_engine.exceptions import AuroraError
 from aurora_engine.live import SOCKET, look
 from aurora_engine.watch import watch
+from tests.deadlines import STATUS_S, deadline
 from tests.support import PATIENCE_S, eventually, not_rebuilt, remove
 
 
@@ -30,9 +31,15 @@ class Counter(au.Row, key="id"):
     value: int
 
 
+@pytest.fixture(autouse=True)
+def patient_requests(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("aurora_engine.status.server._PATIENCE_S", PATIENCE_S)
+
+
 def status(*arguments: str) -> subprocess.CompletedProcess[str]:
     command = [sys.executable, "-m", "aurora_engine", "status", *arguments]
-    return subprocess.run(command, capture_output=True, text=True, timeout=PATIENCE_S, check=False)
+    with deadline(STATUS_S):
+        return subprocess.run(command, capture_output=True, text=True, timeout=PATIENCE_S, check=False)
 
 
 def drawn(directory: Path, looks: int = 1, width: int = 200) -> str:

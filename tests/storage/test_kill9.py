@@ -40,6 +40,7 @@ import pytest
 
 import aurora_engine as au
 from tests import support
+from tests.support import PATIENCE_S
 from tests.storage import kill9_writer as w
 
 pytestmark = pytest.mark.crash
@@ -49,8 +50,6 @@ KILLS = int(os.environ.get("AURORA_KILL9_KILLS", support.count(quick=12, full=56
 OPTIONS: dict[str, Any] = {"page_bytes": 16 << 10, "segment_bytes": 2 << 20, "cache_bytes": 8 << 20}
 """Small segments and a small cache, so that growth, eviction and reads from storage happen all the time."""
 NODES = ["az1/node1", "az1/node2", "az2/node3", "az2/node4", "az3/node5", "az3/node6"]
-PATIENCE_S = 60
-"""A child that says nothing for so long hangs."""
 TOKENS_ASKED = 60
 """How many of the last run's tokens, and how many of all, are asked for at each look."""
 UTC_EPOCH = dt.datetime(1970, 1, 1, tzinfo=dt.UTC)

@@ -15,9 +15,9 @@ import pytest
 
 import aurora_engine as au
 from aurora_engine import exceptions as ex
+from tests.support import PATIENCE_S
 
 STEPS = 60
-PATIENCE_S = 60
 ZONES = [("az1/node1", "az1/node2"), ("az2/node3", "az2/node4"), ("az3/node5", "az3/node6")]
 NODES = [node for zone in ZONES for node in zone]
 KEYS = 3_000

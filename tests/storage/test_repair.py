@@ -140,10 +140,11 @@ def test_one_zone_after_the_other(tmp_path: Path):
 
 def test_progress_is_shown(tmp_path: Path):
     path = tmp_path / "cluster"
-    with au.open(path, repair_bytes_per_s=2 << 20) as db:
+    # The first 8 MiB come at once, and the rest would take minutes.
+    with au.open(path, repair_bytes_per_s=32 << 10) as db:
         table = db.create_table("rows", Row)
         noise = os.urandom(1 << 20)
-        for first in range(0, 640, 10):
+        for first in range(0, 320, 10):
             with db.transaction() as tx:
                 for number in range(first, first + 10):
                     tx.insert(table, Row(number, noise[number * 40 : number * 40 + 60_000]))

@@ -8,6 +8,7 @@ from pathlib import Path
 
 import aurora_engine as au
 from aurora_engine.metrics import metrics_of
+from tests.support import PATIENCE_S
 
 SEGMENT = 1 << 20
 
@@ -23,7 +24,7 @@ def test_released_groups_are_shown_and_what_fills_them_again_is_verified(tmp_pat
         kept = db.create_table("kept", Blob)
         db.load(db.create_table("gone", Blob), rows)
         db.drop_table("gone")
-        deadline = time.monotonic() + 60
+        deadline = time.monotonic() + PATIENCE_S
         while db.status().volume_bytes > 2 * SEGMENT or "group released" not in {event.what for event in db.events()}:
             assert time.monotonic() < deadline, db.status()
             with db.transaction() as tx:

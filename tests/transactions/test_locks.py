@@ -14,7 +14,7 @@ import pytest
 import aurora_engine as au
 from aurora_engine import col
 from aurora_engine import exceptions as ex
-from tests.support import eventually
+from tests.support import PATIENCE_S, eventually
 
 
 class Account(au.Row, key="id"):
@@ -64,7 +64,7 @@ class Threads:
 
     def join(self) -> None:
         for thread in self._threads:
-            thread.join(timeout=120)
+            thread.join(timeout=PATIENCE_S)
             assert not thread.is_alive()
         if self._errors:
             raise self._errors[0]
@@ -196,7 +196,7 @@ def test_a_deadlock_names_its_circle(db: au.Cluster, accounts: au.Table[Account]
                 tx.update(accounts, 2, balance=5)
 
         threads.start(work)
-        locked.wait(timeout=60)
+        locked.wait(timeout=PATIENCE_S)
         assert eventually(stands_in_line(first))
         with pytest.raises(ex.Deadlock) as caught:
             second.update(accounts, 1, balance=0)
@@ -385,7 +385,7 @@ async def test_what_is_not_awaited_is_refused_at_the_end(db: au.Cluster, account
                 tx.savepoint()
     for future in (forgotten, forgotten_too):
         with pytest.raises(ex.TransactionClosed):
-            await asyncio.wait_for(future, timeout=60)
+            await asyncio.wait_for(future, timeout=PATIENCE_S)
 
 
 def test_a_transaction_belongs_to_its_event_loop(db: au.Cluster, accounts: au.Table[Account]) -> None:
@@ -433,7 +433,7 @@ def test_closing_the_cluster_ends_every_wait(db: au.Cluster, accounts: au.Table[
     threads.start(block)
     assert eventually(stands_in_line(waiting))
     threads.start(lambda: asyncio.run(wait()))
-    registered.wait(timeout=60)
+    registered.wait(timeout=PATIENCE_S)
     db.close()
     threads.join()
 

@@ -24,6 +24,7 @@ from hypothesis import strategies as st
 import aurora_engine as au
 from aurora_engine import exceptions as ex
 from aurora_engine.__main__ import main
+from tests.support import PATIENCE_S
 
 EPOCH = dt.datetime(1970, 1, 1, tzinfo=dt.UTC)
 
@@ -179,7 +180,7 @@ def test_layers_with_images(tmp_path: Path) -> None:
         table = db.create_table("t", pa.schema([("id", pa.int64()), ("body", pa.string())]), key="id")
         rng = random.Random(2)
         db.insert_many(table, [{"id": number, "body": "a" * 500} for number in range(200)])
-        ends = time.monotonic() + 60
+        ends = time.monotonic() + PATIENCE_S
         while not images_in(tmp_path / "c" / "az1" / "node1"):
             assert time.monotonic() < ends, "no image was made"
             with db.transaction() as tx:
