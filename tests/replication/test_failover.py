@@ -125,6 +125,8 @@ def test_the_policy_chooses_within_a_tenth_of_a_second(db: au.Cluster, counters:
     assert db.instances[0] == "last"
     assert {candidate["name"] for candidate in seen} == {"instance-2", "instance-3", "last"}
     assert {candidate["instance_class"] for candidate in seen} == {"large"}
+    # The built-in rule prefers the replica that has applied the most, and then the first name.
+    assert eventually(lambda: all(status.readable == db.vdl for status in db.status().instances))
     release = threading.Event()
     db.set_choose(lambda _candidates: str(release.wait(PATIENCE_S)))
     assert db.failover().target == "instance-1"  # Nobody waits for a policy that stands still.
