@@ -1,9 +1,16 @@
 //! Worlds with everything that can go wrong, and the promise that it ends well.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::ops::Range;
 
 use aurora_sim::{Config, Kind, Occurrence, Report, Workload, World};
+
+/// The quick tier divides the number of worlds, and what must happen in them, by this.
+const QUICK_DIVISOR: u64 = 4;
+
+fn is_quick() -> bool {
+    std::env::var("AURORA_TEST_TIER").as_deref() == Ok("quick")
+}
 
 /// Runs a world; a failure says all that is known.
 fn run(config: Config) -> Report {
@@ -21,34 +28,64 @@ fn run(config: Config) -> Report {
     report
 }
 
-#[test]
-fn forty_worlds_of_pages_end_well() {
-    let (mut acknowledged, mut opened, mut boots) = (0, 0, 0);
-    for seed in 0..40 {
-        let report = run(Config::draw(seed));
-        acknowledged += report.acknowledged;
-        opened += report.opened;
-        boots += report.boots;
+/// Something that happens in worlds: its name, its count in one of them, and the sum that all of them must exceed.
+type Goal<'a> = (&'a str, &'a dyn Fn(&Report) -> u64, u64);
+
+/// Runs worlds and checks that they exceed the goals, because a world in which nothing happens proves nothing.
+///
+/// The quick tier runs its share of the worlds, and then as many more as its share of the goals takes. So it needs no seeds of its own,
+/// which would go stale with every change of a history.
+fn cover(worlds: impl Iterator<Item = Config>, goals: &[Goal<'_>]) {
+    let worlds: Vec<Config> = worlds.collect();
+    let divisor = if is_quick() { QUICK_DIVISOR } else { 1 };
+    let worlds_min = worlds.len().div_ceil(divisor as usize);
+    let (mut reports, mut missed) = (Vec::new(), Vec::new());
+    for config in worlds {
+        reports.push(run(config));
+        missed.clear();
+        for (name, count, goal) in goals {
+            let (sum, goal) = (reports.iter().map(count).sum::<u64>(), goal / divisor);
+            if sum <= goal {
+                missed.push(format!("{name}: expected more than {goal}, got {sum}"));
+            }
+        }
+        if reports.len() >= worlds_min && missed.is_empty() {
+            break;
+        }
     }
-    // A world in which nothing happens proves nothing.
-    assert!(
-        acknowledged > 5_000 && opened > 40 && boots > 40,
-        "{acknowledged} commits, {opened} recoveries, {boots} starts"
+    println!("{} worlds", reports.len());
+    assert!(missed.is_empty(), "{}", missed.join("\n"));
+}
+
+fn worlds(kind: Kind, seeds: Range<u64>) -> impl Iterator<Item = Config> {
+    seeds.map(move |seed| Config::of(seed, kind))
+}
+
+#[test]
+fn worlds_of_pages_end_well() {
+    cover(
+        (0..40).map(Config::draw),
+        &[
+            ("commits", &|report| report.acknowledged as u64, 5_000),
+            ("recoveries", &|report| report.opened, 40),
+            ("starts", &|report| report.boots, 40),
+        ],
     );
 }
 
 /// Four worlds of 60 virtual seconds, each with a client or four that work, and commits that were told of.
-fn databases(workload: Workload) -> Vec<Report> {
-    let reports = (0..4).map(|seed| run(Config::database(seed, workload)));
-    let reports: Vec<Report> = reports.collect();
-    let sum = |of: fn(&Report) -> u64| reports.iter().map(of).sum::<u64>();
-    let (commits, opened) = (sum(|report| report.clients[0]), sum(|report| report.opened));
-    let faults = sum(|report| report.faults);
-    assert!(
-        commits > 400 && opened > 4 && faults > 80,
-        "{workload:?}: {commits} commits, {opened} recoveries, {faults} faults"
-    );
-    reports
+fn databases_with(workload: Workload, more: &[Goal<'_>]) {
+    let goals: [Goal<'_>; 3] = [
+        ("commits", &|report| report.clients[0], 400),
+        ("recoveries", &|report| report.opened, 4),
+        ("faults", &|report| report.faults, 80),
+    ];
+    let worlds = (0..4).map(|seed| Config::database(seed, workload));
+    cover(worlds, &[&goals, more].concat());
+}
+
+fn databases(workload: Workload) {
+    databases_with(workload, &[]);
 }
 
 #[test]
@@ -115,45 +152,39 @@ fn a_table_holds_what_happened_in_its_history() {
 /// Parallel queries give what the engine reads, from pages in every form that storage nodes scan.
 #[test]
 fn parts_of_a_query_count_once() {
-    let reports = databases(Workload::Scans);
-    let forms = [0, 1, 2].map(|form| {
-        reports
-            .iter()
-            .map(|report| report.pages_scanned[form])
-            .sum()
-    });
-    assert!(forms.iter().all(|pages: &u64| *pages > 100), "{forms:?}");
+    databases_with(
+        Workload::Scans,
+        &[
+            ("sealed pages", &|report| report.pages_scanned[0], 100),
+            ("patched pages", &|report| report.pages_scanned[1], 100),
+            ("plain pages", &|report| report.pages_scanned[2], 100),
+        ],
+    );
 }
 
 /// The volume goes back, forward again and to snapshots, with crashes between any two steps; clones begin with its layers, and source and
 /// clones are deleted in any order.
 #[test]
 fn branches_have_what_happened_up_to_where_they_part() {
-    let (mut travels, mut resumed, mut cloned) = (0, 0, 0);
-    for seed in 0..16 {
-        let report = run(Config::of(seed, Kind::Branches));
-        travels += report.travels;
-        resumed += report.resumed;
-        cloned += report.cloned;
-    }
-    assert!(
-        travels > 32 && resumed > 8 && cloned > 64,
-        "{travels} times to another moment, {resumed} of them forward again, {cloned} clones"
+    cover(
+        worlds(Kind::Branches, 0..16),
+        &[
+            ("backtracks", &|report| report.travels, 32),
+            ("forward backtracks", &|report| report.resumed, 8),
+            ("clones", &|report| report.cloned, 64),
+        ],
     );
 }
 
 /// Volumes of which some nodes keep the end of the log only, going back and forward: they recover more than `opened_min` times.
 fn tails(kind: Kind, opened_min: u64) {
-    let (mut released, mut opened, mut travels) = (0, 0, 0);
-    for seed in 0..24 {
-        let report = run(Config::of(seed, kind));
-        released += report.released;
-        opened += report.opened;
-        travels += report.travels;
-    }
-    assert!(
-        released > 100_000 && opened > opened_min && travels > 12,
-        "{released} bytes given up, {opened} recoveries, {travels} times to another moment"
+    cover(
+        worlds(kind, 0..24),
+        &[
+            ("released bytes", &|report| report.released, 100_000),
+            ("recoveries", &|report| report.opened, opened_min),
+            ("backtracks", &|report| report.travels, 12),
+        ],
     );
 }
 
@@ -172,31 +203,30 @@ fn full_copies_and_tails_move() {
 /// Groups move between nodes, and zones go out, while writers write, die and are overtaken, and the volume grows.
 #[test]
 fn groups_move_and_nothing_is_lost() {
-    let (mut acknowledged, mut opened, mut commits) = (0, 0, 0);
-    for seed in 0..20 {
-        let report = run(Config::of(seed, Kind::Wide));
-        acknowledged += report.acknowledged;
-        opened += report.opened;
-    }
-    for seed in 0..4 {
-        commits += run(Config::of(seed, Kind::Together)).clients[0];
-    }
-    assert!(
-        acknowledged > 2_000 && opened > 20 && commits > 400,
-        "{acknowledged} MTRs, {opened} recoveries, {commits} commits"
+    cover(
+        worlds(Kind::Wide, 0..20),
+        &[
+            ("MTRs", &|report| report.acknowledged as u64, 2_000),
+            ("recoveries", &|report| report.opened, 20),
+        ],
+    );
+    cover(
+        worlds(Kind::Together, 0..4),
+        &[("commits", &|report| report.clients[0], 400)],
     );
 }
 
-/// In these worlds of a kind, each of these happens three times at the least.
+/// In these worlds of a kind, each of these happens at least three times, or once in the quick tier.
 fn occur(kind: Kind, seeds: Range<u64>, expected: &[Occurrence]) {
-    let mut counts: BTreeMap<Occurrence, u64> = BTreeMap::new();
-    for (what, count) in seeds.flat_map(|seed| run(Config::of(seed, kind)).occurred) {
-        *counts.entry(what).or_default() += count;
-    }
-    println!("{counts:?}");
-    for what in expected {
-        assert!(counts.get(what) >= Some(&3), "{what:?} is too rare");
-    }
+    let counters = expected.iter().map(|what| {
+        let count = move |report: &Report| report.occurred.get(what).copied().unwrap_or(0);
+        (format!("{what:?}"), count)
+    });
+    let counters: Vec<_> = counters.collect();
+    let goals = counters
+        .iter()
+        .map(|(name, count)| -> Goal<'_> { (name, count, 2) });
+    cover(worlds(kind, seeds), &goals.collect::<Vec<_>>());
 }
 
 #[test]
@@ -397,17 +427,14 @@ fn an_empty_group_keeps_no_zone_out() {
 /// changed an object, a restore names it.
 #[test]
 fn what_a_backup_promised_can_be_restored() {
-    let (mut restored, mut deleted, mut opened, mut named) = (0, 0, 0, 0);
-    for seed in 0..24 {
-        let report = run(Config::of(seed, Kind::Backup));
-        restored += report.restored;
-        deleted += report.objects_deleted;
-        named += report.named;
-        opened += report.opened;
-    }
-    assert!(
-        restored > 400 && deleted > 1_000 && opened > 24 && named > 0,
-        "{restored} restores, {deleted} objects deleted, {opened} recoveries, {named} objects named"
+    cover(
+        worlds(Kind::Backup, 0..24),
+        &[
+            ("restores", &|report| report.restored, 400),
+            ("deleted objects", &|report| report.objects_deleted, 1_000),
+            ("recoveries", &|report| report.opened, 24),
+            ("named objects", &|report| report.named, 0),
+        ],
     );
 }
 
@@ -415,25 +442,32 @@ fn what_a_backup_promised_can_be_restored() {
 /// its world; one that says so says how many copies are left.
 #[test]
 fn beyond_the_promise_nothing_is_told_that_is_not_so() {
-    let mut stopped = Vec::new();
-    let pages = (0..40).map(|seed| Config::of(seed, Kind::Pages));
-    let databases = [Workload::Ring, Workload::Bank, Workload::Append];
-    let databases =
-        databases.map(|workload| (0..6).map(move |seed| Config::database(seed, workload)));
-    for config in pages.chain(databases.into_iter().flatten()) {
-        let report = run(Config {
-            beyond: true,
-            ..config
-        });
-        stopped.extend(report.stopped);
-    }
-    let is_clear = |why: &String| {
-        let refused = ["the opening is refused: ", "read-only: "];
-        refused.iter().any(|so| why.starts_with(so))
-            && why.contains(" of 6 copies left, missing {n")
+    // By seed, so that the first few have every kind.
+    let of_seed = |seed| {
+        let workloads = [Workload::Ring, Workload::Bank, Workload::Append];
+        let databases = workloads.map(|workload| Config::database(seed, workload));
+        let has_databases = seed < 6;
+        std::iter::once(Config::of(seed, Kind::Pages))
+            .chain(databases.into_iter().filter(move |_| has_databases))
     };
-    assert!(stopped.iter().all(is_clear), "{stopped:?}");
-    assert!(stopped.len() >= 6, "{} stopped: {stopped:?}", stopped.len());
+    let beyond = |config| Config {
+        beyond: true,
+        ..config
+    };
+    let clear_stops = |report: &Report| {
+        let Some(why) = &report.stopped else { return 0 };
+        let refused = ["the opening is refused: ", "read-only: "];
+        let is_refusal = refused.iter().any(|so| why.starts_with(so));
+        assert!(
+            is_refusal && why.contains(" of 6 copies left, missing {n"),
+            "{why}"
+        );
+        1
+    };
+    cover(
+        (0..40).flat_map(of_seed).map(beyond),
+        &[("stops", &clear_stops, 5)],
+    );
 }
 
 /// Byte for byte: the hash covers every message and everything that is written, and not only the names of events.
@@ -455,8 +489,7 @@ fn one_seed_is_one_history() {
 fn copies_give_up_groups_that_nobody_uses() {
     // Few worlds come to it, and which ones changes with whatever changes a history.
     // The quick tier starts at a seed that is known to.
-    let is_quick = std::env::var("AURORA_TEST_TIER").as_deref() == Ok("quick");
-    let first = if is_quick { 19 } else { 8 };
+    let first = if is_quick() { 19 } else { 8 };
     let seeds = (first..64).chain(8..first);
     let mut worlds = seeds.map(|seed| run(Config::database(seed, Workload::Load)));
     let is_seen = worlds.any(|report| report.vacated > 0);
