@@ -21,6 +21,7 @@ import pytest
 import aurora_engine as au
 from aurora_engine import col
 from aurora_engine import exceptions as ex
+from tests.support import PATIENCE_S, count
 
 Level = Literal["read committed", "snapshot", "serializable"]
 LEVELS: tuple[Level, ...] = ("read committed", "read committed", "snapshot", "snapshot", "serializable")
@@ -40,8 +41,9 @@ COUNTED = (
     "views",
     "definitions",
 )
-SECONDS = 12.0
-RETRIES = 100_000
+SECONDS = count(quick=4, full=12)
+PATIENT: dict[str, Any] = {"retries": 100_000, "lock_timeout": PATIENCE_S}
+"""A task that holds a lock shares the interpreter with every thread, so waits can pass the default limit."""
 
 
 class Account(
@@ -81,7 +83,7 @@ class Bank:
         self.codes = itertools.count(ACCOUNTS)
 
     def going(self) -> bool:
-        overtime = 0 if all(self.done[what] for what in COUNTED) else 10 * SECONDS
+        overtime = 0 if all(self.done[what] for what in COUNTED) else PATIENCE_S
         return time.monotonic() < self.until + overtime and not self.errors
 
     def count(self, what: str, by: int = 1) -> None:
@@ -181,7 +183,7 @@ def work(bank: Bank, seed: int) -> None:
     while bank.going():
         kind, level = dice.choice(KINDS), dice.choice(LEVELS)
         try:
-            made = bank.db.run(lambda tx, kind=kind: kind(bank, tx, dice), isolation=level, retries=RETRIES)
+            made = bank.db.run(lambda tx, kind=kind: kind(bank, tx, dice), isolation=level, **PATIENT)
         except ex.DuplicateKey:
             # A code that another transaction has, of another level: the commit tells.
             continue
@@ -211,7 +213,7 @@ async def work_async(bank: Bank, seed: int) -> None:
 
     while bank.going():
         kind, level = dice.choice((move, move, look_again)), dice.choice(LEVELS)
-        bank.count("entries", await bank.db.aio.run(kind, isolation=level, retries=RETRIES))
+        bank.count("entries", await bank.db.aio.run(kind, isolation=level, **PATIENT))
         bank.count(kind.__name__)
 
 
@@ -243,7 +245,8 @@ def define(bank: Bank, seed: int) -> None:
                 until_done(lambda: db.drop_constraint(bank.accounts, name))
             case 2:
                 table = db.create_table(name, Entry)
-                db.insert_many(table, [{"account": dice.randrange(ACCOUNTS), "amount": 1} for _ in range(20)])
+                entries = [{"account": dice.randrange(ACCOUNTS), "amount": 1} for _ in range(20)]
+                db.run(lambda tx, table=table, entries=entries: tx.insert_many(table, entries), **PATIENT)
                 db.drop_table(name)
                 assert table.name == name
             case _:
