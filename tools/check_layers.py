@@ -126,24 +126,17 @@ _TOKEN = re.compile(
 
 
 def _blank(text: str) -> str:
-    return re.sub(r"[^\n]", " ", text)
+    return "\n".join(" " * len(line) for line in text.split("\n"))
 
 
 def _without_block_comments(source: str) -> str:
     """Blank `/* ... */`, which nest; line comments and strings are already gone."""
-    out, depth, i = [], 0, 0
-    while i < len(source):
-        if source.startswith("/*", i):
-            depth += 1
-            out.append("  ")
-            i += 2
-        elif depth and source.startswith("*/", i):
+    out, depth = [], 0
+    for part in re.split(r"(/\*|\*/)", source):
+        depth += part == "/*"
+        out.append(_blank(part) if depth else part)
+        if depth and part == "*/":
             depth -= 1
-            out.append("  ")
-            i += 2
-        else:
-            out.append(source[i] if not depth or source[i] == "\n" else " ")
-            i += 1
     return "".join(out)
 
 
