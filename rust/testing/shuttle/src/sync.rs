@@ -1,5 +1,6 @@
 //! What `parking_lot` and `std` give the product, made of the scheduler's parts: the same names, the same signatures.
 
+pub mod atomic;
 mod locks;
 mod parking;
 pub mod time;
@@ -7,7 +8,6 @@ pub mod time;
 use std::cell::{Cell, RefCell};
 
 pub use locks::{Condvar, Mutex, MutexGuard, RwLock, WaitTimeoutResult};
-pub use shuttle::sync::atomic;
 pub use shuttle::thread_local;
 pub use time::Instant;
 
