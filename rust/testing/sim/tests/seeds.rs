@@ -5,11 +5,13 @@ use std::ops::Range;
 
 use aurora_sim::{Config, Kind, Occurrence, Report, Workload, World};
 
-/// The quick tier divides the number of worlds, and what must happen in them, by this.
-const QUICK_DIVISOR: u64 = 4;
-
 fn is_quick() -> bool {
     std::env::var("AURORA_TEST_TIER").as_deref() == Ok("quick")
+}
+
+/// The quick tier runs a quarter of what the full one does.
+fn divisor() -> u64 {
+    if is_quick() { 4 } else { 1 }
 }
 
 /// Runs a world; a failure says all that is known.
@@ -37,14 +39,13 @@ type Goal<'a> = (&'a str, &'a dyn Fn(&Report) -> u64, u64);
 /// which would go stale with every change of a history.
 fn cover(worlds: impl Iterator<Item = Config>, goals: &[Goal<'_>]) {
     let worlds: Vec<Config> = worlds.collect();
-    let divisor = if is_quick() { QUICK_DIVISOR } else { 1 };
-    let worlds_min = worlds.len().div_ceil(divisor as usize);
+    let worlds_min = worlds.len().div_ceil(divisor() as usize);
     let (mut reports, mut missed) = (Vec::new(), Vec::new());
     for config in worlds {
         reports.push(run(config));
         missed.clear();
         for (name, count, goal) in goals {
-            let (sum, goal) = (reports.iter().map(count).sum::<u64>(), goal / divisor);
+            let (sum, goal) = (reports.iter().map(count).sum::<u64>(), goal / divisor());
             if sum <= goal {
                 missed.push(format!("{name}: expected more than {goal}, got {sum}"));
             }
@@ -53,7 +54,6 @@ fn cover(worlds: impl Iterator<Item = Config>, goals: &[Goal<'_>]) {
             break;
         }
     }
-    println!("{} worlds", reports.len());
     assert!(missed.is_empty(), "{}", missed.join("\n"));
 }
 
@@ -475,7 +475,9 @@ fn beyond_the_promise_nothing_is_told_that_is_not_so() {
 fn one_seed_is_one_history() {
     let mut hashes = BTreeSet::new();
     for kind in Kind::all() {
-        let [a, b] = [3, 3].map(|seed| World::run(Config::of(seed, kind)));
+        let mut config = Config::of(3, kind);
+        config.end_us /= divisor();
+        let [a, b] = [config.clone(), config].map(World::run);
         assert_eq!(
             (a.hash, a.events, a.numbered),
             (b.hash, b.events, b.numbered),
