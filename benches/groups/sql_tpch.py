@@ -80,10 +80,13 @@ def run(context: Context) -> Iterator[Row]:
             def ask(query: str) -> Any:
                 return db.sql(query).to_list()
 
+            def ask_duckdb(query: str) -> Any:
+                return duck.execute(query).fetchall()
+
             for number, query in QUERIES.items():
-                if not same_rows(ask(query), duck.execute(query).fetchall()):
+                if not same_rows(ask(query), ask_duckdb(query)):
                     raise AssertionError(f"the answer to Q{number} differs from DuckDB's")
-                ours[number], theirs[number] = timed(partial(ask, query)), timed(partial(duck.execute, query))
+                ours[number], theirs[number] = timed(partial(ask, query)), timed(partial(ask_duckdb, query))
                 report.progress(f"Q{number}: {ours[number]:.3f} s, DuckDB {theirs[number]:.3f} s")
             for number, scan in ((6, Q6), (1, Q1)):
                 sql, direct, ratio = timed_pairs(
