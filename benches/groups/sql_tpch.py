@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-import io
 from functools import partial
 from statistics import geometric_mean
 from typing import TYPE_CHECKING, Any
 
 import duckdb
-import pyarrow.csv
+import polars as pl
 import pyarrow.parquet
 
 import aurora_engine as au
@@ -43,9 +42,7 @@ def _postgres_times(folder: Path, files: dict[str, Path], duck: Any) -> dict[int
             connection.execute(f"create table {table} ({columns})")
             with connection.cursor().copy(f"copy {table} from stdin (format csv)") as copy:
                 for batch in pyarrow.parquet.ParquetFile(file).iter_batches():
-                    text = io.BytesIO()
-                    pyarrow.csv.write_csv(batch, text, pyarrow.csv.WriteOptions(include_header=False))
-                    copy.write(text.getvalue())
+                    copy.write(pl.DataFrame(batch).write_csv(include_header=False))
             connection.execute(f"alter table {table} add primary key ({', '.join(KEYS[table])})")
         connection.execute("vacuum analyze")
         connection.execute(f"set statement_timeout = '{POSTGRES_SECONDS_MAX}s'")
