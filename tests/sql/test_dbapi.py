@@ -89,7 +89,7 @@ def test_a_schema_change_needs_the_transaction_to_end_first(connection):
     count(connection)
     with pytest.raises(dbapi.InternalError, match="commit or roll back"):
         connection.autocommit = True
-    with pytest.raises(dbapi.NotSupportedError, match="commit first"):
+    with pytest.raises(dbapi.NotSupportedError, match="inside a transaction"):
         connection.execute("TRUNCATE t")
     with pytest.raises(dbapi.InternalError, match="aborted"):
         count(connection)
@@ -147,3 +147,10 @@ def test_a_cluster_that_cannot_be_opened_is_an_operational_error(cluster_dir):
     with pytest.raises(dbapi.OperationalError) as caught:
         dbapi.connect(cluster_dir, create=False)
     assert isinstance(caught.value.__cause__, au.exceptions.NotACluster)
+
+
+def test_the_name_that_sqlite_has_for_memory_is_refused(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    with pytest.raises(dbapi.ProgrammingError, match="memory=True"):
+        dbapi.connect(":memory:")
+    assert not list(tmp_path.iterdir())

@@ -73,6 +73,13 @@ def test_the_statement_determines_the_type_of_text_and_of_an_empty_list(db):
     assert db.sql(LOOKUP, ["2"]).to_list() == [(2, "b")]
     assert db.sql("SELECT id FROM t WHERE id = ANY($1)", [[]]).to_list() == []
     assert sqlstate(db, LOOKUP, ["two"]) == "22P02"
+    assert sqlstate(db, "SELECT $1::jsonb", [[]]) == "42804"
+
+
+@pytest.mark.parametrize("form", ["to_dicts", "to_numpy"])
+def test_columns_of_one_name_are_not_merged(module_db, form):
+    with pytest.raises(au.SqlError, match='several columns named "id"'):
+        getattr(module_db.sql("SELECT 1 AS id, 2 AS id"), form)()
 
 
 def test_bad_parameters_are_refused(db):

@@ -153,6 +153,8 @@ def connect(database: StrPath | Cluster, autocommit: bool = False, **options: An
             if options:
                 raise ProgrammingError("options apply only to a path; pass them when you open the cluster")
             return Connection(database, autocommit=autocommit)
+        if database == ":memory:":
+            raise ProgrammingError('":memory:" would name a directory; pass aurora_engine.open(memory=True) instead')
         path = os.path.realpath(location(database))
         opened = _CLUSTERS.acquire(path, options)
         try:

@@ -192,15 +192,7 @@ fn array(list: &Bound<'_, PyAny>, depth: usize) -> PyResult<Parameter> {
         return Err(raise(Error::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message)));
     }
     let items = list.try_iter()?.map(|item| parameter(&item?, depth + 1));
-    let array = array_of(items.collect::<PyResult<_>>()?).map_err(raise)?;
-    Ok(match array.ty {
-        // Without a value to tell its type, the statement decides.
-        Type::Unknown if depth == 0 => {
-            let text = array.value.to_text(&Context::default()).unwrap_or_default();
-            typed(Datum::text(text), Type::Unknown)
-        }
-        _ => array,
-    })
+    array_of(items.collect::<PyResult<_>>()?).map_err(raise)
 }
 
 /// The array of some values, or of some arrays. Its type is unknown if it has only nulls.

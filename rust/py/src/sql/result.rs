@@ -1,6 +1,6 @@
 //! The result of a SQL statement.
 
-use aurora_datum::{Context, Datum, Modifier};
+use aurora_datum::{Context, Datum, Error, Modifier, SqlState};
 use aurora_sql::{Outcome, OutputColumn};
 use parking_lot::{Mutex, MutexGuard};
 use pyo3::prelude::*;
@@ -62,6 +62,23 @@ impl SqlResult {
             }
         }
         Ok(rows)
+    }
+
+    /// A mapping by name would lose all but one of the columns that share a name.
+    fn check_unique_names(&self, py: Python<'_>) -> PyResult<()> {
+        let mut names = self.map_columns(py, |column| column.name.clone());
+        names.sort_unstable();
+        let Some(pair) = names.windows(2).find(|pair| pair[0] == pair[1]) else {
+            return Ok(());
+        };
+        let message = format!(
+            "the result has several columns named \"{}\"; rename them with AS",
+            pair[0]
+        );
+        Err(raise_sql(
+            py,
+            Error::new(SqlState::DUPLICATE_COLUMN, message),
+        ))
     }
 }
 
@@ -138,6 +155,7 @@ impl SqlResult {
 
     /// The rows as dictionaries.
     fn to_dicts<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyList>> {
+        self.check_unique_names(py)?;
         let names = self.map_columns(py, |column| PyString::new(py, &column.name));
         self.map_rows(py, |row, _| {
             let dict = PyDict::new(py);
@@ -175,6 +193,7 @@ impl SqlResult {
 
     /// The result as one NumPy array per column.
     fn to_numpy<'py>(slf: &Bound<'py, Self>) -> PyResult<Bound<'py, PyAny>> {
+        slf.borrow().check_unique_names(slf.py())?;
         hooks(slf.py())?
             .to_numpy
             .bind(slf.py())

@@ -415,7 +415,7 @@ pub(super) fn check_key_types(columns: &[SqlColumn], (spec, referred): &ForeignK
 
 pub(super) fn unstorable(expr: &ast::Expr, place: &str) -> Error {
     let message = format!(
-        "{expr} is not supported in {place}; use comparisons, LIKE, exact arithmetic and simple text functions on numbers, text, dates and times"
+        "{expr} is not supported in {place}; use comparisons, LIKE, simple text functions and arithmetic on exact numbers, and give numeric columns a precision"
     );
     Error::new(SqlState::FEATURE_NOT_SUPPORTED, message)
 }

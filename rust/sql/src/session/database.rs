@@ -379,9 +379,7 @@ fn read_only(what: &str) -> Error {
 
 pub(super) fn schema_change_in_transaction(tree: &Tree) -> Error {
     let name = tree.with(command_name);
-    let message = format!(
-        "{name} inside a transaction is not supported; commit first, then run it by itself"
-    );
+    let message = format!("{name} inside a transaction is not supported; run it outside of one");
     Error::new(SqlState::FEATURE_NOT_SUPPORTED, message)
 }
 

@@ -11,7 +11,7 @@ use crate::syntax::with_large_stack;
 /// The value of a parameter.
 #[derive(Clone, Debug)]
 pub struct Parameter {
-    /// The value. It is null or text if the type is unknown.
+    /// The value. If the type is unknown, it is null, text, or an array that has only nulls.
     pub value: Datum,
     /// Its type. The statement determines one that is [`Type::Unknown`], and the text is read as that type.
     pub ty: Type,
@@ -72,6 +72,12 @@ impl Request<'_> {
         {
             (Datum::Text(text), Type::Unknown) if !matches!(ty, Type::Text | Type::Varchar) => {
                 Datum::parse(context, text, ty)
+            }
+            (Datum::Array(_), Type::Unknown) if ty.element().is_none() => {
+                let message = format!(
+                    "a list parameter is an array, but the statement needs type {ty}; pass JSON as a string"
+                );
+                Err(Error::new(SqlState::DATATYPE_MISMATCH, message))
             }
             (value, _) => Ok(value.clone()),
         };
