@@ -189,7 +189,9 @@ os.kill(os.getpid(), signal.SIGKILL)
 
 def test_kill_9_in_the_middle_loses_no_commit(tmp_path: Path) -> None:
     backup = fill(tmp_path, bytes(32))
-    killed = subprocess.run([sys.executable, "-c", KILLED, backup, tmp_path / "restored"], check=False, timeout=PATIENCE_S)
+    killed = subprocess.run(
+        [sys.executable, "-c", KILLED, backup, tmp_path / "restored"], check=False, timeout=PATIENCE_S
+    )
     assert killed.returncode == -signal.SIGKILL
     with pytest.raises(ex.InvalidOption, match="restore_key"):
         au.open(tmp_path / "restored")
