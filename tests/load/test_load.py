@@ -20,6 +20,7 @@ from hypothesis import strategies as st
 import aurora_engine as au
 from aurora_engine import exceptions as ex
 from tests.interrupts import with_ctrl_c_between
+from tests.support import count
 
 
 class Line(au.Row, key=("number", "line")):
@@ -166,7 +167,7 @@ ROW_IDS = st.lists(st.integers(0, 60), max_size=40)
     loads=st.lists(st.tuples(ROW_IDS, st.sampled_from(["error", "replace", "skip"]), st.booleans()), max_size=3),
     large=st.booleans(),
 )
-@settings(max_examples=15)
+@settings(max_examples=count(quick=6, full=15))
 def test_loads_do_what_a_dict_does(before: list[int], loads: list[Any], large: bool) -> None:
     def row(serial: int, place: int, number: int) -> Line:
         note = "x" * 20_000 if (number + serial) % 7 == 0 else f"{serial}.{place}"

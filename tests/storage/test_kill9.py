@@ -40,13 +40,13 @@ import pytest
 
 import aurora_engine as au
 from tests import support
-from tests.support import PATIENCE_S
 from tests.storage import kill9_writer as w
+from tests.support import PATIENCE_S
 
 pytestmark = pytest.mark.crash
 
 SEED = int(os.environ.get("AURORA_KILL9_SEED", "20261"))
-KILLS = int(os.environ.get("AURORA_KILL9_KILLS", support.count(quick=12, full=56)))
+KILLS = int(os.environ.get("AURORA_KILL9_KILLS", support.count(quick=8, full=56)))
 OPTIONS: dict[str, Any] = {"page_bytes": 16 << 10, "segment_bytes": 2 << 20, "cache_bytes": 8 << 20}
 """Small segments and a small cache, so that growth, eviction and reads from storage happen all the time."""
 NODES = ["az1/node1", "az1/node2", "az2/node3", "az2/node4", "az3/node5", "az3/node6"]
@@ -424,7 +424,7 @@ def test_kills_with_nodes_on_several_devices(chain: Callable[..., Chain], tmp_pa
     try:
         for target in links.values():
             target.mkdir()
-        for _ in range(10):
+        for _ in range(support.count(quick=4, full=10)):
             absent = one.dice.sample(sorted(links), one.dice.choice((0, 0, 1, 2))) if one.model.kills else []
             for link, target in links.items():
                 link.unlink(missing_ok=True)
@@ -442,7 +442,7 @@ def test_kills_with_nodes_on_several_devices(chain: Callable[..., Chain], tmp_pa
 def test_a_cluster_that_was_killed_while_it_was_made_can_be_made_again(chain: Callable[..., Chain], tmp_path: Path):
     """Nothing was in it yet, so what the making left behind must be in nobody's way."""
     dice = random.Random(SEED)
-    for number in range(12):
+    for number in range(support.count(quick=4, full=12)):
         one = chain(tmp_path / f"made-{number}", SEED + number)
         one.kill_one(wait=(False, dice.uniform(0, 0.05)))
         one.look()

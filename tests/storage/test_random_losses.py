@@ -15,7 +15,7 @@ import pytest
 
 import aurora_engine as au
 from aurora_engine import exceptions as ex
-from tests.support import PATIENCE_S
+from tests.support import PATIENCE_S, count
 
 STEPS = 60
 ZONES = [("az1/node1", "az1/node2"), ("az2/node3", "az2/node4"), ("az3/node5", "az3/node6")]
@@ -115,7 +115,7 @@ class Walk:
 
 
 @pytest.mark.parametrize("tails", [False, True])
-@pytest.mark.parametrize("seed", [1, 2, 3])
+@pytest.mark.parametrize("seed", range(1, 1 + count(quick=1, full=3)))
 def test_a_random_walk_reads_every_row_right(cluster_dir: Path, seed: int, *, tails: bool) -> None:
     walk = Walk(cluster_dir, seed, tails=tails)
     try:

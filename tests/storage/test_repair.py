@@ -19,10 +19,12 @@ from pathlib import Path
 import pytest
 
 import aurora_engine as au
-from tests.support import PATIENCE_S, eventually, not_rebuilt, remove
+from tests.support import PATIENCE_S, count, eventually, not_rebuilt, remove
 
 NODES = ["az1/node1", "az1/node2", "az2/node3", "az2/node4", "az3/node5", "az3/node6"]
 ZONES = {"az1": NODES[:2], "az2": NODES[2:4], "az3": NODES[4:]}
+PAUSE_S = count(quick=0.01, full=0)
+"""Between two commits. A rebuild begins a second after the loss, and every row written by then is read again."""
 
 
 class Row(au.Row, key="id"):
@@ -63,7 +65,7 @@ class Writer:
 
     def _run(self) -> None:
         try:
-            while not self.stopped.is_set():
+            while not self.stopped.wait(PAUSE_S):
                 with self.db.transaction() as tx:
                     tx.insert(self.table, Row(self.count, payload_of(self.count)))
                 self.count += 1
