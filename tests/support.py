@@ -19,13 +19,18 @@ def count(*, quick: float, full: float) -> float:
     return quick if QUICK else full
 
 
-def eventually(holds: Callable[[], bool]) -> bool:
-    """Polls a condition. Returns whether it became true in time."""
+def size(*, quick: int, full: int) -> int:
+    """How much data a test takes in this tier. The quick size must still reach the code that the test is about."""
+    return quick if QUICK else full
+
+
+def eventually(holds: Callable[[], bool], *, every_s: float = 0.005) -> bool:
+    """Polls a condition, which should be done less often if it is costly. Returns whether it became true in time."""
     deadline = time.monotonic() + PATIENCE_S
     while not holds():
         if time.monotonic() > deadline:
             return False
-        time.sleep(0.005)
+        time.sleep(every_s)
     return True
 
 

@@ -15,8 +15,11 @@ from hypothesis import given, settings
 import aurora_engine as au
 from aurora_engine import col
 from aurora_engine import exceptions as ex
+from tests.support import count, size
 
 MIB = 1 << 20
+MANY = size(quick=100_008, full=120_000)
+"""More than the 100,000 rows that go into a table with rows as one transaction."""
 
 
 class Owner(au.Row, key="id"):
@@ -69,15 +72,17 @@ def stream(ids: range, *, step: int = 1) -> pa.Table:
 
 def check(db: au.Cluster, table: au.Table[Account], ids: set[int]) -> None:
     """Table and indexes have the same rows, each index in its order."""
-    got = pa.table(db.scan(table)).to_pylist()
-    assert {row["id"] for row in got} == ids
-    assert len(got) == len(ids)
-    by_email = pa.table(db.scan(table.index("by_email"))).to_pylist()
-    assert by_email == sorted(got, key=lambda row: (row["email"] is not None, row["email"] or "", row["id"]))
-    by_balance = pa.table(db.scan(table.index("by_balance")).select("id")).to_pydict()["id"]
-    assert by_balance == [row["id"] for row in sorted(got, key=lambda row: (-row["balance"], row["id"]))]
-    by_owner = pa.table(db.scan(table.index("owner_fk")).select("id")).to_pydict()["id"]
-    assert sorted(by_owner) == sorted(ids)
+    got = pa.table(db.scan(table))
+    assert sorted(got["id"].to_pylist()) == sorted(ids)
+    by_email = pa.table(db.scan(table.index("by_email")))
+    in_order = got.sort_by([("email", "ascending"), ("id", "ascending")])
+    # Arrow sorts nulls last, and an index has them first.
+    emails = len(got) - got["email"].null_count
+    assert by_email.equals(pa.concat_tables([in_order[emails:], in_order[:emails]]))
+    by_balance = pa.table(db.scan(table.index("by_balance")).select("id"))
+    assert by_balance["id"].equals(got.sort_by([("balance", "descending"), ("id", "ascending")])["id"])
+    by_owner = pa.table(db.scan(table.index("owner_fk")).select("id"))
+    assert by_owner["id"].sort().equals(got["id"].sort())
 
 
 @pytest.mark.parametrize("step", [1, 7], ids=["in order", "in any order"])
@@ -106,10 +111,10 @@ def test_a_table_with_rows_is_merged_and_its_indexes_built_anew(db: au.Cluster, 
     db.insert_many(accounts, stream(range(0, 4000, 2)))
     with db.transaction() as tx:
         tx.update(accounts, 8, balance=999)
-    first = 130_001
+    first = size(quick=20_001, full=130_001)
     assert db.load(accounts, stream(range(1, first, 2), step=3)) == first // 2
     # More than one transaction takes, into a table with rows: merged.
-    more = 260_001
+    more = first + size(quick=MANY, full=130_000)
     assert db.load(accounts, stream(range(first, more), step=7), memory_bytes=4 * MIB) == more - first
     check(db, accounts, set(range(0, 4000, 2)) | set(range(1, first, 2)) | set(range(first, more)))
     assert db.get(accounts, 8) == Account(8, 8, f"{8 * 7919:07}@x", 999)
@@ -132,19 +137,19 @@ def test_one_bad_row_of_many_leaves_all_as_it_was(
     if filled:
         before = set(range(200_000, 200_100))
         db.insert_many(accounts, stream(range(200_000, 200_100)))
-    rows = stream(range(120_000), step=7).to_pylist()
+    rows = stream(range(MANY), step=7).to_pylist()
     rows[70_000].update(bad)
     with pytest.raises(error, match=message) as caught:
         db.load(accounts, rows)
     assert caught.value.details["row"] == 70_000 or bad.get("email")
     check(db, accounts, before)
     rows[70_000] = {"id": 150_000, "owner": 3, "email": None, "balance": 0}
-    assert db.load(accounts, rows) == 120_000
+    assert db.load(accounts, rows) == MANY
 
 
 def test_a_row_of_the_table_that_has_the_values_already_is_found(db: au.Cluster, accounts: au.Table[Account]) -> None:
     db.insert_many(accounts, [Account(-1, 1, f"{600 * 7919 % 1_000_003:07}@x", 1)])
-    rows = stream(range(1, 120_002)).to_pylist()
+    rows = stream(range(1, MANY + 2)).to_pylist()
     taken = next(row for row in rows if row["id"] == 601)
     taken["email"] = f"{600 * 7919 % 1_000_003:07}@x"
     with pytest.raises(ex.DuplicateKey, match=r'row 600: duplicate key .* in table "accounts", index "by_email"'):
@@ -157,7 +162,7 @@ def test_rows_of_one_load_may_refer_to_each_other(db: au.Cluster, filled: bool) 
     nodes = db.create_table("nodes", Node)
     if filled:
         db.insert_many(nodes, [Node(-1, None)])
-    count = 120_000
+    count = MANY
     tree = [Node(i, i // 2 if i else (-1 if filled else None)) for i in range(count)]
     tree[5] = Node(5, count - 1)
     lost = [*tree[:-1], Node(count + 7, 1)]
@@ -233,7 +238,7 @@ def test_an_index_that_comes_during_a_load_makes_it_begin_again(db: au.Cluster, 
 ROWS = st.lists(st.tuples(st.integers(0, 40), st.integers(0, 20), st.none() | st.integers(0, 60)), max_size=40)
 
 
-@settings(max_examples=40)
+@settings(max_examples=count(quick=16, full=40))
 @given(there=ROWS, loaded=ROWS, on_conflict=st.sampled_from(["error", "replace", "skip"]))
 def test_a_load_is_what_single_inserts_would_be(there: Any, loaded: Any, on_conflict: Any) -> None:
     class Item(au.Row, key="id", indexes=[au.index("by_n", "n"), au.index("by_code", "code", unique=True)]):

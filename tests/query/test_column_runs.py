@@ -8,9 +8,9 @@ import pytest
 
 import aurora_engine as au
 from aurora_engine import col
-from tests.support import eventually
+from tests.support import eventually, size
 
-ROWS = 60_000
+ROWS = size(quick=20_000, full=60_000)
 
 
 def frame() -> pl.DataFrame:
@@ -106,6 +106,8 @@ def test_a_flipped_bit_in_a_chunk_is_found_and_repaired(loaded):
     with au.open(loaded, parallel_query="force") as db:
         assert db.scan(db.table("t")).agg(total=col("id").sum()).to_dicts() == [{"total": ROWS * (ROWS - 1)}]
         assert db.get(db.table("t"), 0).id == 0
-        assert eventually(lambda: all(blob.read_bytes()[64:] == content[64:] for blob, content in sound.items()))
+        assert eventually(
+            lambda: all(blob.read_bytes()[64:] == content[64:] for blob, content in sound.items()), every_s=0.2
+        )
         assert "damage found" in {event.what for event in db.events()}
     assert au.verify(loaded).ok

@@ -10,6 +10,8 @@ from aurora_engine import col
 from tests.support import eventually
 
 ROWS = 24_000
+QUERY_EVERY_S = 1
+"""A repack takes seconds to begin, and each look at it is a query of the whole table."""
 
 
 class Item(au.Row, key="id"):
@@ -59,7 +61,7 @@ def test_a_query_has_them_repacked_and_every_reader_sees_the_same_rows(cluster_d
         open_tx = db.transaction().__enter__()
         open_tx.update(table, 1, amount=1_000)
         assert not is_read_by_column(db, table)
-        assert eventually(lambda: is_read_by_column(db, table))
+        assert eventually(lambda: is_read_by_column(db, table), every_s=QUERY_EVERY_S)
         open_tx.update(table, ROWS - 1, amount=1_000)
         open_tx.commit()
         for key in (1, ROWS - 1):
@@ -91,8 +93,8 @@ def test_the_form_that_was_replaced_is_collected(cluster_dir):
     with au.open(cluster_dir, **options) as db:
         table, rows = fill(db)
         stored = 2 * sum(len(row[3]) for row in rows)
-        assert eventually(lambda: is_read_by_column(db, table))
-        assert eventually(is_collected)
+        assert eventually(lambda: is_read_by_column(db, table), every_s=QUERY_EVERY_S)
+        assert eventually(is_collected, every_s=0.1)
     assert au.verify(cluster_dir).ok
     with au.open(cluster_dir, **options) as db, db.view() as view:
         assert is_read_by_column(db, db.table("items"))
@@ -106,6 +108,6 @@ def test_repack_false_leaves_them_as_they_are(cluster_dir, tmp_path):
         total(db, table)
         # The other cluster shows when a repack would have been due.
         table, _ = fill(other)
-        assert eventually(lambda: is_read_by_column(other, table))
+        assert eventually(lambda: is_read_by_column(other, table), every_s=QUERY_EVERY_S)
         assert blobs(tmp_path / "other")
         assert not blobs(cluster_dir)

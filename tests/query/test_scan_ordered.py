@@ -16,8 +16,12 @@ import pytest
 import aurora_engine as au
 from aurora_engine import col
 from aurora_engine import exceptions as ex
+from tests.support import size
 
 ROWS = 60_000
+SLOW_ROWS = size(quick=20_000, full=ROWS)
+"""For work that goes row by row. They fill more than one batch."""
+SLOW_END = 3 * SLOW_ROWS if SLOW_ROWS < ROWS else None
 
 
 class Line(au.Row, key="id"):
@@ -143,9 +147,9 @@ def test_changed_rows_are_there_and_those_of_before_too(db: au.Cluster, table: a
         tx.delete(table, 300)
         tx.insert(table, Line(**{**line(5), "id": 301}))
         # Its own changes are among what it reads.
-        assert tx.scan(table).to_arrow().to_pylist() == one_by_one(tx.scan(table))
+        assert tx.scan(table, None, SLOW_END).to_arrow().to_pylist() == one_by_one(tx.scan(table, None, SLOW_END))
     after = db.scan(table).to_arrow()
-    assert after.to_pylist() == one_by_one(db.scan(table))
+    assert after[:SLOW_ROWS].to_pylist() == one_by_one(db.scan(table, None, SLOW_END))
     assert after.num_rows == ROWS
     assert after["note"].to_pylist().count("changed") == len(range(0, ROWS, 701))
     assert db.scan(table, at=moment).to_arrow().equals(before)
@@ -164,18 +168,18 @@ def test_a_stream_is_of_one_moment(db: au.Cluster, table: au.Table[Line]) -> Non
         n = 0
         while not done.is_set():
             with db.transaction() as tx:
-                tx.update(table, (n * 7 % ROWS) * 3, far=n)
-                tx.update(table, ((n * 7 + ROWS // 2) % ROWS) * 3, far=-n)
+                tx.update(table, (n * 7 % SLOW_ROWS) * 3, far=n)
+                tx.update(table, ((n * 7 + SLOW_ROWS // 2) % SLOW_ROWS) * 3, far=-n)
             n += 1
 
     with db.transaction() as tx:
-        for n in range(ROWS):
+        for n in range(SLOW_ROWS):
             tx.update(table, n * 3, far=0)
     thread = threading.Thread(target=write)
     thread.start()
     try:
         for _ in range(5):
-            assert sum(db.scan(table).to_arrow()["far"].to_pylist()) == 0
+            assert sum(db.scan(table, None, SLOW_END).to_arrow()["far"].to_pylist()) == 0
     finally:
         done.set()
         thread.join()

@@ -14,8 +14,11 @@ import pytest
 import aurora_engine as au
 from aurora_engine import col
 from aurora_engine import exceptions as ex
+from tests.support import size
 
-ROWS = 40_000
+ROWS = size(quick=10_000, full=40_000)
+USERS = size(quick=3_251, full=13_001)
+NAMES = size(quick=2_251, full=9_001)
 BUDGET = 128 << 10
 
 
@@ -35,8 +38,8 @@ def db(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory)
         columns: dict[str, list[Any]] = {
             "id": list(range(ROWS)),
             # Users come back far from where they were: their groups are in many tables that are given away.
-            "user": [n * 7919 % 13_001 - 6_500 for n in range(ROWS)],
-            "name": [None if n % 7 == 0 else f"name {n * 31 % 9_001}" for n in range(ROWS)],
+            "user": [n * 7919 % USERS - USERS // 2 for n in range(ROWS)],
+            "name": [None if n % 7 == 0 else f"name {n * 31 % NAMES}" for n in range(ROWS)],
             "amount": [Decimal(n * 37 % 100_000 - 50_000) / 100 for n in range(ROWS)],
             "ratio": [None if n % 5 == 0 else (n % 1001 - 500) / 8 for n in range(ROWS)],
         }
@@ -80,7 +83,7 @@ def test_as_duckdb(db: au.Cluster, mode: Any, keys: int) -> None:
     assert rounded(found) == rounded(expected)
     in_any_order = scan.to_arrow().to_pylist()
     assert sorted(map(repr, (row["n"] for row in in_any_order))) == sorted(repr(row[len(columns)]) for row in expected)
-    assert scan.count() == len(expected) == len(scan.to_dicts()) > 9_000
+    assert scan.count() == len(expected) == len(scan.to_dicts()) >= NAMES
 
 
 def test_conditions_on_groups_and_the_first_of_them(db: au.Cluster) -> None:
@@ -108,7 +111,7 @@ def test_rows_that_are_sorted(db: au.Cluster, mode: Any) -> None:
     expected = duckdb.sql(sql).fetchall()
     assert ordered.to_polars().rows() == expected
     assert ordered.count() == len(expected)
-    assert ordered.limit(9_000).to_polars().rows() == expected[:9_000]
+    assert ordered.limit(ROWS // 4).to_polars().rows() == expected[: ROWS // 4]
     by_id = scan.select("ratio", "id").sort("id")
     assert by_id.to_polars().rows() == duckdb.sql("select ratio, id from t where id % 3 > 0 order by id").fetchall()
 
@@ -142,17 +145,19 @@ def test_sketches_survive_their_way_through_files(db: au.Cluster) -> None:
 
 def test_the_other_side_of_a_join_may_be_more_groups_than_fit(db: au.Cluster) -> None:
     events = db.table("events")
-    names = db.scan(events, memory_bytes=BUDGET, parallel_query="force").filter(col("id") < 30_000)
+    names = db.scan(events, memory_bytes=BUDGET, parallel_query="force").filter(col("id") < ROWS * 3 // 4)
     scan = db.scan(events, memory_bytes=64 << 20, parallel_query="force")
     t = pa.table(db.scan(events))  # noqa: F841 - the query names it
-    expected = duckdb.sql("select count(*) from t where name in (select name from t where id < 30000)").fetchall()[0][0]
+    sql = f"select count(*) from t where name in (select name from t where id < {ROWS * 3 // 4})"
+    expected = duckdb.sql(sql).fetchall()[0][0]
     assert scan.join(names, on="name", how="semi").count() == expected
 
 
 def test_what_cannot_be_cut_is_refused(db: au.Cluster) -> None:
     events = db.table("events")
+    budget = size(quick=BUDGET // 2, full=BUDGET)
     for mode in ("off", "force"):
-        scan = db.scan(events, parallel_query=mode, memory_bytes=BUDGET)  # type: ignore[arg-type]
+        scan = db.scan(events, parallel_query=mode, memory_bytes=budget)  # type: ignore[arg-type]
         with pytest.raises(ex.QueryTooLarge, match="memory_bytes"):
             scan.agg(u=col("name").n_unique()).to_dicts()
     with pytest.raises(ex.InvalidOption, match="at least 65536 bytes, got 1000"):

@@ -26,7 +26,7 @@ import pytest
 
 import aurora_engine as au
 from aurora_engine.exceptions import CommitUnknown, QuorumLost, ReadOnlyCluster
-from tests.support import PATIENCE_S, eventually, not_rebuilt, remove
+from tests.support import PATIENCE_S, eventually, not_rebuilt, remove, size
 
 NODES = ["az1/node1", "az1/node2", "az2/node3", "az2/node4", "az3/node5", "az3/node6"]
 SINGLES = [(node,) for node in NODES]
@@ -37,7 +37,7 @@ ZONES_AND_ONE = [
 
 OPTIONS: dict[str, Any] = {"page_bytes": 16 << 10, "segment_bytes": 4 << 20, "cache_bytes": 4 << 20}
 """The cache is smaller than the data: reads come from the copies."""
-ITEMS, ITEM_BYTES = 360, 24_000
+ITEMS, ITEM_BYTES = size(quick=204, full=360), 24_000
 """Enough that the log is put into layers, so that there is something to damage."""
 _POOL = random.Random(4).randbytes(1 << 20)
 

@@ -19,7 +19,7 @@ import pytest
 import aurora_engine as au
 from aurora_engine import col
 from aurora_engine.exceptions import Damaged, InvalidOption
-from tests.support import eventually
+from tests.support import eventually, size
 
 MIB = 1 << 20
 
@@ -92,7 +92,7 @@ def test_nodes_come_and_go_while_a_thread_commits(cluster_dir: Path, tmp_path: P
             # A pace that leaves something of two cores to the copies that move.
             while not stop.wait(0.05):
                 # Growth has a limit, or a slow machine would get ever more groups to move.
-                count[0] = write(db, count[0], 100 if count[0] < 10_000 else 1)
+                count[0] = write(db, count[0], 100 if count[0] < size(quick=5_000, full=10_000) else 1)
 
         thread = threading.Thread(target=commit)
         thread.start()

@@ -24,9 +24,10 @@ from hypothesis import strategies as st
 import aurora_engine as au
 from aurora_engine import exceptions as ex
 from aurora_engine.__main__ import main
-from tests.support import PATIENCE_S
+from tests.support import PATIENCE_S, count, size
 
 EPOCH = dt.datetime(1970, 1, 1, tzinfo=dt.UTC)
+LOADED_ROWS = size(quick=4_000, full=20_000)
 
 
 class Everything(au.Row, key=("part", au.desc("id"))):
@@ -117,9 +118,9 @@ def grown(tmp_path_factory: pytest.TempPathFactory) -> dict[str, Any]:
             "loaded", pa.schema([("id", pa.int64()), ("x", pa.string()), ("z", pa.float32())]), key="id"
         )
         columns = {
-            "id": range(20000),
-            "x": ["abc" * (n % 7) for n in range(20000)],
-            "z": pa.array([0.5] * 20000, pa.float32()),
+            "id": range(LOADED_ROWS),
+            "x": ["abc" * (n % 7) for n in range(LOADED_ROWS)],
+            "z": pa.array([0.5] * LOADED_ROWS, pa.float32()),
         }
         db.load(loaded, pa.table({name: pa.array(values) for name, values in columns.items()}))
         with db.transaction() as tx:
@@ -263,7 +264,9 @@ STEPS = st.lists(
 
 
 @hypothesis.given(STEPS)
-@hypothesis.settings(max_examples=8, deadline=None, suppress_health_check=list(hypothesis.HealthCheck))
+@hypothesis.settings(
+    max_examples=count(quick=4, full=8), deadline=None, suppress_health_check=list(hypothesis.HealthCheck)
+)
 def test_random_histories(tmp_path_factory: pytest.TempPathFactory, steps: list[tuple[str, Any]]) -> None:
     """A model of what happened: the rows at each step. Read from a node's files, and from a backup."""
     home = tmp_path_factory.mktemp("random")

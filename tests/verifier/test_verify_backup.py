@@ -17,6 +17,7 @@ from aurora_engine.digest import digests
 from aurora_engine.verifier.backup import Backup
 from aurora_engine.verifier.checked import Checks
 from aurora_engine.verifier.packed import unpack
+from tests.support import size
 from tests.verifier import make_backups
 from tests.verifier.backup_writer import BackupWriter, pack
 
@@ -164,16 +165,17 @@ def test_a_backup_of_the_engine_gives_what_was_backed_up(name: str) -> None:
 
 def test_an_open_cluster_is_backed_up_so_that_it_can_be_verified(tmp_path: Path) -> None:
     """A real backup with a load, an index, long values, growth and a backtrack, verified while the cluster is open."""
+    rows = size(quick=4_000, full=20_000)
     with au.open(tmp_path / "c", backup=tmp_path / "b", segment_bytes=4 << 20, page_bytes=16384) as db:
         table = db.create_table("t", pa.schema([("id", pa.int64()), ("n", pa.int32()), ("x", pa.string())]), key="id")
-        columns = {"id": list(range(20000)), "n": pa.array([n % 77 for n in range(20000)], pa.int32())}
-        db.load(table, pa.table(columns | {"x": ["abc" * (n % 9) for n in range(20000)]}))
+        columns = {"id": list(range(rows)), "n": pa.array([n % 77 for n in range(rows)], pa.int32())}
+        db.load(table, pa.table(columns | {"x": ["abc" * (n % 9) for n in range(rows)]}))
         db.create_index(table, "by_n", "n")
         db.snapshot("loaded")
         loaded = pa.table(db.scan(table))
         for number in range(5):
             with db.transaction() as tx:
-                for row in range(number, 20000, 250):
+                for row in range(number, rows, rows // 80):
                     tx.update(table, row, n=-number, x="y" * 3000 * (number + 1))
             if number == 1:
                 db.backup_now()
@@ -188,6 +190,7 @@ def test_an_open_cluster_is_backed_up_so_that_it_can_be_verified(tmp_path: Path)
         db.backtrack(to=kept)
         db.upsert_many(table, [{"id": -1, "n": None, "x": None, "z": 1}])
         now = pa.table(db.scan(table))
+        assert db.status().segments > 1
         lsn = db.backup_now()
         report = au.verify(tmp_path / "b")
         assert report.ok, report
