@@ -1075,6 +1075,8 @@ class AsyncTransaction:
         traceback: TracebackType | None,
         /,
     ) -> Awaitable[None]: ...
+    def sql(self, text: str, params: SqlParameters = None) -> Awaitable[SqlResult]:
+        """Like ``Transaction.sql``. It runs in a worker thread, which it keeps while it waits for a row lock."""
     @overload
     def get(
         self,

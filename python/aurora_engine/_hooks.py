@@ -16,7 +16,7 @@ from aurora_engine._schema.types import stored_type
 from aurora_engine._util.deep_json import load_deep_json
 from aurora_engine._util.progress import late_bar
 from aurora_engine.aio._loop import operation_future
-from aurora_engine.aio.reads import restore_in, scan_in
+from aurora_engine.aio.reads import restore_in, scan_in, sql_in_transaction
 from aurora_engine.history.diff import restoration
 from aurora_engine.history.records import Snapshot
 
@@ -34,6 +34,7 @@ _engine.register_hooks(
         "restoration": restoration,
         "operation_future": operation_future,
         "async_scan": scan_in,
+        "async_sql": sql_in_transaction,
         "async_restore_rows": restore_in,
         "to_numpy": to_numpy,
         "to_pandas": to_pandas,

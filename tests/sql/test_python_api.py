@@ -301,3 +301,11 @@ def test_asyncio_runs_and_cancels_statements(db):
         await asyncio.wait_for(asyncio.get_running_loop().shutdown_default_executor(), PATIENCE_S)
 
     asyncio.run(main())
+
+
+async def test_an_async_transaction_runs_sql_beside_its_other_operations(db):
+    async with db.aio.transaction() as tx:
+        await tx.delete("t", 1)
+        assert (await tx.sql("UPDATE t SET name = $1 RETURNING id", ["c"])).to_list() == [(2,)]
+        assert (await tx.get("t", 2)).name == "c"
+    assert (await db.aio.sql("SELECT * FROM t")).to_list() == [(2, "c")]

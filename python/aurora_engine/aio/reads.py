@@ -44,6 +44,11 @@ async def sql_in(source: Cluster | View, text: str, params: SqlParameters) -> Sq
     return await in_thread(run)
 
 
+async def sql_in_transaction(tx: AsyncTransaction, text: str, params: SqlParameters) -> SqlResult:
+    """Implements ``AsyncTransaction.sql``."""
+    return await in_thread(lambda: tx._blocking().sql(text, params), tx)  # noqa: SLF001 - made for this
+
+
 def scan_in(tx: AsyncTransaction, *args: Any, **options: Any) -> AsyncScan[Any]:
     """Implements ``AsyncTransaction.scan``."""
     return AsyncScan(tx._blocking().scan(*args, **options), tx)  # noqa: SLF001 - made for this

@@ -477,6 +477,17 @@ impl AsyncTransaction {
         scan.call((slf, table, lo, hi), options)
     }
 
+    /// Runs one SQL statement in a thread, in order with the transaction's other operations.
+    #[pyo3(signature = (text, params=None))]
+    fn sql<'py>(
+        slf: &Bound<'py, Self>,
+        text: &Bound<'py, PyAny>,
+        params: Option<&Bound<'py, PyAny>>,
+    ) -> PyResult<Bound<'py, PyAny>> {
+        let sql = hooks(slf.py())?.async_sql.bind(slf.py());
+        sql.call1((slf, text, params))
+    }
+
     /// Restores rows of a table to their state at a point in time.
     #[pyo3(signature = (table, from_, r#where=None))]
     fn restore_rows<'py>(

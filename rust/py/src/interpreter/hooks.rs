@@ -26,6 +26,7 @@ pub struct Hooks {
     pub restoration: Py<PyAny>,
     pub operation_future: Py<PyAny>,
     pub async_scan: Py<PyAny>,
+    pub async_sql: Py<PyAny>,
     pub async_restore_rows: Py<PyAny>,
     pub to_numpy: Py<PyAny>,
     pub to_pandas: Py<PyAny>,
