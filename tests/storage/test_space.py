@@ -1,5 +1,6 @@
 """Disk space comes back without further writes, and nothing is stored that has not changed."""
 
+import contextlib
 import datetime as dt
 import os
 import random
@@ -23,7 +24,9 @@ def stored_bytes(folder):
     """The bytes of all layers and blobs."""
     total = 0
     for path in [*folder.glob("*/*/layers/*"), *folder.glob("*/*/blobs/*")]:
-        total += path.stat().st_size if path.exists() else 0
+        # Garbage collection may delete a file at any time.
+        with contextlib.suppress(FileNotFoundError):
+            total += path.stat().st_size
     return total
 
 
