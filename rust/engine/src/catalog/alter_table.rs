@@ -235,7 +235,7 @@ impl<V: Volume> Engine<V> {
                 // After that: where the volume is full, the new roots take what the old ones had.
                 let table = self.emptied(edit, &before, id)?;
                 id.0 += table.objects().count() as u64;
-                // Numbers of an auto-increment column begin anew, as in a new table.
+                // The auto-increment counter restarts, as in a new table.
                 edit.forget_sequence(before.id)?;
                 edit.insert_entry(&table, STATE_LIVE, name)?;
                 emptied.push((before.id, Arc::new(table)));

@@ -75,7 +75,7 @@ fn a_cluster_with_tails_grows_to_twelve_and_shrinks_again() {
 
 /// The device of a node is gone and does not come back: others of its zone get what it had.
 #[test]
-fn what_a_lost_node_had_is_made_anew_on_others_when_its_place_is_gone() {
+fn what_a_lost_node_had_is_rebuilt_on_others_when_its_place_is_gone() {
     let disk = Arc::new(MemDisk::faulty());
     disk.set_device(Path::new("/disk"), 2);
     let options = || {

@@ -122,7 +122,7 @@ fn too_many_lost_nodes_are_named() {
 }
 
 #[test]
-fn lost_nodes_are_made_anew_in_their_places_while_commits_go_on() {
+fn lost_nodes_are_rebuilt_in_their_places_while_commits_go_on() {
     let dir = TempDir::new();
     let cluster = Cluster::open(spread(&dir.0, [3, 4, 2])).unwrap();
     let table = accounts(&cluster);
@@ -168,7 +168,7 @@ fn lost_nodes_are_made_anew_in_their_places_while_commits_go_on() {
     });
     check_bulk(&cluster, rows, "while it is open");
     drop(cluster);
-    // What was made anew stands for itself.
+    // The rebuilt copies must suffice without the others.
     remove_dir(dir.0.join("az1"));
     remove_dir(dir.0.join("az2/node4"));
     let cluster = Cluster::open(spread(&dir.0, [3, 4, 2])).unwrap();
