@@ -21,6 +21,7 @@ REFUSED = [
     "WITH RECURSIVE a AS (SELECT * FROM t), t AS (SELECT 1) SELECT * FROM a",
     "WITH RECURSIVE c (r) AS (SELECT ROW(1) UNION ALL SELECT ROW(r) FROM c) SELECT count(*) FROM c",
     "UPDATE t SET (id, n) = (SELECT g, g FROM generate_series(1, 9) g WHERE random() < 0.1)",
+    "UPDATE t SET (id, n) = (SELECT r * 9, r * 9 FROM random() r)",
     "SELECT r IS NULL FROM (SELECT ROW(n) AS r FROM t) s",
     "INSERT INTO t VALUES (DEFAULT, 2), (100, 3)",
     "WITH gone AS (DELETE FROM t RETURNING id) SELECT * FROM gone",

@@ -27,11 +27,7 @@ pub fn resolve_function(name: &str, arguments: &[Type]) -> Result<Resolved> {
                 return Error::unsupported(format!("function {name}"));
             }
             let types: Vec<String> = arguments.iter().map(Type::to_string).collect();
-            let fault = if state == SqlState::UNDEFINED_FUNCTION {
-                "does not exist"
-            } else {
-                "is not unique"
-            };
+            let fault = fault_of(state);
             state.error(format!("function {name}({}) {fault}", types.join(", ")))
         })?,
     };
@@ -53,15 +49,20 @@ pub fn resolve_operator(symbol: &str, arguments: &[Type]) -> Result<Resolved> {
             }
             let mut words: Vec<String> = arguments.iter().map(Type::to_string).collect();
             words.insert(words.len().saturating_sub(1), symbol.into());
-            let fault = if state == SqlState::UNDEFINED_FUNCTION {
-                "does not exist"
-            } else {
-                "is not unique"
-            };
+            let fault = fault_of(state);
             state.error(format!("operator {fault}: {}", words.join(" ")))
         })?,
     };
     instantiate(function, arguments)
+}
+
+/// Why no overload was chosen.
+fn fault_of(state: SqlState) -> &'static str {
+    if state == SqlState::UNDEFINED_FUNCTION {
+        "does not exist"
+    } else {
+        "is not unique"
+    }
 }
 
 fn candidates(name: &str, arguments: &[Type]) -> Vec<&'static Function> {

@@ -178,3 +178,8 @@ fn value_state(error: &ValueError) -> SqlState {
         ValueError::Count { .. } => SqlState::INTERNAL_ERROR,
     }
 }
+
+/// An error as a result.
+pub fn fail<T>(state: SqlState, message: impl Into<String>) -> Result<T> {
+    Err(Error::new(state, message))
+}

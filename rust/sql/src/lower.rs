@@ -246,10 +246,10 @@ impl Lowering<'_> {
             ExprKind::Not(operand) => not(self.expr(operand)?),
             ExprKind::And(operands) => balanced(&self.each(operands)?, Expr::and)?,
             ExprKind::Or(operands) => balanced(&self.each(operands)?, Expr::or)?,
-            ExprKind::CompareArray(plan::Comparison::Eq, Quantifier::Any, value, list) => {
+            ExprKind::CompareArray(Comparison::Eq, Quantifier::Any, value, list) => {
                 self.is_in(value, list)?
             }
-            ExprKind::CompareArray(plan::Comparison::Ne, Quantifier::All, value, list) => {
+            ExprKind::CompareArray(Comparison::Ne, Quantifier::All, value, list) => {
                 not(self.is_in(value, list)?)
             }
             _ => return None,
@@ -306,21 +306,13 @@ impl Lowering<'_> {
 
     fn compare(
         &mut self,
-        comparison: plan::Comparison,
+        comparison: Comparison,
         left: &plan::Expr,
         right: &plan::Expr,
     ) -> Option<Expr> {
         if self.is_constant(left) && !self.is_constant(right) {
             return self.compare(comparison.mirrored(), right, left);
         }
-        let comparison = match comparison {
-            plan::Comparison::Eq => Comparison::Eq,
-            plan::Comparison::Ne => Comparison::Ne,
-            plan::Comparison::Lt => Comparison::Lt,
-            plan::Comparison::Le => Comparison::Le,
-            plan::Comparison::Gt => Comparison::Gt,
-            plan::Comparison::Ge => Comparison::Ge,
-        };
         let right = self.comparand(right)?;
         match (&left.kind, &right) {
             // Without the cast, zone maps and key ranges apply.

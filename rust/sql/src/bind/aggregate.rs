@@ -5,7 +5,8 @@ use aurora_datum::{Body, Result, SqlState, Type};
 use crate::bind::compare::check_comparable;
 use crate::bind::function::{Call, resolve};
 use crate::bind::scope::Clause;
-use crate::bind::{Binder, fail, unsupported};
+use crate::bind::{Binder, unsupported};
+use crate::error::fail;
 use crate::plan::{AggregateCall, Expr, SlotSet, SortKey};
 
 /// The aggregates that take WITHIN GROUP.
@@ -25,22 +26,13 @@ impl Binder<'_> {
     /// Checks what the arguments of an aggregate read.
     fn check_aggregate_input(&self, read: &SlotSet) -> Result<()> {
         let level = &self.level;
-        if level
-            .aggregates
-            .iter()
-            .any(|call| read.contains(&call.slot))
-        {
+        if level.has_aggregate_in(read) {
             return fail(
                 SqlState::GROUPING_ERROR,
                 "aggregate function calls cannot be nested",
             );
         }
-        if level
-            .windows
-            .iter()
-            .flat_map(|window| &window.calls)
-            .any(|call| read.contains(&call.slot))
-        {
+        if level.has_window_call_in(read) {
             return fail(
                 SqlState::GROUPING_ERROR,
                 "aggregate function calls cannot contain window function calls",

@@ -5,31 +5,28 @@ use sqlparser::ast;
 
 use crate::bind::expr::without_parentheses;
 use crate::bind::from::plain_table;
-use crate::bind::scope::{Clause, path_of};
+use crate::bind::scope::Clause;
 use crate::bind::subquery::column_of;
-use crate::bind::{Binder, Bound, fail, syntax_error, unsupported};
-use crate::catalog::{ColumnDefault, SqlColumn, SqlTable};
+use crate::bind::{Binder, Bound, syntax_error, unsupported};
+use crate::catalog::{ColumnDefault, SqlColumn, SqlTable, visible_column};
+use crate::error::fail;
 use crate::plan::{Action, Change, ChangeKind, Expr, JoinKind, OutputColumn, Plan, Query, Target};
-use crate::syntax::{parse_expr, refuse};
+use crate::syntax::{name_parts, parse_expr, refuse};
 
 pub(super) fn is_default(tree: &ast::Expr) -> bool {
     matches!(without_parentheses(tree), ast::Expr::Identifier(word) if word.quote_style.is_none() && word.value.eq_ignore_ascii_case("default"))
 }
 
 pub(super) fn column_position(table: &SqlTable, name: &str) -> Result<usize> {
-    table
-        .columns
-        .iter()
-        .position(|column| column.name == name && !column.hidden)
-        .ok_or_else(|| {
-            Error::new(
-                SqlState::UNDEFINED_COLUMN,
-                format!(
-                    "column \"{name}\" of relation \"{}\" does not exist",
-                    table.name()
-                ),
-            )
-        })
+    visible_column(&table.columns, name).ok_or_else(|| {
+        Error::new(
+            SqlState::UNDEFINED_COLUMN,
+            format!(
+                "column \"{name}\" of relation \"{}\" does not exist",
+                table.name()
+            ),
+        )
+    })
 }
 
 pub(super) fn generated_always<T>(column: &SqlColumn) -> Result<T> {
@@ -238,7 +235,7 @@ impl Binder<'_> {
             (ast::AssignmentTarget::Tuple(names), ast::Expr::Subquery(query)) => {
                 let rows = self.subquery_rows(query)?;
                 // Each column runs the subquery by itself, so all runs must give the same row.
-                let mut may_differ = rows.plan.contains(&Expr::is_volatile);
+                let mut may_differ = rows.plan.is_volatile();
                 rows.plan.walk(&mut |plan| {
                     may_differ |= matches!(plan, Plan::Lock { .. } | Plan::Limit { .. })
                 });
@@ -278,7 +275,7 @@ impl Binder<'_> {
         name: &ast::ObjectName,
         value: Option<Expr>,
     ) -> Result<(usize, Expr)> {
-        let position = column_position(table, &path_of(name)?.join("."))?;
+        let position = column_position(table, &name_parts(name)?.join("."))?;
         let column = &table.columns[position];
         let value = match (value, &column.default) {
             (Some(_), ColumnDefault::Auto { always: true }) => return generated_always(column),

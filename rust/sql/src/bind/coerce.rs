@@ -5,9 +5,10 @@ use aurora_datum::{
 };
 use sqlparser::ast;
 
+use crate::bind::Binder;
 use crate::bind::scope::Clause;
-use crate::bind::{Binder, fail};
 use crate::catalog::SqlColumn;
+use crate::error::fail;
 use crate::execute::evaluate_constant;
 use crate::plan::{Expr, ExprKind};
 

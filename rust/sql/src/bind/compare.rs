@@ -6,14 +6,15 @@ use sqlparser::ast;
 use crate::bind::coerce::folded;
 use crate::bind::expr::{negated_if, without_parentheses};
 use crate::bind::literal::array_of;
-use crate::bind::{Binder, fail, syntax_error, unsupported};
+use crate::bind::{Binder, syntax_error, unsupported};
+use crate::error::fail;
 use crate::plan::{Comparison, Expr, ExprKind, Quantifier};
 
 pub(super) fn comparison_of(symbol: &str) -> Option<Comparison> {
     use Comparison::{Eq, Ge, Gt, Le, Lt, Ne};
     [Eq, Ne, Lt, Le, Gt, Ge]
         .into_iter()
-        .find(|comparison| comparison.symbol() == symbol)
+        .find(|comparison| comparison.to_string() == symbol)
 }
 
 /// Refuses to sort, group or deduplicate a type that has no order.
@@ -27,11 +28,11 @@ pub(super) fn check_comparable(ty: Type) -> Result<()> {
     }
 }
 
-fn compared_as(left: Type, symbol: &str, right: Type) -> Result<Type> {
+fn compared_as(left: Type, comparison: Comparison, right: Type) -> Result<Type> {
     comparison_type(left, right).ok_or_else(|| {
         Error::new(
             SqlState::UNDEFINED_FUNCTION,
-            format!("operator does not exist: {left} {symbol} {right}"),
+            format!("operator does not exist: {left} {comparison} {right}"),
         )
     })
 }
@@ -61,10 +62,10 @@ impl Binder<'_> {
     fn comparands(
         &mut self,
         left: Expr,
-        symbol: &str,
+        comparison: Comparison,
         right: Expr,
     ) -> Result<(Box<Expr>, Box<Expr>)> {
-        let ty = compared_as(left.ty, symbol, right.ty)?;
+        let ty = compared_as(left.ty, comparison, right.ty)?;
         Ok((
             Box::new(self.comparand(left, ty)?),
             Box::new(self.comparand(right, ty)?),
@@ -80,7 +81,7 @@ impl Binder<'_> {
         if let Some(pairs) = field_pairs(&left, &right)? {
             return self.compare_rows(comparison, pairs);
         }
-        let (left, right) = self.comparands(left, comparison.symbol(), right)?;
+        let (left, right) = self.comparands(left, comparison, right)?;
         Ok(folded(
             ExprKind::Compare(comparison, left, right),
             Type::Bool,
@@ -148,7 +149,7 @@ impl Binder<'_> {
                 .map(|(left, right)| self.same(left, right));
             return Ok(Expr::all(fields.collect::<Result<_>>()?));
         }
-        let (left, right) = self.comparands(left, "=", right)?;
+        let (left, right) = self.comparands(left, Comparison::Eq, right)?;
         Ok(Expr::new(ExprKind::Same(left, right), Type::Bool))
     }
 
@@ -232,7 +233,7 @@ impl Binder<'_> {
         array: Expr,
     ) -> Result<Expr> {
         let element = array.ty.element().unwrap_or(Type::Unknown);
-        let ty = compared_as(value.ty, comparison.symbol(), element)?;
+        let ty = compared_as(value.ty, comparison, element)?;
         let value = self.comparand(value, ty)?;
         let array = match element.is_integer() && ty.is_integer() {
             true => array,

@@ -6,11 +6,12 @@ use sqlparser::ast::{self, BinaryOperator as Binary, UnaryOperator as Unary};
 use crate::bind::coerce::folded;
 use crate::bind::compare::comparison_of;
 use crate::bind::literal::number;
-use crate::bind::scope::{Clause, path_of};
-use crate::bind::{Binder, fail, syntax_error, unsupported};
+use crate::bind::scope::Clause;
+use crate::bind::{Binder, syntax_error, unsupported};
+use crate::error::fail;
 use crate::plan::{Comparison, Expr, ExprKind, Quantifier};
 use crate::recurse;
-use crate::syntax::{name_of, refuse};
+use crate::syntax::{name_of, name_parts, refuse};
 
 pub(super) fn negated_if(negate: bool, condition: Expr) -> Expr {
     if negate {
@@ -60,7 +61,7 @@ impl Binder<'_> {
                 None => self.column_reference(std::slice::from_ref(name)),
             },
             Tree::CompoundIdentifier(path) => self.column_reference(path),
-            Tree::QualifiedWildcard(name, _) => self.relation(&path_of(name)?)?.whole_row(),
+            Tree::QualifiedWildcard(name, _) => self.relation(&name_parts(name)?)?.whole_row(),
             Tree::CompoundFieldAccess { root, access_chain } => self.access(root, access_chain),
             Tree::Nested(inner) => self.expr(inner),
             Tree::Value(value) => self.literal(&value.value),
@@ -368,7 +369,7 @@ impl Binder<'_> {
                 format!("collations are not supported by type {}", value.ty),
             );
         }
-        match path_of(collation)?.last().map(String::as_str) {
+        match name_parts(collation)?.last().map(String::as_str) {
             Some("C" | "POSIX" | "default" | "ucs_basic") => Ok(value),
             _ => unsupported(format_args!("collation {collation}")),
         }

@@ -6,12 +6,13 @@ use aurora_datum::{Body, Error, Modifier, Result, SqlState};
 use sqlparser::ast::{self, JoinConstraint, JoinOperator, TableFactor};
 
 use crate::bind::function::{function_name, resolve};
-use crate::bind::scope::{Clause, Column, Relation, Scope, find_column, path_of};
+use crate::bind::scope::{Clause, Column, Relation, Scope, find_column};
 use crate::bind::with::rename;
-use crate::bind::{Binder, Rows, fail, syntax_error, unsupported};
+use crate::bind::{Binder, Rows, syntax_error, unsupported};
 use crate::catalog::SqlTable;
+use crate::error::fail;
 use crate::plan::{Access, Comparison, Expr, ExprKind, JoinKind, Plan, Scan, SetCall, Slot};
-use crate::syntax::{name_of, refuse, table_name};
+use crate::syntax::{name_of, name_parts, refuse, table_name};
 
 /// Tables in one statement. The time to order a join grows with the cube of their number.
 const RELATIONS_MAX: usize = 100;
@@ -304,7 +305,7 @@ impl Binder<'_> {
         name: &ast::ObjectName,
         alias: Option<&ast::TableAlias>,
     ) -> Result<Source> {
-        if let [only] = &path_of(name)?[..]
+        if let [only] = &name_parts(name)?[..]
             && let Some(rows) = self.common_table(only)?
         {
             return aliased(rows, only.clone(), alias);
@@ -478,7 +479,7 @@ fn shared_names(constraint: &JoinConstraint, left: &Scope, right: &Scope) -> Res
     if let JoinConstraint::Using(names) | JoinConstraint::UsingAlias(names, _) = constraint {
         return names
             .iter()
-            .map(|name| Ok(path_of(name)?.join(".")))
+            .map(|name| Ok(name_parts(name)?.join(".")))
             .collect();
     }
     let names = left.columns.iter().map(|column| column.name.clone());

@@ -11,10 +11,11 @@ use crate::bind::coerce::folded;
 use crate::bind::compare::check_comparable;
 use crate::bind::expr::record;
 use crate::bind::literal::text_constant;
-use crate::bind::scope::{Clause, path_of};
-use crate::bind::{Binder, fail, syntax_error, unsupported};
+use crate::bind::scope::Clause;
+use crate::bind::{Binder, syntax_error, unsupported};
+use crate::error::fail;
 use crate::plan::{Comparison, Expr, ExprKind, SetCall};
-use crate::syntax::{name_of, refuse};
+use crate::syntax::{name_of, name_parts, refuse};
 
 /// A call as it was written.
 pub(super) struct Call<'t> {
@@ -44,7 +45,7 @@ impl Call<'_> {
 }
 
 pub(super) fn function_name(name: &ast::ObjectName) -> Result<String> {
-    match &path_of(name)?[..] {
+    match &name_parts(name)?[..] {
         [name] => Ok(name.clone()),
         [schema, name] if schema == "pg_catalog" => Ok(name.clone()),
         _ => fail(
@@ -156,7 +157,7 @@ impl Binder<'_> {
         let bind = |argument: &FunctionArg| match argument {
             FunctionArg::Unnamed(FunctionArgExpr::Expr(tree)) => self.expr(tree),
             FunctionArg::Unnamed(FunctionArgExpr::QualifiedWildcard(name)) => {
-                self.relation(&path_of(name)?)?.whole_row()
+                self.relation(&name_parts(name)?)?.whole_row()
             }
             FunctionArg::Unnamed(_) => syntax_error("syntax error at or near \"*\""),
             _ => unsupported("a named argument"),

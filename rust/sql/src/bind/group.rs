@@ -3,11 +3,12 @@
 use aurora_datum::{Result, SqlState};
 use sqlparser::ast;
 
+use crate::bind::Binder;
 use crate::bind::compare::check_comparable;
 use crate::bind::expr::without_parentheses;
 use crate::bind::scope::{Clause, find_column};
 use crate::bind::select::Output;
-use crate::bind::{Binder, fail};
+use crate::error::fail;
 use crate::plan::{Expr, ExprKind, Slot, SlotSet};
 use crate::syntax::name_of;
 
@@ -128,22 +129,13 @@ impl Binder<'_> {
         };
         let (key, level) = (self.typed(key)?, &self.level);
         let read = key.slots();
-        if level
-            .aggregates
-            .iter()
-            .any(|call| read.contains(&call.slot))
-        {
+        if level.has_aggregate_in(&read) {
             return fail(
                 SqlState::GROUPING_ERROR,
                 "aggregate functions are not allowed in GROUP BY",
             );
         }
-        if level
-            .windows
-            .iter()
-            .flat_map(|window| &window.calls)
-            .any(|call| read.contains(&call.slot))
-        {
+        if level.has_window_call_in(&read) {
             return fail(
                 SqlState::WINDOWING_ERROR,
                 "window functions are not allowed in GROUP BY",

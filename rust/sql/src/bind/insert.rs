@@ -7,11 +7,12 @@ use sqlparser::ast;
 use crate::bind::change::{column_position, generated_always, is_default};
 use crate::bind::order::Tail;
 use crate::bind::query::rows_of;
-use crate::bind::scope::{Clause, Relation, Scope, path_of};
-use crate::bind::{Binder, Bound, fail, syntax_error, unsupported};
+use crate::bind::scope::{Clause, Relation, Scope};
+use crate::bind::{Binder, Bound, syntax_error, unsupported};
 use crate::catalog::{ColumnDefault, SqlColumn, SqlTable};
+use crate::error::fail;
 use crate::plan::{ChangeKind, ConflictAction, Expr, OnConflict, Plan, Target, UniqueKey};
-use crate::syntax::{name_of, refuse};
+use crate::syntax::{name_of, name_parts, refuse};
 
 /// The source of an insert, and the value that it gives each listed column. `None` stands for the default.
 type Inserted = (Plan, Vec<Option<Expr>>);
@@ -136,7 +137,7 @@ fn conflict_keys(table: &SqlTable, target: Option<&ast::ConflictTarget>) -> Resu
             }
         }
         Some(ast::ConflictTarget::OnConstraint(name)) => {
-            let name = path_of(name)?.join(".");
+            let name = name_parts(name)?.join(".");
             keys.retain(|(_, known, _)| *known == name);
             if keys.is_empty() {
                 return fail(
@@ -228,7 +229,7 @@ impl Binder<'_> {
         }
         let mut positions = Vec::new();
         for name in names {
-            let position = column_position(table, &path_of(name)?.join("."))
+            let position = column_position(table, &name_parts(name)?.join("."))
                 .map_err(|error| self.locate(error, name))?;
             if positions.contains(&position) {
                 return fail(

@@ -4,7 +4,8 @@ use aurora_datum::{Coercion, Context, Datum, Error, Interval, Result, SqlState, 
 use sqlparser::ast;
 
 use crate::bind::coerce::{folded, modified};
-use crate::bind::{Binder, fail, syntax_error, unsupported};
+use crate::bind::{Binder, syntax_error, unsupported};
+use crate::error::fail;
 use crate::plan::{Expr, ExprKind};
 use crate::syntax::type_of;
 

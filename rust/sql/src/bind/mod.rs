@@ -29,6 +29,7 @@ use sqlparser::ast::{self, Spanned};
 use crate::bind::scope::{Clause, Column, Level, Relation, Scope};
 use crate::bind::with::CommonTable;
 use crate::catalog::{Catalog, SqlColumn, SqlTable};
+use crate::error::fail;
 use crate::plan::{Action, Expr, OutputColumn, Plan, Query, Slot, Statement};
 use crate::syntax::position;
 
@@ -180,10 +181,6 @@ impl<'a> Binder<'a> {
             None => error.at(position(self.text, node.span())),
         }
     }
-}
-
-fn fail<T>(state: SqlState, message: impl Into<String>) -> Result<T> {
-    Err(Error::new(state, message))
 }
 
 fn syntax_error<T>(message: impl Into<String>) -> Result<T> {

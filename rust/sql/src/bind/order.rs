@@ -7,11 +7,12 @@ use sqlparser::ast;
 use crate::bind::compare::check_comparable;
 use crate::bind::expr::without_parentheses;
 use crate::bind::literal::integer_constant;
-use crate::bind::scope::{Clause, path_of};
+use crate::bind::scope::Clause;
 use crate::bind::select::Output;
-use crate::bind::{Binder, fail, syntax_error, unsupported};
+use crate::bind::{Binder, syntax_error, unsupported};
+use crate::error::fail;
 use crate::plan::{Expr, Plan, RowLock, Slot, SortKey};
-use crate::syntax::{name_of, refuse};
+use crate::syntax::{name_of, name_parts, refuse};
 
 /// The clauses that follow the body of a query.
 #[derive(Clone, Copy, Default)]
@@ -235,7 +236,7 @@ impl Binder<'_> {
                 Some(ast::NonBlock::SkipLocked) => LockWaiting::Skip,
             };
             let relations = match of {
-                Some(name) => std::slice::from_ref(self.relation(&path_of(name)?)?),
+                Some(name) => std::slice::from_ref(self.relation(&name_parts(name)?)?),
                 None => &self.level.scope.relations,
             };
             for relation in relations {

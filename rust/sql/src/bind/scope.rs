@@ -5,9 +5,10 @@ use std::sync::Arc;
 use aurora_datum::{Error, Modifier, Result, SqlState, Type};
 use sqlparser::ast;
 
-use crate::bind::{Binder, fail, unsupported};
+use crate::bind::{Binder, unsupported};
 use crate::catalog::{SqlColumn, SqlTable};
-use crate::plan::{AggregateCall, Expr, ExprKind, OutputColumn, SetCall, Slot, Window};
+use crate::error::fail;
+use crate::plan::{AggregateCall, Expr, ExprKind, OutputColumn, SetCall, Slot, SlotSet, Window};
 use crate::syntax::name_of;
 
 #[derive(Clone, Debug)]
@@ -169,6 +170,19 @@ pub(super) struct Level {
     pub set_calls: Vec<SetCall>,
 }
 
+impl Level {
+    pub fn has_aggregate_in(&self, slots: &SlotSet) -> bool {
+        self.aggregates
+            .iter()
+            .any(|call| slots.contains(&call.slot))
+    }
+
+    pub fn has_window_call_in(&self, slots: &SlotSet) -> bool {
+        let mut calls = self.windows.iter().flat_map(|window| &window.calls);
+        calls.any(|call| slots.contains(&call.slot))
+    }
+}
+
 impl Binder<'_> {
     /// Binds something in a new level, whose outer level is the current one.
     pub(super) fn nested<T>(
@@ -294,13 +308,4 @@ impl Binder<'_> {
             _ => Modifier::None,
         }
     }
-}
-
-/// The folded parts of a name.
-pub(super) fn path_of(name: &ast::ObjectName) -> Result<Vec<String>> {
-    let part = |part: &ast::ObjectNamePart| match part.as_ident() {
-        Some(ident) => Ok(name_of(ident)),
-        None => unsupported("a computed name"),
-    };
-    name.0.iter().map(part).collect()
 }

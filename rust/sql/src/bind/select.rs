@@ -8,10 +8,11 @@ use crate::bind::compare::check_comparable;
 use crate::bind::function::function_name;
 use crate::bind::group::Groups;
 use crate::bind::order::{Tail, directed, find_output};
-use crate::bind::scope::{Clause, Column, path_of};
-use crate::bind::{Binder, Rows, fail, syntax_error, unsupported};
+use crate::bind::scope::{Clause, Column};
+use crate::bind::{Binder, Rows, syntax_error, unsupported};
+use crate::error::fail;
 use crate::plan::{Aggregate, Expr, JoinKind, Plan, SetCall, Slot, SlotSet, SortKey};
-use crate::syntax::{name_of, refuse, type_of};
+use crate::syntax::{name_of, name_parts, refuse, type_of};
 
 const OUTPUT_COLUMNS_MAX: usize = 1664;
 
@@ -305,7 +306,7 @@ impl Binder<'_> {
             }
             Item::Wildcard(options) if is_plain(options) => Ok(&self.level.scope.columns),
             Item::QualifiedWildcard(Of::ObjectName(name), options) if is_plain(options) => {
-                Ok(&self.relation(&path_of(name)?)?.columns)
+                Ok(&self.relation(&name_parts(name)?)?.columns)
             }
             _ => unsupported(format_args!("the select item {item}")),
         }

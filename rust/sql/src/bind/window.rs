@@ -7,7 +7,8 @@ use crate::bind::compare::check_comparable;
 use crate::bind::function::{Call, resolve};
 use crate::bind::literal::integer_constant;
 use crate::bind::scope::Clause;
-use crate::bind::{Binder, fail, unsupported};
+use crate::bind::{Binder, unsupported};
+use crate::error::fail;
 use crate::plan::{
     Expr, Frame, FrameBound, FrameUnit, Plan, SortKey, Window, WindowCall, WindowFunction,
 };

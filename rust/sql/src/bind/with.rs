@@ -7,7 +7,8 @@ use crate::bind::compare::check_comparable;
 use crate::bind::order::Tail;
 use crate::bind::query::is_all;
 use crate::bind::scope::Column;
-use crate::bind::{Binder, Rows, fail, unsupported};
+use crate::bind::{Binder, Rows, unsupported};
+use crate::error::fail;
 use crate::plan::{Expr, ExprKind, JoinKind, Plan, SetKind};
 use crate::syntax::{name_of, refuse};
 

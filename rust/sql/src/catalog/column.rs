@@ -267,3 +267,10 @@ impl SqlColumn {
         Error::new(SqlState::INTERNAL_ERROR, message)
     }
 }
+
+/// The position of the column that SQL can name so.
+pub fn visible_column(columns: &[SqlColumn], name: &str) -> Option<usize> {
+    columns
+        .iter()
+        .position(|column| column.name == name && !column.hidden)
+}

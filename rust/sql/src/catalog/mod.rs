@@ -11,7 +11,7 @@ use aurora_engine::Table;
 use aurora_page::Lsn;
 use aurora_session::{Database, TableHandle, Waiter};
 
-pub use column::{ColumnDefault, SqlColumn};
+pub use column::{ColumnDefault, SqlColumn, visible_column};
 
 use crate::error::OrSql;
 

@@ -72,12 +72,9 @@ impl<'p> Printer<'p> {
                 self.expr(operand),
                 format_type(expr.ty, *modifier)
             ),
-            ExprKind::Compare(comparison, left, right) => format!(
-                "({} {} {})",
-                self.expr(left),
-                comparison.symbol(),
-                self.expr(right)
-            ),
+            ExprKind::Compare(comparison, left, right) => {
+                format!("({} {} {})", self.expr(left), comparison, self.expr(right))
+            }
             ExprKind::Same(left, right) => format!(
                 "({} IS NOT DISTINCT FROM {})",
                 self.expr(left),
@@ -104,7 +101,7 @@ impl<'p> Printer<'p> {
                 format!(
                     "({} {} {} ({}))",
                     self.expr(value),
-                    comparison.symbol(),
+                    comparison,
                     word(*quantifier),
                     self.expr(array)
                 )

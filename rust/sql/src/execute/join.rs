@@ -7,7 +7,7 @@ use aurora_datum::{Datum, Result};
 
 use super::env::{Env, Run};
 use super::expression::integer_of;
-use super::operator::{Node, Operator, Spool, is_constant, is_volatile};
+use super::operator::{Node, Operator, Spool, is_constant};
 use super::rows::{KeySet, Rows, restore};
 use crate::plan::{Join, JoinKind, Plan, Slot};
 
@@ -117,7 +117,7 @@ fn must_run_once(right: &Plan) -> bool {
     if matches!(right, Plan::Functions { .. }) {
         return false;
     }
-    let mut may_differ = is_volatile(right);
+    let mut may_differ = right.is_volatile();
     right.walk(&mut |plan| may_differ |= matches!(plan, Plan::Lock { .. }));
     may_differ && right.outer_slots().is_empty() && !right.reads_work_table()
 }

@@ -1,7 +1,7 @@
 //! The interface of operators, and the tree of them that mirrors a plan.
 
 use arrow_array::ArrayRef;
-use aurora_datum::{Result, Volatility};
+use aurora_datum::Result;
 
 use super::aggregate::HashAggregate;
 use super::env::{Env, Run, address};
@@ -155,22 +155,9 @@ fn build<'p>(run: &'p Run, plan: &'p Plan) -> Box<dyn Operator<'p> + 'p> {
     }
 }
 
-/// Whether two runs with the same outer slots may give different rows.
-pub(super) fn is_volatile(plan: &Plan) -> bool {
-    let mut found = plan.contains(&|expr| expr.own_volatility() == Volatility::Volatile);
-    plan.walk(&mut |plan| {
-        if let Plan::Functions { calls, .. } = plan {
-            found |= calls
-                .iter()
-                .any(|call| call.function.volatility == Volatility::Volatile);
-        }
-    });
-    found
-}
-
 /// Whether every run within the statement gives the same rows.
 pub(super) fn is_constant(plan: &Plan) -> bool {
-    plan.outer_slots().is_empty() && !plan.reads_work_table() && !is_volatile(plan)
+    plan.outer_slots().is_empty() && !plan.reads_work_table() && !plan.is_volatile()
 }
 
 /// The rows of an operator that runs once, and only as far as they are read.
@@ -207,7 +194,7 @@ impl<'p> Spool<'p> {
         Ok(true)
     }
 
-    /// Starts anew unless all rows were read: the input cannot go on once its slots were overwritten.
+    /// Starts again unless all rows were read: the input cannot go on once its slots were overwritten.
     pub fn discard_if_partial(&mut self) {
         if self.input.is_open {
             self.rows.clear();

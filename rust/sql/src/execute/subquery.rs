@@ -4,7 +4,7 @@ use aurora_datum::{Array, Datum, Error, Result, SqlState};
 
 use super::env::{Env, address};
 use super::expression::{Truth, Verdict, membership};
-use super::operator::{Node, Spool, is_volatile};
+use super::operator::{Node, Spool};
 use super::rows::{KeySet, Reservation, Rows, bytes_of, gather, is_identical};
 use crate::plan::{Comparison, Expr, ExprKind, Quantifier, Slot, SlotSet, Subquery, SubqueryKind};
 
@@ -71,7 +71,7 @@ impl<'p> SubqueryState<'p> {
         }
         // As in PostgreSQL, an uncorrelated query runs once even if it is volatile.
         let is_correlated = !subquery.outer.is_empty();
-        let mut is_repeatable = !(is_correlated && is_volatile(&query.plan));
+        let mut is_repeatable = !(is_correlated && query.plan.is_volatile());
         let mut inputs: SlotSet = subquery.outer.iter().copied().collect();
         if let SubqueryKind::Test(quantifier, condition) = &subquery.kind {
             if !is_correlated {

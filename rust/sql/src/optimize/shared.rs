@@ -1,6 +1,6 @@
 //! Moves a WITH query that is read once to its reader, so that conditions and limits reach it.
 
-use aurora_datum::{Type, Volatility};
+use aurora_datum::Type;
 
 use crate::optimize::take;
 use crate::plan::{Action, Expr, ExprKind, Plan, Query, Statement};
@@ -14,10 +14,7 @@ pub(super) fn inline(statement: &mut Statement) {
         let query = &mut earlier[index];
         let mut readers = 0;
         each_reader(action, later, index, &mut |_| readers += 1);
-        let is_volatile = query
-            .plan
-            .contains(&|expr| expr.own_volatility() == Volatility::Volatile);
-        if readers > 1 || readers == 1 && is_volatile {
+        if readers > 1 || readers == 1 && query.plan.is_volatile() {
             continue;
         }
         let (mut plan, own) = (take(&mut query.plan), std::mem::take(&mut query.slots));

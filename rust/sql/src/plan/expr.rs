@@ -3,6 +3,7 @@
 use std::cmp::Ordering;
 
 use aurora_datum::{Coercion, Datum, Function, Modifier, Type, Volatility, cast_is_immutable};
+pub use aurora_scan::expr::Comparison;
 
 use crate::plan::{Query, Slot, SlotSet};
 use crate::recurse;
@@ -11,16 +12,6 @@ use crate::recurse;
 pub struct Expr {
     pub kind: ExprKind,
     pub ty: Type,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Comparison {
-    Eq,
-    Ne,
-    Lt,
-    Le,
-    Gt,
-    Ge,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -88,41 +79,6 @@ pub enum SubqueryKind {
     Array,
     /// Whether the condition, which reads the query's slots, holds for any row or for all, with SQL's rules for null.
     Test(Quantifier, Expr),
-}
-
-impl Comparison {
-    pub fn holds(self, ordering: Ordering) -> bool {
-        match self {
-            Comparison::Eq => ordering.is_eq(),
-            Comparison::Ne => ordering.is_ne(),
-            Comparison::Lt => ordering.is_lt(),
-            Comparison::Le => ordering.is_le(),
-            Comparison::Gt => ordering.is_gt(),
-            Comparison::Ge => ordering.is_ge(),
-        }
-    }
-
-    /// The comparison with its sides swapped.
-    pub fn mirrored(self) -> Comparison {
-        match self {
-            Comparison::Lt => Comparison::Gt,
-            Comparison::Le => Comparison::Ge,
-            Comparison::Gt => Comparison::Lt,
-            Comparison::Ge => Comparison::Le,
-            symmetric => symmetric,
-        }
-    }
-
-    pub fn symbol(self) -> &'static str {
-        match self {
-            Comparison::Eq => "=",
-            Comparison::Ne => "<>",
-            Comparison::Lt => "<",
-            Comparison::Le => "<=",
-            Comparison::Gt => ">",
-            Comparison::Ge => ">=",
-        }
-    }
 }
 
 /// Lists the operands of an expression, by shared or by mutable reference.

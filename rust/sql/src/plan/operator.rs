@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use aurora_datum::Function;
+use aurora_datum::{Function, Volatility};
 use aurora_engine::{Index, LockWaiting};
 
 use crate::catalog::SqlTable;
@@ -427,6 +427,19 @@ impl Plan {
     pub fn contains(&self, test: &dyn Fn(&Expr) -> bool) -> bool {
         let mut found = false;
         self.walk(&mut |plan| found = found || plan.exprs().iter().any(|expr| expr.contains(test)));
+        found
+    }
+
+    /// Whether two runs with the same outer slots may give different rows.
+    pub fn is_volatile(&self) -> bool {
+        let mut found = self.contains(&|expr| expr.own_volatility() == Volatility::Volatile);
+        self.walk(&mut |plan| {
+            if let Plan::Functions { calls, .. } = plan {
+                found |= calls
+                    .iter()
+                    .any(|call| call.function.volatility == Volatility::Volatile);
+            }
+        });
         found
     }
 

@@ -15,8 +15,9 @@ use super::constraints::{Constraint, Kind, Target, check_key_types};
 use super::create::second_primary_key;
 use super::names::{check_new_column, has_key};
 use super::undo::Step;
-use super::{Ddl, fail, reject};
+use super::{Ddl, reject};
 use crate::catalog::{Catalog, SqlTable};
+use crate::error::fail;
 use crate::syntax::{name_of, refuse, table_name};
 
 /// An ALTER TABLE under way.

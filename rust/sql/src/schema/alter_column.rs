@@ -8,17 +8,16 @@ use sqlparser::ast::{self, AlterColumnOperation as Action};
 use super::alter::Alteration;
 use super::constraints::{Kind, Target, adopt_key_types};
 use super::create::check_width;
-use super::fail;
-use super::names::{check_new_column, find_column};
+use super::names::check_new_column;
 use super::undo::Step;
-use crate::catalog::{ColumnDefault, SqlColumn};
-use crate::error::OrSql;
+use crate::catalog::{ColumnDefault, SqlColumn, visible_column};
+use crate::error::{OrSql, fail};
 use crate::syntax::{name_of, refuse, type_of};
 
 impl Alteration<'_> {
     pub fn add_column(&mut self, def: &ast::ColumnDef, if_not_exists: bool) -> Result<()> {
         let (ddl, mut columns) = (self.ddl, self.table.columns.clone());
-        if if_not_exists && find_column(&columns, &name_of(&def.name)).is_some() {
+        if if_not_exists && visible_column(&columns, &name_of(&def.name)).is_some() {
             return Ok(());
         }
         let new = ddl.new_column(def)?;
@@ -174,7 +173,7 @@ impl Alteration<'_> {
         if_exists: bool,
         steps: &mut Vec<Step>,
     ) -> Result<()> {
-        if if_exists && find_column(&self.table.columns, &name_of(ident)).is_none() {
+        if if_exists && visible_column(&self.table.columns, &name_of(ident)).is_none() {
             return Ok(());
         }
         let position = self.ddl.position(&self.table.columns, ident)?;

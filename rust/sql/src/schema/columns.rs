@@ -4,8 +4,9 @@ use aurora_datum::{Error, Modifier, Result, SqlState, Type};
 use sqlparser::ast::{self, ColumnOption, GeneratedAs, SequenceOptions};
 
 use super::constraints::Constraint;
-use super::{Ddl, fail, reject};
+use super::{Ddl, reject};
 use crate::catalog::{ColumnDefault, SqlColumn};
+use crate::error::fail;
 use crate::syntax::{name_of, refuse, type_of};
 
 /// What the definition of a column says.

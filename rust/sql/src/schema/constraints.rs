@@ -7,9 +7,10 @@ use sqlparser::ast::{self, ColumnOption, ReferentialAction, TableConstraint};
 
 use super::defaults::is_fixed;
 use super::names::{Names, has_key};
-use super::{Ddl, fail, reject};
+use super::{Ddl, reject};
 use crate::bind::bind_on_row;
 use crate::catalog::SqlColumn;
+use crate::error::fail;
 use crate::execute::evaluate_constant;
 use crate::lower::lower;
 use crate::plan;

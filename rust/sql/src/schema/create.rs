@@ -6,11 +6,11 @@ use aurora_page::{Column, KeyPart, Schema, SchemaError};
 use sqlparser::ast::helpers::stmt_create_table::CreateTableBuilder;
 use sqlparser::ast::{self, CreateTableOptions};
 
+use super::Ddl;
 use super::constraints::{Constraint, Kind, Target, adopt_key_types, check_key_types};
 use super::names::{Names, check_new_column};
-use super::{Ddl, fail};
 use crate::catalog::{ColumnDefault, SqlColumn};
-use crate::error::OrSql;
+use crate::error::{OrSql, fail};
 use crate::syntax::refuse;
 
 /// The engine's limit.

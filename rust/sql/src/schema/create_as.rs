@@ -11,10 +11,10 @@ use sqlparser::ast;
 
 use super::create::{check_width, spec_of_columns};
 use super::names::check_new_column;
-use super::{Ddl, fail, reject};
+use super::{Ddl, reject};
 use crate::bind::bind_query;
 use crate::catalog::SqlColumn;
-use crate::error::OrSql;
+use crate::error::{OrSql, fail};
 use crate::execute::{Execution, Inputs};
 use crate::optimize::optimize;
 use crate::plan::Statement;

@@ -8,9 +8,9 @@ use aurora_engine::{EngineError, Table};
 use aurora_page::Value;
 use sqlparser::ast;
 
-use super::{Ddl, fail, reject};
+use super::{Ddl, reject};
 use crate::catalog::Catalog;
-use crate::error::OrSql;
+use crate::error::{OrSql, fail};
 use crate::syntax::table_name;
 
 impl Ddl<'_> {

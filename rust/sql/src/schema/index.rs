@@ -7,10 +7,10 @@ use sqlparser::ast::{self, OrderBySort};
 use super::constraints::{check_indexable, unstorable};
 use super::defaults::is_fixed;
 use super::names::{has_key, visible_indexes};
-use super::{Ddl, fail, reject};
+use super::{Ddl, reject};
 use crate::bind::bind_on_row;
 use crate::catalog::{SqlTable, key_name};
-use crate::error::OrSql;
+use crate::error::{OrSql, fail};
 use crate::syntax::{name_of, refuse, table_name};
 
 impl Ddl<'_> {

@@ -206,7 +206,3 @@ fn reject(clauses: &[(bool, &str)]) -> Result<()> {
         None => Ok(()),
     }
 }
-
-fn fail<T>(state: SqlState, message: String) -> Result<T> {
-    Err(Error::new(state, message))
-}

@@ -7,8 +7,9 @@ use aurora_engine::{Index, Table};
 use rustc_hash::FxHashSet;
 use sqlparser::ast;
 
-use super::{Ddl, fail};
-use crate::catalog::{SqlColumn, key_name};
+use super::Ddl;
+use crate::catalog::{SqlColumn, key_name, visible_column};
+use crate::error::fail;
 use crate::syntax::{is_reserved, name_of, position, table_name};
 
 /// PostgreSQL's limit, which generated names keep to.
@@ -135,13 +136,6 @@ pub(super) fn visible_indexes(table: &Table) -> impl Iterator<Item = &Arc<Index>
         .filter(move |index| !is_foreign_key(index))
 }
 
-/// The position of a visible column.
-pub(super) fn find_column(columns: &[SqlColumn], name: &str) -> Option<usize> {
-    columns
-        .iter()
-        .position(|column| column.name == name && !column.hidden)
-}
-
 /// Refuses a name that one of the columns has.
 pub(super) fn check_new_column(columns: &[SqlColumn], name: &str) -> Result<()> {
     match columns.iter().find(|column| column.name == name) {
@@ -190,7 +184,7 @@ impl Ddl<'_> {
 
     pub(super) fn position(&self, columns: &[SqlColumn], ident: &ast::Ident) -> Result<usize> {
         let name = name_of(ident);
-        find_column(columns, &name).ok_or_else(|| {
+        visible_column(columns, &name).ok_or_else(|| {
             let message = format!("column \"{name}\" does not exist");
             Error::new(SqlState::UNDEFINED_COLUMN, message).at(position(self.text, ident.span))
         })

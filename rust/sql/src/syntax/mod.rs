@@ -15,7 +15,7 @@ use sqlparser::tokenizer::{Location, Span, Token, TokenWithSpan};
 
 pub use control::{Control, TransactionModes};
 pub use limits::with_large_stack;
-pub use names::{is_reserved, name_of, table_name};
+pub use names::{is_reserved, name_of, name_parts, table_name};
 pub use script::split;
 pub use types::type_of;
 

@@ -28,7 +28,8 @@ pub fn is_reserved(ident: &ast::Ident) -> bool {
     ident.quote_style.is_none() && RESERVED.binary_search(&name_of(ident).as_str()).is_ok()
 }
 
-pub(super) fn name_parts(name: &ast::ObjectName) -> Result<Vec<String>> {
+/// The parts of a qualified name, each as [`name_of`] gives it.
+pub fn name_parts(name: &ast::ObjectName) -> Result<Vec<String>> {
     let parts = name.0.iter().map(|part| part.as_ident().map(name_of));
     let invalid = || Error::new(SqlState::SYNTAX_ERROR, format!("invalid name {name}"));
     parts.collect::<Option<_>>().ok_or_else(invalid)
