@@ -14,19 +14,16 @@ use std::sync::Arc;
 
 use aurora_page::{Column, KeyBuf, LeafRef, Lsn, Value};
 use aurora_proto::Volume;
-use serde::{Deserialize, Serialize};
 
 use crate::engine::Engine;
 use crate::error::{Attempt, EngineError, Stop};
 use crate::index::build::BuildProgress;
 use crate::index::maintain::long_value;
 use crate::read::cursor::{Cursor, RangeSpec};
-use crate::schema::constraints::{
-    Check, CheckSpec, Reference, ReferenceSpec, check_values, constraint_fault,
-};
-use crate::schema::definition::{Definition, ReferenceDef};
+use crate::schema::constraints::{Check, Reference, check_values, constraint_fault};
+use crate::schema::evolve::NewRule;
 use crate::schema::index::Index;
-use crate::schema::table::{Table, same_definition};
+use crate::schema::table::{Table, same_definition, show_values};
 use crate::storage::btree::descend_above;
 use crate::storage::edit::{Edit, View};
 use crate::storage::overflow::Chains;
@@ -42,20 +39,6 @@ const BATCH: usize = 256;
 const ROUNDS_MAX: usize = 100;
 /// Watches of rules have this bit, those of loads are below it.
 const FIRST_WATCH: u64 = 1 << 63;
-
-/// A constraint that is to be added.
-#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
-pub enum NewRule {
-    /// A condition that no row may make false.
-    Check(CheckSpec),
-    /// A foreign key, whose index is there: it has its name and is by its columns.
-    Reference(ReferenceSpec),
-    /// A column takes no null.
-    NotNull {
-        /// Its name.
-        column: String,
-    },
-}
 
 /// A rule as it is held against rows.
 enum Rule {
@@ -168,6 +151,18 @@ impl<V: Volume> Engine<V> {
                     own if *own == table.name => table.clone(),
                     name => self.head_named(name)?,
                 };
+                if spec.parent_index.is_some() {
+                    let fault =
+                        "a foreign key to a unique index can only be added in a transaction";
+                    return Err(constraint_fault(
+                        &table.name,
+                        &spec.name,
+                        fault,
+                        "the primary key",
+                        "an index",
+                    )
+                    .into());
+                }
                 Reference::check_spec(table, &parent, spec)?;
                 let wanted = spec.index();
                 let is_it = |index: &&Arc<Index>| index.is_ready() && index.is_as(table, &wanted);
@@ -333,7 +328,9 @@ impl<V: Volume> Engine<V> {
         if RowView::find(view, parent, key)?.is_some() {
             return Ok(());
         }
-        let prefix = index.tree.key(&parent.key_values(key)?)?;
+        let Ok(prefix) = index.tree.key(&parent.key_values(key)?) else {
+            return Ok(());
+        };
         let Some((page, rank)) = descend_above(view, &index.tree, &prefix)? else {
             return Ok(());
         };
@@ -343,7 +340,7 @@ impl<V: Volume> Engine<V> {
         }
         let values = index.tree.key_values(&entry)?;
         let child = index.row_key(table, &values)?;
-        let source = table.parent_missing(index.name(), parent, key);
+        let source = table.parent_missing(index.name(), parent, parent.show_key(key));
         Err(row_breaks(table, &child, source).into())
     }
 
@@ -419,63 +416,23 @@ impl<V: Volume> Engine<V> {
         new: &NewRule,
         chains: &mut Chains,
     ) -> Attempt<Changed> {
-        let mut definition = head.definition.clone();
-        let mut schema = head.schema.clone();
+        let since = self.volume.spent().next();
+        let table = Arc::new(Table {
+            since,
+            ..head.with_rule(new)?
+        });
         let mut parent = None;
-        match new {
-            NewRule::Check(spec) => {
-                edit.check_constraint_name(head, &definition, &spec.name)?;
-                definition.checks.push(Check::def_of(head, spec)?);
-            }
-            NewRule::NotNull { column } => {
-                let refused = |source| head.alter_error(source);
-                let place = schema.column_index(column).unwrap_or_default();
-                let (id, nullable) = (schema.columns()[place].id, schema.columns()[place].nullable);
-                schema = schema.with_nullable(column, false).map_err(refused)?;
-                // The keys of indexes stay what they are.
-                let parts = definition.indexes.iter_mut().flat_map(|def| &mut def.parts);
-                for part in parts.filter(|part| part.is_column(id)) {
-                    part.null_mark |= nullable;
-                }
-            }
-            NewRule::Reference(spec) => {
-                edit.check_constraint_name(head, &definition, &spec.name)?;
-                parent = self.refer_to(edit, head, &mut definition, spec)?;
+        if let NewRule::Reference(spec) = new
+            && spec.parent != head.name
+        {
+            let known = self.head_in(edit, &spec.parent)?;
+            Reference::check_spec(head, &known, spec)?;
+            if !known.definition.referenced.contains(&head.name) {
+                parent = Some(Arc::new(known.redefined(|of| of.note_child(&head.name))?));
             }
         }
-        let version = head.version + 1;
-        let table = Table {
-            schema,
-            since: self.volume.spent().next(),
-            ..(**head).clone()
-        };
-        let table = Arc::new(table.defined(version, definition)?);
         edit.replace_entries(parent.iter().chain([&table]), chains)?;
         Ok((table, parent))
-    }
-
-    /// Notes the foreign key, also at its parent, which is given back if it is another table.
-    fn refer_to(
-        &self,
-        edit: &Edit<'_>,
-        head: &Table,
-        definition: &mut Definition,
-        spec: &ReferenceSpec,
-    ) -> Attempt<Option<Arc<Table>>> {
-        definition.references.push(spec.def(head));
-        if spec.parent == head.name {
-            if !definition.referenced.contains(&head.name) {
-                definition.referenced.push(head.name.clone());
-            }
-            return Ok(None);
-        }
-        let parent = self.head_in(edit, &spec.parent)?;
-        Reference::check_spec(head, &parent, spec)?;
-        if parent.definition.referenced.contains(&head.name) {
-            return Ok(None);
-        }
-        let parent = parent.redefined(|known| known.referenced.push(head.name.clone()))?;
-        Ok(Some(Arc::new(parent)))
     }
 
     /// Drops a check, or a foreign key with its index.
@@ -489,27 +446,21 @@ impl<V: Volume> Engine<V> {
         let mut chains = Chains::default();
         let drop = |edit: &mut Edit<'_>, _: &Conflicts| {
             let head = self.check_still_live(&known, edit.at)?;
-            let mut definition = head.definition.clone();
-            let mut parent = None;
-            let reference = definition
-                .references
-                .iter()
-                .find(|of| of.name == name)
-                .cloned();
-            if let Some(reference) = reference {
-                parent = self.refer_no_more(edit, &head, &mut definition, &reference)?;
-                if let Some(index) = head.index(name) {
-                    edit.free_object(index.tree.id)?;
-                }
-                definition.indexes.retain(|def| def.name != name);
-            } else if definition.checks.iter().any(|check| check.name == name) {
-                definition.checks.retain(|check| check.name != name);
-            } else {
-                let (table, constraint) = (head.name.clone(), name.to_owned());
-                return Err(EngineError::UnknownConstraint { table, constraint }.into());
+            let (table, parent) = head.without_constraint(name)?;
+            for object in head
+                .objects()
+                .filter(|object| table.objects().all(|kept| kept != *object))
+            {
+                edit.free_object(object)?;
             }
-            let table = (*head).clone().defined(head.version + 1, definition)?;
-            let table = Arc::new(table);
+            let forget = |name: String| {
+                self.head_in(edit, &name)?
+                    .redefined(|of| of.forget_child(&head.name))
+            };
+            let (table, parent) = (
+                Arc::new(table),
+                parent.map(forget).transpose()?.map(Arc::new),
+            );
             edit.replace_entries(parent.iter().chain([&table]), &mut chains)?;
             Ok((table, parent))
         };
@@ -519,28 +470,6 @@ impl<V: Volume> Engine<V> {
         };
         let ((table, _), commit) = self.mutate_system(now_us, drop, note)?;
         Ok((table, commit))
-    }
-
-    /// Forgets the foreign key, also at its parent unless another one goes there too.
-    fn refer_no_more(
-        &self,
-        edit: &Edit<'_>,
-        head: &Table,
-        definition: &mut Definition,
-        reference: &ReferenceDef,
-    ) -> Attempt<Option<Arc<Table>>> {
-        definition.references.retain(|of| of.name != reference.name);
-        let mut others = definition.references.iter();
-        if others.any(|of| of.parent == reference.parent) {
-            return Ok(None);
-        }
-        if reference.parent == head.name {
-            definition.forget_child(&head.name);
-            return Ok(None);
-        }
-        let parent = self.head_in(edit, &reference.parent)?;
-        let parent = parent.redefined(|known| known.forget_child(&head.name))?;
-        Ok(Some(Arc::new(parent)))
     }
 }
 
@@ -565,14 +494,15 @@ fn check_parent(
     if values.contains(&Value::Null) {
         return Ok(());
     }
-    let key = parent.key(&values)?;
-    match RowView::find(view, parent, &key)? {
-        Some(_) => Ok(()),
-        None => Err(table.parent_missing(index.name(), parent, &key).into()),
-    }
+    let shown = match parent.key(&values) {
+        Ok(key) if RowView::find(view, parent, &key)?.is_some() => return Ok(()),
+        Ok(key) => parent.show_key(&key),
+        Err(_) => show_values(&values),
+    };
+    Err(table.parent_missing(index.name(), parent, shown).into())
 }
 
-fn row_breaks(table: &Table, key: &[u8], source: EngineError) -> EngineError {
+pub(crate) fn row_breaks(table: &Table, key: &[u8], source: EngineError) -> EngineError {
     EngineError::RowBreaks {
         key: table.show_key(key),
         source: Box::new(source),

@@ -15,7 +15,7 @@ use aurora_redo::RedoError;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
-use crate::lock_wait::{LockWait, TxnId, WaitsFor};
+use crate::lock_wait::{LockWait, TxnId, WaitsFor, locked_thing};
 
 /// What a step answers.
 pub type Attempt<T> = Result<T, Stop>;
@@ -113,7 +113,7 @@ pub enum EngineError {
         cycle: Vec<WaitsFor>,
     },
     /// Another transaction has locked the row, and the caller does not wait.
-    #[error("key {key} in table {table:?} is locked by {holder}")]
+    #[error("{} is locked by {holder}", locked_thing(table, key))]
     LockNotAvailable {
         /// The table.
         table: String,
@@ -124,7 +124,8 @@ pub enum EngineError {
     },
     /// The row's lock did not come within the time that the caller waits.
     #[error(
-        "lock timeout after {waited_ms} ms: key {key} in table {table:?} is locked by {holder}"
+        "lock timeout after {waited_ms} ms: {} is locked by {holder}",
+        locked_thing(table, key)
     )]
     LockTimeout {
         /// The table.
@@ -394,11 +395,15 @@ pub enum EngineError {
         /// The key that the parent should have.
         key: String,
     },
-    /// A parent that is to be deleted while rows refer to it.
+    /// A parent that is to be deleted, or to change its key, while rows refer to it.
     #[error(
-        "cannot delete key {key} from table {parent:?}: table {table:?} still references it (foreign key {constraint:?}, on delete restrict)"
+        "cannot {verb} key {key} {} table {parent:?}: table {table:?} still references it (foreign key {constraint:?}, on {verb} restrict)",
+        if *is_update { "in" } else { "from" },
+        verb = if *is_update { "update" } else { "delete" }
     )]
     ParentReferenced {
+        /// Whether the key was to change.
+        is_update: bool,
         /// The table with the foreign key.
         table: String,
         /// The foreign key.
@@ -690,6 +695,36 @@ impl EngineError {
             Definition { .. } | Page(_) | Redo(_) | Corrupt { .. } => ErrorClass::Corrupt,
             _ => ErrorClass::Caller,
         }
+    }
+
+    /// The error of a scratch table, as one of the table that it is built for.
+    #[must_use]
+    pub fn about_table(mut self, name: &str) -> EngineError {
+        use EngineError::*;
+        match &mut self {
+            LoadRow { source, .. } | RowBreaks { source, .. } => {
+                **source = source.clone().about_table(name)
+            }
+            DuplicateKey { table, .. }
+            | LoadDuplicate { table, .. }
+            | LoadRepeat { table, .. }
+            | CheckViolation { table, .. }
+            | Value { table, .. }
+            | Key { table, .. }
+            | IndexKey { table, .. }
+            | IndexExpr { table, .. }
+            | IndexSpec { table, .. }
+            | IndexExists { table, .. }
+            | ConstraintSpec { table, .. }
+            | ColumnInUse { table, .. }
+            | Alter { table, .. }
+            | SchemaTooWide { table, .. }
+            | RowTooLarge { table, .. }
+            | ValueTooLarge { table, .. }
+            | AutoIncrementEnd { table, .. } => name.clone_into(table),
+            _ => {}
+        }
+        self
     }
 
     /// Whether one of the rows that were written together is to blame.

@@ -36,7 +36,7 @@
 //! | `lock_wait` | identifiers of transactions, locks and lock waits |
 //! | `error` | errors, and the requests that stop a step |
 //! | `pool` | the buffer pool: page versions by read point |
-//! | `locks` | the row lock table and deadlock detection |
+//! | `locks` | the lock table and deadlock detection |
 //! | `schema` | tables, indexes and constraints as definitions |
 //! | `storage` | B+trees, overflow chains, extents and MTRs |
 //! | `txn` | a transaction's snapshot, write buffer and read set; conflict detection |
@@ -48,11 +48,13 @@
 //! | `constraint_build` | adding constraints to tables that have rows |
 //! | `analyze` | table statistics |
 //! | `load` | bulk load of sealed pages, bypassing the log |
+//! | `ddl` | schema changes within a transaction |
 //! | `remote` | transactions of other processes: the follower's side and the sequencer's |
 
 mod analyze;
 mod catalog;
 mod constraint_build;
+mod ddl;
 mod engine;
 mod error;
 mod index;
@@ -69,10 +71,11 @@ mod txn;
 mod write;
 
 pub use analyze::{Analysis, TableSize};
-pub use catalog::alter_table::Alter;
+pub use catalog::naming::{INTERNAL_PREFIX, QUALIFIED_PREFIX, TABLE_NAME_BYTES_MAX};
 pub use catalog::reclaim::Swept;
-pub use catalog::{TABLE_NAME_BYTES_MAX, TableSpec};
-pub use constraint_build::{NewRule, RuleBuild};
+pub use catalog::spec::TableSpec;
+pub use constraint_build::RuleBuild;
+pub use ddl::{RowScan, SchemaChange};
 pub use engine::counters::Range as NumberRange;
 pub use engine::feed::{BranchUpdate, MtrUpdate, Subscriber, Update};
 pub use engine::replica::{HandOver, Role};
@@ -83,7 +86,7 @@ pub use index::cursor::IndexCursor;
 pub use load::{Load, LoadEntry, LoadPart, Repack};
 pub use lock_wait::{LockName, LockWait, TxnId, WaitsFor};
 pub use locks::remote::{HeldLocks, LockChannel, LockReply, LockRequest, RemoteLocks};
-pub use locks::{LockWaiting, LockWaker};
+pub use locks::{LockMode, LockWaiting, LockWaker};
 pub use pool::CacheStats;
 pub use read::cursor::{Block, Cursor, RangeSpec};
 pub use read::leaf_walk::{LeafPlace, LeafWalk};
@@ -91,11 +94,13 @@ pub use remote::follower::OldestPoints;
 pub use remote::forwarder::{CommitChannel, CommitReply, CommitRequest, Forwarder};
 pub use remote::sequencer::{Guest, Received, Violation};
 pub use remote::write_set::{CommitId, TableRef, WriteSet};
-pub use schema::constraints::{Check, CheckSpec, Reference, ReferenceSpec};
+pub use schema::constraints::{Check, CheckSpec, Reference, ReferenceSpec, can_refer};
 pub use schema::declarations::Declaration;
 pub use schema::definition::{
-    CheckDef, DefaultDef, Definition, IndexDef, IndexPart, IndexState, OnDelete, ReferenceDef,
+    Annotations, CheckDef, DefaultDef, Definition, IndexDef, IndexPart, IndexState,
+    ReferenceAction, ReferenceDef, Subject, Timing,
 };
+pub use schema::evolve::{Alter, NewRule};
 pub use schema::index::{INDEX_NAME_BYTES_MAX, Index, IndexOn, IndexSource, IndexSpec};
 pub use schema::statistics::{ColumnStatistics, Statistics};
 pub use schema::table::Table;

@@ -34,8 +34,16 @@ impl fmt::Display for TxnId {
 pub struct LockName {
     /// The table.
     pub table: String,
-    /// The row's key.
+    /// The row's key; empty for a lock on the whole table.
     pub key: String,
+}
+
+/// Names a locked row, or a locked table if `key` is empty.
+pub(crate) fn locked_thing(table: &str, key: &str) -> String {
+    match key {
+        "" => format!("table {table:?}"),
+        key => format!("key {key} in table {table:?}"),
+    }
 }
 
 /// One edge of a circle: a transaction that waits, for which lock, and who holds it.
@@ -45,17 +53,18 @@ pub struct WaitsFor {
     pub txn: TxnId,
     /// For which lock.
     pub lock: LockName,
-    /// Who holds it.
+    /// Who holds it, or is ahead in its queue.
     pub holder: TxnId,
 }
 
 impl fmt::Display for WaitsFor {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(
-            out,
-            "{} waits for table {:?}, key {}, which {} holds",
-            self.txn, self.lock.table, self.lock.key, self.holder
-        )
+        let LockName { table, key } = &self.lock;
+        write!(out, "{} waits for table {table:?}", self.txn)?;
+        if !key.is_empty() {
+            write!(out, ", key {key}")?;
+        }
+        write!(out, ", which {} holds", self.holder)
     }
 }
 

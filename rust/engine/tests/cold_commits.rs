@@ -9,7 +9,7 @@ use crate::common;
 use std::sync::Arc;
 
 use aurora_engine::{
-    Engine, EngineConfig, Mode, OnDelete, ReferenceSpec, Stop, Table, TableSpec, Txn,
+    Engine, EngineConfig, Mode, ReferenceAction, ReferenceSpec, Stop, Table, TableSpec, Txn,
 };
 use aurora_page::{DataType, Geometry, Schema, Value};
 use common::{Db, MemVolume, column, config, key};
@@ -57,7 +57,7 @@ impl World {
                 name: "to_parent".into(),
                 columns: vec![2],
                 parent: "parents".into(),
-                on_delete: OnDelete::Restrict,
+                on_delete: ReferenceAction::Restrict,
             }],
             ..TableSpec::new(Schema::new(1, columns, key(&[0])).unwrap())
         };

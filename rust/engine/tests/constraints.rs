@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use aurora_engine::{
-    CheckSpec, EngineError, Mode, OnDelete, RangeSpec, ReferenceSpec, Table, TableSpec, Txn,
+    CheckSpec, EngineError, Mode, RangeSpec, ReferenceAction, ReferenceSpec, Table, TableSpec, Txn,
 };
 use aurora_page::{DataType, Geometry, KeyBuf, Schema, Value};
 use aurora_scan::expr::{Comparison, Expr};
@@ -22,7 +22,7 @@ fn parent_spec() -> TableSpec {
     )
 }
 
-fn child_spec(on_delete: OnDelete) -> TableSpec {
+fn child_spec(on_delete: ReferenceAction) -> TableSpec {
     let columns = vec![
         column(1, "id", DataType::Int64, false),
         column(2, "parent", DataType::Int64, true),
@@ -38,7 +38,7 @@ fn child_spec(on_delete: OnDelete) -> TableSpec {
     TableSpec {
         references: vec![
             reference("to_parent", 1, "parents", on_delete),
-            reference("to_sibling", 2, "children", OnDelete::SetNull),
+            reference("to_sibling", 2, "children", ReferenceAction::SetNull),
         ],
         checks: vec![CheckSpec {
             name: "not_negative".into(),
@@ -55,7 +55,7 @@ struct World {
 }
 
 impl World {
-    fn new(on_delete: OnDelete, evict_percent: u64) -> World {
+    fn new(on_delete: ReferenceAction, evict_percent: u64) -> World {
         let mut db = Db::new(Geometry::new(1024, 64));
         db.evict_percent = evict_percent;
         let make = |name: &str, spec: &TableSpec| {
@@ -209,7 +209,7 @@ proptest! {
     #[test]
     fn no_row_is_left_without_its_parent(
         seeds in prop::collection::vec(any::<u64>(), 1..30),
-        on_delete in prop::sample::select(vec![OnDelete::Restrict, OnDelete::Cascade, OnDelete::SetNull]),
+        on_delete in prop::sample::select(vec![ReferenceAction::Restrict, ReferenceAction::Cascade, ReferenceAction::SetNull]),
         evict in prop_oneof![Just(0u64), Just(30)],
     ) {
         let world = World::new(on_delete, evict);
@@ -233,7 +233,7 @@ fn child(id: i64, parent: Option<i64>, count: i64) -> Vec<Value> {
 #[test]
 fn a_parent_does_not_go_while_its_first_child_comes() {
     for parent_first in [true, false] {
-        let world = World::new(OnDelete::Restrict, 0);
+        let world = World::new(ReferenceAction::Restrict, 0);
         let mut txn = world.begin();
         world
             .db
@@ -266,7 +266,7 @@ fn a_parent_does_not_go_while_its_first_child_comes() {
 
 #[test]
 fn each_violation_says_what_and_where_and_leaves_the_transaction_usable() {
-    let world = World::new(OnDelete::Restrict, 0);
+    let world = World::new(ReferenceAction::Restrict, 0);
     let mut txn = world.begin();
     let insert = |txn: &mut Txn, row: Vec<Value>| {
         world
@@ -323,7 +323,7 @@ fn a_row_may_refer_to_itself_and_takes_a_chain_with_it() {
             name: "boss".into(),
             columns: vec![1],
             parent: "people".into(),
-            on_delete: OnDelete::Cascade,
+            on_delete: ReferenceAction::Cascade,
         }],
         ..TableSpec::new(Schema::new(1, columns, key(&[0])).unwrap())
     };
@@ -357,7 +357,7 @@ fn a_row_may_refer_to_itself_and_takes_a_chain_with_it() {
 
 #[test]
 fn a_parent_is_dropped_after_its_children() {
-    let world = World::new(OnDelete::Cascade, 0);
+    let world = World::new(ReferenceAction::Cascade, 0);
     let drop = |name: &str| {
         world
             .db
@@ -383,11 +383,11 @@ fn constraints_that_cannot_be_are_refused() {
             .map(drop)
     };
     assert!(matches!(
-        create("children", &child_spec(OnDelete::Restrict)),
+        create("children", &child_spec(ReferenceAction::Restrict)),
         Err(EngineError::UnknownTable { .. })
     ));
     create("parents", &parent_spec()).unwrap();
-    let mut spec = child_spec(OnDelete::Restrict);
+    let mut spec = child_spec(ReferenceAction::Restrict);
     spec.references[0].columns = vec![1, 2];
     let refused = create("children", &spec).unwrap_err().to_string();
     assert!(
@@ -396,18 +396,18 @@ fn constraints_that_cannot_be_are_refused() {
         ),
         "{refused}"
     );
-    let mut spec = child_spec(OnDelete::SetNull);
+    let mut spec = child_spec(ReferenceAction::SetNull);
     spec.references[0].columns = vec![0];
     let refused = create("children", &spec).unwrap_err().to_string();
     assert!(refused.contains("nullable"), "{refused}");
-    let mut spec = child_spec(OnDelete::Restrict);
+    let mut spec = child_spec(ReferenceAction::Restrict);
     spec.checks[0].condition = Expr::column("amount");
     let refused = create("children", &spec).unwrap_err().to_string();
     assert!(
         refused.contains("not_negative") && refused.contains("amount"),
         "{refused}"
     );
-    create("children", &child_spec(OnDelete::Restrict)).unwrap();
+    create("children", &child_spec(ReferenceAction::Restrict)).unwrap();
     check::everything(&db);
 }
 

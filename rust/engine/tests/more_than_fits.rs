@@ -9,8 +9,8 @@ use crate::common;
 use std::sync::Arc;
 
 use aurora_engine::{
-    Attempt, Engine, EngineConfig, IndexSpec, Mode, OnDelete, RangeSpec, ReferenceSpec, Table,
-    TableSpec, Txn,
+    Attempt, Engine, EngineConfig, IndexSpec, Mode, RangeSpec, ReferenceAction, ReferenceSpec,
+    Table, TableSpec, Txn,
 };
 use aurora_page::{DataType, Geometry, KeyBuf, Schema, Value, inline_limit};
 use common::{Db, MemVolume, column, config, key};
@@ -58,7 +58,7 @@ impl World {
                 name: "to_parent".into(),
                 columns: vec![2],
                 parent: "parents".into(),
-                on_delete: OnDelete::Cascade,
+                on_delete: ReferenceAction::Cascade,
             }],
             ..TableSpec::new(Schema::new(1, columns, key(&[0])).unwrap())
         };

@@ -5,8 +5,8 @@ use crate::common;
 use std::sync::Arc;
 
 use aurora_engine::{
-    CheckSpec, EngineError, IndexSpec, Mode, NewRule, OnDelete, ReferenceSpec, RuleBuild, Table,
-    TableSpec,
+    CheckSpec, EngineError, IndexSpec, Mode, NewRule, ReferenceAction, ReferenceSpec, RuleBuild,
+    Table, TableSpec,
 };
 use aurora_page::{DataType, Geometry, Schema, Value};
 use aurora_scan::expr::{Comparison, Expr};
@@ -63,7 +63,7 @@ fn to_parents() -> NewRule {
         name: "n_fk".into(),
         columns: vec![1],
         parent: "parents".into(),
-        on_delete: OnDelete::Restrict,
+        on_delete: ReferenceAction::Restrict,
     })
 }
 

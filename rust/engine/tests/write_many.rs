@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use aurora_engine::{
-    CheckSpec, EngineError, IndexSpec, Isolation, Mode, NewRows, OnDelete, RangeSpec,
+    CheckSpec, EngineError, IndexSpec, Isolation, Mode, NewRows, RangeSpec, ReferenceAction,
     ReferenceSpec, Stop, Table, TableSpec, Txn,
 };
 use aurora_page::{DataType, Geometry, Schema, Value};
@@ -34,7 +34,7 @@ fn spec() -> TableSpec {
             name: "boss".into(),
             columns: vec![2],
             parent: "people".into(),
-            on_delete: OnDelete::Restrict,
+            on_delete: ReferenceAction::Restrict,
         }],
         ..TableSpec::new(Schema::new(1, columns, key(&[0])).unwrap())
     }

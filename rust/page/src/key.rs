@@ -26,8 +26,8 @@ use crate::types::DataType;
 use crate::value::{Value, ValueRef};
 use crate::wire::{self, StaticText};
 
-/// Most bytes of an encoded key: four of the largest keys fit into the smallest inner page many times over.
-pub const KEY_BYTES_MAX: usize = 1024;
+/// Most bytes of an encoded key. Five of the largest keys fit into the smallest inner page.
+pub const KEY_BYTES_MAX: usize = 3072;
 
 /// An encoded key; short ones live on the stack.
 pub type KeyBuf = SmallVec<[u8; 32]>;
@@ -39,8 +39,10 @@ const ESCAPED: u8 = 0xFF;
 #[derive(Clone, PartialEq, Eq, Debug, Error, Serialize, Deserialize)]
 pub enum KeyError {
     /// The encoded key is longer than a page can index.
-    #[error("key too long: expected at most {KEY_BYTES_MAX} bytes when encoded, got {got}")]
+    #[error("key too long: expected at most {limit} bytes when encoded, got {got}")]
     TooLong {
+        /// [`KEY_BYTES_MAX`], or less in a small page.
+        limit: usize,
         /// Its bytes.
         got: usize,
     },
@@ -265,7 +267,8 @@ fn encode_checked(
 
 fn check_length(key: KeyBuf) -> Result<KeyBuf, KeyError> {
     if key.len() > KEY_BYTES_MAX {
-        Err(KeyError::TooLong { got: key.len() })
+        let (limit, got) = (KEY_BYTES_MAX, key.len());
+        Err(KeyError::TooLong { limit, got })
     } else {
         Ok(key)
     }

@@ -202,6 +202,7 @@ fn errors_say_expected_and_got() {
     assert_eq!(
         encode_key_values(&text, &[long]),
         Err(KeyError::TooLong {
+            limit: KEY_BYTES_MAX,
             got: KEY_BYTES_MAX + 1
         })
     );

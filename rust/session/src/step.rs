@@ -2,6 +2,7 @@
 
 use std::cell::Cell;
 use std::sync::Arc;
+use std::time::Duration;
 
 use aurora_engine::{EngineError, LockWait, Stop};
 use aurora_page::Lsn;
@@ -92,6 +93,11 @@ pub trait Waiter: Copy {
     /// Fails if the caller was interrupted. Long work that does not block calls this between steps.
     fn check_interrupt(self) -> Result<()> {
         Ok(())
+    }
+
+    /// How long the caller waits for a lock, if it has a limit other than its transaction's.
+    fn lock_timeout(self) -> Option<Duration> {
+        None
     }
 }
 

@@ -15,167 +15,21 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use aurora_page::{DataType, EvolveError, Lsn, ObjectId, PageId, Schema, Value, row_heap_max};
+use aurora_page::{Lsn, ObjectId, PageId, row_heap_max};
 use aurora_proto::Volume;
-use serde::{Deserialize, Serialize};
 
-use crate::catalog::{STATE_LIVE, check_name, plain};
+use crate::catalog::naming::{check_name, check_new_name};
+use crate::catalog::{STATE_LIVE, plain};
 use crate::engine::Engine;
 use crate::engine::feed::{CatalogChange, StoredTable};
 use crate::error::{Attempt, EngineError};
-use crate::schema::declarations::Declaration;
-use crate::schema::definition::{Definition, IndexDef, IndexState};
-use crate::schema::index::Index;
+use crate::schema::definition::{IndexDef, IndexState};
+use crate::schema::evolve::Alter;
 use crate::schema::table::{FIRST_USER_OBJECT, Table, same_definition, schema_changed};
 use crate::storage::btree::first_layout;
 use crate::storage::edit::Edit;
 use crate::storage::overflow::{Chains, var_bytes};
 use crate::txn::{Commit, Txn};
-
-/// A change of a table's definition.
-#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
-pub enum Alter {
-    /// One column more, the last.
-    AddColumn {
-        /// Its name.
-        name: String,
-        /// What its values are.
-        data_type: DataType,
-        /// Whether a value may be null.
-        nullable: bool,
-        /// Its value in the rows that are there.
-        initial: Value,
-    },
-    /// One column less. Not one of the key.
-    DropColumn {
-        /// Its name.
-        name: String,
-    },
-    /// Another name for a column.
-    RenameColumn {
-        /// Its name.
-        name: String,
-        /// The name that it gets.
-        to: String,
-    },
-    /// A type that holds every value of the present one. Not for a column of the key.
-    WidenColumn {
-        /// Its name.
-        name: String,
-        /// The wider type.
-        to: DataType,
-    },
-    /// A column that takes null from now on. Not one of the key.
-    Nullable {
-        /// Its name.
-        name: String,
-    },
-    /// Another default for a column. No row changes.
-    SetDefault {
-        /// Its name.
-        name: String,
-        /// What it is where a row does not say; null for no default.
-        to: Value,
-        /// The type of the column when the value was made. It may be widened before this change has its turn.
-        made_for: DataType,
-    },
-    /// Another name for the table.
-    Rename {
-        /// The name that it gets.
-        to: String,
-    },
-    /// [`Alter::AddColumn`] with a SQL declaration.
-    AddDeclaredColumn {
-        /// Its name.
-        name: String,
-        /// What its values are.
-        data_type: DataType,
-        /// Whether a value may be null.
-        nullable: bool,
-        /// Its value in the existing rows. It must be within the declared limits.
-        initial: Value,
-        /// What SQL declares about it.
-        declaration: Declaration,
-    },
-    /// A default that SQL computes for each row. It replaces a stored default.
-    SetDefaultExpression {
-        /// The column's name.
-        name: String,
-        /// The SQL expression.
-        to: String,
-    },
-    /// A declared type that holds every value of the present one, and is stored in the same way.
-    WidenDeclaration {
-        /// The column's name.
-        name: String,
-        /// The type and its limits. The column keeps its default and its flags.
-        to: Declaration,
-    },
-}
-
-impl Alter {
-    /// Whether the change stores a SQL declaration, which older releases cannot read.
-    pub fn declares(&self) -> bool {
-        match self {
-            Alter::AddDeclaredColumn {
-                declaration: to, ..
-            }
-            | Alter::WidenDeclaration { to, .. } => !to.is_empty(),
-            Alter::SetDefaultExpression { .. } => true,
-            _ => false,
-        }
-    }
-
-    /// Makes the change in the definition of `table`, which has the new columns already.
-    fn define(&self, table: &Table, definition: &mut Definition) -> Result<(), EngineError> {
-        match self {
-            Alter::SetDefault { name, to, made_for } => {
-                definition.set_default(table, name, to, Some(*made_for))
-            }
-            Alter::SetDefaultExpression { name, to } => {
-                definition.set_default(table, name, &Value::Null, None)?;
-                definition.declare(table, name, |of| of.default = Some(to.clone()))
-            }
-            Alter::AddDeclaredColumn {
-                name, declaration, ..
-            } => {
-                if declaration.default.is_some() {
-                    // Otherwise the initial value would serve as the default.
-                    definition.set_default(table, name, &Value::Null, None)?;
-                }
-                definition.declare(table, name, |of| of.clone_from(declaration))
-            }
-            Alter::WidenDeclaration { name, to } => definition.widen_declaration(table, name, to),
-            _ => Ok(()),
-        }
-    }
-
-    fn apply(&self, schema: &Schema) -> Result<Schema, EvolveError> {
-        match self {
-            Alter::AddColumn {
-                name,
-                data_type,
-                nullable,
-                initial,
-            }
-            | Alter::AddDeclaredColumn {
-                name,
-                data_type,
-                nullable,
-                initial,
-                ..
-            } => schema.with_column(name, *data_type, *nullable, initial),
-            Alter::DropColumn { name } => schema.without_column(name),
-            Alter::RenameColumn { name, to } => schema.with_name(name, to),
-            Alter::WidenColumn { name, to } => schema.with_type(name, *to),
-            Alter::Nullable { name } => schema.with_nullable(name, true),
-            Alter::SetDefault { .. }
-            | Alter::SetDefaultExpression { .. }
-            | Alter::WidenDeclaration { .. }
-            | Alter::Rename { .. } => Ok(schema.next_version()),
-        }
-    }
-}
 
 impl<V: Volume> Engine<V> {
     /// Changes the definition of a table. What the rows become is seen at once by everything that begins after it.
@@ -187,7 +41,7 @@ impl<V: Volume> Engine<V> {
     ) -> Attempt<(Arc<Table>, Option<Commit>)> {
         check_name(name)?;
         if let Alter::Rename { to } = change {
-            check_name(to)?;
+            check_new_name(to)?;
         }
         let mut chains = Chains::default();
         let alter = |edit: &mut Edit<'_>, _: &_| {
@@ -277,31 +131,25 @@ impl<V: Volume> Engine<V> {
     }
 
     fn altered(&self, edit: &Edit<'_>, before: &Table, change: &Alter) -> Attempt<Table> {
-        check_users(before, change)?;
-        let refused = |source| before.alter_error(source);
-        let schema = change.apply(&before.schema).map_err(refused)?;
-        let name = match change {
-            Alter::Rename { to } => {
-                if edit.entry(to)?.is_some() {
-                    return Err(EngineError::TableExists { table: to.clone() }.into());
-                }
-                to.clone()
+        if let Alter::Rename { to } = change {
+            check_unlinked(before)?;
+            if edit.entry(to)?.is_some() {
+                return Err(EngineError::TableExists { table: to.clone() }.into());
             }
-            _ => before.name.clone(),
-        };
+        }
+        let since = self.volume.spent().next();
         let table = Table {
-            name,
-            schema,
-            since: self.volume.spent().next(),
-            ..before.clone()
+            since,
+            ..before.altered(change)?
         };
-        // Any row must go on to fit a leaf beside another: with the new columns, and with their initial values.
-        first_layout(&table, self.geometry.page_bytes)?;
-        self.check_initials(&table)?;
-        let mut definition = before.definition.clone();
-        definition.forget_dropped_columns(&table);
-        change.define(&table, &mut definition)?;
-        Ok(table.defined(before.version + 1, definition)?)
+        self.check_fits(&table)?;
+        Ok(table)
+    }
+
+    /// Any row must go on to fit a leaf beside another: with the new columns, and with their initial values.
+    pub(crate) fn check_fits(&self, table: &Table) -> Attempt<()> {
+        first_layout(table, self.geometry.page_bytes)?;
+        self.check_initials(table)
     }
 
     /// A row of the largest size grows by the initial values when its leaf is upgraded, and must still fit a leaf.
@@ -384,6 +232,8 @@ impl<V: Volume> Engine<V> {
     /// [`Engine::check_definition`] in a transaction, whose own changes must be by the same definition too.
     #[inline]
     pub(crate) fn check_definition_in(&self, txn: &Txn, table: &Table) -> Attempt<()> {
+        txn.note_read(table);
+        self.check_drafted(txn, table)?;
         self.check_definition(table, txn.snapshot())?;
         match txn.writes.table(table.id) {
             Some(written) => same_definition(written, table),
@@ -400,52 +250,6 @@ pub(super) fn at_head(edit: &Edit<'_>, name: &str) -> Attempt<Table> {
     edit.read_table(name)
 }
 
-/// What something else rests on stays as it is: a column of an index or a check, the name of a table that is linked to
-/// another by a foreign key.
-fn check_users(table: &Table, change: &Alter) -> Attempt<()> {
-    let (Alter::DropColumn { name } | Alter::WidenColumn { name, .. } | Alter::Nullable { name }) =
-        change
-    else {
-        return match change {
-            Alter::Rename { .. } => check_unlinked(table),
-            _ => Ok(()),
-        };
-    };
-    let columns = table.schema.columns();
-    let Some(place) = columns.iter().position(|column| column.name == *name) else {
-        return Ok(());
-    };
-    let id = columns[place].id;
-    let nullable = matches!(change, Alter::Nullable { .. });
-    let uses = |def: &&IndexDef| {
-        let mut parts = def.parts.iter();
-        // Keys that have a mark for null can go on to be what they are.
-        parts.any(|part| part.is_column(id) && !(nullable && part.null_mark))
-    };
-    let computes = |index: &&Arc<Index>| !nullable && index.computes_from(place);
-    let computed = table.indexes.iter().find(computes).map(|index| &index.def);
-    let index = table.definition.indexes.iter().find(uses).or(computed);
-    let check = table
-        .checks
-        .iter()
-        .find(|check| !check.is_implied && check.condition.columns().contains(&place));
-    let dropped = matches!(change, Alter::DropColumn { .. });
-    let by = match (index, check) {
-        (Some(index), _) => format!("index {:?}", index.name),
-        (None, Some(check)) if !nullable => format!("check {:?}", check.name),
-        _ if (dropped || nullable) && table.auto == Some(place as u16) => {
-            "auto-increment".to_owned()
-        }
-        _ => return Ok(()),
-    };
-    Err(EngineError::ColumnInUse {
-        table: table.name.clone(),
-        column: name.clone(),
-        by,
-    }
-    .into())
-}
-
 /// Refuses another name for a table that is linked to others by foreign keys.
 fn check_unlinked(table: &Table) -> Attempt<()> {
     let parents = table.references.iter().map(|of| &of.def.parent);
@@ -453,7 +257,7 @@ fn check_unlinked(table: &Table) -> Attempt<()> {
 }
 
 /// Refuses to drop a table while rows of others may refer to its own.
-pub(super) fn check_unreferenced(table: &Table) -> Attempt<()> {
+pub(crate) fn check_unreferenced(table: &Table) -> Attempt<()> {
     let mut referenced = table.definition.referenced.iter();
     refuse_link(table, referenced.find(|name| **name != table.name))
 }

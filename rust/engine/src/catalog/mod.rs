@@ -2,8 +2,11 @@
 
 pub(crate) mod alter_table;
 pub(crate) mod create_table;
+pub(crate) mod drafts;
+pub(crate) mod naming;
 pub(crate) mod reclaim;
 pub(crate) mod sequence;
+pub(crate) mod spec;
 
 use std::sync::Arc;
 
@@ -12,18 +15,17 @@ use aurora_page::{
     encode_row, inject_bug,
 };
 use aurora_proto::Volume;
-use serde::{Deserialize, Serialize};
 
+use crate::catalog::naming::{can_exist, check_name, check_new_name, hidden_name, is_listed};
+use crate::catalog::spec::{TableSpec, difference};
 use crate::engine::Engine;
 use crate::engine::feed::{CatalogChange, StoredTable};
 use crate::error::{Attempt, EngineError, Stop};
 use crate::schema::cache::Names;
-use crate::schema::constraints::{Check, CheckSpec, Reference, ReferenceSpec};
-use crate::schema::declarations::Declaration;
 use crate::schema::definition::{Definition, IndexDef};
-use crate::schema::index::{Index, IndexSpec};
+use crate::schema::index::Index;
 use crate::schema::table::{
-    FIRST_USER_OBJECT, RESERVED_PREFIX, Table, same_definition, schema_changed, tables_column,
+    FIRST_USER_OBJECT, Table, same_definition, schema_changed, tables_column,
 };
 use crate::storage::btree::{Pages, descend, descend_to, first_layout, format_op, is_empty_leaf};
 use crate::storage::edit::{Edit, View};
@@ -31,9 +33,6 @@ use crate::storage::extents::Run;
 use crate::storage::overflow::{Chains, read_chain, spill};
 use crate::sync::RwLock;
 use crate::txn::{Commit, Txn};
-
-/// Most bytes of a table's name.
-pub const TABLE_NAME_BYTES_MAX: usize = 100;
 
 /// A table that can be used.
 pub(crate) const STATE_LIVE: i64 = 1;
@@ -67,22 +66,6 @@ impl Entry {
 
 fn name_key(tables: &Table, name: &str) -> Attempt<KeyBuf> {
     Ok(tables.key(&[Value::Text(name.to_owned())])?)
-}
-
-pub(crate) fn check_name(name: &str) -> Result<(), EngineError> {
-    let wrong = |expected| {
-        Err(EngineError::TableName {
-            expected,
-            got: name.to_owned(),
-        })
-    };
-    if name.is_empty() || name.len() > TABLE_NAME_BYTES_MAX {
-        return wrong("1 to 100 bytes");
-    }
-    if name.starts_with(RESERVED_PREFIX) {
-        return wrong("a name that does not begin with \"aurora.\"");
-    }
-    Ok(())
 }
 
 impl<V: Volume> Engine<V> {
@@ -128,7 +111,17 @@ impl<V: Volume> Engine<V> {
         exist_ok: bool,
         now_us: i64,
     ) -> Attempt<(Arc<Table>, Option<Commit>)> {
-        check_name(name)?;
+        check_new_name(name)?;
+        self.create_named(name, spec, exist_ok, now_us)
+    }
+
+    pub(crate) fn create_named(
+        &self,
+        name: &str,
+        spec: &TableSpec,
+        exist_ok: bool,
+        now_us: i64,
+    ) -> Attempt<(Arc<Table>, Option<Commit>)> {
         let mut chains = Chains::default();
         let create = |edit: &mut Edit<'_>, _: &_| {
             if edit.entry(name)?.is_some() {
@@ -182,11 +175,13 @@ impl<V: Volume> Engine<V> {
     /// Drops a table; `None` if there is none. Its extents are given back at once, or by [`Engine::sweep`] if they
     /// are very many.
     pub fn drop_table(&self, name: &str, now_us: i64) -> Attempt<Option<Commit>> {
+        check_name(name)?;
         self.drop_table_if(name, now_us, |_, _| Ok(true))
     }
 
     /// Drops this very table if it has no rows, in one step that no commit can interrupt. Otherwise returns `None`.
     pub fn drop_if_empty(&self, table: &Table, now_us: i64) -> Attempt<Option<Commit>> {
+        check_name(&table.name)?;
         self.drop_table_if(&table.name, now_us, |edit, found| {
             let root = edit.page(found.root)?;
             Ok(found.id == table.id && is_empty_leaf(&root))
@@ -199,7 +194,6 @@ impl<V: Volume> Engine<V> {
         now_us: i64,
         condition: impl Fn(&Edit<'_>, &Table) -> Attempt<bool>,
     ) -> Attempt<Option<Commit>> {
-        check_name(name)?;
         let mut chains = Chains::default();
         let drop = |edit: &mut Edit<'_>, _: &_| {
             let Some(entry) = edit.entry(name)? else {
@@ -322,6 +316,9 @@ impl<V: Volume> Engine<V> {
 
     /// The same without keeping the transaction's read point where it is.
     pub(crate) fn peek_table(&self, txn: &Txn, name: &str) -> Attempt<Option<Arc<Table>>> {
+        if let Some(drafted) = txn.drafted(name) {
+            return Ok(drafted.cloned());
+        }
         let mut newest = Lsn::NONE;
         let table = self.table_noting(name, txn.snapshot(), &mut newest)?;
         txn.point.note(newest);
@@ -329,7 +326,7 @@ impl<V: Volume> Engine<V> {
     }
 
     fn table_noting(&self, name: &str, at: Lsn, newest: &mut Lsn) -> Attempt<Option<Arc<Table>>> {
-        if check_name(name).is_err() {
+        if !can_exist(name) {
             return Ok(None);
         }
         let (tables, view) = (&self.system.tables, self.view(at));
@@ -351,7 +348,9 @@ impl<V: Volume> Engine<V> {
             let leaf = LeafRef::new(&page)?;
             for rank in 0..leaf.len() {
                 let entry = Entry::of_row(&leaf, rank);
-                if entry.live && entry.id.0 >= FIRST_USER_OBJECT {
+                let is_listed =
+                    matches!(leaf.value_at(rank, 0), ValueRef::Text(name) if is_listed(name));
+                if entry.live && is_listed {
                     found.push(self.table_of_row(&view, &leaf, rank)?);
                 }
             }
@@ -380,6 +379,9 @@ impl<V: Volume> Engine<V> {
 
     /// The table for a transaction to write to, as it is defined at the head: it is there now, and not only in the past.
     pub(crate) fn check_live(&self, txn: &Txn, table: &Table) -> Attempt<Arc<Table>> {
+        if let Some(drafted) = self.check_drafted(txn, table)? {
+            return Ok(drafted.clone());
+        }
         {
             let names = self.names.read();
             if let Some(newer) = names.first_after(table) {
@@ -451,54 +453,6 @@ impl<V: Volume> Engine<V> {
     }
 }
 
-/// What a table is asked to be.
-#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
-pub struct TableSpec {
-    /// Columns and key.
-    pub schema: Schema,
-    /// Indexes.
-    pub indexes: Vec<IndexSpec>,
-    /// Checks.
-    pub checks: Vec<CheckSpec>,
-    /// Foreign keys.
-    pub references: Vec<ReferenceSpec>,
-    /// The position of the column that is numbered where a row does not say.
-    pub auto: Option<u16>,
-    /// Names of columns with their defaults. A table that is there already keeps its own.
-    pub defaults: Vec<(String, Value)>,
-    /// Names of columns with their SQL declarations.
-    pub declarations: Vec<(String, Declaration)>,
-    /// The name of the primary key constraint, unless it is `<table>_pkey`.
-    pub key_name: Option<String>,
-}
-
-impl TableSpec {
-    /// Columns and a key, and nothing else.
-    pub fn new(schema: Schema) -> TableSpec {
-        TableSpec {
-            schema,
-            indexes: Vec::new(),
-            checks: Vec::new(),
-            references: Vec::new(),
-            auto: None,
-            defaults: Vec::new(),
-            declarations: Vec::new(),
-            key_name: None,
-        }
-    }
-
-    /// Whether the table's definition will have SQL declarations or functions, which older releases cannot read.
-    pub fn declares(&self) -> bool {
-        self.key_name.is_some()
-            || self.declarations.iter().any(|(_, of)| !of.is_empty())
-            || self
-                .checks
-                .iter()
-                .any(|check| check.condition.uses_sql_function())
-            || self.indexes.iter().any(IndexSpec::uses_sql_function)
-    }
-}
-
 pub(crate) fn index_exists(table: &str, index: &str) -> EngineError {
     EngineError::IndexExists {
         table: table.to_owned(),
@@ -556,80 +510,9 @@ pub(crate) fn table_of(stored: &StoredTable, names: &RwLock<Names>) -> Result<Ta
 }
 
 /// The error of a table that is not there at `at`.
-fn gone(table: &Table, at: Lsn) -> EngineError {
+pub(crate) fn gone(table: &Table, at: Lsn) -> EngineError {
     let unknown = || EngineError::unknown_table(&table.name, at);
     table.check_kept(Lsn::MAX).err().unwrap_or_else(unknown)
-}
-
-/// The name under which a dropped table waits for its extents to be given back.
-pub(crate) fn hidden_name(id: ObjectId) -> String {
-    format!("{HIDDEN_PREFIX}{:020}", id.0)
-}
-
-/// How such names begin.
-pub(crate) const HIDDEN_PREFIX: &str = "aurora.dropped.";
-
-/// The first thing in which a table differs from what is asked for, apart from versions.
-fn difference(table: &Table, spec: &TableSpec) -> Option<String> {
-    schema_difference(&table.schema, &spec.schema)
-        .or_else(|| index_difference(table, spec))
-        .or_else(|| constraint_difference(table, spec))
-}
-
-fn constraint_difference(table: &Table, spec: &TableSpec) -> Option<String> {
-    for want in &spec.checks {
-        let def = Check::def_of(table, want).ok();
-        if !def.is_some_and(|def| table.definition.checks.contains(&def)) {
-            return Some(format!("it has no such check {:?}", want.name));
-        }
-    }
-    for want in &spec.references {
-        let is_wanted = |have: &Reference| {
-            let def = &have.def;
-            (&def.name, &def.parent, def.on_delete) == (&want.name, &want.parent, want.on_delete)
-                && have.columns == want.columns
-        };
-        if !table.references.iter().any(is_wanted) {
-            return Some(format!("it has no such foreign key {:?}", want.name));
-        }
-    }
-    (table.auto != spec.auto).then(|| "the auto-increment column differs".to_owned())
-}
-
-fn index_difference(table: &Table, spec: &TableSpec) -> Option<String> {
-    for want in &spec.indexes {
-        let Some(have) = table.index(&want.name) else {
-            return Some(format!("it has no index {:?}", want.name));
-        };
-        if !have.is_as(table, want) {
-            return Some(format!("index {:?} is defined differently", want.name));
-        }
-    }
-    None
-}
-
-fn schema_difference(have: &Schema, want: &Schema) -> Option<String> {
-    if have.columns().len() != want.columns().len() {
-        return Some(format!(
-            "its number of columns is {}, not {}",
-            have.columns().len(),
-            want.columns().len()
-        ));
-    }
-    for (a, b) in have.columns().iter().zip(want.columns()) {
-        if (&a.name, a.data_type, a.nullable) != (&b.name, b.data_type, b.nullable) {
-            let show = |c: &aurora_page::Column| {
-                format!(
-                    "{:?} {}{}",
-                    c.name,
-                    c.data_type,
-                    if c.nullable { " or null" } else { "" }
-                )
-            };
-            return Some(format!("it has column {}, not {}", show(a), show(b)));
-        }
-    }
-    (have.key() != want.key()).then(|| "the primary key differs".to_owned())
 }
 
 impl Edit<'_> {

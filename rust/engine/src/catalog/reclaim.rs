@@ -3,11 +3,12 @@
 use aurora_page::{KeyBuf, LeafRef, Lsn, ObjectId, Value, ValueRef, inject_bug};
 use aurora_proto::Volume;
 
-use crate::catalog::HIDDEN_PREFIX;
+use crate::catalog::naming::{HIDDEN_PREFIX, SCRATCH_PREFIX};
 use crate::engine::Engine;
 use crate::error::Attempt;
+use crate::locks::scratch_lock;
 use crate::schema::table::{Table, tables_column};
-use crate::storage::btree::{descend_above, descend_to};
+use crate::storage::btree::{Pages, descend_above, descend_to};
 use crate::storage::edit::Edit;
 use crate::storage::extents::{Run, runs_from};
 use crate::storage::overflow::Chains;
@@ -40,7 +41,7 @@ impl<V: Volume> Engine<V> {
     /// One step that gives back extents of a dropped table, or of loads that have failed: the part of [`Engine::sweep`] for whoever
     /// finds no room.
     pub fn make_room(&self, now_us: i64) -> Attempt<Swept> {
-        match self.sweep_dropped(now_us)? {
+        match self.sweep_scratch(now_us)? || self.sweep_dropped(now_us)? {
             true => Ok(Swept {
                 has_freed: true,
                 has_more: true,
@@ -49,11 +50,28 @@ impl<V: Volume> Engine<V> {
         }
     }
 
+    /// Drops a scratch table whose transaction has ended; whether there was one.
+    fn sweep_scratch(&self, now_us: i64) -> Attempt<bool> {
+        let view = self.view(self.published());
+        let mut from = SCRATCH_PREFIX.to_owned();
+        while let Some((name, _)) = first_named(&view, &self.system.tables, SCRATCH_PREFIX, &from)?
+        {
+            if !self.locks.table.lock().is_held(scratch_lock(&name).place) {
+                self.drop_table_if(&name, now_us, |_, _| Ok(true))?;
+                return Ok(true);
+            }
+            from = name + " ";
+        }
+        Ok(false)
+    }
+
     /// One step for one dropped table; whether there was one.
     fn sweep_dropped(&self, now_us: i64) -> Attempt<bool> {
         let mut chains = Chains::default();
         let step = |edit: &mut Edit<'_>, _: &_| {
-            let Some((name, id)) = edit.first_dropped()? else {
+            let tables = &edit.system.tables;
+            let Some((name, id)) = first_named(&*edit, tables, HIDDEN_PREFIX, HIDDEN_PREFIX)?
+            else {
                 return Ok(false);
             };
             if edit.free_runs(id)? {
@@ -123,23 +141,25 @@ impl<V: Volume> Engine<V> {
     }
 }
 
-impl Edit<'_> {
-    /// The first dropped table whose extents are not all given back.
-    fn first_dropped(&self) -> Attempt<Option<(String, ObjectId)>> {
-        let tables = &self.system.tables;
-        let from = tables.key(&[Value::Text(HIDDEN_PREFIX.to_owned())])?;
-        let Some((page, rank)) = descend_above(self, tables, &from)? else {
-            return Ok(None);
-        };
-        let leaf = LeafRef::new(&page)?;
-        let id = leaf.value_at(rank, tables_column::ID);
-        Ok(match (leaf.value_at(rank, 0), id) {
-            (ValueRef::Text(name), ValueRef::Int(id)) if name.starts_with(HIDDEN_PREFIX) => {
-                Some((name.to_owned(), ObjectId(id as u64)))
-            }
-            _ => None,
-        })
-    }
+/// The first entry of the catalog from a name on, if its name has this prefix.
+fn first_named(
+    pages: &impl Pages,
+    tables: &Table,
+    prefix: &str,
+    from: &str,
+) -> Attempt<Option<(String, ObjectId)>> {
+    let from = tables.key(&[Value::Text(from.to_owned())])?;
+    let Some((page, rank)) = descend_above(pages, tables, &from)? else {
+        return Ok(None);
+    };
+    let leaf = LeafRef::new(&page)?;
+    let id = leaf.value_at(rank, tables_column::ID);
+    Ok(match (leaf.value_at(rank, 0), id) {
+        (ValueRef::Text(name), ValueRef::Int(id)) if name.starts_with(prefix) => {
+            Some((name.to_owned(), ObjectId(id as u64)))
+        }
+        _ => None,
+    })
 }
 
 impl<V: Volume> Engine<V> {

@@ -14,7 +14,7 @@ use crate::engine::claims::Turn;
 use crate::engine::counters::Range;
 use crate::error::{Attempt, EngineError, Stop};
 use crate::schema::table::Table;
-use crate::storage::btree::Pages;
+use crate::storage::btree::{Pages, descend};
 use crate::storage::edit::Edit;
 use crate::txn::Commit;
 
@@ -88,6 +88,30 @@ impl<V: Volume> Engine<V> {
         range
             .map(|range| range.next = range.next.max(after))
             .is_some()
+    }
+
+    /// A number above all that were given. Outside of a shared cluster it is the next one. Takes none.
+    pub fn peek_number(&self, table: &Table) -> Attempt<i64> {
+        let own = self.sequences.lock().get(&table.id).map(|range| range.next);
+        match own.filter(|_| self.locks.remote.is_none()) {
+            Some(next) => Ok(next),
+            None => Ok(stored_number(
+                &self.view(self.published()),
+                &self.system.sequences,
+                table.id,
+            )?
+            .unwrap_or(1)),
+        }
+    }
+
+    /// Sets the next number, to a lower one too. It is at least 1. No rollback takes it back.
+    pub fn restart_numbers(&self, id: ObjectId, next: i64, now_us: i64) -> Attempt<Option<Commit>> {
+        let set = |edit: &mut Edit<'_>, _: &_| edit.set_sequence(id, next.max(1));
+        let forget = |_: &mut _, _: Lsn, (): &()| {
+            self.sequences.lock().remove(&id);
+            self.feed.note_renumbered(id);
+        };
+        Ok(self.mutate_pinning(Turn::Beside, now_us, set, forget)?.1)
     }
 
     /// Whether any numbers are reserved and unused.
@@ -179,18 +203,21 @@ impl<V: Volume> Engine<V> {
     }
 }
 
+fn stored_number(pages: &impl Pages, sequences: &Table, id: ObjectId) -> Attempt<Option<i64>> {
+    let key = key_of(sequences, id)?;
+    let page = descend(pages, sequences, &key, &mut Lsn::default())?;
+    let leaf = LeafRef::new(&page)?;
+    Ok(
+        match leaf.search(&key).map(|rank| leaf.value_at(rank, NEXT)) {
+            Ok(ValueRef::Int(next)) => Some(next),
+            _ => None,
+        },
+    )
+}
+
 impl Edit<'_> {
     fn sequence(&self, id: ObjectId) -> Attempt<Option<i64>> {
-        let table = self.system.sequences.clone();
-        let found = self.find(&table, &key_of(&table, id)?)?;
-        let Ok(rank) = found.rank else {
-            return Ok(None);
-        };
-        let page = self.page(found.leaf)?;
-        Ok(match LeafRef::new(&page)?.value_at(rank, NEXT) {
-            ValueRef::Int(next) => Some(next),
-            _ => None,
-        })
+        stored_number(self, &self.system.sequences, id)
     }
 
     fn set_sequence(&mut self, id: ObjectId, next: i64) -> Attempt<()> {

@@ -158,6 +158,13 @@ impl Feed {
         }
     }
 
+    /// Followers must give up their reserved numbers of this table.
+    pub fn note_renumbered(&self, id: ObjectId) {
+        if self.is_on() {
+            self.state.lock().renumbered.push(id);
+        }
+    }
+
     pub fn note_catalog(&self, change: impl FnOnce() -> CatalogChange) {
         if self.is_on() {
             self.state.lock().catalog.push(change());

@@ -15,6 +15,7 @@ use crate::read::cursor::RangeSpec;
 use crate::schema::index::{Entry, Index};
 use crate::schema::table::Table;
 use crate::storage::row::RowView;
+use crate::txn::deferred::Violation;
 use crate::txn::{Isolation, Row, Txn, Write};
 
 /// Changes of entries that follow from one change of a row.
@@ -66,18 +67,29 @@ impl<V: Volume> Engine<V> {
                 Err(Stop::Failed(EngineError::IndexKey { .. } | EngineError::IndexExpr { .. })) => {
                     None
                 }
-                leaving => leaving?,
+                leaving => leaving?.flatten(),
             };
             let coming = after
                 .as_ref()
                 .map(|row| self.entry_of(txn, table, index, row))
-                .transpose()?;
+                .transpose()?
+                .flatten();
             if leaving.as_ref().map(|entry| &entry.key) == coming.as_ref().map(|entry| &entry.key) {
                 continue;
             }
             if let Some(coming) = &coming {
                 let same = leaving.as_ref().and_then(Entry::unique_prefix);
-                if coming.unique_prefix() != same && self.is_taken(txn, index, coming)? {
+                let postpone = || {
+                    txn.postpone(
+                        table,
+                        (index.name(), index.def.timing),
+                        Violation::Duplicate(coming.clone()),
+                    )
+                };
+                if coming.unique_prefix() != same
+                    && self.is_taken(txn, index, coming)?
+                    && !postpone()
+                {
                     match &mut contested {
                         Some(contested) => contested.push((index.clone(), coming.clone())),
                         None => {
@@ -117,12 +129,12 @@ impl<V: Volume> Engine<V> {
         };
         for index in table.indexes.iter().filter(is_unique) {
             let coming = self.entry_of(txn, table, index, &after)?;
-            let Some(prefix) = coming.unique_prefix() else {
+            let Some(prefix) = coming.as_ref().and_then(Entry::unique_prefix) else {
                 continue;
             };
             let had = match &before {
                 // One that is older than the index and has no entry has no value of it either.
-                Some(row) => self.entry_of(txn, table, index, row).ok(),
+                Some(row) => self.entry_of(txn, table, index, row).ok().flatten(),
                 None => None,
             };
             if had.as_ref().and_then(Entry::unique_prefix) != Some(prefix) {
@@ -148,13 +160,13 @@ impl<V: Volume> Engine<V> {
         table: &Table,
         index: &Index,
         row: &RowView,
-    ) -> Attempt<Entry> {
+    ) -> Attempt<Option<Entry>> {
         let view = self.view_of(&txn.point);
         let value = |column: u16| -> Attempt<Value> {
             let value: ValueRef<'_> = row.value(usize::from(column))?;
             indexed_value(&view, table, index, column, value)
         };
-        index.entry(table, value)
+        index.entry(table, self.geometry.page_bytes, value)
     }
 
     /// Values that were contested are one row's, now that all rows of the call are there.
@@ -180,14 +192,47 @@ impl<V: Volume> Engine<V> {
         if !index.is_readable(txn.snapshot()) {
             return Ok(false);
         }
-        let spec = RangeSpec::prefix(KeyBuf::from_slice(prefix));
-        let mut cursor = self.range(txn, &index.tree, spec)?;
+        let keys = self.first_keys(txn, &index.tree, KeyBuf::from_slice(prefix), 2)?;
+        Ok(keys.iter().any(|key| *key != entry.key))
+    }
+
+    /// The key of a row that has the same values as `row` in a unique index.
+    pub fn conflicting_row(
+        &self,
+        txn: &Txn,
+        table: &Table,
+        index: &Index,
+        row: &[Value],
+    ) -> Attempt<Option<KeyBuf>> {
+        self.check_readable(txn, table, index)?;
+        let entry = self.entry_of(txn, table, index, &RowView::own(row.to_vec()))?;
+        let Some(prefix) = entry.as_ref().and_then(Entry::unique_prefix) else {
+            return Ok(None);
+        };
+        let found = self
+            .first_keys(txn, &index.tree, KeyBuf::from_slice(prefix), 1)?
+            .pop();
+        found
+            .map(|entry| index.row_key(table, &index.tree.key_values(&entry)?))
+            .transpose()
+    }
+
+    /// The first keys of a tree that have a prefix, as the transaction sees them.
+    pub(crate) fn first_keys(
+        &self,
+        txn: &Txn,
+        tree: &Arc<Table>,
+        prefix: KeyBuf,
+        most: usize,
+    ) -> Attempt<Vec<KeyBuf>> {
+        let spec = RangeSpec {
+            limit: Some(most),
+            ..RangeSpec::prefix(prefix)
+        };
+        let (mut cursor, mut keys) = (self.range(txn, tree, spec)?, Vec::new());
         while let Some(block) = cursor.next_block(self)? {
-            let keys = block.keys(&index.tree)?;
-            if keys.iter().any(|key| *key != entry.key) {
-                return Ok(true);
-            }
+            keys.extend(block.keys(tree)?);
         }
-        Ok(false)
+        Ok(keys)
     }
 }

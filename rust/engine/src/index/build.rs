@@ -21,7 +21,7 @@ use crate::catalog::index_exists;
 use crate::engine::Engine;
 use crate::error::{Attempt, Stop};
 use crate::schema::definition::IndexState;
-use crate::schema::index::{Index, IndexSpec, spec_error};
+use crate::schema::index::{Index, IndexSpec};
 use crate::schema::table::{FIRST_USER_OBJECT, Table};
 use crate::storage::btree::descend_to;
 use crate::storage::edit::Edit;
@@ -177,15 +177,12 @@ impl<V: Volume> Engine<V> {
                 return Ok((None, None));
             };
             let id = index.tree.id;
-            if let Some(reference) = head
-                .references
+            let children = head
+                .definition
+                .referenced
                 .iter()
-                .find(|of| of.def.name == index.name())
-            {
-                let got = format!("the index of foreign key {:?}", reference.def.name);
-                let expected = "an index that no foreign key uses";
-                return Err(spec_error(head, index.name(), expected, got).into());
-            }
+                .map(|name| self.head_in(edit, name));
+            head.check_unused(index.name(), &children.collect::<Attempt<Vec<_>>>()?)?;
             let mut definition = head.definition.clone();
             definition.indexes.retain(|def| def.id != id);
             edit.free_object(id)?;

@@ -67,7 +67,10 @@ impl<V: Volume> Engine<V> {
     /// The same index as the transaction's snapshot has it; one of other columns that has its name by now is none.
     pub fn index_as(&self, txn: &Txn, table: &Arc<Table>, known: &Index) -> Attempt<Arc<Index>> {
         let found = self.index_at(txn, table, known.name())?;
-        if (&found.def.parts, found.def.unique) == (&known.def.parts, known.def.unique) {
+        let is_same_filter = found.def.filter == known.def.filter;
+        if (&found.def.parts, found.def.unique) == (&known.def.parts, known.def.unique)
+            && is_same_filter
+        {
             return Ok(found);
         }
         let got = "has a different definition";
@@ -132,7 +135,7 @@ impl<V: Volume> Engine<V> {
     }
 
     /// The index has every row that the transaction sees.
-    fn check_readable(&self, txn: &Txn, table: &Table, index: &Index) -> Attempt<()> {
+    pub(crate) fn check_readable(&self, txn: &Txn, table: &Table, index: &Index) -> Attempt<()> {
         txn.check_open("index")?;
         // Changes made before the index was there, or after it was dropped, have left no entries in the buffer.
         let unseen = txn.writes.lack_entries(table.id, index.tree.id);
@@ -253,7 +256,7 @@ impl IndexCursor {
         match row {
             Some(row) => {
                 let now = engine.entry_of(txn, &self.table, &self.index, &row)?;
-                Ok((now.key == *entry).then_some(row))
+                Ok(now.is_some_and(|now| now.key == *entry).then_some(row))
             }
             None if moved => Ok(None),
             None => {

@@ -39,16 +39,32 @@ pub(crate) struct Derived<'t> {
     coming: Vec<(&'t Table, &'t Index, Entry)>,
     /// Rows that are referred to anew, by the values of their keys.
     parents: Vec<(&'t Reference, Vec<Value>)>,
-    /// Rows that are gone, of tables that others refer to.
-    gone: Vec<(&'t Table, KeyBuf)>,
+    /// Values that are gone from the primary key or a unique index of a table that others refer to.
+    gone: Vec<(&'t Arc<Table>, Option<&'t str>, Vec<Value>)>,
+    /// Indexes whose entries the commit writes by other means.
+    skipped: Vec<ObjectId>,
 }
 
 /// Gives a table as it is defined at the head.
 pub(crate) type Heads<'h> = dyn Fn(&Edit<'_>, &str) -> Attempt<Arc<Table>> + 'h;
 
 impl<'t> Derived<'t> {
+    /// Leaves these indexes unchanged.
+    pub fn without<'s>(skipped: impl Iterator<Item = &'s ObjectId>) -> Derived<'t> {
+        Derived {
+            skipped: skipped.copied().collect(),
+            ..Derived::default()
+        }
+    }
+
     /// A row has changed: what it was, and what it is.
-    pub fn note(&mut self, table: &'t Table, key: &KeyBuf, before: Seen, after: Seen) {
+    pub fn note(
+        &mut self,
+        table: &'t Arc<Table>,
+        key: &KeyBuf,
+        before: Seen,
+        after: Seen,
+    ) -> Attempt<()> {
         for reference in &table.references {
             let of = |seen: &Seen| {
                 let entry = seen.entries.get(reference.index)?.as_ref()?;
@@ -60,8 +76,9 @@ impl<'t> Derived<'t> {
                 self.parents.push((reference, values));
             }
         }
-        if before.exists && !after.exists && !table.definition.referenced.is_empty() {
-            self.gone.push((table, key.clone()));
+        let is_referenced = !table.definition.referenced.is_empty();
+        if before.exists && !after.exists && is_referenced {
+            self.gone.push((table, None, table.key_values(key)?));
         }
         let none = || std::iter::repeat(None);
         let before = before.entries.into_iter().chain(none());
@@ -73,11 +90,21 @@ impl<'t> Derived<'t> {
             if same {
                 continue;
             }
-            self.leaving
-                .extend(before.map(|entry| (table, &**index, entry)));
-            self.coming
-                .extend(after.map(|entry| (table, &**index, entry)));
+            if let Some(entry) = before
+                .as_ref()
+                .filter(|entry| is_referenced && entry.unique.is_some())
+            {
+                let values = entry.values[..index.def.parts.len()].to_vec();
+                self.gone.push((table, Some(index.name()), values));
+            }
+            if !self.skipped.contains(&index.tree.id) {
+                self.leaving
+                    .extend(before.map(|entry| (&**table, &**index, entry)));
+                self.coming
+                    .extend(after.map(|entry| (&**table, &**index, entry)));
+            }
         }
+        Ok(())
     }
 
     /// Changes the indexes, and checks foreign keys at the head. `noted` gets the entries' keys.
@@ -99,10 +126,10 @@ impl<'t> Derived<'t> {
         }
         for (reference, values) in &self.parents {
             let parent = heads(edit, &reference.def.parent)?;
-            edit.check_parent(&parent, values, snapshot)?;
+            edit.check_parent(reference, &parent, values, snapshot)?;
         }
-        for (table, key) in &self.gone {
-            edit.check_unreferenced(table, key, snapshot, heads)?;
+        for (table, index, values) in &self.gone {
+            edit.check_unreferenced((table, *index), values, snapshot, heads)?;
         }
         Ok(())
     }
@@ -130,44 +157,49 @@ impl Edit<'_> {
     }
 
     /// The row that is referred to is there. The transaction has seen it, so that its end is a conflict.
-    fn check_parent(&self, parent: &Table, values: &[Value], snapshot: Lsn) -> Attempt<()> {
-        let key = parent.key(values)?;
-        let found = self.find(parent, &key)?;
-        if found.rank.is_ok() {
+    fn check_parent(
+        &self,
+        reference: &Reference,
+        parent: &Arc<Table>,
+        values: &[Value],
+        snapshot: Lsn,
+    ) -> Attempt<()> {
+        let tree = reference.target(parent)?;
+        let key = tree.key(values)?;
+        let found = self.find(tree, &key)?;
+        if found.rank.is_ok()
+            || tree.index_of.is_some() && first_with(self, tree, values)?.is_some()
+        {
             return Ok(());
         }
         let by = found.seen.min(self.at);
-        Err(parent.write_conflict(&key, snapshot, by).into())
+        Err(parent
+            .write_conflict_on(tree.show_key(&key), snapshot, by)
+            .into())
     }
 
-    /// No row refers to one that is gone. The transaction has seen none, so that one is a conflict.
+    /// No row refers to values that are gone. The transaction has seen none, so that one is a conflict.
     fn check_unreferenced(
         &self,
-        parent: &Table,
-        key: &KeyBuf,
+        (parent, index): (&Arc<Table>, Option<&str>),
+        values: &[Value],
         snapshot: Lsn,
         heads: &Heads<'_>,
     ) -> Attempt<()> {
-        let values = parent.key_values(key)?;
         for name in &parent.definition.referenced {
             let child = heads(self, name)?;
-            for reference in &child.references {
-                if reference.def.parent != parent.name {
-                    continue;
-                }
+            let is_to_it = |of: &&Reference| {
+                (&of.def.parent, of.def.parent_index.as_deref()) == (&parent.name, index)
+            };
+            for reference in child.references.iter().filter(is_to_it) {
                 let tree = &child.indexes[reference.index].tree;
-                let prefix = tree.key(&values)?;
-                if let Some((found, seen)) = first_from(self, tree, &prefix)?
-                    && found.starts_with(&prefix)
+                if let Some((found, seen)) = first_with(self, tree, values)?
+                    // Another row may have taken the values of a unique index.
+                    && (index.is_none() || first_with(self, reference.target(parent)?, values)?.is_none())
                 {
-                    return Err(EngineError::WriteConflict {
-                        writer: None,
-                        table: child.name.clone(),
-                        key: tree.show_key(&found),
-                        snapshot,
-                        by: seen.min(self.at),
-                    }
-                    .into());
+                    return Err(child
+                        .write_conflict_on(tree.show_key(&found), snapshot, seen.min(self.at))
+                        .into());
                 }
             }
         }
@@ -205,13 +237,13 @@ impl Edit<'_> {
             };
             indexed_value(self, table, index, column, value)
         };
-        match index.entry(table, value) {
+        match index.entry(table, self.geometry.page_bytes, value) {
             Err(Stop::Failed(EngineError::IndexKey { .. } | EngineError::IndexExpr { .. }))
                 if !strict =>
             {
                 Ok(None)
             }
-            entry => entry.map(Some),
+            entry => entry,
         }
     }
 
@@ -258,18 +290,14 @@ impl Edit<'_> {
             return Ok(());
         }
         if index.is_readable(snapshot) && seen > snapshot {
-            return Err(EngineError::WriteConflict {
-                writer: None,
-                table: table.name.clone(),
-                key: format!(
-                    "{} of index {:?}",
-                    index.show_values(&entry.values),
-                    index.name()
-                ),
-                snapshot,
-                by: seen.min(self.at),
-            }
-            .into());
+            let key = format!(
+                "{} of index {:?}",
+                index.show_values(&entry.values),
+                index.name()
+            );
+            return Err(table
+                .write_conflict_on(key, snapshot, seen.min(self.at))
+                .into());
         }
         Err(index.duplicate(table, entry, self.at).into())
     }
@@ -288,6 +316,14 @@ fn first_from(edit: &Edit<'_>, tree: &Table, key: &[u8]) -> Attempt<Option<(KeyB
     };
     let found = LeafRef::new(&page)?.key_at(rank);
     Ok(Some((found, edit.work.seen(page.id(), &page))))
+}
+
+/// As [`first_from`], for a row whose key begins with these values. Values that the tree's types cannot hold find none.
+fn first_with(edit: &Edit<'_>, tree: &Table, values: &[Value]) -> Attempt<Option<(KeyBuf, Lsn)>> {
+    let Ok(prefix) = tree.key(values) else {
+        return Ok(None);
+    };
+    Ok(first_from(edit, tree, &prefix)?.filter(|(found, _)| found.starts_with(&prefix)))
 }
 
 /// A value for a key, also where the row keeps it in overflow pages.

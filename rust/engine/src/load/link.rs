@@ -36,6 +36,15 @@ impl<V: Volume> Engine<V> {
         let link = |edit: &mut Edit<'_>, conflicts: &Conflicts| {
             edit.check_branch(branch)?;
             let head = self.check_loadable(edit, id, &table)?;
+            parents
+                .iter()
+                .try_for_each(|parent| self.check_still_live(parent, edit.at).map(drop))?;
+            if self.loads_by_transaction(
+                &head,
+                over.as_ref().is_some_and(|over| over.has_overlaps()),
+            )? {
+                return Err(table.load_conflict().into());
+            }
             let carried = match over {
                 Some(over) => {
                     let carried = self.changed_since(edit, conflicts, id, &table, over)?;

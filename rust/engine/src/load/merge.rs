@@ -14,6 +14,7 @@
 use aurora_scan::expr::Kind;
 use aurora_scan::long_value;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use aurora_page::{ExtentState, KeyBuf, LeafRef, Lsn, Value, encode_row, inject_bug};
 use aurora_proto::Volume;
@@ -54,6 +55,11 @@ pub(super) struct Over {
 }
 
 impl Over {
+    /// Whether the load has rows for keys that are stored.
+    pub fn has_overlaps(&self) -> bool {
+        !self.overlaps.is_empty()
+    }
+
     pub fn new(base: Lsn) -> Over {
         Over {
             base,
@@ -165,7 +171,7 @@ impl<V: Volume> Engine<V> {
     pub(super) fn carry_over(
         &self,
         edit: &mut Edit<'_>,
-        table: &Table,
+        table: &Arc<Table>,
         over: &mut Over,
         carried: &[Carried],
         referred: &Parents,
@@ -202,7 +208,7 @@ impl<V: Volume> Engine<V> {
                 (Some(row), Err(rank)) => change.insert(&found, rank, row)?,
                 (Some(row), Ok(rank)) => change.replace(&found, rank, row)?,
             }
-            derived.note(table, key, before, edit.seen(table, key, true)?);
+            derived.note(table, key, before, edit.seen(table, key, true)?)?;
         }
         let heads = |edit: &Edit<'_>, name: &str| self.head_in(edit, name);
         let at = edit.at;

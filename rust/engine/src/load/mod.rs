@@ -35,7 +35,7 @@ use tree::Tree;
 
 use crate::engine::Engine;
 use crate::error::{Attempt, EngineError, Stop};
-use crate::schema::constraints::check_values;
+use crate::schema::constraints::{Reference, check_values};
 use crate::schema::table::{Table, same_definition};
 use crate::storage::btree::{Pages, is_empty_leaf};
 use crate::storage::edit::Edit;
@@ -81,6 +81,7 @@ pub struct Load {
     seen: Lsn,
     /// What a load into a table with rows has to know of those.
     over: Option<Over>,
+    page_bytes: usize,
 }
 
 impl Load {
@@ -186,6 +187,24 @@ impl<V: Volume> Engine<V> {
         !self.names.read().loads.is_empty()
     }
 
+    /// Whether a load must be an ordinary transaction, because it cannot check a foreign key to a unique index: one of
+    /// the table's own, or one to the table if stored rows may be replaced.
+    pub fn loads_by_transaction(&self, head: &Table, may_replace: bool) -> Attempt<bool> {
+        let is_to_index = |of: &Reference| of.def.parent_index.is_some();
+        let children = head.definition.referenced.iter().filter(|_| may_replace);
+        for name in children {
+            if self
+                .head_named(name)?
+                .references
+                .iter()
+                .any(|of| of.def.parent == head.name && is_to_index(of))
+            {
+                return Ok(true);
+            }
+        }
+        Ok(head.references.iter().any(is_to_index))
+    }
+
     /// Begins a load into a table without rows.
     pub fn begin_load(&self, table: &Arc<Table>, now_us: i64) -> Attempt<Load> {
         self.start_load(table, false, now_us)
@@ -201,6 +220,13 @@ impl<V: Volume> Engine<V> {
         let take = |edit: &mut Edit<'_>, _: &_| {
             let head = self.check_still_live(table, edit.at)?;
             same_definition(&head, table)?;
+            if head
+                .references
+                .iter()
+                .any(|of| of.def.parent_index.is_some())
+            {
+                return Err(table.load_conflict().into());
+            }
             if !over && !is_empty_leaf(&*edit.page(table.root)?) {
                 return Err(EngineError::TableNotEmpty {
                     table: table.name.clone(),
@@ -255,6 +281,7 @@ impl<V: Volume> Engine<V> {
             state: State::Building,
             seen,
             over,
+            page_bytes,
         })
     }
 

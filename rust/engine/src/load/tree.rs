@@ -11,7 +11,7 @@ use super::{Load, State, TAKE_EXTENTS_MAX};
 use crate::engine::Engine;
 use crate::error::{Attempt, EngineError, Stop};
 use crate::schema::constraints::Reference;
-use crate::schema::index::Index;
+use crate::schema::index::{Entry, Index};
 use crate::schema::table::Table;
 use crate::storage::btree::Root;
 use crate::storage::edit::Edit;
@@ -102,6 +102,16 @@ pub struct LoadEntry {
     pub unique: Option<usize>,
 }
 
+impl LoadEntry {
+    pub(crate) fn of(index: &Index, entry: Entry) -> LoadEntry {
+        LoadEntry {
+            row: encode_row(&index.tree.schema, &entry.values),
+            key: entry.key,
+            unique: entry.unique,
+        }
+    }
+}
+
 impl Load {
     /// The indexes that are built in the pass of the load.
     pub fn indexes(&self) -> &[Arc<Index>] {
@@ -113,28 +123,30 @@ impl Load {
         self.table().references.iter().zip(&self.parents)
     }
 
-    /// What an index has of a row, whose values are whole.
+    /// What an index has of a row, whose values are whole. A partial index may have nothing.
     ///
     /// # Errors
     /// Values that make no key.
-    pub fn entry(&self, index: usize, row: &[ValueRef<'_>]) -> Result<LoadEntry, EngineError> {
+    pub fn entry(
+        &self,
+        index: usize,
+        row: &[ValueRef<'_>],
+    ) -> Result<Option<LoadEntry>, EngineError> {
         let (table, index) = (self.table(), &self.indexes()[index]);
         let value = |column: u16| Ok(row[usize::from(column)].to_owned());
-        let entry = index.entry(table, value).map_err(|stop| match stop {
-            Stop::Failed(error) => error,
-            // Whole values need no pages.
-            stop => EngineError::corrupt(
-                table.root,
-                self.seen,
-                "values of a row",
-                format!("{stop:?}"),
-            ),
-        })?;
-        Ok(LoadEntry {
-            row: encode_row(&index.tree.schema, &entry.values),
-            key: entry.key,
-            unique: entry.unique,
-        })
+        let entry = index
+            .entry(table, self.page_bytes, value)
+            .map_err(|stop| match stop {
+                Stop::Failed(error) => error,
+                // Whole values need no pages.
+                stop => EngineError::corrupt(
+                    table.root,
+                    self.seen,
+                    "values of a row",
+                    format!("{stop:?}"),
+                ),
+            })?;
+        Ok(entry.map(|entry| LoadEntry::of(index, entry)))
     }
 
     /// The key of the parent that a row refers to; `None` where it refers to none.
@@ -173,7 +185,11 @@ impl Load {
     /// The error of a row whose parent is not there.
     pub fn parent_missing(&self, reference: usize, key: &[u8]) -> EngineError {
         let (table, parent) = (self.table(), &self.parents[reference]);
-        table.parent_missing(&table.references[reference].def.name, parent, key)
+        table.parent_missing(
+            &table.references[reference].def.name,
+            parent,
+            parent.show_key(key),
+        )
     }
 }
 

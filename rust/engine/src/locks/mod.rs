@@ -1,4 +1,4 @@
-//! Row locks: exclusive, first come first served, held until the transaction's commit is numbered or it is rolled back.
+//! Locks of rows and tables: first come first served, held until the transaction's commit is numbered or it is rolled back.
 //!
 //! `table` is the state machine. Here is what the engine puts around it: one mutex, held for a few instructions; what a
 //! transaction has ([`Held`]); and the shell's [`LockWaker`], which is told who got a lock, outside of the mutex.
@@ -11,10 +11,13 @@ mod table;
 #[cfg(test)]
 mod tests;
 
+use std::hash::BuildHasher;
 use std::sync::{Arc, OnceLock};
 
-use aurora_page::inject_bug;
+use aurora_page::{ObjectId, inject_bug};
+use rustc_hash::FxBuildHasher;
 use serde::{Deserialize, Serialize};
+use smallvec::SmallVec;
 
 use crate::error::{EngineError, Stop};
 use crate::lock_wait::{LockName, LockWait, TxnId};
@@ -22,7 +25,8 @@ use crate::locks::remote::RemoteLocks;
 use crate::sync::Mutex;
 use crate::sync::atomic::{AtomicU64, Ordering};
 
-pub(crate) use table::{Asked, LockTable, Place};
+pub use table::LockMode;
+pub(crate) use table::{Asked, LockTable, Place, Want};
 
 /// What to do about a row that another transaction has locked.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
@@ -73,6 +77,17 @@ impl Locks {
     }
 }
 
+/// The lock of a table. It goes by name, so it also covers a table that is yet to be created.
+pub(crate) fn table_lock(name: &str, mode: LockMode) -> Want {
+    let place = FxBuildHasher.hash_one(name);
+    Want { place, mode }
+}
+
+/// The lock that keeps a scratch table from being reclaimed.
+pub(crate) fn scratch_lock(name: &str) -> Want {
+    table_lock(name, LockMode::Write)
+}
+
 /// What taking a lock came to.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Taken {
@@ -89,8 +104,10 @@ pub(crate) struct Held {
     locks: Arc<Locks>,
     txn: TxnId,
     places: Vec<Place>,
+    /// The tables whose rows it may lock.
+    tables: SmallVec<[ObjectId; 4]>,
     /// The lock for which it waits, or which it has been handed since it last looked.
-    waiting: Option<Place>,
+    waiting: Option<Want>,
     /// A lock that it waited for has come, and it has not looked at the newest state since.
     handed: bool,
     /// Whether [`Locks::remote`] knows the transaction.
@@ -108,6 +125,7 @@ impl Held {
             txn,
             locks: locks.clone(),
             places: Vec::new(),
+            tables: SmallVec::new(),
             waiting: None,
             handed: false,
             is_remote: false,
@@ -126,44 +144,81 @@ impl Held {
         self.txn
     }
 
+    /// Whether it holds a table in a mode that lets it lock rows.
+    #[inline]
+    pub fn has_table(&self, table: ObjectId) -> bool {
+        self.tables.contains(&table)
+    }
+
+    /// Takes a table's lock and then that of one of its rows. A follower asks for both in one request.
+    pub fn take_with_table(
+        &mut self,
+        (id, table): (ObjectId, Want),
+        row: Want,
+        waiting: LockWaiting,
+        name: impl Fn() -> LockName,
+    ) -> Result<Taken, Stop> {
+        // Only rows are skipped.
+        let for_table = if waiting == LockWaiting::Skip {
+            LockWaiting::Wait
+        } else {
+            waiting
+        };
+        let table_name = || LockName {
+            key: String::new(),
+            ..name()
+        };
+        if let Some(remote) = &self.locks.remote {
+            self.is_remote = true;
+            if let Some(taken) = remote.take_with_table(self.txn, table, (row, waiting), &name)? {
+                self.tables.push(id);
+                return Ok(taken);
+            }
+        }
+        self.take(table, for_table, table_name)?;
+        self.tables.push(id);
+        self.take(row, waiting, name)
+    }
+
     /// Takes a lock, or a place in its queue.
     pub fn take(
         &mut self,
-        place: Place,
+        want: Want,
         waiting: LockWaiting,
         name: impl Fn() -> LockName,
     ) -> Result<Taken, Stop> {
         if let Some(remote) = &self.locks.remote {
             self.is_remote = true;
-            return remote.take(self.txn, (place, waiting), name);
+            return remote.take(self.txn, (want, waiting), name);
         }
         inject_bug!(LockNotKept => self.give_back(None));
-        let mut table = self.locks.table.lock();
-        if let Some(earlier) = self.waiting.take_if(|earlier| *earlier != place) {
+        let (mut table, mut granted) = (self.locks.table.lock(), Vec::new());
+        if let Some(earlier) = self.waiting.take_if(|earlier| *earlier != want) {
             // The step that waited was given up.
-            table.leave(self.txn);
+            table.leave(self.txn, &mut granted);
             if table.holds(self.txn, earlier) {
-                self.places.push(earlier);
+                self.places.push(earlier.place);
                 self.handed = true;
             }
         }
-        let is_new = self.waiting.is_some() || !table.holds(self.txn, place);
+        let is_new = self.waiting.is_some() || !table.holds(self.txn, want);
         let queue_as: Option<&dyn Fn() -> LockName> =
             (waiting == LockWaiting::Wait).then_some(&name);
-        let asked = table.ask(self.txn, place, queue_as);
+        let asked = table.ask(self.txn, want, queue_as);
         drop(table);
+        self.locks.wake(&granted);
         match asked {
             Asked::Granted => {
                 self.waiting = None;
                 if is_new {
-                    self.places.push(place);
+                    self.places.push(want.place);
                     Ok(Taken::Now)
                 } else {
                     Ok(Taken::Before)
                 }
             }
             Asked::Queued => {
-                self.waiting = Some(place);
+                self.waiting = Some(want);
                 Err(Stop::WaitLock(LockWait { txn: self.txn }))
             }
             Asked::Busy(_) if waiting == LockWaiting::Skip => Ok(Taken::Skipped),
@@ -177,21 +232,24 @@ impl Held {
 
     /// Takes locks, one after the other, as long as nobody else holds them: how many the transaction has now, and whether one
     /// is new. While it waits for a lock it takes no others.
-    pub fn take_free(&mut self, places: impl ExactSizeIterator<Item = Place>) -> (usize, bool) {
+    pub fn take_free(&mut self, wants: impl ExactSizeIterator<Item = Want>) -> (usize, bool) {
         if self.locks.remote.is_some() {
-            return (self.expect(places), self.take_handed());
+            return (
+                self.expect(wants.map(|want| want.place)),
+                self.take_handed(),
+            );
         }
         inject_bug!(LockNotKept => return (0, false));
         if self.waiting.is_some() {
             return (0, false);
         }
         let (held, mut taken) = (self.places.len(), 0);
-        self.places.reserve(places.len());
+        self.places.reserve(wants.len());
         let mut table = self.locks.table.lock();
-        table.reserve(places.len());
-        for place in places {
-            match table.take_free(self.txn, place) {
-                Some(true) => self.places.push(place),
+        table.reserve(wants.len());
+        for want in wants {
+            match table.take_free(self.txn, want) {
+                Some(true) => self.places.push(want.place),
                 Some(false) => {}
                 None => break,
             }
@@ -200,7 +258,7 @@ impl Held {
         (taken, self.places.len() > held)
     }
 
-    /// In a follower, has the next request take these locks too, which saves a round trip for each. Returns how many of
+    /// In a follower, has the next request take these exclusive locks too, which saves a round trip for each. Returns how many of
     /// them, from the first on, are known to be held.
     pub fn expect(&mut self, places: impl Iterator<Item = Place>) -> usize {
         let Some(remote) = &self.locks.remote else {
@@ -217,20 +275,21 @@ impl Held {
         {
             remote.release(self.txn);
         }
-        if self.places.is_empty() && self.waiting.is_none() {
-            return;
+        self.tables.clear();
+        if !self.places.is_empty() || self.waiting.is_some() {
+            let waiting = self.waiting.take();
+            self.give_back(waiting);
         }
-        let waiting = self.waiting.take();
-        if waiting.is_some() {
-            self.locks.table.lock().leave(self.txn);
-        }
-        self.give_back(waiting);
     }
 
-    /// Gives back what it has, and one more.
-    fn give_back(&mut self, waiting: Option<Place>) {
-        let mut table = self.locks.table.lock();
-        let granted = table.release(self.txn, self.places.drain(..).chain(waiting));
+    /// Gives back what it has, and the lock that it waits for.
+    fn give_back(&mut self, waiting: Option<Want>) {
+        let (mut table, mut granted) = (self.locks.table.lock(), Vec::new());
+        if waiting.is_some() {
+            table.leave(self.txn, &mut granted);
+        }
+        let places = self.places.drain(..).chain(waiting.map(|want| want.place));
+        table.release(self.txn, places, &mut granted);
         drop(table);
         self.locks.wake(&granted);
     }

@@ -1,16 +1,16 @@
-//! Row locks as a follower sees them: the lock table is at the sequencer, in another process.
+//! Locks as a follower sees them: the lock table is at the sequencer, in another process.
 //!
 //! A step sends its request and stops with `Stop::WaitLock`, as if the lock were taken. The reply ends the wait, and the
 //! repeated step consumes it. The reply follows the feed, so a follower that has a lock also has the newest row.
 
 use std::sync::Arc;
 
-use rustc_hash::{FxHashMap, FxHashSet};
+use rustc_hash::FxHashMap;
 use serde::{Deserialize, Serialize};
 
 use crate::error::{EngineError, Stop};
 use crate::lock_wait::{LockName, LockWait, TxnId};
-use crate::locks::{LockWaiting, Place, Taken};
+use crate::locks::{LockMode, LockWaiting, Place, Taken, Want};
 use crate::sync::Mutex;
 
 /// The most locks that one request takes ahead.
@@ -41,7 +41,9 @@ pub(crate) enum LockAction {
 pub(crate) struct Take {
     /// Tells the reply from that to an earlier request of the transaction.
     pub number: u64,
-    pub place: Place,
+    /// The lock of the row's table. It is taken first, and the reply is [`Outcome::TableBusy`] if that would need a wait.
+    pub table: Option<Want>,
+    pub want: Want,
     pub waiting: LockWaiting,
     pub name: LockName,
     /// Locks that the statement needs next. They are taken in order for as long as they are free.
@@ -61,12 +63,13 @@ pub(crate) enum Outcome {
     /// With so many of the locks ahead.
     Granted(usize),
     Skipped,
+    TableBusy,
     Failed(Box<EngineError>),
 }
 
 /// The locks that a follower's transactions hold, for the next sequencer.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub struct HeldLocks(pub(crate) Vec<(TxnId, Vec<Place>)>);
+pub struct HeldLocks(pub(crate) Vec<(TxnId, Vec<Want>)>);
 
 impl HeldLocks {
     /// Whether no transaction holds a lock.
@@ -77,13 +80,21 @@ impl HeldLocks {
 
 #[derive(Default)]
 struct TxnLocks {
-    granted: FxHashSet<Place>,
+    granted: FxHashMap<Place, LockMode>,
     /// See [`Take::ahead`].
     expected: Vec<Place>,
     /// A lock has come, and the transaction has not looked at the newest state since.
     handed: bool,
     requests: u64,
     open: Option<OpenRequest>,
+}
+
+impl TxnLocks {
+    fn has(&self, want: Want) -> bool {
+        self.granted
+            .get(&want.place)
+            .is_some_and(|mode| mode.includes(want.mode))
+    }
 }
 
 struct OpenRequest {
@@ -117,12 +128,48 @@ impl RemoteLocks {
     pub(crate) fn take(
         &self,
         txn: TxnId,
-        (place, waiting): (Place, LockWaiting),
+        asked: (Want, LockWaiting),
         name: impl Fn() -> LockName,
     ) -> Result<Taken, Stop> {
+        loop {
+            if let Some(taken) = self.request(txn, None, asked, &name)? {
+                return Ok(taken);
+            }
+        }
+    }
+
+    /// Takes a row's lock together with its table's. Returns `None` if the table's lock needs a request of its own.
+    pub(crate) fn take_with_table(
+        &self,
+        txn: TxnId,
+        table: Want,
+        asked: (Want, LockWaiting),
+        name: impl Fn() -> LockName,
+    ) -> Result<Option<Taken>, Stop> {
+        let needs_own_request = self.txns.lock().get(&txn).is_some_and(|locks| {
+            let is_open = locks
+                .open
+                .as_ref()
+                .is_some_and(|open| open.take.want == table);
+            is_open || locks.has(asked.0) && !locks.has(table)
+        });
+        if needs_own_request {
+            return Ok(None);
+        }
+        self.request(txn, Some(table), asked, name)
+    }
+
+    /// Sends a request, or consumes its reply. Returns `None` if the table was busy.
+    fn request(
+        &self,
+        txn: TxnId,
+        table: Option<Want>,
+        (want, waiting): (Want, LockWaiting),
+        name: impl Fn() -> LockName,
+    ) -> Result<Option<Taken>, Stop> {
         let mut txns = self.txns.lock();
         let locks = txns.entry(txn).or_default();
-        let is_same = |open: &OpenRequest| (open.take.place, open.take.waiting) == (place, waiting);
+        let is_same = |open: &OpenRequest| (open.take.want, open.take.waiting) == (want, waiting);
         if let Some(open) = locks.open.as_mut().filter(|open| is_same(open)) {
             let outcome = open
                 .outcome
@@ -130,22 +177,31 @@ impl RemoteLocks {
                 .ok_or(Stop::WaitLock(LockWait { txn }))?;
             locks.open = None;
             return match outcome {
-                Outcome::Granted(_) => Ok(Taken::Now),
-                Outcome::Skipped => Ok(Taken::Skipped),
+                Outcome::Granted(_) => Ok(Some(Taken::Now)),
+                Outcome::Skipped => Ok(Some(Taken::Skipped)),
+                Outcome::TableBusy => Ok(None),
                 Outcome::Failed(error) => Err(Stop::Failed(*error)),
             };
         }
-        if locks.granted.contains(&place) {
-            return Ok(Taken::Before);
+        if locks.has(want) {
+            return Ok(Some(Taken::Before));
         }
-        let mut ahead = std::mem::take(&mut locks.expected);
-        ahead.retain(|other| *other != place);
+        let name = name();
+        // Rows must not be locked before their table.
+        let is_row = !name.key.is_empty();
+        let mut ahead = if is_row {
+            std::mem::take(&mut locks.expected)
+        } else {
+            Vec::new()
+        };
+        ahead.retain(|other| *other != want.place);
         locks.requests += 1;
         let take = Take {
             number: locks.requests,
-            place,
+            table,
+            want,
             waiting,
-            name: name(),
+            name,
             ahead,
         };
         self.send(txn, LockAction::Take(take.clone()));
@@ -162,8 +218,8 @@ impl RemoteLocks {
         let mut txns = self.txns.lock();
         let locks = txns.entry(txn).or_default();
         // The step has yet to learn of a grant that it has not consumed.
-        let open = locks.open.as_ref().map(|open| open.take.place);
-        let has = |place: &Place| Some(*place) != open && locks.granted.contains(place);
+        let open = locks.open.as_ref().map(|open| open.take.want.place);
+        let has = |place: &Place| Some(*place) != open && locks.has(Want::exclusive(*place));
         let (mut places, mut held) = (places.peekable(), 0);
         while places.next_if(has).is_some() {
             held += 1;
@@ -189,10 +245,21 @@ impl RemoteLocks {
         let Some(open) = open.as_mut().filter(is_awaited) else {
             return false;
         };
+        let mut note = |Want { place, mode }| {
+            let held = granted.entry(place).or_insert(mode);
+            *held = held.with(mode);
+        };
+        let take = &open.take;
+        if let Outcome::Granted(_) | Outcome::Skipped = reply.outcome {
+            take.table.into_iter().for_each(&mut note);
+        }
         if let Outcome::Granted(ahead) = reply.outcome {
             *handed = true;
-            granted.insert(open.take.place);
-            granted.extend(open.take.ahead.iter().take(ahead));
+            note(take.want);
+            take.ahead
+                .iter()
+                .take(ahead)
+                .for_each(|place| note(Want::exclusive(*place)));
         }
         open.outcome = Some(reply.outcome);
         true
@@ -250,9 +317,13 @@ impl RemoteLocks {
     pub fn held(&self) -> HeldLocks {
         let txns = self.txns.lock();
         let holders = txns.iter().filter(|(_, locks)| !locks.granted.is_empty());
-        let places =
-            |(txn, locks): (&TxnId, &TxnLocks)| (*txn, locks.granted.iter().copied().collect());
-        HeldLocks(holders.map(places).collect())
+        let want = |(place, mode): (&Place, &LockMode)| Want {
+            place: *place,
+            mode: *mode,
+        };
+        let wants =
+            |(txn, locks): (&TxnId, &TxnLocks)| (*txn, locks.granted.iter().map(want).collect());
+        HeldLocks(holders.map(wants).collect())
     }
 
     /// Sends what the channel may have dropped since `claimed` was taken.

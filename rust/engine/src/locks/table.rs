@@ -3,12 +3,58 @@
 use std::collections::VecDeque;
 use std::collections::hash_map::Entry;
 
-use rustc_hash::FxHashMap;
+use rustc_hash::{FxHashMap, FxHashSet};
+use serde::{Deserialize, Serialize};
+use smallvec::{SmallVec, smallvec};
 
 use crate::lock_wait::{LockName, TxnId, WaitsFor};
 
-/// What is locked: the hash of a table and a key. Two keys of one hash share a lock, which costs a wait and no more.
+/// What is locked: the hash of a row's key or of a table's name. A collision costs a wait and no more.
 pub(crate) type Place = u64;
+
+/// How a row or a table is locked. No mode blocks a plain read.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub enum LockMode {
+    /// Others may lock it in this mode too, so nobody changes it.
+    Share,
+    /// Others may lock it in this mode too. Each transaction that locks a row holds its table in this mode.
+    Write,
+    /// Nobody else may lock it.
+    Exclusive,
+}
+
+impl LockMode {
+    fn admits(self, other: LockMode) -> bool {
+        self == other && self != LockMode::Exclusive
+    }
+
+    /// The weakest mode that includes both.
+    pub(crate) fn with(self, other: LockMode) -> LockMode {
+        if self == other {
+            self
+        } else {
+            LockMode::Exclusive
+        }
+    }
+
+    pub(crate) fn includes(self, other: LockMode) -> bool {
+        self.with(other) == self
+    }
+}
+
+/// A lock in a mode.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub(crate) struct Want {
+    pub place: Place,
+    pub mode: LockMode,
+}
+
+impl Want {
+    pub fn exclusive(place: Place) -> Want {
+        let mode = LockMode::Exclusive;
+        Want { place, mode }
+    }
+}
 
 /// What asking for a lock came to.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -24,9 +70,55 @@ pub(crate) enum Asked {
 }
 
 struct Lock {
-    holder: TxnId,
-    /// Who gets it next, first come first served.
-    queue: VecDeque<TxnId>,
+    /// Never empty. All hold it in `mode`.
+    holders: SmallVec<[TxnId; 2]>,
+    mode: LockMode,
+    /// Who gets it next, first come first served. A holder that wants a stronger mode goes first.
+    queue: VecDeque<(TxnId, LockMode)>,
+}
+
+impl Lock {
+    fn new(holder: TxnId, mode: LockMode) -> Lock {
+        Lock {
+            holders: smallvec![holder],
+            mode,
+            queue: VecDeque::new(),
+        }
+    }
+
+    /// The holders that keep `txn` from having `mode`.
+    fn conflicts(&self, txn: TxnId, mode: LockMode) -> impl Iterator<Item = TxnId> + '_ {
+        let holders = if self.mode.admits(mode) {
+            &[]
+        } else {
+            &self.holders[..]
+        };
+        holders.iter().copied().filter(move |holder| *holder != txn)
+    }
+
+    /// Those, and the first `ahead` of the queue.
+    fn blockers(
+        &self,
+        txn: TxnId,
+        mode: LockMode,
+        ahead: usize,
+    ) -> impl Iterator<Item = TxnId> + '_ {
+        let waiters = self.queue.iter().take(ahead).map(|(waiter, _)| *waiter);
+        self.conflicts(txn, mode).chain(waiters)
+    }
+
+    /// The blockers of a transaction in the queue.
+    fn blockers_of(&self, txn: TxnId) -> impl Iterator<Item = TxnId> + '_ {
+        let found = self.queue.iter().position(|(waiter, _)| *waiter == txn);
+        (found.into_iter()).flat_map(move |at| self.blockers(txn, self.queue[at].1, at))
+    }
+
+    fn grant(&mut self, txn: TxnId, mode: LockMode) {
+        self.mode = mode;
+        if !self.holders.contains(&txn) {
+            self.holders.push(txn);
+        }
+    }
 }
 
 struct Wait {
@@ -34,56 +126,61 @@ struct Wait {
     name: LockName,
 }
 
-/// Exclusive locks. A transaction waits for one lock at a time, so each has at most one edge of the graph of who waits for
-/// whom, and a circle is found by following it. There is never one in the table: who would close it is refused.
+/// The locks of rows and tables. The graph of who waits for whom never has a cycle: who would close one is refused.
 #[derive(Default)]
 pub(crate) struct LockTable {
     locks: FxHashMap<Place, Lock>,
+    /// A transaction waits for one lock at a time.
     waits: FxHashMap<TxnId, Wait>,
 }
 
 impl LockTable {
-    /// Asks for a lock that the transaction does not know to have. With a name it waits for it in the queue; without one
-    /// it does not wait. Who asks again while it waits stays where it is in the queue.
-    pub fn ask(&mut self, txn: TxnId, place: Place, name: Option<&dyn Fn() -> LockName>) -> Asked {
-        let Some(lock) = self.locks.get(&place) else {
-            let queue = VecDeque::new();
-            self.locks.insert(place, Lock { holder: txn, queue });
+    /// Asks for a lock. With a name it waits for it in the queue; without one it does not wait. Who asks again while it
+    /// waits stays where it is in the queue.
+    pub fn ask(&mut self, txn: TxnId, want: Want, name: Option<&dyn Fn() -> LockName>) -> Asked {
+        let lock = match self.locks.entry(want.place) {
+            Entry::Occupied(lock) => lock.into_mut(),
+            Entry::Vacant(free) => {
+                free.insert(Lock::new(txn, want.mode));
+                return Asked::Granted;
+            }
+        };
+        let (mode, ahead) = match lock.holders.contains(&txn) {
+            true if lock.mode.includes(want.mode) => return Asked::Granted,
+            true => (LockMode::Exclusive, 0),
+            false => (want.mode, lock.queue.len()),
+        };
+        let Some(blocker) = lock.blockers(txn, mode, ahead).next() else {
+            lock.grant(txn, mode);
             return Asked::Granted;
         };
-        let holder = lock.holder;
-        if holder == txn {
-            return Asked::Granted;
-        }
         let Some(name) = name else {
-            return Asked::Busy(holder);
+            return Asked::Busy(blocker);
         };
         if self.waits.contains_key(&txn) {
             return Asked::Queued;
         }
-        let name = name();
-        let circle = self.circle(txn, &name, holder);
-        if !circle.is_empty() {
-            return Asked::Deadlock(circle);
-        }
-        if let Some(lock) = self.locks.get_mut(&place) {
-            lock.queue.push_back(txn);
-        }
+        lock.queue.insert(ahead, (txn, mode));
+        let (place, name) = (want.place, name());
         self.waits.insert(txn, Wait { place, name });
-        Asked::Queued
+        let Some(cycle) = self.cycle(txn) else {
+            return Asked::Queued;
+        };
+        self.waits.remove(&txn);
+        if let Some(lock) = self.locks.get_mut(&place) {
+            lock.queue.remove(ahead);
+        }
+        Asked::Deadlock(cycle)
     }
 
-    /// Takes a lock that nobody else holds, and says whether the transaction did not have it before; `None` if another one
-    /// has it.
-    pub fn take_free(&mut self, txn: TxnId, place: Place) -> Option<bool> {
-        match self.locks.entry(place) {
-            Entry::Vacant(free) => {
-                let queue = VecDeque::new();
-                free.insert(Lock { holder: txn, queue });
-                Some(true)
-            }
-            Entry::Occupied(lock) => (lock.get().holder == txn).then_some(false),
+    /// Takes a lock if that needs no wait, and says whether the transaction did not have it before.
+    pub fn take_free(&mut self, txn: TxnId, want: Want) -> Option<bool> {
+        if let Entry::Vacant(free) = self.locks.entry(want.place) {
+            free.insert(Lock::new(txn, want.mode));
+            return Some(true);
         }
+        let is_new = !self.holds(txn, want);
+        (self.ask(txn, want, None) == Asked::Granted).then_some(is_new)
     }
 
     /// Makes room for so many more locks.
@@ -91,26 +188,59 @@ impl LockTable {
         self.locks.reserve(locks);
     }
 
-    /// The circle that waiting for a lock of `holder` would close; empty if there is none.
-    fn circle(&self, txn: TxnId, name: &LockName, holder: TxnId) -> Vec<WaitsFor> {
-        let lock = name.clone();
-        let mut edges = vec![WaitsFor { txn, lock, holder }];
-        let mut at = holder;
-        while let Some(wait) = self.waits.get(&at) {
-            let Some(lock) = self.locks.get(&wait.place) else {
-                break;
-            };
-            edges.push(WaitsFor {
-                txn: at,
-                lock: wait.name.clone(),
-                holder: lock.holder,
-            });
-            if lock.holder == txn {
-                return edges;
-            }
-            at = lock.holder;
+    fn blockers_of(&self, txn: TxnId) -> impl Iterator<Item = TxnId> + '_ {
+        let lock = self
+            .waits
+            .get(&txn)
+            .and_then(|wait| self.locks.get(&wait.place));
+        lock.into_iter().flat_map(move |lock| lock.blockers_of(txn))
+    }
+
+    /// The shortest cycle of waits that leads from a transaction back to it.
+    fn cycle(&self, start: TxnId) -> Option<Vec<WaitsFor>> {
+        // Nearly always the blockers wait for nothing.
+        if !self
+            .blockers_of(start)
+            .any(|blocker| self.is_waiting(blocker))
+        {
+            return None;
         }
-        Vec::new()
+        let (mut reached_from, mut next) = (FxHashMap::default(), VecDeque::from([start]));
+        // Those in a queue wait only for each other and for the holders. Once these are reached, the queue adds nothing.
+        let mut exhausted = FxHashSet::default();
+        while !reached_from.contains_key(&start) {
+            let txn = next.pop_front()?;
+            let Some(wait) = self
+                .waits
+                .get(&txn)
+                .filter(|wait| !exhausted.contains(&wait.place))
+            else {
+                continue;
+            };
+            let lock = self.locks.get(&wait.place)?;
+            for blocker in lock.blockers_of(txn) {
+                if let Entry::Vacant(new) = reached_from.entry(blocker) {
+                    new.insert(txn);
+                    next.push_back(blocker);
+                }
+            }
+            if lock
+                .holders
+                .iter()
+                .all(|holder| reached_from.contains_key(holder))
+            {
+                exhausted.insert(wait.place);
+            }
+        }
+        let (mut edges, mut holder) = (Vec::new(), start);
+        while edges.is_empty() || holder != start {
+            let txn = reached_from[&holder];
+            let lock = self.waits[&txn].name.clone();
+            edges.push(WaitsFor { txn, lock, holder });
+            holder = txn;
+        }
+        edges.reverse();
+        Some(edges)
     }
 
     /// Whether the transaction stands in a queue.
@@ -118,48 +248,63 @@ impl LockTable {
         self.waits.contains_key(&txn)
     }
 
-    /// Takes the transaction out of the queue in which it stands, and says for what it waited, and who holds that. `None`
-    /// if it stands in none: the lock has been handed over.
-    pub fn leave(&mut self, txn: TxnId) -> Option<(LockName, TxnId)> {
+    /// Takes the transaction out of its queue, and says for what it waited, and for whom. `None` if it stands in none: the
+    /// lock has been handed over. Those behind it that can now have the lock are added to `granted`.
+    pub fn leave(&mut self, txn: TxnId, granted: &mut Vec<TxnId>) -> Option<(LockName, TxnId)> {
+        let blocker = self.blockers_of(txn).next();
         let wait = self.waits.remove(&txn)?;
         let lock = self.locks.get_mut(&wait.place)?;
-        lock.queue.retain(|waiting| *waiting != txn);
-        Some((wait.name, lock.holder))
+        lock.queue.retain(|(waiter, _)| *waiter != txn);
+        hand_over(lock, &mut self.waits, granted);
+        Some((wait.name, blocker?))
     }
 
-    /// Whether the transaction holds the lock.
-    pub fn holds(&self, txn: TxnId, place: Place) -> bool {
-        self.locks
-            .get(&place)
-            .is_some_and(|lock| lock.holder == txn)
+    /// Whether the transaction holds the lock in this mode or a stronger one.
+    pub fn holds(&self, txn: TxnId, want: Want) -> bool {
+        let lock = self.locks.get(&want.place);
+        lock.is_some_and(|lock| lock.mode.includes(want.mode) && lock.holders.contains(&txn))
     }
 
-    /// Gives back those of the locks that the transaction holds, each to the first in its queue, and says who got one.
-    pub fn release(&mut self, txn: TxnId, places: impl Iterator<Item = Place>) -> Vec<TxnId> {
-        let mut granted = Vec::new();
+    /// Whether anybody holds the lock.
+    pub fn is_held(&self, place: Place) -> bool {
+        self.locks.contains_key(&place)
+    }
+
+    /// Gives back those of the locks that the transaction holds. Whoever gets one is added to `granted`.
+    pub fn release(
+        &mut self,
+        txn: TxnId,
+        places: impl Iterator<Item = Place>,
+        granted: &mut Vec<TxnId>,
+    ) {
         for place in places {
-            let Some(lock) = self.locks.get_mut(&place) else {
+            let Entry::Occupied(mut entry) = self.locks.entry(place) else {
                 continue;
             };
-            if lock.holder != txn {
-                continue;
-            }
-            match lock.queue.pop_front() {
-                Some(next) => {
-                    lock.holder = next;
-                    self.waits.remove(&next);
-                    granted.push(next);
-                }
-                None => {
-                    self.locks.remove(&place);
-                }
+            let lock = entry.get_mut();
+            lock.holders.retain(|holder| *holder != txn);
+            hand_over(lock, &mut self.waits, granted);
+            if lock.holders.is_empty() {
+                entry.remove();
             }
         }
-        granted
     }
 
     /// Locks that are held.
     pub fn len(&self) -> usize {
         self.locks.len()
+    }
+}
+
+/// Grants the lock to the front of its queue, for as long as no holder is in the way.
+#[inline]
+fn hand_over(lock: &mut Lock, waits: &mut FxHashMap<TxnId, Wait>, granted: &mut Vec<TxnId>) {
+    while let Some(&(next, mode)) = lock.queue.front()
+        && lock.conflicts(next, mode).next().is_none()
+    {
+        lock.queue.pop_front();
+        lock.grant(next, mode);
+        waits.remove(&next);
+        granted.push(next);
     }
 }

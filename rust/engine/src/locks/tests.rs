@@ -4,8 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use proptest::prelude::*;
 
-use super::table::{Asked, LockTable, Place};
+use super::table::{Asked, LockMode, LockTable, Place, Want};
 use crate::lock_wait::{LockName, TxnId};
+
+const MODES: [LockMode; 3] = [LockMode::Share, LockMode::Write, LockMode::Exclusive];
 
 fn name(place: Place) -> LockName {
     LockName {
@@ -16,72 +18,114 @@ fn name(place: Place) -> LockName {
 
 #[derive(Clone, Debug)]
 enum Step {
-    Ask { txn: u64, place: Place, waits: bool },
-    TakeFree { txn: u64, place: Place },
+    Ask { txn: u64, want: Want, waits: bool },
+    TakeFree { txn: u64, want: Want },
     Leave { txn: u64 },
     Release { txn: u64 },
 }
 
 fn steps() -> impl Strategy<Value = Vec<Step>> {
+    let want = || {
+        (0..4u64, prop::sample::select(&MODES[..])).prop_map(|(place, mode)| Want { place, mode })
+    };
     let step = prop_oneof![
-        8 => (0..6u64, 0..5u64, prop::bool::weighted(0.8))
-            .prop_map(|(txn, place, waits)| Step::Ask { txn, place, waits }),
-        2 => (0..6u64, 0..5u64).prop_map(|(txn, place)| Step::TakeFree { txn, place }),
+        8 => (0..6u64, want(), prop::bool::weighted(0.8)).prop_map(|(txn, want, waits)| Step::Ask { txn, want, waits }),
+        2 => (0..6u64, want()).prop_map(|(txn, want)| Step::TakeFree { txn, want }),
         1 => (0..6u64).prop_map(|txn| Step::Leave { txn }),
         2 => (0..6u64).prop_map(|txn| Step::Release { txn }),
     ];
     prop::collection::vec(step, 1..80)
 }
 
-/// Each lock is the list of those who asked for it, in their order; the first has it.
-#[derive(Default)]
-struct Model(BTreeMap<Place, Vec<u64>>);
+#[derive(Clone, Default)]
+struct Line {
+    holders: BTreeMap<u64, LockMode>,
+    queue: Vec<(u64, LockMode)>,
+}
+
+impl Line {
+    fn blockers(&self, at: usize) -> BTreeSet<u64> {
+        let (txn, mode) = self.queue[at];
+        let conflicts = |(holder, held): &(&u64, &LockMode)| {
+            **holder != txn && (**held != mode || mode == LockMode::Exclusive)
+        };
+        let holders = self
+            .holders
+            .iter()
+            .filter(conflicts)
+            .map(|(holder, _)| *holder);
+        holders
+            .chain(self.queue[..at].iter().map(|(waiter, _)| *waiter))
+            .collect()
+    }
+}
+
+#[derive(Clone, Default)]
+struct Model(BTreeMap<Place, Line>);
 
 impl Model {
-    fn waits_for(&self, txn: u64) -> Option<Place> {
-        self.0
-            .iter()
-            .find(|(_, line)| line.iter().skip(1).any(|other| *other == txn))
-            .map(|(place, _)| *place)
+    fn holds(&self, txn: u64, want: Want) -> bool {
+        let held = self
+            .0
+            .get(&want.place)
+            .and_then(|line| line.holders.get(&txn));
+        held.is_some_and(|held| *held == want.mode || *held == LockMode::Exclusive)
     }
 
-    /// Everybody whom `txn` has to wait for, directly or not: all who stand before it, and whom those wait for.
-    fn before(&self, txn: u64, found: &mut BTreeSet<u64>) {
-        for line in self.0.values() {
-            if let Some(at) = line.iter().position(|other| *other == txn) {
-                for other in &line[..at] {
-                    if found.insert(*other) {
-                        self.before(*other, found);
-                    }
-                }
-            }
-        }
-    }
-
-    fn would_close_a_circle(&self, txn: u64, place: Place) -> bool {
-        self.0[&place].iter().any(|other| {
-            let mut found = BTreeSet::from([*other]);
-            self.before(*other, &mut found);
-            found.contains(&txn)
+    /// The lock for which a transaction waits, and for whom.
+    fn wait_of(&self, txn: u64) -> Option<(Place, BTreeSet<u64>)> {
+        self.0.iter().find_map(|(place, line)| {
+            let at = line.queue.iter().position(|(waiter, _)| *waiter == txn)?;
+            Some((*place, line.blockers(at)))
         })
     }
 
-    fn take_out(&mut self, txn: u64, holder_too: bool) -> Vec<u64> {
-        let mut granted = Vec::new();
+    fn waits_for_itself(&self, txn: u64) -> bool {
+        let (mut found, mut next) = (BTreeSet::new(), vec![txn]);
+        while let Some(waiter) = next.pop() {
+            let blockers = self
+                .wait_of(waiter)
+                .into_iter()
+                .flat_map(|(_, blockers)| blockers);
+            next.extend(blockers.filter(|blocker| found.insert(*blocker)));
+        }
+        found.contains(&txn)
+    }
+
+    /// The state after the transaction has joined the queue.
+    fn asked(&self, txn: u64, want: Want) -> Model {
+        let mut after = self.clone();
+        if !self.holds(txn, want) {
+            let line = after.0.entry(want.place).or_default();
+            match line.holders.contains_key(&txn) {
+                true => line.queue.insert(0, (txn, LockMode::Exclusive)),
+                false => line.queue.push((txn, want.mode)),
+            }
+            after.settle();
+        }
+        after
+    }
+
+    fn settle(&mut self) -> BTreeSet<TxnId> {
+        let mut granted = BTreeSet::new();
         for line in self.0.values_mut() {
-            let first = line.first().copied();
-            let from = usize::from(!holder_too);
-            let mut at = 0;
-            line.retain(|other| {
-                at += 1;
-                *other != txn || at <= from
-            });
-            if line.first().copied() != first {
-                granted.extend(line.first());
+            while !line.queue.is_empty() && line.blockers(0).is_empty() {
+                let (txn, mode) = line.queue.remove(0);
+                line.holders.insert(txn, mode);
+                granted.insert(TxnId(txn));
             }
         }
-        self.0.retain(|_, line| !line.is_empty());
+        self.0.retain(|_, line| !line.holders.is_empty());
         granted
+    }
+
+    fn take_out(&mut self, txn: u64, holder_too: bool) -> BTreeSet<TxnId> {
+        for line in self.0.values_mut() {
+            line.queue.retain(|(waiter, _)| *waiter != txn);
+            line.holders
+                .retain(|holder, _| *holder != txn || !holder_too);
+        }
+        self.settle()
     }
 }
 
@@ -92,76 +136,60 @@ proptest! {
     fn the_table_is_a_set_of_queues_without_circles(steps in steps()) {
         let (mut table, mut model) = (LockTable::default(), Model::default());
         for step in steps {
+            let mut granted = Vec::new();
             match step {
-                Step::Ask { txn, place, waits } => {
-                    // A transaction waits for one lock at a time.
-                    if model.waits_for(txn).is_some_and(|other| other != place) {
-                        continue;
-                    }
-                    let named = || name(place);
+                // A transaction that waits asks for nothing else.
+                Step::Ask { txn, .. } | Step::TakeFree { txn, .. } if model.wait_of(txn).is_some() => {}
+                Step::Ask { txn, want, waits } => {
+                    let named = || name(want.place);
                     let queue_as: Option<&dyn Fn() -> LockName> = waits.then_some(&named);
-                    let got = table.ask(TxnId(txn), place, queue_as);
-                    let line = model.0.get(&place).cloned().unwrap_or_default();
-                    match line.first() {
-                        None => {
-                            prop_assert_eq!(got, Asked::Granted);
-                            model.0.insert(place, vec![txn]);
+                    let after = model.asked(txn, want);
+                    match (table.ask(TxnId(txn), want, queue_as), after.wait_of(txn)) {
+                        (Asked::Granted, None) => model = after,
+                        (Asked::Busy(by), Some((_, blockers))) => prop_assert!(!waits && blockers.contains(&by.0)),
+                        (Asked::Queued, Some(_)) => {
+                            prop_assert!(waits && !after.waits_for_itself(txn));
+                            prop_assert_eq!(table.ask(TxnId(txn), want, queue_as), Asked::Queued);
+                            model = after;
                         }
-                        Some(first) if *first == txn => prop_assert_eq!(got, Asked::Granted),
-                        Some(first) if !waits => prop_assert_eq!(got, Asked::Busy(TxnId(*first))),
-                        Some(_) if line.contains(&txn) => prop_assert_eq!(got, Asked::Queued),
-                        Some(first) => {
-                            if model.would_close_a_circle(txn, place) {
-                                let Asked::Deadlock(circle) = got else {
-                                    return Err(TestCaseError::fail(format!("{got:?}, expected a deadlock")));
-                                };
-                                prop_assert_eq!(circle[0].txn, TxnId(txn));
-                                prop_assert_eq!(circle[0].holder, TxnId(*first));
-                                for (edge, next) in circle.iter().zip(circle.iter().cycle().skip(1)) {
-                                    prop_assert_eq!(edge.holder, next.txn);
-                                    let place: Place = edge.lock.key.trim_matches(['(', ')']).parse().unwrap();
-                                    prop_assert_eq!(model.0[&place][0], edge.holder.0);
-                                }
-                            } else {
-                                prop_assert_eq!(got, Asked::Queued);
-                                model.0.entry(place).or_default().push(txn);
+                        (Asked::Deadlock(cycle), Some(_)) => {
+                            prop_assert!(waits && cycle[0].txn == TxnId(txn));
+                            for (edge, next) in cycle.iter().zip(cycle.iter().cycle().skip(1)) {
+                                let (place, blockers) = after.wait_of(edge.txn.0).unwrap();
+                                prop_assert_eq!((&edge.lock, edge.holder), (&name(place), next.txn));
+                                prop_assert!(blockers.contains(&edge.holder.0));
                             }
                         }
+                        (got, wait) => prop_assert!(false, "{got:?}, but the model waits for {wait:?}"),
                     }
                 }
-                Step::TakeFree { txn, place } => {
-                    // Who waits for a lock takes no others.
-                    if model.waits_for(txn).is_some() {
-                        continue;
+                Step::TakeFree { txn, want } => {
+                    let after = model.asked(txn, want);
+                    let is_free = after.wait_of(txn).is_none();
+                    prop_assert_eq!(table.take_free(TxnId(txn), want), is_free.then_some(!model.holds(txn, want)));
+                    if is_free {
+                        model = after;
                     }
-                    let line = model.0.entry(place).or_insert_with(|| vec![txn]);
-                    let is_mine = line.first() == Some(&txn);
-                    let was_mine = table.holds(TxnId(txn), place);
-                    let taken = table.take_free(TxnId(txn), place);
-                    prop_assert_eq!(taken, is_mine.then_some(!was_mine));
                 }
                 Step::Leave { txn } => {
-                    let waited = model.waits_for(txn);
-                    let holder = waited.map(|place| TxnId(model.0[&place][0]));
-                    let left = table.leave(TxnId(txn));
-                    prop_assert_eq!(left, waited.map(name).zip(holder));
-                    model.take_out(txn, false);
+                    match (table.leave(TxnId(txn), &mut granted), model.wait_of(txn)) {
+                        (Some((lock, by)), Some((place, blockers))) => prop_assert!(lock == name(place) && blockers.contains(&by.0)),
+                        (left, wait) => prop_assert!(left.is_none() && wait.is_none()),
+                    }
+                    prop_assert_eq!(BTreeSet::from_iter(granted), model.take_out(txn, false));
                 }
                 Step::Release { txn } => {
-                    table.leave(TxnId(txn));
-                    let mut granted = table.release(TxnId(txn), 0..5);
-                    let mut expected: Vec<TxnId> = model.take_out(txn, true).into_iter().map(TxnId).collect();
-                    granted.sort();
-                    expected.sort();
-                    prop_assert_eq!(granted, expected);
+                    table.leave(TxnId(txn), &mut granted);
+                    table.release(TxnId(txn), 0..4, &mut granted);
+                    prop_assert_eq!(BTreeSet::from_iter(granted), model.take_out(txn, true));
                 }
             }
             prop_assert_eq!(table.len(), model.0.len());
             for txn in 0..6 {
-                prop_assert_eq!(table.is_waiting(TxnId(txn)), model.waits_for(txn).is_some());
-                for place in 0..5 {
-                    let holds = model.0.get(&place).is_some_and(|line| line[0] == txn);
-                    prop_assert_eq!(table.holds(TxnId(txn), place), holds);
+                prop_assert!(!model.waits_for_itself(txn));
+                prop_assert_eq!(table.is_waiting(TxnId(txn)), model.wait_of(txn).is_some());
+                for want in (0..4).flat_map(|place| MODES.map(|mode| Want { place, mode })) {
+                    prop_assert_eq!(table.holds(TxnId(txn), want), model.holds(txn, want));
                 }
             }
         }
@@ -172,11 +200,20 @@ proptest! {
 fn a_circle_of_three_names_each_edge() {
     let mut table = LockTable::default();
     for txn in 1..=3 {
-        assert_eq!(table.ask(TxnId(txn), txn, None), Asked::Granted);
+        assert_eq!(
+            table.ask(TxnId(txn), Want::exclusive(txn), None),
+            Asked::Granted
+        );
     }
-    assert_eq!(table.ask(TxnId(1), 2, Some(&|| name(2))), Asked::Queued);
-    assert_eq!(table.ask(TxnId(2), 3, Some(&|| name(3))), Asked::Queued);
-    let Asked::Deadlock(circle) = table.ask(TxnId(3), 1, Some(&|| name(1))) else {
+    assert_eq!(
+        table.ask(TxnId(1), Want::exclusive(2), Some(&|| name(2))),
+        Asked::Queued
+    );
+    assert_eq!(
+        table.ask(TxnId(2), Want::exclusive(3), Some(&|| name(3))),
+        Asked::Queued
+    );
+    let Asked::Deadlock(circle) = table.ask(TxnId(3), Want::exclusive(1), Some(&|| name(1))) else {
         panic!("expected a deadlock");
     };
     let text: Vec<String> = circle.iter().map(ToString::to_string).collect();

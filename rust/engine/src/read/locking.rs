@@ -8,7 +8,7 @@ use aurora_proto::Volume;
 use crate::engine::Engine;
 use crate::error::{Attempt, EngineError};
 use crate::lock_wait::{LockName, LockWait};
-use crate::locks::{LockWaiting, LockWaker, Taken};
+use crate::locks::{LockMode, LockWaiting, LockWaker, Taken, Want, table_lock};
 use crate::read::merged;
 use crate::schema::table::Table;
 use crate::storage::btree::descend;
@@ -20,6 +20,7 @@ impl<V: Volume> Engine<V> {
     /// Begins an operation: at READ COMMITTED it reads what is newest now. To be called once an operation, and not once a
     /// try of it.
     pub fn begin_statement(&self, txn: &mut Txn) {
+        txn.deferred.until_statement_ends = false;
         if txn.isolation == Isolation::ReadCommitted {
             self.renew(txn);
         }
@@ -34,15 +35,46 @@ impl<V: Volume> Engine<V> {
         key: &[u8],
         waiting: LockWaiting,
     ) -> Attempt<Option<RowView>> {
+        self.get_locked(txn, table, key, (LockMode::Exclusive, waiting))
+    }
+
+    /// As [`Engine::get_for_update`], in a mode of the caller's choice.
+    pub fn get_locked(
+        &self,
+        txn: &mut Txn,
+        table: &Arc<Table>,
+        key: &[u8],
+        how: (LockMode, LockWaiting),
+    ) -> Attempt<Option<RowView>> {
         self.prepare(txn, table, "get for update")?;
-        if self.lock(txn, table, key, waiting)? == Taken::Skipped {
+        if self.lock_as(txn, table, key, how)? == Taken::Skipped {
             return Ok(None);
         }
         self.current(txn, table, key)
     }
 
-    /// Locks a key, whether there is a row or not. The first lock of a transaction that has read nothing yet moves its read
-    /// point behind whatever it had to wait for.
+    /// Locks a table's name until the transaction ends, whether or not there is such a table.
+    pub fn lock_table(
+        &self,
+        txn: &mut Txn,
+        name: &str,
+        mode: LockMode,
+        waiting: LockWaiting,
+    ) -> Attempt<()> {
+        txn.check_writable("lock table")
+            .map_err(|error| self.with_writer(error))?;
+        self.check_keeps_locks(txn)?;
+        let named = || LockName {
+            table: name.to_owned(),
+            key: String::new(),
+        };
+        let taken = txn.locks.take(table_lock(name, mode), waiting, named)?;
+        self.renew_after(txn, taken);
+        Ok(())
+    }
+
+    /// Locks a key exclusively, whether there is a row or not.
+    #[inline]
     pub(crate) fn lock(
         &self,
         txn: &mut Txn,
@@ -50,31 +82,75 @@ impl<V: Volume> Engine<V> {
         key: &[u8],
         waiting: LockWaiting,
     ) -> Attempt<Taken> {
+        self.lock_as(txn, table, key, (LockMode::Exclusive, waiting))
+    }
+
+    pub(crate) fn lock_as(
+        &self,
+        txn: &mut Txn,
+        table: &Table,
+        key: &[u8],
+        (mode, waiting): (LockMode, LockWaiting),
+    ) -> Attempt<Taken> {
+        self.check_keeps_locks(txn)?;
+        if txn.has_drafted(table) {
+            return Ok(Taken::Before);
+        }
         let name = || LockName {
             table: table.name.clone(),
             key: table.show_key(key),
         };
-        // A follower changes its branch when it loses its locks.
-        if self.locks.remote.is_some() && txn.branch != self.branch() {
-            return Err(EngineError::Branched { at: txn.snapshot() }.into());
+        let row = Want {
+            place: key_hash(table.id, key),
+            mode,
+        };
+        // An entry of an index is locked after its row.
+        let taken = match table.index_of.is_some() || txn.locks.has_table(table.id) {
+            true => txn.locks.take(row, waiting, name)?,
+            false => {
+                let whole = (table.id, table_lock(&table.name, LockMode::Write));
+                txn.locks.take_with_table(whole, row, waiting, name)?
+            }
+        };
+        self.renew_after(txn, taken);
+        Ok(taken)
+    }
+
+    /// A follower changes its branch when it loses its locks.
+    #[inline]
+    fn check_keeps_locks(&self, txn: &Txn) -> Result<(), EngineError> {
+        match self.locks.remote.is_some() && txn.branch != self.branch() {
+            true => Err(EngineError::Branched { at: txn.snapshot() }),
+            false => Ok(()),
         }
-        let taken = txn.locks.take(key_hash(table.id, key), waiting, name)?;
+    }
+
+    /// A new lock of a transaction that has read nothing yet moves its read point behind whatever it had to wait for.
+    #[inline]
+    fn renew_after(&self, txn: &mut Txn, taken: Taken) {
         let handed = txn.locks.take_handed();
         if (taken == Taken::Now || handed) && txn.reads_newest() {
             self.renew(txn);
         }
-        Ok(taken)
     }
 
     /// Locks keys that nobody else has locked, one after the other up to the first that is: how many. As [`Engine::lock`] of
-    /// each, at the price of one.
+    /// each, at the price of one. The first key of a table is left to that.
     pub(crate) fn lock_free<'k>(
         &self,
         txn: &mut Txn,
         table: &Table,
         keys: impl ExactSizeIterator<Item = &'k KeyBuf>,
     ) -> usize {
-        let (locked, is_new) = txn.locks.take_free(keys.map(|key| key_hash(table.id, key)));
+        if txn.has_drafted(table) {
+            return keys.len();
+        }
+        let places = keys.map(|key| key_hash(table.id, key));
+        if !txn.locks.has_table(table.id) {
+            txn.locks.expect(places);
+            return 0;
+        }
+        let (locked, is_new) = txn.locks.take_free(places.map(Want::exclusive));
         if is_new && txn.reads_newest() {
             self.renew(txn);
         }
@@ -202,7 +278,10 @@ impl<V: Volume> Engine<V> {
 
     /// Ends a wait without the lock, and says what to tell the caller; `None` if the lock has come after all.
     pub fn leave_lock(&self, wait: &LockWait, waited_ms: u64) -> Option<EngineError> {
-        let (LockName { table, key }, holder) = self.locks.table.lock().leave(wait.txn)?;
+        let mut granted = Vec::new();
+        let left = self.locks.table.lock().leave(wait.txn, &mut granted);
+        self.locks.wake(&granted);
+        let (LockName { table, key }, holder) = left?;
         Some(EngineError::LockTimeout {
             table,
             key,
@@ -211,7 +290,7 @@ impl<V: Volume> Engine<V> {
         })
     }
 
-    /// Row locks that are held now.
+    /// Locks of rows and tables that are held now.
     pub fn locks_held(&self) -> usize {
         self.locks.table.lock().len()
     }

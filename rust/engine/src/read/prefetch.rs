@@ -247,9 +247,10 @@ impl<V: Volume> Engine<V> {
             for (entry, write) in writes.of(entries.id) {
                 if matches!(write, Write::Put { .. })
                     && let Ok(values) = entries.key_values(entry)
-                    && let Ok(key) = parent.key(&values[..reference.columns.len()])
+                    && let Ok(tree) = reference.target(&parent)
+                    && let Ok(key) = tree.key(&values[..reference.columns.len()])
                 {
-                    search.look(&parent, &key);
+                    search.look(tree, &key);
                 }
             }
         }

@@ -162,7 +162,8 @@ impl<V: Volume> Engine<V> {
             return Err(EngineError::Branched { at: txn.snapshot() }.into());
         }
         let since = txn.loads_since();
-        for (id, head) in self.heads_of(&txn.writes, at)? {
+        let heads = self.heads_of(&txn.writes, at)?.into_iter();
+        for (id, head) in heads.filter(|(_, head)| !txn.has_drafted(head)) {
             let load = conflicts.load_since(id, since);
             for (key, _) in txn.writes.of(id) {
                 let changed = match conflicts.since(key_hash(id, key), txn.snapshot()) {
@@ -178,7 +179,7 @@ impl<V: Volume> Engine<V> {
             }
         }
         if let Some(reads) = &txn.reads {
-            self.check_reads(reads, conflicts, txn.snapshot(), at)?;
+            self.check_reads(txn, reads, conflicts, at)?;
         }
         drop(committing);
         Ok(WriteSet::of(txn, at))

@@ -7,11 +7,15 @@ use aurora_proto::Volume;
 use rustc_hash::FxHashMap;
 use thiserror::Error;
 
+use crate::catalog::naming::{SCRATCH_PREFIX, check_draft_name};
+use crate::catalog::table_of;
 use crate::engine::Engine;
 use crate::error::{Attempt, EngineError, Stop};
 use crate::lock_wait::{LockWait, TxnId};
 use crate::locks::remote::{HeldLocks, LockAction, LockReply, LockRequest, Outcome, Take};
-use crate::locks::{Held, LockWaker, Locks, Place, Taken};
+use crate::locks::{
+    Held, LockMode, LockWaiting, LockWaker, Locks, Taken, Want, scratch_lock, table_lock,
+};
 use crate::pool::read_points::{ReadPoint, ReadPoints};
 use crate::remote::follower::OldestPoints;
 use crate::remote::write_set::{CommitId, RowChange, RowWrite, WriteSet};
@@ -20,7 +24,7 @@ use crate::storage::overflow::Spill;
 use crate::sync::Mutex;
 use crate::txn::conflicts::{Watch, key_hash};
 use crate::txn::{Commit, Forwarded, Txn, Write};
-use crate::write::{buffered_row, check_changes};
+use crate::write::{buffered_row, check_outside_key, check_values_of};
 
 /// A follower has sent what no correct one does.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Error)]
@@ -35,7 +39,7 @@ pub struct Guest {
     points: ReadPoints,
     txns: Mutex<FxHashMap<TxnId, Held>>,
     /// The number and the lock of each queued request. Releasing a lock leads here, while `txns` may be held.
-    queued: Mutex<FxHashMap<TxnId, (u64, Place)>>,
+    queued: Mutex<FxHashMap<TxnId, (u64, Want)>>,
     oldest: Mutex<Vec<Arc<ReadPoint>>>,
     /// Keeps the conflict index in key order, once the follower has sent a range.
     watch: Mutex<Option<Watch>>,
@@ -51,10 +55,10 @@ impl Guest {
 
     /// Takes the locks that the follower held under the last sequencer. Returns false, and keeps none, if one is taken.
     pub fn claim(&self, held: &HeldLocks) -> bool {
-        let claim = |(txn, places): &(TxnId, Vec<Place>)| {
+        let claim = |(txn, wants): &(TxnId, Vec<Want>)| {
             let mut held = Held::of(&self.locks, *txn);
             let has_all = txn.follower() == self.follower
-                && held.take_free(places.iter().copied()).0 == places.len();
+                && held.take_free(wants.iter().copied()).0 == wants.len();
             has_all.then_some((*txn, held))
         };
         let claimed: Option<_> = held.0.iter().map(claim).collect();
@@ -76,9 +80,9 @@ impl Guest {
     /// The reply to a queued request, if its lock has been granted.
     pub fn granted(&self, txn: TxnId) -> Option<LockReply> {
         let mut queued = self.queued.lock();
-        let (number, place) = *queued.get(&txn)?;
+        let (number, want) = *queued.get(&txn)?;
         // The wake-up may be that of a request which the follower has given up.
-        self.locks.table.lock().holds(txn, place).then(|| {
+        self.locks.table.lock().holds(txn, want).then(|| {
             queued.remove(&txn);
             let outcome = Outcome::Granted(0);
             LockReply {
@@ -96,12 +100,19 @@ impl Guest {
         let held = txns
             .entry(txn)
             .or_insert_with(|| Held::of(&self.locks, txn));
-        let outcome = match held.take(take.place, take.waiting, || take.name.clone()) {
-            Ok(Taken::Skipped) => Outcome::Skipped,
-            Ok(_) => Outcome::Granted(held.take_free(take.ahead.into_iter()).0),
-            Err(Stop::Failed(error)) => Outcome::Failed(Box::new(error)),
-            Err(_) => {
-                self.queued.lock().insert(txn, (number, take.place));
+        let name = || take.name.clone();
+        let has_table = (take.table)
+            .is_none_or(|table| held.take(table, LockWaiting::Skip, name) != Ok(Taken::Skipped));
+        let outcome = match has_table.then(|| held.take(take.want, take.waiting, name)) {
+            None => Outcome::TableBusy,
+            Some(Ok(Taken::Skipped)) => Outcome::Skipped,
+            Some(Ok(_)) => Outcome::Granted(
+                held.take_free(take.ahead.iter().copied().map(Want::exclusive))
+                    .0,
+            ),
+            Some(Err(Stop::Failed(error))) => Outcome::Failed(Box::new(error)),
+            Some(Err(_)) => {
+                self.queued.lock().insert(txn, (number, take.want));
                 return self.granted(txn);
             }
         };
@@ -204,19 +215,46 @@ impl<V: Volume> Engine<V> {
         (txn.branch, txn.writes.since) = (branch, Some(set.validated));
         let limits = (self.config.tx_bytes_max, self.config.tx_records_max);
         let (mut keys, mut numbers) = (Vec::new(), Vec::new());
+        let mut wants: Vec<Want> = set.scratch.iter().map(|name| scratch_lock(name)).collect();
+        if !set
+            .scratch
+            .iter()
+            .all(|name| name.starts_with(SCRATCH_PREFIX))
+        {
+            return Ok(Err(Violation("a scratch table that is none")));
+        }
+        txn.writes.scratch.clone_from(&set.scratch);
+        for draft in &set.drafts {
+            let draft = draft.convert(|stored| table_of(stored, &self.names).map(Arc::new))?;
+            for table in draft.base.iter().chain(&draft.table) {
+                check_draft_name(&table.name)?;
+                wants.push(table_lock(&table.name, LockMode::Exclusive));
+            }
+            txn.writes.drafts.push(draft);
+        }
         for (table, rows) in &set.tables {
-            let table = self.resolve(table)?;
+            let table = match txn.writes.drafted_tree(table.id) {
+                Some(tree) => tree.clone(),
+                None => self.resolve(table)?,
+            };
+            let needs_locks = !txn.has_drafted(&table);
             for row in rows {
                 let Some(write) = self.checked_write(&table, row, &mut numbers) else {
                     return Ok(Err(Violation("a row that does not fit its table")));
                 };
                 txn.writes.put(&table, row.key.clone(), write, limits)?;
-                keys.push(key_hash(table.id, &row.key));
+                keys.extend(needs_locks.then(|| key_hash(table.id, &row.key)));
             }
         }
         let is_own = set.txn.follower() == guest.follower;
         let locks = self.locks.table.lock();
-        if !is_own || !keys.iter().all(|place| locks.holds(set.txn, *place)) {
+        if !is_own
+            || !keys
+                .iter()
+                .map(|place| Want::exclusive(*place))
+                .chain(wants)
+                .all(|want| locks.holds(set.txn, want))
+        {
             return Ok(Err(Violation("a row that it has not locked")));
         }
         drop(locks);
@@ -262,7 +300,8 @@ impl<V: Volume> Engine<V> {
             RowChange::PutEncoded { row, new } => put(decode_row(&table.schema, row).ok()?, *new),
             RowChange::Put { values, new } => put(values.clone(), *new),
             RowChange::Update { changes, spill } => {
-                check_changes(table, changes).ok()?;
+                check_outside_key(table, changes).ok()?;
+                check_values_of(table, changes).ok()?;
                 let auto = changes
                     .iter()
                     .find(|(column, _)| Some(*column) == table.auto);

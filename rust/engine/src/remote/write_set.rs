@@ -1,5 +1,6 @@
 //! A transaction as it travels from a follower to the sequencer.
 
+use std::convert::Infallible;
 use std::sync::Arc;
 
 use aurora_page::{KeyBuf, Lsn, ObjectId, Value, wire};
@@ -7,9 +8,11 @@ use aurora_proto::Volume;
 use serde::{Deserialize, Serialize};
 
 use crate::engine::Engine;
+use crate::engine::feed::StoredTable;
 use crate::error::{Attempt, EngineError};
 use crate::lock_wait::TxnId;
 use crate::schema::table::{Table, schema_changed};
+use crate::txn::drafts::Draft;
 use crate::txn::{Isolation, Row, Txn, Write};
 
 /// A follower's name for one of its commits [17].
@@ -34,7 +37,7 @@ impl CommitId {
 /// Identifies one definition of a table across processes.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct TableRef {
-    id: ObjectId,
+    pub(crate) id: ObjectId,
     name: String,
     since: Lsn,
 }
@@ -75,6 +78,8 @@ pub struct WriteSet {
     /// See `Forwarded::validated`.
     pub(crate) validated: Lsn,
     pub(crate) tables: Vec<(TableRef, Vec<RowWrite>)>,
+    pub(crate) drafts: Vec<Draft<StoredTable>>,
+    pub(crate) scratch: Vec<String>,
     pub(crate) read_keys: Vec<u64>,
     pub(crate) read_ranges: Vec<ReadRange>,
 }
@@ -119,7 +124,10 @@ impl WriteSet {
             let rows = txn.writes.of(table.id).map(row).collect();
             (TableRef::of(table), rows)
         };
-        let tables = txn.writes.tables().filter(|table| table.index_of.is_none());
+        let stored = |draft: &Draft| {
+            let Ok(stored) = draft.convert(|table| Ok::<_, Infallible>(StoredTable::of(table)));
+            stored
+        };
         let (read_keys, ranges) = txn
             .reads
             .as_ref()
@@ -132,7 +140,9 @@ impl WriteSet {
             isolation: txn.isolation,
             snapshot: txn.snapshot(),
             validated,
-            tables: tables.map(rows_of).collect(),
+            tables: txn.writes.applied_tables().map(rows_of).collect(),
+            drafts: txn.writes.drafts.iter().map(stored).collect(),
+            scratch: txn.writes.scratch.clone(),
             read_keys,
             read_ranges: ranges
                 .map(|range| (range.table.id, bound(range.low), bound(range.high)))

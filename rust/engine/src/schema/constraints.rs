@@ -7,14 +7,16 @@
 //! ```
 //! A foreign key has an index by its columns: a parent's rows are found by it.
 
-use aurora_page::Value;
+use std::sync::Arc;
+
+use aurora_page::{DataType, Value};
 use aurora_scan::expr::{BoundExpr, EvalError, Expr};
 use serde::{Deserialize, Serialize};
 
 use crate::error::{Attempt, EngineError};
-use crate::schema::definition::{CheckDef, OnDelete, ReferenceDef};
+use crate::schema::definition::{CheckDef, ReferenceAction, ReferenceDef, Timing};
 use crate::schema::index::{Index, IndexSpec};
-use crate::schema::table::{Table, column_of, show_value};
+use crate::schema::table::{Table, column_of, show_value, show_values};
 
 /// Why a check or an index cannot use a named time zone: stored rows and entries would no longer agree with it.
 pub(crate) const NO_TIME_ZONE: &str =
@@ -30,7 +32,7 @@ pub struct CheckSpec {
 }
 
 /// A foreign key that is asked for.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct ReferenceSpec {
     /// Its name, unique within the table, and that of its index.
     pub name: String,
@@ -39,7 +41,13 @@ pub struct ReferenceSpec {
     /// The parent's name; the table's own for rows that refer to others of it.
     pub parent: String,
     /// What becomes of the rows when their parent is deleted.
-    pub on_delete: OnDelete,
+    pub on_delete: ReferenceAction,
+    /// What becomes of the rows when their parent changes its key.
+    pub on_update: ReferenceAction,
+    /// The parent's unique index that it refers to; `None` for the primary key.
+    pub parent_index: Option<String>,
+    /// When it is checked.
+    pub timing: Timing,
 }
 
 /// A condition that no row may make false.
@@ -96,16 +104,28 @@ impl ReferenceSpec {
     /// The foreign key as `table` stores it.
     pub(crate) fn def(&self, table: &Table) -> ReferenceDef {
         let column = |place: &u16| table.schema.columns()[usize::from(*place)].id;
+        self.with_column_ids(self.columns.iter().map(column).collect())
+    }
+
+    fn with_column_ids(&self, columns: Vec<u16>) -> ReferenceDef {
         ReferenceDef {
             name: self.name.clone(),
             parent: self.parent.clone(),
+            parent_index: self.parent_index.clone(),
             on_delete: self.on_delete,
-            columns: self.columns.iter().map(column).collect(),
+            on_update: self.on_update,
+            timing: self.timing,
+            columns,
         }
     }
 
+    /// Whether it needs more than the first release can read.
+    pub fn declares(&self) -> bool {
+        self.with_column_ids(Vec::new()).is_extended()
+    }
+
     /// The index by which the rows that refer to a parent are found.
-    pub(crate) fn index(&self) -> IndexSpec {
+    pub fn index(&self) -> IndexSpec {
         let columns: Vec<_> = self.columns.iter().map(|column| (*column, false)).collect();
         IndexSpec::by(&self.name, &columns, false)
     }
@@ -139,23 +159,9 @@ impl Check {
                 got,
             )
         };
-        let bound = spec
-            .condition
-            .bind(&table.schema)
-            .map_err(|error| wrong(error.to_string()))?;
-        bound
-            .expect_condition()
-            .map_err(|error| wrong(error.to_string()))?;
-        if spec.condition.uses_time_zone() {
-            return Err(wrong(NO_TIME_ZONE.to_owned()));
-        }
-        let stored = spec
-            .condition
-            .with_ids(&table.schema)
-            .map_err(|error| wrong(error.to_string()))?;
         Ok(CheckDef {
             name: spec.name.clone(),
-            expr: stored.encode(),
+            expr: stored_condition(table, &spec.condition).map_err(wrong)?,
         })
     }
 
@@ -182,10 +188,83 @@ impl Check {
     }
 }
 
+/// The form of a condition on disk, or what is wrong with it.
+pub(crate) fn stored_condition(table: &Table, condition: &Expr) -> Result<Vec<u8>, String> {
+    let bound = condition
+        .bind(&table.schema)
+        .map_err(|error| error.to_string())?;
+    bound
+        .expect_condition()
+        .map_err(|error| error.to_string())?;
+    if condition.uses_time_zone() {
+        return Err(NO_TIME_ZONE.to_owned());
+    }
+    let stored = condition
+        .with_ids(&table.schema)
+        .map_err(|error| error.to_string())?;
+    Ok(stored.encode())
+}
+
+/// Whether a column of one type can refer to one of the other: equal values are then equal as stored.
+pub fn can_refer(own: DataType, referred: DataType) -> bool {
+    match (own, referred) {
+        (DataType::Decimal { scale, .. }, DataType::Decimal { scale: other, .. }) => scale == other,
+        _ => own == referred || own.int_range().is_some() && referred.int_range().is_some(),
+    }
+}
+
+impl Table {
+    /// The positions of the columns that a foreign key refers to: those of a unique index, or else of the primary key.
+    pub fn referred_columns(&self, index: Option<&str>) -> Option<Vec<u16>> {
+        match index {
+            None => Some(self.key_columns().collect()),
+            Some(name) => self.index(name)?.referable_columns(),
+        }
+    }
+}
+
 impl Reference {
+    /// What would create it again.
+    pub fn spec(&self) -> ReferenceSpec {
+        ReferenceSpec {
+            name: self.def.name.clone(),
+            columns: self.columns.clone(),
+            parent: self.def.parent.clone(),
+            parent_index: self.def.parent_index.clone(),
+            on_delete: self.def.on_delete,
+            on_update: self.def.on_update,
+            timing: self.def.timing,
+        }
+    }
+
+    /// The parent's tree whose keys begin with the values that rows refer to.
+    pub(crate) fn target<'p>(&self, parent: &'p Arc<Table>) -> Result<&'p Arc<Table>, EngineError> {
+        let Some(name) = &self.def.parent_index else {
+            return Ok(parent);
+        };
+        let missing = || {
+            parent.damaged(
+                format!("index {name:?} for foreign key {:?}", self.def.name),
+                "none",
+            )
+        };
+        parent
+            .index(name)
+            .map(|index| &index.tree)
+            .ok_or_else(missing)
+    }
+
+    /// The referred values for a message.
+    pub(crate) fn show(&self, parent: &Arc<Table>, values: &[Value]) -> String {
+        let shown = self
+            .target(parent)
+            .and_then(|tree| Ok(tree.show_key(&tree.key(values)?)));
+        shown.unwrap_or_else(|_| show_values(values))
+    }
+
     pub(crate) fn resolve(
         table: &Table,
-        indexes: &[std::sync::Arc<Index>],
+        indexes: &[Arc<Index>],
         def: &ReferenceDef,
     ) -> Result<Reference, EngineError> {
         let columns = def.columns.iter();
@@ -205,7 +284,7 @@ impl Reference {
         })
     }
 
-    /// The parent's columns and these are of the same types, and can become null if they may have to.
+    /// The parent's columns and these have matching types, and can become null if they may have to.
     pub(crate) fn check_spec(
         table: &Table,
         parent: &Table,
@@ -214,10 +293,24 @@ impl Reference {
         let wrong = |expected: String, got: String| {
             Err(constraint_error(&table.name, &spec.name, expected, got))
         };
-        let key = parent.schema.key();
-        if spec.columns.len() != key.len() {
+        let Some(key) = parent.referred_columns(spec.parent_index.as_deref()) else {
             let expected = format!(
-                "as many columns as the primary key of table {:?} ({})",
+                "a unique index on columns of table {:?} that is neither partial nor deferrable",
+                parent.name
+            );
+            return wrong(
+                expected,
+                format!("{:?}", spec.parent_index.as_deref().unwrap_or_default()),
+            );
+        };
+        if spec.columns.len() != key.len() {
+            let what = if spec.parent_index.is_some() {
+                "unique index"
+            } else {
+                "primary key"
+            };
+            let expected = format!(
+                "as many columns as the {what} of table {:?} ({})",
                 parent.name,
                 key.len()
             );
@@ -227,15 +320,15 @@ impl Reference {
             let Some(column) = table.schema.columns().get(usize::from(*column)) else {
                 return wrong("a column of the table".into(), column.to_string());
             };
-            let target = parent.schema.key_column(*part);
-            if column.data_type != target.data_type {
+            let target = &parent.schema.columns()[usize::from(part)];
+            if !can_refer(column.data_type, target.data_type) {
                 let expected = format!(
                     "column {:?} to have type {}, like column {:?} of table {:?}",
                     column.name, target.data_type, target.name, parent.name
                 );
                 return wrong(expected, column.data_type.to_string());
             }
-            if spec.on_delete == OnDelete::SetNull && !column.nullable {
+            if spec.on_delete == ReferenceAction::SetNull && !column.nullable {
                 let (name, got) = (&column.name, "a column that is not nullable");
                 let expected = format!("column {name:?} to be nullable for on delete set null");
                 let fault = format!("on delete set null needs column {name:?} to be nullable");

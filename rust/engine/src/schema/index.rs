@@ -14,17 +14,20 @@ use std::sync::Arc;
 
 use aurora_page::{
     Column, KEY_BYTES_MAX, KeyBuf, KeyError, KeyPart, Lsn, ObjectId, Schema, Value,
-    encode_key_values,
+    encode_key_values, row_heap_max,
 };
 use aurora_scan::expr::{BoundExpr, Expr};
 use serde::{Deserialize, Serialize};
 
 use crate::error::{Attempt, EngineError};
-use crate::schema::definition::{IndexDef, IndexPart, IndexState};
+use crate::schema::definition::{IndexDef, IndexPart, IndexState, Timing};
 use crate::schema::table::Table;
 
 /// Most bytes of an index's or a constraint's name.
 pub const INDEX_NAME_BYTES_MAX: usize = 100;
+
+/// An entry may have this many bytes whatever the size of a page.
+const ENTRY_BYTES_MIN: usize = 1024;
 
 /// Longest text of an expression that names its column of an index.
 const EXPR_NAME_BYTES_MAX: usize = 200;
@@ -39,7 +42,7 @@ pub enum IndexOn {
 }
 
 /// What an index is asked to be.
-#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
 pub struct IndexSpec {
     /// Its name, unique within the table.
     pub name: String,
@@ -47,13 +50,19 @@ pub struct IndexSpec {
     pub parts: Vec<(IndexOn, bool)>,
     /// Whether two rows may not have the same values, unless one of them is null.
     pub unique: bool,
+    /// Makes it a partial index: it has only the rows for which this is true.
+    pub filter: Option<Expr>,
+    /// When uniqueness is checked.
+    pub timing: Timing,
 }
 
 impl IndexSpec {
-    /// Whether an expression of the index calls a function that only SQL has.
-    pub fn uses_sql_function(&self) -> bool {
+    /// Whether it needs more than the first release can read.
+    pub fn declares(&self) -> bool {
         let mut parts = self.parts.iter();
-        parts.any(|(on, _)| matches!(on, IndexOn::Expr(expr) if expr.uses_sql_function()))
+        self.filter.is_some()
+            || self.timing != Timing::Immediate
+            || parts.any(|(on, _)| matches!(on, IndexOn::Expr(expr) if expr.uses_sql_function()))
     }
 
     /// An index by columns, at these positions in the table.
@@ -63,6 +72,7 @@ impl IndexSpec {
             name: name.to_owned(),
             parts: columns.iter().map(part).collect(),
             unique,
+            ..IndexSpec::default()
         }
     }
 }
@@ -93,6 +103,7 @@ pub struct Index {
     sources: Vec<IndexSource>,
     /// For each part of the table's key, its column in the tree.
     key: Vec<usize>,
+    filter: Option<BoundExpr>,
 }
 
 /// What an index has of one row.
@@ -140,15 +151,56 @@ impl Index {
         };
         let of = |part: &IndexPart| (part.column, part.expr.clone(), part.descending);
         let same = want.parts.iter().map(of).eq(self.def.parts.iter().map(of));
-        same && want.name == self.def.name && want.unique == self.def.unique
+        let rest = |def: &IndexDef| (def.name.clone(), def.unique, def.filter.clone(), def.timing);
+        same && rest(&want) == rest(&self.def)
     }
 
-    /// Whether one of its expressions reads the column at this position.
-    pub(crate) fn computes_from(&self, place: usize) -> bool {
-        self.sources.iter().any(|source| match source {
-            IndexSource::Expr(expr) => expr.columns().contains(&place),
-            IndexSource::Column(_) => false,
-        })
+    /// The condition of a partial index.
+    pub fn filter(&self) -> Option<&BoundExpr> {
+        self.filter.as_ref()
+    }
+
+    /// What would create it again.
+    pub fn spec(&self) -> IndexSpec {
+        let part = |(source, descending): (&IndexSource, bool)| match source {
+            IndexSource::Column(position) => (IndexOn::Column(*position), descending),
+            IndexSource::Expr(bound) => (IndexOn::Expr(bound.expr().clone()), descending),
+        };
+        IndexSpec {
+            name: self.def.name.clone(),
+            parts: self.parts().map(part).collect(),
+            unique: self.def.unique,
+            filter: self.filter().map(|filter| filter.expr().clone()),
+            timing: self.def.timing,
+        }
+    }
+
+    /// The positions of its columns, if a foreign key can refer to it.
+    pub fn referable_columns(&self) -> Option<Vec<u16>> {
+        let column = |(source, _): (&IndexSource, bool)| match source {
+            IndexSource::Column(position) => Some(*position),
+            IndexSource::Expr(_) => None,
+        };
+        let is_plain = self.def.unique && self.is_ready() && !self.def.is_extended();
+        is_plain.then(|| self.parts().map(column).collect())?
+    }
+
+    /// Whether its own columns, its expressions or its condition read the column at this position.
+    pub fn reads(&self, position: usize) -> bool {
+        self.computes_from(position)
+            || self
+                .parts()
+                .any(|(source, _)| source.is_column(position as u16))
+    }
+
+    /// Whether one of its expressions, or its condition, reads the column at this position.
+    pub fn computes_from(&self, place: usize) -> bool {
+        self.filter()
+            .is_some_and(|filter| filter.columns().contains(&place))
+            || self.sources.iter().any(|source| match source {
+                IndexSource::Expr(expr) => expr.columns().contains(&place),
+                IndexSource::Column(_) => false,
+            })
     }
 
     /// Whether the column at this position is in its keys as it is.
@@ -199,7 +251,9 @@ impl Index {
             dropped: table.dropped.clone(),
             ..Table::plain(def.id, name, tree_schema, def.root, table.created)
         };
+        let filter = def.filter.as_ref().map(|filter| bind(table, filter));
         Ok(Index {
+            filter: filter.transpose().map_err(|got| missing(&got))?,
             def: def.clone(),
             tree: Arc::new(tree),
             sources,
@@ -207,17 +261,27 @@ impl Index {
         })
     }
 
-    /// The entry of a row, whose values are asked for by position in the table.
+    /// The entry of a row, whose values are asked for by position in the table. A partial index may have none.
     pub(crate) fn entry(
         &self,
         table: &Table,
+        page_bytes: usize,
         mut value: impl FnMut(u16) -> Attempt<Value>,
-    ) -> Attempt<Entry> {
+    ) -> Attempt<Option<Entry>> {
+        if let Some(filter) = &self.filter {
+            let test = |row: &[Value]| filter.test(&|column| row[column].as_ref());
+            if self.compute(table, filter, &mut value, test)? != Some(true) {
+                return Ok(None);
+            }
+        }
         let mut values = Vec::with_capacity(self.sources.len());
-        for (place, source) in self.sources.iter().enumerate() {
+        for (source, column) in self.sources.iter().zip(self.tree.schema.columns()) {
             values.push(match source {
-                IndexSource::Column(column) => value(*column)?,
-                IndexSource::Expr(expr) => self.compute(table, place, expr, &mut value)?,
+                IndexSource::Column(position) => value(*position)?,
+                IndexSource::Expr(expr) => {
+                    let evaluate = |row: &[Value]| expr.value_for(column, &|at| row[at].as_ref());
+                    self.compute(table, expr, &mut value, evaluate)?
+                }
             });
         }
         let own = &values[..self.def.parts.len()];
@@ -232,35 +296,42 @@ impl Index {
             None
         };
         let key = encode_key_values(&self.tree.schema, &values).map_err(named)?;
-        Ok(Entry {
+        // An entry cannot move its values to overflow pages.
+        let limit = row_heap_max(page_bytes).max(ENTRY_BYTES_MIN);
+        if key.len() > limit {
+            return Err(named(KeyError::TooLong {
+                limit,
+                got: key.len(),
+            })
+            .into());
+        }
+        Ok(Some(Entry {
             key,
             values,
             unique,
-        })
+        }))
     }
 
-    /// The value of an expression for a row.
-    fn compute(
+    /// Evaluates an expression for a row.
+    fn compute<T, E: ToString>(
         &self,
         table: &Table,
-        place: usize,
         expr: &BoundExpr,
         value: &mut impl FnMut(u16) -> Attempt<Value>,
-    ) -> Attempt<Value> {
+        evaluate: impl FnOnce(&[Value]) -> Result<T, E>,
+    ) -> Attempt<T> {
         let mut row = vec![Value::Null; table.schema.columns().len()];
         for column in expr.columns() {
             row[*column] = value(*column as u16)?;
         }
-        let column = &self.tree.schema.columns()[place];
-        let computed = expr.value_for(column, &|column| row[column].as_ref());
-        computed.or_else(|error| {
+        evaluate(&row).or_else(|error| {
             let key = table.key_columns().map(&mut *value);
             let key = table.key(&key.collect::<Attempt<Vec<_>>>()?)?;
             Err(EngineError::IndexExpr {
                 table: table.name.clone(),
                 index: self.def.name.clone(),
                 key: table.show_key(&key),
-                expected: column.name.as_str().into(),
+                expected: expr_text(table, expr.expr()).into(),
                 got: error.to_string().into(),
             }
             .into())
@@ -294,7 +365,13 @@ impl Index {
     pub(crate) fn too_long(&self, table: &Table, bytes: u64) -> EngineError {
         debug_assert!(bytes > KEY_BYTES_MAX as u64);
         let got = usize::try_from(bytes).unwrap_or(usize::MAX);
-        self.key_error(table, KeyError::TooLong { got })
+        self.key_error(
+            table,
+            KeyError::TooLong {
+                limit: KEY_BYTES_MAX,
+                got,
+            },
+        )
     }
 
     /// The values of a unique prefix, for a message.
@@ -338,6 +415,12 @@ impl Index {
             name: spec.name.clone(),
             parts: parts.collect::<Result<_, EngineError>>()?,
             unique: spec.unique,
+            filter: spec
+                .filter
+                .as_ref()
+                .map(|filter| stored_filter(table, spec, filter))
+                .transpose()?,
+            timing: spec.timing,
             state,
         })
     }
@@ -418,6 +501,11 @@ fn stored_expr(table: &Table, spec: &IndexSpec, expr: &Expr) -> Result<Vec<u8>, 
     }
     let stored = expr.with_ids(&table.schema);
     Ok(stored.map_err(|error| wrong(error.to_string()))?.encode())
+}
+
+fn stored_filter(table: &Table, spec: &IndexSpec, filter: &Expr) -> Result<Vec<u8>, EngineError> {
+    let wrong = |got| spec_error(table, &spec.name, "a condition on the table's columns", got);
+    crate::schema::constraints::stored_condition(table, filter).map_err(wrong)
 }
 
 fn check_spec(table: &Table, spec: &IndexSpec) -> Result<(), EngineError> {

@@ -5,6 +5,8 @@ pub(crate) mod constraints;
 pub(crate) mod declarations;
 pub(crate) mod defaults;
 pub(crate) mod definition;
+pub(crate) mod encoding;
+pub(crate) mod evolve;
 pub(crate) mod index;
 pub(crate) mod statistics;
 pub(crate) mod table;

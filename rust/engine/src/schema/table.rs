@@ -11,15 +11,12 @@ use aurora_scan::expr::{format_date, format_time, format_timestamp, format_uuid}
 
 use crate::error::{Attempt, EngineError, Stop};
 use crate::schema::constraints::{Check, Reference};
-use crate::schema::definition::Definition;
+use crate::schema::definition::{Definition, Subject};
 use crate::schema::index::Index;
 use crate::sync::atomic::{AtomicU64, Ordering};
 
 /// Objects below this number are the engine's own.
 pub(crate) const FIRST_USER_OBJECT: u64 = 16;
-
-/// Names that begin like this are the engine's own.
-pub(crate) const RESERVED_PREFIX: &str = "aurora.";
 
 /// A table: one B+tree whose root page never moves.
 #[derive(Clone, Debug)]
@@ -134,9 +131,16 @@ impl Table {
     pub(crate) fn defined(
         self,
         version: u64,
-        definition: Definition,
+        mut definition: Definition,
     ) -> Result<Table, EngineError> {
         let table = Table { version, ..self };
+        let mut annotations = std::mem::take(&mut definition.annotations);
+        annotations.retain(|(subject, _), _| match subject {
+            Subject::Table => true,
+            Subject::Column(id) => table.schema.columns().iter().any(|column| column.id == *id),
+            Subject::Member(name) => definition.has_member(name),
+        });
+        definition.annotations = annotations;
         let indexes = definition
             .indexes
             .iter()
@@ -164,8 +168,13 @@ impl Table {
         })
     }
 
+    /// A number that stays when a transaction truncates, rewrites or renames the table. `id` changes with its tree.
+    pub fn stable_id(&self) -> ObjectId {
+        self.definition.origin.unwrap_or(self.id)
+    }
+
     /// Whether a change of a row brings more with it: entries of indexes, or checks.
-    pub(crate) fn is_followed(&self) -> bool {
+    pub fn is_followed(&self) -> bool {
         !self.indexes.is_empty()
             || !self.checks.is_empty()
             || !self.definition.referenced.is_empty()
@@ -241,9 +250,14 @@ impl Table {
 
     /// The row with `key` was changed at `by`, after `snapshot`.
     pub(crate) fn write_conflict(&self, key: &[u8], snapshot: Lsn, by: Lsn) -> EngineError {
+        self.write_conflict_on(self.show_key(key), snapshot, by)
+    }
+
+    /// The same with the key as a message shows it.
+    pub(crate) fn write_conflict_on(&self, key: String, snapshot: Lsn, by: Lsn) -> EngineError {
         EngineError::WriteConflict {
             table: self.name.clone(),
-            key: self.show_key(key),
+            key,
             snapshot,
             by,
             writer: None,
@@ -266,13 +280,13 @@ impl Table {
         &self,
         constraint: &str,
         parent: &Table,
-        key: &[u8],
+        key: String,
     ) -> EngineError {
         EngineError::ParentMissing {
             table: self.name.clone(),
             constraint: constraint.to_owned(),
             parent: parent.name.clone(),
-            key: parent.show_key(key),
+            key,
         }
     }
 
@@ -319,6 +333,11 @@ impl Table {
         let mut shown: Vec<String> = values.iter().map(show).collect();
         shown.extend(begun.map(|text| format!("{}...", show(&Value::Text(text)))));
         format!("({})", shown.join(", "))
+    }
+
+    /// Whether the column at this position is a part of the primary key.
+    pub fn is_key(&self, position: u16) -> bool {
+        self.key_columns().any(|key| key == position)
     }
 
     pub(crate) fn key_columns(&self) -> impl Iterator<Item = u16> + '_ {

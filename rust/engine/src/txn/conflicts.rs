@@ -43,6 +43,11 @@ pub(crate) struct Conflicts {
     writers: VecDeque<(Numbered, String)>,
     /// Tables that were loaded as a whole, and when.
     loads: FxHashMap<ObjectId, Lsn>,
+    /// The newest commit that changed each tree, of those after `began`.
+    trees: FxHashMap<ObjectId, Lsn>,
+    /// The last entry of `trees`, which saves a lookup for each key.
+    last_tree: Option<(ObjectId, Lsn)>,
+    began: Lsn,
     /// The same in key order, while serializable transactions are open.
     ordered: Option<Ordered>,
     /// Shared by the serializable transactions that are open.
@@ -117,6 +122,7 @@ impl Conflicts {
         Conflicts {
             entries_max,
             floor,
+            began: floor,
             ..Conflicts::default()
         }
     }
@@ -189,6 +195,20 @@ impl Conflicts {
             .get(&object)
             .copied()
             .filter(|lsn| *lsn > snapshot)
+    }
+
+    /// Whether anything in a tree was changed after `snapshot`.
+    pub fn tree_since(&self, object: ObjectId, snapshot: Lsn) -> Verdict {
+        let changed = self
+            .trees
+            .get(&object)
+            .copied()
+            .filter(|lsn| *lsn > snapshot);
+        match changed.or(self.load_since(object, snapshot)) {
+            Some(by) => Verdict::Changed(by),
+            None if self.began > snapshot => Verdict::Unknown(self.began),
+            None => Verdict::Unchanged,
+        }
     }
 
     /// A load of the table was linked at `lsn`.
@@ -268,6 +288,9 @@ impl Conflicts {
         }
         if !self.load_watches.is_empty() {
             self.note_for_loads(object, key);
+        }
+        if self.last_tree.replace((object, lsn)) != Some((object, lsn)) {
+            self.trees.insert(object, lsn);
         }
         self.newest.insert(hash, lsn);
         self.log.push_back((lsn, hash));

@@ -1,6 +1,8 @@
 //! The state of a transaction: its snapshot, its buffered writes and its read set.
 
 pub(crate) mod conflicts;
+pub(crate) mod deferred;
+pub(crate) mod drafts;
 pub(crate) mod read_set;
 pub(crate) mod savepoint;
 
@@ -10,6 +12,7 @@ use std::sync::Arc;
 use aurora_page::{KeyBuf, Lsn, ObjectId, PageId, SpareKeeper, Value};
 use rustc_hash::FxHashMap;
 use serde::{Deserialize, Serialize};
+use smallvec::SmallVec;
 
 use crate::error::EngineError;
 use crate::lock_wait::TxnId;
@@ -18,7 +21,10 @@ use crate::pool::Pins;
 use crate::pool::read_points::ReadPoint;
 use crate::schema::table::Table;
 use crate::storage::overflow::{Chains, Spill};
-use crate::sync::atomic::{AtomicBool, Ordering};
+use crate::sync::Mutex;
+use crate::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use crate::txn::deferred::Deferred;
+use crate::txn::drafts::Draft;
 use crate::txn::read_set::Reads;
 use crate::txn::savepoint::Mark;
 
@@ -87,7 +93,8 @@ pub(crate) enum Row {
 }
 
 /// A table that a transaction changes.
-struct Written {
+#[derive(Clone)]
+pub(crate) struct Written {
     /// As it was defined at the first change.
     table: Arc<Table>,
     /// Trees of the indexes in which the entries of all changes are: an index that came or went between two changes is
@@ -124,6 +131,12 @@ pub(crate) struct Writes {
     pub saved: u64,
     /// The newest state when the first change was made.
     pub since: Option<Lsn>,
+    /// Tables that are locked for schema changes.
+    pub drafts: Vec<Draft>,
+    /// The names of the scratch tables that it has reserved. A rollback to a savepoint keeps them.
+    pub scratch: Vec<String>,
+    /// Grows with every change.
+    edits: u64,
 }
 
 /// A transaction. Dropping it rolls it back. It may be sent to another thread, and read from several.
@@ -145,6 +158,11 @@ pub struct Txn {
     pub(crate) reads: Option<Arc<Reads>>,
     /// In the sequencer: set if a follower ran the transaction.
     pub(crate) forwarded: Option<Box<Forwarded>>,
+    pub(crate) deferred: Deferred,
+    /// The tables that it has read without locks. A schema change can move the snapshot while these are unchanged.
+    pub(crate) tables_read: Mutex<SmallVec<[ObjectId; 4]>>,
+    last_table_read: AtomicU64,
+    draft_count: u64,
     /// Nothing was read through the read point, so that it may still move.
     unread: AtomicBool,
     closed: bool,
@@ -172,6 +190,10 @@ impl Txn {
             locks,
             reads: None,
             forwarded: None,
+            deferred: Deferred::default(),
+            tables_read: Mutex::default(),
+            last_table_read: AtomicU64::new(0),
+            draft_count: 0,
             unread: AtomicBool::new(true),
             closed: false,
         }
@@ -200,6 +222,23 @@ impl Txn {
         }
     }
 
+    #[inline]
+    pub(crate) fn note_read(&self, tree: &Table) {
+        let id = tree.index_of.unwrap_or(tree.id);
+        if self.writable && self.last_table_read.load(Ordering::Relaxed) != id.0 {
+            self.last_table_read.store(id.0, Ordering::Relaxed);
+            let mut tables = self.tables_read.lock();
+            if !tables.contains(&id) {
+                tables.push(id);
+            }
+        }
+    }
+
+    /// A number that grows with every change that it makes.
+    pub fn edits(&self) -> u64 {
+        self.writes.edits
+    }
+
     /// Whether the next locked row is read at the newest state and not at a snapshot.
     pub(crate) fn reads_newest(&self) -> bool {
         self.isolation == Isolation::ReadCommitted || self.is_unread()
@@ -207,9 +246,11 @@ impl Txn {
 
     /// A load after this LSN conflicts with its writes.
     pub(crate) fn loads_since(&self) -> Lsn {
+        let first_write = self.writes.since.unwrap_or(self.snapshot());
         match self.isolation {
-            Isolation::ReadCommitted => self.writes.since.unwrap_or(self.snapshot()),
-            Isolation::Snapshot | Isolation::Serializable => self.snapshot(),
+            Isolation::ReadCommitted => first_write,
+            // A schema change may have moved the snapshot.
+            Isolation::Snapshot | Isolation::Serializable => first_write.min(self.snapshot()),
         }
     }
 
@@ -230,7 +271,10 @@ impl Txn {
 
     /// Whether its commit with this token would write nothing.
     pub fn commits_nothing(&self, token: Option<&str>) -> bool {
-        !self.writable || (self.writes.is_empty() && token.is_none())
+        !self.writable
+            || (self.writes.is_empty()
+                && token.is_none()
+                && !self.writes.drafts.iter().any(Draft::is_changed))
     }
 
     /// Bytes of its write buffer.
@@ -263,6 +307,7 @@ impl Txn {
     pub(crate) fn close(&mut self) {
         self.closed = true;
         self.writes = Writes::default();
+        self.deferred = Deferred::default();
         self.chains = Chains::default();
         self.reads = None;
         self.spares = None;
@@ -357,6 +402,7 @@ impl Writes {
         let count = self.rows.len() as u64 + u64::from(before.is_none());
         check_limits(bytes + self.saved, count, limits)?;
         self.bytes = bytes;
+        self.edits += 1;
         self.tables
             .entry(table.id)
             .or_insert_with(|| Written::new(table))
@@ -387,6 +433,7 @@ impl Writes {
             return rows
                 .try_for_each(|(key, write)| self.put(table, key, write, (u64::MAX, u64::MAX)));
         }
+        self.edits += 1;
         let bytes = &mut self.bytes;
         // A tree that is made at once is not searched for each row.
         self.rows = rows
@@ -447,6 +494,7 @@ impl Writes {
             written.note(table);
         }
         if let Some(write) = self.rows.remove(&place) {
+            self.edits += 1;
             self.bytes -= weight(&place.1, &write);
             if let Some(mark) = self.marks.last_mut() {
                 let bytes = weight_of(&place.1, Some(&write));

@@ -4,7 +4,8 @@ use aurora_page::{KeyBuf, ObjectId};
 use rustc_hash::FxHashMap;
 
 use crate::error::EngineError;
-use crate::txn::{Txn, Write, Writes};
+use crate::txn::drafts::Draft;
+use crate::txn::{Txn, Write, Writes, Written};
 
 /// A savepoint of a transaction.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -15,9 +16,16 @@ pub(crate) struct Mark {
     id: u64,
     name: Option<String>,
     replaced: FxHashMap<(ObjectId, KeyBuf), Option<Write>>,
+    /// The definitions before the first schema change since.
+    pub schema: Option<(Vec<Draft>, FxHashMap<ObjectId, Written>)>,
 }
 
 impl Mark {
+    /// Whether it was made after so many others.
+    pub fn is_after(&self, savepoints: u64) -> bool {
+        self.id > savepoints
+    }
+
     /// Keeps what was there when the savepoint was made. Says whether it did: later changes replace nothing older.
     pub fn keep(&mut self, place: &(ObjectId, KeyBuf), before: Option<Write>) -> bool {
         let is_first = !self.replaced.contains_key(place);
@@ -38,6 +46,7 @@ impl Txn {
             id,
             name,
             replaced: FxHashMap::default(),
+            schema: None,
         });
         Ok(Savepoint(id))
     }
@@ -59,11 +68,15 @@ impl Txn {
     pub fn rollback_to(&mut self, savepoint: Savepoint) -> Result<(), EngineError> {
         self.check_open("rollback to a savepoint")?;
         let at = self.writes.mark(savepoint)?;
-        for mark in self.writes.marks.split_off(at + 1).into_iter().rev() {
-            self.writes.restore(mark.replaced);
+        for newest in (at..self.writes.marks.len()).rev() {
+            let mark = &mut self.writes.marks[newest];
+            let (replaced, schema) = (std::mem::take(&mut mark.replaced), mark.schema.take());
+            self.writes.restore(replaced);
+            if let Some(schema) = schema {
+                (self.writes.drafts, self.writes.tables) = schema;
+            }
         }
-        let replaced = std::mem::take(&mut self.writes.marks[at].replaced);
-        self.writes.restore(replaced);
+        self.writes.marks.truncate(at + 1);
         Ok(())
     }
 
@@ -72,6 +85,14 @@ impl Txn {
         self.check_open("release of a savepoint")?;
         let at = self.writes.mark(savepoint)?;
         for mark in self.writes.marks.split_off(at) {
+            if let Some(below) = self
+                .writes
+                .marks
+                .last_mut()
+                .filter(|below| below.schema.is_none())
+            {
+                below.schema = mark.schema;
+            }
             for (place, before) in mark.replaced {
                 let bytes = crate::txn::weight_of(&place.1, before.as_ref());
                 // What the savepoint before has kept of a place is older.

@@ -17,6 +17,7 @@ use crate::storage::btree::{Found, Pages};
 use crate::storage::edit::Edit;
 use crate::storage::overflow::{Chains, var_bytes};
 use crate::txn::{Isolation, Row, Txn, Write};
+use crate::write::publish::Published;
 
 /// The newest definitions of the tables that a transaction has written.
 pub(crate) type Definitions = FxHashMap<ObjectId, Arc<Table>>;
@@ -31,16 +32,18 @@ impl<V: Volume> Engine<V> {
         edit: &mut Edit<'_>,
         (txn, chains): (&Txn, &mut Chains),
         heads: &Definitions,
+        published: &Published,
     ) -> Attempt<ChangedKeys> {
         let (writes, since) = (&txn.writes, txn.loads_since());
         let mut noted = Vec::with_capacity(writes.len());
-        let mut derived = Derived::default();
+        let mut derived = Derived::without(writes.drafts.iter().flat_map(|draft| &draft.fresh));
         let mut changes = writes.iter();
         while let Some((object, key, write)) = changes.next() {
             // Entries of indexes are in the buffer for the transaction to read; here they follow from the rows.
             let (Some(table), Some(head)) = (writes.table(object), heads.get(&object)) else {
                 continue;
             };
+            let table = published.for_leaves(table);
             let found = edit.find(table, key)?;
             if let Some(row) = new_row(write).filter(|_| !head.is_followed()) {
                 let run = changes.clone().take_while(|(of, _, _)| *of == object);
@@ -62,14 +65,17 @@ impl<V: Volume> Engine<V> {
             };
             change.apply(found, write, since)?;
             noted.push((object, key.clone()));
-            derived.note(head, key, before, edit.seen(head, key, true)?);
+            derived.note(head, key, before, edit.seen(head, key, true)?)?;
         }
         // At READ COMMITTED nothing that came later is a conflict: a duplicate is one.
         let seen = match txn.isolation {
             Isolation::ReadCommitted => edit.at,
             Isolation::Snapshot | Isolation::Serializable => txn.snapshot(),
         };
-        let head_of = |edit: &Edit<'_>, name: &str| self.head_in(edit, name);
+        let head_of = |edit: &Edit<'_>, name: &str| {
+            let new = published.tables().find(|table| table.name == name);
+            new.map_or_else(|| self.head_in(edit, name), |new| Ok(new.clone()))
+        };
         skip_if_bug!(
             IndexNotKept,
             derived.apply(edit, seen, &mut noted, &head_of)?

@@ -283,6 +283,9 @@ impl<V: Volume> Engine<V> {
         let table = self.prepare(txn, &rows.table, "upsert_many")?;
         rows.begin(txn.id());
         self.lock_and_look_up(txn, &table, rows)?;
+        if self.is_referred_by_index(txn, &table)? {
+            return self.upsert_each(txn, &table, rows);
+        }
         let mut new = vec![true; rows.len()];
         for (place, stored) in rows.progress.order.iter().zip(&rows.progress.stored) {
             new[*place as usize] = match txn.writes.get(&table, rows.key(*place)) {
@@ -291,6 +294,24 @@ impl<V: Volume> Engine<V> {
             };
         }
         self.put_many(txn, &table, rows, &new)
+    }
+
+    /// Upserts one row after the other, because each can set off the actions of foreign keys.
+    fn upsert_each(&self, txn: &mut Txn, table: &Arc<Table>, rows: &mut NewRows) -> Attempt<()> {
+        self.atomically(txn, |txn| {
+            let last = rows
+                .rows
+                .iter()
+                .enumerate()
+                .filter(|(place, _)| rows.progress.is_last[*place]);
+            for (place, NewRow { row, .. }) in last {
+                rows.progress.checked = place;
+                self.upsert(txn, table, row_values(table, row)?)?;
+            }
+            Ok(())
+        })?;
+        rows.take();
+        Ok(())
     }
 
     /// Locks every key, and then sees which rows are stored. Nobody else can change that from here on.
@@ -447,7 +468,7 @@ impl<V: Volume> Engine<V> {
         for index in table.indexes.iter().filter(|index| index.def.unique) {
             let place_of = |new: &NewRow| {
                 let row = RowView::own(row_values(table, &new.row).ok()?);
-                let entry = self.entry_of(txn, table, index, &row).ok()?;
+                let entry = self.entry_of(txn, table, index, &row).ok()??;
                 Some(key_hash(index.tree.id, entry.unique_prefix()?))
             };
             places.extend(rows.rows.iter().filter_map(place_of));

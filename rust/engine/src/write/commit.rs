@@ -15,6 +15,8 @@
 //! That the first committer wins was seen to when each row was locked: since then nobody else can have changed it, but
 //! for a bulk load, which locks no rows.
 //!
+//! A commit with schema changes rewrites the catalog first (`publish`).
+//!
 //! A large commit changes its drafts before it takes the lock (`engine::claims`).
 //!
 //! A page that is missing stops the attempt; nothing has changed then. It is fetched, stays pinned until the commit has
@@ -38,6 +40,7 @@ use crate::txn::conflicts::{Conflicts, Verdict};
 use crate::txn::read_set::Reads;
 use crate::txn::{Commit, Forwarded, Txn, Writes};
 use crate::write::apply::{ChangedKeys, Definitions};
+use crate::write::publish::Published;
 use crate::write::tokens;
 
 /// One attempt to commit a transaction.
@@ -58,6 +61,7 @@ impl<V: Volume> Engine<V> {
         if txn.commits_nothing(token) {
             return Ok(self.close_unchanged(txn, now_us));
         }
+        self.check_deferred(txn)?;
         if txn.gathering.is_some() {
             self.gather(txn)?;
         }
@@ -92,14 +96,27 @@ impl<V: Volume> Engine<V> {
     }
 
     fn try_commit(&self, request: Request<'_>, chains: &mut Chains) -> Attempt<Option<Commit>> {
-        if self.is_large(request.txn) {
+        let txn = request.txn;
+        if txn.has_drafts() {
+            return self.commit_with(Turn::Alone, request, |edit, conflicts, heads| {
+                let published = self.publish_drafts(edit, (&txn.writes, chains), conflicts)?;
+                heads.extend(published.tables().map(|table| (table.id, table.clone())));
+                let keys = self.apply_writes(edit, (txn, chains), heads, &published)?;
+                Ok((keys, published))
+            });
+        }
+        if self.is_large(txn) {
             let commit = |claimant: &dyn Claimant| self.commit_large(request, chains, claimant);
             if let Some(commit) = self.claiming(request.now_us, commit)? {
                 return Ok(Some(commit));
             }
         }
-        self.commit_with(Turn::Beside, request, |edit, heads| {
-            self.apply_writes(edit, (request.txn, chains), heads)
+        self.commit_with(Turn::Beside, request, |edit, _, heads| {
+            let nothing = Published::default();
+            Ok((
+                self.apply_writes(edit, (txn, chains), heads, &nothing)?,
+                nothing,
+            ))
         })
     }
 
@@ -118,7 +135,8 @@ impl<V: Volume> Engine<V> {
             edit.work.detach(claimant);
             // No definition changes while there are claims.
             let heads = self.heads_of(&txn.writes, edit.at)?;
-            let keys = self.apply_writes(&mut edit, (txn, chains), &heads)?;
+            let keys =
+                self.apply_writes(&mut edit, (txn, chains), &heads, &Published::default())?;
             Ok((edit.work.suspend()?, edit.deferred, edit.counted, keys))
         };
         if !self.is_writer() || txn.branch != self.branch() {
@@ -128,11 +146,11 @@ impl<V: Volume> Engine<V> {
             Err(Stop::Failed(_)) => return Ok(None),
             built => built?,
         };
-        self.commit_with(Turn::Large, request, |edit, _| {
+        self.commit_with(Turn::Large, request, |edit, _, _| {
             edit.work.resume(built);
             edit.counted = counted;
             edit.apply_deferred(deferred)?;
-            Ok(keys)
+            Ok((keys, Published::default()))
         })
     }
 
@@ -142,15 +160,19 @@ impl<V: Volume> Engine<V> {
         &self,
         turn: Turn,
         Request { txn, now_us, token }: Request<'_>,
-        change: impl FnOnce(&mut Edit<'_>, &Definitions) -> Attempt<ChangedKeys>,
+        change: impl FnOnce(
+            &mut Edit<'_>,
+            &Conflicts,
+            &mut Definitions,
+        ) -> Attempt<(ChangedKeys, Published)>,
     ) -> Attempt<Option<Commit>> {
         // Trimmed by what nobody can still ask about: read before the lock, so that it can only be too old.
         let oldest = self.points.oldest_writer(self.published());
         let forwarded = txn.forwarded.as_deref();
         let make = |edit: &mut Edit<'_>, conflicts: &Conflicts| {
             edit.check_branch(txn.branch)?;
-            let heads = self.check_commit(txn, conflicts, edit.at)?;
-            let noted = change(edit, &heads)?;
+            let mut heads = self.check_commit(txn, conflicts, edit.at)?;
+            let noted = change(edit, conflicts, &mut heads)?;
             inject_bug!(TokenNotWritten => let token = None);
             if let Some(token) = token {
                 tokens::insert(edit, token)?;
@@ -160,14 +182,16 @@ impl<V: Volume> Engine<V> {
             }
             Ok(noted)
         };
-        let note = |conflicts: &mut Conflicts, lsn: Lsn, noted: &ChangedKeys| {
-            for (object, key) in noted {
-                inject_bug!(ConflictNotNoted => continue);
-                conflicts.note(*object, key, lsn);
-            }
-            conflicts.trim(oldest);
-            self.feed.note_keys(noted, &txn.writes, forwarded);
-        };
+        let note =
+            |conflicts: &mut Conflicts, lsn: Lsn, (noted, published): &(ChangedKeys, Published)| {
+                self.note_published(published, lsn);
+                for (object, key) in noted {
+                    inject_bug!(ConflictNotNoted => continue);
+                    conflicts.note(*object, key, lsn);
+                }
+                conflicts.trim(oldest);
+                self.feed.note_keys(noted, &txn.writes, forwarded);
+            };
         Ok(self.mutate(turn, now_us, make, note)?.1)
     }
 
@@ -183,9 +207,9 @@ impl<V: Volume> Engine<V> {
         let (reads, since) = (&txn.reads, txn.loads_since());
         inject_bug!(ReadsNotChecked => let reads = &None);
         if let Some(reads) = reads {
-            self.check_reads(reads, conflicts, txn.snapshot(), at)?;
+            self.check_reads(txn, reads, conflicts, at)?;
         }
-        for (id, head) in &heads {
+        for (id, head) in heads.iter().filter(|(_, head)| !txn.has_drafted(head)) {
             if let Some(by) = conflicts.load_since(*id, since)
                 && let Some((key, _)) = txn.writes.of(*id).next()
             {
@@ -198,12 +222,14 @@ impl<V: Volume> Engine<V> {
     /// The newest definitions of the tables that were written. Fails if one has other columns by now.
     pub(crate) fn heads_of(&self, writes: &Writes, at: Lsn) -> Attempt<Definitions> {
         let head_of = |table: &Arc<Table>| {
+            if table.is_draft() || table.index_of.is_some() {
+                return Ok((table.id, table.clone()));
+            }
             let head = self.check_still_live(table, at)?;
             same_definition(&head, table)?;
             Ok((table.id, head))
         };
-        let tables = writes.tables().filter(|table| table.index_of.is_none());
-        tables.map(head_of).collect()
+        writes.applied_tables().map(head_of).collect()
     }
 
     /// Refuses a follower's transaction as too old unless nothing that it rests on has changed since the follower
@@ -237,12 +263,17 @@ impl<V: Volume> Engine<V> {
     /// What a serializable transaction has read is still so: it might as well have read it now.
     pub(crate) fn check_reads(
         &self,
+        txn: &Txn,
         reads: &Reads,
         conflicts: &Conflicts,
-        snapshot: Lsn,
         at: Lsn,
     ) -> Attempt<()> {
+        let snapshot = txn.snapshot();
         let judge = |table: &Table, verdict: Verdict, what: &dyn Fn() -> String| {
+            // It was unchanged when the transaction locked it.
+            if txn.has_drafted(table) {
+                return Ok(());
+            }
             let is_there = self.names.read().has_tree(table);
             if !is_there && table.index_of.is_none() {
                 // It says what has become of the table.

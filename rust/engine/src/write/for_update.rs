@@ -9,7 +9,7 @@ use aurora_proto::Volume;
 use crate::engine::Engine;
 use crate::error::{Attempt, Stop};
 use crate::index::cursor::IndexCursor;
-use crate::locks::{LockWaiting, Taken};
+use crate::locks::{LockMode, LockWaiting, Taken};
 use crate::read::cursor::{Block, Cursor, RangeSpec};
 use crate::schema::index::Index;
 use crate::schema::table::Table;
@@ -25,6 +25,7 @@ pub struct LockingCursor {
     /// What the range is one of, unless it is one of the primary key.
     index: Option<Arc<Index>>,
     spec: RangeSpec,
+    mode: LockMode,
     waiting: LockWaiting,
     left: usize,
     /// Rows still to come from the present block, as they were when it was read.
@@ -60,6 +61,7 @@ impl LockingCursor {
         LockingCursor {
             table,
             index: None,
+            mode: LockMode::Exclusive,
             waiting,
             left: spec.limit.unwrap_or(usize::MAX),
             spec: RangeSpec {
@@ -77,6 +79,11 @@ impl LockingCursor {
             index: Some(index),
             ..self
         }
+    }
+
+    /// The same with locks of another mode than exclusive.
+    pub fn in_mode(self, mode: LockMode) -> LockingCursor {
+        LockingCursor { mode, ..self }
     }
 
     /// The next row, locked; `None` at the end. A stop loses no place.
@@ -106,7 +113,7 @@ impl LockingCursor {
                 self.rows.pop_front();
                 continue;
             }
-            let taken = engine.lock(txn, &self.table, key, self.waiting)?;
+            let taken = engine.lock_as(txn, &self.table, key, (self.mode, self.waiting))?;
             if txn.is_unread() && read_at != Some(txn.snapshot()) {
                 // The read point has moved behind this lock: the range is read again there, from its start. The lock stays,
                 // so this ends.
@@ -138,7 +145,7 @@ impl LockingCursor {
             return Ok(true);
         };
         let entry = engine.entry_of(txn, &self.table, cursor.index(), row)?;
-        Ok(self.spec.contains(&entry.key))
+        Ok(entry.is_some_and(|entry| self.spec.contains(&entry.key)))
     }
 
     fn open<V: Volume>(&self, engine: &Engine<V>, txn: &Txn) -> Attempt<Candidates> {

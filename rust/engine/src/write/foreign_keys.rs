@@ -1,35 +1,67 @@
-//! Enforces foreign keys in a transaction: checks parents and applies on-delete actions.
-//!
-//! What a delete brings with it is found first, locked, and done then, all of it or nothing: a delete that is refused somewhere far
-//! down has changed nothing.
+//! Checks foreign keys against what a transaction sees, at once or when deferred constraints are due.
 
-use std::collections::VecDeque;
 use std::sync::Arc;
 
-use aurora_page::{KeyBuf, ObjectId, Value};
+use aurora_page::{KeyBuf, Value};
 use aurora_proto::Volume;
-use rustc_hash::FxHashSet;
 
 use crate::engine::Engine;
 use crate::error::{Attempt, EngineError};
-use crate::locks::{LockWaiting, Taken};
-use crate::read::cursor::RangeSpec;
 use crate::schema::constraints::Reference;
-use crate::schema::definition::OnDelete;
 use crate::schema::table::Table;
-use crate::storage::overflow::Spill;
 use crate::storage::row::RowView;
-use crate::txn::conflicts::key_hash;
-use crate::txn::{Txn, Write, check_limits};
+use crate::txn::deferred::{Cause, Pending, Violation};
+use crate::txn::{Isolation, Txn};
 
-/// What becomes of a row that loses its parent.
-enum Fate {
-    Deleted,
-    Changed(Vec<(u16, Value)>),
+/// A foreign key with the table that has it.
+#[derive(Clone)]
+pub(crate) struct Link {
+    pub child: Arc<Table>,
+    position: usize,
 }
 
-/// Rows and what becomes of them, parents before children.
-type Plan = Vec<(Arc<Table>, KeyBuf, Fate)>;
+impl Link {
+    pub fn reference(&self) -> &Reference {
+        &self.child.references[self.position]
+    }
+
+    /// The error of rows that refer to values which the parent lacks.
+    pub fn violation(&self, parent: &Arc<Table>, values: &[Value], cause: Cause) -> EngineError {
+        let (name, key) = (
+            &self.reference().def.name,
+            self.reference().show(parent, values),
+        );
+        match cause {
+            Cause::Child => self.child.parent_missing(name, parent, key),
+            _ => EngineError::ParentReferenced {
+                table: self.child.name.clone(),
+                constraint: name.clone(),
+                parent: parent.name.clone(),
+                key,
+                is_update: cause == Cause::ParentUpdated,
+            },
+        }
+    }
+
+    /// Notes the violation for later if the foreign key may wait, and fails otherwise.
+    pub fn postpone(
+        &self,
+        txn: &Txn,
+        parent: &Arc<Table>,
+        values: &[Value],
+        cause: Cause,
+    ) -> Attempt<()> {
+        let def = &self.reference().def;
+        match txn.postpone(
+            &self.child,
+            (&def.name, def.timing),
+            Violation::Orphans(values.to_vec(), cause),
+        ) {
+            true => Ok(()),
+            false => Err(self.violation(parent, values, cause).into()),
+        }
+    }
+}
 
 impl<V: Volume> Engine<V> {
     /// The rows that a new or changed row refers to are there.
@@ -41,163 +73,235 @@ impl<V: Volume> Engine<V> {
         before: Option<&RowView>,
         after: &RowView,
     ) -> Attempt<()> {
-        for reference in &table.references {
-            let index = &table.indexes[reference.index];
-            let entry = self.entry_of(txn, table, index, after)?;
-            let Some(values) = reference.parent_values(&entry) else {
+        for (position, reference) in table.references.iter().enumerate() {
+            let Some(values) = self.referred_by(txn, table, reference, after)? else {
                 continue;
             };
-            if let Some(before) = before {
-                let entry = self.entry_of(txn, table, index, before)?;
-                if reference.parent_values(&entry).as_ref() == Some(&values) {
-                    continue;
-                }
+            if let Some(before) = before
+                && self.referred_by(txn, table, reference, before)?.as_ref() == Some(&values)
+            {
+                continue;
             }
-            let parent = self.head_named(&reference.def.parent)?;
-            let parent_key = parent.key(&values)?;
-            let is_itself = parent.id == table.id && *parent_key == *key;
-            if !is_itself && self.get(txn, &parent, &parent_key)?.is_none() {
-                let missing = table.parent_missing(&reference.def.name, &parent, &parent_key);
-                return Err(missing.into());
+            let parent = self.head_for(txn, &reference.def.parent)?;
+            let is_itself = parent.id == table.id
+                && match &reference.def.parent_index {
+                    None => parent.key(&values).is_ok_and(|own| *own == *key),
+                    Some(_) => {
+                        self.offered_by(txn, table, reference, after)?.as_ref() == Some(&values)
+                    }
+                };
+            if !is_itself && !self.has_parent(txn, reference, &parent, &values)? {
+                let child = table.clone();
+                Link { child, position }.postpone(txn, &parent, &values, Cause::Child)?;
             }
         }
         Ok(())
     }
 
-    /// Deletes a row, and deletes or changes those that refer to it.
-    pub(crate) fn cascade(&self, txn: &mut Txn, table: &Arc<Table>, key: &[u8]) -> Attempt<bool> {
-        let before = txn.savepoint(None)?;
-        let done = self.carry_out(txn, table, key);
-        // A row that others have locked, or changed, or a page that is yet to come: the next try may be refused, and whatever the caller
-        // does about it, nothing has happened yet.
-        if done.is_err() {
-            txn.rollback_to(before)?;
-        }
-        txn.release(before)?;
-        self.keep_awaited_by(txn, &done);
-        done
+    /// The values that a row refers to, unless one of them is null.
+    pub(crate) fn referred_by(
+        &self,
+        txn: &Txn,
+        table: &Table,
+        reference: &Reference,
+        row: &RowView,
+    ) -> Attempt<Option<Vec<Value>>> {
+        let entry = self.entry_of(txn, table, &table.indexes[reference.index], row)?;
+        Ok(entry.and_then(|entry| reference.parent_values(&entry)))
     }
 
-    fn carry_out(&self, txn: &mut Txn, table: &Arc<Table>, key: &[u8]) -> Attempt<bool> {
-        for (table, key, fate) in self.locked_plan(txn, table, key)?.into_iter().rev() {
-            match fate {
-                Fate::Deleted => self.delete_row(txn, &table, &key)?,
-                Fate::Changed(changes) => self.update(txn, &table, &key, changes)?,
-            };
-        }
-        self.delete_row(txn, table, key)
-    }
-
-    /// The plan, with locks on all of its rows.
-    fn locked_plan(&self, txn: &mut Txn, table: &Arc<Table>, key: &[u8]) -> Attempt<Plan> {
-        loop {
-            let plan = self.plan(txn, table, key)?;
-            let mut is_settled = true;
-            let rows = plan.iter().rev();
-            txn.locks
-                .expect(rows.map(|(table, key, _)| key_hash(table.id, key)));
-            for (table, key, _) in plan.iter().rev() {
-                let taken = self.lock(txn, table, key, LockWaiting::Wait)?;
-                // Where the newest state is read, it may have had another parent by then.
-                is_settled &= taken != Taken::Now || !txn.reads_newest();
-            }
-            if is_settled {
-                return Ok(plan);
-            }
-        }
-    }
-
-    fn plan(&self, txn: &Txn, table: &Arc<Table>, key: &[u8]) -> Attempt<Plan> {
-        let mut plan = Plan::new();
-        let mut deleted: FxHashSet<(ObjectId, KeyBuf)> = FxHashSet::default();
-        let mut pending = VecDeque::from([(table.clone(), KeyBuf::from_slice(key))]);
-        deleted.insert((table.id, KeyBuf::from_slice(key)));
-        while let Some((parent, key)) = pending.pop_front() {
-            for name in &parent.definition.referenced {
-                let child = self.head_named(name)?;
-                let to_parent = |of: &&Reference| of.def.parent == parent.name;
-                for reference in child.references.iter().filter(to_parent) {
-                    for row in self.referring(txn, &parent, &key, &child, reference)? {
-                        if deleted.contains(&(child.id, row.clone())) {
-                            continue;
-                        }
-                        let fate = self.fate(txn, &parent, &key, &child, reference, &row)?;
-                        if matches!(fate, Fate::Deleted) {
-                            deleted.insert((child.id, row.clone()));
-                            pending.push_back((child.clone(), row.clone()));
-                        }
-                        plan.push((child.clone(), row, fate));
-                    }
-                }
-            }
-            self.check_plan(txn, &plan)?;
-        }
-        Ok(plan)
-    }
-
-    fn fate(
+    /// The values by which others can refer to a row of the parent, unless one of them is null.
+    pub(crate) fn offered_by(
         &self,
         txn: &Txn,
         parent: &Table,
-        parent_key: &[u8],
-        child: &Arc<Table>,
         reference: &Reference,
-        row: &[u8],
-    ) -> Attempt<Fate> {
-        match reference.def.on_delete {
-            OnDelete::Cascade => Ok(Fate::Deleted),
-            OnDelete::Restrict => Err(EngineError::ParentReferenced {
-                table: child.name.clone(),
-                constraint: reference.def.name.clone(),
-                parent: parent.name.clone(),
-                key: parent.show_key(parent_key),
-            }
-            .into()),
-            OnDelete::SetNull => {
-                let mut changes: Vec<(u16, Value)> = reference
-                    .columns
-                    .iter()
-                    .map(|column| (*column, Value::Null))
-                    .collect();
-                changes.sort_unstable_by_key(|(column, _)| *column);
-                // A check or the key may not bear it: then nothing is to have happened yet.
-                crate::write::check_changes(child, &changes)?;
-                let write = Write::Update {
-                    changes: changes.clone(),
-                    spill: Spill::new(),
-                };
-                if txn.writes.get(child, row).is_none() {
-                    self.follow(txn, child, row, &write)?;
-                }
-                Ok(Fate::Changed(changes))
+        row: &RowView,
+    ) -> Attempt<Option<Vec<Value>>> {
+        match reference
+            .def
+            .parent_index
+            .as_ref()
+            .and_then(|name| parent.index(name))
+        {
+            Some(index) => Ok(self
+                .entry_of(txn, parent, index, row)?
+                .and_then(|entry| reference.parent_values(&entry))),
+            None => {
+                let value = |column: u16| Ok(row.value(usize::from(column))?.to_owned());
+                parent
+                    .key_columns()
+                    .map(value)
+                    .collect::<Attempt<_>>()
+                    .map(Some)
             }
         }
     }
 
-    /// A plan that is larger than a transaction may be is not begun.
-    fn check_plan(&self, txn: &Txn, plan: &Plan) -> Result<(), EngineError> {
-        let count = (txn.changes() + plan.len()) as u64;
-        check_limits(0, count, (u64::MAX, self.config.tx_records_max))
-    }
-
-    /// The keys of the rows that refer to one.
-    fn referring(
+    pub(crate) fn has_parent(
         &self,
         txn: &Txn,
-        parent: &Table,
-        key: &[u8],
-        child: &Arc<Table>,
         reference: &Reference,
+        parent: &Arc<Table>,
+        values: &[Value],
+    ) -> Attempt<bool> {
+        let tree = reference.target(parent)?;
+        match (tree.key(values), &reference.def.parent_index) {
+            // The parent's column is narrower than the value.
+            (Err(_), _) => Ok(false),
+            (Ok(key), None) => Ok(self.get(txn, parent, &key)?.is_some()),
+            (Ok(prefix), Some(name)) => {
+                if let Some(index) = parent.index(name) {
+                    self.check_readable(txn, parent, index)?;
+                }
+                Ok(!self.first_keys(txn, tree, prefix, 1)?.is_empty())
+            }
+        }
+    }
+
+    /// The foreign keys to a table.
+    pub(crate) fn links_to(&self, txn: &Txn, parent: &Table) -> Attempt<Vec<Link>> {
+        let mut links = Vec::new();
+        for name in &parent.definition.referenced {
+            let child = self.head_for(txn, name)?;
+            let positions = (0..child.references.len())
+                .filter(|at| child.references[*at].def.parent == parent.name);
+            links.extend(positions.map(|position| Link {
+                child: child.clone(),
+                position,
+            }));
+        }
+        Ok(links)
+    }
+
+    /// Whether a foreign key refers to one of the table's unique indexes.
+    pub(crate) fn is_referred_by_index(&self, txn: &Txn, table: &Table) -> Attempt<bool> {
+        if table.definition.referenced.is_empty()
+            || table.indexes.iter().all(|index| !index.def.unique)
+        {
+            return Ok(false);
+        }
+        let links = self.links_to(txn, table)?;
+        Ok(links
+            .iter()
+            .any(|link| link.reference().def.parent_index.is_some()))
+    }
+
+    /// The keys of the first rows that refer to some values.
+    pub(crate) fn referring(
+        &self,
+        txn: &Txn,
+        link: &Link,
+        values: &[Value],
+        most: usize,
     ) -> Attempt<Vec<KeyBuf>> {
-        let index = &child.indexes[reference.index];
-        let prefix = index.tree.key(&parent.key_values(key)?)?;
-        let mut cursor = self.index_range(txn, child, index, RangeSpec::prefix(prefix))?;
-        let mut keys = Vec::new();
-        while let Some(rows) = cursor.next_rows(self, txn)? {
-            for row in rows {
-                keys.push(child.key_of(&row.values()?)?);
+        let index = &link.child.indexes[link.reference().index];
+        self.check_readable(txn, &link.child, index)?;
+        let Ok(prefix) = index.tree.key(values) else {
+            return Ok(Vec::new());
+        };
+        let entries = self.first_keys(txn, &index.tree, prefix, most)?;
+        let row_key = |entry: &KeyBuf| index.row_key(&link.child, &index.tree.key_values(entry)?);
+        entries.iter().map(row_key).collect()
+    }
+
+    /// Ends a statement: checks the postponed violations of all constraints that do not wait for the commit.
+    pub fn check_constraints(&self, txn: &mut Txn) -> Attempt<()> {
+        txn.deferred.until_statement_ends = false;
+        self.check_pending(txn, txn.deferred.seen, |txn, pending| {
+            !txn.deferred.defers(&pending.constraint, pending.timing)
+        })?;
+        txn.deferred.seen = txn.deferred.pending.lock().len();
+        Ok(())
+    }
+
+    /// Checks all postponed violations. A commit does so by itself, except in a follower.
+    pub fn check_deferred(&self, txn: &mut Txn) -> Attempt<()> {
+        if txn.has_pending_checks() && txn.isolation == Isolation::ReadCommitted {
+            self.renew(txn);
+        }
+        self.check_pending(txn, 0, |_, _| true)
+    }
+
+    /// Checks the postponed violations from a position on that are due, and forgets those that no rollback can bring back.
+    pub(crate) fn check_pending(
+        &self,
+        txn: &mut Txn,
+        from: usize,
+        is_due: impl Fn(&Txn, &Pending) -> bool,
+    ) -> Attempt<()> {
+        let mut all = std::mem::take(&mut *txn.deferred.pending.lock());
+        let (mut kept, mut next, mut checked) = (from.min(all.len()), from.min(all.len()), Ok(()));
+        while let Some(pending) = all.get(next) {
+            let is_due = is_due(txn, pending);
+            if is_due {
+                checked = self.check_again(txn, pending);
+                if checked.is_err() {
+                    break;
+                }
+            }
+            if !is_due
+                || txn
+                    .writes
+                    .marks
+                    .last()
+                    .is_some_and(|mark| mark.is_after(pending.savepoints))
+            {
+                all.swap(kept, next);
+                kept += 1;
+            }
+            next += 1;
+        }
+        all.drain(kept..next);
+        txn.deferred.seen = txn.deferred.seen.min(kept).min(from);
+        *txn.deferred.pending.lock() = all;
+        checked
+    }
+
+    /// A constraint that is gone holds.
+    fn check_again(&self, txn: &Txn, pending: &Pending) -> Attempt<()> {
+        let Some(table) = txn.draft_of(&pending.table).unwrap_or(Some(&pending.table)) else {
+            return Ok(());
+        };
+        // The write was rolled back together with the draft that it was made for.
+        if table.is_draft() && txn.draft_of(table).is_none() {
+            return Ok(());
+        }
+        match &pending.violation {
+            Violation::Duplicate(entry) => {
+                let (Some(index), Some(prefix)) =
+                    (table.index(&pending.constraint), entry.unique_prefix())
+                else {
+                    return Ok(());
+                };
+                match self
+                    .first_keys(txn, &index.tree, KeyBuf::from_slice(prefix), 2)?
+                    .len()
+                {
+                    0 | 1 => Ok(()),
+                    _ => Err(index.duplicate(table, entry, txn.newest_read()).into()),
+                }
+            }
+            Violation::Orphans(values, cause) => {
+                let Some(position) = table
+                    .references
+                    .iter()
+                    .position(|of| of.def.name == pending.constraint)
+                else {
+                    return Ok(());
+                };
+                let link = Link {
+                    child: table.clone(),
+                    position,
+                };
+                let parent = self.head_for(txn, &link.reference().def.parent)?;
+                if self.has_parent(txn, link.reference(), &parent, values)?
+                    || self.referring(txn, &link, values, 1)?.is_empty()
+                {
+                    return Ok(());
+                }
+                Err(link.violation(&parent, values, *cause).into())
             }
         }
-        Ok(keys)
     }
 }

@@ -1,10 +1,12 @@
 //! Writes: a row is locked and its change is validated and buffered. `commit` applies the buffer.
 
+pub(crate) mod actions;
 pub(crate) mod apply;
 pub(crate) mod batch;
 pub(crate) mod commit;
 pub(crate) mod for_update;
 pub(crate) mod foreign_keys;
+pub(crate) mod publish;
 pub(crate) mod tokens;
 
 use std::sync::Arc;
@@ -45,6 +47,11 @@ impl<V: Volume> Engine<V> {
         let table = &self.prepare(txn, table, "upsert")?;
         let key = self.check_row(table, &row)?;
         self.lock(txn, table, &key, LockWaiting::Wait)?;
+        if self.is_referred_by_index(txn, table)? && self.current(txn, table, &key)?.is_some() {
+            return self
+                .update_row(txn, table, &key, (0..).zip(row).collect())
+                .map(drop);
+        }
         let new = match txn.writes.get(table, &key) {
             Some(write) => matches!(write, Write::Put { new: true, .. }),
             None => self.locked_row(txn, table, &key)?.is_none(),
@@ -60,8 +67,44 @@ impl<V: Volume> Engine<V> {
         key: &[u8],
         changes: Vec<(u16, Value)>,
     ) -> Attempt<bool> {
+        check_outside_key(table, &changes)?;
+        self.update_row(txn, table, key, changes)
+    }
+
+    /// As [`Engine::update`], but it may change the key too. Rows that refer to changed values are dealt with as their
+    /// foreign keys say.
+    pub fn update_row(
+        &self,
+        txn: &mut Txn,
+        table: &Arc<Table>,
+        key: &[u8],
+        changes: Vec<(u16, Value)>,
+    ) -> Attempt<bool> {
         let table = &self.prepare(txn, table, "update")?;
-        check_changes(table, &changes)?;
+        check_values_of(table, &changes)?;
+        let is_referable = |(column, _): &(u16, Value)| {
+            let is_unique = || {
+                table
+                    .indexes
+                    .iter()
+                    .any(|index| index.def.unique && index.reads(usize::from(*column)))
+            };
+            table.is_key(*column) || !table.definition.referenced.is_empty() && is_unique()
+        };
+        match changes.iter().any(is_referable) {
+            true => self.update_with_actions(txn, table, key, changes),
+            false => self.update_in_place(txn, table, key, changes),
+        }
+    }
+
+    /// Changes columns outside of the key, and leaves the rows that refer to this one.
+    pub(crate) fn update_in_place(
+        &self,
+        txn: &mut Txn,
+        table: &Arc<Table>,
+        key: &[u8],
+        changes: Vec<(u16, Value)>,
+    ) -> Attempt<bool> {
         self.lock(txn, table, key, LockWaiting::Wait)?;
         match txn.writes.get(table, key) {
             Some(Write::Delete) => Ok(false),
@@ -96,7 +139,7 @@ impl<V: Volume> Engine<V> {
             if self.current(txn, table, key)?.is_none() {
                 return Ok(false);
             }
-            return self.cascade(txn, table, key);
+            return self.delete_with_actions(txn, table, key);
         }
         self.delete_row(txn, table, key)
     }
@@ -141,7 +184,8 @@ impl<V: Volume> Engine<V> {
         self.check_live(txn, table)
     }
 
-    pub(crate) fn check_row(&self, table: &Table, row: &[Value]) -> Attempt<KeyBuf> {
+    /// Checks the values of a row, and returns its key.
+    pub fn check_row(&self, table: &Table, row: &[Value]) -> Attempt<KeyBuf> {
         table
             .schema
             .check_row(row)
@@ -236,13 +280,26 @@ pub(crate) fn buffered_row(
     })
 }
 
-fn apply(values: &mut [Value], changes: &[(u16, Value)]) {
+pub(crate) fn apply(values: &mut [Value], changes: &[(u16, Value)]) {
     for (column, value) in changes {
         values[usize::from(*column)] = value.clone();
     }
 }
 
-pub(crate) fn check_changes(table: &Table, changes: &[(u16, Value)]) -> Attempt<()> {
+pub(crate) fn check_outside_key(
+    table: &Table,
+    changes: &[(u16, Value)],
+) -> Result<(), EngineError> {
+    match changes.iter().find(|(column, _)| table.is_key(*column)) {
+        None => Ok(()),
+        Some((column, _)) => Err(EngineError::KeyColumn {
+            table: table.name.clone(),
+            column: table.schema.columns()[usize::from(*column)].name.clone(),
+        }),
+    }
+}
+
+pub(crate) fn check_values_of(table: &Table, changes: &[(u16, Value)]) -> Attempt<()> {
     let columns = table.schema.columns();
     for (index, value) in changes {
         let Some(column) = columns.get(usize::from(*index)) else {
@@ -254,13 +311,6 @@ pub(crate) fn check_changes(table: &Table, changes: &[(u16, Value)]) -> Attempt<
             }
             .into());
         };
-        if table.key_columns().any(|key| key == *index) {
-            return Err(EngineError::KeyColumn {
-                table: table.name.clone(),
-                column: column.name.clone(),
-            }
-            .into());
-        }
         column
             .check(value.as_ref())
             .map_err(|source| table.value_error(source))?;

@@ -184,7 +184,7 @@ pub fn raise_engine(py: Python<'_>, error: &EngineError) -> PyErr {
             E::ParentMissing { table, constraint, parent, key } => ForeignKeyViolation {
                 table, constraint, parent, key, expected: "a row with this key in the parent", got: "none",
             },
-            E::ParentReferenced { table, constraint, parent, key } => ForeignKeyViolation {
+            E::ParentReferenced { table, constraint, parent, key, .. } => ForeignKeyViolation {
                 table, constraint, parent, key,
                 expected: "no row that refers to this key of the parent", got: "one",
             },
@@ -285,7 +285,7 @@ pub fn raise_key(py: Python<'_>, message: &str, error: &KeyError) -> PyErr {
             KeyError::Value(error) => raise_value(py, message, error),
         }
         classes {
-            KeyError::TooLong { got } => KeyTooLong { limit: KEY_BYTES_MAX, got: got.to_string() },
+            KeyError::TooLong { limit, got } => KeyTooLong { limit, got: got.to_string() },
             KeyError::Overflow { column, .. } => KeyTooLong { column, limit: KEY_BYTES_MAX },
             KeyError::Count { expected, got } =>
                 TypeMismatch { expected: format!("at most {}", plural(expected, "key value")), got: got.to_string() },
@@ -302,10 +302,10 @@ fn raise_index_key(
     error: &KeyError,
 ) -> PyErr {
     match error {
-        KeyError::TooLong { got } => Raise::new(py, "KeyTooLong", message)
+        KeyError::TooLong { limit, got } => Raise::new(py, "KeyTooLong", message)
             .with("table", table)
             .with("index", index)
-            .with("limit", KEY_BYTES_MAX)
+            .with("limit", *limit)
             .with("got", got.to_string())
             .err(),
         error => in_table(py, raise_key(py, message, error), table, None),

@@ -16,7 +16,7 @@ use crate::statement::commit::PyCommit;
 use crate::statement::ops::Operation;
 use crate::table::definition::replace;
 use crate::table::handle::PyTable;
-use crate::table::named::table_named;
+use crate::table::named::{drafted_table, table_named};
 
 /// A transaction or view. Its methods call the session and raise its errors.
 pub struct Core {
@@ -68,6 +68,9 @@ impl Core {
     /// The handle for the definition that the transaction sees of a table, given by handle or by name.
     pub fn table<'py>(&self, table: &Bound<'py, PyAny>) -> PyResult<Bound<'py, PyTable>> {
         let Ok(table) = table.cast::<PyTable>() else {
+            if let Some(drafted) = drafted_table(&self.db, &self.txn, table)? {
+                return Ok(drafted);
+            }
             // A transaction may write to a table that was created after it began.
             let or_newer = !self.options.read_only;
             let named = table_named(&self.db, table, self.names_at(), or_newer)?;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use aurora_page::Lsn;
-use aurora_session::TableHandle;
+use aurora_session::{TableHandle, Transaction};
 use pyo3::prelude::*;
 use pyo3::types::PyString;
 
@@ -34,6 +34,27 @@ pub fn table_named<'py>(
         _ => newest,
     };
     found.ok_or_else(|| unknown_table(name.py(), &name.to_string()))
+}
+
+/// The handle for a name that a transaction's own schema changes have touched.
+pub fn drafted_table<'py>(
+    db: &Arc<Db>,
+    txn: &Transaction,
+    name: &Bound<'py, PyAny>,
+) -> PyResult<Option<Bound<'py, PyTable>>> {
+    let py = name.py();
+    let Some(name) = name
+        .cast::<PyString>()
+        .ok()
+        .and_then(|name| name.to_str().ok())
+    else {
+        return Ok(None);
+    };
+    match txn.drafted(Gil(py), name).or_raise(py)? {
+        None => Ok(None),
+        Some(None) => Err(unknown_table(py, name)),
+        Some(Some(handle)) => Bound::new(py, PyTable::generated(py, db.clone(), handle)?).map(Some),
+    }
 }
 
 fn newest_named<'py>(

@@ -1,6 +1,6 @@
 //! Converts the definitions of indexes and constraints between Python and the engine.
 
-use aurora_engine::{CheckSpec, IndexSpec, OnDelete, ReferenceSpec, TableSpec};
+use aurora_engine::{CheckSpec, IndexSpec, ReferenceAction, ReferenceSpec, TableSpec};
 use aurora_page::Schema;
 use aurora_scan::expr::Expr as Tree;
 use aurora_session::column_position;
@@ -50,6 +50,7 @@ pub fn reference_spec(
         columns: columns.iter().map(position).collect::<PyResult<_>>()?,
         parent: parent.clone(),
         on_delete: on_delete_of(py, on_delete)?,
+        ..ReferenceSpec::default()
     })
 }
 
@@ -82,11 +83,11 @@ pub type IndexArgs = (String, Vec<(IndexColumn, bool)>, bool);
 pub type ReferenceArgs = (String, Vec<String>, String, String);
 
 /// Parses the `on_delete` argument.
-fn on_delete_of(py: Python<'_>, on_delete: &str) -> PyResult<OnDelete> {
+fn on_delete_of(py: Python<'_>, on_delete: &str) -> PyResult<ReferenceAction> {
     match on_delete {
-        "restrict" => Ok(OnDelete::Restrict),
-        "cascade" => Ok(OnDelete::Cascade),
-        "set null" => Ok(OnDelete::SetNull),
+        "restrict" => Ok(ReferenceAction::Restrict),
+        "cascade" => Ok(ReferenceAction::Cascade),
+        "set null" => Ok(ReferenceAction::SetNull),
         other => {
             let expected = "\"restrict\", \"cascade\" or \"set null\"";
             let got = format!("{other:?}");
@@ -95,11 +96,13 @@ fn on_delete_of(py: Python<'_>, on_delete: &str) -> PyResult<OnDelete> {
     }
 }
 
-fn on_delete_name(on_delete: OnDelete) -> &'static str {
+fn on_delete_name(on_delete: ReferenceAction) -> &'static str {
     match on_delete {
-        OnDelete::Restrict => "restrict",
-        OnDelete::Cascade => "cascade",
-        OnDelete::SetNull => "set null",
+        ReferenceAction::Restrict => "restrict",
+        ReferenceAction::Cascade => "cascade",
+        ReferenceAction::SetNull => "set null",
+        ReferenceAction::NoAction => "no action",
+        ReferenceAction::SetDefault => "set default",
     }
 }
 

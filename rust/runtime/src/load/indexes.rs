@@ -84,7 +84,8 @@ impl Following {
     ) -> Result<(), Error> {
         for (place, sorter) in self.entries.iter_mut().enumerate() {
             let entry = match load.entry(place, row) {
-                Ok(entry) => entry,
+                Ok(Some(entry)) => entry,
+                Ok(None) => continue,
                 // Older than the index that is being built, and too long for it: the build says so.
                 Err(EngineError::IndexKey { .. } | EngineError::IndexExpr { .. })
                     if number.is_none() && !load.indexes()[place].is_ready() =>
@@ -151,7 +152,7 @@ impl Following {
 }
 
 fn pack(into: &mut Vec<u8>, entry: &LoadEntry, number: Option<u64>) {
-    // A key has at most 1,024 bytes.
+    // The length of a key fits 16 bits.
     let unique = entry.unique.map_or(NOT_UNIQUE, |len| len as u16);
     into.clear();
     into.extend_from_slice(&unique.to_le_bytes());

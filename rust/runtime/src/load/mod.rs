@@ -7,6 +7,8 @@
 //! | has rows | few | sorted, then written by one transaction |
 //! | has rows | many | sorted, merged with the rows that are there, built anew, and swapped |
 //!
+//! A foreign key to a unique index makes it one transaction, whatever its size.
+//!
 //! Indexes are built in the same pass, and foreign keys checked, by what each row brings with it (`indexes`).
 //!
 //! Merging reads the table as of one LSN. Commits meanwhile go on; what they changed is carried over where the load has nothing
@@ -163,7 +165,10 @@ impl Cluster {
         };
         let memory_bytes = options.memory_bytes - following_bytes;
         let sorter = || Sorter::new(storage.disk.clone(), &storage.dir, memory_bytes);
-        let state = match (empty, options.sort) {
+        let by_transaction = self.run(interrupt, |engine| {
+            engine.loads_by_transaction(&head, false)
+        })?;
+        let state = match (empty && !by_transaction, options.sort) {
             (true, Some(false)) => State::Building(Box::new(Building {
                 load: self.bulk_load(table, following_bytes, interrupt)?,
                 last: None,
@@ -315,7 +320,10 @@ impl Ingest {
                 .run(interrupt, |engine| engine.head_table(&table))?;
             few &= sorter.rows() * (1 + head.indexes.len() as u64) <= FEW_CHANGES;
             let on_conflict = self.options.on_conflict;
-            let written = if empty || !few {
+            let may_replace = !empty && on_conflict != OnConflict::Error;
+            let by_transaction =
+                |engine: &Engine<InstanceVolume>| engine.loads_by_transaction(&head, may_replace);
+            let written = if (empty || !few) && !self.cluster.run(interrupt, by_transaction)? {
                 let rows = Unique::new(&mut sorter, on_conflict, &table)?;
                 match empty {
                     true => self.build(rows, tell, interrupt),

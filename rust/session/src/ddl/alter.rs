@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use aurora_engine::{Alter, Attempt, Table, TableRef, TableSpec};
-use aurora_page::Schema;
+use aurora_page::{ObjectId, Schema};
 
 use crate::database::Database;
 use crate::ddl::calls;
@@ -51,6 +51,43 @@ impl Database {
         })?;
         self.confirm(waiter, commit)?;
         Ok(table)
+    }
+
+    /// Creates the scratch table that a transaction has reserved. That transaction's commit makes it durable.
+    pub(super) fn create_scratch(
+        &self,
+        waiter: impl Waiter,
+        name: &str,
+        spec: &TableSpec,
+    ) -> Result<Arc<Table>> {
+        if self.is_member() {
+            self.call(
+                waiter,
+                calls::CreateScratch {
+                    name: name.into(),
+                    spec: spec.clone(),
+                },
+            )?;
+            let found = self.step(waiter, |engine| engine.table(name, engine.published()))?;
+            return found.ok_or_else(|| Error::UnknownTable { table: name.into() });
+        }
+        self.allow_declarations(waiter)?;
+        Ok(self
+            .ddl_step(waiter, |engine, now_us| {
+                engine.create_scratch(name, spec, now_us)
+            })?
+            .0)
+    }
+
+    /// Sets the next number of a table's auto-increment column, which is at least 1. No rollback takes it back.
+    pub fn restart_numbers(&self, waiter: impl Waiter, table: ObjectId, next: i64) -> Result<()> {
+        if self.is_member() {
+            return self.call(waiter, calls::RestartNumbers { table, next });
+        }
+        let commit = self.ddl_step(waiter, |engine, now_us| {
+            engine.restart_numbers(table, next, now_us)
+        })?;
+        self.confirm(waiter, commit)
     }
 
     /// Drops a table.
@@ -141,6 +178,9 @@ impl Database {
     }
 
     pub(super) fn allow_declarations(&self, waiter: impl Waiter) -> Result<()> {
+        if self.is_member() {
+            return self.call(waiter, calls::AllowDeclarations {});
+        }
         let cluster = self.cluster()?.local()?;
         waiter.block(|_| cluster.allow_sql_declarations())
     }

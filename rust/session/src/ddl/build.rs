@@ -46,6 +46,7 @@ pub fn index_spec(
         name: name.to_owned(),
         parts: parts.into_iter().map(bind).collect::<Result<_>>()?,
         unique,
+        ..IndexSpec::default()
     })
 }
 
@@ -86,7 +87,7 @@ impl Database {
             self.call_reporting(waiter, member, call, progress)?;
             return self.find_index(waiter, table, &spec.name);
         }
-        if spec.uses_sql_function() {
+        if spec.declares() {
             self.allow_declarations(waiter)?;
         }
         if exist_ok {
@@ -156,7 +157,7 @@ impl Database {
                 progress,
             );
         }
-        if matches!(rule, NewRule::Check(check) if check.condition.uses_sql_function()) {
+        if rule.declares() {
             self.allow_declarations(waiter)?;
         }
         let mut build = self.long_step(waiter, |engine, _| engine.begin_rule(table, rule))?;

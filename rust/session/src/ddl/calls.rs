@@ -1,6 +1,7 @@
 //! Schema changes as calls to the owner. Each runs the `Database` method of the same name there.
 
 use aurora_engine::{Alter, IndexSpec, NewRule, TableRef, TableSpec};
+use aurora_page::ObjectId;
 
 use crate::call::{AtOwner, owner_calls};
 use crate::error::Result;
@@ -18,6 +19,12 @@ owner_calls! {
         // Another process may have created it a moment ago.
         at.db.wait_durable(at, at.cluster.engine().published())?
     };
+    Write CreateScratch { name: String, spec: TableSpec } -> () = |at| {
+        at.db.create_scratch(at, &name, &spec)?;
+        at.db.wait_durable(at, at.cluster.engine().published())?
+    };
+    Write RestartNumbers { table: ObjectId, next: i64 } -> () = |at| at.db.restart_numbers(at, table, next)?;
+    Write AllowDeclarations {} -> () = |at| at.db.allow_declarations(at)?;
     Write DropTable { name: String } -> () = |at| at.db.drop_table(at, &name)?;
     Write DropIfEmpty { table: TableRef } -> () = |at| match handle(at, &table) {
         Ok(table) => at.db.drop_if_empty(at, &table)?,

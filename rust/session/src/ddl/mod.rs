@@ -5,4 +5,7 @@
 pub(crate) mod alter;
 pub(crate) mod build;
 pub(crate) mod calls;
+pub(crate) mod editor;
+pub(crate) mod fill;
 pub(crate) mod statistics;
+pub(crate) mod table_builder;

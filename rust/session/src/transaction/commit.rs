@@ -66,6 +66,7 @@ impl Transaction {
 
     /// Assigns the commit its LSN. The transaction ends whatever the outcome.
     pub fn submit(&self, waiter: impl Waiter) -> Result<Submitted> {
+        self.check_deferred(waiter)?;
         let mut ended = {
             let mut state = waiter.lock(&self.state);
             if matches!(*state, State::New) {
@@ -92,6 +93,9 @@ impl Transaction {
         let Some(mut state) = self.state.try_lock() else {
             return Ok(Progress::Blocked);
         };
+        if matches!(&*state, State::Open(txn) if txn.has_pending_checks()) {
+            return Ok(Progress::Blocked);
+        }
         if let Some(forwarded) = self.forward(&mut state) {
             return Ok(Progress::Done(forwarded));
         }
@@ -107,6 +111,18 @@ impl Transaction {
         };
         *state = State::Ended;
         outcome
+    }
+
+    /// A member must check deferred constraints before it sends its commit. A violation ends the transaction.
+    #[inline]
+    fn check_deferred(&self, waiter: impl Waiter) -> Result<()> {
+        if !self.db.is_member()
+            || !matches!(&*waiter.lock(&self.state), State::Open(txn) if txn.has_pending_checks())
+        {
+            return Ok(());
+        }
+        let checked = self.step(waiter, |engine, txn| engine.check_deferred(txn));
+        checked.inspect_err(|_| self.rollback(waiter))
     }
 
     /// In a member, ends a transaction that has something to commit, and sends it to the owner.

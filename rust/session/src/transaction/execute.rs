@@ -94,7 +94,11 @@ impl Transaction {
         loop {
             match self.db.attempt(self.pinned(), |engine| step(engine, txn))? {
                 Ok(done) => return Ok(done),
-                Err(wait) => self.db.wait(waiter, wait, self.options.lock_timeout)?,
+                Err(wait) => self.db.wait(
+                    waiter,
+                    wait,
+                    waiter.lock_timeout().or(self.options.lock_timeout),
+                )?,
             }
         }
     }

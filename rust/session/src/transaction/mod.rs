@@ -13,7 +13,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use aurora_engine::{Attempt, Isolation, Mode, Txn};
+use aurora_engine::{Attempt, Isolation, Mode, Table, Txn};
 use aurora_page::Lsn;
 use aurora_runtime::{Connection, Instance, LOCK_TIMEOUT_DEFAULT, PqMode};
 use parking_lot::Mutex;
@@ -79,6 +79,8 @@ pub struct Transaction {
     via: Option<Connection>,
     /// A read-only transaction stays at `via`. A read-write transaction follows the writer.
     stays: AtomicBool,
+    /// Set by its first schema change, so that other transactions need not look for drafts.
+    pub(crate) changes_schema: AtomicBool,
     id: OnceLock<u64>,
     first_snapshot: OnceLock<Lsn>,
     parallel_query: Mutex<Option<PqMode>>,
@@ -100,6 +102,7 @@ impl Transaction {
             committed: OnceLock::new(),
             via,
             stays: AtomicBool::new(false),
+            changes_schema: AtomicBool::new(false),
             id: OnceLock::new(),
             first_snapshot: OnceLock::new(),
             parallel_query: Mutex::new(None),
@@ -244,6 +247,29 @@ impl Transaction {
         }
     }
 
+    /// What its own schema changes have made of a name: a table, or none. The outer `None` means that they have not touched it.
+    #[inline]
+    pub fn drafted(&self, waiter: impl Waiter, name: &str) -> Result<Option<Option<TableHandle>>> {
+        self.find_draft(waiter, |txn| txn.drafted(name))
+    }
+
+    #[inline]
+    fn find_draft(
+        &self,
+        waiter: impl Waiter,
+        find: impl FnOnce(&Txn) -> Option<Option<&Arc<Table>>>,
+    ) -> Result<Option<Option<TableHandle>>> {
+        if !self.changes_schema.load(Ordering::Acquire) {
+            return Ok(None);
+        }
+        let branch = self.db.cluster()?.engine().branch();
+        let handle = |table: &Arc<Table>| TableHandle::new(self.db.clone(), table.clone(), branch);
+        Ok(match &*waiter.lock(&self.state) {
+            State::Open(txn) => find(txn).map(|table| table.map(handle)),
+            _ => None,
+        })
+    }
+
     /// The handle that replaces `table` at the transaction's snapshot; `None` if `table` is valid there.
     #[inline]
     pub fn replacement(
@@ -252,6 +278,12 @@ impl Transaction {
         table: &TableHandle,
     ) -> Result<Option<TableHandle>> {
         table.check_owner(&self.db)?;
+        if let Some(drafted) = self.find_draft(waiter, |txn| txn.draft_of(&table.table))? {
+            let drafted = drafted.ok_or_else(|| Error::UnknownTable {
+                table: table.table.name.clone(),
+            })?;
+            return Ok((drafted.table.since != table.table.since).then_some(drafted));
+        }
         if !table.may_be_stale(&self.db.cluster()?.engine()) {
             return Ok(None);
         }

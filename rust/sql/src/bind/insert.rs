@@ -1,7 +1,7 @@
 //! INSERT and ON CONFLICT.
 
 use aurora_datum::{Result, SqlState, Type};
-use aurora_engine::IndexSource;
+use aurora_engine::{IndexSource, Timing};
 use sqlparser::ast;
 
 use crate::bind::change::{column_position, generated_always, is_default};
@@ -9,6 +9,7 @@ use crate::bind::order::Tail;
 use crate::bind::query::rows_of;
 use crate::bind::scope::{Clause, Relation, Scope};
 use crate::bind::{Binder, Bound, syntax_error, unsupported};
+use crate::bind::{bind_on_row, covers};
 use crate::catalog::{ColumnDefault, SqlColumn, SqlTable};
 use crate::error::fail;
 use crate::plan::{ChangeKind, ConflictAction, Expr, OnConflict, Plan, Target, UniqueKey};
@@ -111,15 +112,20 @@ fn unique_keys(table: &SqlTable) -> Vec<(UniqueKey, &str, Option<Vec<usize>>)> {
     keys
 }
 
-fn conflict_keys(table: &SqlTable, target: Option<&ast::ConflictTarget>) -> Result<Vec<UniqueKey>> {
+fn conflict_keys(
+    text: &str,
+    table: &SqlTable,
+    target: Option<&ast::ConflictTarget>,
+) -> Result<Vec<UniqueKey>> {
     let mut keys = unique_keys(table);
     match target {
         None => {}
-        // Every index covers all rows, so it serves whatever the predicate is.
-        Some(ast::ConflictTarget::Columns {
-            columns,
-            predicate: _,
-        }) => {
+        Some(ast::ConflictTarget::Columns { columns, predicate }) => {
+            let predicate = predicate
+                .iter()
+                .map(|tree| Ok(bind_on_row(text, tree, table.name(), &table.columns, true)?.0));
+            let predicate = predicate.collect::<Result<Vec<_>>>()?;
+            keys.retain(|(key, ..)| !matches!(key, UniqueKey::Index(index) if !covers(table, index, &predicate, &Some)));
             let named = columns
                 .iter()
                 .map(|name| column_position(table, &name_of(name)))
@@ -150,10 +156,14 @@ fn conflict_keys(table: &SqlTable, target: Option<&ast::ConflictTarget>) -> Resu
             }
         }
     }
-    refuse(&[(
-        keys.iter().any(|(_, _, columns)| columns.is_none()),
-        "ON CONFLICT on a unique index with an expression",
-    )])?;
+    if keys.iter().any(
+        |(key, ..)| matches!(key, UniqueKey::Index(index) if index.def.timing != Timing::Immediate),
+    ) {
+        return fail(
+            SqlState("55000"),
+            "ON CONFLICT cannot use a deferrable unique constraint",
+        );
+    }
     Ok(keys.into_iter().map(|(key, ..)| key).collect())
 }
 
@@ -317,7 +327,7 @@ impl Binder<'_> {
             conflict_target,
             action,
         } = clause;
-        let keys = conflict_keys(table, conflict_target.as_ref())?;
+        let keys = conflict_keys(self.text, table, conflict_target.as_ref())?;
         let ast::OnConflictAction::DoUpdate(ast::DoUpdate {
             assignments,
             selection,

@@ -14,6 +14,7 @@ mod group;
 mod insert;
 mod literal;
 mod order;
+mod partial_index;
 mod query;
 mod scope;
 mod select;
@@ -69,6 +70,8 @@ struct Binder<'a> {
     common_tables: Vec<CommonTable>,
 }
 
+pub use partial_index::covers;
+
 /// Binds a query, an insert, an update or a delete. A parameter of unknown type takes the type of its first use.
 pub fn bind(
     text: &str,
@@ -96,6 +99,13 @@ pub fn bind_query(
 pub fn bind_default(text: &str, expr: &ast::Expr, column: &SqlColumn) -> Result<(Expr, usize)> {
     let mut binder = Binder::new(text, None, &[]);
     let value = binder.expr_in(Clause::Default, expr)?;
+    Ok((binder.assign(value, column)?, binder.slot_names.len()))
+}
+
+/// Casts a bound value to a column's type, as an assignment does.
+pub fn bind_assigned((value, slots): (Expr, usize), column: &SqlColumn) -> Result<(Expr, usize)> {
+    let mut binder = Binder::new("", None, &[]);
+    binder.slot_names.resize(slots, String::new());
     Ok((binder.assign(value, column)?, binder.slot_names.len()))
 }
 

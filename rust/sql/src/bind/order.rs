@@ -1,7 +1,7 @@
 //! ORDER BY, LIMIT and FOR UPDATE.
 
 use aurora_datum::{Result, SqlState, Type};
-use aurora_engine::LockWaiting;
+use aurora_engine::{LockMode, LockWaiting};
 use sqlparser::ast;
 
 use crate::bind::compare::check_comparable;
@@ -229,7 +229,10 @@ impl Binder<'_> {
             nonblock,
         } in clauses
         {
-            refuse(&[(*lock_type == ast::LockType::Share, "FOR SHARE")])?;
+            let mode = match lock_type {
+                ast::LockType::Share => LockMode::Share,
+                ast::LockType::Update => LockMode::Exclusive,
+            };
             let waiting = match nonblock {
                 None => LockWaiting::Wait,
                 Some(ast::NonBlock::Nowait) => LockWaiting::NoWait,
@@ -247,10 +250,19 @@ impl Binder<'_> {
                 let Some((table, slots)) = relation.table.clone() else {
                     return unsupported("FOR UPDATE on a subquery or a function");
                 };
+                // Of several clauses for one table, the strongest counts.
+                let is_exclusive =
+                    |lock: &RowLock| lock.slots == slots && lock.mode == LockMode::Exclusive;
+                let mode = if locks.iter().any(is_exclusive) {
+                    LockMode::Exclusive
+                } else {
+                    mode
+                };
                 locks.retain(|lock| lock.slots != slots);
                 locks.push(RowLock {
                     table,
                     slots,
+                    mode,
                     waiting,
                 });
             }

@@ -227,13 +227,6 @@ impl SqlColumn {
 
     fn unstorable(&self, datum: &Datum) -> Error {
         let (state, holds) = match (datum, self.stored.int_range()) {
-            (Datum::Int(_), Some((least, greatest))) if implied_type(self.stored).0 != self.ty => (
-                SqlState::NUMERIC_VALUE_OUT_OF_RANGE,
-                format!(
-                    "{least} to {greatest}, like the key that it was declared to reference; without the foreign key, ALTER COLUMN ... TYPE {} widens it",
-                    self.ty
-                ),
-            ),
             (Datum::Int(_), Some((least, greatest))) => (
                 SqlState::NUMERIC_VALUE_OUT_OF_RANGE,
                 format!("{least} to {greatest}"),

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use aurora_datum::Result;
 use aurora_engine::Table;
 use aurora_page::Lsn;
-use aurora_session::{Database, TableHandle, Waiter};
+use aurora_session::{Database, TableHandle, Transaction, Waiter};
 
 pub use column::{ColumnDefault, SqlColumn, visible_column};
 
@@ -58,7 +58,7 @@ impl SqlTable {
 impl PartialEq for SqlTable {
     fn eq(&self, other: &SqlTable) -> bool {
         let (own, other) = (self.table(), other.table());
-        (own.id, own.version) == (other.id, other.version)
+        (own.id, own.version, own.since) == (other.id, other.version, other.since)
     }
 }
 
@@ -87,12 +87,23 @@ pub struct EngineCatalog<'a, W: Waiter> {
     pub db: &'a Database,
     pub waiter: W,
     pub at: Option<Lsn>,
+    /// The transaction whose schema changes it includes.
+    pub txn: Option<&'a Transaction>,
 }
 
 impl<W: Waiter> Catalog for EngineCatalog<'_, W> {
     fn table(&self, name: &str) -> Result<Option<Arc<SqlTable>>> {
         use aurora_engine::EngineError::TableName;
-        let handle = match TableHandle::named(self.db, self.waiter, name, self.at) {
+        let drafted = self
+            .txn
+            .map(|txn| txn.drafted(self.waiter, name))
+            .transpose()
+            .or_sql()?
+            .flatten();
+        let handle = match drafted.map_or_else(
+            || TableHandle::named(self.db, self.waiter, name, self.at),
+            Ok,
+        ) {
             // No table can have this name.
             Err(aurora_session::Error::Cluster(aurora_runtime::Error::Engine(TableName {
                 ..

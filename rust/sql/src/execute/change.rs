@@ -4,18 +4,20 @@
 //! write. ON CONFLICT is the exception: each row depends on the writes before it.
 
 use aurora_datum::{Datum, Error, Result, SqlState};
-use aurora_engine::{IndexSource, LockWaiting};
+use aurora_engine::{LockMode, LockWaiting};
 use aurora_page::{KeyBuf, Lsn, Value};
 use rustc_hash::FxHashSet;
 
-use super::env::{Env, internal};
+use super::env::Env;
 use super::lock::{key_in_slots, lock_row, still_passes};
 use super::operator::Node;
 use super::rows::{Reservation, Rows, bytes_of, is_identical, restore};
-use super::write::{Write, apply_all, check_row, number_row, refers_to_itself, stored_value};
+use super::write::{Write, apply_all, check_row, number_row, stored_value};
 use crate::catalog::SqlTable;
 use crate::error::OrSql;
-use crate::plan::{Change, ChangeKind, ConflictAction, Expr, OnConflict, Slot, UniqueKey};
+use crate::plan::{Change, ChangeKind, ConflictAction, Expr, OnConflict, Plan, Slot, UniqueKey};
+
+const FOR_UPDATE: (LockMode, LockWaiting) = (LockMode::Exclusive, LockWaiting::Wait);
 
 struct Changer<'p> {
     change: &'p Change,
@@ -34,12 +36,49 @@ struct Changer<'p> {
 
 /// Runs a change. Returns the number of changed rows, and the rows of RETURNING.
 pub(super) fn run<'p>(env: &mut Env<'_, 'p>, change: &'p Change) -> Result<(u64, Rows<'p>)> {
+    if let ChangeKind::Insert {
+        values,
+        on_conflict: None,
+    } = &change.kind
+        && change.returning.is_empty()
+        && !matches!(change.source.plan, Plan::Values { .. })
+    {
+        return Ok((append(env, change, values)?, Rows::new(&env.run.memory, 0)));
+    }
     loop {
         if let Some(outcome) = attempt(env, change)? {
             return Ok(outcome);
         }
         env.caches.release();
     }
+}
+
+/// Streams the rows of INSERT ... SELECT, so that neither memory nor the size of a transaction limits their number.
+fn append<'p>(
+    env: &mut Env<'_, 'p>,
+    change: &'p Change,
+    values: &'p [Option<Expr>],
+) -> Result<u64> {
+    let (run, waiter, table) = (env.run, env.waiter, &change.target.table);
+    let mut rows = run
+        .transaction()?
+        .schema(waiter)
+        .append(table.table().clone());
+    let (mut source, mut count) = (Node::new(run, &change.source.plan), 0);
+    source.open(env)?;
+    while source.next(env)? {
+        let mut row = Vec::with_capacity(values.len());
+        for (position, expr) in values.iter().enumerate() {
+            row.push(match expr {
+                Some(expr) => stored_value(table, position, &env.value(expr)?)?,
+                None => Value::Null,
+            });
+        }
+        waiter.finish(rows.push(row))?;
+        count += 1;
+    }
+    drop(source);
+    waiter.finish(rows.finish()).map(|()| count)
 }
 
 /// Gives `None`, with nothing written, if a row vanished before it was locked. Its key may have changed, and only a read
@@ -161,7 +200,7 @@ impl<'p> Changer<'p> {
     fn postpone(&mut self, env: &mut Env<'_, 'p>, write: Write) -> Result<()> {
         let bytes_in = |slot: Slot| bytes_of(&env.slots[slot..=slot]);
         let bytes: usize = match &write {
-            Write::Insert(_) | Write::Move(..) => self.slots.iter().copied().map(bytes_in).sum(),
+            Write::Insert(_) => self.slots.iter().copied().map(bytes_in).sum(),
             Write::Update(_, changes) => changes
                 .iter()
                 .map(|(position, _)| bytes_in(self.slots[usize::from(*position)]))
@@ -185,7 +224,7 @@ impl<'p> Changer<'p> {
         else {
             return Ok(None);
         };
-        let Some(at) = lock_row(env, (self.table, self.slots), &key, LockWaiting::Wait)? else {
+        let Some(at) = lock_row(env, (self.table, self.slots), &key, FOR_UPDATE)? else {
             self.missed_a_row |= env.snapshot()? != read_at;
             return Ok(None);
         };
@@ -204,29 +243,15 @@ impl<'p> Changer<'p> {
         assignments: &'p [(usize, Expr)],
         values: Vec<Datum>,
     ) -> Result<Write> {
-        let key_parts = self.table.table().schema.key();
-        let (mut changes, mut assigns_key) = (Vec::with_capacity(values.len()), false);
+        let mut changes = Vec::with_capacity(values.len());
         for ((position, _), datum) in assignments.iter().zip(values) {
-            let value = stored_value(self.table, *position, &datum)?;
+            changes.push((
+                *position as u16,
+                stored_value(self.table, *position, &datum)?,
+            ));
             env.slots[self.slots[*position]] = datum;
-            if key_parts
-                .iter()
-                .any(|part| usize::from(part.column) == *position)
-            {
-                assigns_key = true;
-            } else {
-                changes.push((*position as u16, value));
-            }
         }
-        if !assigns_key || key_in_slots(env, self.table, self.slots)?.as_ref() == Some(&key) {
-            return Ok(Write::Update(key, changes));
-        }
-        let row = self
-            .slots
-            .iter()
-            .enumerate()
-            .map(|(position, slot)| stored_value(self.table, position, &env.slots[*slot]));
-        Ok(Write::Move(key, row.collect::<Result<_>>()?))
+        Ok(Write::Update(key, changes))
     }
 
     fn insert(
@@ -241,7 +266,7 @@ impl<'p> Changer<'p> {
         }
         restore(env.slots, self.slots, &new);
         let mut exprs = values.iter().flatten().chain(&self.change.returning);
-        let decide = || !exprs.any(Expr::has_subquery) && !refers_to_itself(self.table);
+        let decide = || !exprs.any(Expr::has_subquery);
         if *self.inserts_at_once.get_or_insert_with(decide) {
             Write::Insert(row).apply(env, self.table)?;
             return self.report(env);
@@ -329,8 +354,7 @@ impl<'p> Changer<'p> {
                 let message = "ON CONFLICT DO UPDATE command cannot affect row a second time";
                 return Err(Error::new(SqlState::CARDINALITY_VIOLATION, message));
             }
-            let is_there =
-                lock_row(env, (self.table, self.slots), &key, LockWaiting::Wait)?.is_some();
+            let is_there = lock_row(env, (self.table, self.slots), &key, FOR_UPDATE)?.is_some();
             // The row may have been deleted, or have lost the conflicting values, before its lock was free.
             conflict = self.find_conflict(env, &on_conflict.keys, &row)?;
             if is_there && conflict.as_ref() == Some(&key) {
@@ -374,23 +398,7 @@ impl<'p> Changer<'p> {
                         .map(|_| key)
                 }
                 UniqueKey::Index(index) => {
-                    let value = |(source, _): (&IndexSource, bool)| match source {
-                        IndexSource::Column(position) => Ok(row[usize::from(*position)].clone()),
-                        IndexSource::Expr(_) => {
-                            Err(internal("ON CONFLICT names an index on an expression"))
-                        }
-                    };
-                    let values = index.parts().map(value).collect::<Result<Vec<_>>>()?;
-                    if values.iter().any(Value::is_null) {
-                        continue;
-                    }
-                    let prefix = index.tree.key(&values).or_sql()?;
-                    env.step(
-                        |engine, txn| match engine.index_get(txn, table, index, &prefix)? {
-                            Some(found) => Ok(Some(table.key_of(&found.values()?)?)),
-                            None => Ok(None),
-                        },
-                    )?
+                    env.step(|engine, txn| engine.conflicting_row(txn, table, index, row))?
                 }
             };
             if found.is_some() {

@@ -5,13 +5,13 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use aurora_datum::{Datum, Error, Result, SqlState};
-use aurora_engine::{Attempt, RowView, Stop, Txn};
+use aurora_engine::{Attempt, RowView, Txn};
 use aurora_page::{Lsn, ValueRef};
 use aurora_session::{Engine, LongValues, Transaction, Waiter};
 use rustc_hash::FxHashMap;
 
 use super::Inputs;
-use super::host::{LockLimit, Timed};
+use super::host::Timed;
 use super::operator::{Counts, Spool};
 use super::rows::{KeySet, Memory, Rows};
 use super::subquery::SubqueryState;
@@ -115,7 +115,7 @@ impl<'a, 'p> Env<'a, 'p> {
             waiter: Timed {
                 host,
                 deadline,
-                lock_limit: None,
+                lock_timeout: run.settings.lock_timeout,
             },
             depth: 0,
         }
@@ -155,19 +155,9 @@ impl<'a, 'p> Env<'a, 'p> {
     }
 
     /// Runs a step of the transaction to its end.
-    pub fn step<T>(&self, mut step: impl FnMut(&Engine, &mut Txn) -> Attempt<T>) -> Result<T> {
-        let limit = self.run.settings.lock_timeout.map(LockLimit::new);
-        let waiter = Timed {
-            lock_limit: limit.as_ref(),
-            ..self.waiter
-        };
-        waiter.finish(self.run.transaction()?.step(waiter, |engine, txn| {
-            let attempt = step(engine, txn);
-            if let Some(limit) = &limit {
-                limit.set_waiting(matches!(attempt, Err(Stop::WaitLock(_))));
-            }
-            attempt
-        }))
+    pub fn step<T>(&self, step: impl FnMut(&Engine, &mut Txn) -> Attempt<T>) -> Result<T> {
+        self.waiter
+            .finish(self.run.transaction()?.step(self.waiter, step))
     }
 
     pub fn snapshot(&self) -> Result<Lsn> {

@@ -1,13 +1,12 @@
 //! How the caller blocks, and the time limits on its waits.
 
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use aurora_datum::{Error, Result, SqlState};
 use aurora_session::Waiter;
 use parking_lot::{Mutex, MutexGuard};
 
-use crate::error::OrSql;
+use crate::error::{OrSql, cluster_cause};
 
 type BlockingCall<'c> =
     dyn FnMut(&dyn Fn() -> bool) -> Result<(), aurora_runtime::Error> + Send + 'c;
@@ -19,6 +18,9 @@ pub trait Host {
 
     /// See [`Waiter::check_interrupt`].
     fn check_interrupt(&self) -> aurora_session::Result<()>;
+
+    /// See [`Waiter::lock_timeout`].
+    fn lock_timeout(&self) -> Option<Duration>;
 }
 
 impl<W: Waiter> Host for W {
@@ -28,6 +30,10 @@ impl<W: Waiter> Host for W {
 
     fn check_interrupt(&self) -> aurora_session::Result<()> {
         Waiter::check_interrupt(*self)
+    }
+
+    fn lock_timeout(&self) -> Option<Duration> {
+        Waiter::lock_timeout(*self)
     }
 }
 
@@ -64,43 +70,18 @@ impl Waiter for Via<'_> {
     fn check_interrupt(self) -> aurora_session::Result<()> {
         self.0.check_interrupt()
     }
+
+    fn lock_timeout(self) -> Option<Duration> {
+        self.0.lock_timeout()
+    }
 }
 
 /// A waiter whose waits end at the statement's deadline.
 #[derive(Clone, Copy)]
-pub(super) struct Timed<'a> {
+pub struct Timed<'a> {
     pub host: &'a dyn Host,
     pub deadline: Option<Instant>,
-    pub lock_limit: Option<&'a LockLimit>,
-}
-
-/// `lock_timeout` for one step. The transaction's own limit is fixed when it begins, but the setting may change later.
-pub(super) struct LockLimit {
-    timeout: Duration,
-    is_waiting: AtomicBool,
-    has_expired: AtomicBool,
-}
-
-impl LockLimit {
-    pub fn new(timeout: Duration) -> LockLimit {
-        LockLimit {
-            timeout,
-            is_waiting: AtomicBool::new(false),
-            has_expired: AtomicBool::new(false),
-        }
-    }
-
-    /// Says whether the next wait is for a row lock.
-    pub fn set_waiting(&self, is_waiting: bool) {
-        self.is_waiting.store(is_waiting, Ordering::Relaxed);
-    }
-
-    fn expires(&self, begun: Instant) -> bool {
-        let has_expired =
-            self.is_waiting.load(Ordering::Relaxed) && begun.elapsed() >= self.timeout;
-        self.has_expired.store(has_expired, Ordering::Relaxed);
-        has_expired
-    }
+    pub lock_timeout: Option<Duration>,
 }
 
 fn is_past(deadline: Option<Instant>) -> bool {
@@ -108,26 +89,20 @@ fn is_past(deadline: Option<Instant>) -> bool {
 }
 
 impl Timed<'_> {
-    /// Converts the result of a call that used this waiter. An interrupt that a time limit caused names that limit.
+    /// Converts the result of a call that used this waiter.
     pub fn finish<T>(self, result: aurora_session::Result<T>) -> Result<T> {
-        if let Err(aurora_session::Error::Cluster(aurora_runtime::Error::Interrupted)) = &result {
-            if is_past(self.deadline) {
-                return Err(Error::new(
-                    SqlState::QUERY_CANCELED,
-                    "canceling statement due to statement timeout",
-                ));
-            }
-            if self
-                .lock_limit
-                .is_some_and(|limit| limit.has_expired.load(Ordering::Relaxed))
-            {
-                return Err(Error::new(
-                    SqlState::LOCK_NOT_AVAILABLE,
-                    "canceling statement due to lock timeout",
-                ));
-            }
+        result.or_sql().map_err(|error| self.explain(error))
+    }
+
+    /// An interrupt that the deadline caused names `statement_timeout`.
+    pub fn explain(self, error: Error) -> Error {
+        match cluster_cause(&error) {
+            Some(aurora_runtime::Error::Interrupted) if is_past(self.deadline) => Error::new(
+                SqlState::QUERY_CANCELED,
+                "canceling statement due to statement timeout",
+            ),
+            _ => error,
         }
-        result.or_sql()
     }
 }
 
@@ -136,17 +111,14 @@ impl Waiter for Timed<'_> {
         self,
         call: impl FnOnce(&dyn Fn() -> bool) -> Result<T, aurora_runtime::Error> + Send,
     ) -> aurora_session::Result<T> {
-        let Timed {
-            host,
-            deadline,
-            lock_limit,
-        } = self;
-        let begun = Instant::now();
-        let is_late =
-            move || is_past(deadline) || lock_limit.is_some_and(|limit| limit.expires(begun));
-        Waiter::block(Via(host), move |interrupt| {
-            call(&|| is_late() || interrupt())
+        let deadline = self.deadline;
+        Waiter::block(Via(self.host), move |interrupt| {
+            call(&|| is_past(deadline) || interrupt())
         })
+    }
+
+    fn lock_timeout(self) -> Option<Duration> {
+        self.lock_timeout
     }
 
     fn lock<T: Send>(self, mutex: &Mutex<T>) -> MutexGuard<'_, T> {

@@ -72,6 +72,12 @@ pub(super) fn lookups<'p>(env: &mut Env<'_, 'p>, scan: &'p Scan, out: &mut Looku
         (Some(column), None) if access.low.is_some() || access.high.is_some() => {
             out.extend(tree.range(env, column, &mut prefix)?.map(Lookup::Range));
         }
+        (Some(_), None) if access.moves_nulls => out.extend(
+            tree.nulls_apart(&mut prefix)
+                .into_iter()
+                .flatten()
+                .map(Lookup::Range),
+        ),
         // A key that is too long to encode was too long to store.
         _ => out.extend(
             tree.tree
@@ -123,6 +129,39 @@ impl<'p> Tree<'p> {
                 ..RangeSpec::prefix(key)
             }),
         }
+    }
+
+    /// The rows with a null in the next column and the others, in the order in which the index has them. Lookups run from
+    /// the last to the first, so that moves the nulls to the other end.
+    fn nulls_apart(&self, prefix: &mut Prefix) -> Option<[RangeSpec; 2]> {
+        let reverse = self.scan.access.reverse;
+        let descends = self.tree.schema.key().get(prefix.len())?.descending;
+        let null = self.key_with(prefix, Value::Null)?;
+        let open = if prefix.is_empty() {
+            Unbounded
+        } else {
+            Included(self.tree.key(prefix).ok()?)
+        };
+        let (low, high) = if descends {
+            (open, Excluded(null.clone()))
+        } else {
+            (Excluded(null.clone()), open)
+        };
+        let others = RangeSpec {
+            low,
+            high,
+            reverse,
+            limit: None,
+        };
+        let nulls = RangeSpec {
+            reverse,
+            ..RangeSpec::prefix(null)
+        };
+        Some(if descends == reverse {
+            [nulls, others]
+        } else {
+            [others, nulls]
+        })
     }
 
     /// `None` if no row can be within the bounds.

@@ -1,7 +1,7 @@
-//! FOR UPDATE, and the locking read that it shares with UPDATE and DELETE.
+//! FOR UPDATE and FOR SHARE, and the locking read that they share with UPDATE and DELETE.
 
 use aurora_datum::{Datum, Result};
-use aurora_engine::LockWaiting;
+use aurora_engine::{LockMode, LockWaiting};
 use aurora_page::{KeyBuf, Lsn, Value};
 use smallvec::SmallVec;
 
@@ -34,11 +34,11 @@ pub(super) fn lock_row(
     env: &mut Env<'_, '_>,
     (table, slots): (&SqlTable, &[Slot]),
     key: &[u8],
-    waiting: LockWaiting,
+    how: (LockMode, LockWaiting),
 ) -> Result<Option<Lsn>> {
     let (row, at) = env.step(|engine, txn| {
         Ok((
-            engine.get_for_update(txn, table.table(), key, waiting)?,
+            engine.get_locked(txn, table.table(), key, how)?,
             txn.snapshot(),
         ))
     })?;
@@ -104,6 +104,7 @@ impl<'p> LockRows<'p> {
         for RowLock {
             table,
             slots,
+            mode,
             waiting,
         } in self.locks
         {
@@ -111,7 +112,7 @@ impl<'p> LockRows<'p> {
                 env.set_null(slots);
                 continue;
             };
-            let Some(at) = lock_row(env, (table, slots), &key, *waiting)? else {
+            let Some(at) = lock_row(env, (table, slots), &key, (*mode, *waiting))? else {
                 return Ok(false);
             };
             has_moved |= at != self.read_at;

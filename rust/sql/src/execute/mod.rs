@@ -42,7 +42,8 @@ use std::time::{Duration, Instant};
 use aurora_datum::{Context, Datum, Result};
 use aurora_session::{Thread, Transaction};
 
-pub use host::{Host, Via};
+pub use host::{Host, Timed, Via};
+pub use write::stored_value;
 
 use crate::plan::{Action, Expr, Plan, Query, Slot, Statement};
 use crate::recurse;
@@ -143,6 +144,18 @@ pub fn explain(inputs: Inputs, host: &dyn Host) -> Result<Vec<String>> {
 
 /// The value of an expression without tables, parameters or subqueries.
 pub fn evaluate_constant(expr: &Expr, slot_count: usize, context: &Context) -> Result<Datum> {
+    evaluating(slot_count, context, |evaluate| evaluate(expr, &[]))
+}
+
+/// Computes an expression for a row, whose values are in the first slots.
+pub type Evaluate<'a, 'e> = dyn FnMut(&'e Expr, &[Datum]) -> Result<Datum> + 'a;
+
+/// Lets `work` compute many expressions without tables, parameters or subqueries.
+pub fn evaluating<'e, T>(
+    slot_count: usize,
+    context: &Context,
+    work: impl FnOnce(&mut Evaluate<'_, 'e>) -> Result<T>,
+) -> Result<T> {
     let statement = Statement {
         action: Action::Query(Query {
             plan: Plan::one_row(),
@@ -165,7 +178,10 @@ pub fn evaluate_constant(expr: &Expr, slot_count: usize, context: &Context) -> R
     });
     let mut state = State::new(&run);
     state.slots.resize(slot_count, Datum::Null);
-    state.enter(&Thread, |env, _| env.value(expr))
+    work(&mut |expr, row| {
+        state.slots[..row.len()].clone_from_slice(row);
+        state.enter(&Thread, |env, _| env.value(expr))
+    })
 }
 
 impl<'p> State<'p> {

@@ -61,6 +61,7 @@ pub(super) fn table_rows(env: &Env<'_, '_>, scan: &Scan) -> Result<f64> {
         db: txn.database(),
         waiter: env.waiter,
         at: txn.names_at(),
+        txn: Some(txn),
     }
     .rows(&scan.table)
 }

@@ -1,11 +1,10 @@
-//! Writes of single rows, and their order.
-
-use std::sync::Arc;
+//! Writes of single rows.
+//!
+//! SQL checks foreign keys and deferrable unique indexes at the end of a statement, so each write postpones them.
 
 use aurora_datum::{Datum, Error, Result, SqlState};
-use aurora_engine::{Attempt, Check, EngineError, OnDelete, RangeSpec, Table, Txn};
+use aurora_engine::Check;
 use aurora_page::{KeyBuf, Value};
-use aurora_session::Engine;
 
 use super::env::Env;
 use crate::catalog::SqlTable;
@@ -13,13 +12,11 @@ use crate::catalog::SqlTable;
 pub(super) enum Write {
     Insert(Vec<Value>),
     Update(KeyBuf, Vec<(u16, Value)>),
-    /// An update of the key: the old key and the new row.
-    Move(KeyBuf, Vec<Value>),
     Delete(KeyBuf),
 }
 
 /// The stored form of a column's new value.
-pub(super) fn stored_value(table: &SqlTable, position: usize, datum: &Datum) -> Result<Value> {
+pub fn stored_value(table: &SqlTable, position: usize, datum: &Datum) -> Result<Value> {
     let column = &table.columns[position];
     if datum.is_null() && !column.nullable {
         let (column, table) = (&column.name, table.name());
@@ -46,59 +43,17 @@ pub(super) fn number_row(env: &Env<'_, '_>, table: &SqlTable, row: &mut [Value])
 impl Write {
     pub fn apply(&self, env: &Env<'_, '_>, table: &SqlTable) -> Result<()> {
         let stored = table.table();
-        match self {
-            Write::Insert(row) => env.step(|engine, txn| engine.insert(txn, stored, row.clone())),
-            Write::Update(key, changes) => {
-                env.step(|engine, txn| engine.update(txn, stored, key, changes.clone()).map(drop))
+        env.step(|engine, txn| {
+            txn.defer_until_statement_ends();
+            match self {
+                Write::Insert(row) => engine.insert(txn, stored, row.clone()),
+                Write::Update(key, changes) => engine
+                    .update_row(txn, stored, key, changes.clone())
+                    .map(drop),
+                Write::Delete(key) => engine.delete(txn, stored, key).map(drop),
             }
-            Write::Delete(key) => env.step(|engine, txn| engine.delete(txn, stored, key).map(drop)),
-            Write::Move(key, row) => {
-                env.step(|engine, txn| {
-                    check_no_children(engine, txn, stored, key)?;
-                    engine.delete(txn, stored, key)
-                })?;
-                env.step(|engine, txn| engine.insert(txn, stored, row.clone()))
-            }
-        }
+        })
     }
-}
-
-/// A key changes through a delete, which must not set off the ON DELETE action of a foreign key.
-fn check_no_children(engine: &Engine, txn: &Txn, parent: &Arc<Table>, key: &[u8]) -> Attempt<()> {
-    let Some(row) = engine.get(txn, parent, key)? else {
-        return Ok(());
-    };
-    let parts = parent
-        .schema
-        .key()
-        .iter()
-        .map(|part| Ok(row.value(usize::from(part.column))?.to_owned()));
-    let values = parts.collect::<Attempt<Vec<Value>>>()?;
-    for name in &parent.definition.referenced {
-        let Some(child) = engine.table(name, engine.published())? else {
-            continue;
-        };
-        let references = child.references.iter().map(|reference| &reference.def);
-        for reference in
-            references.filter(|of| of.parent == parent.name && of.on_delete != OnDelete::Restrict)
-        {
-            let index = engine.index_at(txn, &child, &reference.name)?;
-            let range = RangeSpec::prefix(index.tree.key(&values)?);
-            let mut children = engine.index_range(txn, &child, &index, range)?;
-            if children.next_rows(engine, txn)?.is_some() {
-                let (table, constraint) = (child.name.clone(), reference.name.clone());
-                let (parent, key) = (parent.name.clone(), parent.show_key(key));
-                return Err(EngineError::ParentReferenced {
-                    table,
-                    constraint,
-                    parent,
-                    key,
-                }
-                .into());
-            }
-        }
-    }
-    Ok(())
 }
 
 /// Tests the CHECK constraints on a row that ON CONFLICT does not insert. PostgreSQL tests them before it looks for a conflict.
@@ -120,47 +75,14 @@ pub(super) fn check_row(table: &SqlTable, row: &[Value]) -> Result<()> {
     Err(Error::new(SqlState::CHECK_VIOLATION, message))
 }
 
-/// Applies the writes of a statement.
-///
-/// The engine checks a foreign key at each write, but SQL does so at the end of the statement. So in a table that
-/// refers to itself, a write that fails the check is tried again after the others.
-pub(super) fn apply_all(
-    env: &mut Env<'_, '_>,
-    table: &SqlTable,
-    mut writes: Vec<Write>,
-) -> Result<()> {
-    let may_wait = refers_to_itself(table);
-    loop {
-        let (count, mut waiting, mut failure) = (writes.len(), Vec::new(), None);
-        for write in writes {
-            env.tick()?;
-            match write.apply(env, table) {
-                Err(error)
-                    if may_wait
-                        && error.state() == SqlState::FOREIGN_KEY_VIOLATION
-                        && !matches!(write, Write::Move(..)) =>
-                {
-                    failure.get_or_insert(error);
-                    waiting.push(write);
-                }
-                result => result?,
-            }
-        }
-        match failure {
-            None => return Ok(()),
-            Some(error) if waiting.len() == count => return Err(error),
-            // A chain that came in the wrong order then needs only one more round.
-            Some(_) => waiting.reverse(),
-        }
-        writes = waiting;
+/// Applies the last writes of a statement, and checks the constraints that waited for its end.
+pub(super) fn apply_all(env: &mut Env<'_, '_>, table: &SqlTable, writes: Vec<Write>) -> Result<()> {
+    for write in writes {
+        env.tick()?;
+        write.apply(env, table)?;
     }
-}
-
-pub(super) fn refers_to_itself(table: &SqlTable) -> bool {
-    table
-        .table()
-        .definition
-        .referenced
-        .iter()
-        .any(|name| name == table.name())
+    match table.table().is_followed() {
+        true => env.step(|engine, txn| engine.check_constraints(txn)),
+        false => Ok(()),
+    }
 }

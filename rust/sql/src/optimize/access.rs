@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use aurora_engine::{Index, IndexSource};
 
+use crate::bind::covers;
 use crate::optimize::Optimizer;
 use crate::optimize::estimate::{UNKNOWN_SHARE, list_length};
 use crate::plan::{
@@ -41,7 +42,18 @@ fn paths(scan: &Scan) -> Vec<Path> {
         own: key.len(),
         is_unique: true,
     }];
-    for index in table.indexes.iter().filter(|index| index.is_ready()) {
+    let column = |slot: Slot| {
+        scan.columns
+            .iter()
+            .find(|(_, own)| *own == slot)
+            .map(|(position, _)| *position)
+    };
+    let has_all_rows = |index: &Index| covers(&scan.table, index, &scan.conditions, &column);
+    for index in table
+        .indexes
+        .iter()
+        .filter(|index| index.is_ready() && has_all_rows(index))
+    {
         let plain = index
             .parts()
             .map_while(|(source, descending)| match source {
@@ -260,11 +272,13 @@ impl Optimizer<'_> {
                 && access.equal.len() >= scan.access.equal.len();
             if (is_current || may_switch || is_as_narrow)
                 && access.any.is_none()
-                && let Some(reverse) = direction(scan, &path, access.equal.len(), keys)
+                && let Some((reverse, moves_nulls)) =
+                    direction(scan, &path, access.equal.len(), keys)
             {
                 scan.access = Access {
                     ordered: true,
                     reverse,
+                    moves_nulls,
                     ..access
                 };
                 return true;
@@ -274,10 +288,11 @@ impl Optimizer<'_> {
     }
 }
 
-/// Whether a path must be read backwards to give an order; `None` if it cannot. Its first `fixed` columns are constant.
-fn direction(scan: &Scan, path: &Path, fixed: usize, keys: &[SortKey]) -> Option<bool> {
+/// Whether a path must be read backwards to give an order, and whether its nulls must be moved; `None` if it cannot give
+/// it. Its first `fixed` columns are constant.
+fn direction(scan: &Scan, path: &Path, fixed: usize, keys: &[SortKey]) -> Option<(bool, bool)> {
     let (constant, varying) = path.parts.split_at(fixed);
-    let (mut parts, mut reverse) = (varying.iter(), None);
+    let (mut parts, mut reverse, mut moves_nulls) = (varying.iter(), None, false);
     for key in keys {
         let slot = Some(key.value.as_slot()?);
         if constant
@@ -293,9 +308,12 @@ fn direction(scan: &Scan, path: &Path, fixed: usize, keys: &[SortKey]) -> Option
         let nulls_agree =
             !scan.table.columns[*column].nullable || key.nulls_first != key.descending;
         let backwards = key.descending != *descending;
-        if !nulls_agree || *reverse.get_or_insert(backwards) != backwards {
+        // Only the nulls of the first column lie together.
+        let is_first = reverse.is_none() && fixed < path.own;
+        moves_nulls |= !nulls_agree;
+        if !(nulls_agree || is_first) || *reverse.get_or_insert(backwards) != backwards {
             return None;
         }
     }
-    Some(reverse.unwrap_or(false))
+    Some((reverse.unwrap_or(false), moves_nulls))
 }

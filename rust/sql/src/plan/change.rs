@@ -55,7 +55,6 @@ pub struct OnConflict {
 #[derive(Clone, Debug)]
 pub enum UniqueKey {
     Primary,
-    /// A unique index on plain columns.
     Index(Arc<Index>),
 }
 

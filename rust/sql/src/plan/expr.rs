@@ -219,6 +219,15 @@ impl Expr {
     }
 
     /// Whether two evaluations on one row may differ.
+    /// Whether it has one value for all time. As in PostgreSQL, a literal is read once, when it is declared.
+    pub fn is_fixed(&self) -> bool {
+        !self.contains(&|part| {
+            let reads_literal =
+                matches!(&part.kind, ExprKind::Cast(literal) if literal.ty == Type::Unknown);
+            part.own_volatility() != Volatility::Immutable && !reads_literal
+        })
+    }
+
     pub fn is_volatile(&self) -> bool {
         self.contains(&|expr| expr.own_volatility() == Volatility::Volatile)
     }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use aurora_datum::{Function, Volatility};
-use aurora_engine::{Index, LockWaiting};
+use aurora_engine::{Index, LockMode, LockWaiting};
 
 use crate::catalog::SqlTable;
 use crate::plan::{Expr, Query, Slot, SlotSet};
@@ -116,6 +116,8 @@ pub struct Access {
     /// Whether the rows must come in the order of the index, because the plan has no sort.
     pub ordered: bool,
     pub reverse: bool,
+    /// Whether rows with a null in the next column must come at the other end than the index has them.
+    pub moves_nulls: bool,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -264,6 +266,7 @@ pub struct RowLock {
     pub table: Arc<SqlTable>,
     /// The slot of each of its columns.
     pub slots: Vec<Slot>,
+    pub mode: LockMode,
     pub waiting: LockWaiting,
 }
 

@@ -1,31 +1,27 @@
-//! ALTER TABLE: the order of its actions, and those on constraints.
-//!
-//! Actions that can be undone run first. Dropping a column and changing its type cannot be, so these are validated
-//! together and run last.
+//! ALTER TABLE: the order of its actions, and those on the table and its constraints.
 
 use std::sync::Arc;
 
 use aurora_datum::{Error, Result, SqlState};
-use aurora_engine::{Alter, IndexSpec, NewRule};
+use aurora_engine::{Alter, NewRule, SchemaChange};
 use sqlparser::ast::{
-    self, AlterColumnOperation, AlterTableOperation as Action, RenameTableNameKind,
+    self, AlterColumnOperation, AlterTableOperation as Action, DropBehavior, RenameTableNameKind,
 };
 
-use super::constraints::{Constraint, Kind, Target, check_key_types};
+use super::constraints::{Constraint, Kind, Target};
 use super::create::second_primary_key;
-use super::names::{check_new_column, has_key};
-use super::undo::Step;
+use super::names::{check_new_column, has_key, index_specs, visible_indexes};
+use super::rewrite::Rewrite;
 use super::{Ddl, reject};
-use crate::catalog::{Catalog, SqlTable};
-use crate::error::fail;
+use crate::catalog::SqlTable;
+use crate::error::OrSql;
 use crate::syntax::{name_of, refuse, table_name};
 
 /// An ALTER TABLE under way.
 pub(super) struct Alteration<'a> {
     pub ddl: Ddl<'a>,
-    /// The definition after the steps so far.
+    /// The definition after the changes so far.
     pub table: Arc<SqlTable>,
-    pub undo: Vec<Step>,
 }
 
 impl Ddl<'_> {
@@ -41,110 +37,95 @@ impl Ddl<'_> {
             table_type,
             end_token: _,
         } = alter;
-        reject(&[(
-            location.is_some() || on_cluster.is_some() || table_type.is_some(),
-            "this form of ALTER TABLE",
-        )])?;
-        check_actions(operations)?;
+        let renames = |action: &Action| {
+            matches!(
+                action,
+                Action::RenameTable { .. }
+                    | Action::RenameColumn { .. }
+                    | Action::RenameConstraint { .. }
+            )
+        };
+        reject(&[
+            (
+                location.is_some() || on_cluster.is_some() || table_type.is_some(),
+                "this form of ALTER TABLE",
+            ),
+            (
+                operations.len() > 1 && operations.iter().any(renames),
+                "RENAME beside another action",
+            ),
+        ])?;
         let name = table_name(name)?;
-        if *if_exists && self.catalog().table(&name)?.is_none() {
+        if *if_exists && self.try_lock(&name)?.is_none() {
             return Ok(());
         }
-        let mut alteration = Alteration {
-            ddl: *self,
-            table: self.table(&name)?,
-            undo: Vec::new(),
-        };
-        alteration
-            .run(operations)
-            .inspect_err(|_| self.undo(&name, &alteration.undo))
-    }
-}
-
-/// Refuses the combinations whose meaning depends on an order other than ours.
-fn check_actions(actions: &[Action]) -> Result<()> {
-    let renames = |action: &Action| {
-        matches!(
-            action,
-            Action::RenameTable { .. } | Action::RenameColumn { .. }
-        )
-    };
-    reject(&[(
-        actions.len() > 1 && actions.iter().any(renames),
-        "RENAME beside another action",
-    )])?;
-    let (mut replaced, mut defined) = (Vec::new(), Vec::new());
-    for action in actions {
-        match action {
-            Action::DropColumn { column_names, .. } => {
-                replaced.extend(column_names.iter().map(name_of))
-            }
-            Action::AlterColumn {
-                column_name,
-                op: AlterColumnOperation::SetDataType { .. },
-            } => replaced.push(name_of(column_name)),
-            Action::AlterColumn {
-                column_name: name,
-                op: AlterColumnOperation::SetDefault { .. },
-            }
-            | Action::AddColumn {
-                column_def: ast::ColumnDef { name, .. },
-                ..
-            } => defined.push(name_of(name)),
-            _ => {}
-        }
-    }
-    replaced.sort();
-    let is_repeated = replaced.windows(2).any(|pair| pair[0] == pair[1]);
-    if is_repeated
-        || defined
-            .iter()
-            .any(|name| replaced.binary_search(name).is_ok())
-    {
-        let message = "dropping or retyping a column that the statement also defines is not supported; use two statements";
-        return fail(SqlState::FEATURE_NOT_SUPPORTED, message.to_owned());
-    }
-    Ok(())
-}
-
-impl Alteration<'_> {
-    fn run(&mut self, actions: &[Action]) -> Result<()> {
-        for step in self.prepare(actions)? {
-            if let Step::DropIndex(name) | Step::DropConstraint(name) = &step {
-                let table = self.ddl.table(self.table.name())?;
-                self.apply(&step, Step::restoring(table.table(), name))?;
-            } else {
-                self.ddl.step(self.table.name(), &step)?;
-                // There is no way back from here, and the noted positions of columns may have changed.
-                self.undo.clear();
-            }
+        let mut actions: Vec<&Action> = operations.iter().collect();
+        actions.sort_by_key(|action| pass(action));
+        for action in actions {
+            let mut alteration = Alteration {
+                ddl: *self,
+                table: self.lock(&name)?,
+            };
+            alteration.act(action)?;
         }
         Ok(())
     }
 
-    /// Runs the actions that can be undone, and returns the steps of the others.
-    fn prepare(&mut self, actions: &[Action]) -> Result<Vec<Step>> {
-        // As in PostgreSQL, old constraints go before new columns come, and new constraints see all new columns.
-        let pass = |action: &&Action| match action {
-            Action::DropConstraint { .. } => 0,
-            Action::AddColumn { .. } => 1,
-            Action::DropColumn { .. }
-            | Action::AlterColumn {
-                op: AlterColumnOperation::SetDataType { .. },
-                ..
-            } => 3,
-            _ => 2,
-        };
-        let mut actions: Vec<&Action> = actions.iter().collect();
-        actions.sort_by_key(pass);
-        let mut last_steps = Vec::new();
-        for action in actions {
-            self.act(action, &mut last_steps)?;
+    /// Renames a constraint or an index.
+    pub(super) fn rename_member(&self, table: &SqlTable, name: &str, to: String) -> Result<()> {
+        let is_key = has_key(table.table()) && table.key_name == name;
+        if !is_key && !table.table().definition.has_member(name) {
+            return Err(no_constraint(table, name));
         }
-        Ok(last_steps)
+        let is_relation =
+            is_key || visible_indexes(table.table()).any(|index| index.name() == name);
+        let to = self.names(table.name())?.claim(
+            Some(to),
+            &[],
+            if is_relation { "idx" } else { "check" },
+        )?;
+        let change = match is_key {
+            true => SchemaChange::Alter(Alter::RenameKey { to }),
+            false => SchemaChange::RenameMember(name.to_owned(), to),
+        };
+        self.change(table.name(), change)
     }
+}
 
-    fn act(&mut self, action: &Action, last_steps: &mut Vec<Step>) -> Result<()> {
+/// PostgreSQL's order: drops, then new types, then new columns, then all else.
+fn pass(action: &Action) -> u8 {
+    use AlterColumnOperation::{DropDefault, DropNotNull, SetDataType};
+    match action {
+        Action::DropConstraint { .. }
+        | Action::DropColumn { .. }
+        | Action::AlterColumn {
+            op: DropDefault | DropNotNull,
+            ..
+        } => 0,
+        Action::AlterColumn {
+            op: SetDataType { .. },
+            ..
+        } => 1,
+        Action::AddColumn { .. } => 2,
+        Action::AddConstraint {
+            constraint: ast::TableConstraint::ForeignKey(_),
+            ..
+        } => 4,
+        _ => 3,
+    }
+}
+
+fn no_constraint(table: &SqlTable, name: &str) -> Error {
+    let message = format!(
+        "constraint \"{name}\" of relation \"{}\" does not exist",
+        table.name()
+    );
+    Error::new(SqlState::UNDEFINED_OBJECT, message)
+}
+
+impl Alteration<'_> {
+    fn act(&mut self, action: &Action) -> Result<()> {
+        let cascades = |behavior: &Option<DropBehavior>| *behavior == Some(DropBehavior::Cascade);
         match action {
             Action::AddColumn {
                 column_keyword: _,
@@ -155,17 +136,15 @@ impl Alteration<'_> {
                 reject(&[(column_position.is_some(), "FIRST or AFTER")])?;
                 self.add_column(column_def, *if_not_exists)
             }
-            // Nothing outside of the table can depend on a column that is not in the key, so CASCADE changes nothing.
             Action::DropColumn {
+                has_column_keyword: _,
                 column_names,
                 if_exists,
-                ..
+                drop_behavior,
             } => column_names
                 .iter()
-                .try_for_each(|name| self.plan_drop_column(name, *if_exists, last_steps)),
-            Action::AlterColumn { column_name, op } => {
-                self.alter_column(column_name, op, last_steps)
-            }
+                .try_for_each(|name| self.drop_column(name, *if_exists, cascades(drop_behavior))),
+            Action::AlterColumn { column_name, op } => self.alter_column(column_name, op),
             Action::AddConstraint {
                 constraint,
                 not_valid,
@@ -174,8 +153,15 @@ impl Alteration<'_> {
                 self.add_constraint(&Constraint::of_table(constraint)?)
             }
             Action::DropConstraint {
-                if_exists, name, ..
-            } => self.drop_constraint(&name_of(name), *if_exists),
+                if_exists,
+                name,
+                drop_behavior,
+            } => self.drop_constraint(&name_of(name), *if_exists, cascades(drop_behavior)),
+            Action::RenameConstraint { old_name, new_name } => self.ddl.rename_member(
+                &self.table,
+                &name_of(old_name),
+                self.ddl.new_name(new_name)?,
+            ),
             Action::RenameColumn {
                 old_column_name,
                 new_column_name,
@@ -183,37 +169,50 @@ impl Alteration<'_> {
                 self.ddl.position(&self.table.columns, old_column_name)?;
                 let to = self.ddl.new_name(new_column_name)?;
                 check_new_column(&self.table.columns, &to)?;
-                last_steps.push(Step::Alter(Alter::RenameColumn {
+                self.alter(Alter::RenameColumn {
                     name: name_of(old_column_name),
                     to,
-                }));
-                Ok(())
+                })
             }
             Action::RenameTable {
                 table_name: RenameTableNameKind::To(to),
             } => {
                 reject(&[(to.0.len() > 1, "a schema in RENAME TO")])?;
-                let (to, table) = (self.ddl.new_table_name(to)?, self.table.table());
+                let to = self.ddl.new_table_name(to)?;
                 self.ddl.names(&to)?.claim_relation(&to)?;
-                let is_linked =
-                    !table.references.is_empty() || !table.definition.referenced.is_empty();
-                refuse(&[(
-                    is_linked,
-                    "renaming a table that has or is the target of a foreign key",
-                )])?;
-                last_steps.push(Step::Alter(Alter::Rename { to }));
-                Ok(())
+                // The primary key keeps its name.
+                if has_key(self.table.table()) {
+                    self.alter(Alter::RenameKey {
+                        to: self.table.key_name.clone(),
+                    })?;
+                }
+                self.ddl
+                    .change(self.table.name(), SchemaChange::Alter(Alter::Rename { to }))
             }
             other => Err(Error::unsupported(format!("ALTER TABLE ... {other}"))),
         }
     }
 
-    /// Runs a step, and notes the steps that take it back, last one first.
-    pub fn apply(&mut self, step: &Step, undo: impl IntoIterator<Item = Step>) -> Result<()> {
-        self.ddl.step(self.table.name(), step)?;
-        self.undo.extend(undo);
+    pub fn apply(&mut self, change: SchemaChange) -> Result<()> {
+        self.ddl.change(self.table.name(), change)?;
+        self.reload()
+    }
+
+    pub fn alter(&mut self, change: Alter) -> Result<()> {
+        self.apply(SchemaChange::Alter(change))
+    }
+
+    pub fn reload(&mut self) -> Result<()> {
         self.table = self.ddl.table(self.table.name())?;
         Ok(())
+    }
+
+    /// Builds the table again, in the shape that `change` gives it.
+    pub fn rewrite(&mut self, change: impl FnOnce(&mut Rewrite) -> Result<()>) -> Result<()> {
+        let mut rewrite = Rewrite::of(self.table.clone());
+        change(&mut rewrite)?;
+        rewrite.run(&self.ddl)?;
+        self.reload()
     }
 
     /// The positions of the declared primary key, if there is one.
@@ -233,54 +232,74 @@ impl Alteration<'_> {
             key: &key,
         };
         let mut names = ddl.names(table.name())?;
-        match constraint.kind {
-            Kind::PrimaryKey if !key.is_empty() => Err(second_primary_key(table.name())),
-            Kind::PrimaryKey => fail(
-                SqlState::FEATURE_NOT_SUPPORTED,
-                "adding a primary key to an existing table is not supported; declare it in CREATE TABLE, or add UNIQUE".to_owned(),
-            ),
-            Kind::Unique => self.add_index(ddl.unique_spec(&target, constraint, &mut names)?),
-            Kind::Check(expr) => {
-                let spec = ddl.check_spec(&target, constraint.name.clone(), expr, &mut names)?;
-                let undo = Step::DropConstraint(spec.name.clone());
-                self.apply(&Step::AddRule(NewRule::Check(spec)), [undo])
+        let rule = match constraint.kind {
+            Kind::PrimaryKey if !key.is_empty() => return Err(second_primary_key(table.name())),
+            Kind::PrimaryKey => {
+                let key = ddl.key_positions(&table.columns, constraint)?;
+                let name = names.claim(constraint.name.clone(), &[], "pkey")?;
+                return self.rewrite(|rewrite| {
+                    rewrite.set_key(&key, Some(name));
+                    Ok(())
+                });
             }
-            Kind::ForeignKey(foreign) => {
-                let reference = ddl.reference_spec(&target, constraint, foreign, &mut names)?;
-                check_key_types(&table.columns, &reference)?;
-                let (spec, _) = reference;
-                let parts: Vec<_> = spec.columns.iter().map(|position| (*position, false)).collect();
-                self.add_index(IndexSpec::by(&spec.name, &parts, false))?;
-                let undo = Step::DropConstraint(spec.name.clone());
-                self.apply(&Step::AddRule(NewRule::Reference(spec)), [undo])
+            Kind::Unique => {
+                let spec = ddl.unique_spec(&target, constraint, &mut names)?;
+                ddl.edit().create_index(table.name(), &spec).or_sql()?;
+                return self.reload();
             }
+            Kind::Check(expr) => NewRule::Check(ddl.check_spec(
+                &target,
+                constraint.name.clone(),
+                expr,
+                &mut names,
+            )?),
+            Kind::ForeignKey(foreign) => NewRule::Reference(ddl.reference_spec(
+                (&target, &index_specs(table.table())),
+                constraint,
+                foreign,
+                &mut names,
+            )?),
+        };
+        self.apply(SchemaChange::AddRule(rule))
+    }
+
+    pub fn drop_constraint(&mut self, name: &str, if_exists: bool, cascade: bool) -> Result<()> {
+        let table = self.table.clone();
+        let definition = &table.table().definition;
+        if has_key(table.table()) && table.key_name == name {
+            self.drop_keys_to_primary_key(cascade)?;
+            return self.rewrite(|rewrite| {
+                rewrite.set_key(&[], None);
+                Ok(())
+            });
+        }
+        let mut rules = definition
+            .checks
+            .iter()
+            .map(|of| &of.name)
+            .chain(definition.references.iter().map(|of| &of.name));
+        if rules.any(|own| own == name) {
+            self.apply(SchemaChange::DropConstraint(name.to_owned()))
+        } else if table
+            .table()
+            .index(name)
+            .is_some_and(|index| index.def.unique)
+        {
+            self.ddl.drop_index(&table, name, cascade)?;
+            self.reload()
+        } else if if_exists {
+            Ok(())
+        } else {
+            Err(no_constraint(&table, name))
         }
     }
 
-    fn add_index(&mut self, spec: IndexSpec) -> Result<()> {
-        let undo = Step::DropIndex(spec.name.clone());
-        self.apply(&Step::AddIndex(spec), [undo])
-    }
-
-    fn drop_constraint(&mut self, name: &str, if_exists: bool) -> Result<()> {
-        refuse(&[(
-            has_key(self.table.table()) && self.table.key_name == name,
-            "dropping a primary key",
-        )])?;
-        let undo = Step::restoring(self.table.table(), name);
-        match undo.first() {
-            Some(Step::AddRule(_)) => self.apply(&Step::DropConstraint(name.to_owned()), undo),
-            Some(Step::AddIndex(spec)) if spec.unique => {
-                self.apply(&Step::DropIndex(name.to_owned()), undo)
-            }
-            _ if if_exists => Ok(()),
-            _ => fail(
-                SqlState::UNDEFINED_OBJECT,
-                format!(
-                    "constraint \"{name}\" of relation \"{}\" does not exist",
-                    self.table.name()
-                ),
-            ),
-        }
+    pub fn drop_keys_to_primary_key(&mut self, cascade: bool) -> Result<()> {
+        let what = format!("the primary key of table \"{}\"", self.table.name());
+        self.ddl
+            .drop_dependent_keys((self.table.table(), &what), cascade, |_, key| {
+                key.parent_index.is_none()
+            })?;
+        self.reload()
     }
 }

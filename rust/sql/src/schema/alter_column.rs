@@ -1,250 +1,358 @@
-//! The actions of ALTER TABLE on columns.
+//! The actions of ALTER TABLE on columns. Each changes only the definition if it can, and rewrites the table otherwise.
 
 use aurora_datum::{Error, Modifier, Result, SqlState, Type};
-use aurora_engine::{Alter, IndexSource, NewRule, Table};
+use aurora_engine::{Alter, EngineError, NewRule, SchemaChange, Table};
 use aurora_page::{Value, widens};
 use sqlparser::ast::{self, AlterColumnOperation as Action};
 
 use super::alter::Alteration;
-use super::constraints::{Kind, Target, adopt_key_types};
+use super::columns::identity_start;
+use super::constraints::check_indexable;
 use super::create::check_width;
+use super::foreign_keys::{check_column, check_default};
 use super::names::check_new_column;
-use super::undo::Step;
+use crate::bind::{bind_assigned, bind_default, bind_on_row};
 use crate::catalog::{ColumnDefault, SqlColumn, visible_column};
-use crate::error::{OrSql, fail};
-use crate::syntax::{name_of, refuse, type_of};
+use crate::error::{cluster_cause, fail};
+use crate::execute::evaluate_constant;
+use crate::plan::Expr;
+use crate::syntax::{name_of, parse_expr, refuse, type_of};
 
 impl Alteration<'_> {
     pub fn add_column(&mut self, def: &ast::ColumnDef, if_not_exists: bool) -> Result<()> {
-        let (ddl, mut columns) = (self.ddl, self.table.columns.clone());
-        if if_not_exists && visible_column(&columns, &name_of(&def.name)).is_some() {
+        if if_not_exists && visible_column(&self.table.columns, &name_of(&def.name)).is_some() {
             return Ok(());
         }
-        let new = ddl.new_column(def)?;
-        check_new_column(&columns, &new.column.name)?;
-        refuse(&[(is_auto(&new.column), "adding a serial or identity column")])?;
-        columns.push(new.column);
-        check_width(columns.len())?;
-        for constraint in &new.constraints {
-            if let Kind::ForeignKey(key) = constraint.kind {
-                let target = Target {
-                    name: self.table.name(),
-                    columns: &columns,
-                    key: &self.declared_key(),
-                };
-                let reference =
-                    ddl.reference_spec(&target, constraint, key, &mut ddl.names(target.name)?)?;
-                adopt_key_types(&mut columns, &reference);
-            }
-        }
-        let column = &columns[columns.len() - 1];
-        let initial = match ddl.initial_value(column)? {
-            Some(initial) => initial,
-            None if ddl
-                .db
-                .statistics(ddl.waiter, self.table.name())
-                .or_sql()?
-                .rows
-                == 0 =>
-            {
-                Value::Null
-            }
-            None => {
-                let message = "adding a column with a volatile default to a table with rows is not supported; add the column, then use SET DEFAULT and UPDATE";
-                return fail(SqlState::FEATURE_NOT_SUPPORTED, message.to_owned());
-            }
+        let new = self.ddl.new_column(def)?;
+        check_new_column(&self.table.columns, &new.column.name)?;
+        check_width(self.table.columns.len() + 1)?;
+        let is_added = match self.ddl.initial_value(&new.column)? {
+            Some(initial) => self.add_in_place(&new.column, initial)?,
+            None => false,
         };
-        // Without a value for the existing rows, NOT NULL holds only if there are none.
-        let nullable = column.nullable || initial.is_null();
-        let name = column.name.clone();
-        let add = Alter::AddDeclaredColumn {
-            name: name.clone(),
-            data_type: column.stored,
-            nullable,
-            initial,
-            declaration: column.declaration(),
-        };
-        self.apply(
-            &Step::Alter(add),
-            [Step::Alter(Alter::DropColumn { name: name.clone() })],
-        )?;
-        if nullable != column.nullable {
-            self.apply(&Step::AddRule(NewRule::NotNull { column: name }), [])?;
+        if !is_added {
+            self.rewrite(|rewrite| rewrite.add(new.column, new.start))?;
         }
         new.constraints
             .iter()
             .try_for_each(|constraint| self.add_constraint(constraint))
     }
 
-    pub fn alter_column(
-        &mut self,
-        ident: &ast::Ident,
-        action: &Action,
-        last_steps: &mut Vec<Step>,
-    ) -> Result<()> {
+    /// Returns false if the value is too long to be added to the stored rows as they are read.
+    fn add_in_place(&mut self, column: &SqlColumn, initial: Value) -> Result<bool> {
+        // Without a value for the existing rows, NOT NULL holds only if there are none.
+        let nullable = column.nullable || initial.is_null();
+        let added = self.alter(Alter::AddDeclaredColumn {
+            name: column.name.clone(),
+            data_type: column.stored,
+            nullable,
+            initial,
+            declaration: column.declaration(),
+        });
+        if let Some(aurora_runtime::Error::Engine(EngineError::InitialsTooLarge { .. })) =
+            added.as_ref().err().and_then(cluster_cause)
+        {
+            return Ok(false);
+        }
+        added?;
+        if nullable != column.nullable {
+            self.apply(SchemaChange::AddRule(NewRule::NotNull {
+                column: column.name.clone(),
+            }))?;
+        }
+        Ok(true)
+    }
+
+    pub fn alter_column(&mut self, ident: &ast::Ident, action: &Action) -> Result<()> {
         let position = self.ddl.position(&self.table.columns, ident)?;
         let column = self.table.columns[position].clone();
-        let require = Step::AddRule(NewRule::NotNull {
-            column: column.name.clone(),
-        });
-        let allow_null = Step::Alter(Alter::Nullable {
-            name: column.name.clone(),
-        });
         match action {
-            Action::SetNotNull if column.nullable => self.apply(&require, [allow_null]),
-            Action::DropNotNull if !column.nullable => {
-                if self.declared_key().contains(&position) {
-                    return fail(
-                        SqlState::INVALID_TABLE_DEFINITION,
-                        format!(
-                            "column \"{}\" is in the primary key, so it cannot be null",
-                            column.name
-                        ),
-                    );
-                }
-                refuse(&[(
-                    is_auto(&column),
-                    "DROP NOT NULL on a serial or identity column",
-                )])?;
-                if is_indexed_without_null(self.table.table(), position) {
-                    return Err(in_use(&column, "DROP NOT NULL"));
-                }
-                self.apply(&allow_null, [require])
+            Action::SetNotNull if column.nullable => {
+                self.apply(SchemaChange::AddRule(NewRule::NotNull {
+                    column: column.name,
+                }))
             }
+            Action::DropNotNull if !column.nullable => self.allow_null(position, column),
             Action::SetNotNull | Action::DropNotNull => Ok(()),
             Action::SetDefault { value } => {
-                self.set_default(&column, &self.ddl.default(value, &column)?)
+                self.set_default(position, self.ddl.default(value, &column)?)
             }
-            Action::DropDefault => self.set_default(&column, &ColumnDefault::None),
+            Action::DropDefault => self.set_default(position, ColumnDefault::None),
             Action::SetDataType {
                 data_type,
                 using,
                 had_set: _,
+            } => self.retype(position, data_type, using.as_ref()),
+            Action::AddGenerated {
+                generated_as,
+                sequence_options,
             } => {
-                let is_plain = |using: &ast::Expr| match using {
-                    ast::Expr::Cast {
-                        expr,
-                        data_type: to,
-                        ..
-                    } if to == data_type => is_column(expr, &column),
-                    other => is_column(other, &column),
-                };
-                refuse(&[(
-                    !using.as_ref().is_none_or(is_plain),
-                    "USING with an expression",
-                )])?;
-                self.plan_widening(position, type_of(data_type)?, last_steps)
+                let start =
+                    identity_start(&column, sequence_options.as_deref().unwrap_or_default())?;
+                self.add_identity(
+                    position,
+                    *generated_as == Some(ast::GeneratedAs::Always),
+                    start,
+                )
             }
             other => Err(Error::unsupported(format!("ALTER COLUMN ... {other}"))),
         }
     }
 
-    fn set_default(&mut self, column: &SqlColumn, default: &ColumnDefault) -> Result<()> {
+    fn allow_null(&mut self, position: usize, column: SqlColumn) -> Result<()> {
+        if self.declared_key().contains(&position) {
+            let message = format!(
+                "column \"{}\" is in the primary key, so it cannot be null",
+                column.name
+            );
+            return fail(SqlState::INVALID_TABLE_DEFINITION, message);
+        }
         refuse(&[(
-            is_auto(column),
-            "changing the default of a serial or identity column",
+            is_auto(&column),
+            "DROP NOT NULL on a serial or identity column",
         )])?;
-        let step = |default: &ColumnDefault| -> Result<Step> {
-            let (name, made_for) = (column.name.clone(), column.stored);
-            Ok(Step::Alter(match default {
-                ColumnDefault::Expression(text) => Alter::SetDefaultExpression {
-                    name,
-                    to: text.clone(),
+        let table = self.table.table();
+        if !table.is_key(position as u16) && !is_indexed_without_null(table, position) {
+            return self.alter(Alter::Nullable { name: column.name });
+        }
+        self.rewrite(|rewrite| {
+            rewrite.replace(
+                position,
+                SqlColumn {
+                    nullable: true,
+                    ..column
                 },
-                ColumnDefault::Value(value) => Alter::SetDefault {
-                    name,
-                    to: column.to_value(value)?,
-                    made_for,
+                None,
+            );
+            Ok(())
+        })
+    }
+
+    fn set_default(&mut self, position: usize, default: ColumnDefault) -> Result<()> {
+        let column = self.table.columns[position].clone();
+        let mut keys = self
+            .table
+            .table()
+            .references
+            .iter()
+            .filter(|key| key.columns.contains(&(position as u16)));
+        keys.try_for_each(|key| check_default(&default, [key.def.on_delete, key.def.on_update]))?;
+        let (name, made_for) = (column.name.clone(), column.stored);
+        if is_auto(&column) {
+            self.alter(Alter::SetAuto {
+                name: name.clone(),
+                is_auto: false,
+                always: false,
+                start: None,
+            })?;
+        }
+        self.alter(match default {
+            ColumnDefault::Expression(to) => Alter::SetDefaultExpression { name, to },
+            ColumnDefault::Value(value) => Alter::SetDefault {
+                name,
+                to: column.to_value(&value)?,
+                made_for,
+            },
+            ColumnDefault::None | ColumnDefault::Auto { .. } => Alter::SetDefault {
+                name,
+                to: Value::Null,
+                made_for,
+            },
+        })
+    }
+
+    fn add_identity(&mut self, position: usize, always: bool, start: i64) -> Result<()> {
+        let column = self.table.columns[position].clone();
+        if column.nullable || !matches!(column.default, ColumnDefault::None) {
+            let message = format!(
+                "column \"{}\" must be NOT NULL and have no default to become an identity column",
+                column.name
+            );
+            return fail(SqlState("55000"), message);
+        }
+        // The rewrite also moves the counter past the stored values.
+        self.rewrite(|rewrite| {
+            rewrite.replace(
+                position,
+                SqlColumn {
+                    default: ColumnDefault::Auto { always },
+                    ..column
                 },
-                ColumnDefault::None | ColumnDefault::Auto { .. } => Alter::SetDefault {
-                    name,
-                    to: Value::Null,
-                    made_for,
-                },
-            }))
-        };
-        self.apply(&step(default)?, [step(&column.default)?])
+                None,
+            );
+            rewrite.start_numbers(start);
+            Ok(())
+        })
     }
 
     /// As in PostgreSQL, a column takes its indexes and constraints along.
-    pub fn plan_drop_column(
-        &self,
+    pub fn drop_column(
+        &mut self,
         ident: &ast::Ident,
         if_exists: bool,
-        steps: &mut Vec<Step>,
+        cascade: bool,
     ) -> Result<()> {
         if if_exists && visible_column(&self.table.columns, &name_of(ident)).is_none() {
             return Ok(());
         }
         let position = self.ddl.position(&self.table.columns, ident)?;
-        refuse(&[
-            (
-                is_auto(&self.table.columns[position]),
-                "dropping a serial or identity column",
-            ),
-            (
-                self.table.key().contains(&position),
-                "dropping a column of the primary key",
-            ),
-        ])?;
-        for step in dropping_users(self.table.table(), position) {
-            if self.undo.iter().any(|undo| undo.drops_same(&step)) {
-                let message = format!(
-                    "a new constraint uses column \"{}\", which the statement drops",
-                    name_of(ident)
-                );
-                return fail(SqlState::UNDEFINED_COLUMN, message);
-            }
-            if !steps.iter().any(|planned| planned.drops_same(&step)) {
-                steps.push(step);
-            }
+        let table = self.table.table().clone();
+        let keys = table
+            .references
+            .iter()
+            .filter(|key| key.columns.contains(&(position as u16)))
+            .map(|key| &key.def.name);
+        let checks = table
+            .checks
+            .iter()
+            .filter(|check| !check.is_implied && check.condition.columns().contains(&position));
+        for name in keys.chain(checks.map(|check| &check.name)) {
+            self.apply(SchemaChange::DropConstraint(name.clone()))?;
         }
-        steps.push(Step::Alter(Alter::DropColumn {
-            name: name_of(ident),
-        }));
-        Ok(())
+        while let Some(index) = self
+            .table
+            .table()
+            .indexes
+            .iter()
+            .find(|index| index.reads(position))
+            .cloned()
+        {
+            self.ddl.drop_index(&self.table, index.name(), cascade)?;
+            self.reload()?;
+        }
+        if !table.is_key(position as u16) {
+            if is_auto(&self.table.columns[position]) {
+                self.set_default(position, ColumnDefault::None)?;
+            }
+            return self.alter(Alter::DropColumn {
+                name: name_of(ident),
+            });
+        }
+        self.drop_keys_to_primary_key(cascade)?;
+        self.rewrite(|rewrite| {
+            rewrite.drop(position);
+            Ok(())
+        })
     }
 
-    fn plan_widening(
-        &self,
+    fn retype(
+        &mut self,
         position: usize,
-        (ty, modifier): (Type, Modifier),
-        steps: &mut Vec<Step>,
+        data_type: &ast::DataType,
+        using: Option<&ast::Expr>,
     ) -> Result<()> {
-        let old = &self.table.columns[position];
-        let new = SqlColumn::new(old.name.clone(), ty, modifier)?;
-        let is_widened = old.stored != new.stored;
-        let keeps_values = match is_widened {
-            true => widens(old.stored, new.stored),
-            false => holds_as_stored(old, &new),
+        let (table, (ty, modifier)) = (self.table.clone(), type_of(data_type)?);
+        let old = &table.columns[position];
+        let mut new = SqlColumn {
+            nullable: old.nullable,
+            ..SqlColumn::new(old.name.clone(), ty, modifier)?
         };
-        if !keeps_values {
-            let (from, to) = (old.type_name(), new.type_name());
+        let is_plain = using.is_none_or(|using| is_column(using, old));
+        let values = match using {
+            Some(using) => bind_on_row(self.ddl.text, using, table.name(), &table.columns, false)?,
+            None => (Expr::slot(position, old.ty), table.columns.len()),
+        };
+        let values = bind_assigned(values, &new)?;
+        new.default = self.converted_default(old, &new)?;
+        let stored = table.table();
+        // A check or an index expression was computed for the old type. Only a new length leaves that as it is.
+        let is_text = |ty: Type| matches!(ty, Type::Text | Type::Varchar);
+        let keeps_meaning =
+            old.stored == new.stored && (old.ty == ty || is_text(old.ty) && is_text(ty));
+        let is_checked = stored
+            .checks
+            .iter()
+            .any(|check| !check.is_implied && check.condition.columns().contains(&position));
+        if !keeps_meaning
+            && (is_checked
+                || stored
+                    .indexes
+                    .iter()
+                    .any(|index| index.computes_from(position)))
+        {
             let message = format!(
-                "changing column \"{}\" from {from} to {to} is not supported; add a column of the new type and copy the values",
+                "changing the type is not supported while a check or an index expression uses column \"{}\"; drop that first, and add it again afterwards",
                 old.name
             );
             return fail(SqlState::FEATURE_NOT_SUPPORTED, message);
         }
-        // A check or an index was computed for the old type. Only a new length leaves that as it is.
-        let is_text = |ty: Type| matches!(ty, Type::Text | Type::Varchar);
-        let keeps_meaning = !is_widened && (old.ty == ty || is_text(old.ty) && is_text(ty));
-        refuse(&[(
-            !keeps_meaning && self.table.key().contains(&position),
-            "changing the type of a key column",
-        )])?;
-        if !keeps_meaning && !dropping_users(self.table.table(), position).is_empty() {
-            return Err(in_use(old, "changing the type"));
+        let is_indexed = stored.is_key(position as u16)
+            || stored.indexes.iter().any(|index| index.reads(position));
+        let keeps_values = match old.stored == new.stored {
+            true => holds_as_stored(old, &new),
+            false => widens(old.stored, new.stored) && !is_indexed,
+        };
+        if is_plain && keeps_values {
+            return self.widen(old, new);
         }
-        if is_widened {
-            steps.push(Step::Alter(Alter::WidenColumn {
+        if is_indexed {
+            check_indexable(&new)?;
+            self.check_links(position, &new)?;
+        }
+        self.rewrite(|rewrite| {
+            rewrite.replace(position, new, Some(values));
+            Ok(())
+        })
+    }
+
+    fn widen(&mut self, old: &SqlColumn, new: SqlColumn) -> Result<()> {
+        if old.stored != new.stored {
+            self.alter(Alter::WidenColumn {
                 name: new.name.clone(),
                 to: new.stored,
-            }));
+            })?;
         }
         let to = new.declaration();
         if to.sql_type != old.declaration().sql_type {
-            steps.push(Step::Alter(Alter::WidenDeclaration { name: new.name, to }));
+            self.alter(Alter::WidenDeclaration { name: new.name, to })?;
+        }
+        Ok(())
+    }
+
+    fn converted_default(&self, old: &SqlColumn, new: &SqlColumn) -> Result<ColumnDefault> {
+        match &old.default {
+            ColumnDefault::Value(value) => {
+                let (expr, slots) = bind_assigned((Expr::constant(value.clone(), old.ty), 0), new)?;
+                return evaluate_constant(&expr, slots, self.ddl.context).map(ColumnDefault::Value);
+            }
+            ColumnDefault::Expression(text) => drop(bind_default(text, &parse_expr(text)?, new)?),
+            ColumnDefault::Auto { .. } => refuse(&[(
+                !new.ty.is_integer(),
+                "a serial or identity column that is not an integer",
+            )])?,
+            ColumnDefault::None => {}
+        }
+        Ok(old.default.clone())
+    }
+
+    /// Refuses a new type for a column if a foreign key from or to it could not compare its values any more.
+    fn check_links(&self, position: usize, new: &SqlColumn) -> Result<()> {
+        let table = self.table.table();
+        for name in table.definition.referenced.iter().chain([&table.name]) {
+            let child = self.ddl.lock(name)?;
+            for key in child
+                .table()
+                .references
+                .iter()
+                .filter(|key| *name == table.name || key.def.parent == table.name)
+            {
+                let parent = self.ddl.lock(&key.def.parent)?;
+                let referred = parent
+                    .table()
+                    .referred_columns(key.def.parent_index.as_deref())
+                    .unwrap_or_default();
+                for pair in key.columns.iter().zip(&referred) {
+                    let [own, referred] = [(&child, pair.0), (&parent, pair.1)].map(|(of, at)| {
+                        let is_new = (of.name(), usize::from(*at)) == (self.table.name(), position);
+                        if is_new {
+                            new
+                        } else {
+                            &of.columns[usize::from(*at)]
+                        }
+                    });
+                    check_column(own, referred, [key.def.on_delete, key.def.on_update])?;
+                }
+            }
         }
         Ok(())
     }
@@ -282,41 +390,4 @@ fn is_indexed_without_null(table: &Table, position: usize) -> bool {
     let id = table.schema.columns()[position].id;
     let mut parts = table.indexes.iter().flat_map(|index| &index.def.parts);
     parts.any(|part| part.is_column(id) && !part.null_mark)
-}
-
-/// The steps that drop the indexes and constraints on a column.
-fn dropping_users(table: &Table, position: usize) -> Vec<Step> {
-    let reads = |(source, _): (&IndexSource, bool)| match source {
-        IndexSource::Column(column) => usize::from(*column) == position,
-        IndexSource::Expr(expr) => expr.columns().contains(&position),
-    };
-    let indexes = table
-        .indexes
-        .iter()
-        .filter(|index| index.parts().any(reads))
-        .map(|index| {
-            match table
-                .references
-                .iter()
-                .any(|key| key.def.name == index.name())
-            {
-                true => Step::DropConstraint(index.name().to_owned()),
-                false => Step::DropIndex(index.name().to_owned()),
-            }
-        });
-    let checks = table
-        .checks
-        .iter()
-        .filter(|check| !check.is_implied && check.condition.columns().contains(&position));
-    indexes
-        .chain(checks.map(|check| Step::DropConstraint(check.name.clone())))
-        .collect()
-}
-
-fn in_use(column: &SqlColumn, change: &str) -> Error {
-    let message = format!(
-        "{change} is not supported while an index or a constraint uses column \"{}\"; drop that first, and add it again afterwards",
-        column.name
-    );
-    Error::new(SqlState::FEATURE_NOT_SUPPORTED, message)
 }

@@ -110,7 +110,7 @@ fn check_collation(collation: &ast::ObjectName, ty: Type) -> Result<()> {
 }
 
 /// The first number of an identity column. All other options must have their default values.
-fn identity_start(column: &SqlColumn, options: &[SequenceOptions]) -> Result<i64> {
+pub(super) fn identity_start(column: &SqlColumn, options: &[SequenceOptions]) -> Result<i64> {
     let invalid = |message: String| fail(SqlState::INVALID_PARAMETER_VALUE, message);
     let Some((_, last)) = column.stored.int_range() else {
         return invalid("an identity column must have type smallint, integer or bigint".to_owned());

@@ -1,26 +1,27 @@
 //! Constraints: from their syntax to what the engine enforces.
 
-use aurora_datum::{Error, Result, SqlState, comparison_type};
-use aurora_engine::{CheckSpec, IndexSource, IndexSpec, OnDelete, ReferenceSpec};
+use aurora_datum::{Error, Result, SqlState};
+use aurora_engine::{CheckSpec, IndexSpec, Timing};
 use aurora_scan::expr::Expr;
-use sqlparser::ast::{self, ColumnOption, ReferentialAction, TableConstraint};
+use aurora_session::Transaction;
+use sqlparser::ast::{self, ColumnOption, TableConstraint};
 
-use super::defaults::is_fixed;
-use super::names::{Names, has_key};
+use super::names::Names;
 use super::{Ddl, reject};
 use crate::bind::bind_on_row;
 use crate::catalog::SqlColumn;
-use crate::error::fail;
-use crate::execute::evaluate_constant;
+use crate::error::{OrSql, fail};
+use crate::execute::{Host, Via, evaluate_constant};
 use crate::lower::lower;
 use crate::plan;
-use crate::syntax::{name_of, refuse, table_name};
+use crate::syntax::{name_of, refuse};
 
 /// A constraint of a column or of a table.
 pub(super) struct Constraint<'t> {
     pub name: Option<String>,
     pub columns: Vec<ast::Ident>,
     pub kind: Kind<'t>,
+    pub timing: Timing,
 }
 
 #[derive(Clone, Copy)]
@@ -62,11 +63,11 @@ impl<'t> Constraint<'t> {
             ColumnOption::ForeignKey(key) => Constraint::foreign_key(key)?,
             _ => return Ok(None),
         };
-        let name = name.map(name_of).or(constraint.name);
+        let name = name.map(name_of).or(constraint.name.clone());
         Ok(Some(Constraint {
             name,
             columns: vec![column.clone()],
-            kind: constraint.kind,
+            ..constraint
         }))
     }
 
@@ -75,6 +76,7 @@ impl<'t> Constraint<'t> {
             name: name.map(name_of),
             columns,
             kind,
+            timing: Timing::Immediate,
         }
     }
 
@@ -89,7 +91,11 @@ impl<'t> Constraint<'t> {
             characteristics,
         } = key;
         let has_options = index_name.is_some() || index_type.is_some() || !index_options.is_empty();
-        let columns = key_columns(columns, include, has_options, characteristics.as_ref())?;
+        refuse(&[(
+            timing(characteristics.as_ref())? != Timing::Immediate,
+            "a deferrable primary key",
+        )])?;
+        let columns = key_columns(columns, include, has_options)?;
         Ok(Constraint::new(name.as_ref(), columns, Kind::PrimaryKey))
     }
 
@@ -113,8 +119,11 @@ impl<'t> Constraint<'t> {
             || index_type.is_some()
             || !index_options.is_empty()
             || *index_type_display != ast::KeyOrIndexDisplay::None;
-        let columns = key_columns(columns, include, has_options, characteristics.as_ref())?;
-        Ok(Constraint::new(name.as_ref(), columns, Kind::Unique))
+        let columns = key_columns(columns, include, has_options)?;
+        Ok(Constraint {
+            timing: timing(characteristics.as_ref())?,
+            ..Constraint::new(name.as_ref(), columns, Kind::Unique)
+        })
     }
 
     fn check(check: &'t ast::CheckConstraint) -> Result<Constraint<'t>> {
@@ -134,53 +143,94 @@ impl<'t> Constraint<'t> {
     }
 
     fn foreign_key(key: &'t ast::ForeignKeyConstraint) -> Result<Constraint<'t>> {
-        use ReferentialAction::{NoAction, Restrict, SetDefault};
         reject(&[(key.index_name.is_some(), "an index name in FOREIGN KEY")])?;
-        check_timing(key.characteristics.as_ref())?;
         let is_simple = key
             .match_kind
             .as_ref()
             .is_none_or(|kind| *kind == ast::ConstraintReferenceMatchKind::Simple);
-        refuse(&[
-            (!is_simple, "MATCH other than SIMPLE"),
-            (
-                !matches!(key.on_update, None | Some(NoAction | Restrict)),
-                "ON UPDATE other than NO ACTION or RESTRICT",
-            ),
-            (key.on_delete == Some(SetDefault), "ON DELETE SET DEFAULT"),
-        ])?;
-        Ok(Constraint::new(
-            key.name.as_ref(),
-            key.columns.clone(),
-            Kind::ForeignKey(key),
-        ))
+        refuse(&[(!is_simple, "MATCH other than SIMPLE")])?;
+        Ok(Constraint {
+            timing: timing(key.characteristics.as_ref())?,
+            ..Constraint::new(
+                key.name.as_ref(),
+                key.columns.clone(),
+                Kind::ForeignKey(key),
+            )
+        })
     }
 }
 
-fn check_timing(characteristics: Option<&ast::ConstraintCharacteristics>) -> Result<()> {
+fn timing(characteristics: Option<&ast::ConstraintCharacteristics>) -> Result<Timing> {
     let Some(ast::ConstraintCharacteristics {
         deferrable,
         initially,
         enforced,
     }) = characteristics
     else {
-        return Ok(());
+        return Ok(Timing::Immediate);
     };
     reject(&[(enforced.is_some(), "ENFORCED")])?;
-    let is_deferrable =
-        *deferrable == Some(true) || *initially == Some(ast::DeferrableInitial::Deferred);
-    refuse(&[(is_deferrable, "a deferrable constraint")])
+    match (deferrable, initially) {
+        (Some(false), Some(ast::DeferrableInitial::Deferred)) => fail(
+            SqlState::SYNTAX_ERROR,
+            "a constraint that is INITIALLY DEFERRED must be DEFERRABLE",
+        ),
+        (_, Some(ast::DeferrableInitial::Deferred)) => Ok(Timing::Deferred),
+        (Some(true), _) => Ok(Timing::Deferrable),
+        _ => Ok(Timing::Immediate),
+    }
+}
+
+/// Runs SET CONSTRAINTS.
+pub fn set_constraints(
+    txn: &Transaction,
+    host: &dyn Host,
+    names: Option<&[String]>,
+    deferred: bool,
+) -> Result<()> {
+    for name in names.unwrap_or_default() {
+        let tables = txn.schema(Via(host)).tables().or_sql()?;
+        let definitions = || tables.iter().map(|table| &table.definition);
+        let indexes = definitions()
+            .flat_map(|of| &of.indexes)
+            .map(|of| (&of.name, of.timing));
+        let mut timings = indexes.chain(
+            definitions()
+                .flat_map(|of| &of.references)
+                .map(|of| (&of.name, of.timing)),
+        );
+        if !definitions().any(|of| of.has_member(name))
+            && !tables
+                .iter()
+                .any(|table| crate::catalog::key_name(table) == *name)
+        {
+            return fail(
+                SqlState::UNDEFINED_OBJECT,
+                format!("constraint \"{name}\" does not exist"),
+            );
+        }
+        if deferred && !timings.any(|(own, timing)| own == name && timing != Timing::Immediate) {
+            return fail(
+                SqlState::WRONG_OBJECT_TYPE,
+                format!("constraint \"{name}\" is not deferrable"),
+            );
+        }
+    }
+    let set = txn.step(Via(host), |engine, txn| {
+        engine.begin_statement(txn);
+        txn.set_deferred(names, deferred);
+        engine.check_constraints(txn)
+    });
+    set.or_sql()
 }
 
 fn key_columns(
     columns: &[ast::IndexColumn],
     include: &[ast::Ident],
     has_options: bool,
-    characteristics: Option<&ast::ConstraintCharacteristics>,
 ) -> Result<Vec<ast::Ident>> {
     reject(&[(has_options, "an index option in a constraint")])?;
     refuse(&[(!include.is_empty(), "INCLUDE")])?;
-    check_timing(characteristics)?;
     let name = |part: &ast::IndexColumn| match &part.column.expr {
         ast::Expr::Identifier(name) if *part == ast::IndexColumn::from(name.clone()) => {
             Ok(name.clone())
@@ -220,16 +270,13 @@ pub(super) struct Target<'a> {
 }
 
 impl Target<'_> {
-    fn names(&self, positions: impl IntoIterator<Item = usize>) -> Vec<&str> {
+    pub fn names(&self, positions: impl IntoIterator<Item = usize>) -> Vec<&str> {
         positions
             .into_iter()
             .map(|position| self.columns[position].name.as_str())
             .collect()
     }
 }
-
-/// A foreign key, and the parent's column for each of its columns.
-pub(super) type ForeignKey = (ReferenceSpec, Vec<SqlColumn>);
 
 impl Ddl<'_> {
     pub(super) fn key_positions(
@@ -260,7 +307,10 @@ impl Ddl<'_> {
             .iter()
             .map(|position| (*position as u16, false))
             .collect();
-        Ok(IndexSpec::by(&name, &parts, true))
+        Ok(IndexSpec {
+            timing: constraint.timing,
+            ..IndexSpec::by(&name, &parts, true)
+        })
     }
 
     pub(super) fn check_spec(
@@ -294,124 +344,11 @@ impl Ddl<'_> {
         slots: usize,
     ) -> Option<Expr> {
         let mut constant = |part: &plan::Expr| {
-            is_fixed(part).then(|| evaluate_constant(part, slots, self.context).ok())?
+            part.is_fixed()
+                .then(|| evaluate_constant(part, slots, self.context).ok())?
         };
         lower(bound, &|slot| columns.get(slot).cloned(), &mut constant)
     }
-
-    pub(super) fn reference_spec(
-        &self,
-        table: &Target<'_>,
-        constraint: &Constraint<'_>,
-        key: &ast::ForeignKeyConstraint,
-        names: &mut Names,
-    ) -> Result<ForeignKey> {
-        let parent = table_name(&key.foreign_table)?;
-        let other = (parent != table.name)
-            .then(|| self.table(&parent))
-            .transpose()?;
-        let (parent_columns, parent_key) = match &other {
-            Some(other) if has_key(other.table()) => (&other.columns[..], other.key()),
-            Some(other) => (&other.columns[..], Vec::new()),
-            None => (table.columns, table.key.to_vec()),
-        };
-        let own = self.positions(table.columns, &constraint.columns)?;
-        let referred = match &key.referred_columns[..] {
-            [] => parent_key.clone(),
-            listed => self.positions(parent_columns, listed)?,
-        };
-        let invalid = |message: String| fail(SqlState::INVALID_FOREIGN_KEY, message);
-        if referred.is_empty() {
-            return invalid(format!(
-                "the referenced table \"{parent}\" has no primary key"
-            ));
-        }
-        if referred.len() != parent_key.len()
-            || !referred
-                .iter()
-                .all(|position| parent_key.contains(position))
-        {
-            let mut indexes = other.iter().flat_map(|other| &other.table().indexes);
-            let is_referred = |(source, _): (&IndexSource, bool)| matches!(source, IndexSource::Column(position) if referred.contains(&usize::from(*position)));
-            let is_unique = indexes.any(|index| index.def.unique && index.parts().all(is_referred));
-            refuse(&[(
-                is_unique,
-                "a foreign key to columns other than the primary key",
-            )])?;
-            return invalid(format!(
-                "the referenced columns are not the primary key of table \"{parent}\""
-            ));
-        }
-        if own.len() != referred.len() {
-            return invalid(format!(
-                "the foreign key has {} columns, and references {}",
-                own.len(),
-                referred.len()
-            ));
-        }
-        let mut pairs: Vec<_> = own.iter().copied().zip(referred).collect();
-        pairs.sort_by_key(|(_, referred)| parent_key.iter().position(|part| part == referred));
-        for (own, referred) in &pairs {
-            let (own, referred) = (&table.columns[*own], &parent_columns[*referred]);
-            if comparison_type(own.ty, referred.ty).is_none() {
-                let message = format!(
-                    "column \"{}\" of type {} cannot reference a column of type {}",
-                    own.name, own.ty, referred.ty
-                );
-                return fail(SqlState::DATATYPE_MISMATCH, message);
-            }
-            check_indexable(own)?;
-        }
-        let spec = ReferenceSpec {
-            name: names.claim(constraint.name.clone(), &table.names(own), "fkey")?,
-            columns: pairs.iter().map(|(own, _)| *own as u16).collect(),
-            parent,
-            on_delete: match key.on_delete {
-                Some(ReferentialAction::Cascade) => OnDelete::Cascade,
-                Some(ReferentialAction::SetNull) => OnDelete::SetNull,
-                _ => OnDelete::Restrict,
-            },
-        };
-        Ok((
-            spec,
-            pairs
-                .iter()
-                .map(|(_, referred)| parent_columns[*referred].clone())
-                .collect(),
-        ))
-    }
-}
-
-/// Stores integer columns as wide as the key that they reference, because the engine compares only equal types.
-pub(super) fn adopt_key_types(columns: &mut [SqlColumn], (spec, referred): &ForeignKey) {
-    for (position, referred) in spec.columns.iter().zip(referred) {
-        let column = &mut columns[usize::from(*position)];
-        if column.ty.is_integer()
-            && referred.ty.is_integer()
-            && !matches!(column.default, crate::catalog::ColumnDefault::Auto { .. })
-        {
-            column.stored = referred.stored;
-        }
-    }
-}
-
-/// Refuses a foreign key that PostgreSQL takes and the engine cannot keep.
-pub(super) fn check_key_types(columns: &[SqlColumn], (spec, referred): &ForeignKey) -> Result<()> {
-    for (position, referred) in spec.columns.iter().zip(referred) {
-        let column = &columns[usize::from(*position)];
-        if column.stored != referred.stored {
-            let (name, own, wanted) = (&column.name, column.type_name(), referred.type_name());
-            let message = format!(
-                "a foreign key from type {own} to type {wanted} is not supported; give column \"{name}\" type {wanted}"
-            );
-            return fail(SqlState::FEATURE_NOT_SUPPORTED, message);
-        }
-        refuse(&[(
-            spec.on_delete == OnDelete::SetNull && !column.nullable,
-            "ON DELETE SET NULL on a NOT NULL column",
-        )])?;
-    }
-    Ok(())
 }
 
 pub(super) fn unstorable(expr: &ast::Expr, place: &str) -> Error {

@@ -1,13 +1,13 @@
 //! CREATE TABLE.
 
 use aurora_datum::{Error, Modifier, Result, SqlState, Type};
-use aurora_engine::{IndexOn, TableSpec};
+use aurora_engine::{IndexOn, TableSpec, Timing};
 use aurora_page::{Column, KeyPart, Schema, SchemaError};
 use sqlparser::ast::helpers::stmt_create_table::CreateTableBuilder;
 use sqlparser::ast::{self, CreateTableOptions};
 
 use super::Ddl;
-use super::constraints::{Constraint, Kind, Target, adopt_key_types, check_key_types};
+use super::constraints::{Constraint, Kind, Target};
 use super::names::{Names, check_new_column};
 use crate::catalog::{ColumnDefault, SqlColumn};
 use crate::error::{OrSql, fail};
@@ -20,6 +20,7 @@ impl Ddl<'_> {
     pub(super) fn create_table(&self, create: &ast::CreateTable) -> Result<String> {
         check_clauses(create)?;
         let name = self.new_table_name(&create.name)?;
+        self.edit().lock(&name).or_sql()?;
         let mut names = self.names(&name)?;
         let tag = if create.query.is_some() {
             "CREATE TABLE AS"
@@ -30,22 +31,11 @@ impl Ddl<'_> {
             return Ok(tag.to_owned());
         }
         names.claim_relation(&name)?;
-        let created = match &create.query {
+        match &create.query {
             Some(query) => self.create_table_as(&name, create, query),
             None => self
                 .create_declared(&name, create, &mut names)
                 .map(|()| tag.to_owned()),
-        };
-        match created {
-            // Another session was faster.
-            Err(error)
-                if create.if_not_exists
-                    && error.state() == SqlState::DUPLICATE_TABLE
-                    && self.table(&name).is_ok() =>
-            {
-                Ok(tag.to_owned())
-            }
-            created => created,
         }
     }
 
@@ -71,12 +61,12 @@ impl Ddl<'_> {
         if let Some(auto) = spec.auto.filter(|_| start > 1) {
             spec.declarations[usize::from(auto)].1.default = Some(start.to_string());
         }
-        let table = self
-            .db
-            .create_table(self.waiter, name, &spec, false)
-            .or_sql()?;
-        self.start_numbers(&table, start)
-            .inspect_err(|_| self.remove_table(&table))
+        let table = self.edit().new_table(name, spec).or_sql()?;
+        table
+            .start_numbers(start)
+            .and_then(|()| table.finish())
+            .map(drop)
+            .or_sql()
     }
 
     fn table_spec(
@@ -106,41 +96,49 @@ impl Ddl<'_> {
                 .map(|position| (IndexOn::Column(*position as u16), false))
                 .collect(),
         ];
+        let table = Target {
+            name,
+            columns: &columns,
+            key: &key,
+        };
         for constraint in constraints {
-            let table = Target {
-                name,
-                columns: &columns,
-                key: &key,
-            };
             match constraint.kind {
-                Kind::PrimaryKey => {}
                 Kind::Unique => {
                     let index = self.unique_spec(&table, constraint, names)?;
                     // As in PostgreSQL, a repeated constraint gets no second index.
-                    if constraint.name.is_some() || !unique_columns.contains(&index.parts) {
-                        unique_columns.push(index.parts.clone());
+                    if constraint.name.is_some()
+                        || constraint.timing != Timing::Immediate
+                        || !unique_columns.contains(&index.parts)
+                    {
+                        unique_columns.extend(
+                            (index.timing == Timing::Immediate).then(|| index.parts.clone()),
+                        );
                         indexes.push(index);
                     }
                 }
                 Kind::Check(expr) => {
                     checks.push(self.check_spec(&table, constraint.name.clone(), expr, names)?)
                 }
-                Kind::ForeignKey(foreign) => {
-                    let reference = self.reference_spec(&table, constraint, foreign, names)?;
-                    adopt_key_types(&mut columns, &reference);
-                    references.push(reference);
-                }
+                Kind::PrimaryKey | Kind::ForeignKey(_) => {}
             }
         }
-        references
-            .iter()
-            .try_for_each(|reference| check_key_types(&columns, reference))?;
+        // A foreign key may refer to a unique constraint that follows it.
+        for constraint in constraints {
+            if let Kind::ForeignKey(foreign) = constraint.kind {
+                references.push(self.reference_spec(
+                    (&table, &indexes),
+                    constraint,
+                    foreign,
+                    names,
+                )?);
+            }
+        }
         Ok(TableSpec {
             indexes,
             checks,
-            references: references.into_iter().map(|(spec, _)| spec).collect(),
+            references,
             key_name: key_name.filter(|key_name| *key_name != format!("{name}_pkey")),
-            ..spec_of_columns(columns, key)?
+            ..spec_of_columns(&mut columns, key, &|position| position as u16)?
         })
     }
 }
@@ -190,10 +188,11 @@ pub(super) fn second_primary_key(table: &str) -> Error {
     Error::new(SqlState::INVALID_TABLE_DEFINITION, message)
 }
 
-/// A table without constraints other than its key. If `key` is empty, it gets a hidden one.
+/// A table without constraints other than its key. If `key` is empty, it gets a hidden one, whose column is added to `columns`.
 pub(super) fn spec_of_columns(
-    mut columns: Vec<SqlColumn>,
+    columns: &mut Vec<SqlColumn>,
     mut key: Vec<usize>,
+    id_of: &dyn Fn(usize) -> u16,
 ) -> Result<TableSpec> {
     let is_auto = |column: &SqlColumn| matches!(column.default, ColumnDefault::Auto { .. });
     refuse(&[(
@@ -204,11 +203,11 @@ pub(super) fn spec_of_columns(
         // The engine numbers one column. A serial column need not be unique, so a random id then completes the key.
         let serial = columns.iter().position(is_auto);
         key.extend(serial.into_iter().chain([columns.len()]));
-        columns.push(row_id(&columns, serial.is_none())?);
+        columns.push(row_id(columns, serial.is_none())?);
     }
     check_width(columns.len())?;
-    let stored = (0..).zip(&columns).map(|(id, column)| Column {
-        id,
+    let stored = columns.iter().enumerate().map(|(position, column)| Column {
+        id: id_of(position),
         name: column.name.clone(),
         data_type: column.stored,
         nullable: column.nullable,
@@ -226,7 +225,7 @@ pub(super) fn spec_of_columns(
         .iter()
         .position(is_auto)
         .map(|position| position as u16);
-    for column in &columns {
+    for column in columns {
         if let ColumnDefault::Value(value) = &column.default {
             spec.defaults
                 .push((column.name.clone(), column.to_value(value)?));

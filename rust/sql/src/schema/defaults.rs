@@ -1,6 +1,6 @@
 //! Column defaults. A constant is stored as a value, and anything else as SQL text.
 
-use aurora_datum::{Context, Datum, Error, Result, SqlState, Type, Volatility};
+use aurora_datum::{Context, Datum, Error, Result, SqlState};
 use aurora_engine::Table;
 use aurora_page::Value;
 use sqlparser::ast;
@@ -9,7 +9,7 @@ use super::Ddl;
 use crate::bind::bind_default;
 use crate::catalog::{ColumnDefault, SqlColumn};
 use crate::execute::evaluate_constant;
-use crate::plan::{Expr, ExprKind};
+use crate::plan::Expr;
 use crate::syntax::{parse_expr, refuse, with_large_stack};
 
 /// A column's default expression, for inserts that do not come through SQL.
@@ -49,21 +49,12 @@ impl ComputedDefault {
     }
 }
 
-/// Whether an expression has one value for all time. As in PostgreSQL, a literal is read once, when it is declared.
-pub(super) fn is_fixed(expr: &Expr) -> bool {
-    !expr.contains(&|part| {
-        let reads_literal =
-            matches!(&part.kind, ExprKind::Cast(literal) if literal.ty == Type::Unknown);
-        part.own_volatility() != Volatility::Immutable && !reads_literal
-    })
-}
-
 impl Ddl<'_> {
     /// The default that an expression gives a column.
     pub(super) fn default(&self, expr: &ast::Expr, column: &SqlColumn) -> Result<ColumnDefault> {
         let (bound, slots) = bind_default(self.text, expr, column)?;
         refuse(&[(bound.has_subquery(), "a subquery in a default")])?;
-        if is_fixed(&bound) {
+        if bound.is_fixed() {
             return Ok(match evaluate_constant(&bound, slots, self.context)? {
                 Datum::Null => ColumnDefault::None,
                 value => ColumnDefault::Value(value),

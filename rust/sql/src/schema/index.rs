@@ -1,11 +1,11 @@
-//! CREATE INDEX and DROP INDEX.
+//! CREATE INDEX, ALTER INDEX and DROP INDEX.
 
 use aurora_datum::{Result, SqlState};
-use aurora_engine::{IndexOn, IndexSpec};
+use aurora_engine::{IndexOn, IndexSpec, SchemaChange};
+use aurora_scan::expr::Expr;
 use sqlparser::ast::{self, OrderBySort};
 
 use super::constraints::{check_indexable, unstorable};
-use super::defaults::is_fixed;
 use super::names::{has_key, visible_indexes};
 use super::{Ddl, reject};
 use crate::bind::bind_on_row;
@@ -14,7 +14,7 @@ use crate::error::{OrSql, fail};
 use crate::syntax::{name_of, refuse, table_name};
 
 impl Ddl<'_> {
-    /// Every index is built while other sessions write, so CONCURRENTLY changes nothing.
+    /// With CONCURRENTLY, other sessions write to the table meanwhile.
     pub(super) fn create_index(&self, create: &ast::CreateIndex) -> Result<()> {
         let ast::CreateIndex {
             name,
@@ -22,7 +22,7 @@ impl Ddl<'_> {
             using,
             columns,
             unique,
-            concurrently: _,
+            concurrently,
             r#async,
             if_not_exists,
             include,
@@ -52,9 +52,27 @@ impl Ddl<'_> {
             (!include.is_empty(), "INCLUDE"),
             (*nulls_distinct == Some(false), "NULLS NOT DISTINCT"),
             (!with.is_empty(), "a storage option of an index"),
-            (predicate.is_some(), "a partial index"),
         ])?;
-        let table = self.table(&table_name(on)?)?;
+        if *concurrently && !self.is_alone {
+            return fail(
+                SqlState::ACTIVE_SQL_TRANSACTION,
+                "CREATE INDEX CONCURRENTLY cannot run inside a transaction block",
+            );
+        }
+        let on = table_name(on)?;
+        let table = if *concurrently {
+            self.table(&on)?
+        } else {
+            self.lock(&on)?
+        };
+        let filter = predicate.as_ref().map(|tree| {
+            self.index_expr(
+                &table,
+                tree,
+                bind_on_row(self.text, tree, table.name(), &table.columns, true)?,
+            )
+        });
+        let filter = filter.transpose()?;
         let parts = columns
             .iter()
             .map(|part| self.index_part(&table, part))
@@ -80,19 +98,26 @@ impl Ddl<'_> {
             name,
             parts,
             unique: *unique,
+            filter,
+            ..IndexSpec::default()
         };
-        self.db
-            .create_index(
-                self.waiter,
-                &table.handle,
-                &spec,
-                *if_not_exists,
-                |_| Ok(()),
-            )
-            .or_sql()
-            .map(drop)
+        match concurrently {
+            true => self
+                .db()
+                .create_index(
+                    self.waiter,
+                    &table.handle,
+                    &spec,
+                    *if_not_exists,
+                    |_| Ok(()),
+                )
+                .map(drop),
+            false => self.edit().create_index(table.name(), &spec),
+        }
+        .or_sql()
     }
 
+    /// The place of nulls is not stored: a scan moves them where a query wants them.
     fn index_part(&self, table: &SqlTable, part: &ast::IndexColumn) -> Result<(IndexOn, bool)> {
         let ast::OrderByExpr {
             expr,
@@ -104,71 +129,98 @@ impl Ddl<'_> {
             with_fill.is_some() || matches!(options.sort, Some(OrderBySort::Using(_))),
             "this order in an index",
         )])?;
-        refuse(&[
-            (
-                !part.operator_class.as_ref().is_none_or(orders_by_bytes),
-                "an operator class",
-            ),
-            (
-                options.nulls_first.is_some_and(|first| first != descending),
-                "another place for nulls in an index",
-            ),
-        ])?;
+        refuse(&[(
+            !part.operator_class.as_ref().is_none_or(orders_by_bytes),
+            "an operator class",
+        )])?;
         let (bound, slots) = bind_on_row(self.text, expr, table.name(), &table.columns, false)?;
         if let Some(position) = bound.as_slot() {
             check_indexable(&table.columns[position])?;
             return Ok((IndexOn::Column(position as u16), descending));
         }
-        if !is_fixed(&bound) {
-            return fail(
-                SqlState("42P17"),
-                "an index expression can call only immutable functions".to_owned(),
-            );
-        }
-        let stored = self
-            .stored_expr(&table.columns, &bound, slots)
-            .ok_or_else(|| unstorable(expr, "an index"))?;
-        Ok((IndexOn::Expr(stored), descending))
+        Ok((
+            IndexOn::Expr(self.index_expr(table, expr, (bound, slots))?),
+            descending,
+        ))
     }
 
-    pub(super) fn drop_indexes(&self, names: &[ast::ObjectName], if_exists: bool) -> Result<()> {
+    fn index_expr(
+        &self,
+        table: &SqlTable,
+        tree: &ast::Expr,
+        (bound, slots): (crate::plan::Expr, usize),
+    ) -> Result<Expr> {
+        if !bound.is_fixed() {
+            return fail(
+                SqlState("42P17"),
+                "an index expression can call only immutable functions",
+            );
+        }
+        self.stored_expr(&table.columns, &bound, slots)
+            .ok_or_else(|| unstorable(tree, "an index"))
+    }
+
+    /// The name of the table that has an index or a primary key with this name.
+    fn index_owner(&self, name: &str) -> Result<Option<String>> {
         let tables = self.tables()?;
-        let mut found = Vec::new();
+        let has_it = |table: &&std::sync::Arc<aurora_engine::Table>| {
+            visible_indexes(table).any(|index| index.name() == name)
+                || has_key(table) && key_name(table) == name
+        };
+        match tables.iter().filter(has_it).collect::<Vec<_>>()[..] {
+            [table] => Ok(Some(table.name.clone())),
+            // The Python API names indexes within each table.
+            [_, _, ..] => fail(
+                SqlState::AMBIGUOUS_ALIAS,
+                format!("several tables have an index \"{name}\"; drop it with table.drop_index()"),
+            ),
+            [] if tables.iter().any(|table| table.name == name) => fail(
+                SqlState::WRONG_OBJECT_TYPE,
+                format!("\"{name}\" is a table, not an index"),
+            ),
+            [] => Ok(None),
+        }
+    }
+
+    pub(super) fn alter_index(
+        &self,
+        name: &ast::ObjectName,
+        operation: &ast::AlterIndexOperation,
+    ) -> Result<()> {
+        let ast::AlterIndexOperation::RenameIndex { index_name: to } = operation;
+        reject(&[(to.0.len() > 1, "a schema in RENAME TO")])?;
+        let name = table_name(name)?;
+        let owner = self
+            .index_owner(&name)?
+            .ok_or_else(|| super::no_table(&name))?;
+        self.rename_member(&*self.lock(&owner)?, &name, self.new_table_name(to)?)
+    }
+
+    pub(super) fn drop_indexes(
+        &self,
+        names: &[ast::ObjectName],
+        if_exists: bool,
+        cascade: bool,
+    ) -> Result<()> {
+        let mut names = names.iter().map(table_name).collect::<Result<Vec<_>>>()?;
+        names.sort();
+        names.dedup();
         for name in names {
-            let name = table_name(name)?;
-            let owners: Vec<_> = tables
-                .iter()
-                .filter(|table| visible_indexes(table).any(|index| index.name() == name))
-                .collect();
-            match owners[..] {
-                [table] if found.contains(&(&table.name, name.clone())) => {}
-                [table] => found.push((&table.name, name)),
-                // The Python API names indexes within each table.
-                [_, _, ..] => {
-                    return fail(
-                        SqlState::AMBIGUOUS_ALIAS,
-                        format!(
-                            "several tables have an index \"{name}\"; drop it with table.drop_index()"
-                        ),
-                    );
+            match self
+                .index_owner(&name)?
+                .map(|owner| self.lock(&owner))
+                .transpose()?
+            {
+                Some(table) if table.table().index(&name).is_some() => {
+                    self.drop_index(&table, &name, cascade)?
                 }
-                [] if tables.iter().any(|table| table.name == name) => {
-                    return fail(
-                        SqlState::WRONG_OBJECT_TYPE,
-                        format!("\"{name}\" is a table; use DROP TABLE"),
-                    );
+                Some(table) if table.key_name == name => {
+                    let message =
+                        format!("cannot drop index \"{name}\", because it is a primary key");
+                    return fail(SqlState::DEPENDENT_OBJECTS_STILL_EXIST, message);
                 }
-                [] if tables
-                    .iter()
-                    .any(|table| has_key(table) && key_name(table) == name) =>
-                {
-                    return fail(
-                        SqlState::DEPENDENT_OBJECTS_STILL_EXIST,
-                        format!("cannot drop index \"{name}\", because it is a primary key"),
-                    );
-                }
-                [] if if_exists => {}
-                [] => {
+                _ if if_exists => {}
+                _ => {
                     return fail(
                         SqlState::UNDEFINED_OBJECT,
                         format!("index \"{name}\" does not exist"),
@@ -176,11 +228,17 @@ impl Ddl<'_> {
                 }
             }
         }
-        found.iter().try_for_each(|(table, name)| {
-            self.db
-                .drop_index(self.waiter, &self.table(table)?.handle, name)
-                .or_sql()
-        })
+        Ok(())
+    }
+
+    pub(super) fn drop_index(&self, table: &SqlTable, name: &str, cascade: bool) -> Result<()> {
+        let what = format!("index \"{name}\"");
+        if !table.table().definition.referenced.is_empty() {
+            self.drop_dependent_keys((table.table(), &what), cascade, |_, key| {
+                key.parent_index.as_deref() == Some(name)
+            })?;
+        }
+        self.change(table.name(), SchemaChange::DropIndex(name.to_owned()))
     }
 }
 

@@ -1,45 +1,51 @@
 //! Statements that change the schema.
 //!
-//! They run outside of transactions. A statement that takes several steps of the engine is validated before its first
-//! step, or undoes its steps if a later one fails. Other sessions may see it half done, and a crash may leave it so.
+//! They run in a transaction, and lock the tables that they change against other writers. The caller undoes a statement
+//! that fails.
 
 mod alter;
 mod alter_column;
 mod columns;
 mod constraints;
+mod copy;
 mod create;
 mod create_as;
 mod defaults;
 mod drop;
+mod foreign_keys;
 mod index;
+mod lock;
 mod names;
-mod undo;
+mod rewrite;
 
 use std::sync::Arc;
 
 use aurora_datum::{Context, Error, Result, SqlState};
-use aurora_engine::Table;
-use aurora_page::Value;
-use aurora_session::Database;
+use aurora_engine::{Attempt, SchemaChange, Table};
+use aurora_session::{Database, SchemaEditor, Transaction};
 use sqlparser::ast::{self, ObjectType, Statement};
 
+pub use constraints::set_constraints;
 pub use defaults::{ComputedDefault, computed_default};
 
 use crate::catalog::{Catalog, EngineCatalog, SqlTable};
 use crate::error::OrSql;
-use crate::execute::{Host, Via};
+use crate::execute::Via;
 use crate::settings::Settings;
 use crate::syntax::{refuse, table_name};
 
-/// Whether [`run`] takes the statement.
+/// Whether [`Ddl::run`] takes the statement.
 pub fn is_schema_change(tree: &Statement) -> bool {
     matches!(
         tree,
         Statement::CreateTable(_)
             | Statement::CreateIndex(_)
             | Statement::AlterTable(_)
+            | Statement::AlterIndex { .. }
             | Statement::Truncate(_)
             | Statement::Analyze(_)
+            | Statement::Copy { .. }
+            | Statement::Lock(_)
             | Statement::Drop {
                 object_type: ObjectType::Table | ObjectType::Index,
                 ..
@@ -47,113 +53,127 @@ pub fn is_schema_change(tree: &Statement) -> bool {
     )
 }
 
-/// Runs a schema change or ANALYZE, and returns its command tag.
-pub fn run(
-    db: &Database,
-    host: &dyn Host,
-    text: &str,
-    tree: &Statement,
-    context: &Context,
-    settings: &Arc<Settings>,
-) -> Result<String> {
-    db.cluster().or_sql()?.check_writable().or_sql()?;
-    let ddl = Ddl {
-        db,
-        waiter: Via(host),
-        text,
-        context,
-        settings,
-    };
-    let tag = match tree {
-        Statement::CreateTable(create) => return ddl.create_table(create),
-        Statement::CreateIndex(create) => ddl.create_index(create).map(|()| "CREATE INDEX"),
-        Statement::AlterTable(alter) => ddl.alter_table(alter).map(|()| "ALTER TABLE"),
-        Statement::Truncate(truncate) => ddl.truncate(truncate).map(|()| "TRUNCATE TABLE"),
-        Statement::Analyze(analyze) => ddl.analyze(analyze).map(|()| "ANALYZE"),
-        Statement::Drop {
-            object_type,
-            if_exists,
-            names,
-            cascade,
-            restrict: _,
-            purge,
-            temporary,
-            table,
-        } => {
-            reject(&[
-                (*purge, "PURGE"),
-                (*temporary, "DROP TEMPORARY"),
-                (table.is_some(), "DROP INDEX ... ON"),
-            ])?;
-            match object_type {
-                ObjectType::Table => ddl
-                    .drop_tables(names, *if_exists, *cascade)
-                    .map(|()| "DROP TABLE"),
-                ObjectType::Index => ddl.drop_indexes(names, *if_exists).map(|()| "DROP INDEX"),
-                other => Err(Error::unsupported(format!("DROP {other}"))),
-            }
-        }
-        _ => Err(Error::unsupported("this statement")),
-    };
-    tag.map(str::to_owned)
+/// Whether a read-only transaction may run such a statement.
+pub fn only_reads(tree: &Statement) -> bool {
+    match tree {
+        Statement::Copy { to, .. } => *to,
+        Statement::Lock(lock) => lock.lock_mode == Some(ast::LockTableMode::AccessShare),
+        _ => false,
+    }
 }
 
 /// A schema change under way.
 #[derive(Clone, Copy)]
-struct Ddl<'a> {
-    db: &'a Database,
-    waiter: Via<'a>,
-    text: &'a str,
-    context: &'a Context,
-    settings: &'a Arc<Settings>,
+pub struct Ddl<'a> {
+    pub txn: &'a Arc<Transaction>,
+    /// Whether the transaction has no other statement.
+    pub is_alone: bool,
+    pub waiter: Via<'a>,
+    pub text: &'a str,
+    pub context: &'a Context,
+    pub settings: &'a Arc<Settings>,
 }
 
 impl<'a> Ddl<'a> {
-    fn catalog(&self) -> EngineCatalog<'a, Via<'a>> {
-        EngineCatalog {
-            db: self.db,
+    /// Runs a statement, and returns its command tag.
+    pub fn run(&self, tree: &Statement) -> Result<String> {
+        if !only_reads(tree) {
+            self.db().cluster().or_sql()?.check_writable().or_sql()?;
+        }
+        let begin = |engine: &aurora_session::Engine, txn: &mut _| {
+            engine.begin_statement(txn);
+            Attempt::Ok(())
+        };
+        self.txn.step(self.waiter, begin).or_sql()?;
+        let tag = match tree {
+            Statement::CreateTable(create) => return self.create_table(create),
+            Statement::Copy { .. } => return Ok(format!("COPY {}", self.copy(tree)?)),
+            Statement::CreateIndex(create) => self.create_index(create).map(|()| "CREATE INDEX"),
+            Statement::AlterTable(alter) => self.alter_table(alter).map(|()| "ALTER TABLE"),
+            Statement::AlterIndex { name, operation } => {
+                self.alter_index(name, operation).map(|()| "ALTER INDEX")
+            }
+            Statement::Truncate(truncate) => self.truncate(truncate).map(|()| "TRUNCATE TABLE"),
+            Statement::Analyze(analyze) => self.analyze(analyze).map(|()| "ANALYZE"),
+            Statement::Lock(lock) => self.lock_tables(lock).map(|()| "LOCK TABLE"),
+            Statement::Drop {
+                object_type,
+                if_exists,
+                names,
+                cascade,
+                restrict: _,
+                purge,
+                temporary,
+                table,
+            } => {
+                reject(&[
+                    (*purge, "PURGE"),
+                    (*temporary, "DROP TEMPORARY"),
+                    (table.is_some(), "DROP INDEX ... ON"),
+                ])?;
+                match object_type {
+                    ObjectType::Table => self
+                        .drop_tables(names, *if_exists, *cascade)
+                        .map(|()| "DROP TABLE"),
+                    ObjectType::Index => self
+                        .drop_indexes(names, *if_exists, *cascade)
+                        .map(|()| "DROP INDEX"),
+                    other => Err(Error::unsupported(format!("DROP {other}"))),
+                }
+            }
+            _ => Err(Error::unsupported("this statement")),
+        };
+        tag.map(str::to_owned)
+    }
+
+    fn db(&self) -> &'a Database {
+        self.txn.database()
+    }
+
+    fn edit(&self) -> SchemaEditor<'a, Via<'a>> {
+        self.txn.schema(self.waiter)
+    }
+
+    fn change(&self, table: &str, change: SchemaChange) -> Result<()> {
+        self.edit().change(table, &change).or_sql()
+    }
+
+    /// The tables at the transaction's present snapshot, which a lock may move.
+    fn catalog(&self) -> Result<EngineCatalog<'a, Via<'a>>> {
+        let at = self
+            .txn
+            .step(self.waiter, |_, txn| Attempt::Ok(txn.snapshot()));
+        Ok(EngineCatalog {
+            db: self.db(),
             waiter: self.waiter,
-            at: None,
+            at: Some(at.or_sql()?),
+            txn: Some(self.txn),
+        })
+    }
+
+    /// Locks a name for schema changes, and returns the table that has it.
+    fn try_lock(&self, name: &str) -> Result<Option<Arc<SqlTable>>> {
+        match self.edit().lock(name) {
+            // No table can have this name.
+            Err(aurora_session::Error::Cluster(aurora_runtime::Error::Engine(
+                aurora_engine::EngineError::TableName { .. },
+            ))) => Ok(None),
+            locked => locked.or_sql().and_then(|_| self.catalog()?.table(name)),
         }
     }
 
-    /// The newest definition of a table that must exist.
+    /// Locks a table that must exist, and returns its newest definition.
+    fn lock(&self, name: &str) -> Result<Arc<SqlTable>> {
+        self.try_lock(name)?.ok_or_else(|| no_table(name))
+    }
+
+    /// A table that must exist, without a lock.
     fn table(&self, name: &str) -> Result<Arc<SqlTable>> {
-        let missing = || {
-            Error::new(
-                SqlState::UNDEFINED_TABLE,
-                format!("relation \"{name}\" does not exist"),
-            )
-        };
-        self.catalog().table(name)?.ok_or_else(missing)
+        self.catalog()?.table(name)?.ok_or_else(|| no_table(name))
     }
 
     fn tables(&self) -> Result<Vec<Arc<Table>>> {
-        self.db.catch_up(self.waiter).or_sql()?;
-        self.db
-            .step(self.waiter, |engine| engine.tables(engine.readable()))
-            .or_sql()
-    }
-
-    /// Takes the next number of the auto-increment column if `value` is null, or else continues after `value`.
-    fn number(&self, table: &Table, value: Value) -> aurora_session::Result<Value> {
-        let Some(auto) = table.auto.map(usize::from) else {
-            return Ok(Value::Null);
-        };
-        let mut row = vec![value; auto + 1];
-        let now_us = self.db.cluster()?.now_us();
-        self.db.step(self.waiter, |engine| {
-            engine.number_row(table, &mut row, now_us)
-        })?;
-        Ok(row.swap_remove(auto))
-    }
-
-    /// Makes the auto-increment column of a table without rows begin with `first`.
-    fn start_numbers(&self, table: &Table, first: i64) -> Result<()> {
-        if first > 1 {
-            self.number(table, Value::Int(first - 1)).or_sql()?;
-        }
-        Ok(())
+        self.edit().tables().or_sql()
     }
 
     /// A list of columns is validated, and all columns are analyzed.
@@ -190,10 +210,17 @@ impl<'a> Ddl<'a> {
             }
             None => self.tables()?,
         };
-        tables
-            .iter()
-            .try_for_each(|table| self.db.analyze(self.waiter, &table.name).or_sql())
+        // Only committed rows and definitions are analyzed.
+        let mut committed = tables.iter().filter(|table| !table.is_draft());
+        committed.try_for_each(|table| self.db().analyze(self.waiter, &table.name).or_sql())
     }
+}
+
+fn no_table(name: &str) -> Error {
+    Error::new(
+        SqlState::UNDEFINED_TABLE,
+        format!("relation \"{name}\" does not exist"),
+    )
 }
 
 /// A syntax error for the first clause that is present. The parser reads these for the sake of other dialects.

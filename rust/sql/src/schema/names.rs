@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use aurora_datum::{Error, Result, SqlState};
-use aurora_engine::{Index, Table};
+use aurora_engine::{Index, IndexSpec, Table};
 use rustc_hash::FxHashSet;
 use sqlparser::ast;
 
@@ -134,6 +134,14 @@ pub(super) fn visible_indexes(table: &Table) -> impl Iterator<Item = &Arc<Index>
         .indexes
         .iter()
         .filter(move |index| !is_foreign_key(index))
+}
+
+/// What would create a table's finished indexes again.
+pub(super) fn index_specs(table: &Table) -> Vec<IndexSpec> {
+    visible_indexes(table)
+        .filter(|index| index.is_ready())
+        .map(|index| index.spec())
+        .collect()
 }
 
 /// Refuses a name that one of the columns has.

@@ -11,7 +11,7 @@ use aurora_datum::{Error, Result, SqlState};
 use aurora_engine::Savepoint;
 use aurora_session::Transaction;
 
-use super::database::{Command, Data, SqlDatabase, schema_change_in_transaction, show};
+use super::database::{Command, SqlDatabase, set_constraints, show};
 use super::outcome::Outcome;
 use super::request::Request;
 use crate::error::OrSql;
@@ -52,7 +52,7 @@ struct Mark {
 
 /// The state of one connection. Dropping it rolls its transaction back.
 pub struct Session {
-    /// If false, any statement but a schema change begins a transaction block.
+    /// If false, any statement begins a transaction block.
     pub autocommit: bool,
     database: Arc<SqlDatabase>,
     settings: Arc<Settings>,
@@ -132,8 +132,7 @@ impl Session {
             | Command::Control(
                 Control::Commit { .. } | Control::Rollback { .. } | Control::RollbackTo(_),
             ) => (false, true),
-            Command::SchemaChange(_) => (false, false),
-            Command::Control(_) | Command::Data(_) => (!self.autocommit, false),
+            _ => (!self.autocommit, false),
         };
         if self.status() == TransactionStatus::Failed && !is_exit {
             let message = "current transaction is aborted, so statements are refused; run ROLLBACK or ROLLBACK TO SAVEPOINT";
@@ -145,13 +144,20 @@ impl Session {
         match command {
             Command::Empty => Ok(Outcome::command("")),
             Command::Control(control) => self.control(request, control),
-            Command::SchemaChange(tree) if self.block.is_some() => {
-                Err(schema_change_in_transaction(&tree))
+            Command::SchemaChange(tree) if self.block.is_none() => {
+                self.database
+                    .autocommit_schema(request, &tree, &self.settings)
             }
-            Command::SchemaChange(tree) => {
-                self.database.change_schema(request, &tree, &self.settings)
+            Command::Data(data) if self.block.is_none() => {
+                self.database.autocommit(request, data, &self.settings)
             }
-            Command::Data(data) => self.data(request, data),
+            command => {
+                let (txn, began_us) = self.transaction(request.host)?;
+                let context = self.database.context(&self.settings, Some(began_us))?;
+                // A failed statement needs no savepoint of its own: the only way on is a rollback to an earlier one.
+                self.database
+                    .run_in_block(request, command, &txn, &self.settings, context)
+            }
         }
     }
 
@@ -169,31 +175,37 @@ impl Session {
         Ok(())
     }
 
-    fn data(&mut self, request: Request<'_>, data: Data) -> Result<Outcome> {
-        let (database, settings) = (&self.database, &self.settings);
-        let Some(block) = &mut self.block else {
-            return database.autocommit(request, data, settings);
-        };
+    /// The transaction of the open block, which begins with its first use, and the time of the block.
+    fn transaction(&mut self, host: &dyn Host) -> Result<(Arc<Transaction>, i64)> {
+        let block = in_block(&mut self.block, "this statement")?;
         let txn = match &block.txn {
             Some(txn) => txn,
             None => {
-                let txn = database.begin(request.host, settings, settings.modes.read_only)?;
+                let txn =
+                    self.database
+                        .begin(host, &self.settings, self.settings.modes.read_only)?;
                 for mark in &mut block.marks {
-                    mark.savepoint = Some(txn.savepoint(Via(request.host), None).or_sql()?);
+                    mark.savepoint = Some(txn.savepoint(Via(host), None).or_sql()?);
                 }
                 block.txn.insert(txn)
             }
         };
-        let context = database.context(settings, Some(block.began_us))?;
-        let prepared = database.begin_statement(request, data, txn, &context)?;
-        // A failed statement needs no savepoint of its own: the only way on is a rollback to an earlier one.
-        database.run_whole(request, &prepared, txn, settings, context)
+        Ok((txn.clone(), block.began_us))
     }
 
     fn control(&mut self, request: Request<'_>, control: Control) -> Result<Outcome> {
         let host = request.host;
         let tag = match control {
             Control::Show(name) => return show(&name, &self.settings),
+            Control::SetConstraints { .. } if self.block.is_none() => "SET CONSTRAINTS",
+            Control::SetConstraints { names, deferred } => {
+                return set_constraints(
+                    &self.transaction(host)?.0,
+                    host,
+                    names.as_deref(),
+                    deferred,
+                );
+            }
             Control::Begin(modes) => {
                 self.begin()?;
                 self.set(true, |settings| apply(modes, &mut settings.modes))?;

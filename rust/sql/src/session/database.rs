@@ -1,25 +1,24 @@
 //! Runs single statements, in a transaction of their own or in the caller's.
 
 use std::sync::Arc;
+use std::time::Instant;
 
 use aurora_datum::{Context, Error, Result, SqlState};
-use aurora_engine::{EngineError, ErrorClass, Isolation};
+use aurora_engine::{Attempt, EngineError, Isolation};
 use aurora_page::Lsn;
 use aurora_runtime::Error as ClusterError;
-use aurora_session::{Database, Failure, Next, Options, Retry, Transaction, Waiter};
+use aurora_session::{Database, Options, Transaction};
 
 use super::cache::PlanCache;
 use super::outcome::Outcome;
 use super::prepared::Prepared;
 use super::request::{Explain, Request, Tree, command_name};
+use super::retry::{RETRIES_MAX, retrying};
 use crate::error::{OrSql, cluster_cause};
-use crate::execute::{self, Execution, Host, Inputs, Via};
-use crate::schema;
+use crate::execute::{self, Execution, Host, Inputs, Timed, Via};
+use crate::schema::{self, Ddl};
 use crate::settings::{Modes, Settings, canonical_name};
 use crate::syntax::{self, Control, Parsed, with_large_stack};
-
-/// How often a statement outside a transaction block is run again.
-const RETRIES_MAX: u64 = 12;
 
 /// What a text asks for.
 pub(super) enum Command {
@@ -58,7 +57,7 @@ impl SqlDatabase {
         match self.command(request)? {
             Command::Empty => Ok(Outcome::command("")),
             Command::Control(control) => without_session(&control, &self.defaults),
-            Command::SchemaChange(tree) => self.change_schema(request, &tree, &self.defaults),
+            Command::SchemaChange(tree) => self.autocommit_schema(request, &tree, &self.defaults),
             Command::Data(data) => self.autocommit(request, data, &self.defaults),
         }
     }
@@ -85,26 +84,74 @@ impl SqlDatabase {
             parallel_query: txn.parallel_query(),
             ..Settings::default()
         });
-        let data = match self.command(request)? {
-            Command::Empty => return Ok(Outcome::command("")),
-            Command::Control(control) => return without_session(&control, &settings),
-            Command::SchemaChange(tree) => return Err(schema_change_in_transaction(&tree)),
-            Command::Data(data) => data,
-        };
-        let context = self.context(&settings, Some(transaction_us))?;
-        let prepared = self.begin_statement(request, data, txn, &context)?;
         let waiter = Via(request.host);
-        let savepoint = prepared
-            .writes()
+        let context = self.context(&settings, Some(transaction_us))?;
+        let command = match self.command(request)? {
+            Command::Empty => return Ok(Outcome::command("")),
+            Command::Control(Control::SetConstraints { names, deferred }) => {
+                return set_constraints(txn, request.host, names.as_deref(), deferred);
+            }
+            Command::Control(control) => return without_session(&control, &settings),
+            command => command,
+        };
+        let only_reads = read_only
+            || matches!(&command, Command::Data(Data::Planned(prepared)) if !prepared.writes());
+        let savepoint = (!only_reads)
             .then(|| txn.savepoint(waiter, None))
             .transpose()
             .or_sql()?;
-        let outcome = self.run_whole(request, &prepared, txn, &settings, context);
+        let outcome = self.run_in_block(request, command, txn, &settings, context);
         if let Some(savepoint) = savepoint {
             txn.leave_savepoint(waiter, savepoint, outcome.is_err())
                 .or_sql()?;
         }
         outcome
+    }
+
+    /// Runs a query, a data change or a schema change to its end. The caller undoes it if it fails.
+    pub(super) fn run_in_block(
+        &self,
+        request: Request<'_>,
+        command: Command,
+        txn: &Arc<Transaction>,
+        settings: &Arc<Settings>,
+        context: Context,
+    ) -> Result<Outcome> {
+        let mut data = match command {
+            Command::Data(data) => data,
+            Command::SchemaChange(tree) => {
+                return change_schema(request, &tree, (txn, false), settings, &context);
+            }
+            Command::Empty | Command::Control(_) => unreachable!("the caller runs these"),
+        };
+        let mut replans = RETRIES_MAX;
+        loop {
+            let (prepared, edits) = self.begin_statement(request, data, txn, &context)?;
+            let error = match self.run_whole(request, &prepared, txn, settings, context.clone()) {
+                Err(error)
+                    if replans > 0 && settings.modes.isolation == Isolation::ReadCommitted =>
+                {
+                    error
+                }
+                outcome => return outcome,
+            };
+            // It has waited for another transaction's schema change, and written nothing yet.
+            let has_changed = matches!(
+                cluster_cause(&error),
+                Some(ClusterError::Engine(
+                    EngineError::SchemaChanged { .. } | EngineError::TableDropped { .. }
+                ))
+            );
+            if !has_changed
+                || txn
+                    .step(Via(request.host), |_, txn| Attempt::Ok(txn.edits()))
+                    .or_sql()?
+                    != edits
+            {
+                return Err(error);
+            }
+            (data, replans) = (Data::Planned(prepared), replans - 1);
+        }
     }
 
     pub(super) fn command(&self, request: Request<'_>) -> Result<Command> {
@@ -146,30 +193,32 @@ impl SqlDatabase {
         })
     }
 
-    pub(super) fn change_schema(
+    /// Runs a schema change in a transaction of its own.
+    pub(super) fn autocommit_schema(
         &self,
         request: Request<'_>,
         tree: &Tree,
         settings: &Arc<Settings>,
     ) -> Result<Outcome> {
-        if settings.modes.read_only {
-            return Err(read_only(&tree.with(command_name)));
-        }
-        let context = self.context(settings, None)?;
-        let run = |tree: &_| {
-            schema::run(
-                &self.db,
-                request.host,
-                request.text,
-                tree,
-                &context,
-                settings,
-            )
-        };
-        tree.with(run).map(Outcome::command)
+        let mut own = Settings::clone(settings);
+        own.modes.isolation = Isolation::ReadCommitted;
+        retrying(request.host, own.modes.isolation, || {
+            let (txn, context) = (
+                self.begin(request.host, &own, own.modes.read_only)?,
+                self.context(settings, None)?,
+            );
+            let outcome = change_schema(request, tree, (&txn, true), settings, &context)?;
+            txn.commit(Via(request.host)).or_sql()?;
+            Ok(outcome)
+        })
     }
 
-    fn plan(&self, request: Request<'_>, data: Data, at: Option<Lsn>) -> Result<Arc<Prepared>> {
+    fn plan(
+        &self,
+        request: Request<'_>,
+        data: Data,
+        seen_by: Option<(&Transaction, Lsn)>,
+    ) -> Result<Arc<Prepared>> {
         let tree = match data {
             Data::Parsed(tree) => tree,
             Data::Planned(_) => match with_large_stack(|| syntax::parse(request.text))? {
@@ -178,7 +227,7 @@ impl SqlDatabase {
             },
         };
         tree.with(|tree| {
-            let prepared = Arc::new(Prepared::new(&self.db, request, tree, at)?);
+            let prepared = Arc::new(Prepared::new(&self.db, request, tree, seen_by)?);
             if prepared.explain.is_none() {
                 self.plans.insert(request, &prepared);
             }
@@ -192,7 +241,7 @@ impl SqlDatabase {
         settings: &Settings,
         read_only: bool,
     ) -> Result<Arc<Transaction>> {
-        // The executor applies `lock_timeout`, which can change within the transaction.
+        // Each statement applies `lock_timeout`, which can change within the transaction.
         let options = Options {
             isolation: settings.modes.isolation,
             read_only,
@@ -203,43 +252,33 @@ impl SqlDatabase {
         Ok(txn)
     }
 
-    /// Takes the statement's snapshot, and returns a plan that is valid there.
-    pub(super) fn begin_statement(
+    /// Takes the statement's snapshot, and returns a plan that is valid there, with the count of the transaction's changes so far.
+    fn begin_statement(
         &self,
         request: Request<'_>,
         data: Data,
         txn: &Transaction,
         context: &Context,
-    ) -> Result<Arc<Prepared>> {
+    ) -> Result<(Arc<Prepared>, u64)> {
         let cluster = self.db.cluster().or_sql()?;
         let checked = txn.step(Via(request.host), |engine, txn| {
             engine.begin_statement(txn);
-            let at = txn.snapshot();
-            match &data {
+            let is_valid = match &data {
+                // Plans are made at the writer, and `engine` may be a replica.
                 Data::Planned(prepared) => {
-                    // Plans are made at the writer, and `engine` may be a replica.
-                    let branch = cluster.engine().branch();
-                    prepared
-                        .is_valid_at(engine, branch, at)
-                        .map(|is_valid| (at, is_valid))
+                    prepared.is_valid_in(engine, cluster.engine().branch(), txn)?
                 }
-                Data::Parsed(_) => Ok((at, false)),
-            }
+                Data::Parsed(_) => false,
+            };
+            Attempt::Ok((txn.snapshot(), txn.edits(), is_valid))
         });
-        let (at, is_valid) = checked.or_sql()?;
+        let (at, edits, is_valid) = checked.or_sql()?;
+        let fits = |prepared: &Prepared| {
+            prepared.fits_table_sizes(&self.db, request.host, at, context.statement_us)
+        };
         match data {
-            Data::Planned(prepared)
-                if is_valid
-                    && prepared.fits_table_sizes(
-                        &self.db,
-                        request.host,
-                        at,
-                        context.statement_us,
-                    )? =>
-            {
-                Ok(prepared)
-            }
-            data => self.plan(request, data, Some(at)),
+            Data::Planned(prepared) if is_valid && fits(&prepared)? => Ok((prepared, edits)),
+            data => Ok((self.plan(request, data, Some((txn, at)))?, edits)),
         }
     }
 
@@ -254,26 +293,9 @@ impl SqlDatabase {
             Data::Planned(prepared) => prepared,
             parsed @ Data::Parsed(_) => self.plan(request, parsed, None)?,
         };
-        let mut retry = Retry::new(RETRIES_MAX, false);
-        loop {
-            let error = match self.attempt(request, prepared.clone(), settings) {
-                Err(error) if is_transient(&error, settings.modes.isolation) => error,
-                outcome => return outcome,
-            };
-            let pause = retry.failed(Failure::Retryable);
-            if retry.next() != Next::Attempt {
-                return Err(error);
-            }
-            let sleep = |interrupt: &dyn Fn() -> bool| {
-                std::thread::sleep(pause);
-                if interrupt() {
-                    Err(ClusterError::Interrupted)
-                } else {
-                    Ok(())
-                }
-            };
-            Via(request.host).block(sleep).or_sql()?;
-        }
+        retrying(request.host, settings.modes.isolation, || {
+            self.attempt(request, prepared.clone(), settings)
+        })
     }
 
     fn attempt(
@@ -285,7 +307,8 @@ impl SqlDatabase {
         let context = self.context(settings, None)?;
         let writes = prepared.writes();
         let txn = self.begin(request.host, settings, !writes)?;
-        let prepared = self.begin_statement(request, Data::Planned(prepared), &txn, &context)?;
+        let (prepared, _) =
+            self.begin_statement(request, Data::Planned(prepared), &txn, &context)?;
         if !writes {
             return self.start(request, &prepared, &txn, settings, context);
         }
@@ -295,7 +318,7 @@ impl SqlDatabase {
     }
 
     /// Runs a statement to its end, so that later changes of the transaction cannot affect its rows.
-    pub(super) fn run_whole(
+    fn run_whole(
         &self,
         request: Request<'_>,
         prepared: &Prepared,
@@ -354,33 +377,53 @@ impl SqlDatabase {
     }
 }
 
-/// Whether an error came from a concurrent schema change, a failover or a backtrack. Nothing was committed then.
-fn is_transient(error: &Error, isolation: Isolation) -> bool {
-    use EngineError as E;
-    match cluster_cause(error) {
-        Some(ClusterError::WriterCrashed) => true,
-        Some(ClusterError::Engine(error)) => match error {
-            E::TableDropped { .. } | E::UnknownIndex { .. } => true,
-            E::Deadlock { .. } | E::LockNotAvailable { .. } | E::LockTimeout { .. } => false,
-            // PostgreSQL reports no conflicts at READ COMMITTED.
-            E::WriteConflict { .. } | E::SerializationFailure { .. } => {
-                isolation == Isolation::ReadCommitted
-            }
-            other => other.class() == ErrorClass::Retry,
-        },
-        _ => false,
+fn change_schema(
+    request: Request<'_>,
+    tree: &Tree,
+    (txn, is_alone): (&Arc<Transaction>, bool),
+    settings: &Arc<Settings>,
+    context: &Context,
+) -> Result<Outcome> {
+    if settings.modes.read_only && !tree.with(schema::only_reads) {
+        return Err(read_only(&tree.with(command_name)));
     }
+    let deadline = settings
+        .statement_timeout
+        .and_then(|limit| Instant::now().checked_add(limit));
+    let timed = Timed {
+        host: request.host,
+        deadline,
+        lock_timeout: settings.lock_timeout,
+    };
+    let run = |tree: &_| {
+        let ddl = Ddl {
+            txn,
+            is_alone,
+            waiter: Via(&timed),
+            text: request.text,
+            context,
+            settings,
+        };
+        ddl.run(tree)
+    };
+    tree.with(run)
+        .map(Outcome::command)
+        .map_err(|error| timed.explain(error))
+}
+
+pub(super) fn set_constraints(
+    txn: &Transaction,
+    host: &dyn Host,
+    names: Option<&[String]>,
+    deferred: bool,
+) -> Result<Outcome> {
+    schema::set_constraints(txn, host, names, deferred)
+        .map(|()| Outcome::command("SET CONSTRAINTS"))
 }
 
 fn read_only(what: &str) -> Error {
     let message = format!("cannot execute {what} in a read-only transaction");
     Error::new(SqlState::READ_ONLY_SQL_TRANSACTION, message)
-}
-
-pub(super) fn schema_change_in_transaction(tree: &Tree) -> Error {
-    let name = tree.with(command_name);
-    let message = format!("{name} inside a transaction is not supported; run it outside of one");
-    Error::new(SqlState::FEATURE_NOT_SUPPORTED, message)
 }
 
 pub(super) fn show(name: &str, settings: &Settings) -> Result<Outcome> {

@@ -21,6 +21,7 @@ mod database;
 mod outcome;
 mod prepared;
 mod request;
+mod retry;
 
 pub use connection::{Session, TransactionStatus};
 pub use database::SqlDatabase;

@@ -4,9 +4,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 
 use aurora_datum::{Result, Type};
-use aurora_engine::Attempt;
+use aurora_engine::{Attempt, Txn};
 use aurora_page::Lsn;
-use aurora_session::{Database, Engine};
+use aurora_session::{Database, Engine, Transaction};
 use sqlparser::ast;
 
 use super::request::{Explain, Request, data_statement};
@@ -38,12 +38,12 @@ pub(super) struct Prepared {
 }
 
 impl Prepared {
-    /// Plans a statement for a read point, or for the newest state. It needs a large stack.
+    /// Plans a statement for a transaction at its read point, or for the newest state. It needs a large stack.
     pub fn new(
         db: &Database,
         request: Request<'_>,
         tree: &ast::Statement,
-        at: Option<Lsn>,
+        seen_by: Option<(&Transaction, Lsn)>,
     ) -> Result<Prepared> {
         let (tree, explain) = data_statement(tree)?;
         let cluster = db.cluster().or_sql()?;
@@ -51,7 +51,8 @@ impl Prepared {
         let catalog = EngineCatalog {
             db,
             waiter: Via(request.host),
-            at,
+            at: seen_by.map(|(_, at)| at),
+            txn: seen_by.map(|(txn, _)| txn),
         };
         let types: Vec<Type> = request.types().collect();
         let mut statement = bind(request.text, tree, &catalog, &types)?;
@@ -79,23 +80,31 @@ impl Prepared {
         self.statement.writes && self.explain != Some(Explain::Plan)
     }
 
-    /// Whether every table name still stands for the same definition at a read point.
+    /// Whether every table name still stands for the same definition in a transaction.
     #[inline]
-    pub fn is_valid_at(&self, engine: &Engine, branch: u64, at: Lsn) -> Attempt<bool> {
+    pub fn is_valid_in(&self, engine: &Engine, branch: u64, txn: &Txn) -> Attempt<bool> {
+        let at = txn.snapshot();
         if branch != self.branch {
             return Ok(false);
         }
-        if self.valid_at.load(Ordering::Relaxed) == at.0 {
+        if self.valid_at.load(Ordering::Relaxed) == at.0 && !txn.has_drafts() {
             return Ok(true);
         }
         for table in &self.statement.tables {
             let planned = table.table();
-            let seen = engine.table(&planned.name, at)?;
-            if seen.is_none_or(|seen| (seen.id, seen.version) != (planned.id, planned.version)) {
+            let seen = match txn.drafted(&planned.name) {
+                Some(drafted) => drafted.cloned(),
+                None => engine.table(&planned.name, at)?,
+            };
+            if seen.is_none_or(|seen| {
+                (seen.id, seen.version, seen.since) != (planned.id, planned.version, planned.since)
+            }) {
                 return Ok(false);
             }
         }
-        self.valid_at.store(at.0, Ordering::Relaxed);
+        if !txn.has_drafts() {
+            self.valid_at.store(at.0, Ordering::Relaxed);
+        }
         Ok(true)
     }
 
@@ -115,6 +124,7 @@ impl Prepared {
             db,
             waiter: Via(host),
             at: Some(at),
+            txn: None,
         };
         for (table, planned) in self.statement.tables.iter().zip(&self.rows) {
             let factor = catalog.rows(table)?.max(ROWS_MIN) / planned.max(ROWS_MIN);

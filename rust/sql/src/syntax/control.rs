@@ -27,6 +27,11 @@ pub enum Control {
         value: Option<String>,
         local: bool,
     },
+    /// Without names, all deferrable constraints are meant.
+    SetConstraints {
+        names: Option<Vec<String>>,
+        deferred: bool,
+    },
     ResetAll,
     Show(String),
 }
@@ -103,12 +108,14 @@ impl Reader<'_> {
         if self.take("session characteristics as transaction") {
             return self.some_modes().map(Control::SetSessionCharacteristics);
         }
+        if self.take("constraints") {
+            return self.set_constraints();
+        }
         self.refuse(&["session authorization"])?;
         let local = !self.take("session") && self.take("local");
         self.refuse(&[
             "session authorization",
             "role",
-            "constraints",
             "transaction snapshot",
             "time zone interval",
         ])?;
@@ -149,6 +156,21 @@ impl Reader<'_> {
             value: Some(values.join(", ")),
             local,
         })
+    }
+
+    fn set_constraints(&mut self) -> Result<Control> {
+        let mut names = (!self.take("all")).then(Vec::new);
+        while let Some(names) = names
+            .as_mut()
+            .filter(|names| names.is_empty() || self.take_token(&Token::Comma))
+        {
+            names.push(self.name()?);
+        }
+        let deferred = self.take("deferred");
+        match deferred || self.take("immediate") {
+            true => Ok(Control::SetConstraints { names, deferred }),
+            false => Err(self.unexpected()),
+        }
     }
 
     fn some_modes(&mut self) -> Result<TransactionModes> {

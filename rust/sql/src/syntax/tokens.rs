@@ -8,10 +8,10 @@ use super::{limits, position, unexpected};
 
 /// The first words of the statements that go to the parser.
 const PARSED: &str = "select insert update delete with values table explain create alter drop truncate analyze \
-    prepare execute deallocate discard";
+    prepare execute deallocate discard copy lock";
 
 /// The first words of PostgreSQL's other statements.
-const REFUSED: &str = "call checkpoint close cluster comment copy declare do fetch grant import listen load lock merge \
+const REFUSED: &str = "call checkpoint close cluster comment declare do fetch grant import listen load merge \
     move notify reassign refresh reindex revoke security unlisten vacuum";
 
 /// What PostgreSQL can create, alter or drop, other than tables and indexes.

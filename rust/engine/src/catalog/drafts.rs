@@ -1,0 +1,58 @@
+//! Looks tables up through a transaction's uncommitted schema changes.
+
+use std::sync::Arc;
+
+use aurora_proto::Volume;
+
+use crate::catalog::naming::is_listed;
+use crate::engine::Engine;
+use crate::error::{Attempt, EngineError};
+use crate::schema::table::{Table, same_definition, schema_changed};
+use crate::txn::Txn;
+
+impl<V: Volume> Engine<V> {
+    /// All listed tables as a transaction sees them, by name.
+    pub fn tables_in(&self, txn: &Txn) -> Attempt<Vec<Arc<Table>>> {
+        let mut tables = self.tables(txn.snapshot())?;
+        tables.retain(|table| txn.drafted(&table.name).is_none());
+        let drafted = txn
+            .writes
+            .drafts
+            .iter()
+            .filter_map(|draft| draft.table.clone());
+        tables.extend(drafted.filter(|table| is_listed(&table.name)));
+        tables.sort_by(|a, b| a.name.cmp(&b.name));
+        Ok(tables)
+    }
+
+    /// The definition by which a transaction writes to the table with this name.
+    pub(crate) fn head_for(&self, txn: &Txn, name: &str) -> Attempt<Arc<Table>> {
+        match txn.drafted(name) {
+            None => self.head_named(name),
+            Some(Some(table)) => Ok(table.clone()),
+            Some(None) => Err(EngineError::unknown_table(name, txn.snapshot()).into()),
+        }
+    }
+
+    /// The transaction's draft of a table, if it has one. Fails if `table` is another definition than that.
+    #[inline]
+    pub(crate) fn check_drafted<'t>(
+        &self,
+        txn: &'t Txn,
+        table: &Table,
+    ) -> Attempt<Option<&'t Arc<Table>>> {
+        let Some(draft) = txn.writes.drafts.iter().find(|draft| draft.is_of(table.id)) else {
+            return Ok(None);
+        };
+        if let Some(base) = &draft.base {
+            // A schema change outside of transactions waits for no lock, and may have freed the tree.
+            if let Some(newer) = self.names.read().first_after(base) {
+                return Err(schema_changed(base, newer.since).into());
+            }
+        }
+        let gone = || EngineError::unknown_table(&table.name, txn.snapshot());
+        let drafted = draft.table.as_ref().ok_or_else(gone)?;
+        same_definition(drafted, table)?;
+        Ok(Some(drafted))
+    }
+}

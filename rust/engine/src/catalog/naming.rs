@@ -1,0 +1,72 @@
+//! The kinds of names in the catalog. Those that begin with `aurora.` are reserved.
+//!
+//! | Prefix | Table | Listed |
+//! |---|---|---|
+//! | none | in the default schema | yes |
+//! | `aurora.sql.` | in another schema or database | yes |
+//! | `aurora.internal.` | holds SQL's own objects | no |
+//! | `aurora.scratch.` | being built by an open transaction | no |
+//! | `aurora.dropped.` | waits for its extents to be freed | no |
+
+use aurora_page::ObjectId;
+
+use crate::error::EngineError;
+
+/// Most bytes of a table's name.
+pub const TABLE_NAME_BYTES_MAX: usize = 100;
+/// The same for a name with a reserved prefix.
+const RESERVED_NAME_BYTES_MAX: usize = 400;
+
+const RESERVED_PREFIX: &str = "aurora.";
+/// Begins the name of a table outside of the default schema. Only a transaction can create one.
+pub const QUALIFIED_PREFIX: &str = "aurora.sql.";
+/// Begins the name of a table that is not listed. Only a transaction can create or change one.
+pub const INTERNAL_PREFIX: &str = "aurora.internal.";
+pub(crate) const SCRATCH_PREFIX: &str = "aurora.scratch.";
+pub(crate) const HIDDEN_PREFIX: &str = "aurora.dropped.";
+
+/// The name under which a dropped table waits for its extents to be given back.
+pub(crate) fn hidden_name(id: ObjectId) -> String {
+    format!("{HIDDEN_PREFIX}{:020}", id.0)
+}
+
+pub(crate) fn is_listed(name: &str) -> bool {
+    !name.starts_with(RESERVED_PREFIX) || name.starts_with(QUALIFIED_PREFIX)
+}
+
+/// Refuses a name that only a transaction, or nobody, can give to a table.
+pub(crate) fn check_new_name(name: &str) -> Result<(), EngineError> {
+    check_among(name, &[])
+}
+
+/// Refuses a name that no listed table can have.
+pub(crate) fn check_name(name: &str) -> Result<(), EngineError> {
+    check_among(name, &[QUALIFIED_PREFIX])
+}
+
+/// Refuses a name that a transaction cannot give to a table.
+pub(crate) fn check_draft_name(name: &str) -> Result<(), EngineError> {
+    check_among(name, &[QUALIFIED_PREFIX, INTERNAL_PREFIX])
+}
+
+/// Whether a table with this name can be looked up.
+pub(crate) fn can_exist(name: &str) -> bool {
+    check_among(name, &[QUALIFIED_PREFIX, INTERNAL_PREFIX, SCRATCH_PREFIX]).is_ok()
+}
+
+pub(crate) fn check_among(name: &str, prefixes: &[&str]) -> Result<(), EngineError> {
+    let expected = if prefixes.iter().any(|prefix| name.starts_with(prefix)) {
+        if name.len() <= RESERVED_NAME_BYTES_MAX {
+            return Ok(());
+        }
+        "at most 400 bytes with its schema and database"
+    } else if name.is_empty() || name.len() > TABLE_NAME_BYTES_MAX {
+        "1 to 100 bytes"
+    } else if name.starts_with(RESERVED_PREFIX) {
+        "a name that does not begin with \"aurora.\""
+    } else {
+        return Ok(());
+    };
+    let got = name.to_owned();
+    Err(EngineError::TableName { expected, got })
+}

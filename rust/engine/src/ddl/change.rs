@@ -1,0 +1,143 @@
+//! Schema changes that need no new tree.
+
+use std::sync::Arc;
+
+use aurora_proto::Volume;
+
+use crate::catalog::alter_table::check_unreferenced;
+use crate::engine::Engine;
+use crate::error::{Attempt, EngineError};
+use crate::schema::constraints::Reference;
+use crate::schema::definition::{Definition, Subject};
+use crate::schema::evolve::{Alter, NewRule};
+use crate::schema::table::Table;
+use crate::txn::Txn;
+
+/// A change of one table within a transaction.
+#[derive(Clone, PartialEq, Debug)]
+pub enum SchemaChange {
+    /// Changes its columns or its name.
+    Alter(Alter),
+    /// Adds a constraint. A foreign key needs its index first.
+    AddRule(NewRule),
+    /// Drops a check, or a foreign key with its index.
+    DropConstraint(String),
+    /// Drops an index.
+    DropIndex(String),
+    /// Gives an index or a constraint the second name.
+    RenameMember(String, String),
+    /// Sets or removes the annotation with this subject and label.
+    Annotate(Subject, String, Option<String>),
+    /// Drops the table.
+    Drop,
+}
+
+impl<V: Volume> Engine<V> {
+    /// Changes a table, and the tables that foreign keys link to it.
+    pub fn change_schema(&self, txn: &mut Txn, name: &str, change: &SchemaChange) -> Attempt<()> {
+        // Whatever can stop comes before the first change.
+        let table = self.draft_existing(txn, name)?;
+        let after = match change {
+            SchemaChange::Alter(alter @ Alter::Rename { to }) => {
+                if self.draft(txn, to)?.is_some() {
+                    return Err(EngineError::TableExists { table: to.clone() }.into());
+                }
+                let rename = |definition: &mut Definition| {
+                    let parents = definition.references.iter_mut().map(|of| &mut of.parent);
+                    parents
+                        .chain(&mut definition.referenced)
+                        .filter(|own| *own == name)
+                        .for_each(|own| own.clone_from(to));
+                };
+                let renamed = table.altered(alter)?.redefined(rename)?;
+                self.change_linked(txn, &table, parents(&table).chain(children(&table)), rename)?;
+                renamed
+            }
+            SchemaChange::Alter(alter) => {
+                let altered = table.altered(alter)?;
+                self.check_fits(&altered)?;
+                altered
+            }
+            SchemaChange::AddRule(rule) => {
+                let changed = table.with_rule(rule)?;
+                if let NewRule::Reference(spec) = rule {
+                    Reference::check_spec(&table, &*self.draft_existing(txn, &spec.parent)?, spec)?;
+                    self.change_linked(txn, &table, [&spec.parent], |of| of.note_child(name))?;
+                }
+                changed
+            }
+            SchemaChange::DropConstraint(constraint) => {
+                let (changed, parent) = table.without_constraint(constraint)?;
+                self.change_linked(txn, &table, &parent, |of| of.forget_child(name))?;
+                changed
+            }
+            SchemaChange::DropIndex(index) => {
+                table
+                    .index(index)
+                    .ok_or_else(|| table.unknown_index(index, txn.snapshot(), "does not exist"))?;
+                let children = children(&table).map(|child| self.head_for(txn, child));
+                table.check_unused(index, &children.collect::<Attempt<Vec<_>>>()?)?;
+                table.redefined(|of| of.indexes.retain(|def| def.name != *index))?
+            }
+            SchemaChange::RenameMember(member, to) => {
+                let follow = |definition: &mut Definition| {
+                    let to_table = definition
+                        .references
+                        .iter_mut()
+                        .filter(|of| of.parent == name);
+                    to_table
+                        .flat_map(|of| &mut of.parent_index)
+                        .filter(|own| *own == member)
+                        .for_each(|own| own.clone_from(to));
+                };
+                let renamed = table.with_member_name(member, to)?.redefined(follow)?;
+                self.change_linked(txn, &table, children(&table), follow)?;
+                renamed
+            }
+            SchemaChange::Annotate(subject, label, text) => table.redefined(|of| {
+                let about = (subject.clone(), label.clone());
+                match text {
+                    Some(text) => of.annotations.insert(about, text.clone()),
+                    None => of.annotations.remove(&about),
+                };
+            })?,
+            SchemaChange::Drop => {
+                check_unreferenced(&table)?;
+                self.change_linked(txn, &table, parents(&table), |of| of.forget_child(name))?;
+                return self.redraft(txn, Some(&table), None).map(drop);
+            }
+        };
+        self.redraft(txn, Some(&table), Some(after)).map(drop)
+    }
+
+    /// Locks the named tables other than `table`, and then changes their definitions.
+    pub(super) fn change_linked<'n>(
+        &self,
+        txn: &mut Txn,
+        table: &Table,
+        names: impl IntoIterator<Item = &'n String>,
+        change: impl Fn(&mut Definition),
+    ) -> Attempt<()> {
+        let mut linked: Vec<Arc<Table>> = Vec::new();
+        for name in names {
+            if *name != table.name && linked.iter().all(|other| other.name != *name) {
+                linked.push(self.draft_existing(txn, name)?);
+            }
+        }
+        for before in linked {
+            let after = before.redefined(&change)?;
+            if after.definition != before.definition {
+                self.redraft(txn, Some(&before), Some(after))?;
+            }
+        }
+        Ok(())
+    }
+}
+
+pub(super) fn parents(table: &Table) -> impl Iterator<Item = &String> {
+    table.definition.references.iter().map(|of| &of.parent)
+}
+
+pub(super) fn children(table: &Table) -> impl Iterator<Item = &String> {
+    table.definition.referenced.iter()
+}

@@ -1,0 +1,226 @@
+//! Begins and replaces drafts.
+
+use std::sync::Arc;
+
+use aurora_page::{KeyBuf, Lsn, Value, widen};
+use aurora_proto::Volume;
+
+use crate::catalog::naming::check_draft_name;
+use crate::engine::Engine;
+use crate::error::{Attempt, EngineError};
+use crate::locks::{LockMode, LockWaiting};
+use crate::read::row_values;
+use crate::schema::table::{Table, same_definition};
+use crate::txn::conflicts::Verdict;
+use crate::txn::drafts::Draft;
+use crate::txn::{Txn, Write};
+use crate::write::buffered_row;
+
+impl<V: Volume> Engine<V> {
+    /// Locks a name for schema changes, and returns the table that has it. Others can still read the table.
+    pub fn draft(&self, txn: &mut Txn, name: &str) -> Attempt<Option<Arc<Table>>> {
+        check_draft_name(name)?;
+        if let Some(drafted) = txn.drafted(name) {
+            return Ok(drafted.cloned());
+        }
+        self.lock_table(txn, name, LockMode::Exclusive, LockWaiting::Wait)?;
+        self.move_snapshot(txn)?;
+        let Some(base) = self.table_in(txn, name)? else {
+            return Ok(None);
+        };
+        if let Some(written) = txn.writes.table(base.id) {
+            same_definition(written, &base)?;
+        }
+        self.note_live(&base);
+        let locked_at = txn.snapshot();
+        txn.writes.drafts_mut().push(Draft {
+            base: Some(base.clone()),
+            table: Some(base.clone()),
+            locked_at,
+            tightened: Vec::new(),
+            fresh: Vec::new(),
+        });
+        Ok(Some(base))
+    }
+
+    /// As [`Engine::draft`], for a table that must exist. Violations that were deferred on it must be repaired by now.
+    pub fn draft_existing(&self, txn: &mut Txn, name: &str) -> Attempt<Arc<Table>> {
+        let table = self.draft(txn, name)?;
+        let table = table.ok_or_else(|| EngineError::unknown_table(name, txn.snapshot()))?;
+        self.check_pending(txn, 0, |_, pending| {
+            let mut references = pending.table.references.iter();
+            pending.table.name == name
+                || references.any(|of| of.def.name == pending.constraint && of.def.parent == name)
+        })?;
+        Ok(table)
+    }
+
+    /// Moves the snapshot to the newest state, which has the newest definitions and the transaction's scratch tables.
+    ///
+    /// If no table that it has read has changed, that is the same as if it had begun now. Otherwise it must run again.
+    pub(super) fn move_snapshot(&self, txn: &mut Txn) -> Attempt<()> {
+        if txn.reads_newest() {
+            self.renew(txn);
+            return Ok(());
+        }
+        let (committing, snapshot) = (self.committing.lock(), txn.snapshot());
+        if txn.branch != committing.branch {
+            return Err(EngineError::Branched { at: snapshot }.into());
+        }
+        let read = txn.tables_read.lock().clone();
+        for id in read {
+            match committing.conflicts.tree_since(id, snapshot) {
+                Verdict::Unchanged => {}
+                Verdict::Unknown(floor) => {
+                    return Err(EngineError::SnapshotTooOld { snapshot, floor }.into());
+                }
+                Verdict::Changed(by) => {
+                    let known = self
+                        .names
+                        .read()
+                        .live
+                        .get(&id)
+                        .map(|table| table.name.clone());
+                    let table = known.unwrap_or_else(|| id.to_string());
+                    let what = "a row, before a schema change,".to_owned();
+                    return Err(EngineError::SerializationFailure {
+                        table,
+                        what,
+                        snapshot,
+                        by,
+                    }
+                    .into());
+                }
+            }
+        }
+        self.renew(txn);
+        Ok(())
+    }
+
+    /// Replaces a draft, or begins one for a new table. Returns its position among the drafts.
+    pub(super) fn redraft(
+        &self,
+        txn: &mut Txn,
+        before: Option<&Arc<Table>>,
+        after: Option<Table>,
+    ) -> Attempt<usize> {
+        let after = after.map(|mut after| {
+            after.definition.origin = Some(before.map_or(after.id, |before| before.stable_id()));
+            Arc::new(Table {
+                since: txn.next_draft_since(),
+                ..after
+            })
+        });
+        let drafts = txn.writes.drafts_mut();
+        let is_before = |draft: &Draft| {
+            draft
+                .table
+                .as_ref()
+                .zip(before)
+                .is_some_and(|(own, before)| own.id == before.id)
+        };
+        let position = drafts.iter().position(is_before).unwrap_or_else(|| {
+            drafts.push(Draft {
+                base: None,
+                table: None,
+                locked_at: Lsn::NONE,
+                tightened: Vec::new(),
+                fresh: Vec::new(),
+            });
+            drafts.len() - 1
+        });
+        let draft = &mut drafts[position];
+        draft.table.clone_from(&after);
+        let Some(before) = before else {
+            return Ok(position);
+        };
+        let same_tree = after.as_ref().filter(|after| after.id == before.id);
+        match same_tree {
+            Some(after) => draft.tightened.extend(tightened(before, after)),
+            None => draft.tightened.clear(),
+        }
+        txn.writes.redefine(before, after.as_ref());
+        if let Some(after) = same_tree {
+            self.convert_buffered(txn, before, after)?;
+        }
+        Ok(position)
+    }
+
+    /// Gives the buffered rows of a table its new columns.
+    fn convert_buffered(&self, txn: &mut Txn, before: &Table, after: &Arc<Table>) -> Attempt<()> {
+        let (old, new) = (before.schema.columns(), after.schema.columns());
+        if old
+            .iter()
+            .map(|of| (of.id, of.data_type))
+            .eq(new.iter().map(|of| (of.id, of.data_type)))
+        {
+            return Ok(());
+        }
+        let moved = |position: u16| {
+            Some(
+                new.iter()
+                    .position(|of| of.id == old[usize::from(position)].id)? as u16,
+            )
+        };
+        let converted = |(position, value): (u16, Value)| {
+            let to = moved(position)?;
+            let (from_type, to_type) = (
+                old[usize::from(position)].data_type,
+                new[usize::from(to)].data_type,
+            );
+            Some((
+                to,
+                if from_type == to_type {
+                    value
+                } else {
+                    widen(value.as_ref(), from_type, to_type).to_owned()
+                },
+            ))
+        };
+        let initials: Vec<Value> = (0..new.len())
+            .map(|position| after.schema.initial(position))
+            .collect();
+        let limits = (self.config.tx_bytes_max, self.config.tx_records_max);
+        let keys: Vec<KeyBuf> = txn
+            .writes
+            .of(after.id)
+            .map(|(key, _)| key.clone())
+            .collect();
+        for key in keys {
+            let write = match txn.writes.get(after, &key) {
+                Some(Write::Put { row, new }) => {
+                    let mut values = initials.clone();
+                    for (to, value) in (0..).zip(row_values(before, row)?).filter_map(converted) {
+                        values[usize::from(to)] = value;
+                    }
+                    let row = buffered_row(after, &key, values, self.geometry.page_bytes)?;
+                    Write::Put { row, new: *new }
+                }
+                Some(Write::Update { changes, spill }) => Write::Update {
+                    changes: changes.iter().cloned().filter_map(converted).collect(),
+                    spill: spill.iter().copied().filter_map(moved).collect(),
+                },
+                Some(Write::Delete) | None => continue,
+            };
+            txn.writes.put(after, key, write, limits)?;
+        }
+        Ok(())
+    }
+}
+
+/// Ids of the columns that took nulls before, and do not any more.
+fn tightened<'t>(before: &'t Table, after: &'t Table) -> impl Iterator<Item = u16> + 't {
+    let nullable = before
+        .schema
+        .columns()
+        .iter()
+        .filter(|column| column.nullable);
+    let is_required = |id: &u16| {
+        after
+            .schema
+            .columns()
+            .iter()
+            .any(|column| column.id == *id && !column.nullable)
+    };
+    nullable.map(|column| column.id).filter(is_required)
+}

@@ -1,0 +1,192 @@
+//! Reads all rows of a drafted table, to check them against a constraint or to build an index.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use aurora_page::{Column, KeyBuf, Value};
+use aurora_proto::Volume;
+
+use crate::constraint_build::row_breaks;
+use crate::engine::Engine;
+use crate::error::{Attempt, EngineError, Stop};
+use crate::index::maintain::long_value;
+use crate::load::LoadEntry;
+use crate::read::cursor::{Cursor, RangeSpec};
+use crate::schema::constraints::{Check, check_values};
+use crate::schema::evolve::NewRule;
+use crate::schema::index::{Entry, Index};
+use crate::schema::table::Table;
+use crate::storage::row::RowView;
+use crate::txn::Txn;
+
+/// A place in a table or an index, as a transaction sees it. Each step reads a leaf, and returns whether there was one.
+/// A stop loses no place.
+pub struct RowScan {
+    tree: Arc<Table>,
+    cursor: Option<Cursor>,
+    rows: VecDeque<RowView>,
+    /// The unique values of the last entry.
+    last: Option<KeyBuf>,
+}
+
+impl RowScan {
+    /// A scan before the first row.
+    pub fn new(tree: Arc<Table>) -> RowScan {
+        RowScan {
+            tree,
+            cursor: None,
+            rows: VecDeque::new(),
+            last: None,
+        }
+    }
+
+    /// Visits rows.
+    pub fn step<V: Volume>(
+        &mut self,
+        engine: &Engine<V>,
+        txn: &Txn,
+        mut visit: impl FnMut(&RowView) -> Attempt<()>,
+    ) -> Attempt<bool> {
+        if self.rows.is_empty() {
+            let cursor = match &mut self.cursor {
+                Some(cursor) => cursor,
+                none => none.insert(engine.range(txn, &self.tree, RangeSpec::default())?),
+            };
+            let Some(block) = cursor.next_block(engine)? else {
+                return Ok(false);
+            };
+            self.rows = block.rows()?.into();
+        }
+        while let Some(row) = self.rows.front() {
+            visit(row)?;
+            self.rows.pop_front();
+        }
+        Ok(true)
+    }
+
+    /// Adds the entries of rows to `entries`.
+    pub fn index<V: Volume>(
+        &mut self,
+        engine: &Engine<V>,
+        txn: &Txn,
+        index: &Index,
+        entries: &mut Vec<LoadEntry>,
+    ) -> Attempt<bool> {
+        let table = self.tree.clone();
+        self.step(engine, txn, |row| {
+            entries.extend(
+                engine
+                    .entry_of(txn, &table, index, row)?
+                    .map(|entry| LoadEntry::of(index, entry)),
+            );
+            Ok(())
+        })
+    }
+
+    /// In the tree of a unique index of `table`, checks that no two entries have the same values.
+    pub fn check_unique<V: Volume>(
+        &mut self,
+        engine: &Engine<V>,
+        txn: &Txn,
+        table: &Table,
+        index: &Index,
+    ) -> Attempt<bool> {
+        let mut last = self.last.take();
+        let step = self.step(engine, txn, |row| {
+            let values = row.values()?;
+            let own = &values[..index.def.parts.len()];
+            let prefix = (!own.contains(&Value::Null))
+                .then(|| index.tree.key(own))
+                .transpose()?;
+            if prefix.is_some() && prefix == last {
+                let entry = Entry {
+                    key: KeyBuf::new(),
+                    values,
+                    unique: None,
+                };
+                return Err(index.duplicate(table, &entry, txn.newest_read()).into());
+            }
+            last = prefix;
+            Ok(())
+        });
+        self.last = last;
+        step
+    }
+
+    /// Checks rows against a check or NOT NULL that is to be added, or against a foreign key that the table has.
+    pub fn check<V: Volume>(
+        &mut self,
+        engine: &Engine<V>,
+        txn: &Txn,
+        rule: &NewRule,
+    ) -> Attempt<bool> {
+        let table = self.tree.clone();
+        let holds: Box<dyn Fn(&RowView) -> Attempt<()>> = match rule {
+            NewRule::Check(spec) => {
+                let checks = vec![Check::resolve(&table, &Check::def_of(&table, spec)?)?];
+                let (probe, view) = (
+                    Table {
+                        checks,
+                        ..Table::clone(&table)
+                    },
+                    engine.view_of(&txn.point),
+                );
+                Box::new(move |row| {
+                    check_values(&probe, row.values()?, |column, long| {
+                        long_value(&view, &probe, column as u16, long)
+                    })
+                })
+            }
+            NewRule::NotNull { column } => {
+                let position = table
+                    .schema
+                    .find(column)
+                    .map_err(|source| table.alter_error(source))?;
+                let (column, table) = (
+                    Column {
+                        nullable: false,
+                        ..table.schema.columns()[position].clone()
+                    },
+                    &table,
+                );
+                Box::new(move |row| {
+                    Ok(column
+                        .check(row.value(position)?)
+                        .map_err(|source| table.value_error(source))?)
+                })
+            }
+            NewRule::Reference(spec) => {
+                let unknown = || EngineError::UnknownConstraint {
+                    table: table.name.clone(),
+                    constraint: spec.name.clone(),
+                };
+                let reference = table
+                    .references
+                    .iter()
+                    .find(|of| of.def.name == spec.name)
+                    .ok_or_else(unknown)?;
+                let (parent, table) = (engine.head_for(txn, &spec.parent)?, &table);
+                Box::new(
+                    move |row| match engine.referred_by(txn, table, reference, row)? {
+                        Some(values) if !engine.has_parent(txn, reference, &parent, &values)? => {
+                            Err(table
+                                .parent_missing(
+                                    &spec.name,
+                                    &parent,
+                                    reference.show(&parent, &values),
+                                )
+                                .into())
+                        }
+                        _ => Ok(()),
+                    },
+                )
+            }
+        };
+        self.step(engine, txn, |row| match holds(row) {
+            Err(Stop::Failed(source)) => {
+                Err(row_breaks(&table, &table.key_of(&row.values()?)?, source).into())
+            }
+            other => other,
+        })
+    }
+}

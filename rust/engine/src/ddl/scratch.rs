@@ -1,0 +1,162 @@
+//! Scratch tables, and the schema changes that take their trees.
+
+use std::sync::Arc;
+
+use aurora_page::{Lsn, ObjectId};
+use aurora_proto::Volume;
+
+use super::change::{children, parents};
+use crate::catalog::index_exists;
+use crate::catalog::naming::SCRATCH_PREFIX;
+use crate::catalog::spec::TableSpec;
+use crate::engine::Engine;
+use crate::error::{Attempt, EngineError};
+use crate::load::LoadEntry;
+use crate::lock_wait::LockName;
+use crate::locks::{LockWaiting, scratch_lock};
+use crate::schema::constraints::{Reference, ReferenceSpec};
+use crate::schema::definition::{IndexDef, IndexState};
+use crate::schema::evolve::NewRule;
+use crate::schema::index::{Index, IndexSpec};
+use crate::schema::table::Table;
+use crate::txn::{Commit, Row, Txn, Write};
+
+impl Table {
+    /// The index that a spec describes, without a tree of its own. It gives the entries of rows and their schema.
+    pub fn planned_index(&self, spec: &IndexSpec) -> Result<Index, EngineError> {
+        if self.index(&spec.name).is_some() {
+            return Err(index_exists(&self.name, &spec.name));
+        }
+        Index::resolve(
+            self,
+            &Index::def_of(self, spec, ObjectId(0), IndexState::Ready(Lsn::NONE))?,
+        )
+    }
+}
+
+impl<V: Volume> Engine<V> {
+    /// A name for a scratch table, which lives until the transaction ends.
+    ///
+    /// Pass the same `name` until the step has come through.
+    pub fn reserve_scratch(&self, txn: &mut Txn, name: &mut Option<String>) -> Attempt<String> {
+        // Transaction ids start again with each engine, and LSNs do not.
+        let (at, id, number) = (self.published().0, txn.id().0, txn.writes.scratch.len());
+        let name = name.get_or_insert_with(|| format!("{SCRATCH_PREFIX}{at}.{id}.{number}"));
+        txn.check_writable("a schema change")
+            .map_err(|error| self.with_writer(error))?;
+        // The snapshot stays, because a query may still be reading the rows for this table.
+        let named = || LockName {
+            table: name.clone(),
+            key: String::new(),
+        };
+        txn.locks
+            .take(scratch_lock(name), LockWaiting::Wait, named)?;
+        txn.writes.scratch.push(name.clone());
+        Ok(name.clone())
+    }
+
+    /// Creates a scratch table. It gets the indexes of the spec's foreign keys, but not the keys themselves.
+    pub fn create_scratch(
+        &self,
+        name: &str,
+        spec: &TableSpec,
+        now_us: i64,
+    ) -> Attempt<(Arc<Table>, Option<Commit>)> {
+        if !name.starts_with(SCRATCH_PREFIX) {
+            let (expected, got) = ("a reserved name of a scratch table", name.to_owned());
+            return Err(EngineError::TableName { expected, got }.into());
+        }
+        let mut spec = spec.clone();
+        spec.indexes
+            .extend(spec.references.drain(..).map(|reference| reference.index()));
+        self.create_named(name, &spec, false, now_us)
+    }
+
+    fn scratch(&self, txn: &mut Txn, name: &str) -> Attempt<Arc<Table>> {
+        self.move_snapshot(txn)?;
+        let found = self
+            .table_in(txn, name)?
+            .filter(|_| txn.writes.scratch.iter().any(|own| own == name));
+        Ok(found.ok_or_else(|| EngineError::unknown_table(name, txn.snapshot()))?)
+    }
+
+    /// Makes a scratch table the table with this name, in the place of any that has it, and gives it foreign keys.
+    ///
+    /// The caller checks the rows against those, and against the foreign keys of other tables to this one.
+    pub fn adopt_table(
+        &self,
+        txn: &mut Txn,
+        name: &str,
+        scratch: &str,
+        references: &[ReferenceSpec],
+    ) -> Attempt<Arc<Table>> {
+        let before = self
+            .draft(txn, name)?
+            .map(|_| self.draft_existing(txn, name))
+            .transpose()?;
+        let scratch = self.scratch(txn, scratch)?;
+        let mut table = Table {
+            name: name.to_owned(),
+            ..Table::clone(&scratch)
+        }
+        .redefined(|of| {
+            let others = before
+                .iter()
+                .flat_map(|before| children(before))
+                .filter(|child| *child != name);
+            of.referenced = others.cloned().collect();
+        })?;
+        for spec in references {
+            let other = (spec.parent != name)
+                .then(|| self.draft_existing(txn, &spec.parent))
+                .transpose()?;
+            Reference::check_spec(&table, other.as_deref().unwrap_or(&table), spec)?;
+            table = table.with_rule(&NewRule::Reference(spec.clone()))?;
+        }
+        for child in children(&table).filter(|child| *child != name) {
+            let child = self.draft_existing(txn, child)?;
+            let mut to_table = child.references.iter().filter(|of| of.def.parent == name);
+            to_table.try_for_each(|of| Reference::check_spec(&child, &table, &of.spec()))?;
+        }
+        let former = before.iter().flat_map(|before| parents(before));
+        let former = former.filter(|parent| parents(&table).all(|kept| kept != *parent));
+        self.change_linked(txn, &table, former, |of| of.forget_child(name))?;
+        self.change_linked(txn, &table, parents(&table), |of| of.note_child(name))?;
+        self.redraft(txn, before.as_ref(), Some(table))?;
+        self.head_for(txn, name)
+    }
+
+    /// Makes a scratch table's tree an index. Together with `more` it has the entries of all rows that the transaction sees.
+    ///
+    /// The caller checks that a unique index has no duplicates.
+    pub fn adopt_index(
+        &self,
+        txn: &mut Txn,
+        name: &str,
+        (spec, scratch): (&IndexSpec, &str),
+        more: &[LoadEntry],
+    ) -> Attempt<Arc<Index>> {
+        let before = self.draft_existing(txn, name)?;
+        let scratch = self.scratch(txn, scratch)?;
+        let def = IndexDef {
+            id: scratch.id,
+            root: scratch.root,
+            ..before.planned_index(spec)?.def
+        };
+        let after = before.redefined(|of| of.indexes.push(def))?;
+        let index = after.indexes[after.indexes.len() - 1].clone();
+        let position = self.redraft(txn, Some(&before), Some(after))?;
+        txn.writes.drafts[position].fresh.push(scratch.id);
+        let limits = (self.config.tx_bytes_max, self.config.tx_records_max);
+        for LoadEntry { key, row, .. } in more {
+            let row = Row::Inline(row.clone());
+            txn.writes.put(
+                &index.tree,
+                key.clone(),
+                Write::Put { row, new: false },
+                limits,
+            )?;
+        }
+        Ok(index)
+    }
+}

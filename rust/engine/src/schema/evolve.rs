@@ -1,0 +1,464 @@
+//! Changes of a table's definition, as functions from the old definition to the new one.
+
+use std::sync::Arc;
+
+use aurora_page::{DataType, EvolveError, Schema, Value};
+use serde::{Deserialize, Serialize};
+
+use crate::error::{Attempt, EngineError};
+use crate::schema::constraints::{
+    Check, CheckSpec, ReferenceSpec, constraint_error, constraint_fault,
+};
+use crate::schema::declarations::Declaration;
+use crate::schema::definition::{Definition, IndexDef, Subject};
+use crate::schema::index::{INDEX_NAME_BYTES_MAX, Index, spec_error};
+use crate::schema::table::Table;
+
+/// A change of a table's definition.
+#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+pub enum Alter {
+    /// One column more, the last.
+    AddColumn {
+        /// Its name.
+        name: String,
+        /// What its values are.
+        data_type: DataType,
+        /// Whether a value may be null.
+        nullable: bool,
+        /// Its value in the rows that are there.
+        initial: Value,
+    },
+    /// One column less. Not one of the key.
+    DropColumn {
+        /// Its name.
+        name: String,
+    },
+    /// Another name for a column.
+    RenameColumn {
+        /// Its name.
+        name: String,
+        /// The name that it gets.
+        to: String,
+    },
+    /// A type that holds every value of the present one. Not for a column of the key.
+    WidenColumn {
+        /// Its name.
+        name: String,
+        /// The wider type.
+        to: DataType,
+    },
+    /// A column that takes null from now on. Not one of the key.
+    Nullable {
+        /// Its name.
+        name: String,
+    },
+    /// Another default for a column. No row changes.
+    SetDefault {
+        /// Its name.
+        name: String,
+        /// What it is where a row does not say; null for no default.
+        to: Value,
+        /// The type of the column when the value was made. It may be widened before this change has its turn.
+        made_for: DataType,
+    },
+    /// Another name for the table.
+    Rename {
+        /// The name that it gets.
+        to: String,
+    },
+    /// [`Alter::AddColumn`] with a SQL declaration.
+    AddDeclaredColumn {
+        /// Its name.
+        name: String,
+        /// What its values are.
+        data_type: DataType,
+        /// Whether a value may be null.
+        nullable: bool,
+        /// Its value in the existing rows. It must be within the declared limits.
+        initial: Value,
+        /// What SQL declares about it.
+        declaration: Declaration,
+    },
+    /// A default that SQL computes for each row. It replaces a stored default.
+    SetDefaultExpression {
+        /// The column's name.
+        name: String,
+        /// The SQL expression.
+        to: String,
+    },
+    /// A declared type that holds every value of the present one, and is stored in the same way.
+    WidenDeclaration {
+        /// The column's name.
+        name: String,
+        /// The type and its limits. The column keeps its default and its flags.
+        to: Declaration,
+    },
+    /// Makes a column the auto-increment column, or ends that.
+    SetAuto {
+        /// The column's name.
+        name: String,
+        /// Whether it is numbered.
+        is_auto: bool,
+        /// See [`Declaration::always`].
+        always: bool,
+        /// See [`Declaration::default`].
+        start: Option<String>,
+    },
+    /// Another name for the primary key constraint.
+    RenameKey {
+        /// The name that it gets.
+        to: String,
+    },
+}
+
+impl Alter {
+    /// Whether the change stores a SQL declaration, which older releases cannot read.
+    pub fn declares(&self) -> bool {
+        match self {
+            Alter::AddDeclaredColumn {
+                declaration: to, ..
+            }
+            | Alter::WidenDeclaration { to, .. } => !to.is_empty(),
+            Alter::SetDefaultExpression { .. }
+            | Alter::SetAuto { .. }
+            | Alter::RenameKey { .. } => true,
+            _ => false,
+        }
+    }
+
+    /// Makes the change in the definition of `table`, which has the new columns already.
+    fn define(&self, table: &Table, definition: &mut Definition) -> Result<(), EngineError> {
+        match self {
+            Alter::SetDefault { name, to, made_for } => {
+                definition.set_default(table, name, to, Some(*made_for))
+            }
+            Alter::SetDefaultExpression { name, to } => {
+                definition.set_default(table, name, &Value::Null, None)?;
+                definition.declare(table, name, |of| of.default = Some(to.clone()))
+            }
+            Alter::AddDeclaredColumn {
+                name, declaration, ..
+            } => {
+                if declaration.default.is_some() {
+                    // Otherwise the initial value would serve as the default.
+                    definition.set_default(table, name, &Value::Null, None)?;
+                }
+                definition.declare(table, name, |of| of.clone_from(declaration))
+            }
+            Alter::WidenDeclaration { name, to } => definition.widen_declaration(table, name, to),
+            Alter::SetAuto {
+                name,
+                is_auto,
+                always,
+                start,
+            } => {
+                let position = table
+                    .schema
+                    .find(name)
+                    .map_err(|source| table.alter_error(source))?;
+                let id = check_auto(table, position as u16)?;
+                if definition.auto.take().is_some_and(|other| other != id) {
+                    return Err(constraint_error(
+                        &table.name,
+                        name,
+                        "one auto-increment column",
+                        "a second",
+                    ));
+                }
+                definition.set_default(table, name, &Value::Null, None)?;
+                definition.auto = is_auto.then_some(id);
+                definition.declare(table, name, |of| {
+                    (of.always, of.default) = (*always, start.clone())
+                })
+            }
+            Alter::RenameKey { to } => {
+                definition.key_name = Some(to.clone());
+                Ok(())
+            }
+            _ => Ok(()),
+        }
+    }
+
+    fn apply(&self, schema: &Schema) -> Result<Schema, EvolveError> {
+        match self {
+            Alter::AddColumn {
+                name,
+                data_type,
+                nullable,
+                initial,
+            }
+            | Alter::AddDeclaredColumn {
+                name,
+                data_type,
+                nullable,
+                initial,
+                ..
+            } => schema.with_column(name, *data_type, *nullable, initial),
+            Alter::DropColumn { name } => schema.without_column(name),
+            Alter::RenameColumn { name, to } => schema.with_name(name, to),
+            Alter::WidenColumn { name, to } => schema.with_type(name, *to),
+            Alter::Nullable { name } => schema.with_nullable(name, true),
+            Alter::SetDefault { .. }
+            | Alter::SetDefaultExpression { .. }
+            | Alter::WidenDeclaration { .. }
+            | Alter::SetAuto { .. }
+            | Alter::RenameKey { .. }
+            | Alter::Rename { .. } => Ok(schema.next_version()),
+        }
+    }
+}
+
+/// A constraint that is to be added.
+#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+pub enum NewRule {
+    /// A condition that no row may make false.
+    Check(CheckSpec),
+    /// A foreign key, whose index is there: it has its name and is by its columns.
+    Reference(ReferenceSpec),
+    /// A column takes no null.
+    NotNull {
+        /// Its name.
+        column: String,
+    },
+}
+
+impl NewRule {
+    /// Whether it needs more than the first release can read.
+    pub fn declares(&self) -> bool {
+        match self {
+            NewRule::Check(check) => check.condition.uses_sql_function(),
+            NewRule::Reference(reference) => reference.declares(),
+            NewRule::NotNull { .. } => false,
+        }
+    }
+}
+
+impl Table {
+    /// The next version, with a change. Other tables that it is linked to are left to the caller.
+    pub(crate) fn altered(&self, change: &Alter) -> Attempt<Table> {
+        check_users(self, change)?;
+        let schema = change
+            .apply(&self.schema)
+            .map_err(|source| self.alter_error(source))?;
+        let mut table = Table {
+            schema,
+            ..self.clone()
+        };
+        if let Alter::Rename { to } = change {
+            table.name.clone_from(to);
+        }
+        let mut definition = self.definition.clone();
+        definition.forget_dropped_columns(&table);
+        change.define(&table, &mut definition)?;
+        Ok(table.defined(self.version + 1, definition)?)
+    }
+
+    /// The next version, with a constraint that the rows keep. Another table as the parent is left to the caller.
+    pub(crate) fn with_rule(&self, new: &NewRule) -> Attempt<Table> {
+        let (mut schema, mut definition) = (self.schema.clone(), self.definition.clone());
+        match new {
+            NewRule::Check(spec) => {
+                check_constraint_name(self, &definition, &spec.name)?;
+                definition.checks.push(Check::def_of(self, spec)?);
+            }
+            NewRule::NotNull { column } => {
+                let refused = |source| self.alter_error(source);
+                let before = &self.schema.columns()[schema.find(column).map_err(refused)?];
+                schema = schema.with_nullable(column, false).map_err(refused)?;
+                // The keys of indexes stay what they are.
+                let parts = definition.indexes.iter_mut().flat_map(|def| &mut def.parts);
+                for part in parts.filter(|part| part.is_column(before.id)) {
+                    part.null_mark |= before.nullable;
+                }
+            }
+            NewRule::Reference(spec) => {
+                check_constraint_name(self, &definition, &spec.name)?;
+                definition.references.push(spec.def(self));
+                if spec.parent == self.name {
+                    definition.note_child(&self.name);
+                }
+            }
+        }
+        Ok(Table {
+            schema,
+            ..self.clone()
+        }
+        .defined(self.version + 1, definition)?)
+    }
+
+    /// The next version, without a check, or without a foreign key and its index. The second result names another table
+    /// that this one refers to no more.
+    pub(crate) fn without_constraint(&self, name: &str) -> Attempt<(Table, Option<String>)> {
+        let mut definition = self.definition.clone();
+        let mut parent = None;
+        if let Some(at) = definition.references.iter().position(|of| of.name == name) {
+            let gone = definition.references.remove(at);
+            definition.indexes.retain(|def| def.name != name);
+            if definition
+                .references
+                .iter()
+                .all(|of| of.parent != gone.parent)
+            {
+                parent = Some(gone.parent);
+            }
+        } else if let Some(at) = definition
+            .checks
+            .iter()
+            .position(|check| check.name == name)
+        {
+            definition.checks.remove(at);
+        } else {
+            let (table, constraint) = (self.name.clone(), name.to_owned());
+            return Err(EngineError::UnknownConstraint { table, constraint }.into());
+        }
+        if parent.take_if(|parent| *parent == self.name).is_some() {
+            definition.forget_child(&self.name);
+        }
+        Ok((self.clone().defined(self.version + 1, definition)?, parent))
+    }
+
+    /// Refuses to drop an index that a foreign key of this table or of one of its children uses.
+    pub(crate) fn check_unused(
+        &self,
+        index: &str,
+        children: &[Arc<Table>],
+    ) -> Result<(), EngineError> {
+        let to_index = children
+            .iter()
+            .flat_map(|child| &child.definition.references);
+        let to_index = to_index
+            .filter(|of| of.parent == self.name && of.parent_index.as_deref() == Some(index));
+        let own = self
+            .definition
+            .references
+            .iter()
+            .filter(|of| of.name == index);
+        match own.chain(to_index).next() {
+            None => Ok(()),
+            Some(user) => {
+                let got = format!("the index of foreign key {:?}", user.name);
+                Err(spec_error(
+                    self,
+                    index,
+                    "an index that no foreign key uses",
+                    got,
+                ))
+            }
+        }
+    }
+
+    /// The next version, in which an index or a constraint has another name.
+    pub(crate) fn with_member_name(&self, name: &str, to: &str) -> Attempt<Table> {
+        if !self.definition.has_member(name) {
+            let (table, constraint) = (self.name.clone(), name.to_owned());
+            return Err(EngineError::UnknownConstraint { table, constraint }.into());
+        }
+        check_constraint_name(self, &self.definition, to)?;
+        if self.index(to).is_some() {
+            let (table, index) = (self.name.clone(), to.to_owned());
+            return Err(EngineError::IndexExists { table, index }.into());
+        }
+        self.redefined(|definition| {
+            let indexes = definition.indexes.iter_mut().map(|def| &mut def.name);
+            let checks = definition.checks.iter_mut().map(|def| &mut def.name);
+            let references = definition.references.iter_mut().map(|def| &mut def.name);
+            for own in indexes
+                .chain(checks)
+                .chain(references)
+                .filter(|own| *own == name)
+            {
+                to.clone_into(own);
+            }
+            let annotations = std::mem::take(&mut definition.annotations).into_iter();
+            let renamed = annotations.map(|((subject, label), text)| match subject {
+                Subject::Member(own) if own == name => {
+                    ((Subject::Member(to.to_owned()), label), text)
+                }
+                other => ((other, label), text),
+            });
+            definition.annotations = renamed.collect();
+        })
+    }
+}
+
+/// Refuses a name that a new constraint cannot have.
+pub(crate) fn check_constraint_name(
+    table: &Table,
+    definition: &Definition,
+    name: &str,
+) -> Attempt<()> {
+    let checks = definition.checks.iter().map(|check| &check.name);
+    let references = definition
+        .references
+        .iter()
+        .map(|reference| &reference.name);
+    if name.is_empty() || name.len() > INDEX_NAME_BYTES_MAX {
+        let expected = format!("a name of 1 to {INDEX_NAME_BYTES_MAX} bytes");
+        let got = format!("{} bytes", name.len());
+        return Err(constraint_error(&table.name, name, expected, got).into());
+    }
+    if checks.chain(references).any(|other| other == name) {
+        let fault = "the name is already in use; choose another name";
+        let error = constraint_fault(&table.name, name, fault, "a unique name", "a duplicate");
+        return Err(error.into());
+    }
+    Ok(())
+}
+
+/// Refuses to change a column that an index, a check or auto-increment rests on.
+fn check_users(table: &Table, change: &Alter) -> Attempt<()> {
+    let (Alter::DropColumn { name } | Alter::WidenColumn { name, .. } | Alter::Nullable { name }) =
+        change
+    else {
+        return Ok(());
+    };
+    let columns = table.schema.columns();
+    let Some(place) = columns.iter().position(|column| column.name == *name) else {
+        return Ok(());
+    };
+    let id = columns[place].id;
+    let nullable = matches!(change, Alter::Nullable { .. });
+    let uses = |def: &&IndexDef| {
+        let mut parts = def.parts.iter();
+        // Keys that have a mark for null can go on to be what they are.
+        parts.any(|part| part.is_column(id) && !(nullable && part.null_mark))
+    };
+    let computes = |index: &&Arc<Index>| !nullable && index.computes_from(place);
+    let computed = table.indexes.iter().find(computes).map(|index| &index.def);
+    let index = table.definition.indexes.iter().find(uses).or(computed);
+    let check = table
+        .checks
+        .iter()
+        .find(|check| !check.is_implied && check.condition.columns().contains(&place));
+    let dropped = matches!(change, Alter::DropColumn { .. });
+    let by = match (index, check) {
+        (Some(index), _) => format!("index {:?}", index.name),
+        (None, Some(check)) if !nullable => format!("check {:?}", check.name),
+        _ if (dropped || nullable) && table.auto == Some(place as u16) => {
+            "auto-increment".to_owned()
+        }
+        _ => return Ok(()),
+    };
+    Err(EngineError::ColumnInUse {
+        table: table.name.clone(),
+        column: name.clone(),
+        by,
+    }
+    .into())
+}
+
+/// The auto-increment column is one of whole numbers.
+pub(crate) fn check_auto(table: &Table, auto: u16) -> Result<u16, EngineError> {
+    let wrong = |got: String| {
+        let expected = "an integer column that is not nullable";
+        constraint_error(&table.name, "auto-increment", expected, got)
+    };
+    match table.schema.columns().get(usize::from(auto)) {
+        Some(column) if column.data_type.int_range().is_some() && !column.nullable => Ok(column.id),
+        Some(column) => Err(wrong(format!(
+            "column {:?}: {}",
+            column.name, column.data_type
+        ))),
+        None => Err(wrong(format!("column position {auto}"))),
+    }
+}

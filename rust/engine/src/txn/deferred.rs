@@ -1,0 +1,109 @@
+//! Violations of constraints that a transaction may still repair, and which constraints it defers.
+
+use std::sync::Arc;
+
+use aurora_page::Value;
+use rustc_hash::FxHashMap;
+
+use crate::schema::definition::Timing;
+use crate::schema::index::Entry;
+use crate::schema::table::Table;
+use crate::sync::Mutex;
+use crate::txn::Txn;
+
+/// A violation. It is checked again against the rows as they are then, so a rollback need not remove it.
+#[derive(Clone)]
+pub(crate) struct Pending {
+    /// The table that has the constraint.
+    pub table: Arc<Table>,
+    pub constraint: String,
+    pub timing: Timing,
+    pub violation: Violation,
+    /// How many savepoints had been made.
+    pub savepoints: u64,
+}
+
+#[derive(Clone)]
+pub(crate) enum Violation {
+    /// Rows refer to these values, and the parent has none such.
+    Orphans(Vec<Value>, Cause),
+    /// Two rows have the values of this entry.
+    Duplicate(Entry),
+}
+
+/// Which write has left rows without a parent.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Cause {
+    Child,
+    ParentDeleted,
+    ParentUpdated,
+}
+
+#[derive(Default)]
+pub(crate) struct Deferred {
+    /// Foreign keys and deferrable unique indexes are checked at the end of the present statement.
+    pub until_statement_ends: bool,
+    /// The transaction's choice for all deferrable constraints, and then for single ones by name.
+    all: Option<bool>,
+    named: FxHashMap<String, bool>,
+    pub pending: Mutex<Vec<Pending>>,
+    /// So many of `pending` were seen by the last check, and wait for the commit.
+    pub seen: usize,
+}
+
+impl Deferred {
+    /// Whether a constraint waits for the commit.
+    pub fn defers(&self, constraint: &str, timing: Timing) -> bool {
+        let chosen = self.named.get(constraint).copied().or(self.all);
+        timing != Timing::Immediate && chosen.unwrap_or(timing == Timing::Deferred)
+    }
+}
+
+impl Txn {
+    /// Chooses whether deferrable constraints wait for the commit: those with these names, or all.
+    ///
+    /// Call `Engine::check_constraints` afterwards. A rollback to a savepoint does not take the choice back.
+    pub fn set_deferred(&mut self, names: Option<&[String]>, is_deferred: bool) {
+        let deferred = &mut self.deferred;
+        match names {
+            Some(names) => deferred
+                .named
+                .extend(names.iter().map(|name| (name.clone(), is_deferred))),
+            None => (deferred.all, deferred.named) = (Some(is_deferred), FxHashMap::default()),
+        }
+        deferred.seen = 0;
+    }
+
+    /// Lets the writes of the present statement violate foreign keys and deferrable unique indexes. The caller must end
+    /// the statement with `Engine::check_constraints`.
+    pub fn defer_until_statement_ends(&mut self) {
+        self.deferred.until_statement_ends = true;
+    }
+
+    /// Whether violations remain to be checked before the commit.
+    pub fn has_pending_checks(&self) -> bool {
+        !self.deferred.pending.lock().is_empty()
+    }
+
+    /// Notes a violation for later, unless its constraint must hold at once. Returns whether it did.
+    pub(crate) fn postpone(
+        &self,
+        table: &Arc<Table>,
+        (constraint, timing): (&str, Timing),
+        violation: Violation,
+    ) -> bool {
+        let may_wait = timing != Timing::Immediate || matches!(violation, Violation::Orphans(..));
+        let waits = may_wait && self.deferred.until_statement_ends
+            || self.deferred.defers(constraint, timing);
+        if waits {
+            self.deferred.pending.lock().push(Pending {
+                table: table.clone(),
+                constraint: constraint.to_owned(),
+                timing,
+                violation,
+                savepoints: self.writes.savepoints,
+            });
+        }
+        waits
+    }
+}

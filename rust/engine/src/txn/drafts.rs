@@ -1,0 +1,162 @@
+//! A transaction's uncommitted schema changes.
+
+use std::sync::Arc;
+
+use aurora_page::{KeyBuf, Lsn, ObjectId};
+use serde::{Deserialize, Serialize};
+
+use crate::schema::table::Table;
+use crate::txn::{Txn, Writes, Written};
+
+/// The `since` of a draft is above this. No commit has such an LSN.
+const DRAFT_SINCE: u64 = 1 << 63;
+
+/// A table that the transaction has locked exclusively, and may have changed. `T` is the form of a definition.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Draft<T = Arc<Table>> {
+    /// The committed definition; `None` for a new table.
+    pub base: Option<T>,
+    /// The transaction's definition; `None` once it has dropped the table.
+    pub table: Option<T>,
+    /// The state in which `base` was read.
+    pub locked_at: Lsn,
+    /// Ids of the columns that it has made NOT NULL. Stored rows that it changes may still have nulls there.
+    pub tightened: Vec<u16>,
+    /// Indexes that it has built from its own view of the rows. Their buffered entries are applied as they are.
+    pub fresh: Vec<ObjectId>,
+}
+
+impl Draft {
+    pub fn is_of(&self, id: ObjectId) -> bool {
+        self.base
+            .iter()
+            .chain(&self.table)
+            .any(|table| table.id == id)
+    }
+
+    pub fn is_changed(&self) -> bool {
+        let since = |table: &Option<Arc<Table>>| table.as_ref().map(|table| table.since);
+        since(&self.base) != since(&self.table)
+    }
+}
+
+impl<T> Draft<T> {
+    /// The same with its definitions in another form.
+    pub fn convert<U, E>(&self, convert: impl Fn(&T) -> Result<U, E>) -> Result<Draft<U>, E> {
+        Ok(Draft {
+            base: self.base.as_ref().map(&convert).transpose()?,
+            table: self.table.as_ref().map(&convert).transpose()?,
+            locked_at: self.locked_at,
+            tightened: self.tightened.clone(),
+            fresh: self.fresh.clone(),
+        })
+    }
+}
+
+impl Table {
+    /// Whether this is a definition that only one transaction sees. It is of no use after that has ended.
+    pub fn is_draft(&self) -> bool {
+        self.since.0 >= DRAFT_SINCE
+    }
+}
+
+impl Txn {
+    /// Whether it has locked any table for a schema change.
+    #[inline]
+    pub fn has_drafts(&self) -> bool {
+        !self.writes.drafts.is_empty()
+    }
+
+    /// What its schema changes have made of a name: a table, or none. The outer `None` means that they have not touched it.
+    #[inline]
+    pub fn drafted(&self, name: &str) -> Option<Option<&Arc<Table>>> {
+        let is_named = |table: &&Arc<Table>| table.name == name;
+        let drafts = &self.writes.drafts;
+        match drafts
+            .iter()
+            .find_map(|draft| draft.table.as_ref().filter(is_named))
+        {
+            Some(table) => Some(Some(table)),
+            None => drafts
+                .iter()
+                .any(|draft| draft.base.as_ref().filter(is_named).is_some())
+                .then_some(None),
+        }
+    }
+
+    /// The same for any definition of a table, whatever its name is by now.
+    pub fn draft_of(&self, table: &Table) -> Option<Option<&Arc<Table>>> {
+        let is_same =
+            |other: &Arc<Table>| other.id == table.id || other.stable_id() == table.stable_id();
+        let mut drafts = self.writes.drafts.iter();
+        let draft = drafts.find(|draft| draft.base.iter().chain(&draft.table).any(is_same))?;
+        Some(draft.table.as_ref())
+    }
+
+    /// Whether it holds a tree's whole table, so that it needs no row locks there.
+    #[inline]
+    pub(crate) fn has_drafted(&self, tree: &Table) -> bool {
+        let id = tree.index_of.unwrap_or(tree.id);
+        self.writes.drafts.iter().any(|draft| draft.is_of(id))
+    }
+
+    /// A `since` for the next draft. Caches tell definitions apart by it, so no other draft gets the same.
+    pub(crate) fn next_draft_since(&mut self) -> Lsn {
+        self.draft_count += 1;
+        Lsn(DRAFT_SINCE | self.id().0 << 24 | self.draft_count)
+    }
+}
+
+impl Writes {
+    /// The drafts, to be changed. The newest savepoint keeps them as they were.
+    pub fn drafts_mut(&mut self) -> &mut Vec<Draft> {
+        if let Some(mark) = self.marks.last_mut() {
+            mark.schema
+                .get_or_insert_with(|| (self.drafts.clone(), self.tables.clone()));
+        }
+        self.edits += 1;
+        &mut self.drafts
+    }
+
+    /// Whether a draft has built this index.
+    pub fn is_fresh(&self, tree: ObjectId) -> bool {
+        self.drafts.iter().any(|draft| draft.fresh.contains(&tree))
+    }
+
+    /// The draft with this id, or the fresh index of one.
+    pub fn drafted_tree(&self, id: ObjectId) -> Option<&Arc<Table>> {
+        let tables = self.drafts.iter().filter_map(|draft| draft.table.as_ref());
+        let mut trees =
+            tables.flat_map(|table| table.indexes.iter().map(|index| &index.tree).chain([table]));
+        trees.find(|tree| tree.id == id && (tree.index_of.is_none() || self.is_fresh(id)))
+    }
+
+    /// The trees whose changes a commit applies. It derives the entries of all other indexes from the rows.
+    pub fn applied_tables(&self) -> impl Iterator<Item = &Arc<Table>> {
+        self.tables()
+            .filter(|tree| tree.index_of.is_none() || self.is_fresh(tree.id))
+    }
+
+    /// Makes the buffer follow a change of a definition. Changes of trees that are gone are forgotten.
+    pub fn redefine(&mut self, before: &Table, after: Option<&Arc<Table>>) {
+        let is_kept =
+            |id: ObjectId| after.is_some_and(|after| after.objects().any(|kept| kept == id));
+        for id in before.objects().filter(|id| !is_kept(*id)) {
+            let Some(tree) = self.table(id).cloned() else {
+                continue;
+            };
+            let keys: Vec<KeyBuf> = self.of(id).map(|(key, _)| key.clone()).collect();
+            keys.iter().for_each(|key| self.remove(&tree, key));
+            self.tables.remove(&id);
+        }
+        if let Some(after) = after
+            && let Some(written) = self.tables.get_mut(&after.id)
+        {
+            let is_new = |id: &ObjectId| before.objects().all(|old| old != *id);
+            let mut next = Written::new(after);
+            next.followed
+                .retain(|id| is_new(id) || written.followed.contains(id));
+            *written = next;
+        }
+    }
+}

@@ -1,0 +1,222 @@
+//! The schema changes of a commit: drafts replace their tables' rows in the catalog, in the MTR that has the rows.
+
+use std::sync::Arc;
+
+use aurora_page::{Lsn, ObjectId, PageId};
+use aurora_proto::Volume;
+
+use crate::catalog::STATE_LIVE;
+use crate::engine::Engine;
+use crate::error::{Attempt, EngineError};
+use crate::schema::definition::{Definition, IndexState};
+use crate::schema::table::{Table, schema_changed};
+use crate::storage::edit::Edit;
+use crate::storage::overflow::Chains;
+use crate::txn::Writes;
+use crate::txn::conflicts::Conflicts;
+use crate::txn::drafts::Draft;
+
+/// What an MTR has made of a transaction's drafts.
+#[derive(Default)]
+pub(crate) struct Published {
+    /// Each table before and after.
+    tables: Vec<(Option<Arc<Table>>, Option<Arc<Table>>)>,
+    /// The definitions by which the rows of tables with new NOT NULL columns are written.
+    relaxed: Vec<Table>,
+    /// Scratch tables that have not become tables.
+    discarded: Vec<ObjectId>,
+}
+
+impl Published {
+    /// The new definitions.
+    pub fn tables(&self) -> impl Iterator<Item = &Arc<Table>> {
+        self.tables.iter().filter_map(|(_, after)| after.as_ref())
+    }
+
+    /// The definition by which leaves of a table are written.
+    #[inline]
+    pub fn for_leaves<'t>(&'t self, table: &'t Table) -> &'t Table {
+        self.relaxed
+            .iter()
+            .find(|relaxed| relaxed.id == table.id)
+            .unwrap_or(table)
+    }
+}
+
+fn trees(table: &Table) -> impl Iterator<Item = (ObjectId, PageId)> + '_ {
+    let indexes = table
+        .indexes
+        .iter()
+        .map(|index| (index.tree.id, index.tree.root));
+    std::iter::once((table.id, table.root)).chain(indexes)
+}
+
+impl<V: Volume> Engine<V> {
+    /// Rewrites the catalog, and frees the trees that no table has any more.
+    pub(crate) fn publish_drafts(
+        &self,
+        edit: &mut Edit<'_>,
+        (writes, chains): (&Writes, &mut Chains),
+        conflicts: &Conflicts,
+    ) -> Attempt<Published> {
+        let (mut published, mut owners) = (Published::default(), Vec::new());
+        for draft in &writes.drafts {
+            let head = draft
+                .base
+                .as_ref()
+                .map(|base| unchanged_head(edit, draft, base, conflicts));
+            let head = head.transpose()?;
+            if draft.is_changed() {
+                let after = draft.table.as_ref().map(|table| {
+                    self.finished(edit, draft, table, head.as_deref(), &mut published)
+                });
+                let after = after.transpose()?;
+                owners.extend(head.clone());
+                published.tables.push((head, after));
+            }
+        }
+        for name in &writes.scratch {
+            if edit.entry(name)?.is_some() {
+                let scratch = Arc::new(edit.read_table(name)?);
+                if published.tables().all(|table| table.id != scratch.id) {
+                    published.discarded.push(scratch.id);
+                }
+                owners.push(scratch);
+            }
+        }
+        owners
+            .iter()
+            .try_for_each(|table| edit.delete_entry(&table.name, chains))?;
+        let mut unused: Vec<_> = owners.iter().flat_map(|table| trees(table)).collect();
+        for table in published.tables() {
+            for tree in trees(table) {
+                // The scratch table was reclaimed while the transaction had lost its locks.
+                let lost = || schema_changed(table, edit.at);
+                unused.swap_remove(
+                    unused
+                        .iter()
+                        .position(|owned| *owned == tree)
+                        .ok_or_else(lost)?,
+                );
+            }
+            if edit.entry(&table.name)?.is_some() {
+                let table = table.name.clone();
+                return Err(EngineError::TableExists { table }.into());
+            }
+            edit.insert_entry(table, STATE_LIVE, &table.name)?;
+        }
+        for (object, _) in unused {
+            edit.free_object(object)?;
+            edit.forget_sequence(object)?;
+        }
+        Ok(published)
+    }
+
+    /// The committed form of a draft.
+    fn finished(
+        &self,
+        edit: &Edit<'_>,
+        draft: &Draft,
+        table: &Table,
+        head: Option<&Table>,
+        published: &mut Published,
+    ) -> Attempt<Arc<Table>> {
+        let (mut schema, mut definition) = (table.schema.clone(), table.definition.clone());
+        for def in definition
+            .indexes
+            .iter_mut()
+            .filter(|def| draft.fresh.contains(&def.id))
+        {
+            def.state = IndexState::Ready(edit.at);
+        }
+        if !draft.tightened.is_empty() {
+            // A leaf is upgraded before its nulls are replaced, so it gets a version that still takes them.
+            let mut relaxed = schema.clone();
+            for column in schema
+                .columns()
+                .iter()
+                .filter(|column| draft.tightened.contains(&column.id))
+            {
+                relaxed = relaxed
+                    .with_nullable(&column.name, true)
+                    .map_err(|source| table.alter_error(source))?;
+            }
+            relaxed.version = schema.version;
+            published.relaxed.push(Table {
+                schema: relaxed,
+                ..table.clone()
+            });
+            schema = schema.next_version();
+        }
+        // Open transactions and handles go on with a table whose rows are read and checked as before.
+        let is_alike = |head: &&Table| {
+            let rules = |of: &Definition| (of.checks.clone(), of.references.clone());
+            (head.id, &head.name, &head.schema) == (table.id, &table.name, &schema)
+                && rules(&head.definition) == rules(&definition)
+        };
+        let since = head
+            .filter(is_alike)
+            .map_or(self.volume.spent().next(), |head| head.since);
+        if let Some(head) = head.filter(|head| head.id == table.id) {
+            definition
+                .statistics
+                .clone_from(&head.definition.statistics);
+        }
+        let version = table.version.max(head.map_or(0, |head| head.version)) + 1;
+        Ok(Arc::new(
+            Table {
+                schema,
+                since,
+                ..table.clone()
+            }
+            .defined(version, definition)?,
+        ))
+    }
+
+    /// Called under the commit lock, once the MTR has its LSN.
+    pub(crate) fn note_published(&self, published: &Published, lsn: Lsn) {
+        for change in &published.tables {
+            match change {
+                (Some(before), Some(after)) if before.since != after.since => {
+                    self.note_altered(before.id, after)
+                }
+                (_, Some(after)) => self.note_defined(after),
+                (Some(before), None) => self.note_dropped(before.id, lsn),
+                (None, None) => {}
+            }
+        }
+        published
+            .discarded
+            .iter()
+            .for_each(|id| self.note_dropped(*id, lsn));
+    }
+}
+
+/// The table that a draft began with, as it is now. Loads, and schema changes outside of transactions, take no locks.
+fn unchanged_head(
+    edit: &Edit<'_>,
+    draft: &Draft,
+    base: &Table,
+    conflicts: &Conflicts,
+) -> Attempt<Arc<Table>> {
+    let head = edit
+        .entry(&base.name)?
+        .map(|_| edit.read_table(&base.name))
+        .transpose()?;
+    let rest = |table: &Table| {
+        (
+            table.id,
+            table.since,
+            Definition {
+                statistics: None,
+                ..table.definition.clone()
+            },
+        )
+    };
+    let head = head.filter(|head| rest(head) == rest(base));
+    match (head, conflicts.load_since(base.id, draft.locked_at)) {
+        (Some(head), None) => Ok(Arc::new(head)),
+        (Some(_), Some(_)) => Err(base.load_conflict().into()),
+        (None, _) => Err(schema_changed(base, edit.at).into()),
+    }
+}

@@ -1,0 +1,209 @@
+//! Schema changes within a transaction. Each happens whole or not at all, and only the commit shows it to others.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use aurora_engine::{
+    Attempt, EngineError, IndexSpec, NewRule, RowScan, SchemaChange, Table, TableSpec, Txn,
+};
+use aurora_page::Value;
+
+use crate::ddl::fill::Fill;
+use crate::ddl::table_builder::{Appender, TableBuilder};
+use crate::error::{Error, Result};
+use crate::statement::long_values::LongValues;
+use crate::step::{Engine, Waiter};
+use crate::transaction::Transaction;
+
+/// Changes tables for a transaction. A changed table is locked against other writers until the transaction ends.
+#[derive(Clone, Copy)]
+pub struct SchemaEditor<'t, W> {
+    pub(super) txn: &'t Transaction,
+    pub(super) waiter: W,
+}
+
+impl Transaction {
+    /// The way to change tables within this transaction.
+    pub fn schema<W: Waiter>(&self, waiter: W) -> SchemaEditor<'_, W> {
+        SchemaEditor { txn: self, waiter }
+    }
+}
+
+impl<'t, W: Waiter> SchemaEditor<'t, W> {
+    /// All listed tables as the transaction sees them.
+    pub fn tables(self) -> Result<Vec<Arc<Table>>> {
+        self.step(|engine, txn| engine.tables_in(txn))
+    }
+
+    /// Locks a name, and returns the newest definition of the table that has it.
+    pub fn lock(self, name: &str) -> Result<Option<Arc<Table>>> {
+        self.begin_changes()?;
+        self.step(|engine, txn| engine.draft(txn, name))
+    }
+
+    /// As [`SchemaEditor::lock`], for a table that must exist.
+    pub fn existing(self, name: &str) -> Result<Arc<Table>> {
+        self.lock(name)?
+            .ok_or_else(|| Error::UnknownTable { table: name.into() })
+    }
+
+    /// Creates a table without rows.
+    pub fn create_table(self, name: &str, spec: &TableSpec) -> Result<Arc<Table>> {
+        self.new_table(name, spec.clone())?.finish()
+    }
+
+    /// Begins a table that is created with rows. Their number is not limited by the size of a transaction.
+    pub fn new_table(self, name: &str, spec: TableSpec) -> Result<TableBuilder<'t, W>> {
+        match self.lock(name)? {
+            Some(_) => Err(EngineError::TableExists { table: name.into() }.into()),
+            None => TableBuilder::new(self, name, spec),
+        }
+    }
+
+    /// Begins to add rows to a table. Their number is not limited by the size of a transaction.
+    pub fn append(self, table: Arc<Table>) -> Appender<'t, W> {
+        Appender::new(self, table)
+    }
+
+    /// Changes a table. The rows are checked against a new constraint, and a new foreign key gets its index.
+    pub fn change(self, name: &str, change: &SchemaChange) -> Result<()> {
+        self.atomically(|| {
+            let apply = || self.step(|engine, txn| engine.change_schema(txn, name, change));
+            match change {
+                SchemaChange::AddRule(rule @ NewRule::Reference(spec)) => {
+                    self.existing(&spec.parent)?;
+                    self.create_index(name, &spec.index())?;
+                    apply()?;
+                    self.check_rows(name, rule)
+                }
+                SchemaChange::AddRule(rule) => self.check_rows(name, rule).and_then(|()| apply()),
+                _ => apply(),
+            }
+        })
+    }
+
+    /// Builds an index.
+    pub fn create_index(self, name: &str, spec: &IndexSpec) -> Result<()> {
+        self.atomically(|| {
+            let table = self.existing(name)?;
+            let planned = table.planned_index(spec)?;
+            let mut fill = Fill::new(self, name, &TableSpec::new(planned.tree.schema.clone()))?;
+            let (mut rows, mut entries) = (RowScan::new(table), Vec::new());
+            while self.scan(|engine, txn| rows.index(engine, txn, &planned, &mut entries))? {
+                fill.load_if_many(&mut entries, |entry| Ok((entry.key, entry.row)))?;
+            }
+            let scratch = fill.finish(&mut entries, |entry| Ok((entry.key, entry.row)))?;
+            let index = self.step(|engine, txn| {
+                engine.adopt_index(txn, name, (spec, &scratch.name), &entries)
+            })?;
+            let (table, mut entries) = (self.existing(name)?, RowScan::new(index.tree.clone()));
+            while spec.unique
+                && self.scan(|engine, txn| entries.check_unique(engine, txn, &table, &index))?
+            {
+            }
+            Ok(())
+        })
+    }
+
+    /// Removes all rows of tables. Every table that refers to one of them must be among them.
+    ///
+    /// Each comes with the next number of its auto-increment column, or with `None` to continue.
+    pub fn truncate(self, tables: &[(&str, Option<i64>)]) -> Result<()> {
+        self.atomically(|| {
+            for (name, first) in tables {
+                let table = self.existing(name)?;
+                let is_kept = |child: &&String| tables.iter().all(|(name, _)| name != child);
+                if let Some(by) = table.definition.referenced.iter().find(is_kept).cloned() {
+                    return Err(EngineError::TableReferenced {
+                        table: table.name.clone(),
+                        by,
+                    }
+                    .into());
+                }
+                let builder = TableBuilder::new(self, name, TableSpec::of(&table))?;
+                builder.start_numbers(first.map_or_else(|| self.next_number(&table), Ok)?)?;
+                builder.adopt()?;
+            }
+            Ok(())
+        })
+    }
+
+    /// Replaces a table by one of another shape. `convert` makes each new row from an old one, and leaves a null for
+    /// auto-increment. That continues with `first`, or else where the old table was.
+    pub fn rewrite(
+        self,
+        name: &str,
+        (spec, first): (TableSpec, Option<i64>),
+        convert: impl FnMut(Vec<Value>) -> Result<Vec<Value>>,
+    ) -> Result<Arc<Table>> {
+        let table = self.existing(name)?;
+        let mut builder = TableBuilder::new(self, name, spec)?;
+        builder.start_numbers(first.map_or_else(|| self.next_number(&table), Ok)?)?;
+        self.copy_rows(&table, &mut builder, convert)?;
+        builder.finish()
+    }
+
+    pub(super) fn copy_rows(
+        self,
+        table: &Arc<Table>,
+        into: &mut TableBuilder<'t, W>,
+        mut convert: impl FnMut(Vec<Value>) -> Result<Vec<Value>>,
+    ) -> Result<()> {
+        let (mut scan, mut rows, mut long) = (
+            RowScan::new(table.clone()),
+            Vec::new(),
+            LongValues::default(),
+        );
+        while self.scan(|engine, txn| {
+            scan.step(engine, txn, |row| {
+                rows.push(long.row(engine, txn.snapshot(), table, row)?);
+                long.clear();
+                Ok(())
+            })
+        })? {
+            rows.drain(..)
+                .try_for_each(|row| into.push(convert(row)?))?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn next_number(self, table: &Table) -> Result<i64> {
+        self.step(|engine, _| engine.peek_number(table))
+    }
+
+    pub(super) fn check_rows(self, name: &str, rule: &NewRule) -> Result<()> {
+        let mut rows = RowScan::new(self.existing(name)?);
+        while self.scan(|engine, txn| rows.check(engine, txn, rule))? {}
+        Ok(())
+    }
+
+    /// Runs changes that are undone if one fails.
+    pub fn atomically<T>(self, changes: impl FnOnce() -> Result<T>) -> Result<T> {
+        self.begin_changes()?;
+        let savepoint = self.txn.savepoint(self.waiter, None)?;
+        let done = changes();
+        self.txn
+            .leave_savepoint(self.waiter, savepoint, done.is_err())?;
+        done
+    }
+
+    fn begin_changes(self) -> Result<()> {
+        let db = self.txn.database();
+        db.cluster()?.check_writable()?;
+        if !self.txn.options.read_only && !self.txn.changes_schema.load(Ordering::Acquire) {
+            db.allow_declarations(self.waiter)?;
+            self.txn.changes_schema.store(true, Ordering::Release);
+        }
+        Ok(())
+    }
+
+    pub(super) fn step<T>(self, step: impl FnMut(&Engine, &mut Txn) -> Attempt<T>) -> Result<T> {
+        self.txn.step(self.waiter, step)
+    }
+
+    /// One of many steps.
+    pub(super) fn scan<T>(self, step: impl FnMut(&Engine, &mut Txn) -> Attempt<T>) -> Result<T> {
+        self.waiter.check_interrupt()?;
+        self.step(step)
+    }
+}

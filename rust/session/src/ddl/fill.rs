@@ -1,0 +1,111 @@
+//! Fills a scratch table by a bulk load. A few rows are cheaper in the transaction's write buffer, and stay with the caller.
+
+use std::sync::Arc;
+
+use aurora_engine::{Table, TableSpec};
+use aurora_page::KeyBuf;
+use aurora_runtime::LoadOptions;
+
+use crate::ddl::editor::SchemaEditor;
+use crate::error::{Error, Result};
+use crate::load::Load;
+use crate::step::Waiter;
+
+/// From this many rows on, a load pays.
+pub(super) const LOAD_ROWS_MIN: usize = 4096;
+
+pub(super) struct Fill<'t, W> {
+    editor: SchemaEditor<'t, W>,
+    /// The table that errors name.
+    name: String,
+    pub scratch: Arc<Table>,
+    load: Option<Load<'t>>,
+}
+
+/// Has an error name the table that a scratch table is for.
+pub(super) fn about(name: &str, error: Error) -> Error {
+    match error {
+        Error::Cluster(aurora_runtime::Error::Engine(error)) => error.about_table(name).into(),
+        other => other,
+    }
+}
+
+impl<'t, W: Waiter> Fill<'t, W> {
+    pub fn new(editor: SchemaEditor<'t, W>, name: &str, spec: &TableSpec) -> Result<Fill<'t, W>> {
+        let mut reserved = None;
+        let hidden = editor.step(|engine, txn| engine.reserve_scratch(txn, &mut reserved))?;
+        let scratch = editor
+            .txn
+            .database()
+            .create_scratch(editor.waiter, &hidden, spec);
+        Ok(Fill {
+            editor,
+            name: name.to_owned(),
+            scratch: scratch.map_err(|error| about(name, error))?,
+            load: None,
+        })
+    }
+
+    pub fn is_loading(&self) -> bool {
+        self.load.is_some()
+    }
+
+    pub fn load_if_many<T: Send>(
+        &mut self,
+        rows: &mut Vec<T>,
+        encode: impl FnMut(T) -> Result<(KeyBuf, Vec<u8>)>,
+    ) -> Result<()> {
+        match rows.len() < LOAD_ROWS_MIN {
+            true => Ok(()),
+            false => self.load(rows, encode),
+        }
+    }
+
+    /// Moves rows into the load. `encode` gives the key and the bytes of each.
+    pub fn load<T: Send>(
+        &mut self,
+        rows: &mut Vec<T>,
+        encode: impl FnMut(T) -> Result<(KeyBuf, Vec<u8>)>,
+    ) -> Result<()> {
+        let (cluster, waiter) = (self.editor.txn.database().cluster()?, self.editor.waiter);
+        let (load, scratch) = (&mut self.load, &self.scratch);
+        let options = LoadOptions {
+            sort: Some(true),
+            ..LoadOptions::default()
+        };
+        let pushed = rows
+            .drain(..)
+            .map(encode)
+            .collect::<Result<Vec<_>>>()
+            .and_then(|rows| {
+                waiter.block(|interrupt| {
+                    let load = match load {
+                        Some(load) => load,
+                        none => none.insert(cluster.load(scratch, options, interrupt)?),
+                    };
+                    rows.iter()
+                        .try_for_each(|(key, row)| load.push(key, row, interrupt))
+                })
+            });
+        pushed.map_err(|error| about(&self.name, error))
+    }
+
+    /// Ends the load with these rows, if one has begun. Otherwise they stay.
+    pub fn finish<T: Send>(
+        mut self,
+        rows: &mut Vec<T>,
+        encode: impl FnMut(T) -> Result<(KeyBuf, Vec<u8>)>,
+    ) -> Result<Arc<Table>> {
+        if self.is_loading() {
+            self.load(rows, encode)?;
+        }
+        if let Some(load) = self.load {
+            let loaded = self
+                .editor
+                .waiter
+                .block(|interrupt| load.finish(&|_, _, _| false, interrupt));
+            loaded.map_err(|error| about(&self.name, error))?;
+        }
+        Ok(self.scratch)
+    }
+}

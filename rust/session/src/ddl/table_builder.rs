@@ -1,0 +1,244 @@
+//! Writes any number of rows within a transaction, by building a table's trees again.
+//!
+//! Nothing changes for the transaction before `finish`, so a query of it can supply the rows.
+
+use std::sync::Arc;
+
+use aurora_engine::{EngineError, NewRule, Table, TableSpec, Timing};
+use aurora_page::{KeyBuf, Value, encode_row};
+
+use crate::database::Database;
+use crate::ddl::editor::SchemaEditor;
+use crate::ddl::fill::{Fill, LOAD_ROWS_MIN, about};
+use crate::error::Result;
+use crate::step::Waiter;
+
+/// Long rows are loaded once they have this many bytes, however few they are.
+const LOAD_BYTES_MIN: usize = 4 << 20;
+/// Rows are added to a table that has some as ordinary writes, up to about half of what a transaction may hold.
+const WRITTEN_CHANGES_MAX: usize = 400_000;
+const WRITTEN_BYTES_MAX: usize = 48 << 20;
+
+fn weight(row: &[Value]) -> usize {
+    let bytes = |value: &Value| match value {
+        Value::Text(text) | Value::Json(text) => text.len() + 4,
+        Value::Bytes(bytes) => bytes.len() + 4,
+        _ => 8,
+    };
+    row.iter().map(bytes).sum()
+}
+
+fn number(db: &Database, waiter: impl Waiter, table: &Table, row: &mut [Value]) -> Result<()> {
+    if table.auto.is_none() {
+        return Ok(());
+    }
+    let now_us = db.cluster()?.now_us();
+    db.step(waiter, |engine| engine.number_row(table, row, now_us))
+}
+
+impl<W: Waiter> SchemaEditor<'_, W> {
+    /// Inserts rows, which may refer to each other.
+    fn insert_all(self, table: &Arc<Table>, rows: Vec<Vec<Value>>) -> Result<()> {
+        if rows.is_empty() {
+            return Ok(());
+        }
+        for row in rows {
+            self.scan(|engine, txn| {
+                txn.defer_until_statement_ends();
+                engine.insert(txn, table, row.clone())
+            })?;
+        }
+        self.step(|engine, txn| engine.check_constraints(txn))
+    }
+}
+
+/// A table with its rows, which takes the place of any that has its name.
+pub struct TableBuilder<'t, W> {
+    editor: SchemaEditor<'t, W>,
+    name: String,
+    spec: TableSpec,
+    fill: Fill<'t, W>,
+    rows: Vec<Vec<Value>>,
+    bytes: usize,
+}
+
+impl<'t, W: Waiter> TableBuilder<'t, W> {
+    pub(super) fn new(
+        editor: SchemaEditor<'t, W>,
+        name: &str,
+        spec: TableSpec,
+    ) -> Result<TableBuilder<'t, W>> {
+        Ok(TableBuilder {
+            fill: Fill::new(editor, name, &spec)?,
+            editor,
+            name: name.to_owned(),
+            spec,
+            rows: Vec::new(),
+            bytes: 0,
+        })
+    }
+
+    /// Makes the auto-increment column begin with a number.
+    pub fn start_numbers(&self, first: i64) -> Result<()> {
+        match first > 1 && self.spec.auto.is_some() {
+            true => self.editor.txn.database().restart_numbers(
+                self.editor.waiter,
+                self.fill.scratch.id,
+                first,
+            ),
+            false => Ok(()),
+        }
+    }
+
+    /// Adds a row. A null in the auto-increment column asks for the next number.
+    pub fn push(&mut self, mut row: Vec<Value>) -> Result<()> {
+        let (db, scratch) = (self.editor.txn.database(), &self.fill.scratch);
+        number(db, self.editor.waiter, scratch, &mut row)
+            .map_err(|error| about(&self.name, error))?;
+        self.bytes += weight(&row);
+        self.rows.push(row);
+        if self.rows.len() < LOAD_ROWS_MIN && self.bytes < LOAD_BYTES_MIN {
+            return Ok(());
+        }
+        self.bytes = 0;
+        let encode = self.encoder();
+        self.fill.load(&mut self.rows, encode)
+    }
+
+    fn encoder(&self) -> impl FnMut(Vec<Value>) -> Result<(KeyBuf, Vec<u8>)> + use<'t, W> {
+        let (SchemaEditor { txn, waiter }, scratch) = (self.editor, self.fill.scratch.clone());
+        move |row| {
+            let key = txn
+                .database()
+                .step(waiter, |engine| engine.check_row(&scratch, &row))?;
+            Ok((key, encode_row(&scratch.schema, &row)))
+        }
+    }
+
+    /// Gives the table its name, and checks all foreign keys from and to it.
+    pub fn finish(self) -> Result<Arc<Table>> {
+        let editor = self.editor;
+        editor.atomically(|| {
+            let is_loaded = self.fill.is_loading();
+            let table = self.adopt()?;
+            for name in table
+                .definition
+                .referenced
+                .iter()
+                .filter(|name| **name != table.name)
+            {
+                let child = editor.existing(name)?;
+                let mut keys = child
+                    .references
+                    .iter()
+                    .filter(|key| key.def.parent == table.name);
+                keys.try_for_each(|key| editor.check_rows(name, &NewRule::Reference(key.spec())))?;
+            }
+            for key in table.references.iter().filter(|_| is_loaded) {
+                editor.check_rows(&table.name, &NewRule::Reference(key.spec()))?;
+            }
+            Ok(table)
+        })
+    }
+
+    pub(super) fn adopt(mut self) -> Result<Arc<Table>> {
+        let encode = self.encoder();
+        let scratch = self.fill.finish(&mut self.rows, encode)?;
+        let (name, references) = (&self.name, &self.spec.references);
+        let table = self
+            .editor
+            .step(|engine, txn| engine.adopt_table(txn, name, &scratch.name, references))?;
+        self.editor.insert_all(&table, self.rows)?;
+        Ok(table)
+    }
+}
+
+/// Rows for an existing table. Few are ordinary inserts. Many lock the table, and are loaded together with its own.
+pub struct Appender<'t, W> {
+    editor: SchemaEditor<'t, W>,
+    table: Arc<Table>,
+    rows: Vec<Vec<Value>>,
+    bytes: usize,
+    builder: Option<TableBuilder<'t, W>>,
+}
+
+impl<'t, W: Waiter> Appender<'t, W> {
+    pub(super) fn new(editor: SchemaEditor<'t, W>, table: Arc<Table>) -> Appender<'t, W> {
+        Appender {
+            editor,
+            table,
+            rows: Vec::new(),
+            bytes: 0,
+            builder: None,
+        }
+    }
+
+    /// Adds a row. A null in the auto-increment column asks for the next number.
+    pub fn push(&mut self, mut row: Vec<Value>) -> Result<()> {
+        number(
+            self.editor.txn.database(),
+            self.editor.waiter,
+            &self.table,
+            &mut row,
+        )?;
+        if let Some(builder) = &mut self.builder {
+            return builder.push(row);
+        }
+        self.bytes += weight(&row);
+        self.rows.push(row);
+        let changes = self.rows.len() * (1 + self.table.indexes.len());
+        if changes >= WRITTEN_CHANGES_MAX
+            || self.bytes >= WRITTEN_BYTES_MAX
+            || self.rows.len() == LOAD_ROWS_MIN && self.is_own_and_empty()?
+        {
+            let mut builder =
+                TableBuilder::new(self.editor, &self.table.name, TableSpec::of(&self.table))?;
+            std::mem::take(&mut self.rows)
+                .into_iter()
+                .try_for_each(|row| builder.push(row))?;
+            self.builder = Some(builder);
+        }
+        Ok(())
+    }
+
+    /// Whether a load costs nothing more than its rows: no lock, no copy of other rows, and no check that could wait.
+    fn is_own_and_empty(&self) -> Result<bool> {
+        let definition = &self.table.definition;
+        let mut timings = definition
+            .indexes
+            .iter()
+            .map(|of| of.timing)
+            .chain(definition.references.iter().map(|of| of.timing));
+        Ok(self.table.is_draft()
+            && timings.all(|timing| timing == Timing::Immediate)
+            && self.editor.step(|engine, _| engine.is_empty(&self.table))?)
+    }
+
+    /// Writes the rows.
+    pub fn finish(self) -> Result<()> {
+        let Appender {
+            editor,
+            table,
+            rows,
+            builder,
+            ..
+        } = self;
+        let Some(mut builder) = builder else {
+            return editor.insert_all(&table, rows);
+        };
+        let newest = editor.existing(&table.name)?;
+        // The scratch table was made before the lock.
+        if newest.since != table.since || TableSpec::of(&newest) != TableSpec::of(&table) {
+            let (since, by) = (table.since, newest.since);
+            return Err(EngineError::SchemaChanged {
+                table: table.name.clone(),
+                since,
+                by,
+            }
+            .into());
+        }
+        editor.copy_rows(&newest, &mut builder, Ok)?;
+        builder.start_numbers(editor.next_number(&newest)?)?;
+        builder.finish().map(drop)
+    }
+}

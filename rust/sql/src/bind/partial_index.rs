@@ -1,0 +1,72 @@
+//! Decides whether a partial index has all the rows that meet some conditions.
+
+use aurora_datum::{Context, Type};
+use aurora_engine::Index;
+use aurora_scan::expr::Expr as Stored;
+
+use crate::catalog::SqlTable;
+use crate::execute::evaluate_constant;
+use crate::lower::lower;
+use crate::plan::{Expr, ExprKind, Slot};
+
+/// Whether each part of the index's condition is among `conditions`. `column` gives the position of a slot's column.
+pub fn covers(
+    table: &SqlTable,
+    index: &Index,
+    conditions: &[Expr],
+    column: &dyn Fn(Slot) -> Option<usize>,
+) -> bool {
+    let Some(filter) = index.filter() else {
+        return true;
+    };
+    let known: Vec<Stored> = conditions
+        .iter()
+        .filter_map(|condition| stored(table, condition, column))
+        .collect();
+    let known: Vec<&Stored> = known.iter().flat_map(parts).collect();
+    let follows = |wanted: &Stored| {
+        known.iter().any(|known| match (wanted, known) {
+            (Stored::Not(is_null), Stored::Compare(_, left, right))
+                if !matches!(**is_null, Stored::Compare(..)) =>
+            {
+                matches!(&**is_null, Stored::IsNull(value) if value == left || value == right)
+            }
+            _ => wanted == *known,
+        })
+    };
+    parts(filter.expr()).into_iter().all(follows)
+}
+
+fn stored(
+    table: &SqlTable,
+    condition: &Expr,
+    column: &dyn Fn(Slot) -> Option<usize>,
+) -> Option<Stored> {
+    // The plan serves all parameters and all time zones.
+    let varies = |part: &Expr| {
+        matches!(
+            part.kind,
+            ExprKind::Parameter(_)
+                | ExprKind::Subquery(_)
+                | ExprKind::Let(..)
+                | ExprKind::TestArray(..)
+        ) || part.ty == Type::TimestampTz
+    };
+    let mut constant = |part: &Expr| {
+        let is_constant = part.is_fixed() && part.slots().is_empty() && !part.contains(&varies);
+        is_constant.then(|| evaluate_constant(part, 0, &Context::default()).ok())?
+    };
+    let lowered = lower(
+        condition,
+        &|slot| Some(table.columns[column(slot)?].clone()),
+        &mut constant,
+    )?;
+    lowered.with_ids(&table.table().schema).ok()
+}
+
+fn parts(condition: &Stored) -> Vec<&Stored> {
+    match condition {
+        Stored::And(left, right) => [parts(left), parts(right)].concat(),
+        other => vec![other],
+    }
+}

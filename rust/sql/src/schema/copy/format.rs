@@ -1,0 +1,227 @@
+//! COPY's text and CSV formats.
+
+use std::io::BufRead;
+
+use aurora_datum::{Error, Result, SqlState};
+
+pub(super) const BAD_FORMAT: SqlState = SqlState("22P04");
+
+/// A field's text, or `None` for null.
+pub(super) type Field = Option<String>;
+
+pub(super) struct Format {
+    pub delimiter: u8,
+    pub null: String,
+    /// The quote and the escape character; `None` for the text format.
+    pub csv: Option<(u8, u8)>,
+}
+
+/// Whether CSV's null marker counts in a column without quotes, and within them.
+pub(super) type NullRule = (bool, bool);
+
+const CONTROLS: [(u8, u8); 6] = [
+    (b'b', 8),
+    (b'f', 12),
+    (b'n', b'\n'),
+    (b'r', b'\r'),
+    (b't', b'\t'),
+    (b'v', 11),
+];
+
+pub(super) fn io_error(error: std::io::Error, path: &str) -> Error {
+    let state = match error.kind() {
+        std::io::ErrorKind::NotFound => SqlState("58P01"),
+        std::io::ErrorKind::PermissionDenied => SqlState("42501"),
+        std::io::ErrorKind::IsADirectory => SqlState::WRONG_OBJECT_TYPE,
+        _ => SqlState::IO_ERROR,
+    };
+    Error::new(state, format!("cannot use file \"{path}\": {error}"))
+}
+
+/// Reads the records of a file.
+pub(super) struct Records<'a, R> {
+    pub format: &'a Format,
+    pub input: R,
+    pub path: &'a str,
+    /// The number of the last line that was read.
+    pub line: u64,
+}
+
+impl<R: BufRead> Records<'_, R> {
+    /// Appends the next line with its ending. Returns false at the end of the file.
+    fn read_line(&mut self, into: &mut Vec<u8>) -> Result<bool> {
+        let read = self
+            .input
+            .read_until(b'\n', into)
+            .map_err(|error| io_error(error, self.path))?;
+        if self.line == 0 && into.starts_with("\u{feff}".as_bytes()) {
+            into.drain(..3);
+        }
+        self.line += u64::from(read > 0);
+        Ok(read > 0)
+    }
+
+    /// The fields of the next record.
+    pub fn next(&mut self, rules: &[NullRule]) -> Result<Option<Vec<Field>>> {
+        let mut bytes = Vec::new();
+        if !self.read_line(&mut bytes)? || matches!(&bytes[..], b"\\." | b"\\.\n" | b"\\.\r\n") {
+            return Ok(None);
+        }
+        let (mut fields, mut at) = (Vec::new(), 0);
+        loop {
+            let rule = rules.get(fields.len()).copied().unwrap_or((true, false));
+            let field = match self.format.csv {
+                Some(marks) => self.csv_field(&mut bytes, &mut at, marks, rule)?,
+                None => self.text_field(&mut bytes, &mut at)?,
+            };
+            fields.push(field.map(text).transpose()?);
+            match &bytes[at..] {
+                [] | b"\n" | b"\r\n" => return Ok(Some(fields)),
+                [b'\r', ..] => {
+                    return Err(Error::new(
+                        BAD_FORMAT,
+                        "a carriage return is in the data; quote or escape it, and end lines with a newline",
+                    ));
+                }
+                _ => at += 1,
+            }
+        }
+    }
+
+    fn ends_field(&self, byte: u8) -> bool {
+        byte == self.format.delimiter || matches!(byte, b'\n' | b'\r')
+    }
+
+    fn csv_field(
+        &mut self,
+        bytes: &mut Vec<u8>,
+        at: &mut usize,
+        (quote, escape): (u8, u8),
+        (bare, quoted): NullRule,
+    ) -> Result<Option<Vec<u8>>> {
+        let (mut value, mut is_quoted, mut has_quotes) = (Vec::new(), false, false);
+        loop {
+            if *at == bytes.len() && is_quoted && !self.read_line(bytes)? {
+                return Err(Error::new(
+                    BAD_FORMAT,
+                    "a quoted field has no closing quote",
+                ));
+            }
+            match (bytes.get(*at).copied(), bytes.get(*at + 1).copied()) {
+                (None, _) => break,
+                (Some(byte), _) if !is_quoted && self.ends_field(byte) => break,
+                (Some(byte), Some(next))
+                    if is_quoted && byte == escape && (next == quote || next == escape) =>
+                {
+                    value.push(next);
+                    *at += 1;
+                }
+                (Some(byte), _) if byte == quote => (is_quoted, has_quotes) = (!is_quoted, true),
+                (Some(byte), _) => value.push(byte),
+            }
+            *at += 1;
+        }
+        let is_null =
+            value == self.format.null.as_bytes() && if has_quotes { quoted } else { bare };
+        Ok((!is_null).then_some(value))
+    }
+
+    fn text_field(&mut self, bytes: &mut Vec<u8>, at: &mut usize) -> Result<Option<Vec<u8>>> {
+        let (mut value, start) = (Vec::new(), *at);
+        while let Some(byte) = bytes
+            .get(*at)
+            .copied()
+            .filter(|byte| !self.ends_field(*byte))
+        {
+            *at += 1;
+            let Some(next) = bytes.get(*at).copied().filter(|_| byte == b'\\') else {
+                value.push(byte);
+                continue;
+            };
+            let (first, radix, most) = if next == b'x' {
+                (*at + 1, 16, 2)
+            } else {
+                (*at, 8, 3)
+            };
+            let digits: Vec<u32> = bytes[first..]
+                .iter()
+                .take(most)
+                .map_while(|digit| char::from(*digit).to_digit(radix))
+                .collect();
+            if digits.is_empty() {
+                value.push(
+                    CONTROLS
+                        .iter()
+                        .find(|(letter, _)| *letter == next)
+                        .map_or(next, |(_, control)| *control),
+                );
+                *at += 1;
+            } else {
+                value.push(
+                    digits
+                        .iter()
+                        .fold(0, |number, digit| number * radix + digit) as u8,
+                );
+                *at = first + digits.len();
+            }
+            if next == b'\n' {
+                self.read_line(bytes)?;
+            }
+        }
+        Ok((bytes[start..*at] != *self.format.null.as_bytes()).then_some(value))
+    }
+}
+
+fn text(bytes: Vec<u8>) -> Result<String> {
+    let text = String::from_utf8(bytes)
+        .ok()
+        .filter(|text| !text.contains('\0'));
+    text.ok_or_else(|| {
+        Error::new(
+            SqlState::CHARACTER_NOT_IN_REPERTOIRE,
+            "a field is not valid UTF-8, or has a zero byte; convert the file",
+        )
+    })
+}
+
+impl Format {
+    /// Appends a record. Each field comes with whether CSV must quote it.
+    pub fn write(&self, fields: impl Iterator<Item = (Field, bool)>, out: &mut Vec<u8>) {
+        for (position, (field, always_quoted)) in fields.enumerate() {
+            out.extend((position > 0).then_some(self.delimiter));
+            match (field, self.csv) {
+                (None, _) => out.extend(self.null.bytes()),
+                (Some(text), Some(marks)) => self.write_csv(&text, marks, always_quoted, out),
+                (Some(text), None) => text.bytes().for_each(|byte| {
+                    match CONTROLS.iter().find(|(_, control)| *control == byte) {
+                        Some((letter, _)) => out.extend([b'\\', *letter]),
+                        None if byte == b'\\' || byte == self.delimiter => {
+                            out.extend([b'\\', byte])
+                        }
+                        None => out.push(byte),
+                    }
+                }),
+            }
+        }
+        out.push(b'\n');
+    }
+
+    fn write_csv(
+        &self,
+        text: &str,
+        (quote, escape): (u8, u8),
+        always_quoted: bool,
+        out: &mut Vec<u8>,
+    ) {
+        let is_special = |byte| [self.delimiter, quote, b'\n', b'\r'].contains(&byte);
+        if !always_quoted && text != self.null && text != "\\." && !text.bytes().any(is_special) {
+            return out.extend(text.bytes());
+        }
+        out.push(quote);
+        for byte in text.bytes() {
+            out.extend((byte == quote || byte == escape).then_some(escape));
+            out.push(byte);
+        }
+        out.push(quote);
+    }
+}

@@ -1,0 +1,172 @@
+//! Declares foreign keys, and drops those that depend on something else.
+
+use aurora_datum::{Result, SqlState, comparison_type};
+use aurora_engine::{
+    IndexOn, IndexSpec, ReferenceAction, ReferenceDef, ReferenceSpec, SchemaChange, Table, Timing,
+    can_refer,
+};
+use sqlparser::ast::{self, ReferentialAction};
+
+use super::Ddl;
+use super::constraints::{Constraint, Target, check_indexable};
+use super::names::{Names, has_key, index_specs};
+use crate::catalog::{ColumnDefault, SqlColumn};
+use crate::error::fail;
+use crate::syntax::{refuse, table_name};
+
+impl Ddl<'_> {
+    /// `indexes` are those of `table`, for a foreign key to itself.
+    pub(super) fn reference_spec(
+        &self,
+        (table, indexes): (&Target<'_>, &[IndexSpec]),
+        constraint: &Constraint<'_>,
+        key: &ast::ForeignKeyConstraint,
+        names: &mut Names,
+    ) -> Result<ReferenceSpec> {
+        let parent = table_name(&key.foreign_table)?;
+        let other = (parent != table.name)
+            .then(|| self.lock(&parent))
+            .transpose()?;
+        let (parent_columns, parent_key, indexes) = match &other {
+            Some(other) => (
+                &other.columns[..],
+                if has_key(other.table()) {
+                    other.key()
+                } else {
+                    Vec::new()
+                },
+                index_specs(other.table()),
+            ),
+            None => (table.columns, table.key.to_vec(), indexes.to_vec()),
+        };
+        let own = self.positions(table.columns, &constraint.columns)?;
+        let referred = match &key.referred_columns[..] {
+            [] => parent_key.clone(),
+            listed => self.positions(parent_columns, listed)?,
+        };
+        let invalid = |message: String| fail(SqlState::INVALID_FOREIGN_KEY, message);
+        if referred.is_empty() {
+            return invalid(format!(
+                "the referenced table \"{parent}\" has no primary key"
+            ));
+        }
+        let is_referred = |key: &Vec<usize>| {
+            key.len() == referred.len() && referred.iter().all(|position| key.contains(position))
+        };
+        let unique = indexes
+            .iter()
+            .filter_map(|index| Some((Some(index.name.clone()), referable_columns(index)?)));
+        let Some((parent_index, order)) = [(None, parent_key)]
+            .into_iter()
+            .chain(unique)
+            .find(|(_, key)| is_referred(key))
+        else {
+            return invalid(format!(
+                "the referenced columns have no primary key or unique constraint in table \"{parent}\""
+            ));
+        };
+        if own.len() != referred.len() {
+            return invalid(format!(
+                "the foreign key has {} columns, and references {}",
+                own.len(),
+                referred.len()
+            ));
+        }
+        let mut pairs: Vec<_> = own.iter().copied().zip(referred).collect();
+        pairs.sort_by_key(|(_, referred)| order.iter().position(|part| part == referred));
+        let actions = [key.on_delete, key.on_update].map(action);
+        for (own, referred) in &pairs {
+            check_column(&table.columns[*own], &parent_columns[*referred], actions)?;
+        }
+        Ok(ReferenceSpec {
+            name: names.claim(constraint.name.clone(), &table.names(own), "fkey")?,
+            columns: pairs.iter().map(|(own, _)| *own as u16).collect(),
+            parent,
+            parent_index,
+            on_delete: actions[0],
+            on_update: actions[1],
+            timing: constraint.timing,
+        })
+    }
+
+    /// Drops the foreign keys to `parent` that `depends` selects by their table. Without `cascade` it fails if there is one.
+    pub(super) fn drop_dependent_keys(
+        &self,
+        (parent, what): (&Table, &str),
+        cascade: bool,
+        depends: impl Fn(&Table, &ReferenceDef) -> bool,
+    ) -> Result<()> {
+        for name in &parent.definition.referenced {
+            let child = self.lock(name)?;
+            let keys = child.table().definition.references.iter();
+            for key in keys.filter(|key| key.parent == parent.name && depends(child.table(), key)) {
+                if !cascade {
+                    let message = format!(
+                        "cannot drop {what}, because table \"{name}\" references it; use CASCADE to drop the foreign key too"
+                    );
+                    return fail(SqlState::DEPENDENT_OBJECTS_STILL_EXIST, message);
+                }
+                self.change(name, SchemaChange::DropConstraint(key.name.clone()))?;
+            }
+        }
+        Ok(())
+    }
+}
+
+fn referable_columns(index: &IndexSpec) -> Option<Vec<usize>> {
+    let column = |(on, _): &(IndexOn, bool)| match on {
+        IndexOn::Column(position) => Some(usize::from(*position)),
+        IndexOn::Expr(_) => None,
+    };
+    let is_plain = index.unique && index.filter.is_none() && index.timing == Timing::Immediate;
+    is_plain.then(|| index.parts.iter().map(column).collect())?
+}
+
+fn action(declared: Option<ReferentialAction>) -> ReferenceAction {
+    match declared {
+        None | Some(ReferentialAction::NoAction) => ReferenceAction::NoAction,
+        Some(ReferentialAction::Restrict) => ReferenceAction::Restrict,
+        Some(ReferentialAction::Cascade) => ReferenceAction::Cascade,
+        Some(ReferentialAction::SetNull) => ReferenceAction::SetNull,
+        Some(ReferentialAction::SetDefault) => ReferenceAction::SetDefault,
+    }
+}
+
+/// Refuses a column that cannot refer to another. `actions` are those on delete and on update.
+pub(super) fn check_column(
+    own: &SqlColumn,
+    referred: &SqlColumn,
+    actions: [ReferenceAction; 2],
+) -> Result<()> {
+    let (name, ty, wanted) = (&own.name, own.type_name(), referred.type_name());
+    if comparison_type(own.ty, referred.ty).is_none() {
+        return fail(
+            SqlState::DATATYPE_MISMATCH,
+            format!("column \"{name}\" of type {ty} cannot reference a column of type {wanted}"),
+        );
+    }
+    check_indexable(own)?;
+    if !can_refer(own.stored, referred.stored) {
+        let message = format!(
+            "a foreign key from type {ty} to type {wanted} is not supported; give column \"{name}\" type {wanted}"
+        );
+        return fail(SqlState::FEATURE_NOT_SUPPORTED, message);
+    }
+    refuse(&[(
+        actions[0] == ReferenceAction::SetNull && !own.nullable,
+        "ON DELETE SET NULL on a NOT NULL column",
+    )])?;
+    check_default(&own.default, actions)
+}
+
+/// The engine carries out SET DEFAULT, and knows only constant defaults.
+pub(super) fn check_default(default: &ColumnDefault, actions: [ReferenceAction; 2]) -> Result<()> {
+    let is_computed = matches!(
+        default,
+        ColumnDefault::Expression(_) | ColumnDefault::Auto { .. }
+    );
+    refuse(&[(
+        is_computed && actions.contains(&ReferenceAction::SetDefault),
+        "SET DEFAULT on a column whose default is not a constant",
+    )])
+}

@@ -1,0 +1,50 @@
+//! LOCK TABLE.
+
+use aurora_datum::{Result, SqlState};
+use aurora_engine::{LockMode, LockWaiting};
+use sqlparser::ast::{self, LockTableMode};
+
+use super::Ddl;
+use crate::error::{OrSql, fail};
+use crate::syntax::table_name;
+
+impl Ddl<'_> {
+    /// The engine has three modes. Each of PostgreSQL's gets the weakest that excludes all the writers which it excludes.
+    pub(super) fn lock_tables(&self, lock: &ast::Lock) -> Result<()> {
+        use LockTableMode::{AccessShare, RowExclusive, RowShare, Share};
+        let ast::Lock {
+            tables,
+            lock_mode,
+            nowait,
+        } = lock;
+        if self.is_alone {
+            return fail(
+                SqlState::NO_ACTIVE_SQL_TRANSACTION,
+                "LOCK TABLE can only be used in a transaction block; run BEGIN first",
+            );
+        }
+        let mode = match lock_mode {
+            Some(AccessShare | RowShare | RowExclusive) => LockMode::Write,
+            Some(Share) => LockMode::Share,
+            _ => LockMode::Exclusive,
+        };
+        let waiting = if *nowait {
+            LockWaiting::NoWait
+        } else {
+            LockWaiting::Wait
+        };
+        for target in tables {
+            let name = table_name(&target.name)?;
+            // A transaction that only reads keeps its tables through its snapshot.
+            if !self.txn.options.read_only {
+                self.txn
+                    .step(self.waiter, |engine, txn| {
+                        engine.lock_table(txn, &name, mode, waiting)
+                    })
+                    .or_sql()?;
+            }
+            self.table(&name)?;
+        }
+        Ok(())
+    }
+}

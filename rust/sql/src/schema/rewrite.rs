@@ -1,0 +1,276 @@
+//! Builds a table again with other columns or another key. Its indexes and constraints stay.
+
+use std::sync::Arc;
+
+use aurora_datum::{Datum, Error, Result};
+use aurora_engine::{IndexOn, TableSpec};
+use aurora_page::{Schema, Value};
+
+use super::Ddl;
+use super::create::spec_of_columns;
+use super::names::has_key;
+use crate::bind::bind_default;
+use crate::catalog::{ColumnDefault, SqlColumn, SqlTable};
+use crate::error::{OrSql, fail};
+use crate::execute::evaluating;
+use crate::plan::Expr;
+use crate::syntax::parse_expr;
+
+/// Where the values of a column come from.
+enum Source {
+    /// The old column at this position, as it is stored.
+    Stored(usize),
+    /// An expression on the old row, with the number of its slots.
+    Computed((Expr, usize)),
+    /// The same value for all rows. Null in the auto-increment column asks for numbers.
+    Constant(Value),
+}
+
+impl Source {
+    fn default_of(column: &SqlColumn) -> Result<Source> {
+        Ok(match &column.default {
+            ColumnDefault::None | ColumnDefault::Auto { .. } => Source::Constant(Value::Null),
+            ColumnDefault::Value(value) => Source::Constant(column.to_value(value)?),
+            ColumnDefault::Expression(text) => {
+                Source::Computed(bind_default(text, &parse_expr(text)?, column)?)
+            }
+        })
+    }
+}
+
+struct Part {
+    /// Its position in the old table; `None` for a new column.
+    old: Option<usize>,
+    column: SqlColumn,
+    source: Source,
+}
+
+/// The new shape of a table. Its methods take positions in the old one.
+pub(super) struct Rewrite {
+    table: Arc<SqlTable>,
+    /// A hidden key is made again, so it is not among them.
+    parts: Vec<Part>,
+    key: Vec<usize>,
+    key_name: Option<String>,
+    /// The first number of a new auto-increment column.
+    start: Option<i64>,
+}
+
+impl Rewrite {
+    pub fn of(table: Arc<SqlTable>) -> Rewrite {
+        let visible = table
+            .columns
+            .iter()
+            .enumerate()
+            .filter(|(_, column)| !column.hidden);
+        let parts = visible.map(|(old, column)| Part {
+            old: Some(old),
+            column: column.clone(),
+            source: Source::Stored(old),
+        });
+        Rewrite {
+            parts: parts.collect(),
+            key: if has_key(table.table()) {
+                table.key()
+            } else {
+                Vec::new()
+            },
+            key_name: table.table().definition.key_name.clone(),
+            start: None,
+            table,
+        }
+    }
+
+    /// Appends a column, in which each row gets the default.
+    pub fn add(&mut self, column: SqlColumn, start: i64) -> Result<()> {
+        if matches!(column.default, ColumnDefault::Auto { .. }) {
+            self.start = Some(start);
+        }
+        self.parts.push(Part {
+            old: None,
+            source: Source::default_of(&column)?,
+            column,
+        });
+        Ok(())
+    }
+
+    /// Drops a column that no index or constraint uses, other than the primary key. That goes with it.
+    pub fn drop(&mut self, old: usize) {
+        self.parts.retain(|part| part.old != Some(old));
+        if self.key.contains(&old) {
+            self.set_key(&[], None);
+        }
+    }
+
+    /// Gives a column another definition, and the values of an expression if there is one.
+    pub fn replace(&mut self, old: usize, column: SqlColumn, values: Option<(Expr, usize)>) {
+        if let Some(part) = self.parts.iter_mut().find(|part| part.old == Some(old)) {
+            (part.column, part.source) =
+                (column, values.map_or(Source::Stored(old), Source::Computed));
+        }
+    }
+
+    /// Makes an existing column begin its numbers here.
+    pub fn start_numbers(&mut self, start: i64) {
+        self.start = Some(start);
+    }
+
+    pub fn set_key(&mut self, key: &[usize], name: Option<String>) {
+        (self.key, self.key_name) = (key.to_vec(), name);
+        for part in &mut self.parts {
+            part.column.nullable &= part.old.is_none_or(|old| !key.contains(&old));
+        }
+    }
+
+    pub fn run(self, ddl: &Ddl<'_>) -> Result<()> {
+        let (spec, columns) = self.spec()?;
+        let Rewrite {
+            table,
+            parts,
+            start,
+            ..
+        } = self;
+        let mut sources: Vec<Source> = parts.into_iter().map(|part| part.source).collect();
+        sources.extend(
+            columns
+                .get(sources.len())
+                .map(Source::default_of)
+                .transpose()?,
+        );
+        let computed = || {
+            sources.iter().filter_map(|source| {
+                if let Source::Computed(bound) = source {
+                    Some(bound)
+                } else {
+                    None
+                }
+            })
+        };
+        let slots = computed()
+            .map(|(_, slots)| *slots)
+            .fold(table.columns.len(), usize::max);
+        let is_read =
+            |position: &usize| computed().any(|(expr, _)| expr.slots().contains(position));
+        let read: Vec<usize> = (0..table.columns.len()).filter(is_read).collect();
+        // A hidden row id counts from the beginning.
+        let start = start.or(spec
+            .auto
+            .filter(|auto| columns[usize::from(*auto)].hidden)
+            .map(|_| 1));
+        evaluating(slots, ddl.context, |evaluate| {
+            let mut data = vec![Datum::Null; table.columns.len()];
+            let mut convert = |mut old: Vec<Value>| -> Result<Vec<Value>> {
+                for position in &read {
+                    data[*position] = table.columns[*position].to_datum(old[*position].as_ref())?;
+                }
+                let values = sources.iter().zip(&columns).map(|(source, column)| {
+                    let value = match source {
+                        Source::Stored(position) => {
+                            std::mem::replace(&mut old[*position], Value::Null)
+                        }
+                        Source::Computed((expr, _)) => column.to_value(&evaluate(expr, &data)?)?,
+                        Source::Constant(value) => return Ok(value.clone()),
+                    };
+                    if value.is_null() && !column.nullable {
+                        let message = format!(
+                            "column \"{}\" of relation \"{}\" contains null values",
+                            column.name,
+                            table.name()
+                        );
+                        return fail(aurora_datum::SqlState::NOT_NULL_VIOLATION, message);
+                    }
+                    Ok(value)
+                });
+                values.collect()
+            };
+            let mut failure: Option<Error> = None;
+            let rewritten = ddl.edit().rewrite(table.name(), (spec, start), |old| {
+                convert(old).map_err(|error| {
+                    failure = Some(error);
+                    aurora_runtime::Error::Interrupted.into()
+                })
+            });
+            failure.map_or_else(|| rewritten.map(drop).or_sql(), Err)
+        })
+    }
+
+    /// The new table, and its columns with any hidden one.
+    fn spec(&self) -> Result<(TableSpec, Vec<SqlColumn>)> {
+        let old = TableSpec::of(self.table.table());
+        let moved = |position: usize| {
+            self.parts
+                .iter()
+                .position(|part| part.old == Some(position))
+                .unwrap_or_default()
+        };
+        // Checks, indexes and annotations name columns by id.
+        let ids: Vec<u16> = old
+            .schema
+            .columns()
+            .iter()
+            .map(|column| column.id)
+            .collect();
+        let id_of = |position: usize| match self.parts.get(position).and_then(|part| part.old) {
+            Some(old) => ids[old],
+            None => {
+                let earlier = self.parts[..position]
+                    .iter()
+                    .filter(|part| part.old.is_none())
+                    .count();
+                let is_free = |id: &u16| {
+                    self.parts
+                        .iter()
+                        .all(|part| part.old.is_none_or(|old| ids[old] < *id))
+                };
+                (0..=u16::MAX)
+                    .filter(is_free)
+                    .nth(earlier)
+                    .unwrap_or_default()
+            }
+        };
+        let mut columns: Vec<SqlColumn> =
+            self.parts.iter().map(|part| part.column.clone()).collect();
+        let mut new = spec_of_columns(
+            &mut columns,
+            self.key.iter().copied().map(moved).collect(),
+            &id_of,
+        )?;
+        if self.key == self.table.key() {
+            let directions = old.schema.key().iter().zip(new.schema.key());
+            let key = directions.map(|(old, new)| aurora_page::KeyPart {
+                descending: old.descending,
+                ..*new
+            });
+            new.schema =
+                Schema::new(1, new.schema.columns().to_vec(), key.collect()).unwrap_or(new.schema);
+        }
+        if let Some(auto) = new.auto.map(usize::from) {
+            let kept = self
+                .parts
+                .get(auto)
+                .and_then(|part| self.table.table().declaration(part.old?));
+            let start = self
+                .start
+                .filter(|start| *start > 1)
+                .map(|start| start.to_string());
+            new.declarations[auto].1.default = start.or(kept
+                .filter(|_| self.start.is_none())
+                .and_then(|kept| kept.default.clone()));
+        }
+        (new.indexes, new.references) = (old.indexes, old.references);
+        let indexed = new.indexes.iter_mut().flat_map(|index| &mut index.parts);
+        let indexed = indexed.filter_map(|(on, _)| {
+            if let IndexOn::Column(position) = on {
+                Some(position)
+            } else {
+                None
+            }
+        });
+        for position in indexed.chain(new.references.iter_mut().flat_map(|key| &mut key.columns)) {
+            *position = moved(usize::from(*position)) as u16;
+        }
+        (new.checks, new.annotations, new.key_name) =
+            (old.checks, old.annotations, self.key_name.clone());
+        Ok((new, columns))
+    }
+}
