@@ -94,7 +94,7 @@ def _sql(options: argparse.Namespace) -> int:
     if not options.create and not Path(options.directory).is_dir():
         raise NotADirectoryError(f"{options.directory} is not a directory; pass --create to create a cluster")
     cluster = open_cluster(options.directory, create=options.create, shared=options.shared, read_only=options.read_only)
-    with cluster as db, db.sql_session() as session:
+    with cluster as db, db.sql_session(database=options.database) as session:
         shell = Shell(session)
         if options.commands:
             return shell.run_script(f"{command}\n;" for command in options.commands)
@@ -154,6 +154,7 @@ def _add_sql_arguments(command: argparse.ArgumentParser) -> None:
     add = command.add_argument
     add("directory", type=location, help="the cluster's directory")
     add("-c", "--command", dest="commands", action="append", metavar="SQL", help="run this and exit; may be repeated")
+    add("-d", "--database", metavar="NAME", help="the SQL database within the cluster (default: aurora)")
     add("--create", action="store_true", help="create the cluster if there is none")
     add("--shared", action="store_true", help="join the processes that have the cluster open with shared=True")
     add("--read-only", action="store_true", help="open the cluster read-only, even while another process has it open")

@@ -18,6 +18,33 @@ _HISTORY_LINES = 1000
 _CONTEXT_CHARS = 60
 _PROMPT_MARKS = {"idle": "", "open": "*", "failed": "!"}
 
+_RELATIONS = """
+    SELECT nspname AS schema, relname AS name,
+        CASE relkind WHEN 'r' THEN 'table' WHEN 'v' THEN 'view' WHEN 'S' THEN 'sequence' ELSE 'index' END AS kind
+    FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
+    WHERE strpos('{}', relkind) > 0 AND nspname NOT IN ('pg_catalog', 'information_schema') ORDER BY 1, 2"""
+_LISTS = {
+    "\\d": _RELATIONS.format("rvS"),
+    "\\dt": _RELATIONS.format("r"),
+    "\\dv": _RELATIONS.format("v"),
+    "\\di": _RELATIONS.format("i"),
+    "\\ds": _RELATIONS.format("S"),
+    "\\dn": "SELECT nspname AS name FROM pg_namespace WHERE nspname NOT IN ('pg_catalog', 'information_schema') ORDER BY 1",
+    "\\l": "SELECT datname AS name FROM pg_database ORDER BY 1",
+}
+_COLUMNS = """
+    SELECT attname AS "column", format_type(atttypid, atttypmod) AS type,
+        CASE WHEN attnotnull THEN 'not null' ELSE '' END AS nullable,
+        coalesce(pg_get_expr(adbin, adrelid), CASE WHEN attidentity = '' THEN '' ELSE 'identity' END) AS "default"
+    FROM pg_attribute LEFT JOIN pg_attrdef ON adrelid = attrelid AND adnum = attnum
+    WHERE attrelid = $1::regclass ORDER BY attnum"""
+_MEMBERS = """
+    SELECT conname AS name, pg_get_constraintdef(oid, true) AS definition FROM pg_constraint WHERE conrelid = $1::regclass
+    UNION ALL
+    SELECT relname, pg_get_indexdef(oid, 0, true) FROM pg_index JOIN pg_class ON oid = indexrelid
+    WHERE indrelid = $1::regclass AND oid NOT IN (SELECT conindid FROM pg_constraint WHERE contype IN ('p', 'u'))
+    ORDER BY 1"""
+
 
 class Shell:
     """Runs statements in a session and prints their results."""
@@ -41,7 +68,7 @@ class Shell:
 
     def interact(self) -> int:
         """Reads statements from the terminal until its input ends. Ctrl-C cancels a statement or clears the input."""
-        print("End a statement with a semicolon. Type \\q or press Ctrl-D to quit.")
+        print("End a statement with a semicolon. \\d lists the tables. Type \\q or press Ctrl-D to quit.")
         pending = ""
         with _history():
             while True:
@@ -50,6 +77,9 @@ class Shell:
                     line = input(f"aurora{'-' if pending else '='}{mark}> ")
                     if not pending and line.strip().rstrip(";") in ("\\q", "quit", "exit"):
                         break
+                    if not pending and _is_command(line):
+                        self._run(line)
+                        continue
                     statements, rest = split_sql(f"{pending}{line}\n")
                     pending = rest if rest.strip() else ""
                     for statement in statements:
@@ -68,8 +98,19 @@ class Shell:
 
     def _run(self, statement: str) -> bool:
         statement = statement.strip()
+        if not _is_command(statement):
+            return self._query(statement)
+        match statement.rstrip(";").split(maxsplit=1):
+            case [command] if command in _LISTS:
+                return self._query(_LISTS[command])
+            case ["\\d", name]:
+                return self._query(_COLUMNS, [name]) and self._query(_MEMBERS, [name])
+        print(f"ERROR: unknown command {statement}; use {', '.join(_LISTS)} or \\d NAME", file=sys.stderr)
+        return False
+
+    def _query(self, statement: str, parameters: list[str] | None = None) -> bool:
         try:
-            result = self._session.sql(statement)
+            result = self._session.sql(statement, parameters)
             rows, status = result.to_text(), result.status
         except AuroraError as error:
             print(_describe(error, statement), file=sys.stderr)
@@ -85,9 +126,16 @@ class Shell:
             print("WARNING: the open transaction was rolled back; end it with COMMIT to keep it", file=sys.stderr)
 
 
+def _is_command(line: str) -> bool:
+    return line.lstrip().startswith("\\")
+
+
 def _statements(lines: Iterable[str]) -> Iterator[str]:
     pending: list[str] = []
     for line in lines:
+        if _is_command(line) and not "".join(pending).strip():
+            yield line
+            continue
         pending.append(line)
         if ";" in line:
             statements, rest = split_sql("".join(pending))

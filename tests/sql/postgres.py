@@ -52,6 +52,10 @@ class Session:
         # Read in advance, because a look-up between two statements would be part of their transaction.
         self._type_names = dict(connection.execute("SELECT oid, format_type(oid, NULL) FROM pg_type"))
 
+    def _type_name(self, oid: int) -> str:
+        """A type that a case has created is looked up each time, because it may be renamed."""
+        return self._type_names.get(oid) or self._connection.execute(f"SELECT format_type({oid}, NULL)").fetchone()[0]
+
     def ask(self, statement: str, parameters: Parameters | None = None) -> tuple[Answer, str]:
         """Returns the server's answer, and the message if that is an error."""
         texts = parameters and [None if value is None else _as_text(value) for value in parameters]
@@ -63,7 +67,7 @@ class Session:
             return format_error(error.sqlstate), error.diag.message_primary
         columns = range(result.nfields)
         names = [result.fname(column).decode() for column in columns]
-        types = [self._type_names[result.ftype(column)] for column in columns]
+        types = [self._type_name(result.ftype(column)) for column in columns]
         rows = [[_decode(result.get_value(row, column)) for column in columns] for row in range(result.ntuples)]
         return format_result(names, types, rows, _decode(result.command_status) or ""), ""
 

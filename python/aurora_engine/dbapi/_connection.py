@@ -76,12 +76,12 @@ def _translating() -> Iterator[None]:
 class Connection:
     """A connection. A ``with`` block commits, or rolls back after an exception, and then closes it."""
 
-    def __init__(self, cluster: Cluster, *, autocommit: bool = False) -> None:
+    def __init__(self, cluster: Cluster, *, autocommit: bool = False, dbname: str | None = None) -> None:
         self.cluster = cluster
         """The cluster, for everything that SQL does not cover."""
         self.closed = False
         """Whether ``close`` was called."""
-        self._session = cluster.sql_session(autocommit=autocommit)
+        self._session = cluster.sql_session(autocommit=autocommit, database=dbname)
         self._release: weakref.finalize[Any, Any] | None = None
 
     @property
@@ -94,6 +94,11 @@ class Connection:
     def autocommit(self, value: bool) -> None:
         with _translating():
             self._session.autocommit = value
+
+    @property
+    def transaction_status(self) -> str:
+        """``idle``, ``open`` or ``failed``."""
+        return self._session.transaction_status
 
     def cursor(self) -> Cursor:
         """Returns a new cursor."""
@@ -138,27 +143,27 @@ class Connection:
             self.close()
 
 
-def connect(database: StrPath | Cluster, autocommit: bool = False, **options: Any) -> Connection:
+def connect(database: StrPath | Cluster, autocommit: bool = False, *, dbname: str | None = None, **options: Any) -> Connection:
     """Opens a connection.
 
     Args:
         database: A cluster's directory, or an open cluster, which the connection never closes. Connections to one
             directory share one cluster within a process.
-        autocommit: Commit each statement by itself. Otherwise the first statement begins a transaction, except that a
-            schema change outside a transaction commits by itself.
+        autocommit: Commit each statement by itself. Otherwise the first statement begins a transaction.
+        dbname: The SQL database within the cluster. The default is ``aurora``.
         **options: The options of ``aurora_engine.open``, such as ``shared=True``.
     """
     with _translating():
         if isinstance(database, Cluster):
             if options:
                 raise ProgrammingError("options apply only to a path; pass them when you open the cluster")
-            return Connection(database, autocommit=autocommit)
+            return Connection(database, autocommit=autocommit, dbname=dbname)
         if database == ":memory:":
             raise ProgrammingError('":memory:" would name a directory; pass aurora_engine.open(memory=True) instead')
         path = os.path.realpath(location(database))
         opened = _CLUSTERS.acquire(path, options)
         try:
-            connection = Connection(opened.cluster, autocommit=autocommit)
+            connection = Connection(opened.cluster, autocommit=autocommit, dbname=dbname)
         except BaseException:
             _CLUSTERS.release(path, opened)
             raise

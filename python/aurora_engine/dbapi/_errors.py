@@ -52,7 +52,7 @@ _BY_CLASS: dict[str, type[Error]] = {
     "0A": NotSupportedError,
     "22": DataError,
     "23": IntegrityError,
-    **dict.fromkeys(("21", "3F", "42"), ProgrammingError),
+    **dict.fromkeys(("21", "3D", "3F", "42"), ProgrammingError),
     **dict.fromkeys(("24", "25", "2B", "XX"), InternalError),
 }
 

@@ -19,11 +19,11 @@ class _TypeGroup:
         return hash(self._codes)
 
 
-STRING = _TypeGroup(25, 1042, 1043)
+STRING = _TypeGroup(18, 19, 25, 1042, 1043)
 BINARY = _TypeGroup(17)
 NUMBER = _TypeGroup(20, 21, 23, 700, 701, 1700)
 DATETIME = _TypeGroup(1082, 1083, 1114, 1184, 1186)
-ROWID = _TypeGroup()
+ROWID = _TypeGroup(26)
 
 Binary = bytes
 Date = dt.date

@@ -47,6 +47,10 @@ pub enum Body {
     Set(fn(&Context, &[Datum]) -> Result<RowIter>),
     /// Starts a group.
     Aggregate(fn() -> Box<dyn Accumulator>),
+    /// Gives one value. The executor has the code under this number, because it needs the database.
+    External(usize),
+    /// The same for any number of rows.
+    ExternalSet(usize),
 }
 
 /// The declared type of a parameter or a result.
@@ -55,9 +59,10 @@ pub(crate) enum Declared {
     Exact(Type),
     /// Any type, unrelated to the other parameters.
     Any,
-    /// These three stand for one element type, without casts.
+    /// These four stand for one element type, without casts.
     Element,
     NonArray,
+    Enum,
     Array,
     /// These two stand for the common type of their arguments.
     Compatible,
@@ -84,6 +89,11 @@ pub struct Function {
 }
 
 impl Function {
+    /// Adds the functions of a signature. Call it once in a process, because it leaks.
+    pub fn declare(signature: &'static str, body: Body, functions: &mut Vec<Function>) {
+        Declaration { signature, body }.expand(functions);
+    }
+
     pub(crate) fn takes(&self, count: usize) -> bool {
         count >= self.required && (self.is_variadic || count <= self.parameters.len())
     }
@@ -219,6 +229,7 @@ fn declared(name: &str) -> Declared {
         "any" => Declared::Any,
         "anyelement" => Declared::Element,
         "anynonarray" => Declared::NonArray,
+        "anyenum" => Declared::Enum,
         "anyarray" => Declared::Array,
         "anycompatible" => Declared::Compatible,
         "anycompatiblearray" => Declared::CompatibleArray,

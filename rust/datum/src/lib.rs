@@ -24,7 +24,8 @@
 //! | module | contents |
 //! |---|---|
 //! | `error` | errors and SQLSTATE codes |
-//! | `types` | types and their modifiers |
+//! | `identifier` | quotes around names |
+//! | `types` | types, enums and modifiers |
 //! | `scanner` | a cursor over text, for the input functions |
 //! | `float` | text and range checks of floating-point numbers |
 //! | `numeric` | decimal numbers of arbitrary precision |
@@ -43,6 +44,7 @@ mod cast;
 mod error;
 mod float;
 mod function;
+mod identifier;
 mod json;
 mod numeric;
 mod pattern;
@@ -58,12 +60,14 @@ pub use cast::modifier::apply_modifier;
 pub use cast::rules::{Coercion, cast_is_immutable, coercion, common_type, comparison_type};
 pub use error::{Error, Result, SqlState};
 pub use function::{Accumulator, Body, Function, RowIter, Volatility};
+pub use identifier::quoted;
 pub use json::jsonb::Jsonb;
 pub use numeric::Numeric;
-pub use resolve::{Resolved, resolve_function, resolve_operator};
+pub use resolve::{Resolved, resolve_among, resolve_function, resolve_operator};
 pub use time::Context;
 pub use time::interval::Interval;
 pub use time::zone::Zone;
+pub use types::enums::{EnumType, Label};
 pub use types::{Modifier, Type, format_type};
 pub use value::array::Array;
 pub use value::{Datum, Record};

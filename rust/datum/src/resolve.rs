@@ -19,7 +19,16 @@ pub struct Resolved {
 
 /// Resolves a call of a function or an aggregate.
 pub fn resolve_function(name: &str, arguments: &[Type]) -> Result<Resolved> {
-    let candidates = candidates(name, arguments);
+    resolve_among(overloads(name), name, arguments)
+}
+
+/// Resolves a call among the overloads of one name.
+pub fn resolve_among(
+    overloads: &'static [Function],
+    name: &str,
+    arguments: &[Type],
+) -> Result<Resolved> {
+    let candidates = candidates(overloads, arguments);
     let function = match exact(&candidates, arguments) {
         Some(function) => function,
         None => best(candidates, arguments).map_err(|state| {
@@ -36,7 +45,7 @@ pub fn resolve_function(name: &str, arguments: &[Type]) -> Result<Resolved> {
 
 /// Resolves an operator. A prefix operator has one argument.
 pub fn resolve_operator(symbol: &str, arguments: &[Type]) -> Result<Resolved> {
-    let candidates = candidates(symbol, arguments);
+    let candidates = candidates(overloads(symbol), arguments);
     let alike = match *arguments {
         [Type::Unknown, ty] | [ty, Type::Unknown] => &[ty, ty],
         _ => arguments,
@@ -65,8 +74,8 @@ fn fault_of(state: SqlState) -> &'static str {
     }
 }
 
-fn candidates(name: &str, arguments: &[Type]) -> Vec<&'static Function> {
-    overloads(name)
+fn candidates(overloads: &'static [Function], arguments: &[Type]) -> Vec<&'static Function> {
+    overloads
         .iter()
         .filter(|function| function.takes(arguments.len()))
         .collect()
@@ -105,7 +114,8 @@ fn bind(function: &Function, arguments: &[Type]) -> Option<Binding> {
             Declared::Exact(parameter) => is_implicit(ty, parameter).then_some(())?,
             Declared::Any => {}
             Declared::NonArray if ty.element().is_some() => return None,
-            Declared::Element | Declared::NonArray => is_element(ty)?,
+            Declared::Enum if !matches!(ty, Type::Enum(_)) => return None,
+            Declared::Element | Declared::NonArray | Declared::Enum => is_element(ty)?,
             Declared::Array => is_element(ty.element()?)?,
             Declared::Compatible => compatible.push(ty),
             Declared::CompatibleArray => compatible.push(ty.element()?),
@@ -216,7 +226,9 @@ fn instantiate(function: &'static Function, arguments: &[Type]) -> Result<Resolv
         } else {
             argument
         }),
-        Declared::Element | Declared::NonArray => binding.element.ok_or_else(undetermined),
+        Declared::Element | Declared::NonArray | Declared::Enum => {
+            binding.element.ok_or_else(undetermined)
+        }
         Declared::Array => array_of(binding.element.ok_or_else(undetermined)?),
         Declared::Compatible => Ok(binding.compatible),
         Declared::CompatibleArray => array_of(binding.compatible),

@@ -9,7 +9,6 @@ use aurora_scan::expr::EvalError;
 use aurora_session::Error as SessionError;
 
 const CANNOT_CONNECT_NOW: SqlState = SqlState("57P03");
-const OBJECT_NOT_IN_PREREQUISITE_STATE: SqlState = SqlState("55000");
 
 /// Converts the result of a lower layer.
 pub trait OrSql<T> {
@@ -98,7 +97,7 @@ fn cluster_state(error: &ClusterError) -> SqlState {
         E::CallUnknown | E::CommitUnknown { .. } => SqlState::TRANSACTION_RESOLUTION_UNKNOWN,
         E::QuorumLost { .. } | E::Fenced { .. } | E::ReplicaLag { .. } => CANNOT_CONNECT_NOW,
         E::Closed => SqlState::CONNECTION_DOES_NOT_EXIST,
-        _ => OBJECT_NOT_IN_PREREQUISITE_STATE,
+        _ => SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE,
     }
 }
 
@@ -158,7 +157,7 @@ fn engine_state(error: &EngineError) -> SqlState {
             ErrorClass::Retry => SqlState::SERIALIZATION_FAILURE,
             ErrorClass::Volume => CANNOT_CONNECT_NOW,
             ErrorClass::Corrupt => SqlState::DATA_CORRUPTED,
-            ErrorClass::Caller => OBJECT_NOT_IN_PREREQUISITE_STATE,
+            ErrorClass::Caller => SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE,
         },
     }
 }

@@ -13,10 +13,11 @@
 //! |---|---|
 //! | `error` | the SQLSTATE of each error of the engine |
 //! | `syntax` | the parser, its limits, and statements that control a session |
-//! | `catalog` | tables as SQL sees them, and values as the engine stores them |
+//! | `catalog` | tables and other objects as SQL sees them, their names, and values as the engine stores them |
 //! | `plan` | bound expressions and operators |
 //! | `lower` | expressions in the form that the storage nodes evaluate |
 //! | `settings` | session variables |
+//! | `system` | `pg_catalog` and `information_schema` |
 //! | `execute` | runs plans |
 //! | `bind` | resolves names and types |
 //! | `optimize` | chooses join order, join methods and indexes |
@@ -34,6 +35,7 @@ mod schema;
 mod session;
 mod settings;
 mod syntax;
+mod system;
 
 pub use execute::Host;
 pub use plan::OutputColumn;

@@ -152,6 +152,13 @@ impl From<Expr> for Lowered {
     }
 }
 
+fn label(value: &Datum) -> Option<Literal> {
+    match value {
+        Datum::Label(label) => Some(Literal::Text(label.text.as_str().into())),
+        _ => None,
+    }
+}
+
 fn integer_digits(ty: Type) -> u8 {
     match ty {
         Type::Int2 => 5,
@@ -313,6 +320,9 @@ impl Lowering<'_> {
         if self.is_constant(left) && !self.is_constant(right) {
             return self.compare(comparison.mirrored(), right, left);
         }
+        if let (Comparison::Eq | Comparison::Ne, Some(labels)) = (comparison, self.labels(left)) {
+            return Some(labels.compare(comparison, Expr::Literal(label(&self.value_of(right)?)?)));
+        }
         let right = self.comparand(right)?;
         match (&left.kind, &right) {
             // Without the cast, zone maps and key ranges apply.
@@ -340,6 +350,14 @@ impl Lowering<'_> {
         Some(self.comparand(left)?.compare(comparison, right))
     }
 
+    /// A column of an enum type. It is stored as its labels, which can be compared only for equality.
+    fn labels(&self, expr: &plan::Expr) -> Option<Expr> {
+        let slot = expr
+            .as_slot()
+            .filter(|_| matches!(expr.ty, Type::Enum(_)))?;
+        Some(Expr::column((self.column)(slot)?.name))
+    }
+
     /// An operand of a comparison, where the padding of a cast to `character` does not count.
     fn comparand(&mut self, expr: &plan::Expr) -> Option<Expr> {
         match &expr.kind {
@@ -358,6 +376,12 @@ impl Lowering<'_> {
         let Datum::Array(list) = self.value_of(list)? else {
             return None;
         };
+        if let Some(labels) = self.labels(value) {
+            return Some(Expr::In(
+                Arc::new(labels),
+                list.items().iter().map(label).collect::<Option<_>>()?,
+            ));
+        }
         let list = list.items().iter().map(literal).collect::<Option<_>>()?;
         Some(Expr::In(Arc::new(self.comparand(value)?), list))
     }

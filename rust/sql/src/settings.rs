@@ -1,20 +1,27 @@
 //! Session variables: what `SET` changes and `SHOW` reports.
 
+use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
 use aurora_datum::{Error, Result, SqlState, Zone};
 use aurora_engine::Isolation;
 use aurora_runtime::PqMode;
+use parking_lot::Mutex;
+use rustc_hash::FxHashMap;
+
+use crate::catalog::SearchPath;
 
 /// The settings that `SET` can change.
-const VARIABLE: [&str; 10] = [
+const VARIABLE: [&str; 12] = [
     "TimeZone",
     "application_name",
     "aurora_parallel_query",
     "aurora_query_memory",
+    "aurora_read_at",
     "default_transaction_isolation",
     "default_transaction_read_only",
     "lock_timeout",
+    "search_path",
     "statement_timeout",
     "transaction_isolation",
     "transaction_read_only",
@@ -26,13 +33,9 @@ const FIXED: [(&str, &str, &[&str]); 11] = [
     ("IntervalStyle", "postgres", &[]),
     ("bytea_output", "hex", &[]),
     ("client_encoding", "UTF8", &["utf-8", "unicode"]),
+    ("default_table_access_method", "heap", &[]),
     ("extra_float_digits", "1", &["2", "3"]),
     ("integer_datetimes", "on", &["true"]),
-    (
-        "search_path",
-        "\"$user\", public",
-        &["public", "$user,public"],
-    ),
     ("server_encoding", "UTF8", &[]),
     ("server_version", "15.0", &[]),
     ("server_version_num", "150000", &[]),
@@ -71,6 +74,19 @@ pub struct Settings {
     pub modes: Modes,
     /// The modes with which a transaction begins.
     pub default_modes: Modes,
+    pub path: Arc<SearchPath>,
+    /// The past state that transactions read: an LSN, a time or a snapshot's name. Empty for the present.
+    pub read_at: String,
+    /// Only a session has them. Its copies of the settings share them, so no rollback takes them back.
+    pub last_values: Option<Arc<Mutex<LastValues>>>,
+}
+
+/// The values that `currval` and `lastval` return.
+#[derive(Debug, Default)]
+pub struct LastValues {
+    /// By the stable id of the table that has the counter.
+    pub by_counter: FxHashMap<u64, i64>,
+    pub last_counter: Option<u64>,
 }
 
 /// The isolation level and access mode of a transaction.
@@ -79,6 +95,8 @@ pub struct Modes {
     pub isolation: Isolation,
     pub read_only: bool,
 }
+
+static DEFAULT_PATH: LazyLock<Arc<SearchPath>> = LazyLock::new(Arc::default);
 
 impl Default for Settings {
     fn default() -> Settings {
@@ -95,6 +113,9 @@ impl Default for Settings {
             application_name: String::new(),
             modes,
             default_modes: modes,
+            path: DEFAULT_PATH.clone(),
+            read_at: String::new(),
+            last_values: None,
         }
     }
 }
@@ -113,6 +134,15 @@ pub fn canonical_name(name: &str) -> Result<&'static str> {
 }
 
 impl Settings {
+    /// Records the value that a sequence has given or was set to.
+    pub fn note_value(&self, counter: u64, value: i64, is_next: bool) {
+        if let Some(values) = &self.last_values {
+            let mut values = values.lock();
+            values.by_counter.insert(counter, value);
+            values.last_counter = is_next.then_some(counter).or(values.last_counter);
+        }
+    }
+
     /// The value of a setting as text.
     pub fn show(&self, name: &str) -> Result<String> {
         let on_or_off = |is_on| if is_on { "on" } else { "off" };
@@ -127,6 +157,8 @@ impl Settings {
             "lock_timeout" => return Ok(timeout(self.lock_timeout)),
             "aurora_query_memory" => return Ok(format_quantity(self.memory_bytes as u64, BYTES)),
             "TimeZone" => self.zone.name(),
+            "search_path" => &self.path.text,
+            "aurora_read_at" => &self.read_at,
             "application_name" => &self.application_name,
             "aurora_parallel_query" => match self.parallel_query {
                 None => "default",
@@ -184,6 +216,14 @@ impl Settings {
         };
         match name {
             "TimeZone" => self.zone = Zone::named(value)?,
+            "search_path" => {
+                self.path = Arc::new(
+                    self.path
+                        .with_text(value)
+                        .ok_or_else(|| invalid("names of schemas, separated by commas"))?,
+                )
+            }
+            "aurora_read_at" => value.trim().clone_into(&mut self.read_at),
             "application_name" => value.clone_into(&mut self.application_name),
             "statement_timeout" => self.statement_timeout = timeout()?,
             "lock_timeout" => self.lock_timeout = timeout()?,

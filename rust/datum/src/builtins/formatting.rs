@@ -2,6 +2,7 @@
 
 use crate::error::{Error, Result, SqlState, check_size};
 use crate::function::{Declaration, scalar};
+use crate::identifier::quoted;
 use crate::numeric::Numeric;
 use crate::scanner::Scanner;
 use crate::template::number::Template;
@@ -48,21 +49,6 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
     }),
 ];
 
-/// The key words that cannot be every kind of name without quotes.
-const RESERVED: &str = "all analyse analyze and any array as asc asymmetric authorization between \
-    bigint binary bit boolean both case cast char character check coalesce collate collation \
-    column concurrently constraint create cross current_catalog current_date current_role \
-    current_schema current_time current_timestamp current_user dec decimal default deferrable desc \
-    distinct do else end except exists extract false fetch float for foreign freeze from full \
-    grant greatest group grouping having ilike in initially inner inout int integer intersect \
-    interval into is isnull join lateral leading least left like limit localtime localtimestamp \
-    national natural nchar none normalize not notnull null nullif numeric offset on only or order \
-    out outer overlaps overlay placing position precision primary real references returning right \
-    row select session_user setof similar smallint some substring symmetric table tablesample then \
-    time timestamp to trailing treat trim true union unique user using values varchar variadic \
-    verbose when where window with xmlattributes xmlconcat xmlelement xmlexists xmlforest \
-    xmlnamespaces xmlparse xmlpi xmlroot xmlserialize xmltable";
-
 fn text(text: Result<Option<String>>) -> Result<Datum> {
     Ok(text?.map_or(Datum::Null, Datum::text))
 }
@@ -80,16 +66,7 @@ fn number_to_char(_: &Context, a: &[Datum]) -> Result<Datum> {
 
 fn quote_identifier(name: &str) -> Result<String> {
     check_size(name.len() * 2)?;
-    let is_plain = name.starts_with(|c: char| !c.is_ascii_digit())
-        && name
-            .bytes()
-            .all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'_'))
-        && !RESERVED.split(' ').any(|word| word == name);
-    Ok(if is_plain {
-        name.into()
-    } else {
-        format!("\"{}\"", name.replace('"', "\"\""))
-    })
+    Ok(quoted(name))
 }
 
 fn quote_literal(text: &str) -> Result<String> {

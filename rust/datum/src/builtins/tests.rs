@@ -11,6 +11,7 @@ fn inputs(ty: Type) -> &'static str {
     match ty {
         Type::Bool => "t|f",
         Type::Int2 => "0|-1|-32768|32767",
+        Type::Oid => "0|4294967295",
         Type::Int4 => "0|1|-1|3|-2147483648|2147483647",
         Type::Int8 => "0|1|-1|-9223372036854775808|9223372036854775807",
         Type::Float4 => "0|-1.5|3e38|1e-45|nan|-inf",
@@ -69,6 +70,7 @@ fn call(context: &Context, function: &Function, arguments: &[Datum]) {
             .flatten()
             .flatten()
             .collect(),
+        Body::External(_) | Body::ExternalSet(_) => unreachable!("the executor declares these"),
         Body::Aggregate(start) => {
             let mut state = start();
             let mut results = Vec::from_iter(state.result(context));

@@ -29,6 +29,9 @@ pub fn cast(context: &Context, value: Datum, from: Type, to: Type) -> Result<Dat
         (Datum::Null, _) | (Datum::Text(_), Type::Text | Type::Varchar) => return Ok(value),
         (Datum::Text(text) | Datum::Char(text), Type::Char) => Some(Datum::Char(text.clone())),
         (_, Type::Text | Type::Varchar) => Some(Datum::text(value.cast_to_text(context))),
+        (_, Type::Name | Type::Letter) => {
+            Some(Datum::parse(context, &value.cast_to_text(context), to)?)
+        }
         (_, Type::Char) => Some(Datum::Char(value.cast_to_text(context).into())),
         (Datum::Text(text) | Datum::Char(text), _) => Some(Datum::parse(context, text, to)?),
         (Datum::Array(array), Type::Array(to)) => {
@@ -36,7 +39,22 @@ pub fn cast(context: &Context, value: Datum, from: Type, to: Type) -> Result<Dat
             Some(array.map(&|item| cast(context, item.clone(), from, *to))?)
         }
         (Datum::Bool(value), Type::Int4) => Some(Datum::Int((*value).into())),
+        // An OID and an integer of its width have the same bits.
+        (Datum::Int(value), Type::Oid) if from != Type::Int8 => {
+            Some(Datum::Int((*value as u32).into()))
+        }
+        (Datum::Int(value), Type::Int4) if from == Type::Oid => {
+            Some(Datum::Int((*value as i32).into()))
+        }
         (Datum::Int(value), _) => from_integer(*value, to)?,
+        // Another version of the same enum, in which a label has a new text.
+        (Datum::Label(label), Type::Enum(of)) => of
+            .labels
+            .iter()
+            .find(|own| own.number == label.number)
+            .cloned()
+            .map(Datum::Label),
+        (Datum::Label(label), _) => from_integer(label.number, to)?,
         (Datum::Float4(_), _) => from_float(value.float(), f32::DIGITS, to)?,
         (Datum::Float8(value), _) => from_float(*value, f64::DIGITS, to)?,
         (Datum::Numeric(value), _) => from_numeric(value, to)?,
@@ -69,7 +87,7 @@ pub(crate) fn integer(value: Option<i64>, ty: Type) -> Result<Datum> {
 fn from_integer(value: i64, to: Type) -> Result<Option<Datum>> {
     Ok(Some(match to {
         Type::Bool => Datum::Bool(value != 0),
-        Type::Int2 | Type::Int4 | Type::Int8 => integer(Some(value), to)?,
+        Type::Int2 | Type::Int4 | Type::Int8 | Type::Oid => integer(Some(value), to)?,
         Type::Float4 => Datum::Float4(value as f32),
         Type::Float8 => Datum::Float8(value as f64),
         Type::Numeric => Datum::Numeric(Numeric::integer(value)),

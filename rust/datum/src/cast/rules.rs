@@ -48,6 +48,14 @@ pub fn coercion(from: Type, to: Type) -> Option<Coercion> {
         (Type::Int4, Type::Bool) | (Type::Bool, Type::Int4) | (Type::Jsonb, Type::Bool) => {
             Coercion::Explicit
         }
+        (Type::Text | Type::Varchar | Type::Name, Type::RegClass) => Coercion::Implicit,
+        (Type::Int2 | Type::Int4 | Type::Int8 | Type::Oid, _) if to.is_oid() => Coercion::Implicit,
+        (_, Type::Oid) if from.is_oid() => Coercion::Implicit,
+        (_, Type::Int4 | Type::Int8) if from.is_oid() => Coercion::Assignment,
+        (Type::Text | Type::Varchar | Type::Char | Type::Name, Type::Letter) => {
+            Coercion::Assignment
+        }
+        (Type::Jsonb, _) if to.is_oid() => return None,
         (Type::Jsonb, _) if to.category() == Category::Number => Coercion::Explicit,
         _ if from.is_string() && to.is_string() => Coercion::Implicit,
         _ if to.is_string() => Coercion::Assignment,
@@ -101,11 +109,15 @@ pub fn comparison_type(left: Type, right: Type) -> Option<Type> {
         _ if left == right => left,
         (Type::Array(_), _) => return None,
         _ if left.is_string() && right.is_string() => {
-            if either(Type::Text) {
+            if either(Type::Text) || !either(Type::Char) {
                 Type::Text
             } else {
                 Type::Char
             }
+        }
+        _ if left.is_oid() || right.is_oid() => {
+            return (is_implicit(left, Type::Oid) && is_implicit(right, Type::Oid))
+                .then_some(Type::Oid);
         }
         _ if either(Type::Float4) && left.category() == right.category() => Type::Float8,
         _ if is_implicit(left, right) => right,

@@ -54,6 +54,13 @@ impl Array {
         Array { dimensions, items }
     }
 
+    /// An array of one dimension whose first subscript is 0, like the catalog's `int2vector`.
+    pub fn from_zero(items: Vec<Datum>) -> Array {
+        let mut array = Array::new(items);
+        array.dimensions.iter_mut().for_each(|only| only.lower = 0);
+        array
+    }
+
     /// The product of the dimensions' lengths must be the number of items.
     pub(crate) fn shaped(dimensions: Vec<Dimension>, items: Vec<Datum>) -> Result<Array> {
         check_dimension_count(dimensions.len())?;
@@ -167,7 +174,7 @@ impl Array {
     }
 
     /// An array of the same shape with converted elements.
-    pub(crate) fn map(&self, convert: &dyn Fn(&Datum) -> Result<Datum>) -> Result<Datum> {
+    pub fn map(&self, convert: &dyn Fn(&Datum) -> Result<Datum>) -> Result<Datum> {
         let (mut items, mut bytes) = (Vec::with_capacity(self.items.len()), 0);
         for item in &self.items {
             let item = convert(item)?;

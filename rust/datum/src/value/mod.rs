@@ -12,6 +12,7 @@ use std::sync::Arc;
 use crate::json::jsonb::Jsonb;
 use crate::numeric::Numeric;
 use crate::time::interval::Interval;
+use crate::types::enums::Label;
 use array::Array;
 
 /// A SQL value. It is cheap to clone.
@@ -56,6 +57,8 @@ pub enum Datum {
     Json(Arc<str>),
     /// `jsonb`
     Jsonb(Jsonb),
+    /// A value of an enum, or of a type like `regclass`.
+    Label(Arc<Label>),
     /// An array.
     Array(Arc<Array>),
     /// A row.
@@ -83,6 +86,11 @@ impl Datum {
     /// A `text` value.
     pub fn text(text: impl Into<Arc<str>>) -> Datum {
         Datum::Text(text.into())
+    }
+
+    /// A value of a type like `regclass`.
+    pub fn label(number: i64, text: String) -> Datum {
+        Datum::Label(Arc::new(Label { number, text }))
     }
 
     /// An estimate of the memory that the value points to.

@@ -28,7 +28,8 @@ impl Datum {
             Datum::Jsonb(_) => 15,
             Datum::Array(_) => 16,
             Datum::Record(_) => 17,
-            Datum::Null => 18,
+            Datum::Label(_) => 18,
+            Datum::Null => 19,
         }
     }
 
@@ -50,6 +51,7 @@ impl Datum {
             (Datum::Uuid(a), Datum::Uuid(b)) => a.cmp(b),
             (Datum::Json(a), Datum::Json(b)) => a.cmp(b),
             (Datum::Jsonb(a), Datum::Jsonb(b)) => a.cmp(b),
+            (Datum::Label(a), Datum::Label(b)) => a.number.cmp(&b.number),
             (Datum::Array(a), Datum::Array(b)) => a.cmp(b),
             (Datum::Record(a), Datum::Record(b)) => a.values.cmp(&b.values),
             _ => self.rank().cmp(&other.rank()),
@@ -114,6 +116,7 @@ impl Hash for Datum {
             Datum::Interval(value) => value.hash(state),
             Datum::Uuid(bytes) => bytes.hash(state),
             Datum::Jsonb(value) => value.hash(state),
+            Datum::Label(label) => label.number.hash(state),
             Datum::Array(array) => array.items().hash(state),
             Datum::Record(record) => record.values.hash(state),
         }

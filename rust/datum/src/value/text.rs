@@ -15,10 +15,25 @@ impl Datum {
     pub fn parse(context: &Context, text: &str, ty: Type) -> Result<Datum> {
         let invalid = || Error::invalid_input(ty, text);
         Ok(match ty {
-            Type::Unknown | Type::Text | Type::Varchar => Datum::text(text),
+            Type::Unknown | Type::Text | Type::Varchar | Type::Name => Datum::text(text),
+            Type::Letter => Datum::text(&text[..text.chars().next().map_or(0, char::len_utf8)]),
+            Type::Enum(of) => match of.labels.iter().find(|label| label.text == text) {
+                Some(label) => Datum::Label(label.clone()),
+                None => {
+                    let message = format!("invalid input value for enum {ty}: \"{text}\"");
+                    return Err(SqlState::INVALID_TEXT_REPRESENTATION.error(message));
+                }
+            },
+            Type::RegClass | Type::RegType | Type::RegNamespace => {
+                return Err(Error::unsupported(format!(
+                    "input of type {ty} in this place"
+                )));
+            }
             Type::Char => Datum::Char(text.into()),
             Type::Bool => Datum::Bool(parse_bool(text).ok_or_else(invalid)?),
-            Type::Int2 | Type::Int4 | Type::Int8 => Datum::Int(parse_integer(text, ty)?),
+            Type::Int2 | Type::Int4 | Type::Int8 | Type::Oid => {
+                Datum::Int(parse_integer(text, ty)?)
+            }
             Type::Float4 => Datum::Float4(float::parse(text, ty)? as f32),
             Type::Float8 => Datum::Float8(float::parse(text, ty)?),
             Type::Numeric => Datum::Numeric(Numeric::parse(text)?),
@@ -58,6 +73,7 @@ impl Datum {
             Datum::Interval(value) => value.to_string(),
             Datum::Uuid(value) => bytes::format_uuid(value),
             Datum::Jsonb(value) => value.to_string(),
+            Datum::Label(label) => label.text.clone(),
             Datum::Array(array) => array_text::format_array(context, array),
             Datum::Record(record) => array_text::format_record(context, record),
         })

@@ -408,10 +408,10 @@ impl Cluster {
     }
 
     /// A SQL session, with its own transaction and settings.
-    #[pyo3(signature = (*, autocommit=true))]
-    fn sql_session(&self, py: Python<'_>, autocommit: bool) -> PyResult<SqlSession> {
+    #[pyo3(signature = (*, autocommit=true, database=None))]
+    fn sql_session(&self, py: Python<'_>, autocommit: bool, database: Option<&str>) -> PyResult<SqlSession> {
         self.db.cluster(py)?;
-        Ok(SqlSession::new(&self.db, autocommit))
+        SqlSession::new(py, &self.db, autocommit, database)
     }
 
     /// The commit that used a token within the last 24 hours, or None.

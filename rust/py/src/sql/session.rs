@@ -56,10 +56,13 @@ impl SqlArgs<'_, '_> {
 pub struct SqlSession(Mutex<Option<Session>>);
 
 impl SqlSession {
-    pub fn new(db: &Db, autocommit: bool) -> SqlSession {
-        let mut session = Session::new(db.sql.clone());
+    pub fn new(py: Python<'_>, db: &Db, autocommit: bool, database: Option<&str>) -> PyResult<SqlSession> {
+        let mut session = match database {
+            Some(name) => with_host(py, |host| Session::connect(db.sql.clone(), name, host))?,
+            None => Session::new(db.sql.clone()),
+        };
         session.autocommit = autocommit;
-        SqlSession(Mutex::new(Some(session)))
+        Ok(SqlSession(Mutex::new(Some(session))))
     }
 
     fn status(&self, py: Python<'_>) -> TransactionStatus {

@@ -43,6 +43,7 @@ pub fn datum_to_py<'py>(py: Python<'py>, datum: &Datum) -> PyResult<Bound<'py, P
         Datum::Float8(value) => value.into_bound_py_any(py),
         Datum::Numeric(_) => types(py)?.decimal.bind(py).call1((text(),)),
         Datum::Text(value) | Datum::Char(value) => Ok(PyString::new(py, value).into_any()),
+        Datum::Label(label) => Ok(PyString::new(py, &label.text).into_any()),
         Datum::Bytes(value) => Ok(PyBytes::new(py, value).into_any()),
         Datum::Date(days) => in_range(to_py(py, ValueRef::Date(*days), DataType::Date)),
         Datum::Time(us) => in_range(to_py(py, ValueRef::Time(*us), DataType::Time)),

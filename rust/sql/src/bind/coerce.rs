@@ -58,6 +58,9 @@ fn count_parts(expr: &Expr, parts: &mut usize) {
 impl Binder<'_> {
     /// Casts a value. The caller has checked that the cast exists.
     pub(super) fn cast(&mut self, mut value: Expr, to: Type) -> Result<Expr> {
+        if value.ty != to && to.element().unwrap_or(to).is_object_name() {
+            return self.object_name(value, to);
+        }
         if let ExprKind::Parameter(index) = value.kind {
             if self.parameters[index] == Type::Unknown {
                 self.parameters[index] = to;
@@ -82,6 +85,21 @@ impl Binder<'_> {
             _ => {}
         }
         Ok(folded(ExprKind::Cast(Box::new(value)), to))
+    }
+
+    /// Casts to a type like `regclass`, through the function of its name.
+    fn object_name(&mut self, value: Expr, to: Type) -> Result<Expr> {
+        if to.element().is_some() {
+            return Err(aurora_datum::Error::unsupported(format!("a cast to {to}")));
+        }
+        let value = self.typed(value)?;
+        let through = if value.ty.is_string() {
+            Type::Text
+        } else {
+            Type::Oid
+        };
+        let value = self.cast(value, through)?;
+        self.call(to.name(), vec![value])
     }
 
     /// A value whose type is text if nothing has decided it.

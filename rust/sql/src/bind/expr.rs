@@ -362,7 +362,7 @@ impl Binder<'_> {
         let value = self.expr(tree)?;
         if !matches!(
             value.ty.element().unwrap_or(value.ty),
-            Type::Text | Type::Varchar | Type::Char | Type::Unknown
+            Type::Text | Type::Varchar | Type::Char | Type::Name | Type::Unknown
         ) {
             return fail(
                 SqlState::DATATYPE_MISMATCH,

@@ -6,13 +6,14 @@ use aurora_datum::{Body, Error, Modifier, Result, SqlState};
 use sqlparser::ast::{self, JoinConstraint, JoinOperator, TableFactor};
 
 use crate::bind::function::{function_name, resolve};
+use crate::bind::names::Named;
 use crate::bind::scope::{Clause, Column, Relation, Scope, find_column};
 use crate::bind::with::rename;
 use crate::bind::{Binder, Rows, syntax_error, unsupported};
-use crate::catalog::SqlTable;
+use crate::catalog::{FullName, SqlTable};
 use crate::error::fail;
-use crate::plan::{Access, Comparison, Expr, ExprKind, JoinKind, Plan, Scan, SetCall, Slot};
-use crate::syntax::{name_of, name_parts, refuse, table_name};
+use crate::plan::{Comparison, Expr, ExprKind, JoinKind, Plan, SetCall, Slot};
+use crate::syntax::{name_of, name_parts, refuse};
 
 /// Tables in one statement. The time to order a join grows with the cube of their number.
 const RELATIONS_MAX: usize = 100;
@@ -32,6 +33,16 @@ fn aliased(mut rows: Rows, name: String, alias: Option<&ast::TableAlias>) -> Res
         plan: rows.plan,
         scope: Scope::of(Relation::new(name, rows.columns)),
     })
+}
+
+fn source_of(
+    Named { rows, name, table }: Named,
+    alias: Option<&ast::TableAlias>,
+) -> Result<Source> {
+    let mut source = aliased(rows, name.name.clone(), alias)?;
+    let relation = &mut source.scope.relations[0];
+    (relation.table, relation.origin) = (table, alias.is_none().then_some(name));
+    Ok(source)
 }
 
 impl Binder<'_> {
@@ -299,19 +310,26 @@ impl Binder<'_> {
         }
     }
 
-    /// A WITH query, or else a stored table.
+    /// A WITH query, or else a relation.
     fn named_source(
         &mut self,
         name: &ast::ObjectName,
         alias: Option<&ast::TableAlias>,
     ) -> Result<Source> {
-        if let [only] = &name_parts(name)?[..]
+        let parts = name_parts(name)?;
+        if let [only] = &parts[..]
             && let Some(rows) = self.common_table(only)?
         {
             return aliased(rows, only.clone(), alias);
         }
-        let table = self.table(name)?;
-        self.scan(table, alias)
+        let shown = alias.map_or_else(
+            || parts.last().cloned().unwrap_or_default(),
+            |alias| name_of(&alias.name),
+        );
+        let named = self
+            .relation_rows(&parts, &shown)
+            .map_err(|error| self.locate(error, name))?;
+        source_of(named, alias)
     }
 
     /// `TABLE name`.
@@ -323,29 +341,12 @@ impl Binder<'_> {
             .cloned()
             .collect();
         let Source { plan, scope } = self.named_source(&path.into(), None)?;
+        self.passed
+            .extend(scope.columns.iter().map(|column| column.slot));
         Ok(Rows {
             plan,
             columns: scope.columns,
         })
-    }
-
-    pub(super) fn table(&mut self, name: &ast::ObjectName) -> Result<Arc<SqlTable>> {
-        let plain = table_name(name).map_err(|error| self.locate(error, name))?;
-        if let Some(known) = self.tables.iter().find(|known| known.name() == plain) {
-            return Ok(known.clone());
-        }
-        let Some(table) = self
-            .catalog
-            .map_or(Ok(None), |catalog| catalog.table(&plain))?
-        else {
-            let error = Error::new(
-                SqlState::UNDEFINED_TABLE,
-                format!("relation \"{plain}\" does not exist"),
-            );
-            return Err(self.locate(error, name));
-        };
-        self.tables.push(table.clone());
-        Ok(table)
     }
 
     pub(super) fn scan(
@@ -353,26 +354,19 @@ impl Binder<'_> {
         table: Arc<SqlTable>,
         alias: Option<&ast::TableAlias>,
     ) -> Result<Source> {
-        let name = alias.map_or(table.name().to_owned(), |alias| name_of(&alias.name));
-        let (columns, slots) = self.table_columns(&name, &table.columns);
-        let scan = Scan {
-            table: table.clone(),
-            alias: name.clone(),
-            columns: slots.iter().copied().enumerate().collect(),
-            conditions: Vec::new(),
-            access: Access::default(),
-            reads_few: false,
-        };
-        let mut source = aliased(
-            Rows {
-                plan: Plan::Scan(Box::new(scan)),
-                columns,
+        let name = FullName::of_stored(table.name());
+        let (rows, slots) = self.table_rows(
+            table.clone(),
+            &alias.map_or(name.name.clone(), |alias| name_of(&alias.name)),
+        );
+        source_of(
+            Named {
+                rows,
+                name,
+                table: Some((table, slots)),
             },
-            name,
             alias,
-        )?;
-        source.scope.relations[0].table = Some((table, slots));
-        Ok(source)
+        )
     }
 
     /// A function in FROM. `unnest` of several arrays is one call for each.

@@ -2,7 +2,7 @@
 
 use std::cmp::Ordering;
 
-use aurora_datum::{Body, Resolved, Result, SqlState, Type, resolve_function};
+use aurora_datum::{Array, Body, Datum, Resolved, Result, SqlState, Type, resolve_function};
 use sqlparser::ast::{
     self, FunctionArg, FunctionArgExpr, FunctionArgumentClause, FunctionArguments,
 };
@@ -10,10 +10,12 @@ use sqlparser::ast::{
 use crate::bind::coerce::folded;
 use crate::bind::compare::check_comparable;
 use crate::bind::expr::record;
-use crate::bind::literal::text_constant;
+use crate::bind::literal::{array_of, text_constant};
 use crate::bind::scope::Clause;
 use crate::bind::{Binder, syntax_error, unsupported};
+use crate::catalog::USER;
 use crate::error::fail;
+use crate::execute::resolve_external;
 use crate::plan::{Comparison, Expr, ExprKind, SetCall};
 use crate::syntax::{name_of, name_parts, refuse};
 
@@ -57,7 +59,7 @@ pub(super) fn function_name(name: &ast::ObjectName) -> Result<String> {
 
 pub(super) fn resolve(name: &str, arguments: &[Expr]) -> Result<Resolved> {
     let types: Vec<Type> = arguments.iter().map(|argument| argument.ty).collect();
-    resolve_function(name, &types)
+    resolve_external(name, &types).unwrap_or_else(|| resolve_function(name, &types))
 }
 
 impl Binder<'_> {
@@ -142,8 +144,8 @@ impl Binder<'_> {
                 SqlState::WRONG_OBJECT_TYPE,
                 format!("{name} is not an aggregate function"),
             ),
-            Body::Set(_) => self.set_call_in_output(&resolved, arguments),
-            Body::Scalar(_) => Ok(folded(
+            Body::Set(_) | Body::ExternalSet(_) => self.set_call_in_output(&resolved, arguments),
+            Body::Scalar(_) | Body::External(_) => Ok(folded(
                 ExprKind::Call(resolved.function, self.arguments(&resolved, arguments)?),
                 resolved.result,
             )),
@@ -171,6 +173,7 @@ impl Binder<'_> {
         resolved: &Resolved,
         arguments: Vec<Expr>,
     ) -> Result<Vec<Expr>> {
+        self.writes |= matches!(resolved.function.name, "nextval" | "setval");
         arguments
             .into_iter()
             .zip(&resolved.parameters)
@@ -231,16 +234,48 @@ impl Binder<'_> {
             })?,
             ("row", _) => record(arguments.to_vec()),
             ("grouping", [_, ..]) => self.grouping(arguments)?,
-            ("pg_typeof", [value]) => text_constant(&value.ty.to_string()),
+            ("pg_typeof", [value]) => Expr::constant(
+                Datum::label(value.ty.oid().into(), value.ty.to_string()),
+                Type::RegType,
+            ),
+            (
+                "enum_range" | "enum_first" | "enum_last",
+                [
+                    Expr {
+                        ty: ty @ Type::Enum(of),
+                        ..
+                    },
+                ],
+            ) => {
+                let mut labels = of.labels.iter().cloned().map(Datum::Label);
+                match name {
+                    "enum_range" => {
+                        Expr::constant(Array::new(labels.collect()).into(), array_of(*ty)?)
+                    }
+                    "enum_first" => Expr::constant(labels.next().unwrap_or_default(), *ty),
+                    _ => Expr::constant(labels.next_back().unwrap_or_default(), *ty),
+                }
+            }
+            // These look a name up by themselves, which is faster than making a `regclass` of it.
+            (
+                "nextval" | "currval" | "setval",
+                [
+                    Expr {
+                        kind: ExprKind::Call(cast, written),
+                        ..
+                    },
+                    rest @ ..,
+                ],
+            ) if cast.name == "regclass" && written[0].ty == Type::Text => {
+                self.call(name, [written, rest].concat())?
+            }
             ("current_setting", [name]) => {
                 let name = self.expect(name.clone(), Type::Text, "current_setting")?;
                 Expr::new(ExprKind::Setting(Box::new(name)), Type::Text)
             }
             ("current_timestamp", []) => self.call("now", Vec::new())?,
-            ("current_schema", []) => text_constant("public"),
-            ("current_catalog" | "current_database", []) => text_constant("aurora"),
             ("current_user" | "session_user" | "current_role" | "user", []) => {
-                text_constant("admin")
+                Expr::constant(Datum::text(USER), Type::Name)
             }
             ("version", []) => text_constant(concat!(
                 "PostgreSQL 15.0 (aurora-engine ",
@@ -249,9 +284,6 @@ impl Binder<'_> {
             )),
             ("current_time", _) => {
                 return unsupported("current_time, whose type is time with time zone,");
-            }
-            ("nextval" | "currval" | "setval" | "lastval", _) => {
-                return unsupported("a named sequence");
             }
             (_, [value]) => match Type::named(name) {
                 Some(ty) if ty.name() == name => self.explicit_cast(value.clone(), ty)?,
@@ -264,7 +296,8 @@ impl Binder<'_> {
     /// The value of a keyword that the parser takes for a column.
     pub(super) fn keyword_value(&mut self, word: &ast::Ident) -> Result<Option<Expr>> {
         match (word.quote_style, name_of(word).as_str()) {
-            (None, name @ ("current_schema" | "current_role")) => self.construct(name, &[]),
+            (None, "current_schema") => self.call("current_schema", Vec::new()).map(Some),
+            (None, "current_role") => self.construct("current_role", &[]),
             (None, "default") => syntax_error("DEFAULT is not allowed in this context"),
             _ => Ok(None),
         }

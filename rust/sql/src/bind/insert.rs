@@ -9,8 +9,8 @@ use crate::bind::order::Tail;
 use crate::bind::query::rows_of;
 use crate::bind::scope::{Clause, Relation, Scope};
 use crate::bind::{Binder, Bound, syntax_error, unsupported};
-use crate::bind::{bind_on_row, covers};
-use crate::catalog::{ColumnDefault, SqlColumn, SqlTable};
+use crate::bind::{Namespace, bind_on_row, covers};
+use crate::catalog::{ColumnDefault, FullName, SqlColumn, SqlTable};
 use crate::error::fail;
 use crate::plan::{ChangeKind, ConflictAction, Expr, OnConflict, Plan, Target, UniqueKey};
 use crate::syntax::{name_of, name_parts, refuse};
@@ -113,7 +113,7 @@ fn unique_keys(table: &SqlTable) -> Vec<(UniqueKey, &str, Option<Vec<usize>>)> {
 }
 
 fn conflict_keys(
-    text: &str,
+    (text, names): (&str, Option<&Namespace<'_>>),
     table: &SqlTable,
     target: Option<&ast::ConflictTarget>,
 ) -> Result<Vec<UniqueKey>> {
@@ -121,9 +121,9 @@ fn conflict_keys(
     match target {
         None => {}
         Some(ast::ConflictTarget::Columns { columns, predicate }) => {
-            let predicate = predicate
-                .iter()
-                .map(|tree| Ok(bind_on_row(text, tree, table.name(), &table.columns, true)?.0));
+            let predicate = predicate.iter().map(|tree| {
+                Ok(bind_on_row((text, names), tree, table.name(), &table.columns, true)?.0)
+            });
             let predicate = predicate.collect::<Result<Vec<_>>>()?;
             keys.retain(|(key, ..)| !matches!(key, UniqueKey::Index(index) if !covers(table, index, &predicate, &Some)));
             let named = columns
@@ -160,7 +160,7 @@ fn conflict_keys(
         |(key, ..)| matches!(key, UniqueKey::Index(index) if index.def.timing != Timing::Immediate),
     ) {
         return fail(
-            SqlState("55000"),
+            SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE,
             "ON CONFLICT cannot use a deferrable unique constraint",
         );
     }
@@ -211,9 +211,16 @@ impl Binder<'_> {
         let alias = insert
             .table_alias
             .as_ref()
-            .map_or(table.name().to_owned(), |alias| name_of(&alias.alias));
+            .map_or(table.short_name().to_owned(), |alias| name_of(&alias.alias));
         let (visible, slots) = self.table_columns(&alias, &table.columns);
-        self.level.scope = Scope::of(Relation::new(alias, visible));
+        let origin = insert
+            .table_alias
+            .is_none()
+            .then(|| FullName::of_stored(table.name()));
+        self.level.scope = Scope::of(Relation {
+            origin,
+            ..Relation::new(alias, visible)
+        });
         let on_conflict = match &insert.on {
             None => None,
             Some(ast::OnInsert::OnConflict(clause)) => Some(self.on_conflict(&table, clause)?),
@@ -327,7 +334,7 @@ impl Binder<'_> {
             conflict_target,
             action,
         } = clause;
-        let keys = conflict_keys(self.text, table, conflict_target.as_ref())?;
+        let keys = conflict_keys((self.text, self.names), table, conflict_target.as_ref())?;
         let ast::OnConflictAction::DoUpdate(ast::DoUpdate {
             assignments,
             selection,

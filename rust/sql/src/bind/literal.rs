@@ -7,7 +7,6 @@ use crate::bind::coerce::{folded, modified};
 use crate::bind::{Binder, syntax_error, unsupported};
 use crate::error::fail;
 use crate::plan::{Expr, ExprKind};
-use crate::syntax::type_of;
 
 /// PostgreSQL's protocol counts parameters in 16 bits.
 const PARAMETERS_MAX: usize = 65_535;
@@ -102,7 +101,7 @@ impl Binder<'_> {
                 "syntax error at or near \"{name}\": write parameters as $1, $2 and so on"
             ));
         };
-        if !(1..=PARAMETERS_MAX).contains(&number) || self.catalog.is_none() {
+        if !(1..=PARAMETERS_MAX).contains(&number) || !self.is_statement {
             return fail(
                 SqlState::UNDEFINED_PARAMETER,
                 format!("there is no parameter {name}"),
@@ -147,7 +146,7 @@ impl Binder<'_> {
         tree: &ast::Expr,
         data_type: &ast::DataType,
     ) -> Result<Expr> {
-        let value = match (tree, type_of(data_type)?.0.element()) {
+        let value = match (tree, self.type_of(data_type)?.0.element()) {
             (ast::Expr::Array(array), Some(element)) => self.array(&array.elem, Some(element))?,
             _ => self.expr(tree)?,
         };
@@ -159,7 +158,7 @@ impl Binder<'_> {
         value: Expr,
         data_type: &ast::DataType,
     ) -> Result<Expr> {
-        let (ty, modifier) = type_of(data_type)?;
+        let (ty, modifier) = self.type_of(data_type)?;
         Ok(modified(
             self.explicit_cast(value, ty)?,
             modifier,

@@ -13,6 +13,7 @@ mod function;
 mod group;
 mod insert;
 mod literal;
+mod names;
 mod order;
 mod partial_index;
 mod query;
@@ -25,14 +26,15 @@ mod with;
 use std::sync::Arc;
 
 use aurora_datum::{Error, Result, SqlState, Type};
+use aurora_engine::Table;
 use sqlparser::ast::{self, Spanned};
 
 use crate::bind::scope::{Clause, Column, Level, Relation, Scope};
 use crate::bind::with::CommonTable;
-use crate::catalog::{Catalog, SqlColumn, SqlTable};
+use crate::catalog::{Object, SqlColumn, SqlTable, Use, short_name};
 use crate::error::fail;
-use crate::plan::{Action, Expr, OutputColumn, Plan, Query, Slot, Statement};
-use crate::syntax::position;
+use crate::plan::{Action, Expr, OutputColumn, Plan, Query, Slot, SlotSet, Statement};
+use crate::syntax::{position, refuse};
 
 /// A bound query with its named columns.
 struct Rows {
@@ -56,13 +58,23 @@ impl Rows {
 
 struct Binder<'a> {
     text: &'a str,
-    /// `None` in the expressions of a table's definition, which have no subqueries or parameters.
-    catalog: Option<&'a dyn Catalog>,
+    /// `None` in a stored default, which names nothing.
+    names: Option<&'a Namespace<'a>>,
+    /// False in the expressions of a table's definition, which have no subqueries or parameters.
+    is_statement: bool,
     parameters: Vec<Type>,
     slot_names: Vec<String>,
     shared: Vec<Query>,
     tables: Vec<Arc<SqlTable>>,
+    assumed: Vec<(String, Option<Arc<Table>>)>,
     writes: bool,
+    /// The views that are being expanded, innermost last, and the number of all so far.
+    views: Vec<Arc<Object>>,
+    view_count: usize,
+    /// The relations and types that the text itself names, each with the slots of its columns.
+    uses: Vec<(Use, Vec<Slot>)>,
+    /// The slots that a select list passes on without an expression.
+    passed: SlotSet,
     /// The innermost query, and those around it, outermost first.
     level: Level,
     outer: Vec<Level>,
@@ -70,54 +82,76 @@ struct Binder<'a> {
     common_tables: Vec<CommonTable>,
 }
 
+pub use names::Namespace;
 pub use partial_index::covers;
 
 /// Binds a query, an insert, an update or a delete. A parameter of unknown type takes the type of its first use.
 pub fn bind(
     text: &str,
     tree: &ast::Statement,
-    catalog: &dyn Catalog,
+    names: &Namespace<'_>,
     parameters: &[Type],
 ) -> Result<Statement> {
-    let mut binder = Binder::new(text, Some(catalog), parameters);
+    let mut binder = Binder::of_statement(text, names, parameters);
     let (action, columns) = binder.statement(tree)?;
     Ok(binder.finish(action, columns))
 }
 
+/// Binds the query of a schema change. Also returns the relations and types that it names.
 pub fn bind_query(
     text: &str,
     query: &ast::Query,
-    catalog: &dyn Catalog,
-    parameters: &[Type],
-) -> Result<Statement> {
-    let mut binder = Binder::new(text, Some(catalog), parameters);
+    names: &Namespace<'_>,
+) -> Result<(Statement, Vec<Use>)> {
+    let mut binder = Binder::of_statement(text, names, &[]);
     let (action, columns) = binder.top_query(query)?;
-    Ok(binder.finish(action, columns))
+    let uses = match &action {
+        Action::Query(query) => binder.take_uses(&query.plan),
+        Action::Change(_) => return unsupported("a data change in this statement"),
+    };
+    refuse(&[(
+        !binder.parameters.is_empty(),
+        "a parameter in this statement",
+    )])?;
+    Ok((binder.finish(action, columns), uses))
 }
 
-/// Binds a column's default. Returns it with the number of slots that it needs.
+/// Binds a column's stored default. Returns it with the number of slots that it needs.
 pub fn bind_default(text: &str, expr: &ast::Expr, column: &SqlColumn) -> Result<(Expr, usize)> {
-    let mut binder = Binder::new(text, None, &[]);
+    bind_new_default((text, None), expr, column)
+}
+
+/// The same for a default that is being declared, and may name a type.
+pub fn bind_new_default(
+    (text, names): Written<'_>,
+    expr: &ast::Expr,
+    column: &SqlColumn,
+) -> Result<(Expr, usize)> {
+    let mut binder = Binder::new(text, names);
     let value = binder.expr_in(Clause::Default, expr)?;
     Ok((binder.assign(value, column)?, binder.slot_names.len()))
 }
 
+/// The text of a statement, and what its names stand for.
+type Written<'a> = (&'a str, Option<&'a Namespace<'a>>);
+
 /// Casts a bound value to a column's type, as an assignment does.
 pub fn bind_assigned((value, slots): (Expr, usize), column: &SqlColumn) -> Result<(Expr, usize)> {
-    let mut binder = Binder::new("", None, &[]);
+    let mut binder = Binder::new("", None);
     binder.slot_names.resize(slots, String::new());
     Ok((binder.assign(value, column)?, binder.slot_names.len()))
 }
 
 /// Binds a check or an index expression. The slot of a column is its position.
 pub fn bind_on_row(
-    text: &str,
+    (text, names): Written<'_>,
     expr: &ast::Expr,
     table: &str,
     columns: &[SqlColumn],
     condition: bool,
 ) -> Result<(Expr, usize)> {
-    let mut binder = Binder::new(text, None, &[]);
+    let mut binder = Binder::new(text, names);
+    let table = short_name(table);
     let (visible, _) = binder.table_columns(table, columns);
     binder.level.scope = Scope::of(Relation::new(table.to_owned(), visible));
     let bound = match condition {
@@ -130,11 +164,26 @@ pub fn bind_on_row(
 type Bound = (Action, Option<Vec<OutputColumn>>);
 
 impl<'a> Binder<'a> {
-    fn new(text: &'a str, catalog: Option<&'a dyn Catalog>, parameters: &[Type]) -> Binder<'a> {
+    fn of_statement(text: &'a str, names: &'a Namespace<'a>, parameters: &[Type]) -> Binder<'a> {
+        Binder {
+            is_statement: true,
+            parameters: parameters.to_vec(),
+            assumed: vec![names.assumption()],
+            ..Binder::new(text, Some(names))
+        }
+    }
+
+    fn new(text: &'a str, names: Option<&'a Namespace<'a>>) -> Binder<'a> {
         Binder {
             text,
-            catalog,
-            parameters: parameters.to_vec(),
+            names,
+            is_statement: false,
+            parameters: Vec::new(),
+            assumed: Vec::new(),
+            views: Vec::new(),
+            view_count: 0,
+            uses: Vec::new(),
+            passed: SlotSet::new(),
             slot_names: Vec::new(),
             shared: Vec::new(),
             tables: Vec::new(),
@@ -175,6 +224,7 @@ impl<'a> Binder<'a> {
             slot_names: self.slot_names,
             shared: self.shared,
             tables: self.tables,
+            assumed: self.assumed,
             writes: self.writes,
         }
     }
@@ -188,6 +238,8 @@ impl<'a> Binder<'a> {
     fn locate(&self, error: Error, node: &dyn Spanned) -> Error {
         match error.position() {
             Some(_) => error,
+            // The node is in a view's text.
+            None if !self.views.is_empty() => error,
             None => error.at(position(self.text, node.span())),
         }
     }

@@ -6,7 +6,7 @@ use aurora_datum::{Error, Modifier, Result, SqlState, Type};
 use sqlparser::ast;
 
 use crate::bind::{Binder, unsupported};
-use crate::catalog::{SqlColumn, SqlTable};
+use crate::catalog::{FullName, SqlColumn, SqlTable};
 use crate::error::fail;
 use crate::plan::{AggregateCall, Expr, ExprKind, OutputColumn, SetCall, Slot, SlotSet, Window};
 use crate::syntax::name_of;
@@ -40,6 +40,8 @@ pub(super) struct Relation {
     pub columns: Vec<Column>,
     /// For a stored table, the slots of all its columns, hidden ones too.
     pub table: Option<(Arc<SqlTable>, Vec<Slot>)>,
+    /// The full name of a relation without an alias.
+    pub origin: Option<FullName>,
     /// A function with one column: its name stands for that column and not for a record.
     pub is_scalar: bool,
     /// Whether an outer join can replace its row by nulls.
@@ -52,6 +54,7 @@ impl Relation {
             name,
             columns,
             table: None,
+            origin: None,
             is_scalar: false,
             is_optional: false,
         }
@@ -105,7 +108,7 @@ impl Scope {
                 && self
                     .relations
                     .iter()
-                    .any(|known| known.name == relation.name)
+                    .any(|known| known.name == relation.name && !matches!((&known.origin, &relation.origin), (Some(one), Some(other)) if one != other))
             {
                 let message = format!("table name \"{}\" specified more than once", relation.name);
                 return fail(SqlState::DUPLICATE_ALIAS, message);
@@ -248,26 +251,45 @@ impl Binder<'_> {
         columns.iter().map(fresh).collect()
     }
 
-    /// The relation that `t`, `public.t` or `aurora.public.t` names.
+    /// The relation that `t`, `schema.t` or `database.schema.t` names.
     pub(super) fn relation(&self, path: &[String]) -> Result<&Relation> {
         let (name, schema) = path
             .split_last()
             .map_or(("", path), |(name, schema)| (name.as_str(), schema));
-        let qualifies = schema.len() <= 2
-            && schema
+        let qualifies = |origin: &FullName| {
+            schema.len() <= 2
+                && schema
+                    .iter()
+                    .rev()
+                    .zip([&origin.schema, &origin.database])
+                    .all(|(got, own)| got == own)
+        };
+        let is_named = |relation: &&Relation| {
+            relation.name == name
+                && (schema.is_empty() || relation.origin.as_ref().is_some_and(qualifies))
+        };
+        for scope in self.scopes() {
+            match scope
+                .relations
                 .iter()
-                .rev()
-                .zip(["public", "aurora"])
-                .all(|(got, only)| got == only);
-        let mut relations = self.scopes().flat_map(|scope| &scope.relations);
-        relations
-            .find(|relation| qualifies && relation.name == name)
-            .ok_or_else(|| {
-                Error::new(
-                    SqlState::UNDEFINED_TABLE,
-                    format!("missing FROM-clause entry for table \"{name}\""),
-                )
-            })
+                .filter(is_named)
+                .take(2)
+                .collect::<Vec<_>>()[..]
+            {
+                [] => {}
+                [relation] => return Ok(relation),
+                _ => {
+                    return fail(
+                        SqlState::AMBIGUOUS_ALIAS,
+                        format!("table reference \"{name}\" is ambiguous; add its schema"),
+                    );
+                }
+            }
+        }
+        fail(
+            SqlState::UNDEFINED_TABLE,
+            format!("missing FROM-clause entry for table \"{name}\""),
+        )
     }
 
     pub(super) fn column_reference(&self, path: &[ast::Ident]) -> Result<Expr> {

@@ -47,9 +47,20 @@ pub(super) struct Arrangement {
 fn name_for(tree: &ast::Expr) -> Option<(String, bool)> {
     use ast::Expr as Tree;
     let of_type = |data_type| {
-        type_of(data_type)
-            .ok()
-            .map(|(ty, _)| (ty.element().unwrap_or(ty).name().to_owned(), false))
+        // The name of a type that is not built in is its last part.
+        let defined = std::cell::Cell::new(None);
+        let ty = type_of(data_type, &|parts| {
+            defined.set(parts.last().cloned());
+            Ok(Some(Type::Text))
+        });
+        ty.ok().map(|(ty, _)| {
+            (
+                defined
+                    .take()
+                    .unwrap_or_else(|| ty.element().unwrap_or(ty).name().to_owned()),
+                false,
+            )
+        })
     };
     let name = match tree {
         Tree::Identifier(name) => name_of(name),
@@ -482,6 +493,7 @@ impl Binder<'_> {
                     slot
                 });
             slots.push(slot);
+            self.passed.insert(slot);
             columns.extend(name.map(|name| Column {
                 name,
                 slot,

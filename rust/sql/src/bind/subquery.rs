@@ -29,7 +29,7 @@ fn only_type(rows: &Rows) -> Result<Type> {
 
 impl Binder<'_> {
     pub(super) fn subquery_rows(&mut self, query: &ast::Query) -> Result<Rows> {
-        if self.catalog.is_none() {
+        if !self.is_statement {
             return unsupported("a subquery in a table's definition");
         }
         let rows = self.query(query)?;

@@ -4,7 +4,7 @@ use aurora_datum::{Context, Datum, Error, Modifier, Numeric, Result, SqlState, T
 use aurora_engine::{Declaration, Table};
 use aurora_page::{DATE_DAYS, DataType, TIME_US_END, TIMESTAMP_US, Value, ValueRef, decimal_max};
 
-use super::storage::{declared_type, implied_type, stored_type};
+use super::storage::{declared_type, implied_type, stored_type, type_declaration};
 
 #[derive(Clone, Debug)]
 pub struct SqlColumn {
@@ -86,7 +86,7 @@ impl SqlColumn {
             sql_type: if is_implied {
                 String::new()
             } else {
-                self.type_name()
+                type_declaration(self.ty, self.modifier)
             },
             default: match &self.default {
                 ColumnDefault::Expression(text) => Some(text.clone()),
@@ -200,6 +200,7 @@ impl SqlColumn {
             (Datum::Char(text), DataType::Text) => {
                 Some(Value::Text(text.trim_end_matches(' ').to_owned()))
             }
+            (Datum::Label(label), DataType::Text) => Some(Value::Text(label.text.clone())),
             (Datum::Bool(value), DataType::Bool) => Some(Value::Bool(*value)),
             (Datum::Float4(value), DataType::Float32) => Some(Value::Float32(*value)),
             (Datum::Float4(value), DataType::Float64) => Some(Value::Float64((*value).into())),

@@ -1,17 +1,34 @@
-//! Tables as SQL sees them, and values as the engine stores them.
+//! Tables and other objects as SQL sees them, their names, and values as the engine stores them.
 
 mod column;
+mod members;
+mod names;
+mod objects;
+mod sequence;
 mod storage;
 
 use std::fmt;
 use std::sync::Arc;
 
 use aurora_datum::Result;
-use aurora_engine::Table;
+use aurora_engine::{Attempt, Table};
 use aurora_page::Lsn;
 use aurora_session::{Database, TableHandle, Transaction, Waiter};
 
 pub use column::{ColumnDefault, SqlColumn, visible_column};
+pub use members::{
+    Serial, column_subject, has_key, key_name, member_relations, note, visible_indexes,
+};
+pub use names::{
+    DEFAULT_DATABASE, FullName, INFORMATION_SCHEMA, PG_CATALOG, PUBLIC, SearchPath, USER,
+    generated_name, is_system_schema, short_name,
+};
+pub use objects::{
+    OBJECTS_TABLE, Object, ObjectBody, Objects, Use, Used, UsedColumn, View, ViewColumn,
+    internal_name, missing, no_relation,
+};
+pub use sequence::Sequence;
+pub use storage::{declared_type, type_declaration};
 
 use crate::error::OrSql;
 
@@ -40,8 +57,14 @@ impl SqlTable {
         &self.handle.table
     }
 
+    /// Its name in the engine.
     pub fn name(&self) -> &str {
         &self.table().name
+    }
+
+    /// Its name within its schema.
+    pub fn short_name(&self) -> &str {
+        short_name(self.name())
     }
 
     /// The positions of the key's columns.
@@ -68,15 +91,15 @@ impl fmt::Debug for SqlTable {
     }
 }
 
-/// The name of a table's primary key constraint.
-pub fn key_name(table: &Table) -> String {
-    let declared = table.definition.key_name.clone();
-    declared.unwrap_or_else(|| format!("{}_pkey", table.name))
-}
-
 /// Where the binder and the optimizer look tables up.
 pub trait Catalog {
     fn table(&self, name: &str) -> Result<Option<Arc<SqlTable>>>;
+
+    /// All tables, in all databases.
+    fn tables(&self) -> Result<Vec<Arc<Table>>>;
+
+    /// All other objects, and the definition of the table that holds them.
+    fn objects(&self) -> Result<(Arc<Objects>, Option<Arc<Table>>)>;
 
     /// A cheap estimate of a table's number of rows.
     fn rows(&self, table: &SqlTable) -> Result<f64>;
@@ -89,6 +112,29 @@ pub struct EngineCatalog<'a, W: Waiter> {
     pub at: Option<Lsn>,
     /// The transaction whose schema changes it includes.
     pub txn: Option<&'a Transaction>,
+}
+
+impl<'a, W: Waiter> EngineCatalog<'a, W> {
+    /// The catalog at a transaction's present snapshot, which a lock may move.
+    pub fn of(txn: &'a Transaction, waiter: W) -> Result<Self> {
+        let at = txn
+            .step(waiter, |_, txn| Attempt::Ok(txn.snapshot()))
+            .or_sql()?;
+        Ok(EngineCatalog {
+            db: txn.database(),
+            waiter,
+            at: Some(at),
+            txn: Some(txn),
+        })
+    }
+
+    fn view(&self) -> Result<Transaction> {
+        Ok(
+            Transaction::view(self.db.clone(), self.waiter, None, self.at)
+                .or_sql()?
+                .0,
+        )
+    }
 }
 
 impl<W: Waiter> Catalog for EngineCatalog<'_, W> {
@@ -113,6 +159,28 @@ impl<W: Waiter> Catalog for EngineCatalog<'_, W> {
         handle
             .map(|handle| SqlTable::new(handle).map(Arc::new))
             .transpose()
+    }
+
+    fn tables(&self) -> Result<Vec<Arc<Table>>> {
+        match self.txn {
+            Some(txn) => txn.schema(self.waiter).tables().or_sql(),
+            None => self.view()?.schema(self.waiter).tables().or_sql(),
+        }
+    }
+
+    fn objects(&self) -> Result<(Arc<Objects>, Option<Arc<Table>>)> {
+        let Some(table) = self
+            .table(OBJECTS_TABLE)?
+            .map(|found| found.table().clone())
+        else {
+            return Ok((Objects::initial(), None));
+        };
+        let objects = match (Objects::decoded(&table), self.txn) {
+            (Some(objects), _) => objects,
+            (None, Some(txn)) => Objects::read(txn, self.waiter, &table)?,
+            (None, None) => return EngineCatalog::of(&self.view()?, self.waiter)?.objects(),
+        };
+        Ok((objects, Some(table)))
     }
 
     fn rows(&self, table: &SqlTable) -> Result<f64> {

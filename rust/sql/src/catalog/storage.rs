@@ -1,15 +1,18 @@
 //! Which type of the engine stores each SQL type.
 
-use aurora_datum::{Error, Modifier, Result, SqlState, Type};
+use aurora_datum::{EnumType, Error, Modifier, Result, SqlState, Type, format_type};
 use aurora_page::DataType;
 
 /// The engine's type for a SQL type. What the engine has no type for is stored in PostgreSQL's text form.
 pub(super) fn stored_type(ty: Type, modifier: Modifier) -> Result<DataType> {
     Ok(match ty {
+        _ if ty.element().unwrap_or(ty).is_object_name() => {
+            return Err(Error::unsupported(format!("a column of type {ty}")));
+        }
         Type::Bool => DataType::Bool,
         Type::Int2 => DataType::Int16,
         Type::Int4 => DataType::Int32,
-        Type::Int8 => DataType::Int64,
+        Type::Int8 | Type::Oid => DataType::Int64,
         Type::Float4 => DataType::Float32,
         Type::Float8 => DataType::Float64,
         Type::Numeric => decimal_type(modifier).unwrap_or(DataType::Text),
@@ -24,7 +27,7 @@ pub(super) fn stored_type(ty: Type, modifier: Modifier) -> Result<DataType> {
             let message = format!("a column cannot have type {ty}; cast it to another type");
             return Err(Error::new(SqlState::INVALID_TABLE_DEFINITION, message));
         }
-        Type::Text | Type::Varchar | Type::Char | Type::Interval | Type::Array(_) => DataType::Text,
+        _ => DataType::Text,
     })
 }
 
@@ -61,8 +64,28 @@ pub(super) fn implied_type(stored: DataType) -> (Type, Modifier) {
     (ty, Modifier::None)
 }
 
-/// Reads what [`aurora_datum::format_type`] wrote.
-pub(super) fn declared_type(text: &str) -> Option<(Type, Modifier)> {
+/// The text that stands for a column's type. That of an enum has its labels, so that a table can be read by itself.
+pub fn type_declaration(ty: Type, modifier: Modifier) -> String {
+    match ty.as_enum() {
+        Some(of) => serde_json::json!([
+            of.oid,
+            of.name,
+            Vec::from_iter(of.texts()),
+            ty.element().is_some()
+        ])
+        .to_string(),
+        None => format_type(ty, modifier),
+    }
+}
+
+/// The reverse of [`type_declaration`].
+pub fn declared_type(text: &str) -> Option<(Type, Modifier)> {
+    if text.starts_with('[') {
+        let (oid, name, labels, is_array): (u32, String, Vec<String>, bool) =
+            serde_json::from_str(text).ok()?;
+        let ty = Type::Enum(EnumType::intern(oid, &name, &labels));
+        return Some((if is_array { ty.array()? } else { ty }, Modifier::None));
+    }
     let element = text.trim_end_matches("[]");
     let (name, arguments) = match element.split_once('(') {
         Some((before, rest)) => {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use aurora_datum::{Datum, Error, Result, SqlState};
-use aurora_engine::{Attempt, RowView, Txn};
+use aurora_engine::{Attempt, RowView, Table, Txn};
 use aurora_page::{Lsn, ValueRef};
 use aurora_session::{Engine, LongValues, Transaction, Waiter};
 use rustc_hash::FxHashMap;
@@ -15,10 +15,11 @@ use super::host::Timed;
 use super::operator::{Counts, Spool};
 use super::rows::{KeySet, Memory, Rows};
 use super::subquery::SubqueryState;
-use crate::catalog::{SqlColumn, SqlTable};
+use crate::catalog::{Objects, Sequence, SqlColumn, SqlTable};
 use crate::error::OrSql;
 use crate::plan::Slot;
 use crate::recurse;
+use crate::system::{self, Directory};
 
 /// Units of work between two checks for interrupts and timeouts.
 const TICKS_PER_CHECK: u32 = 256;
@@ -78,7 +79,19 @@ pub(super) struct Caches<'p> {
     pub work_tables: FxHashMap<usize, Arc<Rows<'p>>>,
     /// By the address of the operator.
     pub counts: FxHashMap<usize, Counts>,
+    pub catalog: CatalogCaches,
     ticks: u32,
+}
+
+/// What a statement has read of the catalog while it runs.
+#[derive(Default)]
+pub(super) struct CatalogCaches {
+    pub objects: Option<Arc<Objects>>,
+    pub directory: Option<Arc<Directory>>,
+    /// The rows of the catalog's own relations, by their number.
+    pub relations: FxHashMap<usize, Arc<system::Rows>>,
+    /// The sequences that it has locked, by the argument that names them, with the tables of their counters.
+    pub sequences: FxHashMap<Datum, (Sequence, Arc<Table>)>,
 }
 
 impl Caches<'_> {

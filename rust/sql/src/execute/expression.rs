@@ -206,9 +206,7 @@ impl<'p> Env<'_, 'p> {
 
     fn call(&mut self, function: &Function, arguments: &'p [Expr]) -> Result<Datum> {
         let Body::Scalar(body) = function.body else {
-            return Err(internal(
-                "an expression calls a function that is not scalar",
-            ));
+            return self.call_external(function, arguments);
         };
         let context = &self.run.context;
         let apply = |values: &[Datum]| match function.strict && values.iter().any(Datum::is_null) {
@@ -222,6 +220,20 @@ impl<'p> Env<'_, 'p> {
                 apply(&[self.value(first)?, self.value(second)?, self.value(third)?])
             }
             _ => apply(&self.list(arguments)?),
+        }
+    }
+
+    #[cold]
+    fn call_external(&mut self, function: &Function, arguments: &'p [Expr]) -> Result<Datum> {
+        let Body::External(number) = function.body else {
+            return Err(internal(
+                "an expression calls a function that is not scalar",
+            ));
+        };
+        let values = self.list(arguments)?;
+        match function.strict && values.iter().any(Datum::is_null) {
+            true => Ok(Datum::Null),
+            false => super::external::value(self, number, &values),
         }
     }
 

@@ -5,6 +5,7 @@
 //! | `host` | how the caller blocks, and time limits |
 //! | `rows` | rows in memory, their hash table and the memory limit |
 //! | `env` | the slots and everything else that operators share |
+//! | `external` | the functions that need the database |
 //! | `expression`, `subquery` | the values of expressions |
 //! | `operator` | the interface of operators, and the tree of them |
 //! | `key_ranges`, `scan`, `push_down`, `pushed` | reads of tables, by rows and through parallel query |
@@ -18,6 +19,7 @@ mod display;
 mod env;
 mod explain;
 mod expression;
+mod external;
 mod frame;
 mod host;
 mod join;
@@ -42,6 +44,7 @@ use std::time::{Duration, Instant};
 use aurora_datum::{Context, Datum, Result};
 use aurora_session::{Thread, Transaction};
 
+pub use external::{resolve_external, target_of};
 pub use host::{Host, Timed, Via};
 pub use write::stored_value;
 
@@ -144,16 +147,17 @@ pub fn explain(inputs: Inputs, host: &dyn Host) -> Result<Vec<String>> {
 
 /// The value of an expression without tables, parameters or subqueries.
 pub fn evaluate_constant(expr: &Expr, slot_count: usize, context: &Context) -> Result<Datum> {
-    evaluating(slot_count, context, |evaluate| evaluate(expr, &[]))
+    evaluating(slot_count, context, None, |evaluate| evaluate(expr, &[]))
 }
 
 /// Computes an expression for a row, whose values are in the first slots.
 pub type Evaluate<'a, 'e> = dyn FnMut(&'e Expr, &[Datum]) -> Result<Datum> + 'a;
 
-/// Lets `work` compute many expressions without tables, parameters or subqueries.
+/// Lets `work` compute many expressions without tables, parameters or subqueries. Sequences need `within`.
 pub fn evaluating<'e, T>(
     slot_count: usize,
     context: &Context,
+    within: Option<(&Arc<Transaction>, &Arc<Settings>, &dyn Host)>,
     work: impl FnOnce(&mut Evaluate<'_, 'e>) -> Result<T>,
 ) -> Result<T> {
     let statement = Statement {
@@ -166,21 +170,24 @@ pub fn evaluating<'e, T>(
         slot_names: Vec::new(),
         shared: Vec::new(),
         tables: Vec::new(),
+        assumed: Vec::new(),
         writes: false,
     };
     let run = Run::new(Inputs {
         statement: Arc::new(statement),
-        txn: None,
+        txn: within.map(|(txn, ..)| txn.clone()),
         parameters: Vec::new(),
         context: context.clone(),
-        settings: Arc::default(),
+        settings: within.map_or_else(Arc::default, |(_, settings, _)| settings.clone()),
         analyze: false,
     });
     let mut state = State::new(&run);
     state.slots.resize(slot_count, Datum::Null);
     work(&mut |expr, row| {
         state.slots[..row.len()].clone_from_slice(row);
-        state.enter(&Thread, |env, _| env.value(expr))
+        state.enter(within.map_or(&Thread, |(.., host)| host), |env, _| {
+            env.value(expr)
+        })
     })
 }
 

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use aurora_datum::{Body, Datum, Result, RowIter};
 
 use super::env::{Env, internal};
+use super::external;
 use super::operator::{Node, Operator, Spool};
 use super::rows::{Rows, restore};
 use crate::plan::{Expr, SetCall, Slot};
@@ -65,17 +66,14 @@ impl<'p> FunctionScan<'p> {
 fn start<'p>(env: &mut Env<'_, 'p>, call: &'p SetCall) -> Result<Option<RowIter>> {
     let (arguments, context) = (env.list(&call.arguments)?, &env.run.context);
     let is_null = call.function.strict && arguments.iter().any(Datum::is_null);
+    let one_row = |value| Some(Box::new(std::iter::once(Ok(vec![value]))) as RowIter);
     match call.function.body {
-        Body::Set(_) if is_null => Ok(None),
+        Body::Set(_) | Body::ExternalSet(_) if is_null => Ok(None),
+        Body::Scalar(_) | Body::External(_) if is_null => Ok(one_row(Datum::Null)),
+        Body::ExternalSet(number) => external::rows(env, number, &arguments).map(Some),
+        Body::External(number) => external::value(env, number, &arguments).map(one_row),
         Body::Set(body) => body(context, &arguments).map(Some),
-        Body::Scalar(body) => {
-            let value = if is_null {
-                Datum::Null
-            } else {
-                body(context, &arguments)?
-            };
-            Ok(Some(Box::new(std::iter::once(Ok(vec![value])))))
-        }
+        Body::Scalar(body) => body(context, &arguments).map(one_row),
         Body::Aggregate(_) => Err(internal("an aggregate is called as a table function")),
     }
 }

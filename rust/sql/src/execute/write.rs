@@ -30,14 +30,21 @@ pub fn stored_value(table: &SqlTable, position: usize, datum: &Datum) -> Result<
 
 /// Fills in a null in the auto-increment column, or moves the sequence past its value.
 pub(super) fn number_row(env: &Env<'_, '_>, table: &SqlTable, row: &mut [Value]) -> Result<()> {
-    if table.table().auto.is_none() {
+    let Some(auto) = table.table().auto.map(usize::from) else {
         return Ok(());
-    }
+    };
+    let is_asked = row[auto].is_null() && !table.columns[auto].hidden;
     let now_us = env
         .waiter
         .finish(env.run.transaction()?.database().cluster())?
         .now_us();
-    env.step(|engine, _| engine.number_row(table.table(), row, now_us))
+    env.step(|engine, _| engine.number_row(table.table(), row, now_us))?;
+    if let (true, Value::Int(number)) = (is_asked, &row[auto]) {
+        env.run
+            .settings
+            .note_value(table.table().stable_id().0, *number, true);
+    }
+    Ok(())
 }
 
 impl Write {

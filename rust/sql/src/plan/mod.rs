@@ -12,6 +12,7 @@ mod slots;
 use std::sync::Arc;
 
 use aurora_datum::{Modifier, Type};
+use aurora_engine::Table;
 
 pub use change::{Change, ChangeKind, ConflictAction, OnConflict, Target, UniqueKey};
 pub use expr::{Comparison, Expr, ExprKind, Quantifier, Subquery, SubqueryKind};
@@ -60,6 +61,8 @@ pub struct Statement {
     pub shared: Vec<Query>,
     /// The definitions that the plan rests on.
     pub tables: Vec<Arc<SqlTable>>,
+    /// Other names of tables whose meaning it rests on, each with its definition or none.
+    pub assumed: Vec<(String, Option<Arc<Table>>)>,
     /// Whether it changes or locks rows.
     pub writes: bool,
 }

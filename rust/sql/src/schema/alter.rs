@@ -3,19 +3,23 @@
 use std::sync::Arc;
 
 use aurora_datum::{Error, Result, SqlState};
-use aurora_engine::{Alter, NewRule, SchemaChange};
+use aurora_engine::{Alter, NewRule, SchemaChange, Subject};
 use sqlparser::ast::{
     self, AlterColumnOperation, AlterTableOperation as Action, DropBehavior, RenameTableNameKind,
 };
 
+use super::columns::is_identity;
 use super::constraints::{Constraint, Kind, Target};
 use super::create::second_primary_key;
-use super::names::{check_new_column, has_key, index_specs, visible_indexes};
+use super::names::{check_new_column, index_specs};
+use super::objects::Item;
 use super::rewrite::Rewrite;
 use super::{Ddl, reject};
-use crate::catalog::SqlTable;
+use crate::catalog::{
+    FullName, Serial, SqlTable, column_subject, has_key, note, visible_column, visible_indexes,
+};
 use crate::error::OrSql;
-use crate::syntax::{name_of, refuse, table_name};
+use crate::syntax::{name_of, refuse};
 
 /// An ALTER TABLE under way.
 pub(super) struct Alteration<'a> {
@@ -55,7 +59,12 @@ impl Ddl<'_> {
                 "RENAME beside another action",
             ),
         ])?;
-        let name = table_name(name)?;
+        let name = match self.table_name(name) {
+            Err(error) if *if_exists && error.state() == SqlState::INVALID_SCHEMA_NAME => {
+                return Ok(());
+            }
+            name => name?,
+        };
         if *if_exists && self.try_lock(&name)?.is_none() {
             return Ok(());
         }
@@ -115,7 +124,7 @@ fn pass(action: &Action) -> u8 {
     }
 }
 
-fn no_constraint(table: &SqlTable, name: &str) -> Error {
+pub(super) fn no_constraint(table: &SqlTable, name: &str) -> Error {
     let message = format!(
         "constraint \"{name}\" of relation \"{}\" does not exist",
         table.name()
@@ -134,16 +143,40 @@ impl Alteration<'_> {
                 column_position,
             } => {
                 reject(&[(column_position.is_some(), "FIRST or AFTER")])?;
-                self.add_column(column_def, *if_not_exists)
+                self.numbering(is_identity(column_def), |this| {
+                    this.add_column(column_def, *if_not_exists)
+                })
             }
             Action::DropColumn {
                 has_column_keyword: _,
                 column_names,
                 if_exists,
                 drop_behavior,
-            } => column_names
-                .iter()
-                .try_for_each(|name| self.drop_column(name, *if_exists, cascades(drop_behavior))),
+            } => column_names.iter().try_for_each(|name| {
+                if *if_exists && visible_column(&self.table.columns, &name_of(name)).is_none() {
+                    return Ok(());
+                }
+                self.ddl.position(&self.table.columns, name)?;
+                self.ddl.drop_items(
+                    &[Item::Column(self.table.name().to_owned(), name_of(name))],
+                    cascades(drop_behavior),
+                )?;
+                self.reload()
+            }),
+            Action::AlterColumn {
+                column_name,
+                op: op @ AlterColumnOperation::AddGenerated { .. },
+            } => self.numbering(true, |this| this.alter_column(column_name, op)),
+            Action::AlterColumn {
+                column_name,
+                op: op @ AlterColumnOperation::SetDataType { .. },
+            } => {
+                self.ddl.check_no_view_reads(
+                    self.table.table(),
+                    self.ddl.position(&self.table.columns, column_name)?,
+                )?;
+                self.alter_column(column_name, op)
+            }
             Action::AlterColumn { column_name, op } => self.alter_column(column_name, op),
             Action::AddConstraint {
                 constraint,
@@ -177,20 +210,38 @@ impl Alteration<'_> {
             Action::RenameTable {
                 table_name: RenameTableNameKind::To(to),
             } => {
-                reject(&[(to.0.len() > 1, "a schema in RENAME TO")])?;
-                let to = self.ddl.new_table_name(to)?;
-                self.ddl.names(&to)?.claim_relation(&to)?;
-                // The primary key keeps its name.
-                if has_key(self.table.table()) {
-                    self.alter(Alter::RenameKey {
-                        to: self.table.key_name.clone(),
-                    })?;
-                }
-                self.ddl
-                    .change(self.table.name(), SchemaChange::Alter(Alter::Rename { to }))
+                let to =
+                    FullName::of_stored(self.table.name()).sibling(&self.ddl.new_short_name(to)?);
+                self.ddl.move_table(self.table.table(), &to)
             }
             other => Err(Error::unsupported(format!("ALTER TABLE ... {other}"))),
         }
+    }
+
+    /// Runs an action that may give the table a serial or identity column, and names the sequence of that.
+    fn numbering(
+        &mut self,
+        is_identity: bool,
+        action: impl FnOnce(&mut Self) -> Result<()>,
+    ) -> Result<()> {
+        let (had_one, mut names) = (
+            Serial::of(self.table.table()).is_some(),
+            self.ddl.names(self.table.name())?,
+        );
+        action(self)?;
+        let table = self.table.table();
+        let Some(serial) = Serial::of(table).filter(|_| !had_one) else {
+            return Ok(());
+        };
+        let column = &table.schema.columns()[serial.position];
+        self.ddl.annotate(
+            &table.name,
+            column_subject(table, serial.position),
+            note::SEQUENCE_COMMENT,
+            None,
+        )?;
+        names.claim_sequence((column.id, &column.name), is_identity)?;
+        self.ddl.store_notes(&table.name, names)
     }
 
     pub fn apply(&mut self, change: SchemaChange) -> Result<()> {
@@ -226,11 +277,7 @@ impl Alteration<'_> {
 
     pub fn add_constraint(&mut self, constraint: &Constraint<'_>) -> Result<()> {
         let (ddl, table, key) = (self.ddl, self.table.clone(), self.declared_key());
-        let target = Target {
-            name: table.name(),
-            columns: &table.columns,
-            key: &key,
-        };
+        let target = Target::of(&table, &key);
         let mut names = ddl.names(table.name())?;
         let rule = match constraint.kind {
             Kind::PrimaryKey if !key.is_empty() => return Err(second_primary_key(table.name())),
@@ -245,6 +292,7 @@ impl Alteration<'_> {
             Kind::Unique => {
                 let spec = ddl.unique_spec(&target, constraint, &mut names)?;
                 ddl.edit().create_index(table.name(), &spec).or_sql()?;
+                ddl.store_notes(table.name(), names)?;
                 return self.reload();
             }
             Kind::Check(expr) => NewRule::Check(ddl.check_spec(
@@ -260,7 +308,9 @@ impl Alteration<'_> {
                 &mut names,
             )?),
         };
-        self.apply(SchemaChange::AddRule(rule))
+        ddl.change(table.name(), SchemaChange::AddRule(rule))?;
+        ddl.store_notes(table.name(), names)?;
+        self.reload()
     }
 
     pub fn drop_constraint(&mut self, name: &str, if_exists: bool, cascade: bool) -> Result<()> {
@@ -300,6 +350,10 @@ impl Alteration<'_> {
             .drop_dependent_keys((self.table.table(), &what), cascade, |_, key| {
                 key.parent_index.is_none()
             })?;
+        for label in [note::KEY_COMMENT, note::INDEX_COMMENT] {
+            self.ddl
+                .annotate(self.table.name(), Subject::Table, label, None)?;
+        }
         self.reload()
     }
 }

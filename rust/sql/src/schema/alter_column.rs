@@ -11,12 +11,12 @@ use super::constraints::check_indexable;
 use super::create::check_width;
 use super::foreign_keys::{check_column, check_default};
 use super::names::check_new_column;
-use crate::bind::{bind_assigned, bind_default, bind_on_row};
+use crate::bind::{bind_assigned, bind_default};
 use crate::catalog::{ColumnDefault, SqlColumn, visible_column};
 use crate::error::{cluster_cause, fail};
 use crate::execute::evaluate_constant;
 use crate::plan::Expr;
-use crate::syntax::{name_of, parse_expr, refuse, type_of};
+use crate::syntax::{name_of, parse_expr, refuse};
 
 impl Alteration<'_> {
     pub fn add_column(&mut self, def: &ast::ColumnDef, if_not_exists: bool) -> Result<()> {
@@ -128,7 +128,7 @@ impl Alteration<'_> {
         })
     }
 
-    fn set_default(&mut self, position: usize, default: ColumnDefault) -> Result<()> {
+    pub fn set_default(&mut self, position: usize, default: ColumnDefault) -> Result<()> {
         let column = self.table.columns[position].clone();
         let mut keys = self
             .table
@@ -241,7 +241,7 @@ impl Alteration<'_> {
         data_type: &ast::DataType,
         using: Option<&ast::Expr>,
     ) -> Result<()> {
-        let (table, (ty, modifier)) = (self.table.clone(), type_of(data_type)?);
+        let (table, (ty, modifier)) = (self.table.clone(), self.ddl.type_of(data_type)?);
         let old = &table.columns[position];
         let mut new = SqlColumn {
             nullable: old.nullable,
@@ -249,7 +249,9 @@ impl Alteration<'_> {
         };
         let is_plain = using.is_none_or(|using| is_column(using, old));
         let values = match using {
-            Some(using) => bind_on_row(self.ddl.text, using, table.name(), &table.columns, false)?,
+            Some(using) => self
+                .ddl
+                .bind_on_row(using, table.name(), &table.columns, false)?,
             None => (Expr::slot(position, old.ty), table.columns.len()),
         };
         let values = bind_assigned(values, &new)?;

@@ -7,7 +7,7 @@ use super::constraints::Constraint;
 use super::{Ddl, reject};
 use crate::catalog::{ColumnDefault, SqlColumn};
 use crate::error::fail;
-use crate::syntax::{name_of, refuse, type_of};
+use crate::syntax::{name_of, refuse};
 
 /// What the definition of a column says.
 pub(super) struct NewColumn<'t> {
@@ -20,8 +20,10 @@ pub(super) struct NewColumn<'t> {
 impl Ddl<'_> {
     pub(super) fn new_column<'t>(&self, def: &'t ast::ColumnDef) -> Result<NewColumn<'t>> {
         let serial = serial_type(&def.data_type);
-        let (ty, modifier) =
-            serial.map_or_else(|| type_of(&def.data_type), |ty| Ok((ty, Modifier::None)))?;
+        let (ty, modifier) = serial.map_or_else(
+            || self.type_of(&def.data_type),
+            |ty| Ok((ty, Modifier::None)),
+        )?;
         let mut column = SqlColumn::new(self.new_name(&def.name)?, ty, modifier)?;
         let (mut constraints, mut start) = (Vec::new(), 1);
         // A serial type counts as NOT NULL and as a default.
@@ -73,6 +75,12 @@ impl Ddl<'_> {
             start,
         })
     }
+}
+
+pub(super) fn is_identity(def: &ast::ColumnDef) -> bool {
+    def.options
+        .iter()
+        .any(|of| matches!(of.option, ColumnOption::Generated { .. }))
 }
 
 fn serial_type(data_type: &ast::DataType) -> Option<Type> {

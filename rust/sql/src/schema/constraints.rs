@@ -8,13 +8,12 @@ use sqlparser::ast::{self, ColumnOption, TableConstraint};
 
 use super::names::Names;
 use super::{Ddl, reject};
-use crate::bind::bind_on_row;
-use crate::catalog::SqlColumn;
+use crate::catalog::{SqlColumn, SqlTable, note, visible_column};
 use crate::error::{OrSql, fail};
 use crate::execute::{Host, Via, evaluate_constant};
 use crate::lower::lower;
 use crate::plan;
-use crate::syntax::{name_of, refuse};
+use crate::syntax::{name_of, refuse, with_column_ids};
 
 /// A constraint of a column or of a table.
 pub(super) struct Constraint<'t> {
@@ -245,7 +244,8 @@ fn key_columns(
 
 /// Refuses a column whose stored values do not sort as SQL's do.
 pub(super) fn check_indexable(column: &SqlColumn) -> Result<()> {
-    if column.is_native() {
+    // Equal labels are equal values, which is all that uniqueness needs.
+    if column.is_native() || matches!(column.ty, aurora_datum::Type::Enum(_)) {
         return Ok(());
     }
     let remedy = match column.ty {
@@ -267,9 +267,34 @@ pub(super) struct Target<'a> {
     pub columns: &'a [SqlColumn],
     /// The positions of its declared primary key, if it has one.
     pub key: &'a [usize],
+    /// The ids of its columns.
+    pub ids: Vec<u16>,
 }
 
-impl Target<'_> {
+impl<'a> Target<'a> {
+    pub fn of(table: &'a SqlTable, key: &'a [usize]) -> Target<'a> {
+        let ids = table
+            .table()
+            .schema
+            .columns()
+            .iter()
+            .map(|column| column.id)
+            .collect();
+        Target {
+            name: table.name(),
+            columns: &table.columns,
+            key,
+            ids,
+        }
+    }
+
+    /// The text of an expression on its rows, as it is stored.
+    pub fn text_of(&self, expr: &ast::Expr) -> String {
+        with_column_ids(expr, &|name| {
+            visible_column(self.columns, name).map(|position| self.ids[position])
+        })
+    }
+
     pub fn names(&self, positions: impl IntoIterator<Item = usize>) -> Vec<&str> {
         positions
             .into_iter()
@@ -303,6 +328,7 @@ impl Ddl<'_> {
             &table.names(positions.iter().copied()),
             "key",
         )?;
+        names.note(&name, note::CONSTRAINT, String::new());
         let parts: Vec<_> = positions
             .iter()
             .map(|position| (*position as u16, false))
@@ -320,7 +346,7 @@ impl Ddl<'_> {
         expr: &ast::Expr,
         names: &mut Names,
     ) -> Result<CheckSpec> {
-        let (bound, slots) = bind_on_row(self.text, expr, table.name, table.columns, true)?;
+        let (bound, slots) = self.bind_on_row(expr, table.name, table.columns, true)?;
         let condition = self
             .stored_expr(table.columns, &bound, slots)
             .ok_or_else(|| unstorable(expr, "a CHECK constraint"))?;
@@ -330,10 +356,9 @@ impl Ddl<'_> {
         } else {
             Vec::new()
         };
-        Ok(CheckSpec {
-            name: names.claim(name, &columns, "check")?,
-            condition,
-        })
+        let name = names.claim(name, &columns, "check")?;
+        names.note(&name, note::CONDITION, table.text_of(expr));
+        Ok(CheckSpec { name, condition })
     }
 
     /// An expression on a row, in the form in which the engine evaluates it for every interface.

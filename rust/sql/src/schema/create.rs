@@ -7,9 +7,10 @@ use sqlparser::ast::helpers::stmt_create_table::CreateTableBuilder;
 use sqlparser::ast::{self, CreateTableOptions};
 
 use super::Ddl;
+use super::columns::is_identity;
 use super::constraints::{Constraint, Kind, Target};
 use super::names::{Names, check_new_column};
-use crate::catalog::{ColumnDefault, SqlColumn};
+use crate::catalog::{ColumnDefault, SqlColumn, short_name};
 use crate::error::{OrSql, fail};
 use crate::syntax::refuse;
 
@@ -19,7 +20,7 @@ const COLUMNS_MAX: usize = 1024;
 impl Ddl<'_> {
     pub(super) fn create_table(&self, create: &ast::CreateTable) -> Result<String> {
         check_clauses(create)?;
-        let name = self.new_table_name(&create.name)?;
+        let name = self.new_full_name(&self.new_parts(&create.name)?)?.stored();
         self.edit().lock(&name).or_sql()?;
         let mut names = self.names(&name)?;
         let tag = if create.query.is_some() {
@@ -27,10 +28,10 @@ impl Ddl<'_> {
         } else {
             "CREATE TABLE"
         };
-        if create.if_not_exists && names.has_relation(&name) {
+        if create.if_not_exists && names.has_relation(short_name(&name)) {
             return Ok(tag.to_owned());
         }
-        names.claim_relation(&name)?;
+        names.claim_relation(short_name(&name))?;
         match &create.query {
             Some(query) => self.create_table_as(&name, create, query),
             None => self
@@ -50,6 +51,9 @@ impl Ddl<'_> {
         for def in &create.columns {
             let new = self.new_column(def)?;
             check_new_column(&columns, &new.column.name)?;
+            if let ColumnDefault::Auto { .. } = new.column.default {
+                names.claim_sequence((columns.len() as u16, &new.column.name), is_identity(def))?;
+            }
             columns.push(new.column);
             constraints.extend(new.constraints);
             start = start.max(new.start);
@@ -100,6 +104,7 @@ impl Ddl<'_> {
             name,
             columns: &columns,
             key: &key,
+            ids: (0..).take(columns.len()).collect(),
         };
         for constraint in constraints {
             match constraint.kind {
@@ -137,6 +142,7 @@ impl Ddl<'_> {
             indexes,
             checks,
             references,
+            annotations: std::mem::take(&mut names.notes),
             key_name: key_name.filter(|key_name| *key_name != format!("{name}_pkey")),
             ..spec_of_columns(&mut columns, key, &|position| position as u16)?
         })

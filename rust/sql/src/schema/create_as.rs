@@ -10,7 +10,7 @@ use super::create::{check_width, spec_of_columns};
 use super::names::check_new_column;
 use super::{Ddl, reject};
 use crate::bind::bind_query;
-use crate::catalog::SqlColumn;
+use crate::catalog::{SqlColumn, internal_name};
 use crate::error::{OrSql, fail};
 use crate::execute::{Execution, Inputs};
 use crate::optimize::optimize;
@@ -47,6 +47,10 @@ impl Ddl<'_> {
                 .get(position)
                 .map_or(Ok(result.name), |def| self.new_name(&def.name))?;
             check_new_column(&columns, &name)?;
+            result
+                .ty
+                .as_enum()
+                .map_or(Ok(()), |of| self.share(&internal_name(of.oid)))?;
             columns.push(SqlColumn::new(name, result.ty, result.modifier)?);
         }
         let spec = spec_of_columns(&mut columns.clone(), Vec::new(), &|position| {
@@ -72,19 +76,12 @@ impl Ddl<'_> {
 
     /// Plans a query within a schema change.
     pub(super) fn plan_query(&self, query: &ast::Query) -> Result<Statement> {
-        let catalog = self.catalog()?;
-        let mut statement = bind_query(self.text, query, &catalog, &[])?;
-        refuse(&[
-            (
-                statement.writes,
-                "locking or changing rows in this statement's query",
-            ),
-            (
-                !statement.parameters.is_empty(),
-                "a parameter in this statement",
-            ),
-        ])?;
-        optimize(&mut statement, &catalog)?;
+        let (mut statement, _) = self.binding(|names| bind_query(self.text, query, names))?;
+        refuse(&[(
+            statement.writes,
+            "locking rows or changing a sequence in this statement's query",
+        )])?;
+        optimize(&mut statement, &self.catalog()?)?;
         Ok(statement)
     }
 

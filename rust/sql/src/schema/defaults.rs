@@ -6,7 +6,7 @@ use aurora_page::Value;
 use sqlparser::ast;
 
 use super::Ddl;
-use crate::bind::bind_default;
+use crate::bind::{bind_default, bind_new_default};
 use crate::catalog::{ColumnDefault, SqlColumn};
 use crate::execute::evaluate_constant;
 use crate::plan::Expr;
@@ -52,7 +52,8 @@ impl ComputedDefault {
 impl Ddl<'_> {
     /// The default that an expression gives a column.
     pub(super) fn default(&self, expr: &ast::Expr, column: &SqlColumn) -> Result<ColumnDefault> {
-        let (bound, slots) = bind_default(self.text, expr, column)?;
+        let (bound, slots) =
+            self.binding(|names| bind_new_default((self.text, Some(names)), expr, column))?;
         refuse(&[(bound.has_subquery(), "a subquery in a default")])?;
         if bound.is_fixed() {
             return Ok(match evaluate_constant(&bound, slots, self.context)? {
@@ -63,7 +64,9 @@ impl Ddl<'_> {
         let text = expr.to_string();
         let reads_back = parse_expr(&text).is_ok_and(|again| again == *expr);
         refuse(&[(!reads_back, "this form of a default expression")])?;
-        Ok(ColumnDefault::Expression(text))
+        // The stored text is bound without a session, so it cannot name a type.
+        bind_default(self.text, expr, column)?;
+        self.with_oids(&text).map(ColumnDefault::Expression)
     }
 
     /// The value of a new column in the existing rows; `None` if each row needs its own.
@@ -77,7 +80,7 @@ impl Ddl<'_> {
                 if bound.is_volatile() {
                     return Ok(None);
                 }
-                evaluate_constant(&bound, slots, self.context)?
+                self.evaluating(slots, |evaluate| evaluate(&bound, &[]))?
             }
         };
         column.to_value(&value).map(Some)

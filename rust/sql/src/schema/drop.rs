@@ -8,39 +8,12 @@ use sqlparser::ast;
 
 use super::{Ddl, reject};
 use crate::error::{OrSql, fail};
-use crate::syntax::table_name;
 
 impl Ddl<'_> {
-    pub(super) fn drop_tables(
-        &self,
-        names: &[ast::ObjectName],
-        if_exists: bool,
-        cascade: bool,
-    ) -> Result<()> {
-        let mut tables = Vec::new();
-        for name in names {
-            let name = table_name(name)?;
-            match self.try_lock(&name)? {
-                Some(table) => tables.push(table.table().clone()),
-                None if self.names(&name)?.has_relation(&name) => {
-                    return fail(
-                        SqlState::WRONG_OBJECT_TYPE,
-                        format!("\"{name}\" is an index; use DROP INDEX"),
-                    );
-                }
-                None if if_exists => {}
-                None => {
-                    return fail(
-                        SqlState::UNDEFINED_TABLE,
-                        format!("table \"{name}\" does not exist"),
-                    );
-                }
-            }
-        }
-        tables.sort_by_key(|table| table.id);
-        tables.dedup_by_key(|table| table.id);
+    /// Drops locked tables that nothing but foreign keys depends on.
+    pub(super) fn drop_tables(&self, tables: &[Arc<Table>], cascade: bool) -> Result<()> {
         let is_dropped = |child: &Table| tables.iter().any(|table| table.name == child.name);
-        for table in &tables {
+        for table in tables {
             let what = format!("table \"{}\"", table.name);
             self.drop_dependent_keys((table, &what), cascade, |child, _| !is_dropped(child))?;
             self.drop_dependent_keys((table, &what), true, |child, _| child.name != table.name)?;
@@ -69,7 +42,7 @@ impl Ddl<'_> {
         ])?;
         let mut tables: Vec<Arc<Table>> = Vec::new();
         for target in table_names {
-            let table = self.lock(&table_name(&target.name)?)?.table().clone();
+            let table = self.lock(&self.table_name(&target.name)?)?.table().clone();
             if tables.iter().all(|other| other.id != table.id) {
                 tables.push(table);
             }
@@ -85,6 +58,10 @@ impl Ddl<'_> {
             tables.push(child.table().clone());
         }
         let restarts = *identity == Some(ast::TruncateIdentityOption::Restart);
+        tables
+            .iter()
+            .filter(|_| restarts)
+            .try_for_each(|table| self.restart_owned(table))?;
         let tables: Vec<_> = tables
             .iter()
             .map(|table| (table.name.as_str(), first_number(table, restarts)))

@@ -9,10 +9,10 @@ use sqlparser::ast::{self, ReferentialAction};
 
 use super::Ddl;
 use super::constraints::{Constraint, Target, check_indexable};
-use super::names::{Names, has_key, index_specs};
-use crate::catalog::{ColumnDefault, SqlColumn};
+use super::names::{Names, index_specs};
+use crate::catalog::{ColumnDefault, SqlColumn, has_key};
 use crate::error::fail;
-use crate::syntax::{refuse, table_name};
+use crate::syntax::refuse;
 
 impl Ddl<'_> {
     /// `indexes` are those of `table`, for a foreign key to itself.
@@ -23,7 +23,7 @@ impl Ddl<'_> {
         key: &ast::ForeignKeyConstraint,
         names: &mut Names,
     ) -> Result<ReferenceSpec> {
-        let parent = table_name(&key.foreign_table)?;
+        let parent = self.parent_name(table.name, &key.foreign_table)?;
         let other = (parent != table.name)
             .then(|| self.lock(&parent))
             .transpose()?;

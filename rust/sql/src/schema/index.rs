@@ -5,13 +5,11 @@ use aurora_engine::{IndexOn, IndexSpec, SchemaChange};
 use aurora_scan::expr::Expr;
 use sqlparser::ast::{self, OrderBySort};
 
-use super::constraints::{check_indexable, unstorable};
-use super::names::{has_key, visible_indexes};
+use super::constraints::{Target, check_indexable, unstorable};
 use super::{Ddl, reject};
-use crate::bind::bind_on_row;
-use crate::catalog::{SqlTable, key_name};
+use crate::catalog::{SqlTable, note};
 use crate::error::{OrSql, fail};
-use crate::syntax::{name_of, refuse, table_name};
+use crate::syntax::{name_of, name_parts, refuse};
 
 impl Ddl<'_> {
     /// With CONCURRENTLY, other sessions write to the table meanwhile.
@@ -53,13 +51,10 @@ impl Ddl<'_> {
             (*nulls_distinct == Some(false), "NULLS NOT DISTINCT"),
             (!with.is_empty(), "a storage option of an index"),
         ])?;
-        if *concurrently && !self.is_alone {
-            return fail(
-                SqlState::ACTIVE_SQL_TRANSACTION,
-                "CREATE INDEX CONCURRENTLY cannot run inside a transaction block",
-            );
+        if *concurrently {
+            self.check_alone("CREATE INDEX CONCURRENTLY")?;
         }
-        let on = table_name(on)?;
+        let on = self.table_name(on)?;
         let table = if *concurrently {
             self.table(&on)?
         } else {
@@ -69,17 +64,17 @@ impl Ddl<'_> {
             self.index_expr(
                 &table,
                 tree,
-                bind_on_row(self.text, tree, table.name(), &table.columns, true)?,
+                self.bind_on_row(tree, table.name(), &table.columns, true)?,
             )
         });
         let filter = filter.transpose()?;
-        let parts = columns
+        let parts: Vec<_> = columns
             .iter()
             .map(|part| self.index_part(&table, part))
             .collect::<Result<_>>()?;
         let name = name
             .as_ref()
-            .map(|name| self.new_table_name(name))
+            .map(|name| self.new_short_name(name))
             .transpose()?;
         let mut names = self.names(table.name())?;
         if *if_not_exists && name.as_ref().is_some_and(|name| names.has_relation(name)) {
@@ -94,6 +89,34 @@ impl Ddl<'_> {
             &labels.iter().map(String::as_str).collect::<Vec<_>>(),
             "idx",
         )?;
+        let target = Target::of(&table, &[]);
+        predicate
+            .iter()
+            .for_each(|tree| names.note(&name, note::CONDITION, target.text_of(tree)));
+        for (at, (written, (on, descending))) in columns.iter().zip(&parts).enumerate() {
+            if let IndexOn::Expr(_) = on {
+                names.note(
+                    &name,
+                    &note::expression(at),
+                    target.text_of(&written.column.expr),
+                );
+            }
+            if written
+                .column
+                .options
+                .nulls_first
+                .is_some_and(|first| first != *descending)
+            {
+                names.note(&name, &note::nulls_moved(at), String::new());
+            }
+            if let Some(class) = &written.operator_class {
+                names.note(
+                    &name,
+                    &note::operator_class(at),
+                    class.to_string().to_ascii_lowercase(),
+                );
+            }
+        }
         let spec = IndexSpec {
             name,
             parts,
@@ -114,7 +137,8 @@ impl Ddl<'_> {
                 .map(drop),
             false => self.edit().create_index(table.name(), &spec),
         }
-        .or_sql()
+        .or_sql()?;
+        self.store_notes(table.name(), names)
     }
 
     /// The place of nulls is not stored: a scan moves them where a query wants them.
@@ -133,7 +157,7 @@ impl Ddl<'_> {
             !part.operator_class.as_ref().is_none_or(orders_by_bytes),
             "an operator class",
         )])?;
-        let (bound, slots) = bind_on_row(self.text, expr, table.name(), &table.columns, false)?;
+        let (bound, slots) = self.bind_on_row(expr, table.name(), &table.columns, false)?;
         if let Some(position) = bound.as_slot() {
             check_indexable(&table.columns[position])?;
             return Ok((IndexOn::Column(position as u16), descending));
@@ -152,34 +176,12 @@ impl Ddl<'_> {
     ) -> Result<Expr> {
         if !bound.is_fixed() {
             return fail(
-                SqlState("42P17"),
+                SqlState::INVALID_OBJECT_DEFINITION,
                 "an index expression can call only immutable functions",
             );
         }
         self.stored_expr(&table.columns, &bound, slots)
             .ok_or_else(|| unstorable(tree, "an index"))
-    }
-
-    /// The name of the table that has an index or a primary key with this name.
-    fn index_owner(&self, name: &str) -> Result<Option<String>> {
-        let tables = self.tables()?;
-        let has_it = |table: &&std::sync::Arc<aurora_engine::Table>| {
-            visible_indexes(table).any(|index| index.name() == name)
-                || has_key(table) && key_name(table) == name
-        };
-        match tables.iter().filter(has_it).collect::<Vec<_>>()[..] {
-            [table] => Ok(Some(table.name.clone())),
-            // The Python API names indexes within each table.
-            [_, _, ..] => fail(
-                SqlState::AMBIGUOUS_ALIAS,
-                format!("several tables have an index \"{name}\"; drop it with table.drop_index()"),
-            ),
-            [] if tables.iter().any(|table| table.name == name) => fail(
-                SqlState::WRONG_OBJECT_TYPE,
-                format!("\"{name}\" is a table, not an index"),
-            ),
-            [] => Ok(None),
-        }
     }
 
     pub(super) fn alter_index(
@@ -188,47 +190,9 @@ impl Ddl<'_> {
         operation: &ast::AlterIndexOperation,
     ) -> Result<()> {
         let ast::AlterIndexOperation::RenameIndex { index_name: to } = operation;
-        reject(&[(to.0.len() > 1, "a schema in RENAME TO")])?;
-        let name = table_name(name)?;
-        let owner = self
-            .index_owner(&name)?
-            .ok_or_else(|| super::no_table(&name))?;
-        self.rename_member(&*self.lock(&owner)?, &name, self.new_table_name(to)?)
-    }
-
-    pub(super) fn drop_indexes(
-        &self,
-        names: &[ast::ObjectName],
-        if_exists: bool,
-        cascade: bool,
-    ) -> Result<()> {
-        let mut names = names.iter().map(table_name).collect::<Result<Vec<_>>>()?;
-        names.sort();
-        names.dedup();
-        for name in names {
-            match self
-                .index_owner(&name)?
-                .map(|owner| self.lock(&owner))
-                .transpose()?
-            {
-                Some(table) if table.table().index(&name).is_some() => {
-                    self.drop_index(&table, &name, cascade)?
-                }
-                Some(table) if table.key_name == name => {
-                    let message =
-                        format!("cannot drop index \"{name}\", because it is a primary key");
-                    return fail(SqlState::DEPENDENT_OBJECTS_STILL_EXIST, message);
-                }
-                _ if if_exists => {}
-                _ => {
-                    return fail(
-                        SqlState::UNDEFINED_OBJECT,
-                        format!("index \"{name}\" does not exist"),
-                    );
-                }
-            }
-        }
-        Ok(())
+        let to = self.new_short_name(to)?;
+        let (table, index) = self.lock_index(&name_parts(name)?)?;
+        self.rename_member(&*self.lock(&table)?, &index, to)
     }
 
     pub(super) fn drop_index(&self, table: &SqlTable, name: &str, cascade: bool) -> Result<()> {

@@ -6,7 +6,6 @@ use sqlparser::ast::{self, LockTableMode};
 
 use super::Ddl;
 use crate::error::{OrSql, fail};
-use crate::syntax::table_name;
 
 impl Ddl<'_> {
     /// The engine has three modes. Each of PostgreSQL's gets the weakest that excludes all the writers which it excludes.
@@ -34,7 +33,7 @@ impl Ddl<'_> {
             LockWaiting::Wait
         };
         for target in tables {
-            let name = table_name(&target.name)?;
+            let name = self.table_name(&target.name)?;
             // A transaction that only reads keeps its tables through its snapshot.
             if !self.txn.options.read_only {
                 self.txn

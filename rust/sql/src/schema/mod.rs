@@ -16,23 +16,29 @@ mod foreign_keys;
 mod index;
 mod lock;
 mod names;
+mod objects;
 mod rewrite;
 
 use std::sync::Arc;
 
 use aurora_datum::{Context, Error, Result, SqlState};
-use aurora_engine::{Attempt, SchemaChange, Table};
+use aurora_engine::{Attempt, SchemaChange, Subject, Table};
 use aurora_session::{Database, SchemaEditor, Transaction};
-use sqlparser::ast::{self, ObjectType, Statement};
+use sqlparser::ast::{self, Statement};
 
 pub use constraints::set_constraints;
 pub use defaults::{ComputedDefault, computed_default};
 
-use crate::catalog::{Catalog, EngineCatalog, SqlTable};
-use crate::error::OrSql;
-use crate::execute::Via;
+use crate::bind::{Namespace, bind_on_row};
+use crate::catalog::{
+    Catalog, EngineCatalog, FullName, SearchPath, SqlColumn, SqlTable, no_relation,
+};
+use crate::error::{OrSql, fail};
+use crate::execute::{Evaluate, Via, evaluating};
+use crate::plan::Expr;
 use crate::settings::Settings;
-use crate::syntax::{refuse, table_name};
+use crate::syntax::refuse;
+use crate::system::{self, Directory};
 
 /// Whether [`Ddl::run`] takes the statement.
 pub fn is_schema_change(tree: &Statement) -> bool {
@@ -46,10 +52,7 @@ pub fn is_schema_change(tree: &Statement) -> bool {
             | Statement::Analyze(_)
             | Statement::Copy { .. }
             | Statement::Lock(_)
-            | Statement::Drop {
-                object_type: ObjectType::Table | ObjectType::Index,
-                ..
-            }
+            | Statement::CreateView(_)
     )
 }
 
@@ -77,14 +80,7 @@ pub struct Ddl<'a> {
 impl<'a> Ddl<'a> {
     /// Runs a statement, and returns its command tag.
     pub fn run(&self, tree: &Statement) -> Result<String> {
-        if !only_reads(tree) {
-            self.db().cluster().or_sql()?.check_writable().or_sql()?;
-        }
-        let begin = |engine: &aurora_session::Engine, txn: &mut _| {
-            engine.begin_statement(txn);
-            Attempt::Ok(())
-        };
-        self.txn.step(self.waiter, begin).or_sql()?;
+        self.begin(!only_reads(tree))?;
         let tag = match tree {
             Statement::CreateTable(create) => return self.create_table(create),
             Statement::Copy { .. } => return Ok(format!("COPY {}", self.copy(tree)?)),
@@ -96,34 +92,84 @@ impl<'a> Ddl<'a> {
             Statement::Truncate(truncate) => self.truncate(truncate).map(|()| "TRUNCATE TABLE"),
             Statement::Analyze(analyze) => self.analyze(analyze).map(|()| "ANALYZE"),
             Statement::Lock(lock) => self.lock_tables(lock).map(|()| "LOCK TABLE"),
-            Statement::Drop {
-                object_type,
-                if_exists,
-                names,
-                cascade,
-                restrict: _,
-                purge,
-                temporary,
-                table,
-            } => {
-                reject(&[
-                    (*purge, "PURGE"),
-                    (*temporary, "DROP TEMPORARY"),
-                    (table.is_some(), "DROP INDEX ... ON"),
-                ])?;
-                match object_type {
-                    ObjectType::Table => self
-                        .drop_tables(names, *if_exists, *cascade)
-                        .map(|()| "DROP TABLE"),
-                    ObjectType::Index => self
-                        .drop_indexes(names, *if_exists, *cascade)
-                        .map(|()| "DROP INDEX"),
-                    other => Err(Error::unsupported(format!("DROP {other}"))),
-                }
-            }
+            Statement::CreateView(create) => self.create_view(create).map(|()| "CREATE VIEW"),
             _ => Err(Error::unsupported("this statement")),
         };
         tag.map(str::to_owned)
+    }
+
+    fn begin(&self, writes: bool) -> Result<()> {
+        if writes {
+            self.db().cluster().or_sql()?.check_writable().or_sql()?;
+        }
+        let begin = |engine: &aurora_session::Engine, txn: &mut _| {
+            engine.begin_statement(txn);
+            Attempt::Ok(())
+        };
+        self.txn.step(self.waiter, begin).or_sql()
+    }
+
+    fn check_alone(&self, statement: &str) -> Result<()> {
+        match self.is_alone {
+            true => Ok(()),
+            false => fail(
+                SqlState::ACTIVE_SQL_TRANSACTION,
+                format!("{statement} cannot run inside a transaction block"),
+            ),
+        }
+    }
+
+    fn path(&self) -> &'a SearchPath {
+        &self.settings.path
+    }
+
+    fn directory(&self) -> Result<Directory> {
+        system::directory(&self.catalog()?, self.settings)
+    }
+
+    /// Binds something with the names that the session sees now.
+    fn binding<T>(&self, bind: impl FnOnce(&Namespace<'_>) -> Result<T>) -> Result<T> {
+        bind(&Namespace::new(&self.catalog()?, self.path())?)
+    }
+
+    /// Binds a check, an index expression or a conversion. The slot of a column is its position.
+    fn bind_on_row(
+        &self,
+        expr: &ast::Expr,
+        table: &str,
+        columns: &[SqlColumn],
+        is_condition: bool,
+    ) -> Result<(Expr, usize)> {
+        self.binding(|names| {
+            bind_on_row((self.text, Some(names)), expr, table, columns, is_condition)
+        })
+    }
+
+    /// Lets `work` compute expressions without tables, which may use sequences.
+    fn evaluating<'e, T>(
+        &self,
+        slots: usize,
+        work: impl FnOnce(&mut Evaluate<'_, 'e>) -> Result<T>,
+    ) -> Result<T> {
+        evaluating(
+            slots,
+            self.context,
+            Some((self.txn, self.settings, self.waiter.0)),
+            work,
+        )
+    }
+
+    fn annotate(
+        &self,
+        table: &str,
+        subject: Subject,
+        label: &str,
+        text: Option<String>,
+    ) -> Result<()> {
+        self.change(
+            table,
+            SchemaChange::Annotate(subject, label.to_owned(), text),
+        )
     }
 
     fn db(&self) -> &'a Database {
@@ -138,17 +184,8 @@ impl<'a> Ddl<'a> {
         self.edit().change(table, &change).or_sql()
     }
 
-    /// The tables at the transaction's present snapshot, which a lock may move.
     fn catalog(&self) -> Result<EngineCatalog<'a, Via<'a>>> {
-        let at = self
-            .txn
-            .step(self.waiter, |_, txn| Attempt::Ok(txn.snapshot()));
-        Ok(EngineCatalog {
-            db: self.db(),
-            waiter: self.waiter,
-            at: Some(at.or_sql()?),
-            txn: Some(self.txn),
-        })
+        EngineCatalog::of(self.txn, self.waiter)
     }
 
     /// Locks a name for schema changes, and returns the table that has it.
@@ -164,12 +201,30 @@ impl<'a> Ddl<'a> {
 
     /// Locks a table that must exist, and returns its newest definition.
     fn lock(&self, name: &str) -> Result<Arc<SqlTable>> {
-        self.try_lock(name)?.ok_or_else(|| no_table(name))
+        self.try_lock(name)?.ok_or_else(|| self.no_table(name))
     }
 
     /// A table that must exist, without a lock.
     fn table(&self, name: &str) -> Result<Arc<SqlTable>> {
-        self.catalog()?.table(name)?.ok_or_else(|| no_table(name))
+        self.catalog()?
+            .table(name)?
+            .ok_or_else(|| self.no_table(name))
+    }
+
+    fn no_table(&self, stored: &str) -> Error {
+        let name = FullName::of_stored(stored);
+        match self
+            .objects()
+            .ok()
+            .as_ref()
+            .and_then(|objects| objects.named(&name))
+        {
+            Some(object) => Error::new(
+                SqlState::WRONG_OBJECT_TYPE,
+                format!("\"{}\" is a {}, not a table", name.name, object.kind()),
+            ),
+            None => no_relation(&name.name),
+        }
     }
 
     fn tables(&self) -> Result<Vec<Arc<Table>>> {
@@ -204,23 +259,20 @@ impl<'a> Ddl<'a> {
         )])?;
         let tables = match name {
             Some(name) => {
-                let table = self.table(&table_name(name)?)?;
+                let table = self.table(&self.table_name(name)?)?;
                 self.positions(&table.columns, columns)?;
                 vec![table.table().clone()]
             }
-            None => self.tables()?,
+            None => self
+                .tables()?
+                .into_iter()
+                .filter(|table| FullName::of_stored(&table.name).database == self.path().database)
+                .collect(),
         };
         // Only committed rows and definitions are analyzed.
         let mut committed = tables.iter().filter(|table| !table.is_draft());
         committed.try_for_each(|table| self.db().analyze(self.waiter, &table.name).or_sql())
     }
-}
-
-fn no_table(name: &str) -> Error {
-    Error::new(
-        SqlState::UNDEFINED_TABLE,
-        format!("relation \"{name}\" does not exist"),
-    )
 }
 
 /// A syntax error for the first clause that is present. The parser reads these for the sake of other dialects.

@@ -2,41 +2,56 @@
 
 use std::sync::Arc;
 
-use aurora_datum::{Error, Result, SqlState};
-use aurora_engine::{Index, IndexSpec, Table};
+use aurora_datum::{Error, Modifier, Result, SqlState, Type};
+use aurora_engine::{Annotations, IndexSpec, Subject, Table};
 use rustc_hash::FxHashSet;
 use sqlparser::ast;
 
-use super::Ddl;
-use crate::catalog::{SqlColumn, key_name, visible_column};
+use super::{Ddl, reject};
+use crate::catalog::{
+    Catalog, FullName, Objects, SqlColumn, generated_name, has_key, is_system_schema, key_name,
+    member_relations, missing, no_relation, note, short_name, visible_column, visible_indexes,
+};
 use crate::error::fail;
-use crate::syntax::{is_reserved, name_of, position, table_name};
-
-/// PostgreSQL's limit, which generated names keep to.
-const GENERATED_BYTES_MAX: usize = 63;
+use crate::syntax::{
+    self, ObjectKind, is_reserved, name_of, name_parts, position, split_names, with_relations,
+};
+use crate::system::{self, RelationKind};
 
 /// The names that are taken, as a statement on one table sees them.
 pub(super) struct Names {
-    /// Tables and indexes share one namespace.
+    /// Tables, indexes, views and sequences share one namespace.
     relations: FxHashSet<String>,
     /// The constraints and indexes of the table itself.
     own: FxHashSet<String>,
     table: String,
+    /// What the table's definition must record about the new parts.
+    pub notes: Annotations,
 }
 
 impl Names {
-    pub fn new(tables: &[Arc<Table>], table: &str) -> Names {
+    /// `table` is a name in the engine.
+    pub fn new(tables: &[Arc<Table>], objects: &Objects, table: &str) -> Names {
+        let own = FullName::of_stored(table);
+        let is_sibling =
+            |name: &FullName| name.database == own.database && name.schema == own.schema;
+        let relations = objects
+            .all()
+            .filter(|object| object.kind() != ObjectKind::Type && is_sibling(&object.name));
         let mut names = Names {
-            relations: FxHashSet::default(),
+            relations: relations.map(|object| object.name.name.clone()).collect(),
             own: FxHashSet::default(),
-            table: table.to_owned(),
+            table: own.name.clone(),
+            notes: Annotations::new(),
         };
-        for other in tables {
+        for other in tables
+            .iter()
+            .filter(|other| is_sibling(&FullName::of_stored(&other.name)))
+        {
             let key = has_key(other).then(|| key_name(other));
-            let indexes = visible_indexes(other).map(|index| index.name().to_owned());
             names
                 .relations
-                .extend(indexes.chain(key.clone()).chain([other.name.clone()]));
+                .extend(member_relations(other).chain([short_name(&other.name).to_owned()]));
             if other.name == table {
                 let indexes = other.indexes.iter().map(|index| index.name().to_owned());
                 let checks = other
@@ -48,6 +63,25 @@ impl Names {
             }
         }
         names
+    }
+
+    pub fn note(&mut self, member: &str, label: &str, text: String) {
+        self.notes
+            .insert((Subject::Member(member.to_owned()), label.to_owned()), text);
+    }
+
+    /// Names the sequence of a new serial or identity column, which has this id.
+    pub fn claim_sequence(&mut self, (id, column): (u16, &str), is_identity: bool) -> Result<()> {
+        let name = self.claim(None, &[column], "seq")?;
+        self.notes
+            .insert((Subject::Column(id), note::SEQUENCE.to_owned()), name);
+        self.notes.extend(is_identity.then(|| {
+            (
+                (Subject::Column(id), note::IDENTITY.to_owned()),
+                String::new(),
+            )
+        }));
+        Ok(())
     }
 
     pub fn has_relation(&self, name: &str) -> bool {
@@ -71,14 +105,14 @@ impl Names {
         columns: &[&str],
         suffix: &str,
     ) -> Result<String> {
-        let is_relation = matches!(suffix, "pkey" | "key" | "idx");
+        let is_relation = matches!(suffix, "pkey" | "key" | "idx" | "seq");
         let name = given.unwrap_or_else(|| {
             let columns = columns.join("_");
-            let mut name = generated(&self.table, &columns, suffix);
+            let mut name = generated_name(&self.table, &columns, suffix);
             let mut number = 0;
             while self.own.contains(&name) || self.relations.contains(&name) {
                 number += 1;
-                name = generated(&self.table, &columns, &format!("{suffix}{number}"));
+                name = generated_name(&self.table, &columns, &format!("{suffix}{number}"));
             }
             name
         });
@@ -94,46 +128,6 @@ impl Names {
         }
         Ok(name)
     }
-}
-
-/// Joins the parts, and shortens the longer of the first two until the name fits.
-fn generated(table: &str, columns: &str, suffix: &str) -> String {
-    let (mut table, mut columns) = (table.to_owned(), columns.to_owned());
-    let room = GENERATED_BYTES_MAX - suffix.len() - 1 - usize::from(!columns.is_empty());
-    while table.len() + columns.len() > room {
-        if table.len() > columns.len() {
-            table.pop()
-        } else {
-            columns.pop()
-        };
-    }
-    match columns.is_empty() {
-        true => format!("{table}_{suffix}"),
-        false => format!("{table}_{columns}_{suffix}"),
-    }
-}
-
-/// Whether the table was declared with a primary key.
-pub(super) fn has_key(table: &Table) -> bool {
-    !table
-        .definition
-        .declarations
-        .values()
-        .any(|declaration| declaration.hidden)
-}
-
-/// A table's indexes, without those that the engine keeps for its foreign keys.
-pub(super) fn visible_indexes(table: &Table) -> impl Iterator<Item = &Arc<Index>> {
-    let is_foreign_key = |index: &Index| {
-        table
-            .references
-            .iter()
-            .any(|key| key.def.name == index.name())
-    };
-    table
-        .indexes
-        .iter()
-        .filter(move |index| !is_foreign_key(index))
 }
 
 /// What would create a table's finished indexes again.
@@ -161,7 +155,121 @@ pub(super) fn check_new_column(columns: &[SqlColumn], name: &str) -> Result<()> 
 
 impl Ddl<'_> {
     pub(super) fn names(&self, table: &str) -> Result<Names> {
-        Ok(Names::new(&self.tables()?, table))
+        Ok(Names::new(&self.tables()?, &*self.objects()?, table))
+    }
+
+    /// Stores the notes about the new parts of an existing table.
+    pub(super) fn store_notes(&self, table: &str, names: Names) -> Result<()> {
+        names
+            .notes
+            .into_iter()
+            .try_for_each(|((subject, label), text)| {
+                self.annotate(table, subject, &label, Some(text))
+            })
+    }
+
+    /// The name in the engine of the table that a statement names. There need not be one.
+    pub(super) fn table_name(&self, name: &ast::ObjectName) -> Result<String> {
+        self.stored_name(&name_parts(name)?)
+    }
+
+    /// The same for the parent in a foreign key of `table`, which may be just being created.
+    pub(super) fn parent_name(&self, table: &str, name: &ast::ObjectName) -> Result<String> {
+        let candidates = self
+            .objects()?
+            .candidates(self.path(), &name_parts(name)?)?;
+        let found = self.table_name(name)?;
+        let exists = self.catalog()?.table(&found)?.is_some();
+        let first = candidates
+            .iter()
+            .map(FullName::stored)
+            .find(|stored| stored == table || exists && *stored == found);
+        Ok(first.unwrap_or(found))
+    }
+
+    pub(super) fn stored_name(&self, parts: &[String]) -> Result<String> {
+        let (objects, catalog) = (self.objects()?, self.catalog()?);
+        objects.check_schema(self.path(), parts)?;
+        let candidates = objects.candidates(self.path(), parts)?;
+        for name in &candidates {
+            if system::relation(&name.schema, &name.name).is_some() {
+                return fail(
+                    SqlState::INSUFFICIENT_PRIVILEGE,
+                    format!(
+                        "\"{}\" is a part of the catalog, and cannot be changed",
+                        name.name
+                    ),
+                );
+            }
+            if catalog.table(&name.stored())?.is_some() || objects.named(name).is_some() {
+                return Ok(name.stored());
+            }
+        }
+        let first = candidates
+            .iter()
+            .find(|name| !is_system_schema(&name.schema));
+        first
+            .map(FullName::stored)
+            .ok_or_else(|| no_relation(&parts.join(".")))
+    }
+
+    /// The full name of a new object. Its schema cannot be dropped until the transaction ends.
+    pub(super) fn new_full_name(&self, parts: &[String]) -> Result<FullName> {
+        let (objects, (given, name)) = (
+            self.binding(|names| Ok(names.objects.clone()))?,
+            self.path().split(parts)?,
+        );
+        let Some(schema) = given
+            .map(str::to_owned)
+            .or_else(|| objects.schemas(self.path(), false).into_iter().next())
+        else {
+            return fail(
+                SqlState::INVALID_SCHEMA_NAME,
+                "no schema of search_path exists; create one, or name a schema",
+            );
+        };
+        if is_system_schema(&schema) {
+            return fail(
+                SqlState::INSUFFICIENT_PRIVILEGE,
+                format!("schema {schema} cannot be changed; use another schema"),
+            );
+        }
+        self.share_object(
+            objects
+                .named(&self.path().name(&schema, ""))
+                .ok_or_else(|| missing(ObjectKind::Schema, &schema))?,
+        )?;
+        Ok(self.path().name(&schema, name))
+    }
+
+    /// The type that a column is declared with. An enum cannot change until the transaction ends.
+    pub(super) fn type_of(&self, data_type: &ast::DataType) -> Result<(Type, Modifier)> {
+        syntax::type_of(
+            data_type,
+            &|parts| match self.objects()?.find_type(self.path(), parts)? {
+                Some(object) => Ok(self.share_object(object)?.as_type()),
+                None => Ok(None),
+            },
+        )
+    }
+
+    /// A text to be stored, with OIDs in place of the names in its `regclass` literals.
+    pub(super) fn with_oids(&self, text: &str) -> Result<String> {
+        with_relations(text, |name| {
+            let directory = self.directory()?;
+            let relation = match name.parse() {
+                Ok(oid) => directory.relation(oid),
+                Err(_) => split_names(name, '.')
+                    .map(|parts| directory.find(&parts))
+                    .transpose()?
+                    .flatten(),
+            };
+            let relation = relation.ok_or_else(|| no_relation(name))?;
+            if let RelationKind::Sequence(counter) = &relation.kind {
+                self.share(&counter.table)?;
+            }
+            Ok(relation.oid.to_string())
+        })
     }
 
     /// The name that an identifier gives to a new object.
@@ -177,17 +285,17 @@ impl Ddl<'_> {
         Ok(name_of(ident))
     }
 
-    pub(super) fn new_table_name(&self, name: &ast::ObjectName) -> Result<String> {
-        if let [ast::ObjectNamePart::Identifier(ident)] = &name.0[..] {
-            return self.new_name(ident);
+    pub(super) fn new_parts(&self, name: &ast::ObjectName) -> Result<Vec<String>> {
+        match &name.0[..] {
+            [ast::ObjectNamePart::Identifier(ident)] => Ok(vec![self.new_name(ident)?]),
+            _ => name_parts(name),
         }
-        table_name(name).map_err(|error| match error.state() {
-            SqlState::UNDEFINED_TABLE => Error::new(
-                SqlState::INVALID_SCHEMA_NAME,
-                format!("the schema of {name} does not exist; use schema public"),
-            ),
-            _ => error,
-        })
+    }
+
+    /// The new name of something that stays in its schema.
+    pub(super) fn new_short_name(&self, name: &ast::ObjectName) -> Result<String> {
+        reject(&[(name.0.len() > 1, "a schema in this name")])?;
+        Ok(self.new_parts(name)?.concat())
     }
 
     pub(super) fn position(&self, columns: &[SqlColumn], ident: &ast::Ident) -> Result<usize> {

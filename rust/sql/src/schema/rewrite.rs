@@ -8,11 +8,9 @@ use aurora_page::{Schema, Value};
 
 use super::Ddl;
 use super::create::spec_of_columns;
-use super::names::has_key;
 use crate::bind::bind_default;
-use crate::catalog::{ColumnDefault, SqlColumn, SqlTable};
+use crate::catalog::{ColumnDefault, SqlColumn, SqlTable, has_key};
 use crate::error::{OrSql, fail};
-use crate::execute::evaluating;
 use crate::plan::Expr;
 use crate::syntax::parse_expr;
 
@@ -157,7 +155,7 @@ impl Rewrite {
             .auto
             .filter(|auto| columns[usize::from(*auto)].hidden)
             .map(|_| 1));
-        evaluating(slots, ddl.context, |evaluate| {
+        ddl.evaluating(slots, |evaluate| {
             let mut data = vec![Datum::Null; table.columns.len()];
             let mut convert = |mut old: Vec<Value>| -> Result<Vec<Value>> {
                 for position in &read {

@@ -14,8 +14,9 @@ use aurora_session::Transaction;
 use super::database::{Command, SqlDatabase, set_constraints, show};
 use super::outcome::Outcome;
 use super::request::Request;
+use crate::catalog::SearchPath;
 use crate::error::OrSql;
-use crate::execute::{Host, Via};
+use crate::execute::{Host, Via, target_of};
 use crate::settings::{Modes, Settings};
 use crate::syntax::{Control, TransactionModes};
 
@@ -57,16 +58,54 @@ pub struct Session {
     database: Arc<SqlDatabase>,
     settings: Arc<Settings>,
     block: Option<Block>,
+    /// The state that `aurora_read_at` named when it was last used, with the setting's text.
+    past: Option<(String, Arc<SqlDatabase>)>,
 }
 
 impl Session {
     /// A session with the default settings.
     pub fn new(database: Arc<SqlDatabase>) -> Session {
+        let settings = Settings {
+            last_values: Some(Arc::default()),
+            ..Settings::clone(&database.defaults)
+        };
         Session {
             autocommit: true,
-            settings: database.defaults.clone(),
+            settings: Arc::new(settings),
             database,
             block: None,
+            past: None,
+        }
+    }
+
+    /// The same in a database other than the default one.
+    pub fn connect(database: Arc<SqlDatabase>, name: &str, host: &dyn Host) -> Result<Session> {
+        let path = SearchPath {
+            database: name.to_owned(),
+            ..SearchPath::default()
+        };
+        database.check_database(host, &path)?;
+        let mut session = Session::new(database);
+        Arc::make_mut(&mut session.settings).path = Arc::new(path);
+        Ok(session)
+    }
+
+    /// Finds the state that `aurora_read_at` names.
+    fn find_past(&mut self, host: &dyn Host) -> Result<()> {
+        let text = &self.settings.read_at;
+        if self.past.as_ref().is_none_or(|(known, _)| known != text) {
+            let target = target_of(text, &self.database.context(&self.settings, None)?)?;
+            self.past = Some((text.clone(), Arc::new(self.database.at(host, target)?)));
+        }
+        Ok(())
+    }
+
+    /// The state that statements read.
+    #[inline]
+    fn source(&self) -> &Arc<SqlDatabase> {
+        match &self.past {
+            Some((text, past)) if *text == self.settings.read_at => past,
+            _ => &self.database,
         }
     }
 
@@ -126,7 +165,7 @@ impl Session {
     }
 
     fn dispatch(&mut self, request: Request<'_>) -> Result<Outcome> {
-        let command = self.database.command(request)?;
+        let command = self.source().command(request, &self.settings.path)?;
         let (begins, is_exit) = match &command {
             Command::Empty
             | Command::Control(
@@ -141,21 +180,26 @@ impl Session {
         if begins {
             self.begin()?;
         }
+        if !self.settings.read_at.is_empty()
+            && matches!(command, Command::Data(_) | Command::SchemaChange(_))
+        {
+            self.find_past(request.host)?;
+        }
         match command {
             Command::Empty => Ok(Outcome::command("")),
             Command::Control(control) => self.control(request, control),
             Command::SchemaChange(tree) if self.block.is_none() => {
-                self.database
+                self.source()
                     .autocommit_schema(request, &tree, &self.settings)
             }
             Command::Data(data) if self.block.is_none() => {
-                self.database.autocommit(request, data, &self.settings)
+                self.source().autocommit(request, data, &self.settings)
             }
             command => {
                 let (txn, began_us) = self.transaction(request.host)?;
                 let context = self.database.context(&self.settings, Some(began_us))?;
                 // A failed statement needs no savepoint of its own: the only way on is a rollback to an earlier one.
-                self.database
+                self.source()
                     .run_in_block(request, command, &txn, &self.settings, context)
             }
         }
@@ -177,13 +221,12 @@ impl Session {
 
     /// The transaction of the open block, which begins with its first use, and the time of the block.
     fn transaction(&mut self, host: &dyn Host) -> Result<(Arc<Transaction>, i64)> {
+        let source = self.source().clone();
         let block = in_block(&mut self.block, "this statement")?;
         let txn = match &block.txn {
             Some(txn) => txn,
             None => {
-                let txn =
-                    self.database
-                        .begin(host, &self.settings, self.settings.modes.read_only)?;
+                let txn = source.begin(host, &self.settings, self.settings.modes.read_only)?;
                 for mark in &mut block.marks {
                     mark.savepoint = Some(txn.savepoint(Via(host), None).or_sql()?);
                 }
@@ -197,7 +240,11 @@ impl Session {
         let host = request.host;
         let tag = match control {
             Control::Show(name) => return show(&name, &self.settings),
-            Control::SetConstraints { .. } if self.block.is_none() => "SET CONSTRAINTS",
+            Control::SetConstraints { .. }
+                if self.block.is_none() || !self.settings.read_at.is_empty() =>
+            {
+                "SET CONSTRAINTS"
+            }
             Control::SetConstraints { names, deferred } => {
                 return set_constraints(
                     &self.transaction(host)?.0,
@@ -257,6 +304,12 @@ impl Session {
             }
             Control::Set { name, value, local } => {
                 self.set(local, |settings| settings.set(&name, value.as_deref()))?;
+                if name == "aurora_read_at"
+                    && self.block.as_ref().is_none_or(|block| block.txn.is_none())
+                {
+                    // A snapshot may have been replaced, and a clone holds memory.
+                    self.past = None;
+                }
                 if request.starts_with("RESET") {
                     "RESET"
                 } else {
@@ -267,6 +320,11 @@ impl Session {
                 self.set(false, |settings| {
                     *settings = Settings {
                         modes: settings.modes,
+                        path: Arc::new(SearchPath {
+                            database: settings.path.database.clone(),
+                            ..SearchPath::default()
+                        }),
+                        last_values: settings.last_values.clone(),
                         ..Settings::default()
                     };
                     Ok(())
@@ -300,7 +358,12 @@ impl Session {
         if let (Some(txn), Some(savepoint)) = (&block.txn, mark.savepoint) {
             txn.rollback_to(Via(host), savepoint).or_sql()?;
         }
+        let read_at = self.settings.read_at.clone();
         self.settings = mark.settings.clone();
+        if block.txn.is_some() && self.settings.read_at != read_at {
+            // The transaction stays at the state where it began.
+            Arc::make_mut(&mut self.settings).read_at = read_at;
+        }
         block.after_commit = mark.after_commit.clone();
         block.is_failed = false;
         Ok(())
@@ -320,6 +383,10 @@ impl Session {
         let is_late = block.txn.is_some() || !block.marks.is_empty();
         if is_late && (new.isolation != old.isolation || (old.read_only && !new.read_only)) {
             let message = "the isolation level and READ WRITE must be set before the transaction's first query or savepoint";
+            return Err(Error::new(SqlState::ACTIVE_SQL_TRANSACTION, message));
+        }
+        if block.txn.is_some() && changed.read_at != self.settings.read_at {
+            let message = "aurora_read_at must be set before the transaction's first query";
             return Err(Error::new(SqlState::ACTIVE_SQL_TRANSACTION, message));
         }
         if !local {

@@ -1,31 +1,39 @@
 //! Runs single statements, in a transaction of their own or in the caller's.
 
 use std::sync::Arc;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use aurora_datum::{Context, Error, Result, SqlState};
 use aurora_engine::{Attempt, EngineError, Isolation};
 use aurora_page::Lsn;
-use aurora_runtime::Error as ClusterError;
-use aurora_session::{Database, Options, Transaction};
+use aurora_runtime::{Error as ClusterError, OpenOptions, Target};
+use aurora_session::{Database, Options, Transaction, admin};
+use parking_lot::Mutex;
 
 use super::cache::PlanCache;
 use super::outcome::Outcome;
 use super::prepared::Prepared;
 use super::request::{Explain, Request, Tree, command_name};
 use super::retry::{RETRIES_MAX, retrying};
+use crate::bind::Namespace;
+use crate::catalog::{EngineCatalog, SearchPath};
 use crate::error::{OrSql, cluster_cause};
 use crate::execute::{self, Execution, Host, Inputs, Timed, Via};
 use crate::schema::{self, Ddl};
 use crate::settings::{Modes, Settings, canonical_name};
-use crate::syntax::{self, Control, Parsed, with_large_stack};
+use crate::syntax::{self, Control, ObjectStatement, Parsed, with_large_stack};
 
 /// What a text asks for.
 pub(super) enum Command {
     Empty,
     Control(Control),
-    SchemaChange(Tree),
+    SchemaChange(SchemaChange),
     Data(Data),
+}
+
+pub(super) enum SchemaChange {
+    Tree(Tree),
+    Object(Box<ObjectStatement>),
 }
 
 /// A query or a data change.
@@ -38,7 +46,12 @@ pub(super) enum Data {
 /// A database with its plan cache. Threads and sessions share it.
 pub struct SqlDatabase {
     db: Database,
+    /// The plans for the default search path, and for the others that were used last.
     plans: PlanCache,
+    other_plans: Mutex<Vec<(Arc<SearchPath>, Arc<PlanCache>)>>,
+    /// If it is set, transactions only read: at this LSN, or else the newest state of a clone.
+    #[expect(clippy::option_option, reason = "the three cases are described above")]
+    past: Option<Option<Lsn>>,
     pub(super) defaults: Arc<Settings>,
 }
 
@@ -48,13 +61,78 @@ impl SqlDatabase {
         SqlDatabase {
             db,
             plans: PlanCache::new(),
+            other_plans: Mutex::default(),
+            past: None,
             defaults: Arc::default(),
         }
     }
 
+    /// The database as it was at a point in time.
+    pub(super) fn at(&self, host: &dyn Host, target: Target) -> Result<SqlDatabase> {
+        let (lsn, _) = self
+            .db
+            .call(
+                Via(host),
+                admin::Find {
+                    target: target.clone(),
+                },
+            )
+            .or_sql()?;
+        let (db, at) = match self.db.call(Via(host), admin::CheckReadable { lsn }) {
+            // Only a clone can read a snapshot that is older than the window, or an abandoned timeline.
+            Err(aurora_session::Error::Cluster(ClusterError::OutsideWindow { .. })) => (
+                self.db
+                    .clone_to(Via(host), OpenOptions::memory(), Some(target))
+                    .or_sql()?,
+                None,
+            ),
+            checked => checked.or_sql().map(|()| (self.db.clone(), Some(lsn)))?,
+        };
+        Ok(SqlDatabase {
+            past: Some(at),
+            ..SqlDatabase::new(db)
+        })
+    }
+
+    /// Refuses a path whose database does not exist.
+    pub(super) fn check_database(&self, host: &dyn Host, path: &SearchPath) -> Result<()> {
+        Namespace::new(
+            &EngineCatalog {
+                db: &self.db,
+                waiter: Via(host),
+                at: None,
+                txn: None,
+            },
+            path,
+        )
+        .map(drop)
+    }
+
+    /// Uses the cache for a path: the same text has another meaning in each.
+    #[inline]
+    fn with_plans<T>(&self, path: &Arc<SearchPath>, work: impl FnOnce(&PlanCache) -> T) -> T {
+        const PATHS_MAX: usize = 16;
+        if Arc::ptr_eq(path, &self.defaults.path) || *path == self.defaults.path {
+            return work(&self.plans);
+        }
+        // A fork may inherit the mutex locked, and must then do without the cache.
+        let Some(mut others) = self.other_plans.try_lock_for(Duration::from_millis(1)) else {
+            return work(&PlanCache::new());
+        };
+        let entry = match others.iter().position(|(known, _)| known == path) {
+            Some(at) => others.remove(at),
+            None => (path.clone(), Arc::new(PlanCache::new())),
+        };
+        let plans = entry.1.clone();
+        others.insert(0, entry);
+        others.truncate(PATHS_MAX);
+        drop(others);
+        work(&plans)
+    }
+
     /// Runs a statement and commits it. The rows of a query are streamed from a snapshot.
     pub fn run(&self, request: Request<'_>) -> Result<Outcome> {
-        match self.command(request)? {
+        match self.command(request, &self.defaults.path)? {
             Command::Empty => Ok(Outcome::command("")),
             Command::Control(control) => without_session(&control, &self.defaults),
             Command::SchemaChange(tree) => self.autocommit_schema(request, &tree, &self.defaults),
@@ -86,7 +164,7 @@ impl SqlDatabase {
         });
         let waiter = Via(request.host);
         let context = self.context(&settings, Some(transaction_us))?;
-        let command = match self.command(request)? {
+        let command = match self.command(request, &settings.path)? {
             Command::Empty => return Ok(Outcome::command("")),
             Command::Control(Control::SetConstraints { names, deferred }) => {
                 return set_constraints(txn, request.host, names.as_deref(), deferred);
@@ -126,7 +204,8 @@ impl SqlDatabase {
         };
         let mut replans = RETRIES_MAX;
         loop {
-            let (prepared, edits) = self.begin_statement(request, data, txn, &context)?;
+            let (prepared, edits) =
+                self.begin_statement(request, data, txn, &context, &settings.path)?;
             let error = match self.run_whole(request, &prepared, txn, settings, context.clone()) {
                 Err(error)
                     if replans > 0 && settings.modes.isolation == Isolation::ReadCommitted =>
@@ -154,8 +233,8 @@ impl SqlDatabase {
         }
     }
 
-    pub(super) fn command(&self, request: Request<'_>) -> Result<Command> {
-        if let Some(prepared) = self.plans.get(request) {
+    pub(super) fn command(&self, request: Request<'_>, path: &Arc<SearchPath>) -> Result<Command> {
+        if let Some(prepared) = self.with_plans(path, |plans| plans.get(request)) {
             return Ok(Command::Data(Data::Planned(prepared)));
         }
         self.db.cluster().or_sql()?;
@@ -163,8 +242,9 @@ impl SqlDatabase {
             Parsed::Empty => Command::Empty,
             Parsed::Control(control) => Command::Control(control),
             Parsed::Sql(tree) if schema::is_schema_change(&tree) => {
-                Command::SchemaChange(Tree::new(tree))
+                Command::SchemaChange(SchemaChange::Tree(Tree::new(tree)))
             }
+            Parsed::Object(statement) => Command::SchemaChange(SchemaChange::Object(statement)),
             Parsed::Sql(tree) => return Ok(Command::Data(Data::Parsed(Tree::new(tree)))),
         };
         if !request.parameters.is_empty() {
@@ -197,7 +277,7 @@ impl SqlDatabase {
     pub(super) fn autocommit_schema(
         &self,
         request: Request<'_>,
-        tree: &Tree,
+        tree: &SchemaChange,
         settings: &Arc<Settings>,
     ) -> Result<Outcome> {
         let mut own = Settings::clone(settings);
@@ -218,6 +298,7 @@ impl SqlDatabase {
         request: Request<'_>,
         data: Data,
         seen_by: Option<(&Transaction, Lsn)>,
+        path: &Arc<SearchPath>,
     ) -> Result<Arc<Prepared>> {
         let tree = match data {
             Data::Parsed(tree) => tree,
@@ -227,9 +308,9 @@ impl SqlDatabase {
             },
         };
         tree.with(|tree| {
-            let prepared = Arc::new(Prepared::new(&self.db, request, tree, seen_by)?);
+            let prepared = Arc::new(Prepared::new(&self.db, request, tree, seen_by, path)?);
             if prepared.explain.is_none() {
-                self.plans.insert(request, &prepared);
+                self.with_plans(path, |plans| plans.insert(request, &prepared));
             }
             Ok(prepared)
         })
@@ -241,6 +322,13 @@ impl SqlDatabase {
         settings: &Settings,
         read_only: bool,
     ) -> Result<Arc<Transaction>> {
+        if let Some(at) = self.past {
+            return Ok(Arc::new(
+                Transaction::view(self.db.clone(), Via(host), None, at)
+                    .or_sql()?
+                    .0,
+            ));
+        }
         // Each statement applies `lock_timeout`, which can change within the transaction.
         let options = Options {
             isolation: settings.modes.isolation,
@@ -259,6 +347,7 @@ impl SqlDatabase {
         data: Data,
         txn: &Transaction,
         context: &Context,
+        path: &Arc<SearchPath>,
     ) -> Result<(Arc<Prepared>, u64)> {
         let cluster = self.db.cluster().or_sql()?;
         let checked = txn.step(Via(request.host), |engine, txn| {
@@ -278,7 +367,7 @@ impl SqlDatabase {
         };
         match data {
             Data::Planned(prepared) if is_valid && fits(&prepared)? => Ok((prepared, edits)),
-            data => Ok((self.plan(request, data, Some((txn, at)))?, edits)),
+            data => Ok((self.plan(request, data, Some((txn, at)), path)?, edits)),
         }
     }
 
@@ -291,7 +380,16 @@ impl SqlDatabase {
     ) -> Result<Outcome> {
         let prepared = match data {
             Data::Planned(prepared) => prepared,
-            parsed @ Data::Parsed(_) => self.plan(request, parsed, None)?,
+            // The present may lack its tables.
+            parsed @ Data::Parsed(_) if self.past.is_some() => {
+                let (txn, context) = (
+                    self.begin(request.host, settings, true)?,
+                    self.context(settings, None)?,
+                );
+                self.begin_statement(request, parsed, &txn, &context, &settings.path)?
+                    .0
+            }
+            parsed @ Data::Parsed(_) => self.plan(request, parsed, None, &settings.path)?,
         };
         retrying(request.host, settings.modes.isolation, || {
             self.attempt(request, prepared.clone(), settings)
@@ -307,8 +405,13 @@ impl SqlDatabase {
         let context = self.context(settings, None)?;
         let writes = prepared.writes();
         let txn = self.begin(request.host, settings, !writes)?;
-        let (prepared, _) =
-            self.begin_statement(request, Data::Planned(prepared), &txn, &context)?;
+        let (prepared, _) = self.begin_statement(
+            request,
+            Data::Planned(prepared),
+            &txn,
+            &context,
+            &settings.path,
+        )?;
         if !writes {
             return self.start(request, &prepared, &txn, settings, context);
         }
@@ -340,8 +443,10 @@ impl SqlDatabase {
         context: Context,
     ) -> Result<Outcome> {
         if prepared.writes() {
-            if settings.modes.read_only {
-                return Err(read_only("a statement that changes or locks rows"));
+            if settings.modes.read_only || self.past.is_some() {
+                return Err(read_only(
+                    "a statement that changes or locks rows or sequences",
+                ));
             }
             self.db.cluster().or_sql()?.check_writable().or_sql()?;
         }
@@ -379,13 +484,16 @@ impl SqlDatabase {
 
 fn change_schema(
     request: Request<'_>,
-    tree: &Tree,
+    tree: &SchemaChange,
     (txn, is_alone): (&Arc<Transaction>, bool),
     settings: &Arc<Settings>,
     context: &Context,
 ) -> Result<Outcome> {
-    if settings.modes.read_only && !tree.with(schema::only_reads) {
-        return Err(read_only(&tree.with(command_name)));
+    match tree {
+        _ if !settings.modes.read_only && !txn.options.read_only => {}
+        SchemaChange::Tree(tree) if tree.with(schema::only_reads) => {}
+        SchemaChange::Tree(tree) => return Err(read_only(&tree.with(command_name))),
+        SchemaChange::Object(statement) => return Err(read_only(&statement.tag())),
     }
     let deadline = settings
         .statement_timeout
@@ -395,19 +503,19 @@ fn change_schema(
         deadline,
         lock_timeout: settings.lock_timeout,
     };
-    let run = |tree: &_| {
-        let ddl = Ddl {
-            txn,
-            is_alone,
-            waiter: Via(&timed),
-            text: request.text,
-            context,
-            settings,
-        };
-        ddl.run(tree)
+    let ddl = Ddl {
+        txn,
+        is_alone,
+        waiter: Via(&timed),
+        text: request.text,
+        context,
+        settings,
     };
-    tree.with(run)
-        .map(Outcome::command)
+    let tag = match tree {
+        SchemaChange::Tree(tree) => tree.with(|tree| ddl.run(tree)),
+        SchemaChange::Object(statement) => with_large_stack(|| ddl.run_object(statement)),
+    };
+    tag.map(Outcome::command)
         .map_err(|error| timed.explain(error))
 }
 

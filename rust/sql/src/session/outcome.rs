@@ -130,6 +130,8 @@ impl Outcome {
             Source::Plan(statement) if matches!(statement.action, Action::Change(_)) => {
                 Some(self.changed_rows)
             }
+            // The tags of COPY and of CREATE TABLE AS end in their number of rows.
+            Source::Command(tag, None) => tag.rsplit_once(' ')?.1.parse().ok(),
             _ => self.columns().map(|_| self.end_row as u64),
         }
     }

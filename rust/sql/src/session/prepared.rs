@@ -10,8 +10,8 @@ use aurora_session::{Database, Engine, Transaction};
 use sqlparser::ast;
 
 use super::request::{Explain, Request, data_statement};
-use crate::bind::bind;
-use crate::catalog::{Catalog, EngineCatalog};
+use crate::bind::{Namespace, bind};
+use crate::catalog::{Catalog, EngineCatalog, SearchPath};
 use crate::error::OrSql;
 use crate::execute::{Host, Via};
 use crate::optimize::optimize;
@@ -44,6 +44,7 @@ impl Prepared {
         request: Request<'_>,
         tree: &ast::Statement,
         seen_by: Option<(&Transaction, Lsn)>,
+        path: &SearchPath,
     ) -> Result<Prepared> {
         let (tree, explain) = data_statement(tree)?;
         let cluster = db.cluster().or_sql()?;
@@ -55,7 +56,7 @@ impl Prepared {
             txn: seen_by.map(|(txn, _)| txn),
         };
         let types: Vec<Type> = request.types().collect();
-        let mut statement = bind(request.text, tree, &catalog, &types)?;
+        let mut statement = bind(request.text, tree, &Namespace::new(&catalog, path)?, &types)?;
         if !statement.parameters.is_empty() {
             request.check_count(request.highest_placeholder().unwrap_or(0))?;
         }
@@ -90,15 +91,24 @@ impl Prepared {
         if self.valid_at.load(Ordering::Relaxed) == at.0 && !txn.has_drafts() {
             return Ok(true);
         }
-        for table in &self.statement.tables {
-            let planned = table.table();
-            let seen = match txn.drafted(&planned.name) {
+        let tables = self
+            .statement
+            .tables
+            .iter()
+            .map(|table| (table.name(), Some(table.table())));
+        for (name, planned) in tables.chain(
+            self.statement
+                .assumed
+                .iter()
+                .map(|(name, table)| (name.as_str(), table.as_ref())),
+        ) {
+            let seen = match txn.drafted(name) {
                 Some(drafted) => drafted.cloned(),
-                None => engine.table(&planned.name, at)?,
+                None => engine.table(name, at)?,
             };
-            if seen.is_none_or(|seen| {
-                (seen.id, seen.version, seen.since) != (planned.id, planned.version, planned.since)
-            }) {
+            if seen.map(|seen| (seen.id, seen.version, seen.since))
+                != planned.map(|planned| (planned.id, planned.version, planned.since))
+            {
                 return Ok(false);
             }
         }

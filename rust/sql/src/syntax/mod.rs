@@ -4,7 +4,10 @@ mod control;
 mod dialect;
 mod limits;
 mod names;
+mod objects;
+mod reader;
 mod script;
+mod stored;
 mod tokens;
 mod types;
 
@@ -15,8 +18,10 @@ use sqlparser::tokenizer::{Location, Span, Token, TokenWithSpan};
 
 pub use control::{Control, TransactionModes};
 pub use limits::with_large_stack;
-pub use names::{is_reserved, name_of, name_parts, table_name};
+pub use names::{is_reserved, name_of, name_parts, split_names};
+pub use objects::{Creation, ObjectAction, ObjectKind, ObjectStatement, Part, SequenceOptions};
 pub use script::split;
+pub use stored::{relation_oids, with_column_ids, with_column_names, with_relations};
 pub use types::type_of;
 
 use dialect::Postgres;
@@ -26,6 +31,7 @@ use dialect::Postgres;
 pub enum Parsed {
     Sql(Box<ast::Statement>),
     Control(Control),
+    Object(Box<ObjectStatement>),
     /// The text has only white space, comments and semicolons.
     Empty,
 }
@@ -38,6 +44,9 @@ pub fn parse(text: &str) -> Result<Parsed> {
     }
     if let Some(control) = control::parse(text, &tokens)? {
         return Ok(Parsed::Control(control));
+    }
+    if let Some(statement) = objects::parse(text, &tokens)? {
+        return Ok(Parsed::Object(Box::new(statement)));
     }
     tokens::check_kind(text, &tokens)?;
     let statement =
@@ -53,6 +62,22 @@ pub fn parse(text: &str) -> Result<Parsed> {
 pub fn parse_expr(text: &str) -> Result<ast::Expr> {
     parse_all(text, tokens::of_statement(text)?, |parser| {
         parser.parse_expr()
+    })
+}
+
+/// Parses the query of a view.
+pub fn parse_query(text: &str) -> Result<Box<ast::Query>> {
+    parse_all(text, tokens::of_statement(text)?, |parser| {
+        parser.parse_query()
+    })
+}
+
+/// Parses the name of a type.
+pub fn parse_type(text: &str) -> Result<ast::DataType> {
+    with_large_stack(|| {
+        parse_all(text, tokens::of_statement(text)?, |parser| {
+            parser.parse_data_type()
+        })
     })
 }
 

@@ -35,26 +35,32 @@ pub fn name_parts(name: &ast::ObjectName) -> Result<Vec<String>> {
     parts.collect::<Option<_>>().ok_or_else(invalid)
 }
 
-/// The name of a table or an index, without its schema and database.
-pub fn table_name(name: &ast::ObjectName) -> Result<String> {
-    let parts = name_parts(name)?;
-    let parts: Vec<&str> = parts.iter().map(String::as_str).collect();
-    match parts[..] {
-        [table] | ["public", table] | ["aurora", "public", table] => Ok(table.to_owned()),
-        [.., schema @ ("pg_catalog" | "information_schema"), _] => {
-            Err(Error::unsupported(format!("schema {schema}")))
+/// The names in a text such as `a."B"`, each as [`name_of`] gives it. `None` if it is no such list.
+pub fn split_names(text: &str, separator: char) -> Option<Vec<String>> {
+    let (mut names, mut rest) = (Vec::new(), text.trim());
+    while !rest.is_empty() {
+        if !names.is_empty() {
+            rest = rest.strip_prefix(separator)?.trim_start();
         }
-        [_, _] | ["aurora", _, _] => Err(Error::new(
-            SqlState::UNDEFINED_TABLE,
-            format!(
-                "relation \"{}\" does not exist; all tables are in schema public",
-                parts.join(".")
-            ),
-        )),
-        [_, _, _] => Err(Error::unsupported("a reference to another database")),
-        _ => Err(Error::new(
-            SqlState::SYNTAX_ERROR,
-            format!("the name {name} has too many parts"),
-        )),
+        let mut name = String::new();
+        if !rest.starts_with('"') {
+            let end = rest
+                .find(|c: char| c == separator || c.is_whitespace())
+                .unwrap_or(rest.len());
+            (name, rest) = (
+                rest.get(..end)
+                    .filter(|word| !word.is_empty())?
+                    .to_ascii_lowercase(),
+                &rest[end..],
+            );
+        }
+        while let Some(inner) = rest.strip_prefix('"') {
+            let (part, after) = inner.split_once('"')?;
+            name.extend([part, if after.starts_with('"') { "\"" } else { "" }]);
+            rest = after;
+        }
+        names.push(name);
+        rest = rest.trim_start();
     }
+    Some(names)
 }

@@ -11,13 +11,13 @@ const PARSED: &str = "select insert update delete with values table explain crea
     prepare execute deallocate discard copy lock";
 
 /// The first words of PostgreSQL's other statements.
-const REFUSED: &str = "call checkpoint close cluster comment declare do fetch grant import listen load merge \
+const REFUSED: &str = "call checkpoint close cluster declare do fetch grant import listen load merge \
     move notify reassign refresh reindex revoke security unlisten vacuum";
 
-/// What PostgreSQL can create, alter or drop, other than tables and indexes.
-const REFUSED_OBJECTS: &str = "access aggregate cast collation conversion database default domain event extension \
+/// What PostgreSQL can create, alter or drop, and this engine cannot.
+const REFUSED_OBJECTS: &str = "access aggregate cast collation conversion default domain event extension \
     foreign function group language large materialized operator owned policy procedure publication role routine rule \
-    schema sequence server statistics subscription system tablespace text transform trigger type user view";
+    sequence server statistics subscription system tablespace text transform trigger user";
 
 /// The words that may stand between CREATE and the kind of object.
 const OBJECT_OPTIONS: &str =
@@ -123,17 +123,23 @@ fn check_kind_is_supported(tokens: &[TokenWithSpan]) -> Result<()> {
         let mut words = rest
             .iter()
             .skip_while(|token| is_among(token, OBJECT_OPTIONS));
+        let is_plain = rest
+            .first()
+            .is_some_and(|object| is_word(object, "sequence"));
         if let Some(object) = words
             .next()
-            .filter(|token| is_among(token, REFUSED_OBJECTS))
+            .filter(|token| !is_plain && is_among(token, REFUSED_OBJECTS))
         {
             let has_two_words = is_among(
                 object,
                 "access default event foreign large materialized text",
             );
             let second = words.next().filter(|_| has_two_words);
-            let name: Vec<String> = [first, object]
+            let option = rest.first().filter(|_| is_word(object, "sequence"));
+            let name: Vec<String> = [first]
                 .into_iter()
+                .chain(option)
+                .chain([object])
                 .chain(second)
                 .map(upper)
                 .collect();
@@ -155,6 +161,8 @@ pub(super) fn unparsed_clause(text: &str) -> Option<&'static str> {
         (has("between symmetric"), "BETWEEN SYMMETRIC"),
         (has_exclusion, "EXCLUDE in a window frame"),
         (has("rows from"), "ROWS FROM"),
+        (has("check option"), "WITH CHECK OPTION"),
+        (has("recursive view"), "CREATE RECURSIVE VIEW"),
         (
             begins_with(&tokens, "create") && (has("including") || has("excluding")),
             "CREATE TABLE ... LIKE",

@@ -9,11 +9,14 @@ use super::names::name_parts;
 
 /// PostgreSQL's types that are not supported, as opposed to names that are no type at all.
 const REFUSED: &str = "bit box cid cidr circle daterange inet int2vector int4range int8range jsonpath line lseg macaddr \
-    macaddr8 money name numrange oid oidvector path pg_lsn point polygon regclass regnamespace regproc regrole regtype \
+    macaddr8 money numrange oidvector path pg_lsn point polygon regproc regrole \
     tid timetz tsquery tsrange tstzrange tsvector varbit void xid xid8 xml";
 
+/// Finds a type that is not built in, by the parts of its name.
+type Defined<'a> = &'a dyn Fn(&[String]) -> Result<Option<Type>>;
+
 /// The type that a name stands for, and its modifier.
-pub fn type_of(data_type: &DataType) -> Result<(Type, Modifier)> {
+pub fn type_of(data_type: &DataType, defined: Defined<'_>) -> Result<(Type, Modifier)> {
     let (mut element, mut is_array) = (data_type, false);
     while let DataType::Array(
         ArrayElemTypeDef::SquareBracket(inner, _) | ArrayElemTypeDef::Qualified(inner, _),
@@ -21,14 +24,14 @@ pub fn type_of(data_type: &DataType) -> Result<(Type, Modifier)> {
     {
         (element, is_array) = (inner, true);
     }
-    let (mut ty, arguments) = scalar_type(element)?;
+    let (mut ty, arguments) = scalar_type(element, defined)?;
     if is_array {
         ty = ty.array().ok_or_else(|| undefined(&format!("{ty}[]")))?;
     }
     Ok((ty, Modifier::new(ty, &arguments)?))
 }
 
-fn scalar_type(data_type: &DataType) -> Result<(Type, Vec<i64>)> {
+fn scalar_type(data_type: &DataType, defined: Defined<'_>) -> Result<(Type, Vec<i64>)> {
     use DataType as D;
     let ty = match data_type {
         D::Bool | D::Boolean => Type::Bool,
@@ -49,12 +52,12 @@ fn scalar_type(data_type: &DataType) -> Result<(Type, Vec<i64>)> {
         D::Uuid => Type::Uuid,
         D::JSON => Type::Json,
         D::JSONB => Type::Jsonb,
-        _ => return type_with_arguments(data_type),
+        _ => return type_with_arguments(data_type, defined),
     };
     Ok((ty, Vec::new()))
 }
 
-fn type_with_arguments(data_type: &DataType) -> Result<(Type, Vec<i64>)> {
+fn type_with_arguments(data_type: &DataType, defined: Defined<'_>) -> Result<(Type, Vec<i64>)> {
     use DataType as D;
     use TimezoneInfo::{Tz, WithTimeZone};
     let number = |number: &u64| i64::try_from(*number).unwrap_or(i64::MAX);
@@ -95,7 +98,7 @@ fn type_with_arguments(data_type: &DataType) -> Result<(Type, Vec<i64>)> {
                 _ => Err(invalid(data_type)),
             };
             (
-                named_type(name)?,
+                named_type(&name_parts(name)?, defined)?,
                 arguments.iter().map(argument).collect::<Result<_>>()?,
             )
         }
@@ -109,19 +112,30 @@ fn type_with_arguments(data_type: &DataType) -> Result<(Type, Vec<i64>)> {
         | D::Unspecified => {
             return Err(invalid(data_type));
         }
-        _ => return Err(undefined(&data_type.to_string().to_ascii_lowercase())),
+        // The parser knows the types of other dialects, whose names are free here.
+        _ => (
+            named_type(&[data_type.to_string().to_ascii_lowercase()], defined)?,
+            Vec::new(),
+        ),
     })
 }
 
-fn named_type(name: &ast::ObjectName) -> Result<Type> {
-    match &name_parts(name)?[..] {
-        // In quotes, "char" is a one-byte type of PostgreSQL's catalog.
-        [.., last] if last == "char" => Err(Error::unsupported("type \"char\"")),
-        [name] => Type::named(name).ok_or_else(|| undefined(name)),
-        [schema, name] if schema == "pg_catalog" => {
-            Type::named(name).ok_or_else(|| undefined(name))
+fn named_type(parts: &[String], defined: Defined<'_>) -> Result<Type> {
+    let built_in = match parts {
+        [name] => Some(name),
+        [schema, name] if schema == "pg_catalog" => Some(name),
+        _ => None,
+    };
+    // In quotes, "char" is not `character`.
+    match built_in.and_then(|name| {
+        if name == "char" {
+            Some(Type::Letter)
+        } else {
+            Type::named(name)
         }
-        parts => Err(undefined(&parts.join("."))),
+    }) {
+        Some(ty) => Ok(ty),
+        None => defined(parts)?.ok_or_else(|| undefined(built_in.unwrap_or(&parts.join(".")))),
     }
 }
 

@@ -30,11 +30,11 @@ pub(in crate::builtins) const FUNCTIONS: &[Declaration] = &[
         })
     }),
     aggregate(
-        "min(T) T for int2 int4 int8 float4 float8 numeric text bpchar date time timestamp timestamptz interval anyarray",
+        "min(T) T for int2 int4 int8 float4 float8 numeric text bpchar date time timestamp timestamptz interval oid anyarray anyenum",
         || fold(keep_least),
     ),
     aggregate(
-        "max(T) T for int2 int4 int8 float4 float8 numeric text bpchar date time timestamp timestamptz interval anyarray",
+        "max(T) T for int2 int4 int8 float4 float8 numeric text bpchar date time timestamp timestamptz interval oid anyarray anyenum",
         || fold(keep_greatest),
     ),
     aggregate("bool_and every(bool) bool", || fold(keep_least)),

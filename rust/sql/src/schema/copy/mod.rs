@@ -15,9 +15,9 @@ use super::Ddl;
 use crate::bind::bind_default;
 use crate::catalog::{ColumnDefault, SqlColumn};
 use crate::error::{OrSql, fail};
-use crate::execute::{evaluating, stored_value};
+use crate::execute::stored_value;
 use crate::plan::Expr;
-use crate::syntax::{self, Parsed, parse_expr, table_name};
+use crate::syntax::{self, Parsed, parse_expr};
 use format::{BAD_FORMAT, Field, Records, io_error};
 use options::Options;
 
@@ -58,7 +58,7 @@ impl Ddl<'_> {
                 table_name: name,
                 columns,
             } if *to => {
-                self.positions(&self.table(&table_name(name)?)?.columns, columns)?;
+                self.positions(&self.table(&self.table_name(name)?)?.columns, columns)?;
                 let listed: Vec<String> = columns.iter().map(ToString::to_string).collect();
                 let text = format!(
                     "SELECT {} FROM {name}",
@@ -83,7 +83,7 @@ impl Ddl<'_> {
             CopySource::Table {
                 table_name: name,
                 columns,
-            } => self.copy_from(&table_name(name)?, columns, filename, &options),
+            } => self.copy_from(&self.table_name(name)?, columns, filename, &options),
         }
     }
 
@@ -173,7 +173,7 @@ impl Ddl<'_> {
             line: 0,
         };
         let (mut rows, mut count) = (self.edit().append(table.table().clone()), 0);
-        let read = evaluating(slots, self.context, |evaluate| {
+        let read = self.evaluating(slots, |evaluate| {
             if options.has_header {
                 records.next(&[])?;
             }

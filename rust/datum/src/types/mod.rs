@@ -1,8 +1,12 @@
 //! Types and their modifiers.
 
+pub(crate) mod enums;
+
 use std::fmt::{self, Display};
 
 use crate::error::{Error, Result, SqlState};
+use crate::identifier::quoted;
+use enums::{ARRAY_OID_OFFSET, EnumType};
 
 /// A SQL type.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
@@ -47,6 +51,20 @@ pub enum Type {
     Json,
     /// `jsonb`
     Jsonb,
+    /// `oid`, which identifies an object in the catalog.
+    Oid,
+    /// `name`, the catalog's type for names.
+    Name,
+    /// `"char"`, the catalog's type for one-letter codes.
+    Letter,
+    /// `regclass`: an OID that is shown as the name of its relation.
+    RegClass,
+    /// `regtype`: the same for a type.
+    RegType,
+    /// `regnamespace`: the same for a schema.
+    RegNamespace,
+    /// An enum.
+    Enum(&'static EnumType),
     /// An anonymous row.
     Record,
     /// An array of any number of dimensions. Its element type is not an array.
@@ -87,7 +105,7 @@ const fn entry(ty: Type, names: [&'static str; 2], oid: u32, array_oid: u32) -> 
 }
 
 #[rustfmt::skip]
-static CATALOG: [Entry; 21] = [
+static CATALOG: [Entry; 27] = [
     entry(Type::Unknown, ["_unknown", "unknown"], 705, 0),
     entry(Type::Bool, ["_bool", "boolean"], 16, 1000),
     entry(Type::Int2, ["_int2", "smallint"], 21, 1005),
@@ -108,6 +126,12 @@ static CATALOG: [Entry; 21] = [
     entry(Type::Uuid, ["_uuid", "uuid"], 2950, 2951),
     entry(Type::Json, ["_json", "json"], 114, 199),
     entry(Type::Jsonb, ["_jsonb", "jsonb"], 3802, 3807),
+    entry(Type::Oid, ["_oid", "oid"], 26, 1028),
+    entry(Type::Name, ["_name", "name"], 19, 1003),
+    entry(Type::Letter, ["_char", "\"char\""], 18, 1002),
+    entry(Type::RegClass, ["_regclass", "regclass"], 2205, 2210),
+    entry(Type::RegType, ["_regtype", "regtype"], 2206, 2211),
+    entry(Type::RegNamespace, ["_regnamespace", "regnamespace"], 4089, 4090),
     entry(Type::Record, ["_record", "record"], 2249, 2287),
 ];
 
@@ -137,14 +161,32 @@ impl Type {
             .unwrap_or(&CATALOG[0])
     }
 
+    /// The built-in types other than arrays.
+    pub fn built_in() -> impl Iterator<Item = Type> {
+        CATALOG.iter().map(|entry| entry.ty)
+    }
+
+    /// The enum that this type is, or is an array of.
+    pub fn as_enum(self) -> Option<&'static EnumType> {
+        match self.element().unwrap_or(self) {
+            Type::Enum(of) => Some(of),
+            _ => None,
+        }
+    }
+
     /// The name in PostgreSQL's catalog, such as `int4` or `_int4`.
     pub fn name(self) -> &'static str {
-        &self.entry().array_name[usize::from(self.element().is_none())..]
+        let array_name = self
+            .as_enum()
+            .map_or(self.entry().array_name, |of| &of.array_name);
+        &array_name[usize::from(self.element().is_none())..]
     }
 
     /// The object identifier in PostgreSQL's catalog.
     pub fn oid(self) -> u32 {
         match self {
+            Type::Enum(of) => of.oid,
+            Type::Array(Type::Enum(of)) => of.oid + ARRAY_OID_OFFSET,
             Type::Array(_) => self.entry().array_oid,
             _ => self.entry().oid,
         }
@@ -152,7 +194,19 @@ impl Type {
 
     /// The type of arrays of this type. An array type gives itself, and `Unknown` has none.
     pub fn array(self) -> Option<Type> {
-        (self != Type::Unknown).then(|| Type::Array(&self.entry().ty))
+        match self.as_enum() {
+            Some(of) => Some(Type::Array(of.element.get_or_init(|| Type::Enum(of)))),
+            None => (self != Type::Unknown).then(|| Type::Array(&self.entry().ty)),
+        }
+    }
+
+    /// Whether this is `regclass` or a type like it. Only the catalog can make its values.
+    pub fn is_object_name(self) -> bool {
+        matches!(self, Type::RegClass | Type::RegType | Type::RegNamespace)
+    }
+
+    pub(crate) fn is_oid(self) -> bool {
+        self == Type::Oid || self.is_object_name()
     }
 
     /// The element type, if this is an array type.
@@ -173,8 +227,12 @@ impl Type {
         !matches!(self, Type::Json | Type::Array(Type::Json))
     }
 
-    pub(crate) fn is_string(self) -> bool {
-        matches!(self, Type::Text | Type::Varchar | Type::Char)
+    /// Whether this is a type for text.
+    pub fn is_string(self) -> bool {
+        matches!(
+            self,
+            Type::Text | Type::Varchar | Type::Char | Type::Name | Type::Letter
+        )
     }
 
     pub(crate) fn category(self) -> Category {
@@ -184,17 +242,35 @@ impl Type {
             Type::Int2 | Type::Int4 | Type::Int8 | Type::Float4 | Type::Float8 | Type::Numeric => {
                 Category::Number
             }
-            Type::Text | Type::Varchar | Type::Char => Category::String,
+            Type::Oid | Type::RegClass | Type::RegType | Type::RegNamespace => Category::Number,
+            Type::Text | Type::Varchar | Type::Char | Type::Name | Type::Letter => Category::String,
             Type::Date | Type::Time | Type::Timestamp | Type::TimestampTz => Category::Datetime,
             Type::Interval => Category::Timespan,
             Type::Record | Type::Array(Type::Record) => Category::Pseudo,
             Type::Array(_) => Category::Array,
-            Type::Bytea | Type::Uuid | Type::Json | Type::Jsonb => Category::Other,
+            Type::Bytea | Type::Uuid | Type::Json | Type::Jsonb | Type::Enum(_) => Category::Other,
+        }
+    }
+
+    /// The letter of its category in `pg_type`.
+    pub fn category_letter(self) -> &'static str {
+        match (self, self.category()) {
+            (Type::Enum(_), _) => "E",
+            (Type::Letter, _) => "Z",
+            (_, Category::Unknown) => "X",
+            (_, Category::Bool) => "B",
+            (_, Category::Number) => "N",
+            (_, Category::String) => "S",
+            (_, Category::Datetime) => "D",
+            (_, Category::Timespan) => "T",
+            (_, Category::Array) => "A",
+            (_, Category::Pseudo) => "P",
+            (_, Category::Other) => "U",
         }
     }
 
     /// Whether this type wins a tie within its category.
-    pub(crate) fn is_preferred(self) -> bool {
+    pub fn is_preferred(self) -> bool {
         matches!(
             self,
             Type::Bool | Type::Float8 | Type::Text | Type::TimestampTz | Type::Interval
@@ -207,6 +283,7 @@ impl Type {
         match self {
             Type::Int2 => i16::try_from(value).is_ok(),
             Type::Int4 => i32::try_from(value).is_ok(),
+            Type::Oid => u32::try_from(value).is_ok(),
             _ => true,
         }
     }
@@ -214,7 +291,10 @@ impl Type {
 
 impl Display for Type {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.entry().sql_name)?;
+        match self.as_enum() {
+            Some(of) => f.write_str(&quoted(&of.name))?,
+            None => f.write_str(self.entry().sql_name)?,
+        }
         f.write_str(if self.element().is_some() { "[]" } else { "" })
     }
 }
@@ -239,6 +319,28 @@ pub enum Modifier {
 }
 
 impl Modifier {
+    /// The modifier as the catalog has it, in `atttypmod`.
+    pub fn code(self) -> i32 {
+        match self {
+            Modifier::None => -1,
+            Modifier::Length(length) => length.cast_signed() + 4,
+            Modifier::Numeric { precision, scale } => {
+                (i32::from(precision) << 16 | i32::from(scale) & 0x7ff) + 4
+            }
+            Modifier::Precision(digits) => digits.into(),
+        }
+    }
+
+    /// The reverse of [`Modifier::code`]. A code that the type cannot have stands for no modifier.
+    pub fn from_code(ty: Type, code: i64) -> Modifier {
+        let arguments = match ty.element().unwrap_or(ty) {
+            Type::Varchar | Type::Char => vec![code - 4],
+            Type::Numeric => vec![(code - 4) >> 16, (((code - 4) & 0x7ff) ^ 0x400) - 0x400],
+            _ => vec![code],
+        };
+        Modifier::new(ty, &arguments).unwrap_or_default()
+    }
+
     /// Validates the arguments of a type's name. An array type takes those of its element.
     pub fn new(ty: Type, arguments: &[i64]) -> Result<Modifier> {
         let ty = ty.element().unwrap_or(ty);

@@ -1,0 +1,167 @@
+"""The SQLAlchemy dialect, for URLs such as ``aurora:///data/shop``.
+
+The path is relative after three slashes and absolute after four. ``aurora://`` is a new cluster in memory, which all
+connections of the engine share. The query has ``dbname`` and the options of ``aurora_engine.open``, as in
+``aurora:///data/shop?shared=true``. For a cluster that is already open, pass ``connect_args={"database": db}``.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Callable, Sequence
+from decimal import Decimal
+from functools import cached_property
+from types import ModuleType
+from typing import Any
+
+from sqlalchemy import types
+from sqlalchemy.dialects import postgresql
+from sqlalchemy.dialects.postgresql.base import PGDialect
+from sqlalchemy.engine import URL, Dialect
+from sqlalchemy.engine.interfaces import IsolationLevel
+from sqlalchemy.exc import ArgumentError
+
+from aurora_engine import dbapi
+from aurora_engine.cluster import Cluster
+from aurora_engine.cluster.open import open as open_cluster
+
+_Processor = Callable[[Any], Any]
+
+
+class _Number(types.NumericCommon[Any]):
+    """Converts between ``Decimal`` and ``float`` where the column's type is not the one that was asked for."""
+
+    def bind_processor(self, dialect: Dialect) -> None:  # noqa: ARG002 - an override
+        return None
+
+    def result_processor(self, dialect: Dialect, coltype: object) -> _Processor:  # noqa: ARG002 - an override
+        scale = self._effective_decimal_return_scale
+
+        def process(value: Any) -> Any:
+            if isinstance(value, float):
+                return Decimal(f"{value:.{scale}f}") if self.asdecimal else value
+            return value if value is None or self.asdecimal else float(value)
+
+        return process
+
+
+class _Numeric(_Number, types.Numeric[Any]):
+    pass
+
+
+class _Float(_Number, types.Float[Any]):
+    pass
+
+
+class _ParsedJson:
+    """The driver returns JSON already parsed. A parameter is text, which the cast gives its type."""
+
+    render_bind_cast = True
+
+    def result_processor(self, dialect: Any, coltype: object) -> _Processor | None:  # noqa: ARG002 - an override
+        loads = dialect._json_deserializer  # noqa: SLF001 - where SQLAlchemy keeps it
+        return loads and (lambda value: None if value is None else loads(json.dumps(value)))
+
+
+class _Json(_ParsedJson, postgresql.JSON[Any]):
+    pass
+
+
+class _Jsonb(_ParsedJson, postgresql.JSONB[Any]):
+    pass
+
+
+class _Array(postgresql.ARRAY[Any]):
+    """A list of ``str`` is ``text[]``, whatever its elements stand for."""
+
+    render_bind_cast = True
+
+
+class AuroraDialect(PGDialect):
+    """PostgreSQL's dialect on ``aurora_engine.dbapi``.
+
+    Its name stays ``postgresql``, so that Alembic, ``postgresql_where`` and the types of that dialect work.
+    """
+
+    driver = "aurora"
+    supports_statement_cache = True
+    supports_native_decimal = True
+    supports_sane_multi_rowcount = True
+    colspecs = {  # noqa: RUF012 - SQLAlchemy declares it
+        **PGDialect.colspecs,
+        types.Numeric: _Numeric,
+        types.Float: _Float,
+        types.JSON: _Json,
+        postgresql.JSONB: _Jsonb,
+        types.ARRAY: _Array,
+    }
+
+    @classmethod
+    def import_dbapi(cls) -> ModuleType:
+        """Returns the driver."""
+        return dbapi
+
+    @cached_property
+    def _in_memory(self) -> Cluster:
+        return open_cluster(memory=True)
+
+    def create_connect_args(self, url: URL) -> tuple[Sequence[Any], dict[str, Any]]:
+        """Returns the arguments of ``dbapi.connect``."""
+        if url.host or url.port or url.username:
+            raise ArgumentError("an aurora URL has no host or user; write aurora:///relative or aurora:////absolute")
+        options = {name: value if name == "dbname" else _option(value) for name, value in url.query.items()}
+        return (), {"database": url.database, **options}
+
+    def connect(self, *cargs: Any, **cparams: Any) -> Any:
+        """Opens a connection."""
+        return dbapi.connect(*cargs, **{**cparams, "database": cparams["database"] or self._in_memory})
+
+    def is_disconnect(self, e: Exception, connection: Any, cursor: Any) -> bool:  # noqa: ARG002 - an override
+        """Whether the connection or its cluster is closed."""
+        return getattr(e, "sqlstate", None) == "08003" or (isinstance(e, dbapi.InterfaceError) and _is_closed(connection))
+
+    def get_isolation_level_values(self, dbapi_conn: Any) -> Sequence[IsolationLevel]:
+        """The isolation levels, and ``AUTOCOMMIT``."""
+        return (*super().get_isolation_level_values(dbapi_conn), "AUTOCOMMIT")
+
+    def set_isolation_level(self, dbapi_connection: Any, level: IsolationLevel) -> None:
+        """Sets the level of the next transactions."""
+        dbapi_connection.autocommit = level == "AUTOCOMMIT"
+        if level != "AUTOCOMMIT":
+            super().set_isolation_level(dbapi_connection, level)
+
+    def get_isolation_level(self, dbapi_connection: Any) -> Any:
+        """Returns the level, without beginning a transaction."""
+        return _setting(dbapi_connection, "transaction_isolation").upper()
+
+    def detect_autocommit_setting(self, dbapi_conn: Any) -> bool:
+        """Whether each statement commits by itself."""
+        return bool(dbapi_conn.autocommit)
+
+    def set_readonly(self, connection: Any, value: bool) -> None:
+        """Applies the execution option ``postgresql_readonly``."""
+        connection.execute(f"SET default_transaction_read_only = {bool(value)}")
+        connection.commit()
+
+    def get_readonly(self, connection: Any) -> bool:
+        """Returns that option."""
+        return _setting(connection, "transaction_read_only") == "on"
+
+
+def _is_closed(connection: Any) -> bool:
+    return connection is not None and connection.closed
+
+
+def _setting(connection: Any, name: str) -> str:
+    was_idle = connection.transaction_status == "idle"
+    value: str = connection.execute(f"SHOW {name}").fetchone()[0]
+    if was_idle:
+        connection.rollback()
+    return value
+
+
+def _option(text: str | tuple[str, ...]) -> object:
+    """A flag or a number if the text is one."""
+    if not isinstance(text, str):
+        raise ArgumentError(f"an option is repeated in the URL, with the values {text}; keep one")
+    return int(text) if text.isdecimal() else {"true": True, "false": False}.get(text.lower(), text)

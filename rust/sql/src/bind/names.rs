@@ -1,0 +1,430 @@
+//! Finds relations and types by their names, and expands views.
+
+use std::sync::Arc;
+
+use aurora_datum::{Error, Function, Modifier, Result, SqlState, Type, quoted};
+use aurora_engine::Table;
+use sqlparser::ast;
+
+use crate::bind::function::resolve;
+use crate::bind::literal::text_constant;
+use crate::bind::scope::Column;
+use crate::bind::{Binder, Rows};
+use crate::catalog::{
+    Catalog, FullName, OBJECTS_TABLE, Object, Objects, SearchPath, Serial, SqlTable, Use, Used,
+    UsedColumn, View, is_system_schema, missing, no_relation,
+};
+use crate::error::fail;
+use crate::plan::{Access, Expr, Plan, Scan, SetCall, Slot};
+use crate::syntax::{self, ObjectKind, name_parts, parse_query};
+use crate::system;
+
+/// Each view is bound again wherever it is used, so a few definitions could make a huge plan.
+const VIEW_DEPTH_MAX: usize = 32;
+const VIEWS_MAX: usize = 500;
+
+/// What a session can name.
+pub struct Namespace<'a> {
+    pub catalog: &'a dyn Catalog,
+    pub path: &'a SearchPath,
+    pub objects: Arc<Objects>,
+    objects_table: Option<Arc<Table>>,
+}
+
+impl<'a> Namespace<'a> {
+    pub fn new(catalog: &'a dyn Catalog, path: &'a SearchPath) -> Result<Namespace<'a>> {
+        let (objects, objects_table) = catalog.objects()?;
+        if objects.named(&path.name("", "")).is_none() {
+            return Err(missing(ObjectKind::Database, &path.database));
+        }
+        Ok(Namespace {
+            catalog,
+            path,
+            objects,
+            objects_table,
+        })
+    }
+
+    /// What a plan that uses these names assumes.
+    pub(super) fn assumption(&self) -> (String, Option<Arc<Table>>) {
+        (OBJECTS_TABLE.to_owned(), self.objects_table.clone())
+    }
+}
+
+enum Found {
+    Table(Arc<SqlTable>),
+    /// A view or a sequence.
+    Object(Arc<Object>),
+    /// The sequence of a serial or identity column.
+    Serial,
+    System(&'static Function),
+}
+
+/// A relation's rows with its name. A stored table comes with the slots of all its columns.
+pub(super) struct Named {
+    pub rows: Rows,
+    pub name: FullName,
+    pub table: Option<(Arc<SqlTable>, Vec<Slot>)>,
+}
+
+impl<'a> Binder<'a> {
+    fn names(&self) -> Result<&'a Namespace<'a>> {
+        self.names
+            .ok_or_else(|| Error::unsupported("a name of a table or a type in this expression"))
+    }
+
+    /// What a name meant when the view that is being expanded was created.
+    fn recorded(&self, parts: &[String], is_type: bool) -> Option<Use> {
+        let uses = &self.views.last()?.as_view()?.uses;
+        uses.iter()
+            .find(|used| used.written == parts && matches!(used.target, Used::Type(_)) == is_type)
+            .cloned()
+    }
+
+    pub(super) fn type_of(&mut self, data_type: &ast::DataType) -> Result<(Type, Modifier)> {
+        let found = std::cell::RefCell::new(None);
+        let defined = |parts: &[String]| {
+            let Namespace { objects, path, .. } = self.names()?;
+            let object = match self.recorded(parts, true).map(|used| used.target) {
+                Some(Used::Type(oid)) => objects.get(oid),
+                _ => objects.find_type(path, parts)?,
+            };
+            let used = |object: &Arc<Object>| Use {
+                written: parts.to_vec(),
+                name: object.name.clone(),
+                target: Used::Type(object.oid),
+                columns: Vec::new(),
+            };
+            found.replace(object.map(used));
+            Ok(object.and_then(|object| object.as_type()))
+        };
+        let ty = syntax::type_of(data_type, &defined)?;
+        self.uses.extend(
+            found
+                .into_inner()
+                .filter(|_| self.views.is_empty())
+                .map(|used| (used, Vec::new())),
+        );
+        Ok(ty)
+    }
+
+    fn stored_table(&mut self, stored: &str) -> Result<Option<Arc<SqlTable>>> {
+        if let Some(known) = self.tables.iter().find(|known| known.name() == stored) {
+            return Ok(Some(known.clone()));
+        }
+        self.names()?.catalog.table(stored)
+    }
+
+    fn depend_on(&mut self, table: Arc<SqlTable>) -> Found {
+        if self.tables.iter().all(|known| known.name() != table.name()) {
+            self.tables.push(table.clone());
+        }
+        Found::Table(table)
+    }
+
+    fn find(&mut self, parts: &[String]) -> Result<(FullName, Found)> {
+        let names = self.names()?;
+        let candidates = names.objects.candidates(names.path, parts)?;
+        for name in &candidates {
+            let found = if is_system_schema(&name.schema) {
+                system::relation(&name.schema, &name.name).map(Found::System)
+            } else if let Some(table) = self.stored_table(&name.stored())? {
+                Some(self.depend_on(table))
+            } else {
+                self.assumed.push((name.stored(), None));
+                names.objects.named(name).cloned().map(Found::Object)
+            };
+            if let Some(found) = found {
+                return Ok((name.clone(), found));
+            }
+        }
+        let tables = names.catalog.tables()?;
+        let serials: Vec<FullName> = tables
+            .iter()
+            .filter_map(|table| {
+                Some(FullName::of_stored(&table.name).sibling(&Serial::of(table)?.name))
+            })
+            .collect();
+        match candidates.into_iter().find(|name| serials.contains(name)) {
+            Some(name) => Ok((name, Found::Serial)),
+            None => Err(no_relation(&parts.join("."))),
+        }
+    }
+
+    /// The relation that a view uses, whatever its name is by now.
+    fn find_used(&mut self, used: &Use) -> Result<Found> {
+        let names = self.names()?;
+        let found = match used.target {
+            Used::Table(id) => {
+                let is_it = |table: &Table| table.stable_id().0 == id;
+                let mut table = self.stored_table(&used.name.stored())?;
+                if !table.as_ref().is_some_and(|table| is_it(table.table()))
+                    && let Some(renamed) = names.catalog.tables()?.iter().find(|table| is_it(table))
+                {
+                    table = self.stored_table(&renamed.name)?;
+                }
+                table.map(|table| self.depend_on(table))
+            }
+            Used::Relation(oid) | Used::Type(oid) => {
+                names.objects.get(oid).cloned().map(Found::Object)
+            }
+            Used::System => Some(
+                system::relation(&used.name.schema, &used.name.name)
+                    .map_or(Found::Serial, Found::System),
+            ),
+        };
+        found.ok_or_else(|| no_relation(&used.name.name))
+    }
+
+    /// The table that a statement changes.
+    pub(super) fn table(&mut self, name: &ast::ObjectName) -> Result<Arc<SqlTable>> {
+        let table = match self.find(&name_parts(name)?) {
+            Ok((_, Found::Table(table))) => Ok(table),
+            Ok((_, Found::Object(object))) if object.as_view().is_some() => {
+                Err(Error::unsupported("changing rows through a view"))
+            }
+            Ok((name, Found::System(_))) => fail(
+                SqlState::INSUFFICIENT_PRIVILEGE,
+                format!(
+                    "\"{}\" is a part of the catalog, and cannot be changed",
+                    name.name
+                ),
+            ),
+            Ok((name, _)) => fail(
+                SqlState::WRONG_OBJECT_TYPE,
+                format!("cannot change sequence \"{}\"; use setval", name.name),
+            ),
+            Err(error) => Err(error),
+        };
+        table.map_err(|error| self.locate(error, name))
+    }
+
+    /// The rows of a relation. `alias` names its columns in a plan.
+    pub(super) fn relation_rows(&mut self, parts: &[String], alias: &str) -> Result<Named> {
+        let recorded = self.recorded(parts, false);
+        let (name, found) = match &recorded {
+            Some(used) => (used.name.clone(), self.find_used(used)?),
+            None => self.find(parts)?,
+        };
+        let (mut table, serial) = (None, || {
+            format!("{}.{}", quoted(&name.schema), quoted(&name.name))
+        });
+        let (rows, target) = match found {
+            Found::Table(found) => {
+                let (rows, slots) = self.table_rows(found.clone(), alias);
+                (
+                    rows,
+                    Used::Table(table.insert((found, slots)).0.table().stable_id().0),
+                )
+            }
+            Found::Object(object) => match object.as_view() {
+                Some(view) => (self.view_rows(&object, view)?, Used::Relation(object.oid)),
+                None => (
+                    self.sequence_rows(&object.oid.to_string(), alias)?,
+                    Used::Relation(object.oid),
+                ),
+            },
+            Found::Serial => (self.sequence_rows(&serial(), alias)?, Used::System),
+            Found::System(function) => (
+                self.function_rows(function, Vec::new(), alias),
+                Used::System,
+            ),
+        };
+        let mut named = Named { rows, name, table };
+        let ids: Vec<u16> = match &named.table {
+            Some((table, _)) => table
+                .table()
+                .schema
+                .columns()
+                .iter()
+                .zip(&table.columns)
+                .filter(|(_, of)| !of.hidden)
+                .map(|(of, _)| of.id)
+                .collect(),
+            None => (0..).take(named.rows.columns.len()).collect(),
+        };
+        if let Some(used) = recorded {
+            named.rows.columns = self.recorded_columns(&used, target, &named.rows.columns, &ids)?;
+        } else if self.views.is_empty() {
+            let columns = named
+                .rows
+                .columns
+                .iter()
+                .zip(ids)
+                .map(|(column, id)| UsedColumn {
+                    name: column.name.clone(),
+                    id,
+                    is_read: false,
+                });
+            self.uses.push((
+                Use {
+                    written: parts.to_vec(),
+                    name: named.name.clone(),
+                    target,
+                    columns: columns.collect(),
+                },
+                named.rows.slots(),
+            ));
+        }
+        Ok(named)
+    }
+
+    /// A relation's columns as a view knows them. So `*` keeps its meaning, and columns can be renamed.
+    fn recorded_columns(
+        &mut self,
+        used: &Use,
+        target: Used,
+        columns: &[Column],
+        ids: &[u16],
+    ) -> Result<Vec<Column>> {
+        // The Python API can replace a table without regard to views.
+        let has_ids = target == used.target && target != Used::System;
+        let find = |old: &UsedColumn| {
+            let found = columns.iter().zip(ids).find(|(column, id)| {
+                if has_ids {
+                    **id == old.id
+                } else {
+                    column.name == old.name
+                }
+            });
+            match found {
+                Some((column, _)) => Ok(Column {
+                    name: old.name.clone(),
+                    ..column.clone()
+                }),
+                None if old.is_read => fail(
+                    SqlState::UNDEFINED_COLUMN,
+                    format!(
+                        "column \"{}\" of \"{}\" was dropped; replace the view that uses it",
+                        old.name, used.name.name
+                    ),
+                ),
+                None => Ok(Column {
+                    name: old.name.clone(),
+                    slot: self.new_slot(&old.name),
+                    ty: Type::Text,
+                    modifier: Modifier::None,
+                }),
+            }
+        };
+        used.columns.iter().map(find).collect()
+    }
+
+    /// The visible columns of a table, and the slots of all.
+    pub(super) fn table_rows(&mut self, table: Arc<SqlTable>, alias: &str) -> (Rows, Vec<Slot>) {
+        let (columns, slots) = self.table_columns(alias, &table.columns);
+        let scan = Scan {
+            table,
+            alias: alias.to_owned(),
+            columns: slots.iter().copied().enumerate().collect(),
+            conditions: Vec::new(),
+            access: Access::default(),
+            reads_few: false,
+        };
+        (
+            Rows {
+                plan: Plan::Scan(Box::new(scan)),
+                columns,
+            },
+            slots,
+        )
+    }
+
+    fn sequence_rows(&mut self, name: &str, alias: &str) -> Result<Rows> {
+        let arguments = vec![text_constant(name)];
+        Ok(self.function_rows(
+            resolve("aurora_sequence_state", &arguments)?.function,
+            arguments,
+            alias,
+        ))
+    }
+
+    fn function_rows(
+        &mut self,
+        function: &'static Function,
+        arguments: Vec<Expr>,
+        alias: &str,
+    ) -> Rows {
+        let column = |(name, ty): &(&str, Type)| Column {
+            name: (*name).to_owned(),
+            slot: self.new_slot(format!("{alias}.{name}")),
+            ty: *ty,
+            modifier: Modifier::None,
+        };
+        let columns: Vec<Column> = function.columns.iter().map(column).collect();
+        let call = SetCall {
+            function,
+            arguments,
+            slots: columns.iter().map(|column| column.slot).collect(),
+        };
+        Rows {
+            plan: Plan::Functions {
+                calls: vec![call],
+                ordinality: None,
+            },
+            columns,
+        }
+    }
+
+    fn view_rows(&mut self, object: &Arc<Object>, view: &View) -> Result<Rows> {
+        if self.views.iter().any(|open| open.oid == object.oid) {
+            return fail(
+                SqlState::INVALID_OBJECT_DEFINITION,
+                format!(
+                    "view \"{}\" is defined through itself; replace it",
+                    object.name.name
+                ),
+            );
+        }
+        self.view_count += 1;
+        if self.views.len() >= VIEW_DEPTH_MAX || self.view_count > VIEWS_MAX {
+            return fail(
+                SqlState::STATEMENT_TOO_COMPLEX,
+                format!(
+                    "a statement can use {VIEWS_MAX} views, nested {VIEW_DEPTH_MAX} deep; simplify the views"
+                ),
+            );
+        }
+        // Its query sees nothing of the one that uses it.
+        let around = (
+            std::mem::take(&mut self.level),
+            std::mem::take(&mut self.outer),
+            std::mem::take(&mut self.common_tables),
+        );
+        self.views.push(object.clone());
+        let rows = syntax::with_large_stack(|| self.query(&*parse_query(&view.query)?));
+        self.views.pop();
+        (self.level, self.outer, self.common_tables) = around;
+        let mut rows = rows?;
+        rows.columns
+            .iter_mut()
+            .zip(&view.columns)
+            .for_each(|(column, declared)| column.name.clone_from(&declared.name));
+        Ok(rows)
+    }
+
+    /// The relations and types that a bound query names, with the columns that it reads.
+    pub(super) fn take_uses(&mut self, plan: &Plan) -> Vec<Use> {
+        let read = std::cell::RefCell::new(std::mem::take(&mut self.passed));
+        for plan in self.shared.iter().map(|query| &query.plan).chain([plan]) {
+            plan.contains(&|expr| {
+                read.borrow_mut().extend(expr.as_slot());
+                false
+            });
+        }
+        let (read, mut uses) = (read.into_inner(), Vec::<Use>::new());
+        for (used, slots) in self.uses.drain(..) {
+            let at = uses
+                .iter()
+                .position(|known| (&known.written, known.target) == (&used.written, used.target))
+                .unwrap_or(uses.len());
+            uses.extend((at == uses.len()).then_some(used));
+            uses[at]
+                .columns
+                .iter_mut()
+                .zip(slots)
+                .for_each(|(column, slot)| column.is_read |= read.contains(&slot));
+        }
+        uses
+    }
+}

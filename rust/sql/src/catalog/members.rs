@@ -1,0 +1,118 @@
+//! A table's key, indexes and implicit sequence, and what SQL notes about them in the table's definition.
+
+use std::sync::Arc;
+
+use aurora_engine::{Index, Subject, Table};
+
+use super::names::{generated_name, short_name};
+
+/// The labels of annotations.
+pub mod note {
+    /// Of a table, a column or a constraint.
+    pub const COMMENT: &str = "comment";
+    /// Of an index. With the table as its subject, of the primary key's.
+    pub const INDEX_COMMENT: &str = "index comment";
+    /// The subject is the table.
+    pub const KEY_COMMENT: &str = "key comment";
+    /// The unique index was declared as a constraint.
+    pub const CONSTRAINT: &str = "constraint";
+    /// The text of a check, or of the condition of a partial index.
+    pub const CONDITION: &str = "condition";
+    /// The auto-increment column is an identity column, and not a serial one.
+    pub const IDENTITY: &str = "identity";
+    /// The name of the auto-increment column's sequence.
+    pub const SEQUENCE: &str = "sequence";
+    pub const SEQUENCE_COMMENT: &str = "sequence comment";
+
+    /// The text of an index's expression.
+    pub fn expression(part: usize) -> String {
+        format!("expression {part}")
+    }
+
+    /// An index's part was declared with its nulls at the other end than usual.
+    pub fn nulls_moved(part: usize) -> String {
+        format!("nulls moved {part}")
+    }
+
+    pub fn operator_class(part: usize) -> String {
+        format!("operator class {part}")
+    }
+}
+
+/// The name of a table's primary key constraint.
+pub fn key_name(table: &Table) -> String {
+    let declared = table.definition.key_name.clone();
+    declared.unwrap_or_else(|| format!("{}_pkey", short_name(&table.name)))
+}
+
+/// Whether the table was declared with a primary key.
+pub fn has_key(table: &Table) -> bool {
+    !table
+        .definition
+        .declarations
+        .values()
+        .any(|declaration| declaration.hidden)
+}
+
+/// A table's indexes, without those that the engine keeps for its foreign keys.
+pub fn visible_indexes(table: &Table) -> impl Iterator<Item = &Arc<Index>> {
+    let is_foreign_key = |index: &Index| {
+        table
+            .references
+            .iter()
+            .any(|key| key.def.name == index.name())
+    };
+    table
+        .indexes
+        .iter()
+        .filter(move |index| !is_foreign_key(index))
+}
+
+/// The column at a position, as the subject of an annotation.
+pub fn column_subject(table: &Table, position: usize) -> Subject {
+    Subject::Column(table.schema.columns()[position].id)
+}
+
+/// The counter of a serial or identity column, which SQL shows as a sequence.
+pub struct Serial {
+    pub position: usize,
+    pub name: String,
+    pub start: i64,
+    pub is_identity: bool,
+}
+
+impl Serial {
+    pub fn of(table: &Table) -> Option<Serial> {
+        let position = usize::from(table.auto?);
+        let declaration = table.declaration(position).cloned().unwrap_or_default();
+        let noted = |label| {
+            table
+                .definition
+                .annotation(column_subject(table, position), label)
+        };
+        let generated = || {
+            generated_name(
+                short_name(&table.name),
+                &table.schema.columns()[position].name,
+                "seq",
+            )
+        };
+        (!declaration.hidden).then(|| Serial {
+            position,
+            name: noted(note::SEQUENCE).map_or_else(generated, str::to_owned),
+            start: declaration
+                .default
+                .and_then(|start| start.parse().ok())
+                .unwrap_or(1),
+            is_identity: declaration.always || noted(note::IDENTITY).is_some(),
+        })
+    }
+}
+
+/// The names that a table's indexes and its implicit sequence take in its schema.
+pub fn member_relations(table: &Table) -> impl Iterator<Item = String> {
+    let indexes = visible_indexes(table).map(|index| index.name().to_owned());
+    indexes
+        .chain(has_key(table).then(|| key_name(table)))
+        .chain(Serial::of(table).map(|serial| serial.name))
+}

@@ -1,0 +1,165 @@
+//! The full names of objects, and the schemas in which a session looks for a short one.
+
+use aurora_datum::{Error, Result, SqlState};
+use aurora_engine::QUALIFIED_PREFIX;
+use serde::{Deserialize, Serialize};
+
+use crate::error::fail;
+use crate::syntax::split_names;
+
+/// The database and the schema of the Python API's tables.
+pub const DEFAULT_DATABASE: &str = "aurora";
+pub const PUBLIC: &str = "public";
+pub const PG_CATALOG: &str = "pg_catalog";
+pub const INFORMATION_SCHEMA: &str = "information_schema";
+/// The only user.
+pub const USER: &str = "admin";
+
+pub fn is_system_schema(schema: &str) -> bool {
+    schema == PG_CATALOG || schema == INFORMATION_SCHEMA
+}
+
+/// A schema has an empty `name`, and a database an empty `schema` too.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
+pub struct FullName {
+    pub database: String,
+    pub schema: String,
+    pub name: String,
+}
+
+impl FullName {
+    pub fn new(database: &str, schema: &str, name: &str) -> FullName {
+        FullName {
+            database: database.to_owned(),
+            schema: schema.to_owned(),
+            name: name.to_owned(),
+        }
+    }
+
+    /// Another name in the same schema. The empty one names the schema.
+    pub fn sibling(&self, name: &str) -> FullName {
+        FullName::new(&self.database, &self.schema, name)
+    }
+
+    /// The name without what contains the object.
+    pub fn last(&self) -> &str {
+        [&self.name, &self.schema]
+            .into_iter()
+            .find(|part| !part.is_empty())
+            .unwrap_or(&self.database)
+    }
+
+    /// The name of such a table in the engine.
+    pub fn stored(&self) -> String {
+        // A reserved name gets the prefix too, so that it cannot reach a table of the engine.
+        if self.database == DEFAULT_DATABASE
+            && self.schema == PUBLIC
+            && !self.name.starts_with("aurora.")
+        {
+            return self.name.clone();
+        }
+        let escaped = |part: &str| part.replace('%', "%25").replace('.', "%2E");
+        format!(
+            "{QUALIFIED_PREFIX}{}.{}.{}",
+            escaped(&self.database),
+            escaped(&self.schema),
+            self.name
+        )
+    }
+
+    /// The reverse of [`FullName::stored`].
+    pub fn of_stored(stored: &str) -> FullName {
+        let (database, schema, name) = stored_parts(stored);
+        let plain = |part: &str| part.replace("%2E", ".").replace("%25", "%");
+        FullName::new(&plain(database), &plain(schema), name)
+    }
+}
+
+fn stored_parts(stored: &str) -> (&str, &str, &str) {
+    let qualified = || {
+        let (database, rest) = stored.strip_prefix(QUALIFIED_PREFIX)?.split_once('.')?;
+        rest.split_once('.')
+            .map(|(schema, name)| (database, schema, name))
+    };
+    qualified().unwrap_or((DEFAULT_DATABASE, PUBLIC, stored))
+}
+
+/// The name within its schema of the table that the engine calls `stored`.
+pub fn short_name(stored: &str) -> &str {
+    stored_parts(stored).2
+}
+
+/// A session's database, and its setting `search_path`.
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+pub struct SearchPath {
+    pub database: String,
+    pub text: String,
+    /// They need not exist.
+    pub schemas: Vec<String>,
+}
+
+impl Default for SearchPath {
+    fn default() -> SearchPath {
+        SearchPath {
+            database: DEFAULT_DATABASE.to_owned(),
+            text: "\"$user\", public".to_owned(),
+            schemas: vec![USER.to_owned(), PUBLIC.to_owned()],
+        }
+    }
+}
+
+impl SearchPath {
+    /// Another path in the same database. `None` if the text is no list of names.
+    pub fn with_text(&self, text: &str) -> Option<SearchPath> {
+        let named = |schema: String| {
+            if schema == "$user" {
+                USER.to_owned()
+            } else {
+                schema
+            }
+        };
+        Some(SearchPath {
+            database: self.database.clone(),
+            text: text.to_owned(),
+            schemas: split_names(text, ',')?.into_iter().map(named).collect(),
+        })
+    }
+
+    pub fn name(&self, schema: &str, name: &str) -> FullName {
+        FullName::new(&self.database, schema, name)
+    }
+
+    /// The schema, if one is given, and the last part of a name.
+    pub fn split<'p>(&self, parts: &'p [String]) -> Result<(Option<&'p str>, &'p str)> {
+        match parts {
+            [name] => Ok((None, name)),
+            [schema, name] => Ok((Some(schema), name)),
+            [database, schema, name] if *database == self.database => Ok((Some(schema), name)),
+            [_, _, _] => Err(Error::unsupported("a reference to another database")),
+            _ => fail(
+                SqlState::SYNTAX_ERROR,
+                format!("the name {} has too many parts", parts.join(".")),
+            ),
+        }
+    }
+}
+
+/// PostgreSQL's limit, which generated names keep to.
+const GENERATED_BYTES_MAX: usize = 63;
+
+/// Joins the parts, and shortens the longer of the first two until the name fits.
+pub fn generated_name(table: &str, columns: &str, suffix: &str) -> String {
+    let (mut table, mut columns) = (table.to_owned(), columns.to_owned());
+    let room = GENERATED_BYTES_MAX - suffix.len() - 1 - usize::from(!columns.is_empty());
+    while table.len() + columns.len() > room {
+        if table.len() > columns.len() {
+            table.pop()
+        } else {
+            columns.pop()
+        };
+    }
+    match columns.is_empty() {
+        true => format!("{table}_{suffix}"),
+        false => format!("{table}_{columns}_{suffix}"),
+    }
+}

@@ -1,0 +1,88 @@
+//! The functions that show and control the cluster. They act at once, and no rollback takes them back.
+
+use aurora_datum::{Context, Datum, Result, Type};
+use aurora_page::Lsn;
+use aurora_runtime::Target;
+use aurora_session::{OwnerCall, Waiter, admin};
+
+use super::call::{Scalar, Set, text};
+use crate::error::OrSql;
+use crate::execute::env::Env;
+
+#[rustfmt::skip]
+pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
+    ("aurora_version() text stable", |_, _| Ok(Datum::text(env!("CARGO_PKG_VERSION")))),
+    ("aurora_lsn() int8 stable", |env, _| env.snapshot().map(lsn)),
+    ("aurora_snapshot(text) int8 volatile", |env, a| {
+        env.check_read_write("aurora_snapshot")?;
+        Ok(lsn(ask(env, admin::Snapshot { name: text(&a[0]).to_owned() })?.lsn))
+    }),
+    ("aurora_delete_snapshot(text) text volatile", |env, a| {
+        env.check_read_write("aurora_delete_snapshot")?;
+        ask(env, admin::DeleteSnapshot { name: text(&a[0]).to_owned() }).map(|()| a[0].clone())
+    }),
+    ("aurora_backtrack(T) int8 volatile for text int8 timestamptz", |env, a| {
+        env.check_read_write("aurora_backtrack")?;
+        let to = target_of(&a[0].to_text(&env.run.context).unwrap_or_default(), &env.run.context)?;
+        Ok(lsn(ask(env, admin::Backtrack { to, use_earliest: false })?.to))
+    }),
+    ("aurora_failover(text?) text volatile", failover),
+];
+
+#[rustfmt::skip]
+pub(super) const SETS: &[(&str, Set)] = &[
+    ("aurora_snapshots() name:text lsn:int8 commit_time:timestamptz created:timestamptz volatile", |env, _| {
+        let snapshots = ask(env, admin::Snapshots {})?.into_iter();
+        Ok(snapshots.map(|of| vec![Datum::text(of.name), lsn(of.lsn), Datum::TimestampTz(of.time_us), Datum::TimestampTz(of.created_us)]).collect())
+    }),
+    ("aurora_replica_status() server_id:text role:text promotion_tier:int4 instance_class:text current_read_lsn:int8 \
+      replica_lag_in_msec:float8 replica_lag_in_lsns:int8 connections:int8 volatile", |env, _| {
+        let instances = ask(env, admin::Status {})?.instances.into_iter();
+        Ok(instances.map(|of| vec![
+            Datum::text(of.name), Datum::text(of.role), Datum::Int(of.tier.into()), Datum::text(of.class), lsn(of.readable),
+            Datum::Float8(of.lag_ms), Datum::Int(of.lag_lsns.cast_signed()), Datum::Int(of.connections as i64),
+        ]).collect())
+    }),
+];
+
+/// The point in time that a text names: an LSN, a time that begins with its year, or else a snapshot.
+pub fn target_of(text: &str, context: &Context) -> Result<Target> {
+    if let Ok(lsn) = text.parse() {
+        return Ok(Target::Lsn(Lsn(lsn)));
+    }
+    let has_year = text
+        .split_once('-')
+        .is_some_and(|(year, _)| year.len() == 4 && year.parse::<u16>().is_ok());
+    Ok(
+        match has_year
+            .then(|| Datum::parse(context, text, Type::TimestampTz))
+            .transpose()?
+        {
+            Some(Datum::TimestampTz(us)) => Target::Time(us),
+            _ => Target::Snapshot(text.to_owned()),
+        },
+    )
+}
+
+fn lsn(lsn: Lsn) -> Datum {
+    Datum::Int(lsn.0.cast_signed())
+}
+
+fn ask<C: OwnerCall>(env: &Env<'_, '_>, call: C) -> Result<C::Reply> {
+    env.waiter.finish(env.catalog()?.db.call(env.waiter, call))
+}
+
+/// Returns the name of the new writer.
+fn failover(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Datum> {
+    env.check_read_write("aurora_failover")?;
+    let (db, to) = (env.catalog()?.db, a.first().map(text));
+    let done = match db.is_member() {
+        true => db.hand_over(env.waiter, to.map(str::to_owned)),
+        false => {
+            let cluster = db.cluster().or_sql()?.local().or_sql()?;
+            env.waiter
+                .block(|interrupt| cluster.failover(to, false, interrupt))
+        }
+    };
+    Ok(Datum::text(env.waiter.finish(done)?.to))
+}

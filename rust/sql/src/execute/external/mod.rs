@@ -1,0 +1,80 @@
+//! The functions that need the database or the session, and not only their arguments.
+//!
+//! | module | contents |
+//! |---|---|
+//! | `call` | what the functions share |
+//! | `reflection` | names and definitions of objects |
+//! | `sequences` | `nextval` and its relatives |
+//! | `cluster` | replicas, snapshots, backtrack and failover |
+
+mod call;
+mod cluster;
+mod reflection;
+mod sequences;
+
+use std::sync::{Arc, LazyLock};
+
+use aurora_datum::{Body, Datum, Function, Resolved, Result, RowIter, Type, resolve_among};
+
+pub use cluster::target_of;
+
+use super::env::{Env, internal};
+use crate::system::{self, FIRST_RELATION};
+use call::{Scalar, Set};
+
+const SCALARS: [&[(&str, Scalar)]; 3] = [
+    reflection::FUNCTIONS,
+    sequences::FUNCTIONS,
+    cluster::FUNCTIONS,
+];
+const SETS: [&[(&str, Set)]; 2] = [sequences::SETS, cluster::SETS];
+
+/// Sorted by name.
+static FUNCTIONS: LazyLock<Vec<Function>> = LazyLock::new(|| {
+    let mut functions = Vec::new();
+    for (number, (signature, _)) in SCALARS.into_iter().flatten().enumerate() {
+        Function::declare(signature, Body::External(number), &mut functions);
+    }
+    for (number, (signature, _)) in SETS.into_iter().flatten().enumerate() {
+        Function::declare(signature, Body::ExternalSet(number), &mut functions);
+    }
+    functions.sort_by_key(|function| function.name);
+    functions
+});
+
+/// Resolves a call, if one of these functions has its name.
+pub fn resolve_external(name: &str, arguments: &[Type]) -> Option<Result<Resolved>> {
+    let rest = &FUNCTIONS[FUNCTIONS.partition_point(|function| function.name < name)..];
+    let overloads = &rest[..rest.partition_point(|function| function.name == name)];
+    (!overloads.is_empty()).then(|| resolve_among(overloads, name, arguments))
+}
+
+pub(super) fn value(env: &mut Env<'_, '_>, number: usize, arguments: &[Datum]) -> Result<Datum> {
+    let (_, body) = SCALARS
+        .into_iter()
+        .flatten()
+        .nth(number)
+        .ok_or_else(|| internal("a function has no code"))?;
+    body(env, arguments)
+}
+
+pub(super) fn rows(env: &mut Env<'_, '_>, number: usize, arguments: &[Datum]) -> Result<RowIter> {
+    if let Some((_, body)) = SETS.into_iter().flatten().nth(number) {
+        return Ok(Box::new(body(env, arguments)?.into_iter().map(Ok)));
+    }
+    if number < FIRST_RELATION {
+        return Err(internal("a function has no code"));
+    }
+    // A subquery may read a relation once for each row.
+    let directory = env.directory()?;
+    let rows = env
+        .caches
+        .catalog
+        .relations
+        .entry(number)
+        .or_insert_with(|| Arc::new(system::rows_of(number, &directory)))
+        .clone();
+    Ok(Box::new(
+        (0..rows.len()).map(move |at| Ok(rows[at].clone())),
+    ))
+}

@@ -1,0 +1,225 @@
+//! The functions that give the names and definitions of objects. In their bodies, `a` holds the arguments.
+
+use aurora_datum::{Array, Datum, Error, Modifier, Result, SqlState, Type, quoted};
+
+use super::call::{Scalar, flag, integer, oid, text};
+use crate::catalog::{ObjectBody, USER, missing, no_relation};
+use crate::error::fail;
+use crate::execute::env::Env;
+use crate::syntax::{ObjectKind, parse_type, split_names, type_of};
+use crate::system::{constraint_definition, descriptions, index_definition};
+
+#[rustfmt::skip]
+pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
+    ("current_database current_catalog() name stable", |env, _| Ok(Datum::text(env.run.settings.path.database.as_str()))),
+    ("current_schema() name stable", |env, _| Ok(optional(env.objects()?.schemas(&env.run.settings.path, false).into_iter().next()))),
+    ("current_schemas(bool) name[] stable", |env, a| {
+        let schemas = env.objects()?.schemas(&env.run.settings.path, flag(a.first()) == Some(true));
+        Ok(Array::new(schemas.into_iter().map(Datum::text).collect()).into())
+    }),
+    ("regclass(text) regclass stable", |env, a| by_name(env, &a[0], Type::RegClass)),
+    ("regtype(text) regtype stable", |env, a| by_name(env, &a[0], Type::RegType)),
+    ("regnamespace(text) regnamespace stable", |env, a| by_name(env, &a[0], Type::RegNamespace)),
+    ("regclass(oid) regclass stable", |env, a| by_oid(env, oid(&a[0]), Type::RegClass)),
+    ("regtype(oid) regtype stable", |env, a| by_oid(env, oid(&a[0]), Type::RegType)),
+    ("regnamespace(oid) regnamespace stable", |env, a| by_oid(env, oid(&a[0]), Type::RegNamespace)),
+    ("to_regclass(text) regclass stable", |env, a| or_null(by_name(env, &a[0], Type::RegClass))),
+    ("to_regtype(text) regtype stable", |env, a| or_null(by_name(env, &a[0], Type::RegType))),
+    ("to_regnamespace(text) regnamespace stable", |env, a| or_null(by_name(env, &a[0], Type::RegNamespace))),
+    ("format_type(oid, int4) text stable nulls", format_type),
+    ("pg_table_is_visible(oid) bool stable", |env, a| {
+        let directory = env.directory()?;
+        Ok(directory.relation(oid(&a[0])).map_or(Datum::Null, |of| Datum::Bool(directory.is_relation_visible(of))))
+    }),
+    ("pg_type_is_visible(oid) bool stable", |env, a| {
+        let directory = env.directory()?;
+        Ok(directory.type_with(oid(&a[0])).map_or(Datum::Null, |ty| Datum::Bool(directory.is_type_visible(ty))))
+    }),
+    // All collations are in `pg_catalog`, which is always searched.
+    ("pg_collation_is_visible(oid) bool stable", |_, _| Ok(Datum::Bool(true))),
+    ("pg_get_userbyid(oid) name stable", |_, a| Ok(match oid(&a[0]) {
+        10 => Datum::text(USER),
+        other => Datum::text(format!("unknown (OID={other})")),
+    })),
+    ("pg_encoding_to_char(int4) name stable", |_, a| match integer(&a[0]) {
+        6 => Ok(Datum::text("UTF8")),
+        _ => Err(Error::unsupported("an encoding other than UTF8")),
+    }),
+    ("pg_get_expr(text, oid, bool?) text stable", |env, a| Ok(Datum::text(env.directory()?.readable(text(&a[0]))))),
+    ("pg_get_constraintdef(oid, bool?) text stable", |env, a| {
+        Ok(optional(constraint_definition(&*env.directory()?, oid(&a[0]), flag(a.get(1)) == Some(true))))
+    }),
+    ("pg_get_indexdef(oid) text stable", |env, a| Ok(optional(index_definition(&*env.directory()?, oid(&a[0]), 0, false)))),
+    ("pg_get_indexdef(oid, int4, bool) text stable", |env, a| {
+        let part = usize::try_from(integer(&a[1])).unwrap_or(usize::MAX);
+        Ok(optional(index_definition(&*env.directory()?, oid(&a[0]), part, flag(a.get(2)) == Some(true))))
+    }),
+    ("pg_get_viewdef(oid, bool?) text stable", |env, a| view_definition(env, &a[0])),
+    ("pg_get_viewdef(text, bool?) text stable", |env, a| by_name(env, &a[0], Type::RegClass).and_then(|view| view_definition(env, &view))),
+    ("pg_get_serial_sequence(text, text) text stable", serial_sequence),
+    ("obj_description(oid, name?) text stable", |env, a| description(env, &a[0], a.get(1).map(text), 0)),
+    ("shobj_description(oid, name) text stable", |env, a| description(env, &a[0], Some(text(&a[1])), 0)),
+    ("col_description(oid, int4) text stable", |env, a| description(env, &a[0], Some("pg_class"), integer(&a[1]))),
+];
+
+fn optional(text: Option<String>) -> Datum {
+    text.map_or(Datum::Null, Datum::text)
+}
+
+fn or_null(found: Result<Datum>) -> Result<Datum> {
+    match found.as_ref().map_err(Error::state) {
+        Err(
+            SqlState::UNDEFINED_TABLE | SqlState::UNDEFINED_OBJECT | SqlState::INVALID_SCHEMA_NAME,
+        ) => Ok(Datum::Null),
+        _ => found,
+    }
+}
+
+fn by_oid(env: &mut Env<'_, '_>, oid: u32, ty: Type) -> Result<Datum> {
+    let name = match ty {
+        _ if oid == 0 => Some("-".to_owned()),
+        Type::RegClass => Some(env.directory()?.relation_text(oid)),
+        Type::RegType => {
+            let directory = env.directory()?;
+            directory.type_with(oid).map(|ty| match ty.as_enum() {
+                Some(_) => directory.type_text(ty, Modifier::None),
+                None => ty.to_string(),
+            })
+        }
+        _ => env
+            .directory()?
+            .schemas()
+            .find(|(own, _)| *own == oid)
+            .map(|(_, name)| quoted(name)),
+    };
+    Ok(Datum::label(
+        oid.into(),
+        name.unwrap_or_else(|| oid.to_string()),
+    ))
+}
+
+/// The OID of the relation with a name, or that is written as a number.
+pub(super) fn relation_oid(env: &mut Env<'_, '_>, name: &str) -> Result<u32> {
+    if let Ok(oid) = name.parse() {
+        return Ok(oid);
+    }
+    let (parts, objects, path) = (parts_of(name)?, env.objects()?, &env.run.settings.path);
+    objects.check_schema(path, &parts)?;
+    // `nextval` is called often. In the first schema that can hold it, nothing hides a sequence.
+    let candidates = objects.candidates(path, &parts)?;
+    let first = candidates.iter().find(|name| {
+        name.schema != crate::catalog::PG_CATALOG
+            || crate::system::relation(&name.schema, &name.name).is_some()
+    });
+    if let Some(object) = first
+        .and_then(|name| objects.named(name))
+        .filter(|object| matches!(object.body, ObjectBody::Sequence(..)))
+    {
+        return Ok(object.oid);
+    }
+    env.directory()?
+        .find(&parts)?
+        .map(|relation| relation.oid)
+        .ok_or_else(|| no_relation(&parts.join(".")))
+}
+
+fn parts_of(name: &str) -> Result<Vec<String>> {
+    let invalid = || {
+        Error::new(
+            SqlState::INVALID_NAME,
+            format!("invalid name syntax: \"{name}\""),
+        )
+    };
+    split_names(name, '.')
+        .filter(|parts| !parts.is_empty())
+        .ok_or_else(invalid)
+}
+
+fn by_name(env: &mut Env<'_, '_>, name: &Datum, ty: Type) -> Result<Datum> {
+    let name = text(name);
+    let oid = match (name.parse(), ty) {
+        (Ok(oid), _) => oid,
+        (_, Type::RegClass) => relation_oid(env, name)?,
+        (_, Type::RegType) => {
+            let (objects, path) = (env.objects()?, &env.run.settings.path);
+            let defined = |parts: &[String]| {
+                Ok(objects
+                    .find_type(path, parts)?
+                    .and_then(|object| object.as_type()))
+            };
+            type_of(&parse_type(name)?, &defined)?.0.oid()
+        }
+        _ => {
+            let (parts, directory) = (parts_of(name)?, env.directory()?);
+            let found = directory.schemas().find(|(_, own)| parts == [*own]);
+            found
+                .ok_or_else(|| missing(ObjectKind::Schema, &parts.join(".")))?
+                .0
+        }
+    };
+    by_oid(env, oid, ty)
+}
+
+fn format_type(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Datum> {
+    if a[0].is_null() {
+        return Ok(Datum::Null);
+    }
+    let directory = env.directory()?;
+    Ok(Datum::text(match directory.type_with(oid(&a[0])) {
+        None if oid(&a[0]) == 0 => "-".to_owned(),
+        None => "???".to_owned(),
+        Some(ty) if a[1].is_null() && ty.as_enum().is_none() => ty.to_string(),
+        Some(ty) => directory.type_text(ty, Modifier::from_code(ty, integer(&a[1]))),
+    }))
+}
+
+fn view_definition(env: &mut Env<'_, '_>, view: &Datum) -> Result<Datum> {
+    let directory = env.directory()?;
+    Ok(optional(
+        directory
+            .relation(oid(view))
+            .and_then(|view| directory.view_definition(view)),
+    ))
+}
+
+fn serial_sequence(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Datum> {
+    let (table, directory, column) = (
+        relation_oid(env, text(&a[0]))?,
+        env.directory()?,
+        text(&a[1]),
+    );
+    match directory
+        .attributes(table)
+        .iter()
+        .position(|attribute| attribute.name == column)
+    {
+        Some(position) => Ok(optional(directory.serial_sequence(table, position + 1))),
+        None => fail(
+            SqlState::UNDEFINED_COLUMN,
+            format!(
+                "column \"{column}\" of relation \"{}\" does not exist",
+                text(&a[0])
+            ),
+        ),
+    }
+}
+
+/// `class` names the relation of the catalog that lists the object.
+fn description(
+    env: &mut Env<'_, '_>,
+    object: &Datum,
+    class: Option<&str>,
+    column: i64,
+) -> Result<Datum> {
+    let directory = env.directory()?;
+    let is_listed = |oid| {
+        class.is_none_or(|class| {
+            directory
+                .relation(oid)
+                .is_some_and(|of| of.name.name == class)
+        })
+    };
+    let found = descriptions(&directory)
+        .find(|of| of.oid == oid(object) && of.column as i64 == column && is_listed(of.class));
+    Ok(found.map_or(Datum::Null, |of| Datum::text(of.text)))
+}

@@ -1,0 +1,201 @@
+//! The functions on sequences. No rollback takes their effects back.
+
+use std::sync::Arc;
+
+use aurora_datum::{Datum, Error, Result, SqlState};
+use aurora_engine::{LockMode, LockWaiting, Table};
+use aurora_page::Value;
+
+use super::call::{Scalar, Set, flag, integer, oid, text};
+use super::reflection::relation_oid;
+use crate::catalog::{Catalog, Sequence, no_relation};
+use crate::error::{OrSql, fail};
+use crate::execute::env::Env;
+use crate::system::{Counter, RelationKind};
+
+/// A name is taken as text, because making a `regclass` of it needs the names of all relations.
+pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
+    ("nextval(T) int8 volatile for regclass text", next_value),
+    ("currval(T) int8 volatile for regclass text", current_value),
+    (
+        "setval(T, int8, bool?) int8 volatile for regclass text",
+        set_value,
+    ),
+    ("lastval() int8 volatile", |env, _| {
+        let last = env
+            .run
+            .settings
+            .last_values
+            .as_ref()
+            .and_then(|values| values.lock().last_counter);
+        noted_value(env, last, "lastval")
+    }),
+];
+
+/// A query of a sequence calls it.
+pub(super) const SETS: &[(&str, Set)] = &[(
+    "aurora_sequence_state(text) last_value:int8 log_cnt:int8 is_called:bool volatile",
+    |env, a| {
+        let (sequence, table) = find(env, &a[0], false)?;
+        let (last, is_called) = sequence.state(env.step(|engine, _| engine.peek_number(&table))?);
+        Ok(vec![vec![
+            Datum::Int(last),
+            Datum::Int(0),
+            Datum::Bool(is_called),
+        ]])
+    },
+)];
+
+fn counter_of(env: &mut Env<'_, '_>, oid: u32) -> Result<Counter> {
+    if let Some(counter) = env
+        .objects()?
+        .get(oid)
+        .and_then(|object| Counter::of(object))
+    {
+        return Ok(counter);
+    }
+    match env.directory()?.relation(oid) {
+        Some(relation) => match &relation.kind {
+            RelationKind::Sequence(counter) => Ok(counter.clone()),
+            _ => fail(
+                SqlState::WRONG_OBJECT_TYPE,
+                format!("\"{}\" is not a sequence", relation.name.name),
+            ),
+        },
+        None => Err(no_relation(&oid.to_string())),
+    }
+}
+
+/// A sequence and the table that has its counter. With `changes`, it stays as it is until the transaction ends.
+fn find(env: &mut Env<'_, '_>, argument: &Datum, changes: bool) -> Result<(Sequence, Arc<Table>)> {
+    if let Some(known) = env.caches.catalog.sequences.get(argument) {
+        return Ok(known.clone());
+    }
+    let oid = match argument {
+        Datum::Text(_) => relation_oid(env, text(argument))?,
+        _ => oid(argument),
+    };
+    let mut counter = counter_of(env, oid)?;
+    if changes {
+        let before = env.snapshot()?;
+        env.step(|engine, txn| {
+            engine.lock_table(txn, &counter.table, LockMode::Write, LockWaiting::Wait)
+        })?;
+        if env.snapshot()? != before {
+            (env.caches.catalog.objects, env.caches.catalog.directory) = (None, None);
+            counter = counter_of(env, oid)?;
+        }
+    }
+    let table = env
+        .catalog()?
+        .table(&counter.table)?
+        .ok_or_else(|| no_relation(&oid.to_string()))?;
+    let found = (counter.sequence, table.table().clone());
+    if changes {
+        // The old counter would repeat values that the new one gives.
+        if !found.1.is_draft() && found.1.is_dropped() {
+            return fail(
+                SqlState::SERIALIZATION_FAILURE,
+                "the sequence was changed after the transaction began; run the transaction again",
+            );
+        }
+        env.caches
+            .catalog
+            .sequences
+            .insert(argument.clone(), found.clone());
+    }
+    Ok(found)
+}
+
+fn restart(env: &Env<'_, '_>, table: &Table, next: i64) -> Result<()> {
+    env.waiter.finish(
+        env.run
+            .transaction()?
+            .database()
+            .restart_numbers(env.waiter, table.id, next),
+    )
+}
+
+fn next_value(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Datum> {
+    let (sequence, table) = find(env, &a[0], true)?;
+    let (now_us, mut row) = (
+        env.run
+            .transaction()?
+            .database()
+            .cluster()
+            .or_sql()?
+            .now_us(),
+        vec![Value::Null; table.schema.columns().len()],
+    );
+    env.step(|engine, _| engine.number_row(&table, &mut row, now_us))?;
+    let number = row
+        .iter()
+        .find_map(|value| {
+            if let Value::Int(number) = value {
+                Some(*number)
+            } else {
+                None
+            }
+        })
+        .unwrap_or(i64::MAX);
+    let Some(value) = sequence.value_of(number) else {
+        // Further calls must not count on into another region.
+        restart(env, &table, number)?;
+        let (which, bound) = if sequence.increment > 0 {
+            ("maximum", sequence.max)
+        } else {
+            ("minimum", sequence.min)
+        };
+        return fail(
+            SqlState::SEQUENCE_GENERATOR_LIMIT_EXCEEDED,
+            format!(
+                "nextval: the sequence has reached its {which} value ({bound}); alter or restart it"
+            ),
+        );
+    };
+    env.run
+        .settings
+        .note_value(table.stable_id().0, value, true);
+    Ok(Datum::Int(value))
+}
+
+fn set_value(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Datum> {
+    let ((sequence, table), value, is_taken) = (
+        find(env, &a[0], true)?,
+        integer(&a[1]),
+        flag(a.get(2)).unwrap_or(true),
+    );
+    sequence.check("setval", value, SqlState::NUMERIC_VALUE_OUT_OF_RANGE)?;
+    restart(env, &table, sequence.number_of(value, is_taken)?)?;
+    if is_taken {
+        env.run
+            .settings
+            .note_value(table.stable_id().0, value, false);
+    }
+    Ok(Datum::Int(value))
+}
+
+fn current_value(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Datum> {
+    let counter = find(env, &a[0], false)?.1.stable_id().0;
+    noted_value(env, Some(counter), "currval of this sequence")
+}
+
+fn noted_value(env: &Env<'_, '_>, counter: Option<u64>, what: &str) -> Result<Datum> {
+    let undefined = |remedy: &str| {
+        Error::new(
+            SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE,
+            format!("{what} is not yet defined in this session; {remedy}"),
+        )
+    };
+    let values = env
+        .run
+        .settings
+        .last_values
+        .as_ref()
+        .ok_or_else(|| undefined("use db.sql_session(), or RETURNING"))?
+        .lock();
+    counter
+        .and_then(|counter| values.by_counter.get(&counter))
+        .map(|value| Datum::Int(*value))
+        .ok_or_else(|| undefined("call nextval first"))
+}

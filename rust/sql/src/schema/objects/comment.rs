@@ -1,0 +1,95 @@
+//! COMMENT ON.
+
+use aurora_datum::{Result, SqlState};
+use aurora_engine::{Subject, Table};
+
+use super::find::Found;
+use super::sequences::no_column;
+use crate::catalog::{
+    Object, ObjectBody, Serial, column_subject, has_key, key_name, note, visible_column,
+};
+use crate::error::fail;
+use crate::schema::Ddl;
+use crate::schema::alter::no_constraint;
+use crate::syntax::{ObjectKind, Part};
+
+impl Ddl<'_> {
+    pub(super) fn comment(
+        &self,
+        kind: ObjectKind,
+        name: &[String],
+        part: Option<&Part>,
+        text: Option<String>,
+    ) -> Result<()> {
+        let found = self
+            .find_locked((kind, part.is_some()), name, false)
+            .map_err(|error| match kind {
+                ObjectKind::Index if error.state() == SqlState::UNDEFINED_OBJECT => {
+                    crate::catalog::no_relation(&name.join("."))
+                }
+                _ => error,
+            })?;
+        let is_key = |table: &Table, name: &str| has_key(table) && key_name(table) == name;
+        let (table, subject, label) = match (&found, part) {
+            (Some(Found::Object(object)), _) => {
+                return self.store(&commented(Object::clone(object), part, text)?);
+            }
+            (Some(Found::Table(table)), None) => (table, Subject::Table, note::COMMENT),
+            (Some(Found::Table(table)), Some(Part::Column(column))) => {
+                let position = visible_column(&self.table(&table.name)?.columns, column)
+                    .ok_or_else(|| no_column(column))?;
+                (table, column_subject(table, position), note::COMMENT)
+            }
+            (Some(Found::Table(table)), Some(Part::Constraint(name))) if is_key(table, name) => {
+                (table, Subject::Table, note::KEY_COMMENT)
+            }
+            (Some(Found::Table(table)), Some(Part::Constraint(name))) => {
+                let (definition, subject) = (&table.definition, Subject::Member(name.clone()));
+                let is_constraint = definition
+                    .annotation(subject.clone(), note::CONSTRAINT)
+                    .is_some()
+                    || definition.checks.iter().any(|check| check.name == *name)
+                    || definition.references.iter().any(|key| key.name == *name);
+                if !is_constraint {
+                    return Err(no_constraint(&*self.table(&table.name)?, name));
+                }
+                (table, subject, note::COMMENT)
+            }
+            (Some(Found::Index(table, name)), None) if is_key(table, name) => {
+                (table, Subject::Table, note::INDEX_COMMENT)
+            }
+            (Some(Found::Index(table, name)), None) => {
+                (table, Subject::Member(name.clone()), note::INDEX_COMMENT)
+            }
+            (Some(Found::Serial(table)), None) => (
+                table,
+                column_subject(table, Serial::of(table).map_or(0, |serial| serial.position)),
+                note::SEQUENCE_COMMENT,
+            ),
+            _ => return not_a_table(&name.join(".")),
+        };
+        self.annotate(&table.name, subject, label, text)
+    }
+}
+
+fn commented(mut object: Object, part: Option<&Part>, text: Option<String>) -> Result<Object> {
+    match (&mut object.body, part) {
+        (_, None) => object.comment = text,
+        (ObjectBody::View(view), Some(Part::Column(name))) => {
+            view.columns
+                .iter_mut()
+                .find(|column| column.name == *name)
+                .ok_or_else(|| no_column(name))?
+                .comment = text;
+        }
+        _ => return not_a_table(&object.name.name),
+    }
+    Ok(object)
+}
+
+fn not_a_table<T>(name: &str) -> Result<T> {
+    fail(
+        SqlState::WRONG_OBJECT_TYPE,
+        format!("\"{name}\" is not a table"),
+    )
+}

@@ -1,0 +1,399 @@
+//! Drops objects together with what depends on them.
+
+use std::sync::Arc;
+
+use aurora_datum::{Result, SqlState};
+use aurora_engine::Table;
+
+use super::find::Found;
+use crate::catalog::{
+    ColumnDefault, DEFAULT_DATABASE, FullName, Object, ObjectBody, Serial, Use, Used,
+    declared_type, internal_name, key_name, short_name,
+};
+use crate::error::{OrSql, fail};
+use crate::schema::Ddl;
+use crate::schema::alter::Alteration;
+use crate::syntax::{ObjectKind, relation_oids};
+use crate::system::{Directory, Relation, RelationKind};
+
+/// Something that can be dropped. A table has its name in the engine.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(in crate::schema) enum Item {
+    /// The default of a table's column. That of a serial column includes its sequence.
+    Default(String, String),
+    Column(String, String),
+    Table(String),
+    Object(u32),
+}
+
+impl Item {
+    fn lock_name(&self) -> String {
+        match self {
+            Item::Default(table, _) | Item::Column(table, _) | Item::Table(table) => table.clone(),
+            Item::Object(oid) => internal_name(*oid),
+        }
+    }
+
+    fn describe(&self, directory: &Directory) -> String {
+        match self {
+            Item::Default(table, column) => format!(
+                "the default of column \"{column}\" of table \"{}\"",
+                short_name(table)
+            ),
+            Item::Column(table, column) => {
+                format!("column \"{column}\" of table \"{}\"", short_name(table))
+            }
+            Item::Table(table) => format!("table \"{}\"", short_name(table)),
+            Item::Object(oid) => directory
+                .objects
+                .get(*oid)
+                .map(|of| format!("{} \"{}\"", of.kind(), of.name.last()))
+                .unwrap_or_default(),
+        }
+    }
+
+    /// Whether dropping `other` drops it too.
+    fn is_part_of(&self, other: &Item) -> bool {
+        match (self, other) {
+            (Item::Default(table, _) | Item::Column(table, _), Item::Table(whole)) => {
+                table == whole
+            }
+            (Item::Default(table, column), Item::Column(whole, own)) => {
+                (table, column) == (whole, own)
+            }
+            _ => self == other,
+        }
+    }
+}
+
+fn tables(directory: &Directory) -> impl Iterator<Item = (&Relation, &Arc<Table>)> {
+    directory
+        .relations
+        .iter()
+        .filter_map(|relation| match &relation.kind {
+            RelationKind::Table(table) => Some((relation, table)),
+            _ => None,
+        })
+}
+
+fn views_that(directory: &Directory, uses: impl Fn(&Use) -> bool) -> Vec<Item> {
+    let views = directory.own_objects().filter(|object| {
+        object
+            .as_view()
+            .is_some_and(|view| view.uses.iter().any(&uses))
+    });
+    views.map(|view| Item::Object(view.oid)).collect()
+}
+
+/// The views that read the column with this id.
+fn views_reading(directory: &Directory, table: &Table, id: u16) -> Vec<Item> {
+    views_that(directory, |used| {
+        used.target == Used::Table(table.stable_id().0)
+            && used
+                .columns
+                .iter()
+                .any(|column| column.id == id && column.is_read)
+    })
+}
+
+/// The views and the defaults that have the OID of a relation in their text.
+fn naming(directory: &Directory, oid: u32) -> Vec<Item> {
+    let names_it = |text: &str| relation_oids(text).contains(&oid);
+    let views = directory
+        .own_objects()
+        .filter(|object| object.as_view().is_some_and(|view| names_it(&view.query)));
+    let defaults = tables(directory).flat_map(|(relation, table)| {
+        let columns = relation
+            .attributes
+            .iter()
+            .filter(|of| of.sequence.is_none() && of.default.as_deref().is_some_and(names_it));
+        columns.map(|column| Item::Default(table.name.clone(), column.name.clone()))
+    });
+    views
+        .map(|view| Item::Object(view.oid))
+        .chain(defaults)
+        .collect()
+}
+
+/// What a table or a column owns, and what else depends on an item.
+fn dependents(directory: &Directory, all: &[Arc<Table>], item: &Item) -> (Vec<Item>, Vec<Item>) {
+    let (name, column) = match item {
+        Item::Object(oid) => {
+            return directory
+                .objects
+                .get(*oid)
+                .map(|object| of_object(directory, all, object))
+                .unwrap_or_default();
+        }
+        Item::Table(table) => (table, None),
+        Item::Default(table, column) | Item::Column(table, column) => (table, Some(column)),
+    };
+    let Some((relation, table)) = tables(directory).find(|(_, table)| table.name == *name) else {
+        return Default::default();
+    };
+    let serials = relation
+        .attributes
+        .iter()
+        .filter(|of| column.is_none_or(|column| of.name == *column))
+        .filter_map(|of| of.sequence);
+    let mut others: Vec<Item> = serials.flat_map(|oid| naming(directory, oid)).collect();
+    let id = column
+        .and_then(|column| table.schema.columns().iter().find(|of| of.name == *column))
+        .map(|of| of.id);
+    match (item, id) {
+        (Item::Default(..), _) => return (Vec::new(), others),
+        (_, Some(id)) => others.extend(views_reading(directory, table, id)),
+        _ => others.extend(
+            [
+                views_that(directory, |used| {
+                    used.target == Used::Table(table.stable_id().0)
+                }),
+                naming(directory, relation.oid),
+            ]
+            .concat(),
+        ),
+    }
+    let is_owned = |object: &&Arc<Object>| matches!(object.body, ObjectBody::Sequence(_, Some((owner, own))) if owner == table.stable_id().0 && id.is_none_or(|id| id == own));
+    (
+        directory
+            .own_objects()
+            .filter(is_owned)
+            .map(|sequence| Item::Object(sequence.oid))
+            .collect(),
+        others,
+    )
+}
+
+fn of_object(directory: &Directory, all: &[Arc<Table>], object: &Object) -> (Vec<Item>, Vec<Item>) {
+    let contents = || {
+        let is_within = |name: &FullName| {
+            name.database == object.name.database
+                && (object.name.schema.is_empty() || name.schema == object.name.schema)
+        };
+        let tables = all
+            .iter()
+            .filter(|table| is_within(&FullName::of_stored(&table.name)))
+            .map(|table| Item::Table(table.name.clone()));
+        tables
+            .chain(
+                directory
+                    .objects
+                    .all()
+                    .filter(|other| is_within(&other.name))
+                    .map(|other| Item::Object(other.oid)),
+            )
+            .collect()
+    };
+    let others = match object.body {
+        ObjectBody::Database => return (contents(), Vec::new()),
+        ObjectBody::Schema => contents(),
+        ObjectBody::View(_) | ObjectBody::Sequence(..) => [
+            views_that(directory, |used| used.target == Used::Relation(object.oid)),
+            naming(directory, object.oid),
+        ]
+        .concat(),
+        ObjectBody::Enum(_) => {
+            let is_it =
+                |ty: aurora_datum::Type| ty.as_enum().is_some_and(|of| of.oid == object.oid);
+            let columns = tables(directory).flat_map(|(relation, table)| {
+                relation
+                    .attributes
+                    .iter()
+                    .filter(|of| is_it(of.ty))
+                    .map(|of| Item::Column(table.name.clone(), of.name.clone()))
+            });
+            let has_it = |view: &crate::catalog::View| {
+                view.columns
+                    .iter()
+                    .any(|column| declared_type(&column.ty).is_some_and(|(ty, _)| is_it(ty)))
+            };
+            let views = directory
+                .own_objects()
+                .filter(|of| of.as_view().is_some_and(has_it))
+                .map(|view| Item::Object(view.oid));
+            columns
+                .chain(views)
+                .chain(views_that(directory, |used| {
+                    used.target == Used::Type(object.oid)
+                }))
+                .collect()
+        }
+    };
+    (Vec::new(), others)
+}
+
+impl Ddl<'_> {
+    pub(super) fn drop_objects(
+        &self,
+        kind: ObjectKind,
+        names: &[Vec<String>],
+        is_optional: bool,
+        cascade: bool,
+    ) -> Result<()> {
+        let found = names.iter().filter_map(|name| {
+            self.find_locked((kind, false), name, is_optional)
+                .transpose()
+        });
+        let mut items = Vec::new();
+        for found in found.collect::<Result<Vec<_>>>()? {
+            match found {
+                Found::Table(table) => items.push(Item::Table(table.name.clone())),
+                Found::Object(object) => items.push(self.droppable(&object)?),
+                Found::Index(table, name) if table.index(&name).is_none() => {
+                    let message = format!(
+                        "cannot drop index \"{}\", because it is a primary key",
+                        key_name(&table)
+                    );
+                    return fail(SqlState::DEPENDENT_OBJECTS_STILL_EXIST, message);
+                }
+                Found::Index(table, name) => {
+                    // The statement may name it twice.
+                    let table = self.lock(&table.name)?;
+                    if table.table().index(&name).is_some() {
+                        self.drop_index(&table, &name, cascade)?;
+                    }
+                }
+                Found::Serial(table) => match Serial::of(&table) {
+                    Some(serial) if cascade && !serial.is_identity => items.push(Item::Default(
+                        table.name.clone(),
+                        table.schema.columns()[serial.position].name.clone(),
+                    )),
+                    _ => {
+                        let message = format!(
+                            "cannot drop the sequence, because a column of table \"{}\" needs it; drop its default or identity",
+                            short_name(&table.name)
+                        );
+                        return fail(SqlState::DEPENDENT_OBJECTS_STILL_EXIST, message);
+                    }
+                },
+            }
+        }
+        self.drop_items(&items, cascade)
+    }
+
+    fn droppable(&self, object: &Object) -> Result<Item> {
+        if object.kind() == ObjectKind::Database {
+            self.check_unused_database(&object.name.database)?;
+        }
+        Ok(Item::Object(object.oid))
+    }
+
+    pub(super) fn check_unused_database(&self, name: &str) -> Result<()> {
+        match name == self.path().database || name == DEFAULT_DATABASE {
+            true => fail(
+                SqlState::OBJECT_IN_USE,
+                format!(
+                    "database \"{name}\" is the current or the default one, and must stay as it is"
+                ),
+            ),
+            false => Ok(()),
+        }
+    }
+
+    /// Without `cascade`, it fails if anything else would have to go too.
+    pub(in crate::schema) fn drop_items(&self, items: &[Item], cascade: bool) -> Result<()> {
+        let mut doomed = Vec::new();
+        // While a lock is awaited, something new can come to depend on an item.
+        loop {
+            let closure = self.closure(items, cascade)?;
+            if closure == doomed {
+                break;
+            }
+            doomed = closure;
+            if doomed.iter().any(|item| matches!(item, Item::Object(_))) {
+                self.lock_objects()?;
+            }
+            doomed
+                .iter()
+                .try_for_each(|item| self.edit().lock(&item.lock_name()).map(drop))
+                .or_sql()?;
+        }
+        let (objects, mut tables) = (self.objects()?, Vec::new());
+        let alteration = |table: &str| {
+            self.lock(table)
+                .map(|table| Alteration { ddl: *self, table })
+        };
+        for item in doomed.iter().filter(|item| {
+            !doomed
+                .iter()
+                .any(|other| other != *item && item.is_part_of(other))
+        }) {
+            match item {
+                Item::Default(table, column) => {
+                    let mut alteration = alteration(table)?;
+                    let position = alteration
+                        .table
+                        .table()
+                        .schema
+                        .find(column)
+                        .unwrap_or_default();
+                    alteration.set_default(position, ColumnDefault::None)?;
+                }
+                Item::Column(table, column) => alteration(table)?.drop_column(
+                    &sqlparser::ast::Ident::with_quote('"', column),
+                    false,
+                    cascade,
+                )?,
+                Item::Table(table) => tables.push(self.lock(table)?.table().clone()),
+                Item::Object(oid) => objects
+                    .get(*oid)
+                    .map_or(Ok(()), |object| self.remove(object))?,
+            }
+        }
+        self.drop_tables(&tables, cascade)
+    }
+
+    /// The items with all that goes with them, sorted.
+    fn closure(&self, items: &[Item], cascade: bool) -> Result<Vec<Item>> {
+        let (directory, tables) = (self.directory()?, self.tables()?);
+        let (mut all, mut needed, mut next) = (items.to_vec(), Vec::new(), 0);
+        while let Some(item) = all.get(next).cloned() {
+            let (owned, others) = dependents(&directory, &tables, &item);
+            for dependent in owned
+                .into_iter()
+                .chain(others.iter().filter(|_| cascade).cloned())
+            {
+                if !all.contains(&dependent) {
+                    all.push(dependent);
+                }
+            }
+            needed.extend(others.into_iter().map(|other| (next, other)));
+            next += 1;
+        }
+        if let Some((item, other)) = needed
+            .iter()
+            .find(|(_, other)| !all.iter().any(|item| other.is_part_of(item)))
+        {
+            let (item, other) = (all[*item].describe(&directory), other.describe(&directory));
+            return fail(
+                SqlState::DEPENDENT_OBJECTS_STILL_EXIST,
+                format!(
+                    "cannot drop {item}, because {other} depends on it; use CASCADE to drop that too"
+                ),
+            );
+        }
+        all.sort();
+        all.dedup();
+        Ok(all)
+    }
+
+    /// Refuses a new type for a column that a view reads.
+    pub(in crate::schema) fn check_no_view_reads(
+        &self,
+        table: &Table,
+        position: usize,
+    ) -> Result<()> {
+        let (directory, column) = (self.directory()?, &table.schema.columns()[position]);
+        match views_reading(&directory, table, column.id).first() {
+            None => Ok(()),
+            Some(view) => fail(
+                SqlState::FEATURE_NOT_SUPPORTED,
+                format!(
+                    "cannot change the type of column \"{}\", because {} reads it; drop the view first",
+                    column.name,
+                    view.describe(&directory)
+                ),
+            ),
+        }
+    }
+}

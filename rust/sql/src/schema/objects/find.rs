@@ -1,0 +1,160 @@
+//! Finds and locks the object that a statement names.
+
+use std::sync::Arc;
+
+use aurora_datum::{Error, Result, SqlState};
+use aurora_engine::Table;
+
+use crate::catalog::{FullName, Object, internal_name, is_system_schema, missing, no_relation};
+use crate::error::{OrSql, fail};
+use crate::schema::Ddl;
+use crate::syntax::ObjectKind;
+use crate::system::{Directory, Relation, RelationKind};
+
+#[derive(Clone)]
+pub(super) enum Found {
+    Table(Arc<Table>),
+    Object(Arc<Object>),
+    /// An index of a table, by name.
+    Index(Arc<Table>, String),
+    /// The sequence of a table's serial or identity column.
+    Serial(Arc<Table>),
+}
+
+impl Found {
+    fn of(relation: &Relation, directory: &Directory) -> Result<Found> {
+        let table = |oid| match directory.relation(oid).map(|owner| &owner.kind) {
+            Some(RelationKind::Table(table)) => Ok(table.clone()),
+            _ => Err(no_relation(&relation.name.name)),
+        };
+        match (&relation.kind, directory.objects.get(relation.oid)) {
+            (RelationKind::BuiltIn, _) => Err(built_in(&relation.name.name)),
+            (_, Some(object)) => Ok(Found::Object(object.clone())),
+            (RelationKind::Index(index), _) => {
+                // The Python API names indexes within each table.
+                if directory
+                    .relations
+                    .iter()
+                    .filter(|other| other.name == relation.name)
+                    .count()
+                    > 1
+                {
+                    let message = format!(
+                        "several tables have an index \"{}\"; drop it with table.drop_index()",
+                        relation.name.name
+                    );
+                    return fail(SqlState::AMBIGUOUS_ALIAS, message);
+                }
+                Ok(Found::Index(
+                    table(index.table)?,
+                    relation.name.name.clone(),
+                ))
+            }
+            (RelationKind::Sequence(counter), _) => {
+                table(counter.owner.unwrap_or_default().0).map(Found::Serial)
+            }
+            _ => table(relation.oid).map(Found::Table),
+        }
+    }
+
+    pub fn kind(&self) -> ObjectKind {
+        match self {
+            Found::Table(_) => ObjectKind::Table,
+            Found::Object(object) => object.kind(),
+            Found::Index(..) => ObjectKind::Index,
+            Found::Serial(_) => ObjectKind::Sequence,
+        }
+    }
+
+    /// The name in the engine whose lock protects it.
+    fn lock_name(&self) -> String {
+        match self {
+            Found::Table(table) | Found::Index(table, _) | Found::Serial(table) => {
+                table.name.clone()
+            }
+            Found::Object(object) => internal_name(object.oid),
+        }
+    }
+
+    pub fn object(&self) -> Result<&Arc<Object>> {
+        match self {
+            Found::Object(object) => Ok(object),
+            _ => fail(
+                SqlState::WRONG_OBJECT_TYPE,
+                format!("this statement does not apply to a {}", self.kind()),
+            ),
+        }
+    }
+}
+
+fn built_in(name: &str) -> Error {
+    Error::new(
+        SqlState::INSUFFICIENT_PRIVILEGE,
+        format!("\"{name}\" is a part of the catalog, and cannot be changed"),
+    )
+}
+
+impl Ddl<'_> {
+    fn find(&self, kind: ObjectKind, name: &[String]) -> Result<Option<Found>> {
+        let (objects, path) = (self.objects()?, self.path());
+        let object = match kind {
+            ObjectKind::Database => objects.named(&FullName::new(&name[0], "", "")),
+            ObjectKind::Schema if is_system_schema(&name[0]) => return Err(built_in(&name[0])),
+            ObjectKind::Schema => objects.named(&path.name(&name[0], "")),
+            ObjectKind::Type => objects.find_type(path, name)?,
+            _ => {
+                objects.check_schema(path, name)?;
+                let directory = self.directory()?;
+                return directory
+                    .find(name)?
+                    .map(|relation| Found::of(relation, &directory))
+                    .transpose();
+            }
+        };
+        Ok(object.cloned().map(Found::Object))
+    }
+
+    /// Locks an object, and returns its newest state. With `is_any`, it may be of another kind.
+    pub(super) fn find_locked(
+        &self,
+        (kind, is_any): (ObjectKind, bool),
+        name: &[String],
+        is_optional: bool,
+    ) -> Result<Option<Found>> {
+        let (shown, mut locked) = (name.join("."), None);
+        loop {
+            let found = match self.find(kind, name) {
+                Err(error) if is_optional && error.state() == SqlState::INVALID_SCHEMA_NAME => None,
+                found => found?,
+            };
+            match found {
+                None if is_optional => return Ok(None),
+                None => return Err(missing(kind, &shown)),
+                Some(found) if found.kind() != kind && !is_any => {
+                    return fail(
+                        SqlState::WRONG_OBJECT_TYPE,
+                        format!("\"{shown}\" is of kind {}, not {kind}", found.kind()),
+                    );
+                }
+                Some(found) if locked == Some(found.lock_name()) => return Ok(Some(found)),
+                // The name may have another meaning once the lock is granted.
+                Some(found) => {
+                    if let Found::Object(_) = found {
+                        self.lock_objects()?;
+                    }
+                    self.edit()
+                        .lock(locked.insert(found.lock_name()))
+                        .or_sql()?;
+                }
+            }
+        }
+    }
+
+    /// The table of an index, locked, and the index's name.
+    pub(in crate::schema) fn lock_index(&self, name: &[String]) -> Result<(String, String)> {
+        match self.find_locked((ObjectKind::Index, false), name, true)? {
+            Some(Found::Index(table, index)) => Ok((table.name.clone(), index)),
+            _ => Err(no_relation(&name.join("."))),
+        }
+    }
+}

@@ -1,0 +1,139 @@
+//! The statements on databases, schemas, views, sequences and enums, and those that drop, move or comment on any object.
+//!
+//! A statement that changes one of these objects locks the table that holds them all, so such transactions run one
+//! after another. One that only builds on an object, such as a table in a schema, takes a shared lock on that object.
+
+mod comment;
+mod dependents;
+mod enums;
+mod find;
+mod rename;
+mod sequences;
+mod store;
+mod views;
+
+use aurora_datum::{Result, SqlState};
+
+pub(super) use dependents::Item;
+
+use super::Ddl;
+use crate::catalog::{FullName, ObjectBody, PUBLIC, is_system_schema};
+use crate::error::fail;
+use crate::syntax::{Creation, ObjectAction, ObjectKind, ObjectStatement};
+
+impl Ddl<'_> {
+    /// Runs a statement, and returns its command tag.
+    pub fn run_object(&self, statement: &ObjectStatement) -> Result<String> {
+        self.begin(true)?;
+        match statement {
+            ObjectStatement::Create {
+                name,
+                is_optional,
+                what,
+            } => match what {
+                Creation::Database => self.create_database(&name[0]),
+                Creation::Schema => self.create_schema(&name[0], *is_optional),
+                Creation::Sequence(options) => self.create_sequence(name, *is_optional, options),
+                Creation::Enum(labels) => self.create_enum(name, labels),
+            },
+            ObjectStatement::Alter {
+                kind,
+                name,
+                is_optional,
+                action,
+            } => self.alter_object(*kind, name, *is_optional, action),
+            ObjectStatement::Drop {
+                kind,
+                names,
+                is_optional,
+                cascade,
+            } => {
+                if *kind == ObjectKind::Database {
+                    self.check_alone("DROP DATABASE")?;
+                }
+                self.drop_objects(*kind, names, *is_optional, *cascade)
+            }
+            ObjectStatement::Comment {
+                kind,
+                name,
+                part,
+                text,
+            } => self.comment(*kind, name, part.as_ref(), text.clone()),
+        }?;
+        Ok(statement.tag())
+    }
+
+    fn create_database(&self, name: &str) -> Result<()> {
+        self.check_alone("CREATE DATABASE")?;
+        let name = FullName::new(name, "", "");
+        self.claim_container(&name)?;
+        self.create_object(FullName::new(&name.database, PUBLIC, ""), |_| {
+            Ok(ObjectBody::Schema)
+        })?;
+        self.create_object(name, |_| Ok(ObjectBody::Database))
+    }
+
+    fn create_schema(&self, schema: &str, is_optional: bool) -> Result<()> {
+        let name = self.path().name(schema, "");
+        if is_optional && (self.lock_objects()?.named(&name).is_some() || is_system_schema(schema))
+        {
+            return Ok(());
+        }
+        self.claim_container(&name)?;
+        self.create_object(name, |_| Ok(ObjectBody::Schema))
+    }
+
+    /// Refuses a name that a new database or schema cannot have.
+    fn claim_container(&self, name: &FullName) -> Result<()> {
+        let (objects, shown) = (self.lock_objects()?, name.last());
+        store::check_length(shown)?;
+        if name.schema.starts_with("pg_") {
+            fail(
+                SqlState::RESERVED_NAME,
+                format!("the prefix pg_ of \"{shown}\" is reserved; choose another name"),
+            )
+        } else if objects.named(name).is_none() && !is_system_schema(&name.schema) {
+            Ok(())
+        } else if name.schema.is_empty() {
+            fail(
+                SqlState::DUPLICATE_DATABASE,
+                format!("database \"{shown}\" already exists"),
+            )
+        } else {
+            fail(
+                SqlState::DUPLICATE_SCHEMA,
+                format!("schema \"{shown}\" already exists"),
+            )
+        }
+    }
+
+    fn alter_object(
+        &self,
+        kind: ObjectKind,
+        name: &[String],
+        is_optional: bool,
+        action: &ObjectAction,
+    ) -> Result<()> {
+        // ALTER TABLE renames any relation.
+        let is_any =
+            kind == ObjectKind::Table && !matches!(action, ObjectAction::DropIdentity { .. });
+        let Some(found) = self.find_locked((kind, is_any), name, is_optional)? else {
+            return Ok(());
+        };
+        match action {
+            ObjectAction::Rename(to) => self.rename(&found, to),
+            ObjectAction::SetSchema(schema) => self.set_schema(&found, schema),
+            ObjectAction::Sequence(options) => self.alter_sequence(&found, options),
+            ObjectAction::AddLabel {
+                label,
+                is_optional,
+                beside,
+            } => self.add_label(&found, label, *is_optional, beside.as_ref()),
+            ObjectAction::RenameLabel(label, to) => self.rename_label(&found, label, to),
+            ObjectAction::DropIdentity {
+                column,
+                is_optional,
+            } => self.drop_identity(&found, column, *is_optional),
+        }
+    }
+}

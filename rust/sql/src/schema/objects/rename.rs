@@ -1,0 +1,155 @@
+//! RENAME TO and SET SCHEMA.
+
+use aurora_datum::{Result, SqlState};
+use aurora_engine::{Alter, SchemaChange, Table};
+
+use super::find::Found;
+use super::sequences::is_owned_by;
+use super::store::check_length;
+use crate::catalog::{
+    FullName, Object, ObjectBody, Serial, column_subject, has_key, key_name, member_relations, note,
+};
+use crate::error::{OrSql, fail};
+use crate::schema::Ddl;
+
+impl Ddl<'_> {
+    pub(super) fn rename(&self, found: &Found, to: &str) -> Result<()> {
+        check_length(to)?;
+        match found {
+            Found::Table(table) => {
+                self.move_table(table, &FullName::of_stored(&table.name).sibling(to))
+            }
+            Found::Index(table, index) => {
+                self.rename_member(&*self.lock(&table.name)?, index, to.to_owned())
+            }
+            Found::Serial(table) => {
+                self.names(&table.name)?.claim_relation(to)?;
+                self.name_serial(table, Some(to.to_owned()))
+            }
+            Found::Object(object) => match object.body {
+                ObjectBody::Database => {
+                    self.check_unused_database(&object.name.database)?;
+                    self.rename_container(&object.name, &FullName::new(to, "", ""))
+                }
+                ObjectBody::Schema => {
+                    self.rename_container(&object.name, &self.path().name(to, ""))
+                }
+                _ => self.move_object(object, object.name.sibling(to)),
+            },
+        }
+    }
+
+    pub(super) fn set_schema(&self, found: &Found, schema: &str) -> Result<()> {
+        let moved = |name: &FullName| {
+            Ok::<_, aurora_datum::Error>(
+                Some(self.new_full_name(&[schema.to_owned(), name.name.clone()])?)
+                    .filter(|to| to != name),
+            )
+        };
+        match found {
+            Found::Table(table) => moved(&FullName::of_stored(&table.name))?
+                .map_or(Ok(()), |to| self.move_table(table, &to)),
+            Found::Object(object) if !matches!(object.body, ObjectBody::Sequence(_, Some(_))) => {
+                moved(&object.name)?.map_or(Ok(()), |to| self.move_object(object, to))
+            }
+            _ => fail(
+                SqlState::FEATURE_NOT_SUPPORTED,
+                format!(
+                    "this {} belongs to a table, and cannot leave its schema; move the table",
+                    found.kind()
+                ),
+            ),
+        }
+    }
+
+    fn move_object(&self, object: &Object, name: FullName) -> Result<()> {
+        let moved = Object {
+            name,
+            ..object.clone()
+        };
+        if let ObjectBody::Enum(_) = object.body {
+            self.claim_type(&moved.name)?;
+            return self.store_enum(&moved, false);
+        }
+        self.edit().lock(&moved.name.stored()).or_sql()?;
+        self.names(&moved.name.stored())?
+            .claim_relation(&moved.name.name)?;
+        self.store(&moved)
+    }
+
+    /// Its indexes and sequences keep their names, and follow it to another schema.
+    pub(in crate::schema) fn move_table(&self, table: &Table, to: &FullName) -> Result<()> {
+        self.edit().lock(&to.stored()).or_sql()?;
+        let mut names = self.names(&to.stored())?;
+        names.claim_relation(&to.name)?;
+        if FullName::of_stored(&table.name).schema != to.schema {
+            member_relations(table).try_for_each(|name| names.claim_relation(&name))?;
+            for owned in self
+                .lock_objects()?
+                .all()
+                .filter(|object| is_owned_by(object, table))
+            {
+                self.move_object(owned, to.sibling(&owned.name.name))?;
+            }
+        }
+        if has_key(table) {
+            self.change(
+                &table.name,
+                SchemaChange::Alter(Alter::RenameKey {
+                    to: key_name(table),
+                }),
+            )?;
+        }
+        self.name_serial(table, None)?;
+        self.change(
+            &table.name,
+            SchemaChange::Alter(Alter::Rename { to: to.stored() }),
+        )
+    }
+
+    /// Records a new name for the sequence of a table's serial column, or else the one that it has.
+    fn name_serial(&self, table: &Table, name: Option<String>) -> Result<()> {
+        Serial::of(table).map_or(Ok(()), |serial| {
+            self.annotate(
+                &table.name,
+                column_subject(table, serial.position),
+                note::SEQUENCE,
+                name.or(Some(serial.name)),
+            )
+        })
+    }
+
+    /// Renames a database or a schema, which is a part of the names of all that it contains.
+    fn rename_container(&self, old: &FullName, new: &FullName) -> Result<()> {
+        self.claim_container(new)?;
+        let renamed = |name: &FullName| {
+            let schema = if old.schema.is_empty() {
+                &name.schema
+            } else {
+                &new.schema
+            };
+            (name.database == old.database && (old.schema.is_empty() || name.schema == old.schema))
+                .then(|| FullName::new(&new.database, schema, &name.name))
+        };
+        for object in self.objects()?.all() {
+            if let Some(name) = renamed(&object.name) {
+                self.edit()
+                    .lock(&crate::catalog::internal_name(object.oid))
+                    .or_sql()?;
+                self.store(&Object {
+                    name,
+                    ..Object::clone(object)
+                })?;
+            }
+        }
+        for table in self.tables()? {
+            if let Some(to) = renamed(&FullName::of_stored(&table.name)) {
+                self.change(
+                    &table.name,
+                    SchemaChange::Alter(Alter::Rename { to: to.stored() }),
+                )?;
+            }
+        }
+        Ok(())
+    }
+}

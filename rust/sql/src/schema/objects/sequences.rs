@@ -1,0 +1,216 @@
+//! CREATE SEQUENCE and ALTER SEQUENCE, and the sequences of serial and identity columns.
+
+use aurora_datum::{Error, Result, SqlState};
+use aurora_engine::{Alter, SchemaChange, Table};
+
+use super::dependents::Item;
+use super::find::Found;
+use crate::catalog::{
+    FullName, Object, ObjectBody, Sequence, Serial, internal_name, visible_column,
+};
+use crate::error::{OrSql, fail};
+use crate::schema::Ddl;
+use crate::schema::create::spec_of_columns;
+use crate::syntax::SequenceOptions;
+
+impl Ddl<'_> {
+    pub(super) fn create_sequence(
+        &self,
+        name: &[String],
+        is_optional: bool,
+        options: &SequenceOptions,
+    ) -> Result<()> {
+        let name = self.new_full_name(name)?;
+        self.lock_objects()?;
+        self.edit().lock(&name.stored()).or_sql()?;
+        let mut names = self.names(&name.stored())?;
+        if is_optional && names.has_relation(&name.name) {
+            return Ok(());
+        }
+        names.claim_relation(&name.name)?;
+        let sequence = Sequence::with(None, options)?;
+        let first = number_after(&sequence, options, (sequence.start, false))?;
+        let owner = self.owner(&name, options)?.flatten();
+        self.create_object(name, |oid| {
+            let spec = spec_of_columns(&mut Vec::new(), Vec::new(), &|position| position as u16)?;
+            let counter = self.edit().new_table(&internal_name(oid), spec).or_sql()?;
+            counter
+                .start_numbers(first)
+                .and_then(|()| counter.finish())
+                .or_sql()?;
+            Ok(ObjectBody::Sequence(sequence, owner))
+        })
+    }
+
+    /// The owner that OWNED BY gives a sequence, if the clause is there.
+    #[expect(
+        clippy::option_option,
+        reason = "the clause can be absent, or name no owner"
+    )]
+    fn owner(
+        &self,
+        sequence: &FullName,
+        options: &SequenceOptions,
+    ) -> Result<Option<Option<(u64, u16)>>> {
+        let Some(Some(path)) = &options.owner else {
+            return Ok(options.owner.as_ref().map(|_| None));
+        };
+        let [table @ .., _, column] = &path[..] else {
+            return fail(
+                SqlState::SYNTAX_ERROR,
+                "invalid OWNED BY; write OWNED BY table.column or OWNED BY NONE",
+            );
+        };
+        let name = self.stored_name(&path[..=table.len()])?;
+        self.share(&name)?;
+        let table = self.table(&name)?;
+        if FullName::of_stored(&name).schema != sequence.schema {
+            return fail(
+                SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE,
+                "a sequence must be in the schema of the table that owns it",
+            );
+        }
+        let position = visible_column(&table.columns, column).ok_or_else(|| no_column(column))?;
+        Ok(Some(Some((
+            table.table().stable_id().0,
+            table.table().schema.columns()[position].id,
+        ))))
+    }
+
+    pub(super) fn alter_sequence(&self, found: &Found, options: &SequenceOptions) -> Result<()> {
+        if let Found::Serial(table) = found {
+            return self.alter_serial(table, options);
+        }
+        let object = found.object()?;
+        let ObjectBody::Sequence(old, owner) = object.body else {
+            return Ok(());
+        };
+        let (new, counter) = (
+            Sequence::with(Some(old), options)?,
+            internal_name(object.oid),
+        );
+        if new != old || options.restart.is_some() {
+            let table = self.lock(&counter)?;
+            let next = self
+                .txn
+                .step(self.waiter, |engine, _| engine.peek_number(table.table()))
+                .or_sql()?;
+            // A new counter, which a rollback discards.
+            self.edit()
+                .truncate(&[(
+                    &counter,
+                    Some(number_after(&new, options, old.state(next))?),
+                )])
+                .or_sql()?;
+        }
+        let owner = self.owner(&object.name, options)?.unwrap_or(owner);
+        self.store(&Object {
+            body: ObjectBody::Sequence(new, owner),
+            ..Object::clone(object)
+        })
+    }
+
+    /// The counter of a column can only be restarted, or be given a new start.
+    fn alter_serial(&self, table: &Table, options: &SequenceOptions) -> Result<()> {
+        let Some(serial) = Serial::of(table) else {
+            return Ok(());
+        };
+        let column = crate::catalog::SqlColumn::of(table, serial.position)?;
+        let new = Sequence::with(Some(Sequence::counting(column.ty, serial.start)), options)?;
+        let own = Some((
+            table.stable_id().0,
+            table.schema.columns()[serial.position].id,
+        ));
+        if new != Sequence::counting(column.ty, new.start)
+            || self
+                .owner(&FullName::of_stored(&table.name), options)?
+                .is_some_and(|owner| owner != own)
+        {
+            return Err(Error::unsupported(
+                "this change to the sequence of a serial or identity column",
+            ));
+        }
+        if new.start != serial.start {
+            let change = Alter::SetAuto {
+                always: column.declaration().always,
+                name: column.name,
+                is_auto: true,
+                start: Some(new.start.to_string()),
+            };
+            self.change(&table.name, SchemaChange::Alter(change))?;
+        }
+        match options.restart {
+            Some(_) => self
+                .db()
+                .restart_numbers(
+                    self.waiter,
+                    table.id,
+                    number_after(&new, options, (1, false))?,
+                )
+                .or_sql(),
+            None => Ok(()),
+        }
+    }
+
+    /// TRUNCATE ... RESTART IDENTITY also restarts the sequences that a table owns.
+    pub(in crate::schema) fn restart_owned(&self, table: &Table) -> Result<()> {
+        let restart = SequenceOptions {
+            restart: Some(None),
+            ..SequenceOptions::default()
+        };
+        for object in self
+            .objects()?
+            .all()
+            .filter(|object| is_owned_by(object, table))
+        {
+            let newest = self.lock_objects()?.get(object.oid).cloned();
+            newest.map_or(Ok(()), |object| {
+                self.alter_sequence(&Found::Object(object), &restart)
+            })?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn drop_identity(
+        &self,
+        found: &Found,
+        column: &str,
+        is_optional: bool,
+    ) -> Result<()> {
+        let Found::Table(table) = found else {
+            return Ok(());
+        };
+        let position = table.schema.find(column).map_err(|_| no_column(column))?;
+        match Serial::of(table).filter(|serial| serial.is_identity && serial.position == position) {
+            Some(_) => self.drop_items(
+                &[Item::Default(table.name.clone(), column.to_owned())],
+                false,
+            ),
+            None if is_optional => Ok(()),
+            None => fail(
+                SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE,
+                format!("column \"{column}\" is not an identity column"),
+            ),
+        }
+    }
+}
+
+pub(super) fn is_owned_by(object: &Object, table: &Table) -> bool {
+    matches!(object.body, ObjectBody::Sequence(_, Some((owner, _))) if owner == table.stable_id().0)
+}
+
+pub(super) fn no_column(name: &str) -> Error {
+    Error::new(
+        SqlState::UNDEFINED_COLUMN,
+        format!("column \"{name}\" does not exist"),
+    )
+}
+
+/// The next number of a counter after a statement. `state` is the sequence's value so far, and whether that is taken.
+fn number_after(sequence: &Sequence, options: &SequenceOptions, state: (i64, bool)) -> Result<i64> {
+    let (value, is_taken) = options
+        .restart
+        .map_or(state, |value| (value.unwrap_or(sequence.start), false));
+    sequence.check("RESTART", value, SqlState::INVALID_PARAMETER_VALUE)?;
+    sequence.number_of(value, is_taken)
+}

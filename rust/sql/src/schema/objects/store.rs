@@ -1,0 +1,142 @@
+//! Writes and locks stored objects.
+
+use std::sync::Arc;
+
+use aurora_datum::{Modifier, Result, SqlState, Type};
+use aurora_engine::{LockMode, LockWaiting, SchemaChange, Subject, TABLE_NAME_BYTES_MAX, Table};
+use aurora_page::Value;
+
+use crate::catalog::{
+    Catalog, ColumnDefault, FullName, OBJECTS_TABLE, Object, ObjectBody, Objects, SqlColumn,
+    internal_name, missing,
+};
+use crate::error::{OrSql, fail};
+use crate::schema::Ddl;
+use crate::schema::create::spec_of_columns;
+
+/// PostgreSQL's first OID of an object that is not built in.
+const FIRST_OID: i64 = 16_384;
+
+pub(super) fn check_length(name: &str) -> Result<()> {
+    match name.len() <= TABLE_NAME_BYTES_MAX {
+        true => Ok(()),
+        false => fail(
+            SqlState::INVALID_NAME,
+            format!("the name \"{name}\" is too long; use at most {TABLE_NAME_BYTES_MAX} bytes"),
+        ),
+    }
+}
+
+impl Ddl<'_> {
+    pub(in crate::schema) fn objects(&self) -> Result<Arc<Objects>> {
+        Ok(self.catalog()?.objects()?.0)
+    }
+
+    /// The newest objects, which no other transaction can change from now on.
+    pub(super) fn lock_objects(&self) -> Result<Arc<Objects>> {
+        self.edit().lock(OBJECTS_TABLE).or_sql()?;
+        self.objects()
+    }
+
+    /// Keeps others from dropping or altering what has this name in the engine.
+    pub(in crate::schema) fn share(&self, name: &str) -> Result<()> {
+        self.txn
+            .step(self.waiter, |engine, txn| {
+                engine.lock_table(txn, name, LockMode::Write, LockWaiting::Wait)
+            })
+            .or_sql()
+    }
+
+    /// The same for an object. Returns its newest state.
+    pub(in crate::schema) fn share_object(&self, object: &Object) -> Result<Arc<Object>> {
+        self.share(&internal_name(object.oid))?;
+        let newest = self
+            .objects()?
+            .get(object.oid)
+            .filter(|newest| newest.name == object.name)
+            .cloned();
+        newest.ok_or_else(|| missing(object.kind(), object.name.last()))
+    }
+
+    fn objects_table(&self) -> Result<Arc<Table>> {
+        if let Some(table) = self.edit().lock(OBJECTS_TABLE).or_sql()? {
+            return Ok(table);
+        }
+        let column = |name: &str, ty| SqlColumn::new(name.to_owned(), ty, Modifier::None);
+        let oid = SqlColumn {
+            nullable: false,
+            default: ColumnDefault::Auto { always: false },
+            ..column("oid", Type::Int8)?
+        };
+        let spec = spec_of_columns(
+            &mut vec![oid, column("object", Type::Text)?],
+            vec![0],
+            &|position| position as u16,
+        )?;
+        let mut table = self.edit().new_table(OBJECTS_TABLE, spec).or_sql()?;
+        table.start_numbers(FIRST_OID).or_sql()?;
+        Objects::initial()
+            .all()
+            .try_for_each(|object| table.push(object.row()))
+            .or_sql()?;
+        table.finish().or_sql()
+    }
+
+    /// Stores a new object, whose body is made from its OID.
+    pub(super) fn create_object(
+        &self,
+        name: FullName,
+        body: impl FnOnce(u32) -> Result<ObjectBody>,
+    ) -> Result<()> {
+        check_length(name.last())?;
+        let (table, mut row) = (self.objects_table()?, [Value::Null]);
+        self.txn
+            .step(self.waiter, |engine, _| {
+                engine.number_row(&table, &mut row, self.context.statement_us)
+            })
+            .or_sql()?;
+        let oid = if let [Value::Int(oid)] = row {
+            oid as u32
+        } else {
+            0
+        };
+        self.store(&Object {
+            oid,
+            name,
+            comment: None,
+            body: body(oid)?,
+        })
+    }
+
+    pub(super) fn store(&self, object: &Object) -> Result<()> {
+        let table = self.objects_table()?;
+        self.txn
+            .step(self.waiter, |engine, txn| {
+                engine.upsert(txn, &table, object.row())
+            })
+            .or_sql()?;
+        self.note_change()
+    }
+
+    pub(super) fn remove(&self, object: &Object) -> Result<()> {
+        if let ObjectBody::Sequence(..) = object.body {
+            self.change(&internal_name(object.oid), SchemaChange::Drop)?;
+        }
+        let table = self.objects_table()?;
+        let key = table.key(&[Value::Int(object.oid.into())]).or_sql()?;
+        self.txn
+            .step(self.waiter, |engine, txn| engine.delete(txn, &table, &key))
+            .or_sql()?;
+        self.note_change()
+    }
+
+    /// Any annotation gives the table a new definition, which tells all sessions that the objects have changed.
+    fn note_change(&self) -> Result<()> {
+        self.annotate(
+            OBJECTS_TABLE,
+            Subject::Table,
+            "changed",
+            Some(String::new()),
+        )
+    }
+}

@@ -1,0 +1,201 @@
+//! CREATE VIEW.
+
+use aurora_datum::{Error, Result, SqlState, Type};
+use sqlparser::ast::{self, CreateTableOptions};
+
+use crate::bind::bind_query;
+use crate::catalog::{Object, ObjectBody, Used, View, ViewColumn, declared_type, type_declaration};
+use crate::error::{OrSql, fail};
+use crate::schema::{Ddl, reject};
+use crate::syntax::{parse_query, refuse};
+
+impl Ddl<'_> {
+    pub(in crate::schema) fn create_view(&self, create: &ast::CreateView) -> Result<()> {
+        let ast::CreateView {
+            or_alter,
+            or_replace,
+            materialized,
+            secure,
+            name,
+            name_before_not_exists: _,
+            columns,
+            query,
+            options,
+            cluster_by,
+            comment,
+            with_no_schema_binding,
+            if_not_exists,
+            temporary,
+            copy_grants,
+            to,
+            params,
+        } = create;
+        let flags = [
+            *or_alter,
+            *secure,
+            *with_no_schema_binding,
+            *if_not_exists,
+            *copy_grants,
+            !cluster_by.is_empty(),
+            comment.is_some(),
+            to.is_some(),
+            params.is_some(),
+        ];
+        let has_definitions = columns
+            .iter()
+            .any(|column| column.data_type.is_some() || column.options.is_some());
+        reject(&[(
+            flags.contains(&true) || has_definitions,
+            "this form of CREATE VIEW",
+        )])?;
+        refuse(&[
+            (*materialized, "a materialized view"),
+            (*temporary, "a temporary view"),
+            (*options != CreateTableOptions::None, "an option of a view"),
+        ])?;
+        let name = self.new_full_name(&self.new_parts(name)?)?;
+        // The query is bound again once its tables cannot change any more.
+        for used in self
+            .view_of(query, columns)?
+            .uses
+            .iter()
+            .filter(|used| matches!(used.target, Used::Table(_)))
+        {
+            self.share(&used.name.stored())?;
+        }
+        let objects = self.lock_objects()?;
+        self.edit().lock(&name.stored()).or_sql()?;
+        let mut view = self.view_of(query, columns)?;
+        match objects
+            .named(&name)
+            .filter(|_| *or_replace)
+            .and_then(|old| Some((old, old.as_view()?)))
+        {
+            Some((object, old)) => {
+                keep_columns(old, &mut view)?;
+                self.store(&Object {
+                    body: ObjectBody::View(view),
+                    ..Object::clone(object)
+                })
+            }
+            None => {
+                self.names(&name.stored())?
+                    .claim_relation(&name.name)
+                    .map_err(|error| match or_replace {
+                        true => Error::new(
+                            SqlState::WRONG_OBJECT_TYPE,
+                            format!("\"{}\" is not a view", name.name),
+                        ),
+                        false => error,
+                    })?;
+                self.create_object(name, |_| Ok(ObjectBody::View(view)))
+            }
+        }
+    }
+
+    fn view_of(&self, query: &ast::Query, names: &[ast::ViewColumnDef]) -> Result<View> {
+        let (statement, uses) = self.binding(|names| bind_query(self.text, query, names))?;
+        let (results, mut columns) = (
+            statement.columns.unwrap_or_default(),
+            Vec::<ViewColumn>::new(),
+        );
+        if names.len() > results.len() {
+            return fail(
+                SqlState::SYNTAX_ERROR,
+                "CREATE VIEW names more columns than its query has",
+            );
+        }
+        for (position, result) in results.into_iter().enumerate() {
+            let name = names
+                .get(position)
+                .map_or(Ok(result.name), |given| self.new_name(&given.name))?;
+            if columns.iter().any(|column| column.name == name) {
+                return fail(
+                    SqlState::DUPLICATE_COLUMN,
+                    format!("column \"{name}\" specified more than once; rename one with AS"),
+                );
+            }
+            if result.ty.element().unwrap_or(result.ty) == Type::Record {
+                return fail(
+                    SqlState::INVALID_TABLE_DEFINITION,
+                    format!(
+                        "column \"{name}\" cannot have type {}; cast it to another type",
+                        result.ty
+                    ),
+                );
+            }
+            columns.push(ViewColumn {
+                name,
+                ty: type_declaration(result.ty, result.modifier),
+                comment: None,
+            });
+        }
+        let text = query.to_string();
+        refuse(&[(
+            !parse_query(&text).is_ok_and(|again| *again == *query),
+            "this form of a view's query",
+        )])?;
+        Ok(View {
+            query: self.with_oids(&text)?,
+            columns,
+            uses,
+        })
+    }
+
+    /// Fails if a view that has this literal cannot be bound any more.
+    pub(super) fn check_views_with(&self, literal: &str) -> Result<()> {
+        let (objects, literal) = (
+            self.objects()?,
+            format!("'{}'", literal.replace('\'', "''")),
+        );
+        for object in objects.all().filter(|object| {
+            object.name.database == self.path().database
+                && object
+                    .as_view()
+                    .is_some_and(|view| view.query.contains(&literal))
+        }) {
+            let text = format!(
+                "TABLE {}.{}",
+                aurora_datum::quoted(&object.name.schema),
+                aurora_datum::quoted(&object.name.name)
+            );
+            if crate::syntax::with_large_stack(|| {
+                self.binding(|names| bind_query(&text, &*parse_query(&text)?, names))
+                    .is_err()
+            }) {
+                return fail(
+                    SqlState::FEATURE_NOT_SUPPORTED,
+                    format!(
+                        "view \"{}\" uses {literal}; drop the view first",
+                        object.name.name
+                    ),
+                );
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Other views rely on the columns of one that is replaced, so it can only get more.
+fn keep_columns(old: &View, new: &mut View) -> Result<()> {
+    // The labels of an enum may have changed since.
+    let type_of =
+        |column: &ViewColumn| declared_type(&column.ty).map(|(ty, modifier)| (ty.oid(), modifier));
+    for (position, column) in old.columns.iter().enumerate() {
+        match new
+            .columns
+            .get_mut(position)
+            .filter(|new| new.name == column.name && type_of(new) == type_of(column))
+        {
+            Some(kept) => kept.comment.clone_from(&column.comment),
+            None => {
+                let message = format!(
+                    "the new query must keep the name, type and place of the view's column \"{}\"; drop the view first",
+                    column.name
+                );
+                return fail(SqlState::INVALID_TABLE_DEFINITION, message);
+            }
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,486 @@
+//! Statements on databases, schemas, sequences and enums, and those that drop, move or comment on any object.
+//!
+//! `sqlparser` lacks many of their forms, and none of them contains an expression.
+
+use std::fmt;
+
+use aurora_datum::{Error, Result, SqlState, Type};
+use sqlparser::ast::Ident;
+use sqlparser::tokenizer::{Token, TokenWithSpan};
+
+use super::names::is_reserved;
+use super::reader::Reader;
+use crate::error::fail;
+
+/// The parts of a name that may be qualified.
+pub type Path = Vec<String>;
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum ObjectKind {
+    Database,
+    Schema,
+    Table,
+    View,
+    Sequence,
+    Type,
+    Index,
+}
+
+const KINDS: [(&str, ObjectKind); 7] = [
+    ("database", ObjectKind::Database),
+    ("schema", ObjectKind::Schema),
+    ("table", ObjectKind::Table),
+    ("view", ObjectKind::View),
+    ("sequence", ObjectKind::Sequence),
+    ("type", ObjectKind::Type),
+    ("index", ObjectKind::Index),
+];
+
+impl fmt::Display for ObjectKind {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(KINDS[*self as usize].0)
+    }
+}
+
+#[derive(Debug)]
+pub enum ObjectStatement {
+    /// `is_optional` stands for IF NOT EXISTS.
+    Create {
+        name: Path,
+        is_optional: bool,
+        what: Creation,
+    },
+    /// `is_optional` stands for IF EXISTS.
+    Alter {
+        kind: ObjectKind,
+        name: Path,
+        is_optional: bool,
+        action: ObjectAction,
+    },
+    Drop {
+        kind: ObjectKind,
+        names: Vec<Path>,
+        is_optional: bool,
+        cascade: bool,
+    },
+    Comment {
+        kind: ObjectKind,
+        name: Path,
+        part: Option<Part>,
+        text: Option<String>,
+    },
+}
+
+#[derive(Debug)]
+pub enum Creation {
+    Database,
+    Schema,
+    Sequence(SequenceOptions),
+    Enum(Vec<String>),
+}
+
+#[derive(Debug)]
+pub enum ObjectAction {
+    Rename(String),
+    SetSchema(String),
+    Sequence(SequenceOptions),
+    /// `beside` has a label, and whether the new one follows it.
+    AddLabel {
+        label: String,
+        is_optional: bool,
+        beside: Option<(String, bool)>,
+    },
+    RenameLabel(String, String),
+    DropIdentity {
+        column: String,
+        is_optional: bool,
+    },
+}
+
+/// The part of a relation that a comment is about.
+#[derive(Debug)]
+pub enum Part {
+    Column(String),
+    Constraint(String),
+}
+
+/// The options that are given. An inner `None` stands for NO MINVALUE, NO MAXVALUE, a bare RESTART or OWNED BY NONE.
+#[derive(Clone, Default, PartialEq, Debug)]
+pub struct SequenceOptions {
+    pub ty: Option<Type>,
+    pub increment: Option<i64>,
+    pub min: Option<Option<i64>>,
+    pub max: Option<Option<i64>>,
+    pub start: Option<i64>,
+    pub restart: Option<Option<i64>>,
+    pub cache: Option<i64>,
+    pub cycles: Option<bool>,
+    pub owner: Option<Option<Path>>,
+}
+
+impl ObjectStatement {
+    /// Its command tag.
+    pub fn tag(&self) -> String {
+        let (verb, kind) = match self {
+            ObjectStatement::Create { what, .. } => ("create", what.kind()),
+            ObjectStatement::Alter { kind, .. } => ("alter", *kind),
+            ObjectStatement::Drop { kind, .. } => ("drop", *kind),
+            ObjectStatement::Comment { .. } => return "COMMENT".to_owned(),
+        };
+        format!("{verb} {kind}").to_ascii_uppercase()
+    }
+}
+
+impl Creation {
+    fn kind(&self) -> ObjectKind {
+        match self {
+            Creation::Database => ObjectKind::Database,
+            Creation::Schema => ObjectKind::Schema,
+            Creation::Sequence(_) => ObjectKind::Sequence,
+            Creation::Enum(_) => ObjectKind::Type,
+        }
+    }
+}
+
+/// Returns `None` for any other kind of statement.
+pub(super) fn parse(text: &str, tokens: &[TokenWithSpan]) -> Result<Option<ObjectStatement>> {
+    let mut reader = Reader { text, rest: tokens };
+    let statement = if reader.take("create") {
+        reader.create()?
+    } else if reader.take("alter") {
+        reader.alter()?
+    } else if reader.take("drop") {
+        reader.drop()?
+    } else if reader.take("comment on") {
+        Some(reader.comment()?)
+    } else {
+        None
+    };
+    match statement {
+        Some(_) if !reader.rest.is_empty() => Err(reader.unexpected()),
+        statement => Ok(statement),
+    }
+}
+
+impl Reader<'_> {
+    fn kind(&mut self) -> Option<ObjectKind> {
+        KINDS
+            .into_iter()
+            .find(|(word, _)| self.take(word))
+            .map(|(_, kind)| kind)
+    }
+
+    fn create(&mut self) -> Result<Option<ObjectStatement>> {
+        use ObjectKind::{Database, Schema, Sequence, Type};
+        let Some(kind @ (Database | Schema | Sequence | Type)) = self.kind() else {
+            return Ok(None);
+        };
+        let is_optional = matches!(kind, Schema | Sequence) && self.take("if not exists");
+        self.refuse(&["authorization"])?;
+        let name = self.name_of(kind)?;
+        let what = match kind {
+            Sequence => Creation::Sequence(self.sequence_options()?),
+            Type if self.take("as enum") => Creation::Enum(self.labels()?),
+            Type => return Err(Error::unsupported("a new type other than an enum")),
+            Database => self.database_options().map(|()| Creation::Database)?,
+            _ => self
+                .refuse(&["authorization", "create", "grant"])
+                .map(|()| Creation::Schema)?,
+        };
+        Ok(Some(ObjectStatement::Create {
+            name,
+            is_optional,
+            what,
+        }))
+    }
+
+    /// Accepts the options that describe what every new database is.
+    fn database_options(&mut self) -> Result<()> {
+        self.take("with");
+        while !self.rest.is_empty() {
+            let option = self.name()?;
+            self.take_token(&Token::Eq);
+            let value = self.value()?;
+            match (option.as_str(), value.to_ascii_lowercase().as_str()) {
+                (_, "default")
+                | ("encoding", "utf8" | "utf-8")
+                | ("template", "template0" | "template1")
+                | ("locale" | "lc_collate", "c" | "posix") => {}
+                _ => {
+                    return Err(Error::unsupported(format!(
+                        "CREATE DATABASE with {option} {value}"
+                    )));
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn labels(&mut self) -> Result<Vec<String>> {
+        self.expect(&Token::LParen)?;
+        let mut labels = Vec::new();
+        while !self.take_token(&Token::RParen) {
+            if !labels.is_empty() {
+                self.expect(&Token::Comma)?;
+            }
+            labels.push(self.string()?);
+        }
+        Ok(labels)
+    }
+
+    fn alter(&mut self) -> Result<Option<ObjectStatement>> {
+        use ObjectKind::{Index, Sequence, Table, Type, View};
+        let Some(kind) = self.kind().filter(|kind| *kind != Index) else {
+            return Ok(None);
+        };
+        let is_optional = matches!(kind, Table | View | Sequence) && self.take("if exists");
+        let name = match self.name_of(kind) {
+            Err(_) if kind == Table => return Ok(None),
+            name => name?,
+        };
+        let action = if self.take("rename to") {
+            ObjectAction::Rename(self.identifier()?)
+        } else if matches!(kind, Table | View | Sequence | Type) && self.take("set schema") {
+            ObjectAction::SetSchema(self.identifier()?)
+        } else if kind == Table {
+            match self.drop_identity() {
+                Some(action) => action,
+                None => return Ok(None),
+            }
+        } else if kind == Type && self.take("add value") {
+            let (is_optional, label) = (self.take("if not exists"), self.string()?);
+            let follows = self.take("after");
+            let beside = (follows || self.take("before"))
+                .then(|| self.string())
+                .transpose()?;
+            ObjectAction::AddLabel {
+                label,
+                is_optional,
+                beside: beside.map(|label| (label, follows)),
+            }
+        } else if kind == Type && self.take("rename value") {
+            let label = self.string()?;
+            if !self.take("to") {
+                return Err(self.unexpected());
+            }
+            ObjectAction::RenameLabel(label, self.string()?)
+        } else if self.rest.is_empty() {
+            return Err(self.unexpected());
+        } else if kind == Sequence {
+            self.refuse(&["owner to", "set logged", "set unlogged"])?;
+            ObjectAction::Sequence(self.sequence_options()?)
+        } else {
+            return Err(Error::unsupported(
+                format!("alter {kind} ... {}", self.rest[0].token).to_ascii_uppercase(),
+            ));
+        };
+        Ok(Some(ObjectStatement::Alter {
+            kind,
+            name,
+            is_optional,
+            action,
+        }))
+    }
+
+    fn drop_identity(&mut self) -> Option<ObjectAction> {
+        (self.take("alter column") || self.take("alter")).then_some(())?;
+        let column = self.identifier().ok()?;
+        self.take("drop identity")
+            .then(|| ObjectAction::DropIdentity {
+                column,
+                is_optional: self.take("if exists"),
+            })
+    }
+
+    fn sequence_options(&mut self) -> Result<SequenceOptions> {
+        fn set<T>(option: &mut Option<T>, value: T) -> Result<()> {
+            match option.replace(value) {
+                None => Ok(()),
+                Some(_) => fail(
+                    SqlState::SYNTAX_ERROR,
+                    "an option of the sequence is given twice; keep one",
+                ),
+            }
+        }
+        let mut options = SequenceOptions::default();
+        while !self.rest.is_empty() {
+            let is_off = self.take("no");
+            if self.take("minvalue") {
+                set(
+                    &mut options.min,
+                    (!is_off).then(|| self.integer()).transpose()?,
+                )?;
+            } else if self.take("maxvalue") {
+                set(
+                    &mut options.max,
+                    (!is_off).then(|| self.integer()).transpose()?,
+                )?;
+            } else if self.take("cycle") {
+                set(&mut options.cycles, !is_off)?;
+            } else if is_off {
+                return Err(self.unexpected());
+            } else if self.take("increment by") || self.take("increment") {
+                set(&mut options.increment, self.integer()?)?;
+            } else if self.take("start with") || self.take("start") {
+                set(&mut options.start, self.integer()?)?;
+            } else if self.take("restart") {
+                let has_value = self.take("with")
+                    || self
+                        .rest
+                        .first()
+                        .is_some_and(|next| !matches!(next.token, Token::Word(_)));
+                set(
+                    &mut options.restart,
+                    has_value.then(|| self.integer()).transpose()?,
+                )?;
+            } else if self.take("cache") {
+                set(&mut options.cache, self.integer()?)?;
+            } else if self.take("owned by") {
+                set(
+                    &mut options.owner,
+                    (!self.take("none")).then(|| self.path()).transpose()?,
+                )?;
+            } else if self.take("as") {
+                let Some(ty) = Type::named(&self.name()?).filter(|ty| ty.is_integer()) else {
+                    return fail(
+                        SqlState::INVALID_PARAMETER_VALUE,
+                        "a sequence must have type smallint, integer or bigint",
+                    );
+                };
+                set(&mut options.ty, ty)?;
+            } else {
+                return Err(self.unexpected());
+            }
+        }
+        Ok(options)
+    }
+
+    fn drop(&mut self) -> Result<Option<ObjectStatement>> {
+        let Some(kind) = self.kind() else {
+            return Ok(None);
+        };
+        // Dropping an index blocks no reader in either form.
+        if kind == ObjectKind::Index {
+            self.take("concurrently");
+        }
+        let is_optional = self.take("if exists");
+        let mut names = vec![self.name_of(kind)?];
+        while kind != ObjectKind::Database && self.take_token(&Token::Comma) {
+            names.push(self.name_of(kind)?);
+        }
+        let cascade =
+            kind != ObjectKind::Database && !self.take("restrict") && self.take("cascade");
+        if kind == ObjectKind::Database && !self.rest.is_empty() {
+            return Err(Error::unsupported("an option of DROP DATABASE"));
+        }
+        Ok(Some(ObjectStatement::Drop {
+            kind,
+            names,
+            is_optional,
+            cascade,
+        }))
+    }
+
+    fn comment(&mut self) -> Result<ObjectStatement> {
+        let (kind, name, part) = if self.take("column") {
+            let mut name = self.path()?;
+            let Some(column) = name.pop().filter(|_| !name.is_empty()) else {
+                return fail(
+                    SqlState::SYNTAX_ERROR,
+                    "the column's name must be qualified; write table.column",
+                );
+            };
+            (ObjectKind::Table, name, Some(Part::Column(column)))
+        } else if self.take("constraint") {
+            let constraint = self.identifier()?;
+            self.refuse(&["on domain"])?;
+            if !self.take("on") {
+                return Err(self.unexpected());
+            }
+            (
+                ObjectKind::Table,
+                self.path()?,
+                Some(Part::Constraint(constraint)),
+            )
+        } else if let Some(kind) = self.kind() {
+            (kind, self.name_of(kind)?, None)
+        } else {
+            return Err(Error::unsupported(format!(
+                "COMMENT ON {}",
+                self.name()?.to_ascii_uppercase()
+            )));
+        };
+        if !self.take("is") {
+            return Err(self.unexpected());
+        }
+        let text = (!self.take("null")).then(|| self.string()).transpose()?;
+        Ok(ObjectStatement::Comment {
+            kind,
+            name,
+            part,
+            text: text.filter(|text| !text.is_empty()),
+        })
+    }
+
+    fn name_of(&mut self, kind: ObjectKind) -> Result<Path> {
+        match kind {
+            ObjectKind::Database | ObjectKind::Schema => Ok(vec![self.identifier()?]),
+            _ => self.path(),
+        }
+    }
+
+    fn path(&mut self) -> Result<Path> {
+        let mut parts = vec![self.identifier()?];
+        while self.take_token(&Token::Period) {
+            parts.push(self.name()?);
+        }
+        Ok(parts)
+    }
+
+    /// A name that is not a reserved word.
+    fn identifier(&mut self) -> Result<String> {
+        match self.rest.first().map(|next| &next.token) {
+            Some(Token::Word(word))
+                if word.quote_style.is_none() && is_reserved(&Ident::new(&word.value)) =>
+            {
+                Err(self.unexpected())
+            }
+            _ => self.name(),
+        }
+    }
+
+    fn string(&mut self) -> Result<String> {
+        match self.rest.first().map(|next| &next.token) {
+            Some(
+                Token::SingleQuotedString(_)
+                | Token::EscapedStringLiteral(_)
+                | Token::DollarQuotedString(_),
+            ) => self.value(),
+            _ => Err(self.unexpected()),
+        }
+    }
+
+    fn integer(&mut self) -> Result<i64> {
+        if !matches!(
+            self.rest.first().map(|next| &next.token),
+            Some(Token::Number(..) | Token::Minus | Token::Plus)
+        ) {
+            return Err(self.unexpected());
+        }
+        let digits = self.value()?;
+        digits.parse().or_else(|_| {
+            fail(
+                SqlState::NUMERIC_VALUE_OUT_OF_RANGE,
+                format!("{digits} is not a value of type bigint"),
+            )
+        })
+    }
+
+    fn expect(&mut self, token: &Token) -> Result<()> {
+        if self.take_token(token) {
+            Ok(())
+        } else {
+            Err(self.unexpected())
+        }
+    }
+}

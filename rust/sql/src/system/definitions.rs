@@ -1,0 +1,197 @@
+//! Objects and their names as SQL text.
+
+use aurora_datum::{Modifier, Type, format_type, quoted};
+use aurora_engine::{ReferenceAction, Timing};
+use sqlparser::ast;
+
+use super::directory::{Constraint, ConstraintKind, Directory, IndexPart, Relation, RelationKind};
+use crate::catalog::{FullName, PG_CATALOG};
+use crate::syntax::{parse_expr, with_large_stack, with_relations};
+
+fn qualified(name: &FullName) -> String {
+    format!("{}.{}", quoted(&name.schema), quoted(&name.name))
+}
+
+impl Directory {
+    pub fn is_relation_visible(&self, relation: &Relation) -> bool {
+        self.is_visible(&relation.name, |name| self.named(name).is_some())
+    }
+
+    pub fn is_type_visible(&self, ty: Type) -> bool {
+        let is_built_in = |name: &FullName| {
+            name.schema == PG_CATALOG && Type::named(&name.name).is_some()
+        };
+        self.is_visible(&self.type_name(ty), |name| {
+            self.objects.named_type(name).is_some() || is_built_in(name)
+        })
+    }
+
+    /// The name of a relation, with its schema unless the search finds it. Without such a relation, the OID.
+    pub fn relation_text(&self, oid: u32) -> String {
+        match self.relation(oid) {
+            Some(relation) if self.is_relation_visible(relation) => quoted(&relation.name.name),
+            Some(relation) => qualified(&relation.name),
+            None if oid == 0 => "-".to_owned(),
+            None => oid.to_string(),
+        }
+    }
+
+    /// The same for a type.
+    pub fn type_text(&self, ty: Type, modifier: Modifier) -> String {
+        match ty.as_enum().is_some() && !self.is_type_visible(ty) {
+            true => format!("{}.{ty}", quoted(&self.type_name(ty).schema)),
+            false => format_type(ty, modifier),
+        }
+    }
+
+    /// A stored text, with names in place of OIDs.
+    pub fn readable(&self, stored: &str) -> String {
+        if !stored.contains("::regclass") {
+            return stored.to_owned();
+        }
+        let named = |text: &str| {
+            Ok(text
+                .parse()
+                .map_or_else(|_| text.to_owned(), |oid| self.relation_text(oid)))
+        };
+        with_relations(stored, named).unwrap_or_default()
+    }
+
+    pub fn view_definition(&self, relation: &Relation) -> Option<String> {
+        let RelationKind::View(object) = &relation.kind else {
+            return None;
+        };
+        Some(format!(" {};", self.readable(&object.as_view()?.query)))
+    }
+
+    /// The name of the sequence that a column owns.
+    pub fn serial_sequence(&self, table: u32, column: usize) -> Option<String> {
+        self.counters()
+            .find(|(_, counter)| counter.owner == Some((table, column)))
+            .map(|(relation, _)| qualified(&relation.name))
+    }
+
+    fn column_list(&self, table: u32, numbers: &[usize]) -> String {
+        let names: Vec<String> = numbers
+            .iter()
+            .map(|number| quoted(&self.attributes(table)[number - 1].name))
+            .collect();
+        names.join(", ")
+    }
+}
+
+/// The letter of an action in `pg_constraint`, and its words.
+pub(super) fn action_names(action: ReferenceAction) -> (&'static str, &'static str) {
+    match action {
+        ReferenceAction::NoAction => ("a", "NO ACTION"),
+        ReferenceAction::Restrict => ("r", "RESTRICT"),
+        ReferenceAction::Cascade => ("c", "CASCADE"),
+        ReferenceAction::SetNull => ("n", "SET NULL"),
+        ReferenceAction::SetDefault => ("d", "SET DEFAULT"),
+    }
+}
+
+/// What follows the name of a constraint in its declaration.
+pub fn constraint_definition(directory: &Directory, oid: u32, is_pretty: bool) -> Option<String> {
+    let Constraint {
+        table,
+        kind,
+        columns,
+        timing,
+        ..
+    } = directory.constraints.iter().find(|of| of.oid == oid)?;
+    let columns = directory.column_list(*table, columns);
+    let text = match kind {
+        ConstraintKind::PrimaryKey => format!("PRIMARY KEY ({columns})"),
+        ConstraintKind::Unique => format!("UNIQUE ({columns})"),
+        ConstraintKind::Check(text) if is_pretty => format!("CHECK ({text})"),
+        ConstraintKind::Check(text) => format!("CHECK (({text}))"),
+        ConstraintKind::ForeignKey(key, parent, referred) => {
+            let action = |event: &str, action| match action {
+                ReferenceAction::NoAction => String::new(),
+                _ => format!(" ON {event} {}", action_names(action).1),
+            };
+            let (name, referred) = (
+                directory.relation_text(*parent),
+                directory.column_list(*parent, referred),
+            );
+            format!(
+                "FOREIGN KEY ({columns}) REFERENCES {name}({referred}){}{}",
+                action("UPDATE", key.on_update),
+                action("DELETE", key.on_delete)
+            )
+        }
+    };
+    Some(
+        text + match timing {
+            Timing::Immediate => "",
+            Timing::Deferrable => " DEFERRABLE",
+            Timing::Deferred => " DEFERRABLE INITIALLY DEFERRED",
+        },
+    )
+}
+
+/// An expression other than a call needs parentheses in an index.
+fn part_text(part: &IndexPart, is_pretty: bool) -> String {
+    let is_call = || parse_expr(&part.text).is_ok_and(|expr| matches!(expr, ast::Expr::Function(_)));
+    match part.column > 0 || with_large_stack(is_call) {
+        true => part.text.clone(),
+        false if is_pretty => format!("({})", part.text),
+        false => format!("(({}))", part.text),
+    }
+}
+
+/// The statement that creates an index, or the text of one part, counted from 1.
+pub fn index_definition(
+    directory: &Directory,
+    oid: u32,
+    part: usize,
+    is_pretty: bool,
+) -> Option<String> {
+    let Relation {
+        name,
+        kind: RelationKind::Index(index),
+        ..
+    } = directory.relation(oid)?
+    else {
+        return None;
+    };
+    if part > 0 {
+        return Some(index.parts.get(part - 1).map(|part| part_text(part, is_pretty)).unwrap_or_default());
+    }
+    let whole = |part: &IndexPart| {
+        let order = match (part.descending, part.nulls_first) {
+            (false, false) => "",
+            (false, true) => " NULLS FIRST",
+            (true, true) => " DESC",
+            (true, false) => " DESC NULLS LAST",
+        };
+        format!(
+            "{}{}{order}",
+            part_text(part, is_pretty),
+            part.class
+                .as_ref()
+                .map(|class| format!(" {class}"))
+                .unwrap_or_default()
+        )
+    };
+    let table = if is_pretty {
+        directory.relation_text(index.table)
+    } else {
+        qualified(&directory.relation(index.table)?.name)
+    };
+    let condition = index.condition.as_ref().map(|text| {
+        if is_pretty {
+            format!(" WHERE {text}")
+        } else {
+            format!(" WHERE ({text})")
+        }
+    });
+    Some(format!(
+        "CREATE {}INDEX {} ON {table} USING btree ({}){}",
+        if index.is_unique { "UNIQUE " } else { "" },
+        quoted(&name.name),
+        index.parts.iter().map(whole).collect::<Vec<_>>().join(", "),
+        condition.unwrap_or_default()
+    ))
+}

@@ -1,0 +1,234 @@
+//! The views of `information_schema`, with the columns that can have values here.
+
+use aurora_datum::{Modifier, Type};
+use aurora_engine::Timing;
+
+use super::definitions::action_names;
+use super::directory::{
+    Attribute, Constraint, ConstraintKind, Directory, FIRST_VIEW, Relation, RelationKind,
+};
+use super::pg_catalog::attributes;
+use super::rows::{Declaration, Rows, relation, row};
+use crate::catalog::{FullName, USER};
+
+const FIRST: u32 = FIRST_VIEW + 1001;
+
+#[rustfmt::skip]
+pub(super) const RELATIONS: &[Declaration] = &[
+    relation(FIRST, "schemata", "catalog_name:name schema_name:name schema_owner:name",
+        |d| d.schemas().map(|(_, name)| row![d.database(), name, USER]).collect()),
+    relation(FIRST + 1, "tables", "table_catalog:name table_schema:name table_name:name table_type:varchar is_insertable_into:varchar is_typed:varchar",
+        |d| d.relations.iter().filter(|of| has_rows(of)).map(|of| named(&of.name, row![
+            if of.letter() == "r" { "BASE TABLE" } else { "VIEW" }, yes(is_stored(of)), yes(false),
+        ])).collect()),
+    relation(FIRST + 2, "columns",
+        "table_catalog:name table_schema:name table_name:name column_name:name ordinal_position:int4 column_default:varchar \
+         is_nullable:varchar data_type:varchar character_maximum_length:int4 numeric_precision:int4 \
+         numeric_precision_radix:int4 numeric_scale:int4 datetime_precision:int4 collation_name:name domain_name:name \
+         udt_catalog:name udt_schema:name udt_name:name is_identity:varchar identity_generation:varchar \
+         identity_start:varchar identity_increment:varchar is_generated:varchar generation_expression:varchar is_updatable:varchar",
+        |d| attributes(d).filter(|(of, ..)| has_rows(of)).map(|(of, number, attribute)| column(d, of, number, attribute)).collect()),
+    relation(FIRST + 3, "views",
+        "table_catalog:name table_schema:name table_name:name view_definition:varchar check_option:varchar \
+         is_updatable:varchar is_insertable_into:varchar",
+        |d| d.relations.iter().filter(|of| of.letter() == "v")
+            .map(|of| named(&of.name, row![d.view_definition(of), "NONE", yes(false), yes(false)])).collect()),
+    relation(FIRST + 4, "sequences",
+        "sequence_catalog:name sequence_schema:name sequence_name:name data_type:varchar numeric_precision:int4 \
+         numeric_precision_radix:int4 numeric_scale:int4 start_value:varchar minimum_value:varchar maximum_value:varchar \
+         increment:varchar cycle_option:varchar",
+        |d| d.counters().filter(|(_, counter)| !counter.is_identity).map(|(of, counter)| (of, counter.sequence)).map(|(of, s)| named(&of.name, row![
+            s.ty().to_string(), digits(s.ty(), Modifier::None)[0], 2, 0, s.start.to_string(), s.min.to_string(), s.max.to_string(),
+            s.increment.to_string(), yes(s.cycles),
+        ])).collect()),
+    relation(FIRST + 5, "table_constraints",
+        "constraint_catalog:name constraint_schema:name constraint_name:name table_catalog:name table_schema:name \
+         table_name:name constraint_type:varchar is_deferrable:varchar initially_deferred:varchar enforced:varchar",
+        |d| constraints(d).map(|(name, table, of)| named(&name, named(&table.name, row![
+            kind_words(&of.kind), yes(of.timing != Timing::Immediate), yes(of.timing == Timing::Deferred), yes(true),
+        ]))).collect()),
+    relation(FIRST + 6, "key_column_usage",
+        "constraint_catalog:name constraint_schema:name constraint_name:name table_catalog:name table_schema:name \
+         table_name:name column_name:name ordinal_position:int4 position_in_unique_constraint:int4",
+        key_columns),
+    relation(FIRST + 7, "constraint_column_usage",
+        "table_catalog:name table_schema:name table_name:name column_name:name constraint_catalog:name \
+         constraint_schema:name constraint_name:name",
+        used_columns),
+    relation(FIRST + 8, "referential_constraints",
+        "constraint_catalog:name constraint_schema:name constraint_name:name unique_constraint_catalog:name \
+         unique_constraint_schema:name unique_constraint_name:name match_option:varchar update_rule:varchar delete_rule:varchar",
+        |d| constraints(d).filter_map(|(name, _, of)| match &of.kind {
+            ConstraintKind::ForeignKey(key, ..) => Some(named(&name, named(&d.relation(of.index)?.name, row![
+                "NONE", action_names(key.on_update).1, action_names(key.on_delete).1,
+            ]))),
+            _ => None,
+        }).collect()),
+    relation(FIRST + 9, "check_constraints", "constraint_catalog:name constraint_schema:name constraint_name:name check_clause:varchar",
+        |d| constraints(d).filter_map(|(name, _, of)| match &of.kind {
+            ConstraintKind::Check(text) => Some(named(&name, row![format!("(({text}))")])),
+            _ => None,
+        }).collect()),
+];
+
+type Row = Vec<aurora_datum::Datum>;
+
+/// A row that begins with the three parts of a name.
+fn named(name: &FullName, rest: Row) -> Row {
+    [row![name.database, name.schema, name.name], rest].concat()
+}
+
+fn yes(holds: bool) -> &'static str {
+    if holds { "YES" } else { "NO" }
+}
+
+fn has_rows(relation: &Relation) -> bool {
+    matches!(relation.letter(), "r" | "v")
+}
+
+fn is_stored(relation: &Relation) -> bool {
+    matches!(relation.kind, RelationKind::Table(_))
+}
+
+/// The precision of a number, its radix and its scale.
+fn digits(ty: Type, modifier: Modifier) -> [Option<i32>; 3] {
+    match (ty, modifier) {
+        (Type::Int2, _) => [16, 2, 0].map(Some),
+        (Type::Int4, _) => [32, 2, 0].map(Some),
+        (Type::Int8, _) => [64, 2, 0].map(Some),
+        (Type::Float4, _) => [Some(24), Some(2), None],
+        (Type::Float8, _) => [Some(53), Some(2), None],
+        (Type::Numeric, Modifier::Numeric { precision, scale }) => {
+            [precision.into(), 10, scale.into()].map(Some)
+        }
+        (Type::Numeric, _) => [None, Some(10), None],
+        _ => [None; 3],
+    }
+}
+
+fn column(d: &Directory, of: &Relation, number: usize, attribute: &Attribute) -> Row {
+    let Attribute {
+        name,
+        ty,
+        modifier,
+        identity,
+        ..
+    } = attribute;
+    let ty = d.type_with(ty.oid()).unwrap_or(*ty);
+    let data_type = match ty {
+        Type::Array(_) => "ARRAY".to_owned(),
+        Type::Enum(_) => "USER-DEFINED".to_owned(),
+        _ => ty.to_string(),
+    };
+    let (length, fraction) = match (ty, *modifier) {
+        (Type::Varchar | Type::Char, Modifier::Length(length)) => (Some(length), None),
+        (Type::Array(_), _) => (None, None),
+        (_, Modifier::Precision(digits)) => (None, Some(i32::from(digits))),
+        (Type::Time | Type::Timestamp | Type::TimestampTz | Type::Interval, _) => (None, Some(6)),
+        _ => (None, (ty == Type::Date).then_some(0)),
+    };
+    let [precision, radix, scale] = digits(ty, *modifier);
+    let sequence = attribute
+        .sequence
+        .filter(|_| !identity.is_empty())
+        .and_then(|oid| match &d.relation(oid)?.kind {
+            RelationKind::Sequence(counter) => Some(counter.sequence),
+            _ => None,
+        });
+    named(
+        &of.name,
+        row![
+            name,
+            number,
+            attribute.default.as_ref().map(|text| d.readable(text)),
+            yes(!attribute.not_null),
+            data_type,
+            length,
+            precision,
+            radix,
+            scale,
+            fraction,
+            (),
+            (),
+            d.database(),
+            d.type_name(ty).schema,
+            ty.name(),
+            yes(sequence.is_some()),
+            sequence.map(|_| if *identity == "a" {
+                "ALWAYS"
+            } else {
+                "BY DEFAULT"
+            }),
+            sequence.map(|of| of.start.to_string()),
+            sequence.map(|of| of.increment.to_string()),
+            "NEVER",
+            (),
+            yes(is_stored(of)),
+        ],
+    )
+}
+
+/// Each constraint with its full name and its table.
+fn constraints(d: &Directory) -> impl Iterator<Item = (FullName, &Relation, &Constraint)> {
+    d.constraints.iter().filter_map(|of| {
+        d.relation(of.table)
+            .map(|table| (table.name.sibling(&of.name), table, of))
+    })
+}
+
+fn kind_words(kind: &ConstraintKind) -> &'static str {
+    match kind {
+        ConstraintKind::PrimaryKey => "PRIMARY KEY",
+        ConstraintKind::Unique => "UNIQUE",
+        ConstraintKind::Check(_) => "CHECK",
+        ConstraintKind::ForeignKey(..) => "FOREIGN KEY",
+    }
+}
+
+fn key_columns(d: &Directory) -> Rows {
+    let mut rows = Rows::new();
+    for (name, table, of) in
+        constraints(d).filter(|(.., of)| !matches!(of.kind, ConstraintKind::Check(_)))
+    {
+        // A foreign key has its columns in the order of the parent's key.
+        let is_foreign = matches!(of.kind, ConstraintKind::ForeignKey(..));
+        for (place, number) in (1_usize..).zip(&of.columns) {
+            rows.push(named(
+                &name,
+                named(
+                    &table.name,
+                    row![
+                        table.attributes[number - 1].name,
+                        place,
+                        is_foreign.then_some(place)
+                    ],
+                ),
+            ));
+        }
+    }
+    rows
+}
+
+fn used_columns(d: &Directory) -> Rows {
+    let mut rows = Rows::new();
+    for (name, table, of) in constraints(d) {
+        let (table, columns) = match &of.kind {
+            ConstraintKind::ForeignKey(_, parent, referred) => {
+                (d.relation(*parent).unwrap_or(table), referred)
+            }
+            _ => (table, &of.columns),
+        };
+        rows.extend(columns.iter().map(|number| {
+            named(
+                &table.name,
+                row![
+                    table.attributes[number - 1].name,
+                    name.database,
+                    name.schema,
+                    name.name
+                ],
+            )
+        }));
+    }
+    rows
+}

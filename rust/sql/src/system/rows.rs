@@ -1,0 +1,76 @@
+//! How a relation of the catalog is declared.
+
+use aurora_datum::Datum;
+
+use super::directory::Directory;
+
+pub type Rows = Vec<Vec<Datum>>;
+
+pub(super) struct Declaration {
+    /// PostgreSQL's. Those of views are not fixed there, and begin at [`FIRST_VIEW`](super::directory::FIRST_VIEW).
+    pub oid: u32,
+    pub name: &'static str,
+    /// As `name:type name:type`.
+    pub columns: &'static str,
+    pub rows: fn(&Directory) -> Rows,
+}
+
+pub(super) const fn relation(
+    oid: u32,
+    name: &'static str,
+    columns: &'static str,
+    rows: fn(&Directory) -> Rows,
+) -> Declaration {
+    Declaration {
+        oid,
+        name,
+        columns,
+        rows,
+    }
+}
+
+/// A Rust value that a row can hold.
+pub(super) trait Cell {
+    fn datum(&self) -> Datum;
+}
+
+macro_rules! cells {
+    ($($ty:ty, $value:ident => $datum:expr;)*) => {
+        $(impl Cell for $ty {
+            fn datum(&self) -> Datum {
+                let $value = self;
+                $datum
+            }
+        })*
+    };
+}
+
+cells! {
+    (), _null => Datum::Null;
+    bool, value => Datum::Bool(*value);
+    i32, value => Datum::Int((*value).into());
+    u32, value => Datum::Int((*value).into());
+    i64, value => Datum::Int(*value);
+    usize, value => Datum::Int(*value as i64);
+    f32, value => Datum::Float4(*value);
+    str, value => Datum::text(value);
+    String, value => Datum::text(value.as_str());
+    Datum, value => value.clone();
+}
+
+impl<T: Cell + ?Sized> Cell for &T {
+    fn datum(&self) -> Datum {
+        T::datum(self)
+    }
+}
+
+impl<T: Cell> Cell for Option<T> {
+    fn datum(&self) -> Datum {
+        self.as_ref().map_or(Datum::Null, T::datum)
+    }
+}
+
+macro_rules! row {
+    ($($cell:expr),* $(,)?) => { vec![$($crate::system::rows::Cell::datum(&$cell)),*] };
+}
+pub(super) use row;

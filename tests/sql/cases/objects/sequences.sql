@@ -1,0 +1,296 @@
+-- Named sequences, and those of serial and identity columns.
+CREATE SEQUENCE s;
+= CREATE SEQUENCE
+SELECT lastval();
+! 55000
+SELECT currval('s');
+! 55000
+SELECT last_value, is_called FROM s;
+: last_value bigint | is_called boolean
+| 1 | f
+SELECT nextval('s'), nextval('s'), currval('s'), lastval();
+: nextval bigint | nextval bigint | currval bigint | lastval bigint
+| 1 | 2 | 2 | 2
+SELECT last_value, is_called FROM s;
+: last_value bigint | is_called boolean
+| 2 | t
+SELECT nextval('s'::regclass), nextval('public.s'), nextval('S') FROM generate_series(1, 2);
+: nextval bigint | nextval bigint | nextval bigint
+| 3 | 4 | 5
+| 6 | 7 | 8
+SELECT setval('s', 50), nextval('s'), setval('s', 20, false), currval('s'), nextval('s');
+: setval bigint | nextval bigint | setval bigint | currval bigint | nextval bigint
+| 50 | 51 | 20 | 51 | 20
+SELECT setval('s', 0);
+! 22003
+SELECT nextval('missing');
+! 42P01
+SELECT nextval(NULL);
+: nextval bigint
+| NULL
+CREATE SEQUENCE s;
+! 42P07
+CREATE SEQUENCE IF NOT EXISTS s;
+= CREATE SEQUENCE
+CREATE TABLE s (id integer);
+! 42P07
+INSERT INTO s VALUES (1);
+! 42809
+BEGIN;
+= BEGIN
+SELECT nextval('s'), setval('s', 70);
+: nextval bigint | setval bigint
+| 21 | 70
+ROLLBACK;
+= ROLLBACK
+SELECT currval('s'), nextval('s');
+: currval bigint | nextval bigint
+| 70 | 71
+BEGIN READ ONLY;
+= BEGIN
+SELECT nextval('s');
+! 25006
+ROLLBACK;
+= ROLLBACK
+
+CREATE SEQUENCE bad INCREMENT 0;
+! 22023
+CREATE SEQUENCE bad MINVALUE 5 MAXVALUE 5;
+! 22023
+CREATE SEQUENCE bad START 0;
+! 22023
+CREATE SEQUENCE bad AS smallint MAXVALUE 40000;
+! 22023
+CREATE SEQUENCE bad AS text;
+! 22023
+CREATE SEQUENCE bad CACHE 0;
+! 22023
+CREATE SEQUENCE bad START 1 START 2;
+! 42601
+CREATE SEQUENCE tens INCREMENT BY 10 START WITH 5;
+= CREATE SEQUENCE
+SELECT nextval('tens'), nextval('tens'), setval('tens', 102), nextval('tens');
+: nextval bigint | nextval bigint | setval bigint | nextval bigint
+| 5 | 15 | 102 | 112
+CREATE SEQUENCE down AS integer INCREMENT -3 MINVALUE -7 NO CYCLE;
+= CREATE SEQUENCE
+SELECT nextval('down') FROM generate_series(1, 3);
+: nextval bigint
+| -1
+| -4
+| -7
+SELECT nextval('down');
+! 2200H
+SELECT last_value, is_called FROM down;
+: last_value bigint | is_called boolean
+| -7 | t
+CREATE SEQUENCE wheel MINVALUE -2 MAXVALUE 6 INCREMENT 4 START 1 CYCLE;
+= CREATE SEQUENCE
+SELECT array_agg(nextval('wheel')) FROM generate_series(1, 9);
+: array_agg bigint[]
+| {1,5,-2,2,6,-2,2,6,-2}
+CREATE SEQUENCE wide MINVALUE -9223372036854775808 START 0;
+= CREATE SEQUENCE
+SELECT nextval('wide'), setval('wide', -1000000000000), nextval('wide');
+: nextval bigint | setval bigint | nextval bigint
+| 0 | -1000000000000 | -999999999999
+SELECT setval('s', 9223372036854775807);
+: setval bigint
+| 9223372036854775807
+SELECT nextval('s');
+! 2200H
+SELECT seqrelid::regclass::text, seqtypid::regtype, seqstart, seqincrement, seqmin, seqmax, seqcycle FROM pg_sequence ORDER BY 1;
+: seqrelid text | seqtypid regtype | seqstart bigint | seqincrement bigint | seqmin bigint | seqmax bigint | seqcycle boolean
+| down | integer | -1 | -3 | -7 | -1 | f
+| s | bigint | 1 | 1 | 1 | 9223372036854775807 | f
+| tens | bigint | 5 | 10 | 1 | 9223372036854775807 | f
+| wheel | bigint | 1 | 4 | -2 | 6 | t
+| wide | bigint | 0 | 1 | -9223372036854775808 | 9223372036854775807 | f
+
+ALTER SEQUENCE s RESTART;
+= ALTER SEQUENCE
+SELECT nextval('s');
+: nextval bigint
+| 1
+ALTER SEQUENCE s RESTART WITH 0;
+! 22023
+ALTER SEQUENCE s INCREMENT 7;
+= ALTER SEQUENCE
+SELECT nextval('s');
+: nextval bigint
+| 8
+ALTER SEQUENCE s MAXVALUE 5;
+! 22023
+ALTER SEQUENCE s AS smallint;
+= ALTER SEQUENCE
+SELECT data_type, maximum_value, increment FROM information_schema.sequences WHERE sequence_name = 's';
+: data_type character varying | maximum_value character varying | increment character varying
+| smallint | 32767 | 7
+BEGIN;
+= BEGIN
+ALTER SEQUENCE s RESTART 1000 INCREMENT 1;
+= ALTER SEQUENCE
+SELECT nextval('s');
+: nextval bigint
+| 1000
+CREATE SEQUENCE brief START 3;
+= CREATE SEQUENCE
+SELECT nextval('brief');
+: nextval bigint
+| 3
+ROLLBACK;
+= ROLLBACK
+SELECT nextval('s');
+: nextval bigint
+| 15
+SELECT nextval('brief');
+! 42P01
+ALTER SEQUENCE missing RESTART;
+! 42P01
+ALTER SEQUENCE IF EXISTS missing RESTART;
+= ALTER SEQUENCE
+
+-- A default follows its sequence, and keeps it from being dropped.
+CREATE TABLE t (id bigint PRIMARY KEY DEFAULT nextval('tens'), code text DEFAULT 'n' || nextval('wheel'), note text);
+= CREATE TABLE
+CREATE TABLE bad (id integer DEFAULT nextval('missing'));
+! 42P01
+INSERT INTO t (note) VALUES ('a'), ('b') RETURNING *;
+: id bigint | code text | note text
+| 122 | n2 | a
+| 132 | n6 | b
+= INSERT 0 2
+CREATE SCHEMA other;
+= CREATE SCHEMA
+ALTER SEQUENCE tens RENAME TO decades;
+= ALTER SEQUENCE
+ALTER SEQUENCE decades SET SCHEMA other;
+= ALTER SEQUENCE
+INSERT INTO t (id, note) VALUES (DEFAULT, 'c'), (1, 'd') RETURNING id;
+: id bigint
+| 142
+| 1
+= INSERT 0 2
+SELECT column_default FROM information_schema.columns WHERE table_name = 't' AND column_name = 'id';
+: column_default character varying
+| nextval('other.decades'::regclass)
+ALTER TABLE t ADD n integer DEFAULT nextval('s');
+= ALTER TABLE
+SELECT min(n), max(n) FROM t;
+: min integer | max integer
+| 22 | 43
+CREATE VIEW draws AS SELECT 's' AS name, nextval('s') AS n;
+= CREATE VIEW
+SELECT * FROM draws;
+: name text | n bigint
+| s | 50
+DROP SEQUENCE s;
+! 2BP01
+DROP SEQUENCE s CASCADE;
+= DROP SEQUENCE
+SELECT * FROM draws;
+! 42P01
+INSERT INTO t (note) VALUES ('e') RETURNING n;
+: n integer
+| NULL
+= INSERT 0 1
+DROP SEQUENCE t;
+! 42809
+SELECT nextval('t');
+! 42809
+ALTER SEQUENCE other.decades OWNED BY t.id;
+! 55000
+ALTER SEQUENCE wheel OWNED BY t.missing;
+! 42703
+ALTER SEQUENCE wheel OWNED BY t.code;
+= ALTER SEQUENCE
+ALTER SEQUENCE down OWNED BY t.n;
+= ALTER SEQUENCE
+SELECT pg_get_serial_sequence('t', 'code'), pg_get_serial_sequence('t', 'id');
+: pg_get_serial_sequence text | pg_get_serial_sequence text
+| public.wheel | NULL
+TRUNCATE t RESTART IDENTITY;
+= TRUNCATE TABLE
+SELECT nextval('wheel');
+: nextval bigint
+| 1
+ALTER TABLE t DROP n;
+= ALTER TABLE
+SELECT to_regclass('down');
+: to_regclass regclass
+| NULL
+DROP TABLE t;
+= DROP TABLE
+SELECT to_regclass('wheel'), to_regclass('other.decades');
+: to_regclass regclass | to_regclass regclass
+| NULL | other.decades
+
+CREATE TABLE people (id serial PRIMARY KEY, name text);
+= CREATE TABLE
+CREATE TABLE pets (id bigint GENERATED BY DEFAULT AS IDENTITY (START WITH 10), name text);
+= CREATE TABLE
+SELECT pg_get_serial_sequence('people', 'id'), pg_get_serial_sequence('public.pets', 'id');
+: pg_get_serial_sequence text | pg_get_serial_sequence text
+| public.people_id_seq | public.pets_id_seq
+SELECT pg_get_serial_sequence('people', 'missing');
+! 42703
+INSERT INTO people (name) VALUES ('a'), ('b');
+= INSERT 0 2
+SELECT currval('people_id_seq'), lastval(), nextval('people_id_seq');
+: currval bigint | lastval bigint | nextval bigint
+| 2 | 2 | 3
+SELECT setval(pg_get_serial_sequence('people', 'id'), coalesce(max(id), 1) + 40) FROM people;
+: setval bigint
+| 42
+INSERT INTO people (name) VALUES ('c') RETURNING id;
+: id integer
+| 43
+= INSERT 0 1
+SELECT last_value, is_called FROM people_id_seq;
+: last_value bigint | is_called boolean
+| 43 | t
+ALTER SEQUENCE people_id_seq RESTART WITH 100;
+= ALTER SEQUENCE
+ALTER SEQUENCE IF EXISTS people_id_seq AS integer;
+= ALTER SEQUENCE
+ALTER TABLE people RENAME TO persons;
+= ALTER TABLE
+INSERT INTO persons (name) VALUES ('d') RETURNING id, pg_get_serial_sequence('persons', 'id');
+: id integer | pg_get_serial_sequence text
+| 100 | public.people_id_seq
+= INSERT 0 1
+CREATE TABLE people (id serial);
+= CREATE TABLE
+SELECT pg_get_serial_sequence('people', 'id');
+: pg_get_serial_sequence text
+| public.people_id_seq1
+CREATE SEQUENCE pets_id_seq;
+! 42P07
+ALTER SEQUENCE pets_id_seq RENAME TO pet_numbers;
+= ALTER SEQUENCE
+CREATE TABLE guests (id integer DEFAULT nextval('pet_numbers'));
+= CREATE TABLE
+INSERT INTO guests DEFAULT VALUES RETURNING id;
+: id integer
+| 10
+= INSERT 0 1
+DROP TABLE pets;
+! 2BP01
+DROP TABLE guests;
+= DROP TABLE
+DROP SEQUENCE pet_numbers CASCADE;
+! 2BP01
+ALTER TABLE pets ALTER id DROP IDENTITY;
+= ALTER TABLE
+ALTER TABLE pets ALTER id DROP IDENTITY;
+! 55000
+ALTER TABLE pets ALTER COLUMN id DROP IDENTITY IF EXISTS;
+= ALTER TABLE
+INSERT INTO pets (name) VALUES ('a');
+! 23502
+DROP SEQUENCE people_id_seq;
+! 2BP01
+DROP SEQUENCE people_id_seq CASCADE;
+= DROP SEQUENCE
+INSERT INTO persons (name) VALUES ('e');
+! 23502
