@@ -33,6 +33,7 @@ def test_every_example_is_run_here() -> None:
         "undo.py",
         "backup.py",
         "loading.py",
+        "migrations.py",
         "partitions.py",
         "partitions_dask.py",
         "typed_rows.py",
@@ -56,6 +57,14 @@ def test_backup(tmp_path: Path) -> None:
     assert "accounts: 1,000 rows, matches the source: True" in out
     assert "rows: 1000" in out
     assert "rows after the mistake: 500" in out
+
+
+def test_migrations(tmp_path: Path) -> None:
+    out = run("migrations.py", cwd=tmp_path)
+    for when in ("migrated", "rolled back", "backtracked"):
+        assert f"{when}: id, email, status; differences from the models: 0" in out
+    assert "after the mistake: id, status; differences from the models: 2" in out
+    assert "emails: ['ann@example.com', 'bob@example.com', 'ann@example.com']" in out
 
 
 def test_partitions(tmp_path: Path) -> None:

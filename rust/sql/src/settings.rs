@@ -93,6 +93,8 @@ pub struct LastValues {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Modes {
     pub isolation: Isolation,
+    /// The level was asked for as READ UNCOMMITTED. As in PostgreSQL, that changes only its name.
+    pub is_uncommitted: bool,
     pub read_only: bool,
 }
 
@@ -102,6 +104,7 @@ impl Default for Settings {
     fn default() -> Settings {
         let modes = Modes {
             isolation: Isolation::ReadCommitted,
+            is_uncommitted: false,
             read_only: false,
         };
         Settings {
@@ -166,9 +169,9 @@ impl Settings {
                 Some(PqMode::Auto) => "on",
                 Some(PqMode::Force) => "force",
             },
-            "default_transaction_isolation" => isolation_name(self.default_modes.isolation),
+            "default_transaction_isolation" => self.default_modes.level(),
             "default_transaction_read_only" => on_or_off(self.default_modes.read_only),
-            "transaction_isolation" => isolation_name(self.modes.isolation),
+            "transaction_isolation" => self.modes.level(),
             "transaction_read_only" => on_or_off(self.modes.read_only),
             name => FIXED
                 .iter()
@@ -204,8 +207,9 @@ impl Settings {
         };
         let lower = value.to_ascii_lowercase();
         let boolean = || parse_boolean(&lower).ok_or_else(|| invalid("on or off"));
-        let isolation = || {
-            parse_isolation(&lower)
+        let set_level = |modes: &mut Modes| {
+            modes
+                .set_level(&lower)
                 .ok_or_else(|| invalid("read committed, repeatable read or serializable"))
         };
         let timeout = || match parse_quantity(value, MILLISECONDS, 1) {
@@ -243,9 +247,9 @@ impl Settings {
                     _ => return Err(invalid("off, on or force")),
                 };
             }
-            "default_transaction_isolation" => self.default_modes.isolation = isolation()?,
+            "default_transaction_isolation" => set_level(&mut self.default_modes)?,
             "default_transaction_read_only" => self.default_modes.read_only = boolean()?,
-            "transaction_isolation" => self.modes.isolation = isolation()?,
+            "transaction_isolation" => set_level(&mut self.modes)?,
             "transaction_read_only" => self.modes.read_only = boolean()?,
             _ => check_fixed(name, value)?,
         }
@@ -276,20 +280,26 @@ fn check_fixed(name: &str, value: &str) -> Result<()> {
     }
 }
 
-fn isolation_name(isolation: Isolation) -> &'static str {
-    match isolation {
-        Isolation::ReadCommitted => "read committed",
-        Isolation::Snapshot => "repeatable read",
-        Isolation::Serializable => "serializable",
+impl Modes {
+    fn level(self) -> &'static str {
+        match self.isolation {
+            Isolation::ReadCommitted if self.is_uncommitted => "read uncommitted",
+            Isolation::ReadCommitted => "read committed",
+            Isolation::Snapshot => "repeatable read",
+            Isolation::Serializable => "serializable",
+        }
     }
-}
 
-fn parse_isolation(text: &str) -> Option<Isolation> {
-    match text {
-        "read uncommitted" | "read committed" => Some(Isolation::ReadCommitted),
-        "repeatable read" => Some(Isolation::Snapshot),
-        "serializable" => Some(Isolation::Serializable),
-        _ => None,
+    /// Returns `None` if no isolation level has this name.
+    pub fn set_level(&mut self, name: &str) -> Option<()> {
+        self.isolation = match name {
+            "read uncommitted" | "read committed" => Isolation::ReadCommitted,
+            "repeatable read" => Isolation::Snapshot,
+            "serializable" => Isolation::Serializable,
+            _ => return None,
+        };
+        self.is_uncommitted = name == "read uncommitted";
+        Some(())
     }
 }
 

@@ -7,6 +7,7 @@ pytest.register_assert_rewrite("sqlalchemy.testing.assertions")
 from sqlalchemy.testing.plugin import pytestplugin  # noqa: E402
 from sqlalchemy.testing.plugin.pytestplugin import *  # noqa: E402, F403 - pytest looks for the hooks here
 
+from aurora_engine import dbapi  # noqa: E402
 from tests.sql.dialect import register  # noqa: E402
 
 register()
@@ -22,6 +23,8 @@ def pytest_sessionstart(session):
 
     @provision.post_configure_engine.for_db("aurora")
     def create_schemas(url, engine, follower_ident):
+        # The cluster would close whenever a test disposes of the last pool.
+        session.config.add_cleanup(dbapi.connect(url.database).close)
         with engine.begin() as connection:
             connection.exec_driver_sql("CREATE SCHEMA test_schema")
             connection.exec_driver_sql("CREATE SCHEMA test_schema_2")

@@ -9,7 +9,7 @@ SUPPORTED = """
     constraint_comment_reflection create_or_replace_view create_table_as cross_schema_fk_reflection ctes ctes_with_values
     ctes_with_update_delete
     date_historic datetime_historic datetime_interval datetime_literals datetime_timezone datetime_timezone_historic
-    default_schema_name_switch delete_from expression_server_defaults fetch_expression fetch_first fetch_no_order_by
+    default_schema_name_switch delete_from index_reflects_included_columns fetch_expression fetch_first fetch_no_order_by
     fetch_offset_with_options fetch_ties fk_constraint_option_reflection_ondelete_noaction
     fk_constraint_option_reflection_ondelete_restrict fk_constraint_option_reflection_onupdate_restrict
     float_or_double_precision_behaves_generically foreign_key_constraint_name_reflection
@@ -18,7 +18,7 @@ SUPPORTED = """
     inline_check_constraint_reflection isolation_level json_type percent_schema_names
     precision_numerics_many_significant_digits precision_numerics_retains_significant_digits
     reflect_indexes_with_expressions reflect_table_options reflect_tables_no_columns reflects_pk_names regexp_match
-    regexp_replace repeated_column_foreign_keys schema_create_delete server_defaults skip_autocommit_rollback supports_bitwise_and
+    regexp_replace schema_create_delete server_defaults skip_autocommit_rollback supports_bitwise_and
     supports_bitwise_not supports_bitwise_or supports_bitwise_shift supports_bitwise_xor supports_distinct_on
     table_ddl_if_exists table_value_constructor timestamp_microseconds tuple_in unicode_ddl
     unique_constraints_reflect_as_index update_from uuid_data_type views window_functions window_range
@@ -26,14 +26,29 @@ SUPPORTED = """
 """.split()
 
 EXCLUDED = {
-    "temporary tables are not supported": "temp_table_reflection temporary_tables",
+    "temporary tables are not supported": """
+        create_temp_table_as has_temp_table temp_table_comment_reflection temp_table_names temp_table_reflection
+        temporary_tables temporary_views""",
+    "generated columns are not supported": """
+        computed_columns computed_columns_default_persisted computed_columns_reflect_persisted computed_columns_stored
+        computed_columns_virtual""",
+    "materialized views are not supported": "materialized_views materialized_views_reflect_pk",
+    "all text has one collation": "column_collation_reflection order_by_collation",
+    "time with time zone is not supported": "time_timezone",
+    "a constant default is stored as its value, so 3 + 5 is reflected as 8": "expression_server_defaults",
+    "a foreign key cannot have a column twice": "repeated_column_foreign_keys repeated_remote_col_foreign_keys",
+    "PostgreSQL does not have it either": """
+        dbapi_lastrowid fetch_percent foreign_keys_reflect_as_index json_deserializer_binary
+        legacy_unconditional_json_extract nvarchar_types reflect_indexes_with_ascdesc_as_expression
+        unique_index_reflect_as_unique_constraints""",
 }
 
 
 class Requirements(SuiteRequirements):
     def get_isolation_levels(self, config):
-        levels = ["READ UNCOMMITTED", "READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE", "AUTOCOMMIT"]
-        return {"default": "READ COMMITTED", "supported": levels}
+        with config.db.connect() as connection:
+            levels = config.db.dialect.get_isolation_level_values(connection.connection)
+        return {"default": "READ COMMITTED", "supported": list(levels)}
 
 
 for _name in SUPPORTED:

@@ -409,7 +409,12 @@ impl Cluster {
 
     /// A SQL session, with its own transaction and settings.
     #[pyo3(signature = (*, autocommit=true, database=None))]
-    fn sql_session(&self, py: Python<'_>, autocommit: bool, database: Option<&str>) -> PyResult<SqlSession> {
+    fn sql_session(
+        &self,
+        py: Python<'_>,
+        autocommit: bool,
+        database: Option<&str>,
+    ) -> PyResult<SqlSession> {
         self.db.cluster(py)?;
         SqlSession::new(py, &self.db, autocommit, database)
     }

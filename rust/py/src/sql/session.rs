@@ -56,7 +56,12 @@ impl SqlArgs<'_, '_> {
 pub struct SqlSession(Mutex<Option<Session>>);
 
 impl SqlSession {
-    pub fn new(py: Python<'_>, db: &Db, autocommit: bool, database: Option<&str>) -> PyResult<SqlSession> {
+    pub fn new(
+        py: Python<'_>,
+        db: &Db,
+        autocommit: bool,
+        database: Option<&str>,
+    ) -> PyResult<SqlSession> {
         let mut session = match database {
             Some(name) => with_host(py, |host| Session::connect(db.sql.clone(), name, host))?,
             None => Session::new(db.sql.clone()),

@@ -285,7 +285,7 @@ impl PyTable {
                 Maker::Python(make) => {
                     (make.bind(py).call0()).and_then(|made| to_value(&self.columns()[index], &made))
                 }
-                Maker::Sql(default) => (default.value(self.db.session.cluster()?.now_us()))
+                Maker::Sql(default) => (default.value(&self.db.session, &self.table, &Gil(py)))
                     .map_err(|error| raise_sql(py, error)),
             };
             made.map_err(from_python)

@@ -277,8 +277,8 @@ impl Binder<'_> {
     ) -> Result<(usize, Expr)> {
         let position = column_position(table, &name_parts(name)?.join("."))?;
         let column = &table.columns[position];
-        let value = match (value, &column.default) {
-            (Some(_), ColumnDefault::Auto { always: true }) => return generated_always(column),
+        let value = match (value, column.is_always_numbered()) {
+            (Some(_), Some(true)) => return generated_always(column),
             (Some(value), _) => self.assign(value, column)?,
             (None, _) => self.default_of(column)?.ok_or_else(|| {
                 Error::unsupported("setting a serial or identity column to DEFAULT")

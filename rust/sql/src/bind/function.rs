@@ -10,7 +10,7 @@ use sqlparser::ast::{
 use crate::bind::coerce::folded;
 use crate::bind::compare::check_comparable;
 use crate::bind::expr::record;
-use crate::bind::literal::{array_of, text_constant};
+use crate::bind::literal::{array_of, integer_constant, text_constant};
 use crate::bind::scope::Clause;
 use crate::bind::{Binder, syntax_error, unsupported};
 use crate::catalog::USER;
@@ -128,7 +128,10 @@ impl Binder<'_> {
                 format!("window function {name} requires an OVER clause"),
             );
         }
-        let arguments = self.written_arguments(call.arguments)?;
+        let arguments = match name {
+            "make_interval" => self.interval_arguments(call.arguments)?,
+            _ => self.written_arguments(call.arguments)?,
+        };
         if !call.within_group.is_empty() {
             return self.aggregate(call, arguments);
         }
@@ -165,6 +168,55 @@ impl Binder<'_> {
             _ => unsupported("a named argument"),
         };
         arguments.iter().map(bind).collect()
+    }
+
+    /// The arguments of `make_interval`, the one function that is commonly called with names.
+    fn interval_arguments(&mut self, arguments: &[FunctionArg]) -> Result<Vec<Expr>> {
+        const NAMES: [&str; 7] = ["years", "months", "weeks", "days", "hours", "mins", "secs"];
+        let (unnamed, named) = arguments.split_at(
+            arguments
+                .iter()
+                .take_while(|of| matches!(of, FunctionArg::Unnamed(_)))
+                .count(),
+        );
+        let mut values: Vec<_> = self
+            .written_arguments(unnamed)?
+            .into_iter()
+            .map(Some)
+            .collect();
+        values.resize(values.len().max(NAMES.len()), None);
+        for argument in named {
+            let (FunctionArg::Named {
+                name,
+                arg: FunctionArgExpr::Expr(tree),
+                ..
+            }
+            | FunctionArg::ExprNamed {
+                name: ast::Expr::Identifier(name),
+                arg: FunctionArgExpr::Expr(tree),
+                ..
+            }) = argument
+            else {
+                return syntax_error("a positional argument cannot follow a named one");
+            };
+            match NAMES
+                .iter()
+                .position(|known| *known == name_of(name))
+                .filter(|at| values[*at].is_none())
+            {
+                Some(at) => values[at] = Some(self.expr(tree)?),
+                None => {
+                    return fail(
+                        SqlState::UNDEFINED_FUNCTION,
+                        format!("make_interval has no argument {name}, or it is given twice"),
+                    );
+                }
+            }
+        }
+        Ok(values
+            .into_iter()
+            .map(|value| value.unwrap_or_else(|| integer_constant(0)))
+            .collect())
     }
 
     /// Casts arguments to the types that the function takes.
@@ -386,7 +438,7 @@ impl Binder<'_> {
                         .map(|tree| &**tree),
                 )?;
                 if substring_from.is_none() && substring_for.is_some() {
-                    arguments.insert(1, crate::bind::literal::integer_constant(1));
+                    arguments.insert(1, integer_constant(1));
                 }
                 self.call(if *shorthand { "substr" } else { "substring" }, arguments)
             }

@@ -10,7 +10,7 @@ use crate::bind::query::rows_of;
 use crate::bind::scope::{Clause, Relation, Scope};
 use crate::bind::{Binder, Bound, syntax_error, unsupported};
 use crate::bind::{Namespace, bind_on_row, covers};
-use crate::catalog::{ColumnDefault, FullName, SqlColumn, SqlTable};
+use crate::catalog::{FullName, SqlColumn, SqlTable};
 use crate::error::fail;
 use crate::plan::{ChangeKind, ConflictAction, Expr, OnConflict, Plan, Target, UniqueKey};
 use crate::syntax::{name_of, name_parts, refuse};
@@ -199,14 +199,15 @@ impl Binder<'_> {
         for (position, column) in table.columns.iter().enumerate() {
             let listed = positions.iter().position(|listed| *listed == position);
             let value = listed.and_then(|listed| given.get_mut(listed)?.take());
-            values.push(match (value, &column.default, &insert.overriding) {
-                (Some(_), ColumnDefault::Auto { .. }, Some(ast::InsertOverriding::User)) => None,
-                (Some(_), ColumnDefault::Auto { always: true }, None) => {
-                    return generated_always(column);
-                }
-                (None, ..) => self.default_of(column)?,
-                (value, ..) => value,
-            });
+            values.push(
+                match (value, column.is_always_numbered(), &insert.overriding) {
+                    (Some(_), Some(true), None) => return generated_always(column),
+                    (None, ..) | (_, Some(_), Some(ast::InsertOverriding::User)) => {
+                        self.default_of(column)?
+                    }
+                    (value, ..) => value,
+                },
+            );
         }
         let alias = insert
             .table_alias

@@ -4,6 +4,7 @@ use aurora_datum::{Context, Datum, Error, Modifier, Numeric, Result, SqlState, T
 use aurora_engine::{Declaration, Table};
 use aurora_page::{DATE_DAYS, DataType, TIME_US_END, TIMESTAMP_US, Value, ValueRef, decimal_max};
 
+use super::members::{column_subject, note};
 use super::storage::{declared_type, implied_type, stored_type, type_declaration};
 
 #[derive(Clone, Debug)]
@@ -16,6 +17,8 @@ pub struct SqlColumn {
     pub default: ColumnDefault,
     /// Whether it is the row id of a table that was declared without a key.
     pub hidden: bool,
+    /// Set for an identity column whose default calls its own sequence: whether it is GENERATED ALWAYS.
+    pub generated: Option<bool>,
 }
 
 #[derive(Clone, Debug)]
@@ -42,6 +45,7 @@ impl SqlColumn {
             nullable: true,
             default: ColumnDefault::None,
             hidden: false,
+            generated: None,
         })
     }
 
@@ -63,6 +67,10 @@ impl SqlColumn {
             nullable: column.nullable,
             default: ColumnDefault::None,
             hidden: declaration.hidden,
+            generated: table
+                .definition
+                .annotation(column_subject(table, position), note::GENERATED)
+                .map(|text| text == note::ALWAYS),
         };
         column.default = match (&declaration.default, table.default_of(position)) {
             _ if table.auto.map(usize::from) == Some(position) => ColumnDefault::Auto {
@@ -96,6 +104,14 @@ impl SqlColumn {
             always: matches!(self.default, ColumnDefault::Auto { always: true }),
             unpadded: self.ty == Type::Char && chars_max.is_some(),
             chars_max,
+        }
+    }
+
+    /// For a column that is numbered, whether it takes only DEFAULT.
+    pub fn is_always_numbered(&self) -> Option<bool> {
+        match self.default {
+            ColumnDefault::Auto { always } => Some(always),
+            _ => self.generated,
         }
     }
 

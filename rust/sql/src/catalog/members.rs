@@ -20,6 +20,9 @@ pub mod note {
     pub const CONDITION: &str = "condition";
     /// The auto-increment column is an identity column, and not a serial one.
     pub const IDENTITY: &str = "identity";
+    /// The column is an identity column with a sequence of its own. The text is [`ALWAYS`] or empty.
+    pub const GENERATED: &str = "generated";
+    pub const ALWAYS: &str = "always";
     /// The name of the auto-increment column's sequence.
     pub const SEQUENCE: &str = "sequence";
     pub const SEQUENCE_COMMENT: &str = "sequence comment";

@@ -287,5 +287,6 @@ fn result_column(scan: &Scan, source: Option<&Expr>, stored: DataType) -> SqlCol
         nullable: true,
         default: ColumnDefault::None,
         hidden: false,
+        generated: None,
     }
 }

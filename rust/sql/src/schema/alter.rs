@@ -143,9 +143,27 @@ impl Alteration<'_> {
                 column_position,
             } => {
                 reject(&[(column_position.is_some(), "FIRST or AFTER")])?;
-                self.numbering(is_identity(column_def), |this| {
-                    this.add_column(column_def, *if_not_exists)
-                })
+                if *if_not_exists
+                    && visible_column(&self.table.columns, &name_of(&column_def.name)).is_some()
+                {
+                    return Ok(());
+                }
+                let (name, has_counter) = (
+                    self.table.name().to_owned(),
+                    Serial::of(self.table.table()).is_some(),
+                );
+                match self.ddl.sequence_for(
+                    (&name, &mut self.ddl.names(&name)?),
+                    column_def,
+                    has_counter,
+                )? {
+                    Some((plain, sequence)) => self
+                        .add_column(&plain, false)
+                        .and_then(|()| self.ddl.attach(&name, &sequence)),
+                    None => self.numbering(is_identity(column_def), |this| {
+                        this.add_column(column_def, false)
+                    }),
+                }
             }
             Action::DropColumn {
                 has_column_keyword: _,
@@ -163,21 +181,7 @@ impl Alteration<'_> {
                 )?;
                 self.reload()
             }),
-            Action::AlterColumn {
-                column_name,
-                op: op @ AlterColumnOperation::AddGenerated { .. },
-            } => self.numbering(true, |this| this.alter_column(column_name, op)),
-            Action::AlterColumn {
-                column_name,
-                op: op @ AlterColumnOperation::SetDataType { .. },
-            } => {
-                self.ddl.check_no_view_reads(
-                    self.table.table(),
-                    self.ddl.position(&self.table.columns, column_name)?,
-                )?;
-                self.alter_column(column_name, op)
-            }
-            Action::AlterColumn { column_name, op } => self.alter_column(column_name, op),
+            Action::AlterColumn { column_name, op } => self.act_on_column(column_name, op),
             Action::AddConstraint {
                 constraint,
                 not_valid,
@@ -218,6 +222,44 @@ impl Alteration<'_> {
         }
     }
 
+    /// Looks after what depends on a column, and then alters it.
+    fn act_on_column(&mut self, name: &ast::Ident, op: &AlterColumnOperation) -> Result<()> {
+        let position = self.ddl.position(&self.table.columns, name)?;
+        match op {
+            AlterColumnOperation::AddGenerated {
+                generated_as,
+                sequence_options,
+            } => {
+                let always = *generated_as == Some(ast::GeneratedAs::Always);
+                return match self.ddl.add_own_identity(
+                    &self.table,
+                    position,
+                    always,
+                    sequence_options.as_deref().unwrap_or_default(),
+                )? {
+                    true => Ok(()),
+                    false => self.numbering(true, |this| this.alter_column(name, op)),
+                };
+            }
+            AlterColumnOperation::SetDataType { .. } => {
+                self.ddl.check_no_view_reads(self.table.table(), position)?
+            }
+            AlterColumnOperation::SetDefault { .. }
+            | AlterColumnOperation::DropDefault
+            | AlterColumnOperation::DropNotNull
+                if self.table.columns[position].generated.is_some() =>
+            {
+                let message = format!(
+                    "column \"{}\" is an identity column; use DROP IDENTITY first",
+                    name_of(name)
+                );
+                return Err(Error::new(SqlState::SYNTAX_ERROR, message));
+            }
+            _ => {}
+        }
+        self.alter_column(name, op)
+    }
+
     /// Runs an action that may give the table a serial or identity column, and names the sequence of that.
     fn numbering(
         &mut self,
@@ -238,6 +280,12 @@ impl Alteration<'_> {
             &table.name,
             column_subject(table, serial.position),
             note::SEQUENCE_COMMENT,
+            None,
+        )?;
+        self.ddl.annotate(
+            &table.name,
+            column_subject(table, serial.position),
+            note::IDENTITY,
             None,
         )?;
         names.claim_sequence((column.id, &column.name), is_identity)?;

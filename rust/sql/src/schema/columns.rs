@@ -1,13 +1,13 @@
 //! Column definitions.
 
-use aurora_datum::{Error, Modifier, Result, SqlState, Type};
+use aurora_datum::{Modifier, Result, SqlState, Type};
 use sqlparser::ast::{self, ColumnOption, GeneratedAs, SequenceOptions};
 
 use super::constraints::Constraint;
 use super::{Ddl, reject};
-use crate::catalog::{ColumnDefault, SqlColumn};
+use crate::catalog::{ColumnDefault, Sequence, SqlColumn};
 use crate::error::fail;
-use crate::syntax::{name_of, refuse};
+use crate::syntax::{name_of, parse_sequence_options, refuse};
 
 /// What the definition of a column says.
 pub(super) struct NewColumn<'t> {
@@ -83,7 +83,7 @@ pub(super) fn is_identity(def: &ast::ColumnDef) -> bool {
         .any(|of| matches!(of.option, ColumnOption::Generated { .. }))
 }
 
-fn serial_type(data_type: &ast::DataType) -> Option<Type> {
+pub(super) fn serial_type(data_type: &ast::DataType) -> Option<Type> {
     let ast::DataType::Custom(ast::ObjectName(name), arguments) = data_type else {
         return None;
     };
@@ -117,40 +117,21 @@ fn check_collation(collation: &ast::ObjectName, ty: Type) -> Result<()> {
     refuse(&[(name.as_deref() != Some("default"), "COLLATE on a column")])
 }
 
-/// The first number of an identity column. All other options must have their default values.
-pub(super) fn identity_start(column: &SqlColumn, options: &[SequenceOptions]) -> Result<i64> {
-    let invalid = |message: String| fail(SqlState::INVALID_PARAMETER_VALUE, message);
-    let Some((_, last)) = column.stored.int_range() else {
-        return invalid("an identity column must have type smallint, integer or bigint".to_owned());
-    };
-    let number = |expr: &ast::Expr| expr.to_string().parse::<i64>().ok();
-    let mut start = 1;
-    for option in options {
-        let is_default = match option {
-            SequenceOptions::StartWith(value, _) => {
-                match number(value).filter(|value| (1..=last).contains(value)) {
-                    Some(value) => start = value,
-                    None => {
-                        return invalid(format!(
-                            "START WITH must be between 1 and {last}, got {value}"
-                        ));
-                    }
-                }
-                true
-            }
-            SequenceOptions::IncrementBy(value, _)
-            | SequenceOptions::Cache(value)
-            | SequenceOptions::MinValue(Some(value)) => number(value) == Some(1),
-            SequenceOptions::MaxValue(Some(value)) => number(value) == Some(last),
-            SequenceOptions::MinValue(None) | SequenceOptions::MaxValue(None) => true,
-            other => other.to_string().trim() == "NO CYCLE",
-        };
-        if !is_default {
-            return Err(Error::unsupported(format!(
-                "{} on an identity column",
-                option.to_string().trim()
-            )));
-        }
+/// The sequence of an identity column.
+pub(super) fn identity_sequence(ty: Type, options: &[SequenceOptions]) -> Result<Sequence> {
+    if !ty.is_integer() {
+        return fail(
+            SqlState::INVALID_PARAMETER_VALUE,
+            "an identity column must have type smallint, integer or bigint",
+        );
     }
-    Ok(start)
+    let written: Vec<String> = options.iter().map(ToString::to_string).collect();
+    let options = parse_sequence_options(&format!("AS {} {}", ty.name(), written.join(" ")))?;
+    reject(&[(options.owner.is_some(), "OWNED BY on an identity column")])?;
+    Sequence::with(None, &options)
+}
+
+/// The first number of an identity column that uses the table's counter.
+pub(super) fn identity_start(column: &SqlColumn, options: &[SequenceOptions]) -> Result<i64> {
+    identity_sequence(column.ty, options).map(|sequence| sequence.start)
 }

@@ -1,5 +1,7 @@
 //! CREATE TABLE.
 
+use std::borrow::Cow;
+
 use aurora_datum::{Error, Modifier, Result, SqlState, Type};
 use aurora_engine::{IndexOn, TableSpec, Timing};
 use aurora_page::{Column, KeyPart, Schema, SchemaError};
@@ -7,7 +9,7 @@ use sqlparser::ast::helpers::stmt_create_table::CreateTableBuilder;
 use sqlparser::ast::{self, CreateTableOptions};
 
 use super::Ddl;
-use super::columns::is_identity;
+use super::columns::{is_identity, serial_type};
 use super::constraints::{Constraint, Kind, Target};
 use super::names::{Names, check_new_column};
 use crate::catalog::{ColumnDefault, SqlColumn, short_name};
@@ -48,7 +50,15 @@ impl Ddl<'_> {
     ) -> Result<()> {
         check_width(create.columns.len())?;
         let (mut columns, mut constraints, mut start) = (Vec::new(), Vec::new(), 1);
+        let (mut defs, mut sequences, mut has_counter) = (Vec::new(), Vec::new(), false);
         for def in &create.columns {
+            let (plain, sequence) = self.sequence_for((name, names), def, has_counter)?.unzip();
+            has_counter |=
+                plain.is_none() && (is_identity(def) || serial_type(&def.data_type).is_some());
+            sequences.extend(sequence);
+            defs.push(plain.map_or(Cow::Borrowed(def), Cow::Owned));
+        }
+        for def in &defs {
             let new = self.new_column(def)?;
             check_new_column(&columns, &new.column.name)?;
             if let ColumnDefault::Auto { .. } = new.column.default {
@@ -69,8 +79,10 @@ impl Ddl<'_> {
         table
             .start_numbers(start)
             .and_then(|()| table.finish())
-            .map(drop)
-            .or_sql()
+            .or_sql()?;
+        sequences
+            .iter()
+            .try_for_each(|sequence| self.attach(name, sequence))
     }
 
     fn table_spec(
@@ -201,10 +213,6 @@ pub(super) fn spec_of_columns(
     id_of: &dyn Fn(usize) -> u16,
 ) -> Result<TableSpec> {
     let is_auto = |column: &SqlColumn| matches!(column.default, ColumnDefault::Auto { .. });
-    refuse(&[(
-        columns.iter().filter(|column| is_auto(column)).count() > 1,
-        "more than one serial or identity column in a table",
-    )])?;
     if key.is_empty() {
         // The engine numbers one column. A serial column need not be unique, so a random id then completes the key.
         let serial = columns.iter().position(is_auto);

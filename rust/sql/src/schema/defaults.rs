@@ -1,15 +1,20 @@
 //! Column defaults. A constant is stored as a value, and anything else as SQL text.
 
-use aurora_datum::{Context, Datum, Error, Result, SqlState};
+use std::sync::Arc;
+
+use aurora_datum::{Body, Context, Datum, Error, Result, SqlState};
 use aurora_engine::Table;
 use aurora_page::Value;
+use aurora_session::{Database, Transaction};
 use sqlparser::ast;
 
 use super::Ddl;
 use crate::bind::{bind_default, bind_new_default};
-use crate::catalog::{ColumnDefault, SqlColumn};
-use crate::execute::evaluate_constant;
-use crate::plan::Expr;
+use crate::catalog::{ColumnDefault, FullName, SearchPath, SqlColumn};
+use crate::error::OrSql;
+use crate::execute::{Host, Via, evaluate_constant, evaluating};
+use crate::plan::{Expr, ExprKind};
+use crate::settings::Settings;
 use crate::syntax::{parse_expr, refuse, with_large_stack};
 
 /// A column's default expression, for inserts that do not come through SQL.
@@ -34,18 +39,41 @@ pub fn computed_default(table: &Table, position: usize) -> Option<ComputedDefaul
 }
 
 impl ComputedDefault {
-    /// The value for one row. The time zone is UTC.
-    pub fn value(&self, now_us: i64) -> Result<Value> {
+    /// The value for one row of `table`. The time zone is UTC.
+    pub fn value(&self, db: &Database, table: &Table, host: &dyn Host) -> Result<Value> {
         let (column, expr, slots) = self
             .0
             .as_ref()
             .map_err(|(state, message)| Error::new(*state, message))?;
+        let now_us = db.cluster().or_sql()?.now_us();
         let context = Context {
             transaction_us: now_us,
             statement_us: now_us,
             ..Context::default()
         };
-        column.to_value(&evaluate_constant(expr, *slots, &context)?)
+        if !expr.contains(&|part| matches!(part.kind, ExprKind::Call(function, _) if matches!(function.body, Body::External(_)))) {
+            return column.to_value(&evaluate_constant(expr, *slots, &context)?);
+        }
+        // A view takes no locks, so it cannot wait for the caller's own transaction.
+        let view = Arc::new(
+            Transaction::view(db.clone(), Via(host), None, None)
+                .or_sql()?
+                .0,
+        );
+        let path = SearchPath {
+            database: FullName::of_stored(&table.name).database,
+            ..SearchPath::default()
+        };
+        let settings = Arc::new(Settings {
+            path: Arc::new(path),
+            ..Settings::default()
+        });
+        column.to_value(&evaluating(
+            *slots,
+            &context,
+            Some((&view, &settings, host)),
+            |evaluate| evaluate(expr, &[]),
+        )?)
     }
 }
 

@@ -422,7 +422,7 @@ fn in_block<'a>(block: &'a mut Option<Block>, what: &str) -> Result<&'a mut Bloc
     reason = "it is one of the changes that `Session::set` takes"
 )]
 fn apply(given: TransactionModes, modes: &mut Modes) -> Result<()> {
-    modes.isolation = given.isolation.unwrap_or(modes.isolation);
+    given.level.and_then(|level| modes.set_level(level));
     modes.read_only = given.read_only.unwrap_or(modes.read_only);
     Ok(())
 }

@@ -157,6 +157,7 @@ impl SqlDatabase {
         let settings = Arc::new(Settings {
             modes: Modes {
                 isolation,
+                is_uncommitted: false,
                 read_only,
             },
             parallel_query: txn.parallel_query(),

@@ -1,7 +1,6 @@
 //! Statements that control transactions and session variables.
 
 use aurora_datum::{Result, quoted};
-use aurora_engine::Isolation;
 use sqlparser::tokenizer::{Token, TokenWithSpan};
 
 use super::reader::Reader;
@@ -37,7 +36,8 @@ pub enum Control {
 
 #[derive(Clone, Copy, Default, Debug)]
 pub struct TransactionModes {
-    pub isolation: Option<Isolation>,
+    /// The name of the isolation level.
+    pub level: Option<&'static str>,
     pub read_only: Option<bool>,
 }
 
@@ -179,18 +179,22 @@ impl Reader<'_> {
 
     fn modes(&mut self) -> Result<TransactionModes> {
         let levels = [
-            ("read uncommitted", Isolation::ReadCommitted),
-            ("read committed", Isolation::ReadCommitted),
-            ("repeatable read", Isolation::Snapshot),
-            ("serializable", Isolation::Serializable),
+            "read uncommitted",
+            "read committed",
+            "repeatable read",
+            "serializable",
         ];
         let mut modes = TransactionModes::default();
         let mut has_more = !self.rest.is_empty();
         while has_more {
             self.refuse(&["deferrable"])?;
             if self.take("isolation level") {
-                let level = levels.iter().find(|(words, _)| self.take(words));
-                modes.isolation = Some(level.ok_or_else(|| self.unexpected())?.1);
+                modes.level = Some(
+                    levels
+                        .into_iter()
+                        .find(|words| self.take(words))
+                        .ok_or_else(|| self.unexpected())?,
+                );
             } else if self.take("read only") {
                 modes.read_only = Some(true);
             } else if self.take("read write") {

@@ -19,7 +19,10 @@ use sqlparser::tokenizer::{Location, Span, Token, TokenWithSpan};
 pub use control::{Control, TransactionModes};
 pub use limits::with_large_stack;
 pub use names::{is_reserved, name_of, name_parts, split_names};
-pub use objects::{Creation, ObjectAction, ObjectKind, ObjectStatement, Part, SequenceOptions};
+pub use objects::{
+    Creation, ObjectAction, ObjectKind, ObjectStatement, Part, SequenceOptions,
+    parse_sequence_options,
+};
 pub use script::split;
 pub use stored::{relation_oids, with_column_ids, with_column_names, with_relations};
 pub use types::type_of;

@@ -162,6 +162,15 @@ pub(super) fn parse(text: &str, tokens: &[TokenWithSpan]) -> Result<Option<Objec
     }
 }
 
+/// Parses the options of a sequence.
+pub fn parse_sequence_options(text: &str) -> Result<SequenceOptions> {
+    Reader {
+        text,
+        rest: &super::tokens::of_statement(text)?,
+    }
+    .sequence_options()
+}
+
 impl Reader<'_> {
     fn kind(&mut self) -> Option<ObjectKind> {
         KINDS

@@ -161,6 +161,13 @@ pub(super) fn unparsed_clause(text: &str) -> Option<&'static str> {
         (has("between symmetric"), "BETWEEN SYMMETRIC"),
         (has_exclusion, "EXCLUDE in a window frame"),
         (has("rows from"), "ROWS FROM"),
+        (
+            has("with ties")
+                && tokens
+                    .windows(3)
+                    .any(|run| is_word(&run[0], "fetch") && run[2].token == Token::LParen),
+            "a computed count with WITH TIES",
+        ),
         (has("check option"), "WITH CHECK OPTION"),
         (has("recursive view"), "CREATE RECURSIVE VIEW"),
         (
@@ -220,6 +227,7 @@ fn join_strings(next: &mut TokenWithSpan, before: &mut TokenWithSpan) -> bool {
 /// Replaces the forms that the parser lacks with equivalent ones.
 pub(super) fn respelled(mut tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
     type_result_columns(&mut tokens);
+    respell_fetch(&mut tokens);
     let replacement = |tokens: &[TokenWithSpan], index: usize| -> Option<(usize, Vec<Token>)> {
         let (before, rest) = (
             index.checked_sub(1).map(|before| &tokens[before]),
@@ -255,6 +263,40 @@ pub(super) fn respelled(mut tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
         index += taken;
     }
     respelled
+}
+
+/// The parser takes only a literal or a parameter as the count of FETCH. So parentheses around one are dropped, and
+/// `FETCH FIRST (expression) ROWS ONLY` becomes a LIMIT.
+fn respell_fetch(tokens: &mut Vec<TokenWithSpan>) {
+    for at in (0..tokens.len()).rev() {
+        let rest = &tokens[at..];
+        if !is_word(&rest[0], "fetch")
+            || !matches!(rest, [_, first, open, ..] if is_among(first, "first next") && open.token == Token::LParen)
+        {
+            continue;
+        }
+        let mut depth = 0;
+        let close = rest.iter().position(|token| {
+            depth +=
+                i32::from(token.token == Token::LParen) - i32::from(token.token == Token::RParen);
+            depth == 0 && token.token == Token::RParen
+        });
+        match close {
+            Some(4) => {
+                tokens.remove(at + 4);
+                tokens.remove(at + 2);
+            }
+            Some(close)
+                if begins_with(&rest[close + 1..], "rows only")
+                    || begins_with(&rest[close + 1..], "row only") =>
+            {
+                tokens.drain(at + close + 1..at + close + 3);
+                tokens.remove(at + 1);
+                tokens[at].token = Token::make_keyword("LIMIT");
+            }
+            _ => {}
+        }
+    }
 }
 
 /// Gives the columns of `CREATE TABLE t (a, b) AS` the type `unknown`, because the parser demands one.

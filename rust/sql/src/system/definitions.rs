@@ -18,9 +18,8 @@ impl Directory {
     }
 
     pub fn is_type_visible(&self, ty: Type) -> bool {
-        let is_built_in = |name: &FullName| {
-            name.schema == PG_CATALOG && Type::named(&name.name).is_some()
-        };
+        let is_built_in =
+            |name: &FullName| name.schema == PG_CATALOG && Type::named(&name.name).is_some();
         self.is_visible(&self.type_name(ty), |name| {
             self.objects.named_type(name).is_some() || is_built_in(name)
         })
@@ -133,7 +132,8 @@ pub fn constraint_definition(directory: &Directory, oid: u32, is_pretty: bool) -
 
 /// An expression other than a call needs parentheses in an index.
 fn part_text(part: &IndexPart, is_pretty: bool) -> String {
-    let is_call = || parse_expr(&part.text).is_ok_and(|expr| matches!(expr, ast::Expr::Function(_)));
+    let is_call =
+        || parse_expr(&part.text).is_ok_and(|expr| matches!(expr, ast::Expr::Function(_)));
     match part.column > 0 || with_large_stack(is_call) {
         true => part.text.clone(),
         false if is_pretty => format!("({})", part.text),
@@ -157,7 +157,13 @@ pub fn index_definition(
         return None;
     };
     if part > 0 {
-        return Some(index.parts.get(part - 1).map(|part| part_text(part, is_pretty)).unwrap_or_default());
+        return Some(
+            index
+                .parts
+                .get(part - 1)
+                .map(|part| part_text(part, is_pretty))
+                .unwrap_or_default(),
+        );
     }
     let whole = |part: &IndexPart| {
         let order = match (part.descending, part.nulls_first) {

@@ -11,11 +11,11 @@ use rustc_hash::{FxHashMap, FxHashSet};
 
 use crate::catalog::{
     Catalog, ColumnDefault, FullName, INFORMATION_SCHEMA, Object, ObjectBody, Objects, PG_CATALOG,
-    Sequence, Serial, SqlColumn, column_subject, declared_type, has_key, internal_name,
-    note, visible_indexes,
+    Sequence, Serial, SqlColumn, column_subject, declared_type, has_key, internal_name, note,
+    visible_indexes,
 };
 use crate::settings::Settings;
-use crate::syntax::with_column_names;
+use crate::syntax::{relation_oids, with_column_names};
 
 pub(super) const FIRST_VIEW: u32 = 12_000;
 /// Hashed OIDs begin above those of all stored objects, and fit an `integer`.
@@ -100,7 +100,7 @@ pub struct Attribute {
     pub default: Option<String>,
     /// `a` for ALWAYS, `d` for BY DEFAULT, or empty.
     pub identity: &'static str,
-    /// The OID of its auto-increment sequence.
+    /// The OID of its identity's sequence, or of the table's counter.
     pub sequence: Option<u32>,
     /// The OID of its row in `pg_attrdef`.
     pub default_oid: u32,
@@ -324,11 +324,18 @@ impl Directory {
             if column.hidden {
                 continue;
             }
-            let sequence = matches!(column.default, ColumnDefault::Auto { .. })
-                .then(|| self.oid(table, "sequence", ""));
+            let sequence = match &column.default {
+                ColumnDefault::Auto { .. } => Some(self.oid(table, "sequence", "")),
+                ColumnDefault::Expression(text) if column.generated.is_some() => {
+                    relation_oids(text).pop()
+                }
+                _ => None,
+            };
             let (default, identity) = match &column.default {
                 ColumnDefault::None => (None, ""),
                 ColumnDefault::Value(value) => (Some(literal(value, &column)), ""),
+                ColumnDefault::Expression(_) if column.generated == Some(true) => (None, "a"),
+                ColumnDefault::Expression(_) if column.generated.is_some() => (None, "d"),
                 ColumnDefault::Expression(text) => (Some(text.clone()), ""),
                 ColumnDefault::Auto { always: true } => (None, "a"),
                 ColumnDefault::Auto { .. } if is_identity => (None, "d"),
@@ -392,7 +399,19 @@ impl Directory {
                     .position(|own| own.id == column)?;
                 Some((self.oid(table, "table", ""), number_of(table, position)))
             });
-            self.add_sequence(object.oid, name, Counter { owner, ..counter }, comment);
+            let is_identity = owner.is_some_and(|(table, number)| {
+                self.attributes(table)[number - 1].sequence == Some(object.oid)
+            });
+            self.add_sequence(
+                object.oid,
+                name,
+                Counter {
+                    owner,
+                    is_identity,
+                    ..counter
+                },
+                comment,
+            );
         }
     }
 

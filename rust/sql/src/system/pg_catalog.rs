@@ -240,7 +240,9 @@ fn types(d: &Directory) -> Rows {
             _ => "b",
         };
         let (element, array) = (
-            ty.element().or((ty == Type::Name).then_some(Type::Letter)).map_or(0, Type::oid),
+            ty.element()
+                .or((ty == Type::Name).then_some(Type::Letter))
+                .map_or(0, Type::oid),
             ty.array().filter(|array| *array != ty).map_or(0, Type::oid),
         );
         row![

@@ -90,3 +90,29 @@ DELETE FROM users WHERE users.id IN ($1::INTEGER, $2::INTEGER);
 SELECT * FROM orders;
 : id bigint | user_id integer | total numeric | weight double precision
 | 3 | 2 | 99.99 | 2
+
+-- Forms that its compliance suite sends.
+SELECT n FROM generate_series(1, 9) n ORDER BY n OFFSET (2) ROWS FETCH FIRST (1 + 1) ROWS ONLY;
+: n integer
+| 3
+| 4
+SELECT n / 3 FROM generate_series(1, 9) n ORDER BY 1 FETCH FIRST (3) ROWS WITH TIES;
+: ?column? integer
+| 0
+| 0
+| 1
+| 1
+| 1
+SELECT make_interval(secs => 90.5), make_interval(1, days => 3, months := 2);
+: make_interval interval | make_interval interval
+| 00:01:30.5 | 1 year 2 mons 3 days
+SELECT make_interval(1, years => 3);
+! 42883
+BEGIN ISOLATION LEVEL READ UNCOMMITTED;
+= BEGIN
+SHOW transaction_isolation;
+: transaction_isolation text
+| read uncommitted
+= SHOW
+ROLLBACK;
+= ROLLBACK

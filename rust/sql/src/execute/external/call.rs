@@ -43,14 +43,7 @@ pub(super) fn flag(argument: Option<&Datum>) -> Option<bool> {
 
 impl<'a, 'p: 'a> Env<'a, 'p> {
     pub(super) fn catalog(&self) -> Result<EngineCatalog<'a, Timed<'a>>> {
-        let fault =
-            "this function is not supported outside a SQL statement; pass a value for the column";
-        let txn = self
-            .run
-            .txn
-            .as_ref()
-            .ok_or_else(|| Error::new(SqlState::FEATURE_NOT_SUPPORTED, fault))?;
-        EngineCatalog::of(txn, self.waiter)
+        EngineCatalog::of(self.run.transaction()?, self.waiter)
     }
 
     pub(super) fn objects(&mut self) -> Result<Arc<Objects>> {

@@ -76,7 +76,7 @@ fn find(env: &mut Env<'_, '_>, argument: &Datum, changes: bool) -> Result<(Seque
         _ => oid(argument),
     };
     let mut counter = counter_of(env, oid)?;
-    if changes {
+    if changes && !env.run.transaction()?.options.read_only {
         let before = env.snapshot()?;
         env.step(|engine, txn| {
             engine.lock_table(txn, &counter.table, LockMode::Write, LockWaiting::Wait)

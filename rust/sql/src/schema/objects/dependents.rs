@@ -275,6 +275,7 @@ impl Ddl<'_> {
         if object.kind() == ObjectKind::Database {
             self.check_unused_database(&object.name.database)?;
         }
+        self.check_not_identity(object, SqlState::DEPENDENT_OBJECTS_STILL_EXIST)?;
         Ok(Item::Object(object.oid))
     }
 

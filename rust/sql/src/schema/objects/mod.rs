@@ -7,6 +7,7 @@ mod comment;
 mod dependents;
 mod enums;
 mod find;
+mod identity;
 mod rename;
 mod sequences;
 mod store;

@@ -3,7 +3,6 @@
 use aurora_datum::{Error, Result, SqlState};
 use aurora_engine::{Alter, SchemaChange, Table};
 
-use super::dependents::Item;
 use super::find::Found;
 use crate::catalog::{
     FullName, Object, ObjectBody, Sequence, Serial, internal_name, visible_column,
@@ -31,7 +30,20 @@ impl Ddl<'_> {
         let sequence = Sequence::with(None, options)?;
         let first = number_after(&sequence, options, (sequence.start, false))?;
         let owner = self.owner(&name, options)?.flatten();
+        self.store_sequence(name, sequence, first, owner).map(drop)
+    }
+
+    /// `first` is the first number of its counter. Returns its OID.
+    pub(super) fn store_sequence(
+        &self,
+        name: FullName,
+        sequence: Sequence,
+        first: i64,
+        owner: Option<(u64, u16)>,
+    ) -> Result<u32> {
+        let mut created = 0;
         self.create_object(name, |oid| {
+            created = oid;
             let spec = spec_of_columns(&mut Vec::new(), Vec::new(), &|position| position as u16)?;
             let counter = self.edit().new_table(&internal_name(oid), spec).or_sql()?;
             counter
@@ -39,7 +51,8 @@ impl Ddl<'_> {
                 .and_then(|()| counter.finish())
                 .or_sql()?;
             Ok(ObjectBody::Sequence(sequence, owner))
-        })
+        })?;
+        Ok(created)
     }
 
     /// The owner that OWNED BY gives a sequence, if the clause is there.
@@ -103,11 +116,34 @@ impl Ddl<'_> {
                 )])
                 .or_sql()?;
         }
+        if options.owner.is_some() {
+            self.check_not_identity(object, SqlState::FEATURE_NOT_SUPPORTED)?;
+        }
         let owner = self.owner(&object.name, options)?.unwrap_or(owner);
         self.store(&Object {
             body: ObjectBody::Sequence(new, owner),
             ..Object::clone(object)
         })
+    }
+
+    /// Refuses to part a sequence from its identity column.
+    pub(super) fn check_not_identity(&self, object: &Object, state: SqlState) -> Result<()> {
+        let is_owned = matches!(object.body, ObjectBody::Sequence(_, Some(_)));
+        match is_owned
+            && self
+                .directory()?
+                .counters()
+                .any(|(relation, counter)| relation.oid == object.oid && counter.is_identity)
+        {
+            true => fail(
+                state,
+                format!(
+                    "sequence \"{}\" belongs to an identity column; use DROP IDENTITY",
+                    object.name.name
+                ),
+            ),
+            false => Ok(()),
+        }
     }
 
     /// The counter of a column can only be restarted, or be given a new start.
@@ -169,29 +205,6 @@ impl Ddl<'_> {
             })?;
         }
         Ok(())
-    }
-
-    pub(super) fn drop_identity(
-        &self,
-        found: &Found,
-        column: &str,
-        is_optional: bool,
-    ) -> Result<()> {
-        let Found::Table(table) = found else {
-            return Ok(());
-        };
-        let position = table.schema.find(column).map_err(|_| no_column(column))?;
-        match Serial::of(table).filter(|serial| serial.is_identity && serial.position == position) {
-            Some(_) => self.drop_items(
-                &[Item::Default(table.name.clone(), column.to_owned())],
-                false,
-            ),
-            None if is_optional => Ok(()),
-            None => fail(
-                SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE,
-                format!("column \"{column}\" is not an identity column"),
-            ),
-        }
     }
 }
 

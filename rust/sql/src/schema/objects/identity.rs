@@ -1,0 +1,208 @@
+//! Serial and identity columns that the engine's counter cannot serve, because they have options or the table already
+//! uses it. Such a column owns a sequence, and has `nextval` as its default.
+
+use aurora_datum::{Result, SqlState, Type};
+use aurora_engine::{Alter, SchemaChange};
+use sqlparser::ast::{self, ColumnOption, GeneratedAs};
+
+use super::dependents::Item;
+use super::find::Found;
+use super::sequences::no_column;
+use crate::catalog::{
+    ColumnDefault, FullName, Object, ObjectBody, Sequence, Serial, SqlTable, column_subject, note,
+    visible_column,
+};
+use crate::error::fail;
+use crate::schema::Ddl;
+use crate::schema::columns::{identity_sequence, serial_type};
+use crate::schema::names::Names;
+use crate::syntax::{name_of, parse_expr, relation_oids};
+
+/// A new sequence whose column may not exist yet.
+pub(in crate::schema) struct OwnSequence {
+    oid: u32,
+    column: String,
+    /// Whether it is GENERATED ALWAYS; `None` for a serial column.
+    always: Option<bool>,
+}
+
+impl OwnSequence {
+    fn default(&self) -> String {
+        format!("nextval('{}'::regclass)", self.oid)
+    }
+}
+
+fn needs_own(sequence: Sequence, has_counter: bool) -> bool {
+    has_counter || sequence != Sequence::counting(sequence.ty(), sequence.start)
+}
+
+impl Ddl<'_> {
+    fn own_sequence(
+        &self,
+        (table, names): (&str, &mut Names),
+        column: String,
+        sequence: Sequence,
+        always: Option<bool>,
+    ) -> Result<OwnSequence> {
+        let name = FullName::of_stored(table).sibling(&names.claim(None, &[&column], "seq")?);
+        let oid = self.store_sequence(
+            name,
+            sequence,
+            sequence.number_of(sequence.start, false)?,
+            None,
+        )?;
+        Ok(OwnSequence {
+            oid,
+            column,
+            always,
+        })
+    }
+
+    /// Creates the sequence of a new column that needs one. Returns it with a definition that has its default spelled out.
+    pub(in crate::schema) fn sequence_for(
+        &self,
+        table: (&str, &mut Names),
+        def: &ast::ColumnDef,
+        has_counter: bool,
+    ) -> Result<Option<(ast::ColumnDef, OwnSequence)>> {
+        let mut plain = def.clone();
+        let generated = def
+            .options
+            .iter()
+            .enumerate()
+            .find_map(|(at, of)| match &of.option {
+                ColumnOption::Generated {
+                    generated_as,
+                    sequence_options,
+                    generation_expr: None,
+                    ..
+                } => Some((at, generated_as, sequence_options)),
+                _ => None,
+            });
+        let (sequence, always) = match (serial_type(&def.data_type), generated) {
+            (Some(ty), _) => (Sequence::counting(ty, 1), None),
+            (None, Some((at, generated_as, options))) => {
+                plain.options.remove(at);
+                (
+                    identity_sequence(
+                        self.type_of(&def.data_type)?.0,
+                        options.as_deref().unwrap_or_default(),
+                    )?,
+                    Some(*generated_as == GeneratedAs::Always),
+                )
+            }
+            (None, None) => return Ok(None),
+        };
+        if !needs_own(sequence, has_counter) {
+            return Ok(None);
+        }
+        plain.data_type = match sequence.ty() {
+            Type::Int2 => ast::DataType::SmallInt(None),
+            Type::Int4 => ast::DataType::Integer(None),
+            _ => ast::DataType::BigInt(None),
+        };
+        let own = self.own_sequence(table, name_of(&def.name), sequence, always)?;
+        let added = [
+            ColumnOption::NotNull,
+            ColumnOption::Default(parse_expr(&own.default())?),
+        ];
+        plain
+            .options
+            .extend(added.map(|option| ast::ColumnOptionDef { name: None, option }));
+        Ok(Some((plain, own)))
+    }
+
+    /// Runs ADD GENERATED if the column needs a sequence of its own, and says whether it did.
+    pub(in crate::schema) fn add_own_identity(
+        &self,
+        table: &SqlTable,
+        position: usize,
+        always: bool,
+        options: &[ast::SequenceOptions],
+    ) -> Result<bool> {
+        let column = &table.columns[position];
+        let sequence = identity_sequence(column.ty, options)?;
+        // The other way reports what is wrong with the column.
+        if column.nullable
+            || !matches!(column.default, ColumnDefault::None)
+            || !needs_own(sequence, Serial::of(table.table()).is_some())
+        {
+            return Ok(false);
+        }
+        let own = self.own_sequence(
+            (table.name(), &mut self.names(table.name())?),
+            column.name.clone(),
+            sequence,
+            Some(always),
+        )?;
+        self.change(
+            table.name(),
+            SchemaChange::Alter(Alter::SetDefaultExpression {
+                name: column.name.clone(),
+                to: own.default(),
+            }),
+        )?;
+        self.attach(table.name(), &own).map(|()| true)
+    }
+
+    /// Makes the column the owner of its sequence.
+    pub(in crate::schema) fn attach(&self, table: &str, own: &OwnSequence) -> Result<()> {
+        let (table, objects) = (self.lock(table)?, self.objects()?);
+        let position =
+            visible_column(&table.columns, &own.column).ok_or_else(|| no_column(&own.column))?;
+        let (table, generated) = (
+            table.table(),
+            own.always
+                .map(|always| if always { note::ALWAYS } else { "" }.to_owned()),
+        );
+        if let Some(
+            object @ Object {
+                body: ObjectBody::Sequence(sequence, _),
+                ..
+            },
+        ) = objects.get(own.oid).map(AsRef::as_ref)
+        {
+            let owner = Some((table.stable_id().0, table.schema.columns()[position].id));
+            self.store(&Object {
+                body: ObjectBody::Sequence(*sequence, owner),
+                ..object.clone()
+            })?;
+        }
+        self.annotate(
+            &table.name,
+            column_subject(table, position),
+            note::GENERATED,
+            generated,
+        )
+    }
+
+    pub(super) fn drop_identity(&self, found: &Found, name: &str, is_optional: bool) -> Result<()> {
+        let Found::Table(table) = found else {
+            return Ok(());
+        };
+        let columns = &self.table(&table.name)?.columns;
+        let position = visible_column(columns, name).ok_or_else(|| no_column(name))?;
+        let mut items = vec![Item::Default(table.name.clone(), name.to_owned())];
+        match (&columns[position].default, columns[position].generated) {
+            (ColumnDefault::Expression(text), Some(_)) => {
+                items.extend(relation_oids(text).into_iter().map(Item::Object));
+                self.annotate(
+                    &table.name,
+                    column_subject(table, position),
+                    note::GENERATED,
+                    None,
+                )?;
+            }
+            _ if Serial::of(table)
+                .is_some_and(|serial| serial.is_identity && serial.position == position) => {}
+            _ if is_optional => return Ok(()),
+            _ => {
+                return fail(
+                    SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE,
+                    format!("column \"{name}\" is not an identity column"),
+                );
+            }
+        }
+        self.drop_items(&items, false)
+    }
+}
