@@ -82,6 +82,7 @@ from aurora_engine.cluster.drill import drill
 from aurora_engine.cluster.drop import drop_cluster
 from aurora_engine.cluster.open import open  # noqa: A004 - `au.open` is meant
 from aurora_engine.cluster.restore import RestoredCluster, RestoreProof, restore
+from aurora_engine.cluster.schema_editor import SchemaEditor
 from aurora_engine.endpoints import Endpoint, Failover, Reader
 from aurora_engine.exceptions import (
     AuroraError,
@@ -150,6 +151,7 @@ __all__ = [
     "Savepoint",
     "Scan",
     "Schema",
+    "SchemaEditor",
     "Snapshot",
     "SqlError",
     "SqlResult",

@@ -14,10 +14,11 @@ from typing_extensions import disjoint_base
 from aurora_engine._query.isolation import Isolation, LockTimeout
 from aurora_engine._query.partitions import Partitions
 from aurora_engine._query.sql_results import SqlParameters
-from aurora_engine._schema.constraints import Constraint
+from aurora_engine._schema.constraints import Constraint, ForeignKey, IndexArguments, Timing
 from aurora_engine._schema.keys import Descending
 from aurora_engine._schema.rows import AnyRow, ArrowArray, ArrowRows, RowInput
 from aurora_engine.aio.reads import AsyncScan
+from aurora_engine.cluster.schema_editor import SchemaEditor
 from aurora_engine.history import Snapshot
 from aurora_engine.history.restore_rows import Restoration
 
@@ -25,6 +26,7 @@ _R = TypeVar("_R", bound=AnyRow)
 _R_co = TypeVar("_R_co", bound=AnyRow, covariant=True)
 _T = TypeVar("_T")
 _T_co = TypeVar("_T_co", covariant=True)
+_Scope: TypeAlias = Cluster | Transaction
 
 __all__ = [
     "Agg",
@@ -68,18 +70,20 @@ __all__ = [
     "arrow_columns",
     "backups",
     "bounded",
-    "check_owner",
     "coalesce",
     "col",
     "copy_snapshot",
     "count",
     "create_index",
+    "create_table",
     "drop_column",
     "drop_constraint",
     "drop_index",
     "drop_not_null",
+    "drop_table",
     "explain_restore",
     "lit",
+    "open_table",
     "register_hooks",
     "rename_column",
     "rename_table",
@@ -87,6 +91,9 @@ __all__ = [
     "set_not_null",
     "split_sql",
     "statistics",
+    "table_name",
+    "table_names",
+    "table_schema",
     "truncate",
     "widen_column",
 ]
@@ -129,6 +136,9 @@ class Table(Generic[_R_co]):
     def name(self) -> str:
         """The table's name."""
     @property
+    def id(self) -> int:
+        """A number that stays the table's through all schema changes."""
+    @property
     def row(self) -> type[_R_co]:
         """The class of its rows."""
     @property
@@ -170,6 +180,12 @@ class Index(Generic[_R_co]):
     def name(self) -> str:
         """The index's name."""
     @property
+    def where(self) -> Expr | None:
+        """The condition of a partial index."""
+    @property
+    def timing(self) -> Timing:
+        """When a unique index is checked."""
+    @property
     def table(self) -> Table[_R_co]:
         """The indexed table."""
     @property
@@ -185,15 +201,9 @@ class Index(Generic[_R_co]):
     def __class_getitem__(cls, key: Any) -> Any: ...
 
 def create_index(
-    cluster: Cluster,
-    table: Table[_R] | str,
-    name: str,
-    columns: Sequence[tuple[str | Expr, bool]],
-    unique: bool,
-    exist_ok: bool,
-    report: Callable[..., None],
+    scope: _Scope, table: Table[_R] | str, index: IndexArguments, exist_ok: bool, report: Callable[..., None]
 ) -> Index[_R]: ...
-def drop_index(cluster: Cluster, table: Table[Any] | str, name: str) -> None: ...
+def drop_index(scope: _Scope, table: Table[Any] | str, name: str) -> None: ...
 
 # Join keys: column names or expressions.
 _JoinKeys: TypeAlias = Expr | str | Sequence[Expr | str]
@@ -496,26 +506,32 @@ def coalesce(*values: _Operand) -> Expr:
     """The first of these values that is not null."""
 
 def _case(branches: Sequence[tuple[Expr, _Operand]], otherwise: _Operand) -> Expr: ...
-def add_column(cluster: Cluster, table: str, column: str, kind: str, nullable: bool, default: Any) -> None: ...
-def drop_column(cluster: Cluster, table: str, column: str) -> None: ...
-def add_check(cluster: Cluster, table: Table[Any], name: str, condition: Expr, report: Callable[..., None]) -> None: ...
-def add_reference(
-    cluster: Cluster,
-    table: Table[Any],
+def add_column(scope: _Scope, table: str, column: str, kind: str, nullable: bool, default: Any) -> None: ...
+def drop_column(scope: _Scope, table: str, column: str) -> None: ...
+def add_check(scope: _Scope, table: Table[Any], name: str, condition: Expr, report: Callable[..., None]) -> None: ...
+def add_reference(scope: _Scope, table: Table[Any], reference: ForeignKey, report: Callable[..., None]) -> None: ...
+def set_not_null(scope: _Scope, table: Table[Any], column: str, report: Callable[..., None]) -> None: ...
+def set_default(scope: _Scope, table: str, column: str, default: Any) -> None: ...
+def drop_not_null(scope: _Scope, table: str, column: str) -> None: ...
+def drop_constraint(scope: _Scope, table: Table[Any], name: str) -> None: ...
+def rename_column(scope: _Scope, table: str, column: str, to: str) -> None: ...
+def rename_table(scope: _Scope, table: str, to: str) -> None: ...
+def truncate(scope: _Scope, tables: Sequence[str]) -> None: ...
+def drop_table(scope: _Scope, table: str) -> None: ...
+def table_name(scope: _Scope, table: Table[Any]) -> str: ...
+def table_names(scope: _Scope) -> list[str]: ...
+def table_schema(scope: _Scope, name: str) -> Schema: ...
+def create_table(
+    scope: _Scope,
     name: str,
-    columns: Sequence[str],
-    parent: str,
-    on_delete: str,
-    report: Callable[..., None],
-) -> None: ...
-def set_not_null(cluster: Cluster, table: Table[Any], column: str, report: Callable[..., None]) -> None: ...
-def set_default(cluster: Cluster, table: str, column: str, default: Any) -> None: ...
-def drop_not_null(cluster: Cluster, table: str, column: str) -> None: ...
-def drop_constraint(cluster: Cluster, table: Table[Any], name: str) -> None: ...
-def rename_column(cluster: Cluster, table: str, column: str, to: str) -> None: ...
-def rename_table(cluster: Cluster, table: str, to: str) -> None: ...
-def truncate(cluster: Cluster, table: str) -> None: ...
-def check_owner(cluster: Cluster, table: Table[Any]) -> None: ...
+    schema: Schema,
+    classes: tuple[type[Any], type[Any]],
+    exist_ok: bool,
+    extras: dict[str, Any],
+) -> Table[Any]: ...
+def open_table(
+    scope: _Scope, name: str, class_of: Callable[[Schema], type[Any]], declared: type[Any] | None
+) -> Table[Any]: ...
 def backups(url: str, key: bytes | None, cluster: str | None = None) -> dict[str, Any]: ...
 def copy_snapshot(
     source: tuple[str, bytes | None, str | None],
@@ -532,7 +548,7 @@ def analyze(cluster: Cluster, table: str) -> None: ...
 def statistics(
     cluster: Cluster, table: str
 ) -> tuple[int, int, list[tuple[str, int]], tuple[int, dt.datetime, list[tuple[str, int, int, Any, Any]]] | None]: ...
-def widen_column(cluster: Cluster, table: str, column: str, kind: str) -> None: ...
+def widen_column(scope: _Scope, table: str, column: str, kind: str) -> None: ...
 
 @final
 class Commit:
@@ -828,6 +844,7 @@ class Transaction:
         *,
         columns: None = None,
         for_update: bool = False,
+        for_share: bool = False,
         nowait: bool = False,
         skip_locked: bool = False,
     ) -> _R | None: ...
@@ -839,6 +856,7 @@ class Transaction:
         *,
         columns: Sequence[str],
         for_update: bool = False,
+        for_share: bool = False,
         nowait: bool = False,
         skip_locked: bool = False,
     ) -> Any:
@@ -850,8 +868,9 @@ class Transaction:
             columns: Return a partial row with only these columns.
             for_update: Lock the key until the commit, even if no row has it. Through an index, only a row that is found
                 is locked.
-            nowait: With ``for_update``, raise ``LockNotAvailable`` if another transaction holds the lock.
-            skip_locked: With ``for_update``, return ``None`` if another transaction holds the lock.
+            for_share: Take a shared lock instead. Others can take one too, but cannot change the row.
+            nowait: With a lock, raise ``LockNotAvailable`` if another transaction holds the lock.
+            skip_locked: With a lock, return ``None`` if another transaction holds the lock.
 
         Raises:
             LockTimeout, Deadlock: The lock was not granted in time, or waiting would deadlock.
@@ -904,10 +923,37 @@ class Transaction:
 
         Raises:
             RowNotFound: No row has this key.
-            KeyUpdate: A change names a primary key column.
+            KeyUpdate: A change names a primary key column. Use ``update_key``.
             UnknownColumn: A column does not exist.
             TypeMismatch, ValueOutOfRange, NullViolation: A value is not valid for its column.
         """
+    def update_key(self, table: Table[Any] | str, key: Any, new_key: Any) -> None:
+        """Gives a row another primary key. The rows that refer to it follow their foreign keys' ``on_update``.
+
+        Raises:
+            RowNotFound: No row has the old key.
+            DuplicateKey: Another row has the new key.
+            ForeignKeyViolation: Rows still refer to the old key.
+        """
+    def lock_table(
+        self, table: Table[Any] | str, mode: Literal["exclusive", "share"] = "exclusive", *, nowait: bool = False
+    ) -> None:
+        """Waits for the table's other writers, and keeps new ones waiting until the transaction ends.
+
+        Several transactions can hold a ``"share"`` lock at once. Reads without a lock never wait.
+
+        Raises:
+            LockTimeout, Deadlock, LockNotAvailable: As for a row lock.
+        """
+    def set_constraints(self, *, deferred: bool) -> None:
+        """Chooses when constraints whose ``timing`` is not ``"immediate"`` are checked: at the commit, or from now on.
+
+        Raises:
+            DuplicateKey, ForeignKeyViolation: With ``deferred=False``, an earlier write violates a constraint.
+        """
+    @property
+    def schema(self) -> SchemaEditor:
+        """Changes the schema within this transaction: ``tx.schema.add_column(...)``."""
     def delete(self, table: Table[Any] | str, key: Any) -> bool:
         """Deletes the row with this key, and returns whether it existed."""
     @overload
@@ -923,6 +969,7 @@ class Transaction:
         columns: None = None,
         where: Expr | None = None,
         for_update: bool = False,
+        for_share: bool = False,
         nowait: bool = False,
         skip_locked: bool = False,
     ) -> RowIterator[_R]: ...
@@ -939,6 +986,7 @@ class Transaction:
         columns: Sequence[str],
         where: Expr | None = None,
         for_update: bool = False,
+        for_share: bool = False,
         nowait: bool = False,
         skip_locked: bool = False,
     ) -> RowIterator[Any]:
@@ -1085,6 +1133,7 @@ class AsyncTransaction:
         *,
         columns: None = None,
         for_update: bool = False,
+        for_share: bool = False,
         nowait: bool = False,
         skip_locked: bool = False,
     ) -> Awaitable[_R | None]: ...
@@ -1096,6 +1145,7 @@ class AsyncTransaction:
         *,
         columns: Sequence[str],
         for_update: bool = False,
+        for_share: bool = False,
         nowait: bool = False,
         skip_locked: bool = False,
     ) -> Awaitable[Any]:
@@ -1119,6 +1169,16 @@ class AsyncTransaction:
         """Inserts or replaces rows by primary key, and returns their number. For a repeated key, the last row wins."""
     def update(self, table: Table[Any] | str, key: Any, /, **changes: Any) -> Awaitable[None]:
         """Sets columns of a row to values, or to expressions over its columns."""
+    def update_key(self, table: Table[Any] | str, key: Any, new_key: Any) -> Awaitable[None]:
+        """Gives a row another primary key. See ``Transaction.update_key``."""
+    def lock_table(
+        self, table: Table[Any] | str, mode: Literal["exclusive", "share"] = "exclusive", *, nowait: bool = False
+    ) -> Awaitable[None]:
+        """Locks a table against writers. See ``Transaction.lock_table``."""
+    def set_constraints(self, *, deferred: bool) -> Awaitable[None]:
+        """Chooses when deferrable constraints are checked. See ``Transaction.set_constraints``."""
+    def change_schema(self, change: Callable[[SchemaEditor], _T]) -> Awaitable[_T]:
+        """Calls ``change`` with ``Transaction.schema`` in a worker thread, and returns its result."""
     def delete(self, table: Table[Any] | str, key: Any) -> Awaitable[bool]:
         """Deletes the row with this key, and returns whether it existed."""
     @overload
@@ -1134,6 +1194,7 @@ class AsyncTransaction:
         columns: None = None,
         where: Expr | None = None,
         for_update: bool = False,
+        for_share: bool = False,
         nowait: bool = False,
         skip_locked: bool = False,
     ) -> AsyncRowIterator[_R]: ...
@@ -1150,6 +1211,7 @@ class AsyncTransaction:
         columns: Sequence[str],
         where: Expr | None = None,
         for_update: bool = False,
+        for_share: bool = False,
         nowait: bool = False,
         skip_locked: bool = False,
     ) -> AsyncRowIterator[Any]:
@@ -1496,14 +1558,6 @@ class Cluster:
         """The volume durable LSN. Read-only work sees all commits up to it."""
     def _drop_if_empty(self, table: Table[Any]) -> None:
         """Drops the table of this handle, atomically and only if it has no rows."""
-    def drop_table(self, name: str) -> None:
-        """Drops a table and frees its space.
-
-        Raises:
-            UnknownTable: The table does not exist.
-        """
-    def tables(self) -> list[str]:
-        """Returns the names of the tables."""
     def transaction(
         self,
         *,
@@ -1590,14 +1644,7 @@ class Cluster:
         """
     def committed(self, token: str) -> Commit | None:
         """Returns the commit that used this token in the last 24 hours, or ``None``."""
-    def _create_table(
-        self, name: str, schema: Schema, classes: tuple[type[Any], type[Any]], exist_ok: bool, extras: dict[str, Any]
-    ) -> Table[Any]: ...
     def _kept_replicas(self) -> list[tuple[str, int, str]]: ...
-    def _table_schema(self, name: str) -> Schema: ...
-    def _open_table(
-        self, name: str, class_of: Callable[[Schema], type[Any]], declared: type[Any] | None
-    ) -> Table[Any]: ...
     def _load(
         self,
         table: Table[Any],

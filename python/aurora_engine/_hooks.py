@@ -16,7 +16,8 @@ from aurora_engine._schema.types import stored_type
 from aurora_engine._util.deep_json import load_deep_json
 from aurora_engine._util.progress import late_bar
 from aurora_engine.aio._loop import operation_future
-from aurora_engine.aio.reads import restore_in, scan_in, sql_in_transaction
+from aurora_engine.aio.reads import change_schema_in, restore_in, scan_in, sql_in_transaction
+from aurora_engine.cluster.schema_editor import SchemaEditor
 from aurora_engine.history.diff import restoration
 from aurora_engine.history.records import Snapshot
 
@@ -36,6 +37,8 @@ _engine.register_hooks(
         "async_scan": scan_in,
         "async_sql": sql_in_transaction,
         "async_restore_rows": restore_in,
+        "async_change_schema": change_schema_in,
+        "schema_editor": SchemaEditor,
         "to_numpy": to_numpy,
         "to_pandas": to_pandas,
         "table_html": table_html,

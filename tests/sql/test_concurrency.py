@@ -239,7 +239,7 @@ def test_statement_timeout_stops_a_query(db, query):
         "SELECT array_agg(n) FROM {rows} n",
         "SELECT rank() OVER (ORDER BY n) FROM {rows} n",
         "SELECT count(*) FROM {rows} a JOIN {rows} b ON a = b",
-        "INSERT INTO accounts SELECT n + 3, 0 FROM {rows} n",
+        "INSERT INTO accounts SELECT n + 3, 0 FROM {rows} n RETURNING id",
     ],
 )
 def test_a_statement_fails_beyond_the_memory_limit(db, query):

@@ -85,18 +85,16 @@ def test_a_transaction_begins_implicitly(connection):
             assert count(other) == expected
 
 
-def test_a_schema_change_needs_the_transaction_to_end_first(connection):
-    count(connection)
+def test_a_schema_change_is_a_part_of_the_transaction(connection):
+    connection.execute("TRUNCATE t")
     with pytest.raises(dbapi.InternalError, match="commit or roll back"):
         connection.autocommit = True
-    with pytest.raises(dbapi.NotSupportedError, match="inside a transaction"):
-        connection.execute("TRUNCATE t")
+    with pytest.raises(dbapi.ProgrammingError, match="already exists"):
+        connection.execute("CREATE TABLE t (a int)")
     with pytest.raises(dbapi.InternalError, match="aborted"):
         count(connection)
     connection.rollback()
-    connection.execute("TRUNCATE t")
-    connection.rollback()
-    assert count(connection) == 0
+    assert count(connection) == 3
 
 
 def test_an_exception_rolls_back_and_closes(connection):
@@ -119,6 +117,7 @@ def test_connections_to_a_path_share_its_cluster_until_the_last_one_ends(cluster
     first.close()
     first.close()
     second.execute("CREATE TABLE t AS SELECT 1 AS id")
+    second.commit()
     del second
     gc.collect()
     assert cluster.closed

@@ -7,8 +7,8 @@ from collections.abc import Callable, Iterator
 import pytest
 
 import aurora_engine as au
-from tests.sql import case_files, generator, postgres
-from tests.support import QUICK, count
+from tests.sql import case_files, generator
+from tests.support import count
 
 SEEDS = range(int(count(quick=4, full=40)))
 QUERIES_PER_SEED = int(count(quick=75, full=100))
@@ -18,17 +18,6 @@ EXPECTED_ERRORS = [case_files.format_error("23505"), case_files.format_error("25
 
 # Runs a statement. Returns the answer, and the message if that is an error.
 Ask = Callable[[str], tuple[case_files.Answer, str]]
-
-
-@pytest.fixture(scope="module")
-def server() -> Iterator[postgres.Server | None]:
-    if QUICK:
-        yield None
-        return
-    if postgres.find_programs() is None:
-        pytest.skip(postgres.NOT_INSTALLED)
-    with postgres.running_server() as running:
-        yield running
 
 
 @pytest.fixture

@@ -155,7 +155,8 @@ def test_a_failed_statement_leaves_the_transaction_as_it_was(db):
     with db.transaction() as tx:
         tx.insert("t", (3, "c"))
         assert sqlstate(tx, "INSERT INTO t VALUES (4), (3)") == "23505"
-        assert sqlstate(tx, "DROP TABLE t") == sqlstate(tx, "COMMIT") == "0A000"
+        assert sqlstate(tx, "ALTER TABLE t DROP name, ADD CHECK (id < 3)") == "23514"
+        assert sqlstate(tx, "COMMIT") == "0A000"
         assert tx.sql("UPDATE t SET name = 'd' WHERE id > 2 RETURNING id").to_list() == [(3,)]
         assert tx.get("t", 3).name == "d"
         assert value(tx, "SELECT now()") == value(tx, "SELECT now()")
@@ -233,7 +234,7 @@ def test_a_session_is_read_committed_unless_told_otherwise(db):
             last = value(session, "SELECT max(id) FROM t")
             db.sql("INSERT INTO t VALUES ($1)", [last + 1])
             assert value(session, "SELECT max(id) FROM t") == last + sees_it
-            assert sqlstate(session, "CREATE TABLE u (a int)") == "0A000"
+            assert sqlstate(session, "SELECT 1 / 0") == "22012"
             assert session.transaction_status == "failed"
             assert session.sql("COMMIT").status == "ROLLBACK"
     assert sqlstate(session, "SELECT 1") == "08003"

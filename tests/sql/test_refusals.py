@@ -7,7 +7,6 @@ import aurora_engine as au
 REFUSED = [
     "SELECT TOP 1 id FROM t",
     "SELECT id INTO u FROM t",
-    "SELECT id FROM t FOR SHARE",
     "SELECT id FROM t TABLESAMPLE SYSTEM (10)",
     "SELECT 2 BETWEEN SYMMETRIC 3 AND 1",
     "SELECT 'a' COLLATE \"de_DE\"",

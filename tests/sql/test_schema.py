@@ -141,23 +141,26 @@ def test_stored_declarations_are_still_read(tmp_path):
 
 
 @pytest.mark.parametrize(
-    "statement",
+    "change",
     [
-        "CREATE TABLE u (a int)",
-        "CREATE TABLE u (a int CONSTRAINT named PRIMARY KEY)",
-        "CREATE TABLE u (a text PRIMARY KEY CHECK (a = lower(a)))",
-        "ALTER TABLE t ADD c varchar(3)",
-        "ALTER TABLE t ALTER s SET DEFAULT now()::text",
-        "ALTER TABLE t ADD CHECK (s = upper(s))",
-        "CREATE INDEX ON t (lower(s))",
+        lambda db: db.sql("CREATE TABLE u (a int)"),
+        lambda db: db.sql("CREATE INDEX CONCURRENTLY ON t (lower(s))"),
+        lambda db: db.create_index("t", "some", "s", where=au.col("id") > 0),
+        lambda db: db.add_foreign_key("t", "id", parent="t", on_update="cascade"),
+        lambda db: db.truncate("t"),
     ],
 )
-def test_only_a_declaration_raises_the_feature_level(tmp_path, statement):
+def test_only_a_new_kind_of_definition_raises_the_feature_level(tmp_path, change):
+    class Thing(au.Row, key="id", indexes=[au.index("by_s", "s", unique=True)]):
+        id: int
+        s: str
+
     with au.open(tmp_path / "db") as db:
-        db.sql("CREATE TABLE t (id bigserial PRIMARY KEY, s text UNIQUE DEFAULT 'x', n numeric(9, 2) CHECK (n > 0))")
-        db.sql("ALTER TABLE t ADD j jsonb")
+        db.create_table("t", Thing)
+        db.add_foreign_key("t", "id", parent="t", name="itself")
+        db.sql("INSERT INTO t VALUES (1, 'x')")
         assert level(tmp_path / "db") < 7
-        db.sql(statement)
+        change(db)
         assert level(tmp_path / "db") == 7
 
 
@@ -190,7 +193,7 @@ def test_linked_tables_are_truncated_together(db):
     [
         ("ADD CHECK (a > 1)", "23514"),
         ("DROP c, ADD CHECK (c > a)", "42703"),
-        ("DROP COLUMN id", "0A000"),
+        ("DROP COLUMN id", "42830"),
         ("ADD FOREIGN KEY (a) REFERENCES t", "23503"),
     ],
 )
@@ -233,18 +236,9 @@ def test_columns_are_widened_in_place(db):
         "CREATE TABLE u (a inet)",
         "CREATE TABLE u (a int, b int GENERATED ALWAYS AS (a + 1) STORED)",
         "CREATE TABLE u (a int GENERATED ALWAYS AS IDENTITY (INCREMENT BY 2))",
-        "CREATE TABLE u (a int UNIQUE DEFERRABLE)",
-        "CREATE TABLE u (a int REFERENCES t ON UPDATE CASCADE)",
-        "CREATE TABLE u (a text REFERENCES t (s))",
+        "CREATE TABLE u (a int PRIMARY KEY DEFERRABLE)",
         "CREATE TABLE u (a date CHECK (a < now()))",
-        "CREATE INDEX ON t (id) WHERE id > 0",
         "CREATE INDEX ON t USING gin (s)",
-        "CREATE INDEX ON t (s NULLS FIRST)",
-        "ALTER TABLE t ADD r float8 DEFAULT random()",
-        "ALTER TABLE t ALTER s TYPE varchar(1)",
-        "ALTER TABLE t ALTER id TYPE bigint",
-        "ALTER TABLE t DROP CONSTRAINT t_pkey",
-        "ALTER TABLE t DROP s, ADD s int",
         "ALTER TABLE t OWNER TO someone",
     ],
 )

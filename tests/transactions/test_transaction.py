@@ -197,11 +197,11 @@ def test_keys_that_cannot_be(db: au.Cluster, accounts: au.Table[Account]) -> Non
     with pytest.raises(ex.NullViolation):
         db.get(accounts, None)
     names = db.create_table("names", type("Name", (au.Row,), {"__annotations__": {"name": str}}, key="name"))
-    with pytest.raises(ex.KeyTooLong, match="at most 1024 bytes") as caught, db.transaction() as tx:
-        tx.insert(names, names.row("x" * 2000))
-    assert caught.value.limit == 1024
+    with pytest.raises(ex.KeyTooLong, match="at most 3072 bytes") as caught, db.transaction() as tx:
+        tx.insert(names, names.row("x" * 3100))
+    assert caught.value.limit == 3072
     with pytest.raises(ex.KeyTooLong):
-        db.get(names, "x" * 2000)
+        db.get(names, "x" * 3100)
 
 
 def test_tokens_make_a_commit_happen_once(db: au.Cluster, accounts: au.Table[Account]) -> None:

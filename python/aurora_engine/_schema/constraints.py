@@ -30,8 +30,10 @@ from aurora_engine._schema.keys import IndexColumn, index_parts
 from aurora_engine._util.arguments import describe
 from aurora_engine.exceptions import SchemaError
 
-OnDelete = Literal["restrict", "cascade", "set null"]
-"""The action when a parent row is deleted: reject the delete, delete the children, or set their columns to null."""
+OnDelete = Literal["restrict", "cascade", "set null", "no action", "set default"]
+"""What happens to the rows that refer to a row which is deleted, or whose key changes. See ``foreign_key``."""
+Timing = Literal["immediate", "deferrable", "deferred"]
+"""When a constraint is checked: with each write, at the commit if ``tx.set_constraints`` says so, or at the commit."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -75,17 +77,36 @@ class IndexOn:
     name: str
     columns: tuple[IndexColumn, ...]
     unique: bool = False
+    where: Expr | None = None
+    timing: Timing = "immediate"
 
 
-def index(name: str, *columns: IndexColumn, unique: bool = False) -> IndexOn:
+def index(
+    name: str, *columns: IndexColumn, unique: bool = False, where: Expr | None = None, timing: Timing = "immediate"
+) -> IndexOn:
     """Declares an index. Wrap a column in ``desc`` for descending order.
 
     A column can be an expression: ``au.index("by_owner", col("owner").str.to_lowercase(), "opened")``. The expression
     is evaluated when a row is written, and lookups use its result as the key.
 
-    A unique index rejects two rows with the same values, unless one of the values is ``None``.
+    A unique index rejects two rows with the same values, unless one of the values is ``None``. With
+    ``timing="deferred"`` it does so only at the commit. With ``where``, the index has only the rows that meet a
+    condition.
     """
-    return IndexOn(name, columns, unique)
+    if not isinstance(cast("object", where), Expr | None):
+        raise _wrong(f"index {name}", "where", 'an expression, such as col("open")', where)
+    if timing != "immediate" and not unique:
+        raise _wrong(f"index {name}", "timing", '"immediate" for an index that is not unique', timing)
+    return IndexOn(name, columns, unique, where, timing)
+
+
+IndexArguments = tuple[str, Sequence[tuple[str | Expr, bool]], bool, Expr | None, Timing]
+
+
+def index_arguments(declared: IndexOn) -> IndexArguments:
+    """Converts the declaration of an index for the binding."""
+    parts = index_parts(declared.columns, f"index {declared.name}")
+    return declared.name, parts, declared.unique, declared.where, declared.timing
 
 
 @dataclass(frozen=True, slots=True)
@@ -114,24 +135,37 @@ class ForeignKey:
     columns: tuple[str, ...]
     parent: str
     on_delete: OnDelete
+    on_update: OnDelete = "no action"
+    parent_index: str | None = None
+    timing: Timing = "immediate"
 
 
 def foreign_key(
-    *columns: str, parent: Table[Any] | str, on_delete: OnDelete = "restrict", name: str | None = None
+    *columns: str,
+    parent: Table[Any] | str,
+    on_delete: OnDelete = "restrict",
+    name: str | None = None,
+    on_update: OnDelete = "no action",
+    parent_index: str | None = None,
+    timing: Timing = "immediate",
 ) -> ForeignKey:
-    """Declares that columns contain the primary key of a row in ``parent``, or ``None``.
+    """Declares that columns contain the key of a row in ``parent``, or ``None``.
 
     Args:
-        columns: The referencing columns, in the order of the parent's primary key.
+        columns: The referencing columns, in the order of the parent's key.
         parent: The referenced table or its name. A table can refer to itself.
-        on_delete: The action when a parent row is deleted. ``"restrict"`` rejects the delete, ``"cascade"`` deletes the
-            referencing rows, and ``"set null"`` sets their columns to ``None``.
+        on_delete: The action when a parent row is deleted. ``"restrict"`` rejects the delete at once, and
+            ``"no action"`` when the constraint is checked. ``"cascade"`` deletes the referencing rows. ``"set null"``
+            and ``"set default"`` change their columns.
         name: The name of the constraint and of the index that is created for it. Defaults to the columns joined by
             ``_``, plus ``_fk``.
+        on_update: The action when a parent row's key changes. ``"cascade"`` gives the referencing rows the new key.
+        parent_index: The name of a unique index of the parent, to refer to instead of its primary key.
+        timing: ``"deferred"`` checks the constraint at the commit. ``"deferrable"`` does so after
+            ``tx.set_constraints(deferred=True)``.
     """
-    return ForeignKey(
-        name or "_".join(columns) + "_fk", columns, parent if isinstance(parent, str) else parent.name, on_delete
-    )
+    name, parent = name or "_".join(columns) + "_fk", parent if isinstance(parent, str) else parent.name
+    return ForeignKey(name, columns, parent, on_delete, on_update, parent_index, timing)
 
 
 Constraint = Check | ForeignKey
@@ -152,13 +186,9 @@ def extras(
         if not isinstance(rule, Constraint):
             raise _wrong(of, "constraints", "a result of au.check() or au.foreign_key()", rule)
     return {
-        "indexes": [(one.name, index_parts(one.columns, f"index {one.name}"), one.unique) for one in indexes],
+        "indexes": [index_arguments(one) for one in indexes],
         "checks": [(one.name, one.condition) for one in constraints if isinstance(one, Check)],
-        "references": [
-            (one.name, list(one.columns), one.parent, one.on_delete)
-            for one in constraints
-            if isinstance(one, ForeignKey)
-        ],
+        "references": [one for one in constraints if isinstance(one, ForeignKey)],
         "auto": auto,
         "defaults": list(defaults.items()),
     }

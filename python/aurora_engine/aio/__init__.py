@@ -19,6 +19,7 @@ from aurora_engine._files.options import FileOptions
 from aurora_engine._query.isolation import LOCK_TIMEOUT_S, Isolation, LockTimeout
 from aurora_engine._query.load_sources import LoadSource
 from aurora_engine._query.sql_results import SqlParameters
+from aurora_engine._schema.constraints import Timing
 from aurora_engine._schema.keys import IndexColumn, Key
 from aurora_engine._schema.rows import AnyRow, ArrowRows, Row, RowInput
 from aurora_engine._schema.statistics import TableStatistics
@@ -262,9 +263,9 @@ class Aio(_engine.Aio, Generic[C]):
         """The awaitable form of ``Cluster.rename_table``."""
         return await self._definition("rename_table", table, new_name)
 
-    async def truncate(self, table: _engine.Table[Any] | str) -> None:
+    async def truncate(self, table: _engine.Table[Any] | str, *others: _engine.Table[Any] | str) -> None:
         """The awaitable form of ``Cluster.truncate``."""
-        await to_thread(self.cluster.truncate, table)
+        await to_thread(self.cluster.truncate, table, *others)
 
     async def analyze(self, table: _engine.Table[Any] | str) -> TableStatistics:
         """Runs ``Cluster.analyze`` in a worker thread."""
@@ -352,6 +353,8 @@ class Aio(_engine.Aio, Generic[C]):
         name: str,
         *columns: IndexColumn,
         unique: bool = False,
+        where: _engine.Expr | None = None,
+        timing: Timing = "immediate",
         exist_ok: bool = False,
         show_progress: bool | None = None,
     ) -> _engine.Index[A]:
@@ -362,6 +365,8 @@ class Aio(_engine.Aio, Generic[C]):
             name,
             *columns,
             unique=unique,
+            where=where,
+            timing=timing,
             exist_ok=exist_ok,
             show_progress=show_progress,
         )

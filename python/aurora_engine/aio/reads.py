@@ -49,6 +49,11 @@ async def sql_in_transaction(tx: AsyncTransaction, text: str, params: SqlParamet
     return await in_thread(lambda: tx._blocking().sql(text, params), tx)  # noqa: SLF001 - made for this
 
 
+async def change_schema_in(tx: AsyncTransaction, change: Callable[[Any], T]) -> T:
+    """Implements ``AsyncTransaction.change_schema``."""
+    return await in_thread(lambda: change(tx._blocking().schema), tx)  # noqa: SLF001 - made for this
+
+
 def scan_in(tx: AsyncTransaction, *args: Any, **options: Any) -> AsyncScan[Any]:
     """Implements ``AsyncTransaction.scan``."""
     return AsyncScan(tx._blocking().scan(*args, **options), tx)  # noqa: SLF001 - made for this

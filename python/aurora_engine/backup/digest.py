@@ -88,5 +88,7 @@ def digest_of(table: _engine.Table[Any], view: _engine.View) -> TableDigest:
 def digests(cluster: _engine.Cluster, at: int | None = None) -> tuple[TableDigest, ...]:
     """Returns the row count and digest of every table, sorted by name, as of now or of the LSN ``at``."""
     with cluster.view() if at is None else cluster.view(at=at) as view:
-        tables = (cluster._open_table(name, partial(row_class, name), None) for name in sorted(cluster.tables()))  # noqa: SLF001
+        tables = (
+            _engine.open_table(cluster, name, partial(row_class, name), None) for name in _engine.table_names(cluster)
+        )
         return tuple(digest_of(table, view) for table in tables)

@@ -10,19 +10,19 @@ from __future__ import annotations
 from typing import Any, TypeVar, overload
 
 from aurora_engine import _engine
-from aurora_engine._schema.constraints import OnDelete, check, foreign_key
+from aurora_engine._schema.constraints import OnDelete, Timing, check, foreign_key, index, index_arguments
 from aurora_engine._schema.rows import AnyRow
 from aurora_engine._schema.statistics import TableStatistics, statistics_of
 from aurora_engine._schema.types import stored_type
 from aurora_engine._util.progress import row_progress
-from aurora_engine.cluster.tables import reopen, table_name
+from aurora_engine.cluster.tables import Scoped, reopen, table_name
 from aurora_engine.exceptions import SchemaError
 
 A = TypeVar("A", bound=AnyRow)
 
 
-class Definitions(_engine.Cluster):
-    """The methods of ``Cluster`` that change table schemas.
+class TableChanges(Scoped):
+    """The methods that change table schemas.
 
     Each change returns a new handle. The handle keeps the row class of the handle you passed, if that class still
     matches the table. Otherwise, or if you passed a name, it gets a class generated from the schema.
@@ -49,9 +49,9 @@ class Definitions(_engine.Cluster):
             UnknownTable: The table does not exist.
         """
         stored, nullable = stored_type(kind, column)
-        name = table_name(self, table)
-        _engine.add_column(self, name, column, stored, nullable, default)
-        return reopen(self, table)
+        name = table_name(self._scope, table)
+        _engine.add_column(self._scope, name, column, stored, nullable, default)
+        return reopen(self._scope, table)
 
     def set_default(self, table: _engine.Table[Any] | str, column: str, default: Any) -> _engine.Table[Any]:
         """Sets the default of a column for future rows, or removes it with ``None``. Existing rows do not change.
@@ -64,8 +64,8 @@ class Definitions(_engine.Cluster):
             SchemaError: The column is an auto-increment column.
             UnknownTable, UnknownColumn: The table or column does not exist.
         """
-        _engine.set_default(self, table_name(self, table), column, default)
-        return reopen(self, table)
+        _engine.set_default(self._scope, table_name(self._scope, table), column, default)
+        return reopen(self._scope, table)
 
     def drop_column(self, table: _engine.Table[Any] | str, column: str) -> _engine.Table[Any]:
         """Drops a column. Views at an older LSN still see it.
@@ -74,9 +74,9 @@ class Definitions(_engine.Cluster):
             SchemaError: The column is part of the primary key, or is the only column.
             UnknownTable, UnknownColumn: The table or column does not exist.
         """
-        name = table_name(self, table)
-        _engine.drop_column(self, name, column)
-        return reopen(self, table)
+        name = table_name(self._scope, table)
+        _engine.drop_column(self._scope, name, column)
+        return reopen(self._scope, table)
 
     def rename_column(self, table: _engine.Table[Any] | str, column: str, new_name: str) -> _engine.Table[Any]:
         """Renames a column.
@@ -85,9 +85,9 @@ class Definitions(_engine.Cluster):
             SchemaError: A column with the new name already exists.
             UnknownTable, UnknownColumn: The table or column does not exist.
         """
-        name = table_name(self, table)
-        _engine.rename_column(self, name, column, new_name)
-        return reopen(self, table)
+        name = table_name(self._scope, table)
+        _engine.rename_column(self._scope, name, column, new_name)
+        return reopen(self._scope, table)
 
     def alter_column(self, table: _engine.Table[Any] | str, column: str, kind: Any) -> _engine.Table[Any]:
         """Widens a column to a type that can hold every value of its current type.
@@ -99,16 +99,16 @@ class Definitions(_engine.Cluster):
             SchemaError: The new type is not wider, or the column is part of the primary key.
             UnknownTable, UnknownColumn: The table or column does not exist.
         """
-        name = table_name(self, table)
+        name = table_name(self._scope, table)
         stored, nullable = stored_type(kind, column)
-        there = next((part for part in self._table_schema(name).columns if part[0] == column), None)
+        there = next((part for part in _engine.table_schema(self._scope, name).columns if part[0] == column), None)
         if nullable and there is not None and not there[2]:
             raise SchemaError(
                 f'table "{name}", column "{column}": cannot make it nullable with {kind}; use drop_not_null',
                 column=column, expected="a type without None", got=str(kind),
             )  # fmt: skip
-        _engine.widen_column(self, name, column, stored)
-        return reopen(self, table)
+        _engine.widen_column(self._scope, name, column, stored)
+        return reopen(self._scope, table)
 
     @overload
     def add_check(
@@ -143,10 +143,10 @@ class Definitions(_engine.Cluster):
             SchemaError: The name is taken, or ``condition`` is not a condition on the table's columns.
             UnknownTable: The table does not exist.
         """
-        handle, rule = reopen(self, table), check(name, condition)
+        handle, rule = reopen(self._scope, table), check(name, condition)
         with row_progress(f"check {name}", shown=show_progress) as report:
-            _engine.add_check(self, handle, rule.name, rule.condition, report)
-        return reopen(self, handle)
+            _engine.add_check(self._scope, handle, rule.name, rule.condition, report)
+        return reopen(self._scope, handle)
 
     @overload
     def add_foreign_key(
@@ -156,6 +156,9 @@ class Definitions(_engine.Cluster):
         parent: _engine.Table[Any] | str,
         on_delete: OnDelete = "restrict",
         name: str | None = None,
+        on_update: OnDelete = "no action",
+        parent_index: str | None = None,
+        timing: Timing = "immediate",
         show_progress: bool | None = None,
     ) -> _engine.Table[A]: ...
     @overload
@@ -166,6 +169,9 @@ class Definitions(_engine.Cluster):
         parent: _engine.Table[Any] | str,
         on_delete: OnDelete = "restrict",
         name: str | None = None,
+        on_update: OnDelete = "no action",
+        parent_index: str | None = None,
+        timing: Timing = "immediate",
         show_progress: bool | None = None,
     ) -> _engine.Table[Any]: ...
     def add_foreign_key(
@@ -175,6 +181,9 @@ class Definitions(_engine.Cluster):
         parent: _engine.Table[Any] | str,
         on_delete: OnDelete = "restrict",
         name: str | None = None,
+        on_update: OnDelete = "no action",
+        parent_index: str | None = None,
+        timing: Timing = "immediate",
         show_progress: bool | None = None,
     ) -> _engine.Table[Any]:
         """Adds a foreign key: ``db.add_foreign_key(accounts, "owner", parent=owners)``.
@@ -188,6 +197,10 @@ class Definitions(_engine.Cluster):
             parent: The referenced table or its name. A table can refer to itself.
             on_delete: The action when a parent row is deleted. See ``au.foreign_key``.
             name: The name of the constraint and of its index. Defaults to the columns joined by ``_``, plus ``_fk``.
+            on_update: The action when a parent row's key changes.
+            parent_index: The name of a unique index of the parent, to refer to instead of its primary key. Writers of
+                both tables then wait while the rows are validated.
+            timing: When the constraint is checked.
             show_progress: Whether to show a progress bar. By default it is shown if stderr is a terminal.
 
         Raises:
@@ -197,21 +210,28 @@ class Definitions(_engine.Cluster):
             IndexExists: A different index has this name.
             UnknownTable, UnknownColumn: A table or column does not exist.
         """
-        handle = reopen(self, table)
-        rule = foreign_key(*columns, parent=table_name(self, parent), on_delete=on_delete, name=name)
-        had = any(index.name == rule.name for index in handle.indexes)
-        parts = [(column, False) for column in rule.columns]
+        handle = reopen(self._scope, table)
+        rule = foreign_key(
+            *columns,
+            parent=table_name(self._scope, parent),
+            on_delete=on_delete,
+            name=name,
+            on_update=on_update,
+            parent_index=parent_index,
+            timing=timing,
+        )
+        had = any(own.name == rule.name for own in handle.indexes)
         title = f"foreign key {rule.name}"
         with row_progress(title, shown=show_progress) as report:
-            _engine.create_index(self, handle, rule.name, parts, False, True, report)
+            _engine.create_index(self._scope, handle, index_arguments(index(rule.name, *rule.columns)), True, report)
         try:
             with row_progress(title, shown=show_progress) as report:
-                _engine.add_reference(self, handle, rule.name, rule.columns, rule.parent, rule.on_delete, report)
+                _engine.add_reference(self._scope, handle, rule, report)
         except BaseException:
             if not had:
-                _engine.drop_index(self, handle, rule.name)
+                _engine.drop_index(self._scope, handle, rule.name)
             raise
-        return reopen(self, handle)
+        return reopen(self._scope, handle)
 
     def set_not_null(
         self, table: _engine.Table[Any] | str, column: str, *, show_progress: bool | None = None
@@ -226,10 +246,10 @@ class Definitions(_engine.Cluster):
             SchemaError: The column is part of the primary key, so it is already non-nullable.
             UnknownTable, UnknownColumn: The table or column does not exist.
         """
-        handle = reopen(self, table)
+        handle = reopen(self._scope, table)
         with row_progress(f"not null {column}", shown=show_progress) as report:
-            _engine.set_not_null(self, handle, column, report)
-        return reopen(self, handle)
+            _engine.set_not_null(self._scope, handle, column, report)
+        return reopen(self._scope, handle)
 
     def drop_not_null(self, table: _engine.Table[Any] | str, column: str) -> _engine.Table[Any]:
         """Makes a column nullable, immediately.
@@ -239,9 +259,9 @@ class Definitions(_engine.Cluster):
                 was created while the column was non-nullable.
             UnknownTable, UnknownColumn: The table or column does not exist.
         """
-        name = table_name(self, table)
-        _engine.drop_not_null(self, name, column)
-        return reopen(self, table)
+        name = table_name(self._scope, table)
+        _engine.drop_not_null(self._scope, name, column)
+        return reopen(self._scope, table)
 
     @overload
     def drop_constraint(self, table: _engine.Table[A], name: str) -> _engine.Table[A]: ...
@@ -253,9 +273,9 @@ class Definitions(_engine.Cluster):
         Raises:
             UnknownTable, UnknownConstraint: The table or constraint does not exist.
         """
-        handle = reopen(self, table)
-        _engine.drop_constraint(self, handle, name)
-        return reopen(self, handle)
+        handle = reopen(self._scope, table)
+        _engine.drop_constraint(self._scope, handle, name)
+        return reopen(self._scope, handle)
 
     @overload
     def rename_table(self, table: _engine.Table[A], new_name: str) -> _engine.Table[A]: ...
@@ -264,12 +284,14 @@ class Definitions(_engine.Cluster):
     def rename_table(self, table: _engine.Table[Any] | str, new_name: str) -> _engine.Table[Any]:
         """Renames a table. Existing handles keep working.
 
+        If foreign keys link it to other tables, the call waits for the transactions that write to any of them.
+
         Raises:
             UnknownTable: The table does not exist.
             TableExists: A table with the new name already exists.
         """
-        _engine.rename_table(self, table_name(self, table), new_name)
-        return reopen(self, table, new_name)
+        _engine.rename_table(self._scope, table_name(self._scope, table), new_name)
+        return reopen(self._scope, table, new_name)
 
     def drop_table(self, name: _engine.Table[Any] | str) -> None:
         """Drops a table, given by name or by handle, and frees its space.
@@ -278,17 +300,22 @@ class Definitions(_engine.Cluster):
             UnknownTable: The table does not exist.
             TableReferenced: A foreign key of another table refers to it.
         """
-        super().drop_table(table_name(self, name))
+        _engine.drop_table(self._scope, table_name(self._scope, name))
 
-    def truncate(self, table: _engine.Table[Any] | str) -> None:
-        """Removes all rows atomically and frees their space. The time does not depend on the table's size.
+    def truncate(self, table: _engine.Table[Any] | str, *others: _engine.Table[Any] | str) -> None:
+        """Removes all rows of tables atomically and frees their space. The time does not depend on their size.
 
-        Views at an older LSN still see the rows. Open transactions that wrote to the table get ``SchemaChanged``.
+        Views at an older LSN still see the rows. Open transactions that wrote to a table get ``SchemaChanged``.
 
         Raises:
-            UnknownTable: The table does not exist.
+            UnknownTable: A table does not exist.
+            TableReferenced: A table that is not among them has a foreign key to one of them.
         """
-        _engine.truncate(self, table_name(self, table))
+        _engine.truncate(self._scope, [table_name(self._scope, one) for one in (table, *others)])
+
+
+class Definitions(TableChanges, _engine.Cluster):
+    """The methods of ``Cluster`` that change table schemas and keep their statistics."""
 
     def analyze(self, table: _engine.Table[Any] | str) -> TableStatistics:
         """Computes column statistics by reading one snapshot of the whole table, and stores them with the table.

@@ -5,15 +5,17 @@ from __future__ import annotations
 from typing import Any, TypeVar
 
 from aurora_engine import _engine
-from aurora_engine._schema.keys import IndexColumn, index_parts
+from aurora_engine._schema.constraints import Timing, index, index_arguments
+from aurora_engine._schema.keys import IndexColumn
 from aurora_engine._schema.rows import Row
 from aurora_engine._util.progress import row_progress
+from aurora_engine.cluster.tables import Scoped
 
 A = TypeVar("A", bound=Row)
 
 
-class Indexing(_engine.Cluster):
-    """The methods of ``Cluster`` that build and drop indexes."""
+class Indexing(Scoped):
+    """The methods that build and drop indexes."""
 
     def create_index(
         self,
@@ -21,6 +23,8 @@ class Indexing(_engine.Cluster):
         name: str,
         *columns: IndexColumn,
         unique: bool = False,
+        where: _engine.Expr | None = None,
+        timing: Timing = "immediate",
         exist_ok: bool = False,
         show_progress: bool | None = None,
     ) -> _engine.Index[A]:
@@ -36,6 +40,8 @@ class Indexing(_engine.Cluster):
                 Wrap one in ``au.desc()`` for descending order.
             unique: Reject two rows with the same values, unless one of the values is ``None``. Commits that would add a
                 duplicate already fail during the build.
+            where: Index only the rows that meet this condition.
+            timing: When uniqueness is checked. See ``au.index``.
             exist_ok: Return the existing index if it has the same columns.
             show_progress: Whether to show a progress bar. By default it is shown if stderr is a terminal.
 
@@ -46,9 +52,9 @@ class Indexing(_engine.Cluster):
             ValueOutOfRange: An expression overflows or divides by zero for a row. ``key`` identifies the row.
             UnknownColumn, SchemaError: A column does not exist, or the index definition is invalid.
         """
-        parts = index_parts(columns, f"index {name}")
+        declared = index_arguments(index(name, *columns, unique=unique, where=where, timing=timing))
         with row_progress(f"index {name}", shown=show_progress) as report:
-            return _engine.create_index(self, table, name, parts, unique, exist_ok, report)
+            return _engine.create_index(self._scope, table, declared, exist_ok, report)
 
     def drop_index(self, table: _engine.Table[Any] | str, name: str) -> None:
         """Drops an index and frees its space. Views at an older LSN can still use it.
@@ -57,4 +63,4 @@ class Indexing(_engine.Cluster):
             UnknownIndex: The index does not exist.
             SchemaError: A foreign key needs the index.
         """
-        _engine.drop_index(self, table, name)
+        _engine.drop_index(self._scope, table, name)

@@ -21,7 +21,7 @@ from aurora_engine.cluster.tables import Tables
 from aurora_engine.exceptions import AuroraError, LoadOrder, SchemaError, SchemaMismatch, TableExists, UnknownTable
 
 
-class Loading(Tables):
+class Loading(Tables, _engine.Cluster):
     """The method of ``Cluster`` that loads rows in bulk."""
 
     def load(
@@ -126,7 +126,7 @@ class Loading(Tables):
                         self._drop_if_empty(created)
                     raise
         handle = self.table(table) if isinstance(table, str) else table
-        _engine.check_owner(self, handle)
+        _engine.table_name(self, handle)  # Refuses the handle of another cluster.
         _check_definition(handle, key, types or {})
         return fill(handle, source, sort)
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import Mapping, Sequence
-from typing import Any, Literal, Protocol, TypeVar, overload
+from typing import Any, Literal, Protocol, TypeVar, cast, overload
 
 from aurora_engine import _engine
 from aurora_engine._query.load_sources import arrow_schema_of
@@ -51,8 +51,24 @@ RowKind = Literal["dict", "tuple"]
 """The type that reads return instead of instances of a row class."""
 
 
-class Tables(_engine.Cluster):
-    """The methods of ``Cluster`` that create and open tables."""
+Scope = _engine.Cluster | _engine.Transaction
+"""Where a schema change happens: at once on the cluster, or inside a transaction."""
+
+
+class Scoped:
+    """The base of the methods that ``Cluster`` and ``SchemaEditor`` share."""
+
+    @property
+    def _scope(self) -> Scope:
+        return cast("_engine.Cluster", self)
+
+
+class Tables(Scoped):
+    """The methods that list, create and open tables."""
+
+    def tables(self) -> list[str]:
+        """Returns the names of all tables, sorted."""
+        return _engine.table_names(self._scope)
 
     @overload
     def create_table(
@@ -155,19 +171,20 @@ class Tables(_engine.Cluster):
             )
             if exist_ok and cls is not None and made is not tuple:
                 with contextlib.suppress(UnknownTable):
-                    stored = self._table_schema(name)
+                    stored = _engine.table_schema(self._scope, name)
                     schema = stored if _is_older(schema, stored) else schema
             try:
-                return self._create_table(name, schema, (made, cls or made), exist_ok, rules)
+                return _engine.create_table(self._scope, name, schema, (made, cls or made), exist_ok, rules)
             except InvalidValue:
                 # A default that its column does not take. A table that is there keeps its own.
                 if not exist_ok or name not in self.tables():
                     raise
-                return self._create_table(name, schema, (made, cls or made), exist_ok, {**rules, "defaults": []})
+                rules["defaults"] = []
+                return _engine.create_table(self._scope, name, schema, (made, cls or made), exist_ok, rules)
         except TableExists as error:
             raise TableExists(f"{error.message}; pass exist_ok=True to open it", **error.details) from None
         except SchemaMismatch:
-            there = self._table_schema(name)
+            there = _engine.table_schema(self._scope, name)
             if there == schema:
                 raise
             # The engine says that they differ; the columns say in what.
@@ -200,33 +217,30 @@ class Tables(_engine.Cluster):
             UnknownTable: The table does not exist.
             SchemaMismatch: The class does not match the table's schema.
         """
-        return _open(self, name, row, rows)
+        return _open(self._scope, name, row, rows)
 
 
-def table_name(cluster: _engine.Cluster, table: _engine.Table[Any] | str) -> str:
+def table_name(scope: Scope, table: _engine.Table[Any] | str) -> str:
     """Returns the name of a table given by handle or by name. A handle must belong to this cluster."""
-    if isinstance(table, str):
-        return table
-    _engine.check_owner(cluster, table)
-    return table.name
+    return table if isinstance(table, str) else _engine.table_name(scope, table)
 
 
-def reopen(cluster: _engine.Cluster, table: _engine.Table[Any] | str, name: str | None = None) -> _engine.Table[Any]:
+def reopen(scope: Scope, table: _engine.Table[Any] | str, name: str | None = None) -> _engine.Table[Any]:
     """Returns a handle with the table's current schema. It keeps the old row class if that matches exactly."""
-    name = table_name(cluster, table) if name is None else name
+    name = table_name(scope, table) if name is None else name
     if isinstance(table, str) or hasattr(table.row, "__generated__"):
-        return _open(cluster, name)
+        return _open(scope, name)
     row = table.row
     if row is dict or row is tuple:
-        return cluster._open_table(name, lambda _: row, table._declared)  # noqa: SLF001
+        return _engine.open_table(scope, name, lambda _: row, table._declared)  # noqa: SLF001
     try:
-        return _open(cluster, name, row, exact=True)
+        return _open(scope, name, row, exact=True)
     except SchemaMismatch:
-        return _open(cluster, name)
+        return _open(scope, name)
 
 
 def _open(
-    cluster: _engine.Cluster,
+    scope: Scope,
     name: str,
     row: type[Any] | None = None,
     rows: RowKind | None = None,
@@ -243,7 +257,7 @@ def _open(
             raise _mismatch(name, wanted, schema)
         return kind or row
 
-    return cluster._open_table(name, class_of, row)  # noqa: SLF001
+    return _engine.open_table(scope, name, class_of, row)
 
 
 def _is_older(wanted: _engine.Schema, there: _engine.Schema) -> bool:

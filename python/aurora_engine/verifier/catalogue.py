@@ -11,12 +11,13 @@
     tag 1           an index: id u64 | root u64 | unique u8 | state u8 | ready after u64 | name | parts u16
                     | per part: column id u16 | flags u8: 1 descending, 2 with a mark for null,
                     4 an expression, which follows: length u32 | bytes
-    other tags      checks, the auto-increment column, foreign keys, defaults, SQL declarations, statistics:
-                    nothing that rows depend on
+    tag 10          an index as in tag 1 | timing u8 | condition: length u32 | bytes, none for all rows
+    other tags      checks, the auto-increment column, foreign keys, defaults, SQL declarations, the first id,
+                    annotations, statistics: nothing that rows depend on
     name            length u16 | UTF-8
 
 An index is a tree of its own. Its columns are those that it is by and then those of the table's key that it lacks; all
-of them are its key. An index on an expression is left out, because the verifier evaluates none.
+of them are its key. An index with an expression or a condition is left out, because the verifier evaluates none.
 """
 
 from __future__ import annotations
@@ -35,10 +36,12 @@ from aurora_engine.verifier.volume import Volume
 TABLES: Final = 1
 FIRST_USER_OBJECT: Final = 16
 _LIVE: Final = 1
-_INDEX: Final = 1
+_INDEX, _EXTENDED_INDEX = 1, 10
 _DESCENDING, _NULL_MARK, _EXPRESSION = 1, 2, 4
-_KNOWN_TAGS: Final = frozenset((1, 2, 3, 4, 5, 6, 7, 32))
+_KNOWN_TAGS: Final = frozenset((*range(1, 12), 32))
 _COLUMNS: Final = 8
+_SCRATCH_PREFIX: Final = "aurora.scratch."
+"""Begins the name of a table that an uncommitted transaction was building."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -72,6 +75,8 @@ def tables(volume: Volume) -> list[Table]:
         if signed(_number(state), 1) != _LIVE or _number(number) < FIRST_USER_OBJECT:
             continue
         text = text_of(_bytes(name), "a table's name")
+        if text.startswith(_SCRATCH_PREFIX):
+            continue
         with within(f"table {text}"):
             decoded = Schema.decode(_value(volume, schema))
             indexes = _indexes(decoded, _value(volume, definition))
@@ -110,12 +115,12 @@ def _indexes(schema: Schema, data: bytes) -> tuple[Index, ...]:
         at, tag = cursor.at, cursor.u8()
         content = cursor.take(cursor.u32())
         check(tag in _KNOWN_TAGS, "a known tag", tag, at)
-        if tag == _INDEX and (index := _index(schema, Cursor(content, "an index"))):
+        if tag in (_INDEX, _EXTENDED_INDEX) and (index := _index(schema, Cursor(content, "an index"), tag)):
             found.append(index)
     return tuple(found)
 
 
-def _index(schema: Schema, cursor: Cursor) -> Index | None:
+def _index(schema: Schema, cursor: Cursor, tag: int) -> Index | None:
     number, root, unique, ready, _ = cursor.u64(), cursor.u64(), cursor.flag(), cursor.flag(), cursor.u64()
     name = cursor.name(2)
     places = {column.id: place for place, column in enumerate(schema.columns)}
@@ -129,6 +134,10 @@ def _index(schema: Schema, cursor: Cursor) -> Index | None:
             marked.add(of)
         check(of in places, "the id of a column", of)
         parts.append(KeyPart(places[of], bool(flags & _DESCENDING)))
+    if tag == _EXTENDED_INDEX:
+        cursor.u8()
+        if cursor.take(cursor.u32()):
+            return None
     cursor.end()
     by = [part.column for part in parts]
     parts += [part for part in schema.key if part.column not in by]

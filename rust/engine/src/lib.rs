@@ -71,7 +71,9 @@ mod txn;
 mod write;
 
 pub use analyze::{Analysis, TableSize};
-pub use catalog::naming::{INTERNAL_PREFIX, QUALIFIED_PREFIX, TABLE_NAME_BYTES_MAX};
+pub use catalog::naming::{
+    INTERNAL_PREFIX, QUALIFIED_PREFIX, TABLE_NAME_BYTES_MAX, check_new_name,
+};
 pub use catalog::reclaim::Swept;
 pub use catalog::spec::TableSpec;
 pub use constraint_build::RuleBuild;

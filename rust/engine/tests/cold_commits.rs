@@ -58,6 +58,7 @@ impl World {
                 columns: vec![2],
                 parent: "parents".into(),
                 on_delete: ReferenceAction::Restrict,
+                ..ReferenceSpec::default()
             }],
             ..TableSpec::new(Schema::new(1, columns, key(&[0])).unwrap())
         };

@@ -34,6 +34,7 @@ fn child_spec(on_delete: ReferenceAction) -> TableSpec {
         columns: vec![column],
         parent: parent.into(),
         on_delete,
+        ..ReferenceSpec::default()
     };
     TableSpec {
         references: vec![
@@ -324,6 +325,7 @@ fn a_row_may_refer_to_itself_and_takes_a_chain_with_it() {
             columns: vec![1],
             parent: "people".into(),
             on_delete: ReferenceAction::Cascade,
+            ..ReferenceSpec::default()
         }],
         ..TableSpec::new(Schema::new(1, columns, key(&[0])).unwrap())
     };

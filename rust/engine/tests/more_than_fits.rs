@@ -59,6 +59,7 @@ impl World {
                 columns: vec![2],
                 parent: "parents".into(),
                 on_delete: ReferenceAction::Cascade,
+                ..ReferenceSpec::default()
             }],
             ..TableSpec::new(Schema::new(1, columns, key(&[0])).unwrap())
         };

@@ -64,6 +64,7 @@ fn to_parents() -> NewRule {
         columns: vec![1],
         parent: "parents".into(),
         on_delete: ReferenceAction::Restrict,
+        ..ReferenceSpec::default()
     })
 }
 

@@ -35,6 +35,7 @@ fn spec() -> TableSpec {
             columns: vec![2],
             parent: "people".into(),
             on_delete: ReferenceAction::Restrict,
+            ..ReferenceSpec::default()
         }],
         ..TableSpec::new(Schema::new(1, columns, key(&[0])).unwrap())
     }

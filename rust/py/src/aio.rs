@@ -26,9 +26,10 @@ use crate::interpreter::allocator::give_back_soon;
 use crate::interpreter::hooks::hooks;
 use crate::session::{Gil, OrRaise};
 use crate::statement::commit::PyCommit;
+use crate::statement::control::{LockTable, SetDeferred};
 use crate::statement::lookup::{Get, GetForUpdate};
 use crate::statement::many::WriteMany;
-use crate::statement::ops::{Delete, GetMany, Insert, Operation, Update, Upsert};
+use crate::statement::ops::{Delete, GetMany, Insert, Operation, Update, UpdateKey, Upsert};
 use crate::statement::range::{NextRow, RangeArgs, RowIterator};
 use crate::statement::txn::{AnyCall, Call, Core};
 use crate::statement::waiting::{LockTimeout, isolation_name, locking, options};
@@ -335,7 +336,7 @@ impl AsyncTransaction {
 
     /// Returns the row of a key, or None. `for_update=True` also locks the row.
     #[expect(clippy::too_many_arguments, reason = "each is an argument of Python's")]
-    #[pyo3(signature = (table, key, *, columns=None, for_update=false, nowait=false, skip_locked=false))]
+    #[pyo3(signature = (table, key, *, columns=None, for_update=false, for_share=false, nowait=false, skip_locked=false))]
     fn get<'py>(
         &self,
         py: Python<'py>,
@@ -343,13 +344,14 @@ impl AsyncTransaction {
         key: &Bound<'py, PyAny>,
         columns: Option<&Bound<'py, PyAny>>,
         for_update: bool,
+        for_share: bool,
         nowait: bool,
         skip_locked: bool,
     ) -> PyResult<Bound<'py, PyAny>> {
         let get = || Get::new(table, key, columns, |table| self.0.core.table(table));
-        match locking(py, for_update, nowait, skip_locked)? {
+        match locking(py, (for_update, for_share), nowait, skip_locked)? {
             None => self.run(py, get),
-            Some(waiting) => self.run(py, || Ok(GetForUpdate(get()?, waiting))),
+            Some(how) => self.run(py, || Ok(GetForUpdate(get()?, how))),
         }
     }
 
@@ -419,6 +421,50 @@ impl AsyncTransaction {
         self.run(py, || Update::new(&self.0.core.table(table)?, key, changes))
     }
 
+    /// Gives a row another primary key.
+    fn update_key<'py>(
+        &self,
+        py: Python<'py>,
+        table: &Bound<'py, PyAny>,
+        key: &Bound<'py, PyAny>,
+        new_key: &Bound<'py, PyAny>,
+    ) -> PyResult<Bound<'py, PyAny>> {
+        self.run(py, || {
+            UpdateKey::new(&self.0.core.table(table)?, key, new_key)
+        })
+    }
+
+    /// Locks a table against writers until the transaction ends.
+    #[pyo3(signature = (table, mode="exclusive", *, nowait=false))]
+    fn lock_table<'py>(
+        &self,
+        py: Python<'py>,
+        table: &Bound<'py, PyAny>,
+        mode: &str,
+        nowait: bool,
+    ) -> PyResult<Bound<'py, PyAny>> {
+        self.run(py, || {
+            LockTable::new(&self.0.core.table(table)?, mode, nowait)
+        })
+    }
+
+    /// Chooses whether deferrable constraints are checked at the commit, or now and with each write.
+    #[pyo3(signature = (*, deferred))]
+    fn set_constraints<'py>(&self, py: Python<'py>, deferred: bool) -> PyResult<Bound<'py, PyAny>> {
+        self.run(py, || Ok(SetDeferred(deferred)))
+    }
+
+    /// Calls a function with the transaction's schema editor, in a thread and in order with the other operations.
+    fn change_schema<'py>(
+        slf: &Bound<'py, Self>,
+        change: &Bound<'py, PyAny>,
+    ) -> PyResult<Bound<'py, PyAny>> {
+        hooks(slf.py())?
+            .async_change_schema
+            .bind(slf.py())
+            .call1((slf, change))
+    }
+
     /// Deletes the row of a key and returns whether it existed.
     fn delete<'py>(
         &self,
@@ -433,7 +479,7 @@ impl AsyncTransaction {
     #[expect(clippy::too_many_arguments, reason = "each is an argument of Python's")]
     #[pyo3(signature = (
         table, lo=None, hi=None, *, prefix=None, limit=None, reverse=false, columns=None, r#where=None,
-        for_update=false, nowait=false, skip_locked=false
+        for_update=false, for_share=false, nowait=false, skip_locked=false
     ))]
     fn range<'py>(
         &self,
@@ -447,11 +493,12 @@ impl AsyncTransaction {
         columns: Option<&Bound<'py, PyAny>>,
         r#where: Option<&Bound<'py, PyAny>>,
         for_update: bool,
+        for_share: bool,
         nowait: bool,
         skip_locked: bool,
     ) -> PyResult<AsyncRowIterator> {
         let args = RangeArgs::new(lo, hi, prefix, reverse);
-        let locking = locking(py, for_update, nowait, skip_locked)?;
+        let locking = locking(py, (for_update, for_share), nowait, skip_locked)?;
         let rows = RowIterator::new(&self.0.core, table, args, limit, columns, r#where)?;
         Ok(AsyncRowIterator {
             rows: Arc::new(rows.locking(locking)),

@@ -70,10 +70,7 @@ mod _engine {
     #[pymodule_export]
     use super::convert::schema::PySchema;
     #[pymodule_export]
-    use super::ddl::alter::{
-        add_column, check_owner_of, drop_column, rename_column, rename_table, set_default,
-        truncate, widen_column,
-    };
+    use super::ddl::alter::{add_column, drop_column, rename_column, set_default, widen_column};
     #[pymodule_export]
     use super::ddl::constraints::{
         add_check, add_reference, create_index, drop_constraint, drop_index, drop_not_null,
@@ -81,6 +78,11 @@ mod _engine {
     };
     #[pymodule_export]
     use super::ddl::statistics::{analyze, statistics};
+    #[pymodule_export]
+    use super::ddl::tables::{
+        create_table, drop_table, open_table, rename_table, table_name, table_names, table_schema,
+        truncate,
+    };
     #[pymodule_export]
     use super::event_loop::ready::Ready;
     #[pymodule_export]

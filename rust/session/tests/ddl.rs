@@ -146,6 +146,6 @@ fn a_table_is_analyzed_renamed_and_truncated() {
         Err(Error::UnknownTable { .. })
     ));
     assert_eq!(db.statistics(Thread, "closed").unwrap().rows, 2);
-    db.truncate_table(Thread, "closed").unwrap();
+    db.truncate_tables(Thread, &["closed".into()]).unwrap();
     assert_eq!(db.statistics(Thread, "closed").unwrap().rows, 0);
 }

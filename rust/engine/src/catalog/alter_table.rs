@@ -127,6 +127,7 @@ impl<V: Volume> Engine<V> {
             *def = edit.create_index_root(&table, fresh)?;
         }
         definition.statistics = None;
+        definition.origin = Some(before.stable_id());
         Ok(table.defined(before.version + 1, definition)?)
     }
 
@@ -212,9 +213,19 @@ impl<V: Volume> Engine<V> {
         Ok(tables.into_iter().find(|found| found.id == table.id))
     }
 
+    /// The table that a draft has become at a read point, if it was committed.
+    pub fn published_as(&self, draft: &Table, at: Lsn) -> Attempt<Option<Arc<Table>>> {
+        let is_same = |table: &Arc<Table>| table.stable_id() == draft.stable_id();
+        match self.table(&draft.name, at)?.filter(is_same) {
+            None => Ok(self.tables(at)?.into_iter().find(is_same)),
+            found => Ok(found),
+        }
+    }
+
     /// Refuses to read by a definition that is older than the read point's.
     #[inline]
     pub(crate) fn check_definition(&self, table: &Table, at: Lsn) -> Attempt<()> {
+        table.check_adopted(at)?;
         if self.altered.load(Ordering::Acquire) <= table.since.0 {
             return Ok(());
         }

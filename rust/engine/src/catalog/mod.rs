@@ -17,7 +17,7 @@ use aurora_page::{
 use aurora_proto::Volume;
 
 use crate::catalog::naming::{can_exist, check_name, check_new_name, hidden_name, is_listed};
-use crate::catalog::spec::{TableSpec, difference};
+use crate::catalog::spec::TableSpec;
 use crate::engine::Engine;
 use crate::engine::feed::{CatalogChange, StoredTable};
 use crate::error::{Attempt, EngineError, Stop};
@@ -162,14 +162,8 @@ impl<V: Volume> Engine<V> {
         if !exist_ok {
             return Err(exists().into());
         }
-        match difference(&table, spec) {
-            None => Ok(table),
-            Some(difference) => Err(EngineError::TableDiffers {
-                table: name.to_owned(),
-                difference,
-            }
-            .into()),
-        }
+        spec.check_same(&table)?;
+        Ok(table)
     }
 
     /// Drops a table; `None` if there is none. Its extents are given back at once, or by [`Engine::sweep`] if they

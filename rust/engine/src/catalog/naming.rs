@@ -35,7 +35,7 @@ pub(crate) fn is_listed(name: &str) -> bool {
 }
 
 /// Refuses a name that only a transaction, or nobody, can give to a table.
-pub(crate) fn check_new_name(name: &str) -> Result<(), EngineError> {
+pub fn check_new_name(name: &str) -> Result<(), EngineError> {
     check_among(name, &[])
 }
 

@@ -3,6 +3,7 @@
 use aurora_page::{Schema, Value};
 use serde::{Deserialize, Serialize};
 
+use crate::error::EngineError;
 use crate::schema::constraints::{Check, CheckSpec, Reference, ReferenceSpec};
 use crate::schema::declarations::Declaration;
 use crate::schema::definition::Annotations;
@@ -98,13 +99,19 @@ impl TableSpec {
             || self.references.iter().any(ReferenceSpec::declares)
             || !self.annotations.is_empty()
     }
-}
 
-/// The first thing in which a table differs from what is asked for, apart from versions.
-pub(super) fn difference(table: &Table, spec: &TableSpec) -> Option<String> {
-    schema_difference(&table.schema, &spec.schema)
-        .or_else(|| index_difference(table, spec))
-        .or_else(|| constraint_difference(table, spec))
+    /// Names the first thing in which a table differs from what is asked for, apart from versions.
+    pub fn check_same(&self, table: &Table) -> Result<(), EngineError> {
+        let difference = schema_difference(&table.schema, &self.schema)
+            .or_else(|| index_difference(table, self))
+            .or_else(|| constraint_difference(table, self));
+        difference.map_or(Ok(()), |difference| {
+            Err(EngineError::TableDiffers {
+                table: table.name.clone(),
+                difference,
+            })
+        })
+    }
 }
 
 fn constraint_difference(table: &Table, spec: &TableSpec) -> Option<String> {

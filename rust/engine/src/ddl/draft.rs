@@ -69,7 +69,12 @@ impl<V: Volume> Engine<V> {
         }
         let read = txn.tables_read.lock().clone();
         for id in read {
-            match committing.conflicts.tree_since(id, snapshot) {
+            // Later changes of a truncated or rewritten table are noted under its new id.
+            let replaced = self.names.read().changed_after(id, snapshot);
+            match replaced.map_or_else(
+                || committing.conflicts.tree_since(id, snapshot),
+                Verdict::Changed,
+            ) {
                 Verdict::Unchanged => {}
                 Verdict::Unknown(floor) => {
                     return Err(EngineError::SnapshotTooOld { snapshot, floor }.into());

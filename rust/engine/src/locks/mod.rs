@@ -14,7 +14,7 @@ mod tests;
 use std::hash::BuildHasher;
 use std::sync::{Arc, OnceLock};
 
-use aurora_page::{ObjectId, inject_bug};
+use aurora_page::{Lsn, ObjectId, inject_bug};
 use rustc_hash::FxBuildHasher;
 use serde::{Deserialize, Serialize};
 use smallvec::SmallVec;
@@ -104,8 +104,8 @@ pub(crate) struct Held {
     locks: Arc<Locks>,
     txn: TxnId,
     places: Vec<Place>,
-    /// The tables whose rows it may lock.
-    tables: SmallVec<[ObjectId; 4]>,
+    /// The tables whose rows it may lock. Each comes with the `since` of its definition, which a new name changes.
+    tables: SmallVec<[(ObjectId, Lsn); 4]>,
     /// The lock for which it waits, or which it has been handed since it last looked.
     waiting: Option<Want>,
     /// A lock that it waited for has come, and it has not looked at the newest state since.
@@ -146,14 +146,14 @@ impl Held {
 
     /// Whether it holds a table in a mode that lets it lock rows.
     #[inline]
-    pub fn has_table(&self, table: ObjectId) -> bool {
+    pub fn has_table(&self, table: (ObjectId, Lsn)) -> bool {
         self.tables.contains(&table)
     }
 
     /// Takes a table's lock and then that of one of its rows. A follower asks for both in one request.
     pub fn take_with_table(
         &mut self,
-        (id, table): (ObjectId, Want),
+        (id, table): ((ObjectId, Lsn), Want),
         row: Want,
         waiting: LockWaiting,
         name: impl Fn() -> LockName,

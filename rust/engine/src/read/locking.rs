@@ -20,7 +20,7 @@ impl<V: Volume> Engine<V> {
     /// Begins an operation: at READ COMMITTED it reads what is newest now. To be called once an operation, and not once a
     /// try of it.
     pub fn begin_statement(&self, txn: &mut Txn) {
-        txn.deferred.until_statement_ends = false;
+        (txn.deferred.until_statement_ends, txn.deferred.actions_wait) = (false, false);
         if txn.isolation == Isolation::ReadCommitted {
             self.renew(txn);
         }
@@ -105,10 +105,13 @@ impl<V: Volume> Engine<V> {
             mode,
         };
         // An entry of an index is locked after its row.
-        let taken = match table.index_of.is_some() || txn.locks.has_table(table.id) {
+        let taken = match table.index_of.is_some() || txn.locks.has_table((table.id, table.since)) {
             true => txn.locks.take(row, waiting, name)?,
             false => {
-                let whole = (table.id, table_lock(&table.name, LockMode::Write));
+                let whole = (
+                    (table.id, table.since),
+                    table_lock(&table.name, LockMode::Write),
+                );
                 txn.locks.take_with_table(whole, row, waiting, name)?
             }
         };
@@ -146,7 +149,7 @@ impl<V: Volume> Engine<V> {
             return keys.len();
         }
         let places = keys.map(|key| key_hash(table.id, key));
-        if !txn.locks.has_table(table.id) {
+        if !txn.locks.has_table((table.id, table.since)) {
             txn.locks.expect(places);
             return 0;
         }
@@ -230,6 +233,7 @@ impl<V: Volume> Engine<V> {
             true => txn.snapshot(),
             false => self.published(),
         };
+        table.check_adopted(txn.snapshot())?;
         inject_bug!("a locked row is read in a tree that is gone" => return Ok(at));
         self.check_definition(table, at)?;
         Ok(at)

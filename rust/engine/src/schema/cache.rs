@@ -140,6 +140,19 @@ impl Names {
         !self.dropped.contains(&id) && newest.is_none_or(|newest| newest.id == id)
     }
 
+    /// The first commit after `at` that has altered, replaced or dropped a table.
+    pub fn changed_after(&self, id: ObjectId, at: Lsn) -> Option<Lsn> {
+        let altered = self
+            .altered
+            .get(&id)
+            .into_iter()
+            .flatten()
+            .map(|table| table.since);
+        altered
+            .chain(self.marks.get(&id).and_then(DropMark::get))
+            .find(|lsn| *lsn > at)
+    }
+
     /// The definition that came after this one.
     pub fn first_after(&self, table: &Table) -> Option<&Arc<Table>> {
         let definitions = self.altered.get(&table.id)?;

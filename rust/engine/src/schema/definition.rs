@@ -155,6 +155,8 @@ pub struct Definition {
     pub statistics: Option<Statistics>,
     /// See `Table::stable_id`.
     pub origin: Option<ObjectId>,
+    /// The first read point at which its tree is the table's. Before, it was a scratch table's. Set only with `origin`.
+    pub adopted: Lsn,
     /// What SQL records about the table and its parts.
     pub annotations: Annotations,
 }

@@ -16,7 +16,7 @@
 //! tag 7        SQL declarations: the primary key's name, or an empty one | columns u16 | columns
 //!   column     id u16 | flags u8: 1 hidden, 2 generated always, 4 unpadded | most characters u32, 0 for no limit
 //!              | type: name | default expression: length u32 | UTF-8, empty for none
-//! tag 8        the table's first id: u64
+//! tag 8        the table's first id u64 | the LSN from which its tree is the table's u64
 //! tag 9        an annotation: subject | label: name | length u32 | UTF-8
 //!   subject    u8: 0 the table; 1 a column, then its id u16; 2 an index or a constraint, then its name
 //! tag 10       an index as in tag 1 | timing u8 | condition: length u32 | expression, empty for none
@@ -112,7 +112,8 @@ impl Definition {
         }
         if let Some(origin) = self.origin {
             section(&mut out, tag::ORIGIN, |out| {
-                out.extend_from_slice(&origin.0.to_le_bytes())
+                out.extend_from_slice(&origin.0.to_le_bytes());
+                out.extend_from_slice(&self.adopted.0.to_le_bytes());
             });
         }
         for ((subject, label), text) in &self.annotations {
@@ -169,7 +170,10 @@ impl Definition {
                         definition.declarations.insert(column, declaration);
                     }
                 }
-                tag::ORIGIN => definition.origin = Some(ObjectId(reader.u64("an object")?)),
+                tag::ORIGIN => {
+                    definition.origin = Some(ObjectId(reader.u64("an object")?));
+                    definition.adopted = Lsn(reader.u64("an LSN")?);
+                }
                 tag::ANNOTATION => {
                     let about = (Subject::decode(&mut reader)?, reader.name("a label")?);
                     definition
@@ -582,6 +586,7 @@ mod tests {
         };
         Definition {
             origin: Some(ObjectId(70)),
+            adopted: Lsn(71),
             annotations: [
                 Subject::Table,
                 Subject::Column(3),

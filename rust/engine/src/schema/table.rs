@@ -168,7 +168,7 @@ impl Table {
         })
     }
 
-    /// A number that stays when a transaction truncates, rewrites or renames the table. `id` changes with its tree.
+    /// A number that stays when the table is truncated, rewritten or renamed. `id` changes with its tree.
     pub fn stable_id(&self) -> ObjectId {
         self.definition.origin.unwrap_or(self.id)
     }
@@ -206,6 +206,16 @@ impl Table {
                 dropped,
             }),
             _ => Ok(()),
+        }
+    }
+
+    /// Refuses a read point at which its tree still held the uncommitted rows of a scratch table.
+    #[inline]
+    pub(crate) fn check_adopted(&self, at: Lsn) -> Result<(), EngineError> {
+        match at >= self.definition.adopted {
+            true => Ok(()),
+            false if self.stable_id() == self.id => Err(EngineError::unknown_table(&self.name, at)),
+            false => Err(schema_changed(self, self.definition.adopted)),
         }
     }
 

@@ -1,5 +1,6 @@
 //! Violations of constraints that a transaction may still repair, and which constraints it defers.
 
+use std::collections::VecDeque;
 use std::sync::Arc;
 
 use aurora_page::Value;
@@ -39,8 +40,29 @@ pub(crate) enum Cause {
     ParentUpdated,
 }
 
+/// A foreign key with the table that has it.
+#[derive(Clone)]
+pub(crate) struct Link {
+    pub child: Arc<Table>,
+    pub position: usize,
+}
+
+/// Values that a parent has lost, and whose referring rows are yet to be dealt with.
+#[derive(Clone)]
+pub(crate) struct Loss {
+    pub parent: Arc<Table>,
+    pub link: Link,
+    pub old: Vec<Value>,
+    /// The values that it has instead; `None` if it was deleted.
+    pub new: Option<Vec<Value>>,
+}
+
 #[derive(Default)]
 pub(crate) struct Deferred {
+    /// The actions of foreign keys wait for the end of the statement, whose later writes still have the old values.
+    pub actions_wait: bool,
+    /// What they are to deal with, each with the number of savepoints that had been made.
+    pub losses: VecDeque<(Loss, u64)>,
     /// Foreign keys and deferrable unique indexes are checked at the end of the present statement.
     pub until_statement_ends: bool,
     /// The transaction's choice for all deferrable constraints, and then for single ones by name.
@@ -77,7 +99,10 @@ impl Txn {
     /// Lets the writes of the present statement violate foreign keys and deferrable unique indexes. The caller must end
     /// the statement with `Engine::check_constraints`.
     pub fn defer_until_statement_ends(&mut self) {
-        self.deferred.until_statement_ends = true;
+        (
+            self.deferred.until_statement_ends,
+            self.deferred.actions_wait,
+        ) = (true, true);
     }
 
     /// Whether violations remain to be checked before the commit.

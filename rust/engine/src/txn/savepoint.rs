@@ -77,6 +77,8 @@ impl Txn {
             }
         }
         self.writes.marks.truncate(at + 1);
+        let losses = &mut self.deferred.losses;
+        losses.truncate(losses.partition_point(|(_, savepoints)| *savepoints < savepoint.0));
         Ok(())
     }
 

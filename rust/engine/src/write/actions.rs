@@ -16,19 +16,9 @@ use crate::schema::definition::ReferenceAction;
 use crate::schema::table::Table;
 use crate::storage::row::RowView;
 use crate::txn::conflicts::key_hash;
-use crate::txn::deferred::Cause;
+use crate::txn::deferred::{Cause, Loss};
 use crate::txn::{Txn, check_limits};
-use crate::write::foreign_keys::Link;
 use crate::write::{apply, check_values_of};
-
-/// Values that a parent has lost, and whose referring rows are yet to be dealt with.
-struct Loss {
-    parent: Arc<Table>,
-    link: Link,
-    old: Vec<Value>,
-    /// The values that it has instead; `None` if it was deleted.
-    new: Option<Vec<Value>>,
-}
 
 type Losses = VecDeque<Loss>;
 
@@ -83,6 +73,20 @@ impl<V: Volume> Engine<V> {
         })
     }
 
+    /// Runs the actions that have waited for the statement's other writes.
+    pub(super) fn run_waiting_actions(&self, txn: &mut Txn) -> Attempt<()> {
+        txn.deferred.actions_wait = false;
+        while let Some((loss, _)) = txn.deferred.losses.front().cloned() {
+            txn.deferred.until_statement_ends = true;
+            self.with_actions(txn, |_, losses| {
+                losses.push_back(loss);
+                Ok(true)
+            })?;
+            txn.deferred.losses.pop_front();
+        }
+        Ok(())
+    }
+
     fn with_actions(
         &self,
         txn: &mut Txn,
@@ -91,6 +95,12 @@ impl<V: Volume> Engine<V> {
         self.atomically(txn, |txn| {
             let (mut losses, mut rows) = (Losses::new(), 0);
             let is_found = first(txn, &mut losses)?;
+            if txn.deferred.actions_wait {
+                let savepoints = txn.writes.savepoints;
+                txn.deferred
+                    .losses
+                    .extend(losses.drain(..).map(|loss| (loss, savepoints)));
+            }
             while let Some(loss) = losses.pop_front() {
                 let keys = self.affected(txn, &loss)?;
                 // This also ends updates that cascade in a circle.
@@ -132,7 +142,11 @@ impl<V: Volume> Engine<V> {
         let Some(row) = self.current(txn, child, key)? else {
             return Ok(());
         };
-        if self.referred_by(txn, child, reference, &row)?.as_ref() != Some(&loss.old) {
+        let key_of = |values: &[Value]| child.indexes[reference.index].tree.key(values).ok();
+        if self
+            .referred_by(txn, child, reference, &row)?
+            .is_none_or(|values| key_of(&values) != key_of(&loss.old))
+        {
             return Ok(());
         }
         let columns = reference.columns.iter().copied();

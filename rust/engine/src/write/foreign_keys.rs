@@ -10,15 +10,8 @@ use crate::error::{Attempt, EngineError};
 use crate::schema::constraints::Reference;
 use crate::schema::table::Table;
 use crate::storage::row::RowView;
-use crate::txn::deferred::{Cause, Pending, Violation};
+use crate::txn::deferred::{Cause, Link, Pending, Violation};
 use crate::txn::{Isolation, Txn};
-
-/// A foreign key with the table that has it.
-#[derive(Clone)]
-pub(crate) struct Link {
-    pub child: Arc<Table>,
-    position: usize,
-}
 
 impl Link {
     pub fn reference(&self) -> &Reference {
@@ -205,8 +198,9 @@ impl<V: Volume> Engine<V> {
         entries.iter().map(row_key).collect()
     }
 
-    /// Ends a statement: checks the postponed violations of all constraints that do not wait for the commit.
+    /// Ends a statement: runs the actions of foreign keys, and checks the postponed violations of all constraints that do not wait for the commit.
     pub fn check_constraints(&self, txn: &mut Txn) -> Attempt<()> {
+        self.run_waiting_actions(txn)?;
         txn.deferred.until_statement_ends = false;
         self.check_pending(txn, txn.deferred.seen, |txn, pending| {
             !txn.deferred.defers(&pending.constraint, pending.timing)

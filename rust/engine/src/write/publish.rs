@@ -13,7 +13,7 @@ use crate::schema::table::{Table, schema_changed};
 use crate::storage::edit::Edit;
 use crate::storage::overflow::Chains;
 use crate::txn::Writes;
-use crate::txn::conflicts::Conflicts;
+use crate::txn::conflicts::{Conflicts, Verdict};
 use crate::txn::drafts::Draft;
 
 /// What an MTR has made of a transaction's drafts.
@@ -122,10 +122,14 @@ impl<V: Volume> Engine<V> {
         published: &mut Published,
     ) -> Attempt<Arc<Table>> {
         let (mut schema, mut definition) = (table.schema.clone(), table.definition.clone());
+        let is_adopted = head.is_none_or(|head| head.id != table.id);
+        if is_adopted {
+            definition.adopted = self.volume.spent().next();
+        }
         for def in definition
             .indexes
             .iter_mut()
-            .filter(|def| draft.fresh.contains(&def.id))
+            .filter(|def| is_adopted || draft.fresh.contains(&def.id))
         {
             def.state = IndexState::Ready(edit.at);
         }
@@ -214,9 +218,9 @@ fn unchanged_head(
         )
     };
     let head = head.filter(|head| rest(head) == rest(base));
-    match (head, conflicts.load_since(base.id, draft.locked_at)) {
-        (Some(head), None) => Ok(Arc::new(head)),
-        (Some(_), Some(_)) => Err(base.load_conflict().into()),
+    match (head, conflicts.tree_since(base.id, draft.locked_at)) {
+        (Some(head), Verdict::Unchanged) => Ok(Arc::new(head)),
+        (Some(_), _) => Err(base.load_conflict().into()),
         (None, _) => Err(schema_changed(base, edit.at).into()),
     }
 }

@@ -13,7 +13,7 @@ use aurora_runtime::{
 use aurora_session::{Backend, Database, admin};
 use parking_lot::Mutex;
 use pyo3::prelude::*;
-use pyo3::types::{PyDict, PyList, PyType};
+use pyo3::types::{PyDict, PyList};
 
 use crate::cluster::instance::Instance;
 use crate::cluster::{backup, shared};
@@ -21,7 +21,6 @@ use crate::convert::errors::raise;
 use crate::convert::from_py::datetime_us;
 use crate::convert::iterable::bounded;
 use crate::convert::pytypes::types;
-use crate::convert::schema::PySchema;
 use crate::db::Db;
 use crate::event_loop::in_flight::InFlight;
 use crate::exceptions::{both_given, duration};
@@ -42,7 +41,6 @@ use crate::table::arguments;
 use crate::table::definition::readable;
 use crate::table::handle::PyTable;
 use crate::table::index::PyIndex;
-use crate::table::spec::Extras;
 use crate::transaction::blocking::Transaction;
 use crate::transaction::view::View;
 
@@ -239,63 +237,10 @@ impl Cluster {
         Ok(self.db.current(py)?.vdl().0)
     }
 
-    fn _create_table(
-        &self,
-        py: Python<'_>,
-        name: &str,
-        schema: &Bound<'_, PySchema>,
-        classes: (Bound<'_, PyType>, Bound<'_, PyType>),
-        exist_ok: bool,
-        extras: Extras,
-    ) -> PyResult<PyTable> {
-        let (schema, (row, declared)) = (&schema.get().0, classes);
-        let spec = extras.spec(py, name, schema)?;
-        let branch = self.writable(py)?.engine().branch();
-        let table = self.db.create_table(Gil(py), name, &spec, exist_ok);
-        let table = table.or_raise(py)?;
-        PyTable::new(self.db.clone(), table, &row, &declared, branch)
-    }
-
-    fn _table_schema(&self, py: Python<'_>, name: &str) -> PyResult<PySchema> {
-        Ok(PySchema(Arc::new(
-            self.find_table(py, name)?.schema.clone(),
-        )))
-    }
-
-    /// Opens a table with the row class that `class_of` returns for its schema. The definition is
-    /// looked up only once, so a concurrent ALTER cannot make the class and the handle disagree.
-    #[pyo3(signature = (name, class_of, declared))]
-    fn _open_table(
-        &self,
-        py: Python<'_>,
-        name: &str,
-        class_of: &Bound<'_, PyAny>,
-        declared: Option<&Bound<'_, PyType>>,
-    ) -> PyResult<PyTable> {
-        let branch = self.db.cluster(py)?.engine().branch();
-        let table = self.find_table(py, name)?;
-        let schema = PySchema(Arc::new(table.schema.clone()));
-        let class = class_of.call1((schema,))?.cast_into::<PyType>()?;
-        let declared = declared.unwrap_or(&class);
-        PyTable::new(self.db.clone(), table, &class, declared, branch)
-    }
-
-    /// Drops a table and frees its space.
-    fn drop_table(&self, py: Python<'_>, name: &str) -> PyResult<()> {
-        self.db.drop_table(Gil(py), name).or_raise(py)
-    }
-
     /// Drops the table of this handle, atomically and only if it has no rows.
     #[pyo3(name = "_drop_if_empty")]
     fn drop_if_empty(&self, py: Python<'_>, table: &PyTable) -> PyResult<()> {
         self.db.drop_if_empty(Gil(py), table).or_raise(py)
-    }
-
-    /// The names of the tables.
-    fn tables(&self, py: Python<'_>) -> PyResult<Vec<String>> {
-        self.db.current(py)?;
-        let tables = self.db.run(py, |engine| engine.tables(engine.readable()))?;
-        Ok(tables.iter().map(|table| table.name.clone()).collect())
     }
 
     /// A transaction: `with db.transaction() as tx`.
@@ -738,10 +683,6 @@ impl Cluster {
 impl Cluster {
     fn handle(&self, instance: Arc<aurora_runtime::Instance>) -> Instance {
         Instance::new(self.db.clone(), instance)
-    }
-
-    pub fn find_table(&self, py: Python<'_>, name: &str) -> PyResult<Arc<aurora_engine::Table>> {
-        self.db.find_table(Gil(py), name).or_raise(py)
     }
 
     pub fn writable(&self, py: Python<'_>) -> PyResult<&Backend> {

@@ -1,33 +1,16 @@
-//! Changes the columns and the name of a table.
+//! Changes the columns of a table.
 
 use aurora_engine::Alter;
 use aurora_page::{Column, DataType, Value};
 use aurora_session::column_position;
 use pyo3::prelude::*;
 
-use crate::cluster::handle::Cluster;
 use crate::convert::from_py::to_value;
 use crate::convert::scalars::is_null;
 use crate::convert::schema::{parse_type, unknown_type};
+use crate::ddl::scope::Scope;
 use crate::exceptions::in_table;
-use crate::session::{Gil, OrRaise};
-use crate::table::arguments;
-use crate::table::definition::check_owner;
-use crate::table::handle::PyTable;
-
-/// Raises `InvalidOption` if the table belongs to another cluster.
-#[pyfunction(name = "check_owner")]
-pub fn check_owner_of(
-    cluster: &Cluster,
-    #[pyo3(from_py_with = arguments::table)] table: &Bound<'_, PyTable>,
-) -> PyResult<()> {
-    check_owner(&cluster.db, table)
-}
-
-/// Applies a change and waits until it is durable.
-pub fn alter(py: Python<'_>, cluster: &Cluster, table: &str, change: &Alter) -> PyResult<()> {
-    cluster.db.alter_table(Gil(py), table, change).or_raise(py)
-}
+use crate::session::OrRaise;
 
 fn typed(py: Python<'_>, column: &str, kind: &str) -> PyResult<DataType> {
     parse_type(kind).ok_or_else(|| unknown_type(py, column, kind))
@@ -37,7 +20,7 @@ fn typed(py: Python<'_>, column: &str, kind: &str) -> PyResult<DataType> {
 #[pyfunction]
 pub fn add_column(
     py: Python<'_>,
-    cluster: &Cluster,
+    scope: Scope,
     table: &str,
     column: &str,
     kind: &str,
@@ -62,19 +45,19 @@ pub fn add_column(
         nullable,
         initial,
     };
-    alter(py, cluster, table, &change)
+    scope.alter(py, table, change)
 }
 
 /// Sets a column's default. `None` removes it.
 #[pyfunction]
 pub fn set_default(
     py: Python<'_>,
-    cluster: &Cluster,
+    scope: Scope,
     table: &str,
     column: &str,
     default: &Bound<'_, PyAny>,
 ) -> PyResult<()> {
-    let schema = &cluster.find_table(py, table)?.schema;
+    let schema = &scope.definition(py, table)?.schema;
     let index = usize::from(column_position(table, schema, column).or_raise(py)?);
     let to = match is_null(default) {
         true => Value::Null,
@@ -82,56 +65,38 @@ pub fn set_default(
             .map_err(|error| in_table(py, error, table, None))?,
     };
     let (name, made_for) = (column.to_owned(), schema.columns()[index].data_type);
-    alter(
-        py,
-        cluster,
-        table,
-        &Alter::SetDefault { name, to, made_for },
-    )
+    scope.alter(py, table, Alter::SetDefault { name, to, made_for })
 }
 
 /// Drops a column.
 #[pyfunction]
-pub fn drop_column(py: Python<'_>, cluster: &Cluster, table: &str, column: &str) -> PyResult<()> {
+pub fn drop_column(py: Python<'_>, scope: Scope, table: &str, column: &str) -> PyResult<()> {
     let name = column.to_owned();
-    alter(py, cluster, table, &Alter::DropColumn { name })
+    scope.alter(py, table, Alter::DropColumn { name })
 }
 
 /// Renames a column.
 #[pyfunction]
 pub fn rename_column(
     py: Python<'_>,
-    cluster: &Cluster,
+    scope: Scope,
     table: &str,
     column: &str,
     to: &str,
 ) -> PyResult<()> {
     let (name, to) = (column.to_owned(), to.to_owned());
-    alter(py, cluster, table, &Alter::RenameColumn { name, to })
+    scope.alter(py, table, Alter::RenameColumn { name, to })
 }
 
 /// Widens a column's type.
 #[pyfunction]
 pub fn widen_column(
     py: Python<'_>,
-    cluster: &Cluster,
+    scope: Scope,
     table: &str,
     column: &str,
     kind: &str,
 ) -> PyResult<()> {
     let (name, to) = (column.to_owned(), typed(py, column, kind)?);
-    alter(py, cluster, table, &Alter::WidenColumn { name, to })
-}
-
-/// Removes all rows.
-#[pyfunction]
-pub fn truncate(py: Python<'_>, cluster: &Cluster, table: &str) -> PyResult<()> {
-    cluster.db.truncate_table(Gil(py), table).or_raise(py)
-}
-
-/// Renames a table.
-#[pyfunction]
-pub fn rename_table(py: Python<'_>, cluster: &Cluster, table: &str, to: &str) -> PyResult<()> {
-    let to = to.to_owned();
-    alter(py, cluster, table, &Alter::Rename { to })
+    scope.alter(py, table, Alter::WidenColumn { name, to })
 }

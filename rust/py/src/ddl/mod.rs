@@ -2,4 +2,6 @@
 
 pub(crate) mod alter;
 pub(crate) mod constraints;
+pub(crate) mod scope;
 pub(crate) mod statistics;
+pub(crate) mod tables;

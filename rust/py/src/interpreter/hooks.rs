@@ -28,6 +28,8 @@ pub struct Hooks {
     pub async_scan: Py<PyAny>,
     pub async_sql: Py<PyAny>,
     pub async_restore_rows: Py<PyAny>,
+    pub async_change_schema: Py<PyAny>,
+    pub schema_editor: Py<PyAny>,
     pub to_numpy: Py<PyAny>,
     pub to_pandas: Py<PyAny>,
     pub table_html: Py<PyAny>,

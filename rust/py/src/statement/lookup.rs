@@ -1,6 +1,6 @@
 //! Lookups of one row by primary key or by a unique index.
 
-use aurora_engine::{LockWaiting, Txn};
+use aurora_engine::{LockMode, LockWaiting, Txn};
 use aurora_page::KeyBuf;
 use aurora_session::{Engine, IndexLookup, LongValues};
 use pyo3::prelude::*;
@@ -91,7 +91,7 @@ impl Operation for Get {
 }
 
 /// A lookup that also locks the row.
-pub struct GetForUpdate(pub Get, pub LockWaiting);
+pub struct GetForUpdate(pub Get, pub (LockMode, LockWaiting));
 
 impl Operation for GetForUpdate {
     const WRITES: bool = true;
@@ -102,11 +102,11 @@ impl Operation for GetForUpdate {
         engine: &Engine,
         txn: &mut Txn,
     ) -> Tried<Bound<'py, PyAny>> {
-        let GetForUpdate(get, waiting) = self;
+        let GetForUpdate(get, how) = self;
         let (table, part) = (get.table.get(), get.part.as_deref());
         let row = match &mut get.by {
-            By::Key(key) => engine.get_for_update(txn, &table.table, key, *waiting)?,
-            By::Index(lookup) => lookup.lock(engine, txn, &table.table, *waiting)?,
+            By::Key(key) => engine.get_locked(txn, &table.table, key, *how)?,
+            By::Index(lookup) => lookup.lock(engine, txn, &table.table, *how)?,
         };
         found(py, engine, txn, table, part, row, &mut get.long)
     }

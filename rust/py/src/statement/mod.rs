@@ -1,6 +1,7 @@
 //! The operations of a transaction, shared by the blocking and the asyncio classes.
 
 pub(crate) mod commit;
+pub(crate) mod control;
 pub(crate) mod load;
 pub(crate) mod lookup;
 pub(crate) mod many;

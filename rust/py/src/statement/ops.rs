@@ -7,9 +7,10 @@ use aurora_page::{DataType, KeyBuf, Lsn, OverflowRef, ValueRef};
 use aurora_session::{Engine, LongValues, Statement};
 use pyo3::IntoPyObjectExt;
 use pyo3::prelude::*;
-use pyo3::types::{PyBytes, PyDict, PyList, PyString};
+use pyo3::types::{PyBytes, PyDict, PyList, PyString, PyTuple};
 use smallvec::SmallVec;
 
+use crate::convert::from_py::to_value;
 use crate::convert::row_shape::RowShape;
 use crate::convert::to_py::{json_to_py, to_py};
 use crate::exceptions::in_table;
@@ -155,6 +156,7 @@ impl<S: Statement<Output: Written> + Send + 'static> Operation for Write<S> {
 
 pub type Upsert = Write<aurora_session::Upsert>;
 pub type Update = Write<aurora_session::Update>;
+pub type UpdateKey = Write<aurora_session::UpdateKey>;
 pub type Delete = Write<aurora_session::Delete>;
 
 impl Upsert {
@@ -175,6 +177,32 @@ impl Update {
         let at_key = |error| of_table(table, error, Some(&this.table.show_key(&key)));
         let changes = this.changes(table.py(), changes).map_err(at_key)?;
         let update = aurora_session::Update::new(this.table.clone(), key, changes);
+        Ok(Write::of(table, update))
+    }
+}
+
+impl UpdateKey {
+    pub fn new(
+        table: &Bound<'_, PyTable>,
+        key: &Bound<'_, PyAny>,
+        to: &Bound<'_, PyAny>,
+    ) -> PyResult<UpdateKey> {
+        let (this, key) = (table.get(), key_of(table, key)?);
+        // This gives the errors of any other key, so that `to` has the key's shape afterwards.
+        key_of(table, to)?;
+        let given: Vec<_> = match to.cast::<PyTuple>() {
+            Ok(values) => values.iter().collect(),
+            Err(_) => vec![to.clone()],
+        };
+        let parts = this.table.schema.key().iter().zip(&given);
+        let to = parts.map(|(part, value)| {
+            to_value(
+                &this.table.schema.columns()[usize::from(part.column)],
+                value,
+            )
+        });
+        let update =
+            aurora_session::UpdateKey::new(this.table.clone(), key, to.collect::<PyResult<_>>()?);
         Ok(Write::of(table, update))
     }
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use aurora_engine::{Isolation, LockWaiting};
+use aurora_engine::{Isolation, LockMode, LockWaiting};
 use aurora_runtime::LOCK_TIMEOUT_DEFAULT;
 use aurora_session::Options;
 use pyo3::prelude::*;
@@ -89,25 +89,33 @@ pub fn isolation_name(isolation: Isolation) -> &'static str {
     }
 }
 
-/// What `for_update`, `nowait` and `skip_locked` come to; `None` for reading without a lock.
+/// The lock that a read takes, and whether it waits for it; `None` for reading without a lock.
 pub fn locking(
     py: Python<'_>,
-    for_update: bool,
+    (for_update, for_share): (bool, bool),
     nowait: bool,
     skip_locked: bool,
-) -> PyResult<Option<LockWaiting>> {
-    match (for_update, nowait, skip_locked) {
-        (false, false, false) => Ok(None),
-        (true, false, false) => Ok(Some(LockWaiting::Wait)),
-        (true, true, false) => Ok(Some(LockWaiting::NoWait)),
-        (true, false, true) => Ok(Some(LockWaiting::Skip)),
-        (true, true, true) => Err(both_given(py, "for_update", "nowait or skip_locked")),
-        (false, _, _) => Err(misused_option(
-            py,
-            "nowait and skip_locked",
-            "only a locking read waits; also pass for_update=True",
-            "for_update=True",
-            "for_update=False",
-        )),
-    }
+) -> PyResult<Option<(LockMode, LockWaiting)>> {
+    let mode = match (for_update, for_share) {
+        (true, false) => LockMode::Exclusive,
+        (false, true) => LockMode::Share,
+        (true, true) => return Err(both_given(py, "for_update", "for_update or for_share")),
+        (false, false) if !nowait && !skip_locked => return Ok(None),
+        (false, false) => {
+            return Err(misused_option(
+                py,
+                "nowait and skip_locked",
+                "only a locking read waits; also pass for_update=True",
+                "for_update=True",
+                "for_update=False",
+            ));
+        }
+    };
+    let waiting = match (nowait, skip_locked) {
+        (false, false) => LockWaiting::Wait,
+        (true, false) => LockWaiting::NoWait,
+        (false, true) => LockWaiting::Skip,
+        (true, true) => return Err(both_given(py, "for_update", "nowait or skip_locked")),
+    };
+    Ok(Some((mode, waiting)))
 }

@@ -1,11 +1,11 @@
 //! A table: its place in the engine, its row class, and keys from Python objects.
 
 use std::ops::Deref;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 use aurora_engine::Table;
 use aurora_page::{Column, DataType, KEY_BYTES_MAX, KeyBuf, Schema, Value};
-use aurora_session::{Changes, Defaults, Error, TableHandle};
+use aurora_session::{Changes, Defaults, Error, TableHandle, Transaction};
 use parking_lot::Mutex;
 use pyo3::prelude::*;
 use pyo3::types::{PyDict, PyList, PyString, PyTuple, PyType};
@@ -20,6 +20,7 @@ use crate::exceptions::{Raise, describe, invalid_option, none_given};
 use crate::expr::expression::Expr;
 use crate::interpreter::hooks::hooks;
 use crate::session::{Gil, OrRaise, from_python, raise_sql};
+use crate::statement::txn::Core;
 use crate::table::arguments::wrong_type;
 use crate::table::defaults::{self, Maker};
 use crate::table::definition::row_class;
@@ -43,6 +44,8 @@ pub struct PyTable {
     pub successors: Mutex<Vec<Py<PyTable>>>,
     /// Shapes of some of the columns, as they were asked for lately.
     parts: Mutex<Vec<Arc<RowShape>>>,
+    /// The transaction that opened it. While that is open, the handle describes the table as it sees it.
+    opened_in: Weak<Transaction>,
 }
 
 impl Deref for PyTable {
@@ -66,11 +69,20 @@ impl PyTable {
         Ok(PyTable::head(slf)?.name.clone())
     }
 
+    /// A number that stays the table's through all schema changes.
+    #[getter]
+    fn id(&self) -> u64 {
+        self.table.stable_id().0
+    }
+
     #[getter]
     fn row<'py>(slf: &Bound<'py, PyTable>) -> Bound<'py, PyType> {
         let this = slf.get();
         // A closed cluster's table has the class that it had; so has one whose class does not fit any more.
-        let table = crate::table::definition::newest(&this.db, slf).unwrap_or_else(|_| slf.clone());
+        let table = match this.draft(slf.py()) {
+            Some(_) => slf.clone(),
+            None => crate::table::definition::newest(&this.db, slf).unwrap_or_else(|_| slf.clone()),
+        };
         table.get().shape.class(slf.py()).clone()
     }
 
@@ -115,8 +127,7 @@ impl PyTable {
 
     /// Returns the index with this name.
     fn index(slf: &Bound<'_, PyTable>, name: &str) -> PyResult<PyIndex> {
-        let (py, this) = (slf.py(), slf.get());
-        let index = this.db.find_index(Gil(py), this, name).or_raise(py)?;
+        let index = aurora_session::index_named(&*head(slf)?, name).or_raise(slf.py())?;
         Ok(PyIndex::new(slf, index))
     }
 
@@ -168,7 +179,25 @@ impl PyTable {
             handle,
             successors: Mutex::default(),
             parts: Mutex::default(),
+            opened_in: Weak::new(),
         })
+    }
+
+    /// This handle as one that a transaction has opened.
+    pub fn opened_in(self, core: Option<&Arc<Core>>) -> PyTable {
+        let opened_in = core.map_or_else(Weak::new, |core| Arc::downgrade(&core.txn));
+        PyTable { opened_in, ..self }
+    }
+
+    /// The uncommitted definition that the transaction which opened the handle has given its table.
+    pub fn draft(&self, py: Python<'_>) -> Option<Arc<Table>> {
+        Some(
+            self.opened_in
+                .upgrade()?
+                .draft_of(Gil(py), self)
+                .ok()??
+                .table,
+        )
     }
 
     /// A handle whose row class is generated from the table's schema.
@@ -241,8 +270,11 @@ impl PyTable {
     }
 
     /// The table as it is now; of one that is gone, or of a closed cluster, as it was.
-    fn head(slf: &Bound<'_, PyTable>) -> PyResult<Arc<Table>> {
+    pub fn head(slf: &Bound<'_, PyTable>) -> PyResult<Arc<Table>> {
         let this = slf.get();
+        if let Some(draft) = this.draft(slf.py()) {
+            return Ok(draft);
+        }
         let Ok(cluster) = this.db.session.cluster() else {
             return Ok(this.table.clone());
         };

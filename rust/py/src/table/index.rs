@@ -5,15 +5,17 @@ use std::sync::Arc;
 use aurora_engine::{Index, Table};
 use aurora_page::{KEY_BYTES_MAX, KeyBuf};
 use aurora_runtime::plural;
-use aurora_session::{IndexLookup, Order};
+use aurora_session::{IndexLookup, Order, index_named};
 use pyo3::prelude::*;
 use pyo3::types::PyTuple;
 
 use crate::convert::scalars::is_null;
 use crate::exceptions::{Raise, describe};
+use crate::expr::expression::Expr;
 use crate::session::{Gil, OrRaise};
 use crate::table::arguments::type_mismatch;
 use crate::table::handle::{PyTable, encode_prefix};
+use crate::table::spec::{TIMINGS, name_of};
 
 /// An index of a table.
 #[pyclass(name = "Index", module = "aurora_engine._engine", frozen, generic)]
@@ -46,6 +48,22 @@ impl PyIndex {
     #[getter]
     fn unique(&self) -> bool {
         self.index.def.unique
+    }
+
+    /// The condition of a partial index.
+    #[getter]
+    fn r#where(&self, py: Python<'_>) -> PyResult<Option<Expr>> {
+        let head = head(self.table.bind(py))?;
+        let index = index_named(&head, self.name()).or_raise(py)?;
+        Ok(index
+            .filter()
+            .map(|filter| Expr::of(filter.expr().with_names(&head.schema))))
+    }
+
+    /// When uniqueness is checked.
+    #[getter]
+    fn timing(&self) -> &'static str {
+        name_of(&TIMINGS, self.index.def.timing)
     }
 
     /// Whether the index was fully built when this handle was created.
@@ -147,5 +165,7 @@ impl PyIndex {
 /// The table's newest definition.
 pub fn head(table: &Bound<'_, PyTable>) -> PyResult<Arc<Table>> {
     let (py, table) = (table.py(), table.get());
-    table.db.head_table(Gil(py), table).or_raise(py)
+    table
+        .draft(py)
+        .map_or_else(|| table.db.head_table(Gil(py), table).or_raise(py), Ok)
 }

@@ -1,6 +1,6 @@
 //! Converts the definitions of indexes and constraints between Python and the engine.
 
-use aurora_engine::{CheckSpec, IndexSpec, ReferenceAction, ReferenceSpec, TableSpec};
+use aurora_engine::{CheckSpec, IndexSpec, ReferenceAction, ReferenceSpec, TableSpec, Timing};
 use aurora_page::Schema;
 use aurora_scan::expr::Expr as Tree;
 use aurora_session::column_position;
@@ -22,36 +22,103 @@ pub enum IndexColumn {
     Expr(Py<Expr>),
 }
 
-/// Converts the definition of an index.
-pub fn index_spec(
-    py: Python<'_>,
-    table: &str,
-    schema: &Schema,
-    (name, columns, unique): &IndexArgs,
-) -> PyResult<IndexSpec> {
-    let part = |(column, descending): &(IndexColumn, bool)| match column {
-        IndexColumn::Name(name) => (Tree::column(name.clone()), *descending),
-        IndexColumn::Expr(expr) => (Tree::clone(&expr.get().tree), *descending),
-    };
-    let parts = columns.iter().map(part).collect();
-    aurora_session::index_spec(table, schema, name, parts, *unique).or_raise(py)
+const ACTIONS: [(&str, ReferenceAction); 5] = [
+    ("restrict", ReferenceAction::Restrict),
+    ("cascade", ReferenceAction::Cascade),
+    ("set null", ReferenceAction::SetNull),
+    ("no action", ReferenceAction::NoAction),
+    ("set default", ReferenceAction::SetDefault),
+];
+pub const TIMINGS: [(&str, Timing); 3] = [
+    ("immediate", Timing::Immediate),
+    ("deferrable", Timing::Deferrable),
+    ("deferred", Timing::Deferred),
+];
+
+/// The name that an argument uses for a value.
+pub fn name_of<T: PartialEq>(choices: &[(&'static str, T)], value: T) -> &'static str {
+    choices
+        .iter()
+        .find(|(_, own)| *own == value)
+        .map_or("", |(name, _)| name)
 }
 
-/// Converts the definition of a foreign key.
-pub fn reference_spec(
+/// The value that an argument names.
+pub fn choice<T: Copy>(
     py: Python<'_>,
-    table: &str,
-    schema: &Schema,
-    (name, columns, parent, on_delete): &ReferenceArgs,
-) -> PyResult<ReferenceSpec> {
-    let position = |column: &String| column_position(table, schema, column).or_raise(py);
-    Ok(ReferenceSpec {
-        name: name.clone(),
-        columns: columns.iter().map(position).collect::<PyResult<_>>()?,
-        parent: parent.clone(),
-        on_delete: on_delete_of(py, on_delete)?,
-        ..ReferenceSpec::default()
+    option: &str,
+    choices: &[(&str, T)],
+    given: &str,
+) -> PyResult<T> {
+    let found = choices.iter().find(|(name, _)| *name == given);
+    found.map(|(_, value)| *value).ok_or_else(|| {
+        let mut names: Vec<String> = choices
+            .iter()
+            .map(|(name, _)| format!("{name:?}"))
+            .collect();
+        let last = names.pop().unwrap_or_default();
+        invalid_option(
+            py,
+            option,
+            &format!("{} or {last}", names.join(", ")),
+            &format!("{given:?}"),
+        )
     })
+}
+
+/// The declaration of an index: name, columns with whether they descend, unique, condition and timing.
+#[derive(FromPyObject)]
+pub struct IndexArgs(
+    String,
+    Vec<(IndexColumn, bool)>,
+    bool,
+    Option<Py<Expr>>,
+    String,
+);
+
+impl IndexArgs {
+    pub fn spec(&self, py: Python<'_>, table: &str, schema: &Schema) -> PyResult<IndexSpec> {
+        let IndexArgs(name, columns, unique, filter, timing) = self;
+        let part = |(column, descending): &(IndexColumn, bool)| match column {
+            IndexColumn::Name(name) => (Tree::column(name.clone()), *descending),
+            IndexColumn::Expr(expr) => (Tree::clone(&expr.get().tree), *descending),
+        };
+        let parts = columns.iter().map(part).collect();
+        Ok(IndexSpec {
+            filter: filter
+                .as_ref()
+                .map(|filter| Tree::clone(&filter.get().tree)),
+            timing: choice(py, "timing", &TIMINGS, timing)?,
+            ..aurora_session::index_spec(table, schema, name, parts, *unique).or_raise(py)?
+        })
+    }
+}
+
+/// The attributes of a `ForeignKey`.
+#[derive(FromPyObject)]
+pub struct ReferenceArgs {
+    name: String,
+    columns: Vec<String>,
+    parent: String,
+    parent_index: Option<String>,
+    on_delete: String,
+    on_update: String,
+    timing: String,
+}
+
+impl ReferenceArgs {
+    pub fn spec(&self, py: Python<'_>, table: &str, schema: &Schema) -> PyResult<ReferenceSpec> {
+        let position = |column: &String| column_position(table, schema, column).or_raise(py);
+        Ok(ReferenceSpec {
+            name: self.name.clone(),
+            columns: self.columns.iter().map(position).collect::<PyResult<_>>()?,
+            parent: self.parent.clone(),
+            parent_index: self.parent_index.clone(),
+            on_delete: choice(py, "on_delete", &ACTIONS, &self.on_delete)?,
+            on_update: choice(py, "on_update", &ACTIONS, &self.on_update)?,
+            timing: choice(py, "timing", &TIMINGS, &self.timing)?,
+        })
+    }
 }
 
 /// A table's checks and then its foreign keys, as Python objects.
@@ -70,40 +137,21 @@ pub fn constraints<'py>(table: &Bound<'py, PyTable>) -> PyResult<Bound<'py, PyTu
             column.name.as_str()
         });
         let names = PyTuple::new(py, names.collect::<Vec<_>>())?;
-        let on_delete = on_delete_name(one.def.on_delete);
-        let (name, parent) = (one.def.name.as_str(), one.def.parent.as_str());
-        found.push(foreign_key.call1((name, names, parent, on_delete))?);
+        let def = &one.def;
+        let [on_delete, on_update] =
+            [def.on_delete, def.on_update].map(|action| name_of(&ACTIONS, action));
+        let timing = name_of(&TIMINGS, def.timing);
+        found.push(foreign_key.call1((
+            &def.name,
+            names,
+            &def.parent,
+            on_delete,
+            on_update,
+            &def.parent_index,
+            timing,
+        ))?);
     }
     PyTuple::new(py, found)
-}
-
-/// Name, columns and whether they are descending, unique.
-pub type IndexArgs = (String, Vec<(IndexColumn, bool)>, bool);
-/// Name, columns, parent, on delete.
-pub type ReferenceArgs = (String, Vec<String>, String, String);
-
-/// Parses the `on_delete` argument.
-fn on_delete_of(py: Python<'_>, on_delete: &str) -> PyResult<ReferenceAction> {
-    match on_delete {
-        "restrict" => Ok(ReferenceAction::Restrict),
-        "cascade" => Ok(ReferenceAction::Cascade),
-        "set null" => Ok(ReferenceAction::SetNull),
-        other => {
-            let expected = "\"restrict\", \"cascade\" or \"set null\"";
-            let got = format!("{other:?}");
-            Err(invalid_option(py, "on_delete", expected, &got))
-        }
-    }
-}
-
-fn on_delete_name(on_delete: ReferenceAction) -> &'static str {
-    match on_delete {
-        ReferenceAction::Restrict => "restrict",
-        ReferenceAction::Cascade => "cascade",
-        ReferenceAction::SetNull => "set null",
-        ReferenceAction::NoAction => "no action",
-        ReferenceAction::SetDefault => "set default",
-    }
 }
 
 /// The parts of a table definition other than its columns and key.
@@ -128,12 +176,12 @@ impl Extras {
     /// The complete table definition.
     pub fn spec(self, py: Python<'_>, table: &str, schema: &Schema) -> PyResult<TableSpec> {
         let place = |column: &String| column_position(table, schema, column).or_raise(py);
-        let index = |index| index_spec(py, table, schema, index);
+        let index = |index: &IndexArgs| index.spec(py, table, schema);
         let check = |(name, condition): &(String, Py<Expr>)| CheckSpec {
             name: name.clone(),
             condition: (*condition.get().tree).clone(),
         };
-        let reference = |reference| reference_spec(py, table, schema, reference);
+        let reference = |reference: &ReferenceArgs| reference.spec(py, table, schema);
         let default = |(name, value): &(String, Py<PyAny>)| {
             let column = &schema.columns()[usize::from(place(name)?)];
             let value = to_value(column, value.bind(py));

@@ -19,9 +19,10 @@ use crate::session::{Gil, OrRaise};
 use crate::sql::result::SqlResult;
 use crate::sql::session::SqlArgs;
 use crate::statement::commit::PyCommit;
+use crate::statement::control::{LockTable, SetDeferred};
 use crate::statement::lookup::{Get, GetForUpdate};
 use crate::statement::many::WriteMany;
-use crate::statement::ops::{Delete, GetMany, Insert, Operation, Update, Upsert};
+use crate::statement::ops::{Delete, GetMany, Insert, Operation, Update, UpdateKey, Upsert};
 use crate::statement::range::{RangeArgs, RowIterator};
 use crate::statement::txn::Core;
 use crate::statement::waiting::{isolation_name, locking};
@@ -43,6 +44,11 @@ impl Transaction {
             core: core.into(),
             awaited: AtomicBool::new(false),
         }
+    }
+
+    /// The transaction, for one more call.
+    pub fn core(&self, py: Python<'_>) -> PyResult<&Arc<Core>> {
+        self.check_loop(py).map(|()| &self.core)
     }
 
     fn run<'py>(&self, py: Python<'py>, op: impl Operation) -> PyResult<Bound<'py, PyAny>> {
@@ -109,7 +115,7 @@ impl Transaction {
 
     /// Returns the row of a key, or None. `for_update=True` also locks the row.
     #[expect(clippy::too_many_arguments, reason = "each is an argument of Python's")]
-    #[pyo3(signature = (table, key, *, columns=None, for_update=false, nowait=false, skip_locked=false))]
+    #[pyo3(signature = (table, key, *, columns=None, for_update=false, for_share=false, nowait=false, skip_locked=false))]
     fn get<'py>(
         &self,
         py: Python<'py>,
@@ -117,14 +123,15 @@ impl Transaction {
         key: &Bound<'py, PyAny>,
         columns: Option<&Bound<'py, PyAny>>,
         for_update: bool,
+        for_share: bool,
         nowait: bool,
         skip_locked: bool,
     ) -> PyResult<Bound<'py, PyAny>> {
-        let locking = locking(py, for_update, nowait, skip_locked)?;
+        let locking = locking(py, (for_update, for_share), nowait, skip_locked)?;
         let get = Get::new(table, key, columns, |table| self.core.table(table))?;
         match locking {
             None => self.run(py, get),
-            Some(waiting) => self.run(py, GetForUpdate(get, waiting)),
+            Some(how) => self.run(py, GetForUpdate(get, how)),
         }
     }
 
@@ -195,6 +202,41 @@ impl Transaction {
             .map(drop)
     }
 
+    /// Gives a row another primary key.
+    fn update_key<'py>(
+        &self,
+        py: Python<'py>,
+        table: &Bound<'py, PyAny>,
+        key: &Bound<'py, PyAny>,
+        new_key: &Bound<'py, PyAny>,
+    ) -> PyResult<Bound<'py, PyAny>> {
+        self.run(py, UpdateKey::new(&self.core.table(table)?, key, new_key)?)
+    }
+
+    /// Locks a table against writers until the transaction ends.
+    #[pyo3(signature = (table, mode="exclusive", *, nowait=false))]
+    fn lock_table<'py>(
+        &self,
+        py: Python<'py>,
+        table: &Bound<'py, PyAny>,
+        mode: &str,
+        nowait: bool,
+    ) -> PyResult<Bound<'py, PyAny>> {
+        self.run(py, LockTable::new(&self.core.table(table)?, mode, nowait)?)
+    }
+
+    /// Chooses whether deferrable constraints are checked at the commit, or now and with each write.
+    #[pyo3(signature = (*, deferred))]
+    fn set_constraints<'py>(&self, py: Python<'py>, deferred: bool) -> PyResult<Bound<'py, PyAny>> {
+        self.run(py, SetDeferred(deferred))
+    }
+
+    /// The schema changes of this transaction.
+    #[getter]
+    fn schema<'py>(slf: &Bound<'py, Self>) -> PyResult<Bound<'py, PyAny>> {
+        hooks(slf.py())?.schema_editor.bind(slf.py()).call1((slf,))
+    }
+
     /// Deletes the row of a key and returns whether it existed.
     fn delete<'py>(
         &self,
@@ -209,7 +251,7 @@ impl Transaction {
     #[expect(clippy::too_many_arguments, reason = "each is an argument of Python's")]
     #[pyo3(signature = (
         table, lo=None, hi=None, *, prefix=None, limit=None, reverse=false, columns=None, r#where=None,
-        for_update=false, nowait=false, skip_locked=false
+        for_update=false, for_share=false, nowait=false, skip_locked=false
     ))]
     fn range<'py>(
         &self,
@@ -223,11 +265,12 @@ impl Transaction {
         columns: Option<&Bound<'py, PyAny>>,
         r#where: Option<&Bound<'py, PyAny>>,
         for_update: bool,
+        for_share: bool,
         nowait: bool,
         skip_locked: bool,
     ) -> PyResult<RowIterator> {
         self.check_loop(py)?;
-        let locking = locking(py, for_update, nowait, skip_locked)?;
+        let locking = locking(py, (for_update, for_share), nowait, skip_locked)?;
         let args = RangeArgs::new(lo, hi, prefix, reverse);
         let rows = RowIterator::new(&self.core, table, args, limit, columns, r#where)?;
         Ok(rows.locking(locking))

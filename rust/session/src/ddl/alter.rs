@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use aurora_engine::{Alter, Attempt, Table, TableRef, TableSpec};
+use aurora_engine::{Alter, Attempt, SchemaChange, Table, TableRef, TableSpec, check_new_name};
 use aurora_page::{ObjectId, Schema};
 
 use crate::database::Database;
@@ -10,6 +10,7 @@ use crate::ddl::calls;
 use crate::error::{Error, Result, column_names};
 use crate::step::{Engine, Waiter};
 use crate::table::handle::TableHandle;
+use crate::transaction::{Options, Transaction};
 
 impl Database {
     /// The durable definition of a table.
@@ -127,9 +128,28 @@ impl Database {
         self.confirm(waiter, commit)
     }
 
-    /// Removes all rows of a table.
-    pub fn truncate_table(&self, waiter: impl Waiter, table: &str) -> Result<()> {
-        self.truncate_tables(waiter, &[table.to_owned()])
+    /// Renames a table. If foreign keys link it to others, that takes a transaction, which waits for their writers.
+    pub fn rename_table(&self, waiter: impl Waiter, table: &str, to: &str) -> Result<()> {
+        let rename = Alter::Rename { to: to.to_owned() };
+        let definition = &self.find_table(waiter, table)?.definition;
+        if definition.references.is_empty() && definition.referenced.is_empty() {
+            return self.alter_table(waiter, table, &rename);
+        }
+        check_new_name(to)?;
+        self.change_with_locks(waiter, table, &SchemaChange::Alter(rename))
+    }
+
+    /// Makes a change that has no online form, in a transaction of its own.
+    pub(super) fn change_with_locks(
+        &self,
+        waiter: impl Waiter,
+        table: &str,
+        change: &SchemaChange,
+    ) -> Result<()> {
+        let txn = Transaction::new(self.clone(), None, Options::default(), None);
+        txn.begin(waiter)?;
+        txn.schema(waiter).change(table, change)?;
+        txn.wait_committed(waiter, txn.submit(waiter)?).map(drop)
     }
 
     /// Removes all rows of several tables atomically.
@@ -138,6 +158,8 @@ impl Database {
             let tables = tables.to_vec();
             return self.call(waiter, calls::TruncateTables { tables });
         }
+        // The new trees record the tables' first ids.
+        self.allow_declarations(waiter)?;
         let names: Vec<&str> = tables.iter().map(String::as_str).collect();
         let (_, commit) = self.ddl_step(waiter, |engine, now_us| {
             engine.truncate_tables(&names, now_us)

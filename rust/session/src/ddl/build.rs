@@ -5,7 +5,9 @@
 
 use std::sync::Arc;
 
-use aurora_engine::{Index, IndexBuild, IndexOn, IndexSpec, NewRule, RuleBuild, Table, TableRef};
+use aurora_engine::{
+    Index, IndexBuild, IndexOn, IndexSpec, NewRule, RuleBuild, SchemaChange, Table, TableRef,
+};
 use aurora_page::Schema;
 use aurora_scan::expr::{ColumnName, Expr};
 
@@ -20,6 +22,14 @@ use crate::table::handle::TableHandle;
 const INDEX_REPORT_STEPS: usize = 16;
 /// Steps of a constraint's validation between two progress reports.
 const CONSTRAINT_REPORT_STEPS: usize = 64;
+
+/// The index of a table with this name, whether or not it is ready.
+pub fn index_named(table: &Table, name: &str) -> Result<Arc<Index>> {
+    let found = table.indexes.iter().find(|index| index.name() == name);
+    found
+        .cloned()
+        .ok_or_else(|| Error::unknown_index(&table.name, name))
+}
 
 /// Checks an index's parts against its table. A part is an expression and whether it descends.
 pub fn index_spec(
@@ -51,18 +61,14 @@ pub fn index_spec(
 }
 
 impl Database {
-    /// The index of a table with this name, whether or not it is ready.
+    /// [`index_named`] in the newest definition.
     pub fn find_index(
         &self,
         waiter: impl Waiter,
         table: &TableHandle,
         name: &str,
     ) -> Result<Arc<Index>> {
-        let head = self.head_table(waiter, table)?;
-        let found = head.indexes.iter().find(|index| index.name() == name);
-        found
-            .cloned()
-            .ok_or_else(|| Error::unknown_index(&table.table.name, name))
+        index_named(&*self.head_table(waiter, table)?, name)
     }
 
     /// Builds an index. With `exist_ok`, returns an equal index that is ready instead.
@@ -148,6 +154,13 @@ impl Database {
         progress: impl FnMut(u64) -> Result<()>,
     ) -> Result<()> {
         let table = self.writable(table)?;
+        if matches!(rule, NewRule::Reference(spec) if spec.parent_index.is_some()) {
+            return self.change_with_locks(
+                waiter,
+                &table.name,
+                &SchemaChange::AddRule(rule.clone()),
+            );
+        }
         if let Some(member) = self.cluster()?.member() {
             let (table, rule) = (TableRef::of(table), rule.clone());
             return self.call_reporting(

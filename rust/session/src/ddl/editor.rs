@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use aurora_engine::{
-    Attempt, EngineError, IndexSpec, NewRule, RowScan, SchemaChange, Table, TableSpec, Txn,
+    Attempt, EngineError, Index, IndexSpec, NewRule, RowScan, SchemaChange, Table, TableSpec, Txn,
 };
 use aurora_page::Value;
 
@@ -52,6 +52,14 @@ impl<'t, W: Waiter> SchemaEditor<'t, W> {
         self.new_table(name, spec.clone())?.finish()
     }
 
+    /// Creates a table, unless it exists. One that exists must match the spec.
+    pub fn ensure_table(self, name: &str, spec: &TableSpec) -> Result<Arc<Table>> {
+        match self.lock(name)? {
+            Some(table) => Ok(spec.check_same(&table).map(|()| table)?),
+            None => self.create_table(name, spec),
+        }
+    }
+
     /// Begins a table that is created with rows. Their number is not limited by the size of a transaction.
     pub fn new_table(self, name: &str, spec: TableSpec) -> Result<TableBuilder<'t, W>> {
         match self.lock(name)? {
@@ -72,7 +80,7 @@ impl<'t, W: Waiter> SchemaEditor<'t, W> {
             match change {
                 SchemaChange::AddRule(rule @ NewRule::Reference(spec)) => {
                     self.existing(&spec.parent)?;
-                    self.create_index(name, &spec.index())?;
+                    self.ensure_index(name, &spec.index())?;
                     apply()?;
                     self.check_rows(name, rule)
                 }
@@ -80,6 +88,21 @@ impl<'t, W: Waiter> SchemaEditor<'t, W> {
                 _ => apply(),
             }
         })
+    }
+
+    /// Builds an index, unless the table has an equal one with its name. Returns the index.
+    pub fn ensure_index(self, name: &str, spec: &IndexSpec) -> Result<Arc<Index>> {
+        loop {
+            let table = self.existing(name)?;
+            match table
+                .indexes
+                .iter()
+                .find(|index| index.is_ready() && index.is_as(&table, spec))
+            {
+                Some(index) => return Ok(index.clone()),
+                None => self.create_index(name, spec)?,
+            }
+        }
     }
 
     /// Builds an index.

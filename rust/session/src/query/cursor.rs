@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::vec::IntoIter;
 
 use aurora_engine::{
-    Cursor, IndexCursor, LockWaiting, LockingCursor, RangeSpec, RowView, Table, Txn,
+    Cursor, IndexCursor, LockMode, LockWaiting, LockingCursor, RangeSpec, RowView, Table, Txn,
 };
 use aurora_page::{Lsn, Schema};
 use aurora_scan::expr::{BoundExpr, Expr};
@@ -77,7 +77,7 @@ pub struct RowCursor {
     order: Order,
     range: RangeSpec,
     filter: Option<Filter>,
-    locking: Option<LockWaiting>,
+    locking: Option<(LockMode, LockWaiting)>,
     source: Option<ForkSafe<Source>>,
     /// The fetched rows after `current`.
     rows: ForkSafe<IntoIter<RowView>>,
@@ -115,7 +115,7 @@ impl RowCursor {
     }
 
     /// Locks each row that passes the filter before returning it.
-    pub fn set_locking(&mut self, locking: Option<LockWaiting>) {
+    pub fn set_locking(&mut self, locking: Option<(LockMode, LockWaiting)>) {
         self.locking = locking;
     }
 
@@ -227,8 +227,8 @@ impl RowCursor {
                 let index = engine.index_as(txn, table, index)?;
                 Source::Index(Box::new(engine.index_range(txn, table, &index, range)?))
             }
-            (order, Some(waiting)) => {
-                let cursor = LockingCursor::new(table.clone(), range, waiting);
+            (order, Some((mode, waiting))) => {
+                let cursor = LockingCursor::new(table.clone(), range, waiting).in_mode(mode);
                 Source::Locking(Box::new(match order {
                     Order::Key => cursor,
                     Order::Index(index) => cursor.by_index(index.clone()),

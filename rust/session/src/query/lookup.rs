@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use aurora_engine::{Attempt, Index, LockWaiting, LockingCursor, RowView, Table, Txn};
+use aurora_engine::{Attempt, Index, LockMode, LockWaiting, LockingCursor, RowView, Table, Txn};
 use aurora_page::{KeyBuf, Lsn};
 
 use crate::fork::ForkSafe;
@@ -50,12 +50,13 @@ impl IndexLookup {
         engine: &Engine,
         txn: &mut Txn,
         table: &Arc<Table>,
-        waiting: LockWaiting,
+        (mode, waiting): (LockMode, LockWaiting),
     ) -> Attempt<Option<RowView>> {
         let range = self.index.range_of(table, &self.key)?;
         while self.locked.is_none() && !self.has_null {
             let (cursor, opened_at) = self.cursor.get_or_insert_with(|| {
-                let cursor = LockingCursor::new(table.clone(), range.clone(), waiting);
+                let cursor =
+                    LockingCursor::new(table.clone(), range.clone(), waiting).in_mode(mode);
                 let cursor = ForkSafe::new(cursor.by_index(self.index.clone()));
                 (Box::new(cursor), txn.snapshot())
             });

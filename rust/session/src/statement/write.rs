@@ -185,13 +185,6 @@ impl Update {
         }
         Ok(())
     }
-
-    fn not_found(&self) -> Halt {
-        Halt::Failed(Error::RowNotFound {
-            table: self.table.name.clone(),
-            key: self.table.show_key(&self.key),
-        })
-    }
 }
 
 impl Statement for Update {
@@ -202,14 +195,53 @@ impl Statement for Update {
         if !self.changes.expressions.is_empty() {
             // The lock keeps the row unchanged from this read until the commit.
             let row = engine.get_for_update(txn, &self.table, &self.key, LockWaiting::Wait)?;
-            let row = row.ok_or_else(|| self.not_found())?;
+            let row = row.ok_or_else(|| not_found(&self.table, &self.key))?;
             self.evaluate(engine, txn.snapshot(), &row, &mut values)?;
         }
         match engine.update(txn, &self.table, &self.key, values)? {
             true => Ok(()),
-            false => Err(self.not_found()),
+            false => Err(not_found(&self.table, &self.key)),
         }
     }
+}
+
+/// Gives a row another primary key.
+pub struct UpdateKey {
+    table: Arc<Table>,
+    key: KeyBuf,
+    to: Vec<(u16, Value)>,
+}
+
+impl UpdateKey {
+    /// `to` has one value for each column of the key.
+    pub fn new(table: Arc<Table>, key: KeyBuf, to: Vec<Value>) -> UpdateKey {
+        let to = table
+            .schema
+            .key()
+            .iter()
+            .map(|part| part.column)
+            .zip(to)
+            .collect();
+        UpdateKey { table, key, to }
+    }
+}
+
+impl Statement for UpdateKey {
+    type Output = ();
+
+    fn attempt(&mut self, _: &Database, engine: &Engine, txn: &mut Txn) -> Tried<()> {
+        match engine.update_row(txn, &self.table, &self.key, self.to.clone())? {
+            true => Ok(()),
+            false => Err(not_found(&self.table, &self.key)),
+        }
+    }
+}
+
+fn not_found(table: &Table, key: &[u8]) -> Halt {
+    Halt::Failed(Error::RowNotFound {
+        table: table.name.clone(),
+        key: table.show_key(key),
+    })
 }
 
 /// Deletes a row. The result says whether it existed.

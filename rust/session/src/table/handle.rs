@@ -72,11 +72,21 @@ impl TableHandle {
     pub fn may_be_stale(&self, engine: &Engine) -> bool {
         engine.newer_definition(&self.table).is_some()
             || engine.branch() != self.branch.load(Ordering::Acquire)
+            || self.table.is_draft()
     }
 
     /// The table's definition at a read point.
     pub fn definition_at(&self, waiter: impl Waiter, at: Lsn) -> Result<Arc<Table>> {
         let (engine, table) = (self.db.cluster()?.engine(), &self.table);
+        let unknown = || Error::UnknownTable {
+            table: table.name.clone(),
+        };
+        if table.is_draft() {
+            let found = self
+                .db
+                .step(waiter, |engine| engine.published_as(table, at))?;
+            return found.ok_or_else(unknown);
+        }
         let found_on = self.branch.load(Ordering::Acquire);
         if let Some(definition) = engine.definition_at(table, found_on, at) {
             return Ok(definition);
@@ -88,9 +98,7 @@ impl TableHandle {
                 None => engine.table(&table.name, at),
             }
         })?;
-        found.ok_or_else(|| Error::UnknownTable {
-            table: table.name.clone(),
-        })
+        found.ok_or_else(unknown)
     }
 
     /// The handle that replaces this one at a read point; `None` if this one is valid there.

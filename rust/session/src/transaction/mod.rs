@@ -253,6 +253,22 @@ impl Transaction {
         self.find_draft(waiter, |txn| txn.drafted(name))
     }
 
+    /// What its schema changes have made of a table, if they have touched it. Fails if they have dropped it.
+    #[inline]
+    pub fn draft_of(
+        &self,
+        waiter: impl Waiter,
+        table: &TableHandle,
+    ) -> Result<Option<TableHandle>> {
+        let drafted = self.find_draft(waiter, |txn| txn.draft_of(&table.table))?;
+        let unknown = || Error::UnknownTable {
+            table: table.table.name.clone(),
+        };
+        drafted
+            .map(|drafted| drafted.ok_or_else(unknown))
+            .transpose()
+    }
+
     #[inline]
     fn find_draft(
         &self,
@@ -278,10 +294,7 @@ impl Transaction {
         table: &TableHandle,
     ) -> Result<Option<TableHandle>> {
         table.check_owner(&self.db)?;
-        if let Some(drafted) = self.find_draft(waiter, |txn| txn.draft_of(&table.table))? {
-            let drafted = drafted.ok_or_else(|| Error::UnknownTable {
-                table: table.table.name.clone(),
-            })?;
+        if let Some(drafted) = self.draft_of(waiter, table)? {
             return Ok((drafted.table.since != table.table.since).then_some(drafted));
         }
         if !table.may_be_stale(&self.db.cluster()?.engine()) {

@@ -61,6 +61,20 @@ impl Ddl<'_> {
             .chain(unique)
             .find(|(_, key)| is_referred(key))
         else {
+            let mut deferrable = indexes.iter().filter_map(|index| {
+                referable_columns(&IndexSpec {
+                    timing: Timing::Immediate,
+                    ..index.clone()
+                })
+            });
+            if deferrable.any(|key| is_referred(&key)) {
+                return fail(
+                    SqlState("55000"),
+                    format!(
+                        "a foreign key cannot reference a deferrable unique constraint of table \"{parent}\""
+                    ),
+                );
+            }
             return invalid(format!(
                 "the referenced columns have no primary key or unique constraint in table \"{parent}\""
             ));

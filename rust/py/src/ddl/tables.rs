@@ -1,0 +1,149 @@
+//! Creates, opens, renames, truncates and drops tables.
+
+use std::sync::Arc;
+
+use aurora_engine::{Alter, SchemaChange, Table, check_new_name};
+use aurora_session::Error;
+use pyo3::prelude::*;
+use pyo3::types::{PyString, PyType};
+
+use crate::convert::schema::PySchema;
+use crate::ddl::scope::Scope;
+use crate::session::{Gil, OrRaise};
+use crate::table::arguments;
+use crate::table::definition::check_owner;
+use crate::table::handle::PyTable;
+use crate::table::spec::Extras;
+
+/// The name that a handle's table has in a scope. Raises `InvalidOption` if the table belongs to another cluster.
+#[pyfunction]
+pub fn table_name(
+    scope: Scope,
+    #[pyo3(from_py_with = arguments::table)] table: &Bound<'_, PyTable>,
+) -> PyResult<String> {
+    check_owner(&scope.db, table)?;
+    let drafted = scope
+        .txn
+        .map(|core| core.draft_of(Gil(table.py()), table.get()))
+        .transpose();
+    match drafted.or_raise(table.py())?.flatten() {
+        Some(draft) => Ok(draft.table.name.clone()),
+        None => Ok(PyTable::head(table)?.name.clone()),
+    }
+}
+
+/// Creates a table. `classes` are the class of its rows, and the class that has its defaults.
+#[pyfunction]
+pub fn create_table(
+    scope: Scope,
+    name: &str,
+    schema: &Bound<'_, PySchema>,
+    classes: (Bound<'_, PyType>, Bound<'_, PyType>),
+    exist_ok: bool,
+    extras: Extras,
+) -> PyResult<PyTable> {
+    let py = schema.py();
+    let spec = extras.spec(py, name, &schema.get().0)?;
+    scope.check_writable(py)?;
+    let branch = scope.db.cluster(py)?.engine().branch();
+    let table = match scope.editor(py) {
+        None => scope.db.create_table(Gil(py), name, &spec, exist_ok),
+        Some(editor) => check_new_name(name)
+            .map_err(Error::from)
+            .and_then(|()| match exist_ok {
+                true => editor.ensure_table(name, &spec),
+                false => editor.create_table(name, &spec),
+            }),
+    };
+    let handle = PyTable::new(
+        scope.db,
+        table.or_raise(py)?,
+        &classes.0,
+        &classes.1,
+        branch,
+    )?;
+    Ok(handle.opened_in(scope.txn.as_ref()))
+}
+
+/// The columns and the key of a table.
+#[pyfunction]
+pub fn table_schema(py: Python<'_>, scope: Scope, name: &str) -> PyResult<PySchema> {
+    Ok(PySchema(Arc::new(find(py, &scope, name)?.schema.clone())))
+}
+
+/// Opens a table with the row class that `class_of` returns for its schema. The definition is
+/// looked up only once, so a concurrent ALTER cannot make the class and the handle disagree.
+#[pyfunction]
+#[pyo3(signature = (scope, name, class_of, declared))]
+pub fn open_table(
+    scope: Scope,
+    name: &str,
+    class_of: &Bound<'_, PyAny>,
+    declared: Option<&Bound<'_, PyType>>,
+) -> PyResult<PyTable> {
+    let py = class_of.py();
+    let branch = scope.db.cluster(py)?.engine().branch();
+    let table = find(py, &scope, name)?;
+    let schema = PySchema(Arc::new(table.schema.clone()));
+    let class = class_of.call1((schema,))?.cast_into::<PyType>()?;
+    let handle = PyTable::new(scope.db, table, &class, declared.unwrap_or(&class), branch)?;
+    Ok(handle.opened_in(scope.txn.as_ref()))
+}
+
+/// Takes no lock.
+fn find(py: Python<'_>, scope: &Scope, name: &str) -> PyResult<Arc<Table>> {
+    match &scope.txn {
+        Some(core) => Ok(core.table(&PyString::new(py, name))?.get().table.clone()),
+        None => scope.definition(py, name),
+    }
+}
+
+/// The names of the tables.
+#[pyfunction]
+pub fn table_names(py: Python<'_>, scope: Scope) -> PyResult<Vec<String>> {
+    scope.db.current(py)?;
+    let tables = match scope.editor(py) {
+        Some(editor) => editor.tables().or_raise(py)?,
+        None => scope
+            .db
+            .run(py, |engine| engine.tables(engine.readable()))?,
+    };
+    Ok(tables.iter().map(|table| table.name.clone()).collect())
+}
+
+/// Drops a table and frees its space.
+#[pyfunction]
+pub fn drop_table(py: Python<'_>, scope: Scope, table: &str) -> PyResult<()> {
+    match scope.editor(py) {
+        Some(editor) => editor.change(table, &SchemaChange::Drop),
+        None => scope.db.drop_table(Gil(py), table),
+    }
+    .or_raise(py)
+}
+
+/// Removes all rows of tables, and restarts their auto-increment columns.
+#[pyfunction]
+pub fn truncate(py: Python<'_>, scope: Scope, mut tables: Vec<String>) -> PyResult<()> {
+    tables.sort();
+    tables.dedup();
+    match scope.editor(py) {
+        Some(editor) => editor.truncate(
+            &tables
+                .iter()
+                .map(|name| (name.as_str(), Some(1)))
+                .collect::<Vec<_>>(),
+        ),
+        None => scope.db.truncate_tables(Gil(py), &tables),
+    }
+    .or_raise(py)
+}
+
+/// Renames a table.
+#[pyfunction]
+pub fn rename_table(py: Python<'_>, scope: Scope, table: &str, to: &str) -> PyResult<()> {
+    if scope.txn.is_none() {
+        return scope.db.rename_table(Gil(py), table, to).or_raise(py);
+    }
+    check_new_name(to).map_err(Error::from).or_raise(py)?;
+    scope.alter(py, table, Alter::Rename { to: to.to_owned() })
+}

@@ -1,0 +1,59 @@
+//! Operations that change no row: table locks, and the timing of constraints.
+
+use aurora_engine::{LockMode, LockWaiting, Txn};
+use aurora_session::Engine;
+use pyo3::prelude::*;
+
+use crate::session::Tried;
+use crate::statement::ops::Operation;
+use crate::table::handle::PyTable;
+use crate::table::spec::choice;
+
+/// Locks a table against writers.
+pub struct LockTable(String, LockMode, LockWaiting);
+
+impl LockTable {
+    pub fn new(table: &Bound<'_, PyTable>, mode: &str, nowait: bool) -> PyResult<LockTable> {
+        let modes = [
+            ("exclusive", LockMode::Exclusive),
+            ("share", LockMode::Share),
+        ];
+        let mode = choice(table.py(), "mode", &modes, mode)?;
+        let waiting = if nowait {
+            LockWaiting::NoWait
+        } else {
+            LockWaiting::Wait
+        };
+        Ok(LockTable(table.get().table.name.clone(), mode, waiting))
+    }
+}
+
+impl Operation for LockTable {
+    const WRITES: bool = true;
+
+    fn attempt<'py>(
+        &mut self,
+        py: Python<'py>,
+        engine: &Engine,
+        txn: &mut Txn,
+    ) -> Tried<Bound<'py, PyAny>> {
+        engine.lock_table(txn, &self.0, self.1, self.2)?;
+        Ok(py.None().into_bound(py))
+    }
+}
+
+/// Chooses whether all deferrable constraints wait for the commit.
+pub struct SetDeferred(pub bool);
+
+impl Operation for SetDeferred {
+    fn attempt<'py>(
+        &mut self,
+        py: Python<'py>,
+        engine: &Engine,
+        txn: &mut Txn,
+    ) -> Tried<Bound<'py, PyAny>> {
+        txn.set_deferred(None, self.0);
+        engine.check_constraints(txn)?;
+        Ok(py.None().into_bound(py))
+    }
+}

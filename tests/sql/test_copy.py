@@ -1,0 +1,87 @@
+"""COPY from and to files, and statements whose rows exceed the size of a transaction."""
+
+import pytest
+
+import aurora_engine as au
+from tests.support import size
+
+VALUES = [(1, "plain", [1, None]), (2, None, None), (3, "", []), (4, 'a,"b"\t\\\r\né', [2]), (5, "\\.", None)]
+
+
+@pytest.fixture
+def db():
+    with au.open(memory=True) as db:
+        db.sql("CREATE TABLE t (id serial PRIMARY KEY, s varchar(20) DEFAULT 'none', a int[])")
+        yield db
+
+
+def rows(db):
+    return db.sql("SELECT * FROM t ORDER BY id").to_list()
+
+
+@pytest.mark.parametrize(
+    ("options", "text"),
+    [
+        ("", '1\tplain\t{1,NULL}\n2\t\\N\t\\N\n3\t\t{}\n4\ta,"b"\\t\\\\\\r\\né\t{2}\n5\t\\\\.\t\\N\n'),
+        ("(FORMAT csv, HEADER)", 'id,s,a\n1,plain,"{1,NULL}"\n2,,\n3,"",{}\n4,"a,""b""\t\\\r\né",{2}\n5,"\\.",\n'),
+        ("CSV DELIMITER ';' NULL '-'", '1;plain;{1,NULL}\n2;-;-\n3;;{}\n4;"a,""b""\t\\\r\né";{2}\n5;"\\.";-\n'),
+    ],
+)
+def test_rows_come_back_from_a_file(db, tmp_path, options, text):
+    for row in VALUES:
+        db.sql("INSERT INTO t VALUES ($1, $2, $3)", row)
+    assert db.sql(f"COPY t TO '{tmp_path}/t' {options}").status == "COPY 5"
+    assert (tmp_path / "t").read_bytes().decode() == text
+    db.sql("TRUNCATE t")
+    assert db.sql(f"COPY t FROM '{tmp_path}/t' {options}").status == "COPY 5"
+    assert rows(db) == VALUES
+
+
+def test_columns_that_are_left_out_get_their_defaults(db, tmp_path):
+    db.sql(f"COPY (SELECT ARRAY[n] FROM generate_series(7, 8) n) TO '{tmp_path}/t'")
+    db.sql(f"COPY t (a) FROM '{tmp_path}/t'")
+    assert rows(db) == [(1, "none", [7]), (2, "none", [8])]
+
+
+@pytest.mark.parametrize("text", [b"1,x\r\n2,y\r\n", b"1,x\n2,y", b"1,x\n2,y\n\\.\n"])
+def test_line_ends(db, tmp_path, text):
+    (tmp_path / "t").write_bytes(text)
+    db.sql(f"COPY t (id, s) FROM '{tmp_path}/t' CSV")
+    assert rows(db) == [(1, "x", None), (2, "y", None)]
+
+
+@pytest.mark.parametrize(
+    ("line", "sqlstate", "message"),
+    [
+        (b"two,y", "22P02", 'line 2: column "id"'),
+        (b"2", "22P04", "line 2: expected 2 fields"),
+        (b'2,"y', "22P04", "line 2"),
+        (b"2,\xff", "22021", "line 2"),
+        (b"2," + b"y" * 21, "22001", "line 2"),
+        (b",y", "23502", "line 2"),
+        (b"1,y", "23505", "1"),
+    ],
+)
+def test_a_bad_line_loads_nothing(db, tmp_path, line, sqlstate, message):
+    (tmp_path / "t").write_bytes(b"1,x\n" + line)
+    with db.transaction() as tx, pytest.raises(au.AuroraError, match=message) as caught:
+        tx.sql(f"COPY t (id, s) FROM '{tmp_path}/t' CSV")
+    assert (caught.value.sqlstate, rows(db)) == (sqlstate, [])
+
+
+def test_a_missing_file_is_named(db, tmp_path):
+    with pytest.raises(au.SqlError, match="missing") as caught:
+        db.sql(f"COPY t FROM '{tmp_path}/missing'")
+    assert caught.value.sqlstate == "58P01"
+
+
+def test_an_insert_is_not_bound_by_the_size_of_a_transaction(db):
+    """The quick tier passes only the size from which rows are loaded."""
+    count = size(quick=60, full=300)
+    db.sql("CREATE TABLE big (id serial PRIMARY KEY, b text)")
+    db.sql("INSERT INTO big (b) VALUES ('first')")
+    with db.transaction() as tx:
+        tx.sql("INSERT INTO big (b) VALUES ('second')")
+        tx.sql(f"INSERT INTO big (b) SELECT repeat('x', 1000000) FROM generate_series(1, {count})")
+        assert tx.sql("INSERT INTO big (b) VALUES ('') RETURNING id").to_list() == [(count + 3,)]
+    assert db.sql("SELECT count(*), sum(length(b)) FROM big").to_list() == [(count + 3, count * 1_000_000 + 11)]
