@@ -43,6 +43,22 @@ b'), (20, NULL); SELECT * FROM t ORDER BY id;
     assert run("--read-only", script="SELECT count(*) FROM t") == (0, " count\n-------\n     2\n(1 row)\n", "")
 
 
+def test_commands_list_and_describe_objects(run):
+    run("--create", "-c", "CREATE DATABASE shop")
+    script = "CREATE TABLE t (id serial PRIMARY KEY, n int);\nCREATE INDEX ON t (n);\n\\dt\n\\d t\n\\l\n\\x\n"
+    status, out, err = run("--database", "shop", script=script)
+    rows = [[cell.strip() for cell in line.split("|")] for line in out.splitlines()]
+    for expected in (
+        ["public", "t", "table"],
+        ["id", "integer", "not null", "nextval('t_id_seq'::regclass)"],
+        ["t_n_idx", "CREATE INDEX t_n_idx ON t USING btree (n)"],
+        ["t_pkey", "PRIMARY KEY (id)"],
+        ["shop"],
+    ):
+        assert expected in rows
+    assert (status, "unknown command \\x" in err) == (1, True)
+
+
 def test_a_missing_cluster_is_not_created(run, cluster_dir):
     status, _, err = run("-c", "SELECT 1")
     assert (status, "--create" in err, cluster_dir.exists()) == (2, True, False)

@@ -27,9 +27,11 @@ pub mod note {
     pub const SEQUENCE: &str = "sequence";
     pub const SEQUENCE_COMMENT: &str = "sequence comment";
 
+    pub const EXPRESSION: &str = "expression";
+
     /// The text of an index's expression.
     pub fn expression(part: usize) -> String {
-        format!("expression {part}")
+        format!("{EXPRESSION} {part}")
     }
 
     /// An index's part was declared with its nulls at the other end than usual.

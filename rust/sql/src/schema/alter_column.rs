@@ -261,22 +261,27 @@ impl Alteration<'_> {
         let is_text = |ty: Type| matches!(ty, Type::Text | Type::Varchar);
         let keeps_meaning =
             old.stored == new.stored && (old.ty == ty || is_text(old.ty) && is_text(ty));
-        let is_checked = stored
-            .checks
-            .iter()
-            .any(|check| !check.is_implied && check.condition.columns().contains(&position));
-        if !keeps_meaning
-            && (is_checked
-                || stored
+        let is_computed = |table: &Table| {
+            table
+                .checks
+                .iter()
+                .any(|check| !check.is_implied && check.condition.columns().contains(&position))
+                || table
                     .indexes
                     .iter()
-                    .any(|index| index.computes_from(position)))
-        {
-            let message = format!(
-                "changing the type is not supported while a check or an index expression uses column \"{}\"; drop that first, and add it again afterwards",
-                old.name
-            );
-            return fail(SqlState::FEATURE_NOT_SUPPORTED, message);
+                    .any(|index| index.computes_from(position))
+        };
+        if !keeps_meaning && is_computed(stored) {
+            return self.recomputing(position, |this| match is_computed(this.table.table()) {
+                false => this.retype(position, data_type, using),
+                true => {
+                    let message = format!(
+                        "changing the type is not supported while a check or an index expression of the Python API uses column \"{}\"; drop that first, and add it again afterwards",
+                        old.name
+                    );
+                    fail(SqlState::FEATURE_NOT_SUPPORTED, message)
+                }
+            });
         }
         let is_indexed = stored.is_key(position as u16)
             || stored.indexes.iter().any(|index| index.reads(position));

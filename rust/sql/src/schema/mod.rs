@@ -17,6 +17,7 @@ mod index;
 mod lock;
 mod names;
 mod objects;
+mod recompute;
 mod rewrite;
 
 use std::sync::Arc;

@@ -628,6 +628,14 @@ impl Directory {
         self.by_name.get(name).map(|at| &self.relations[*at])
     }
 
+    pub fn constraint_oid(&self, table: &FullName, name: &str) -> Option<u32> {
+        let table = self.named(table)?.oid;
+        self.constraints
+            .iter()
+            .find(|of| of.table == table && of.name == name)
+            .map(|of| of.oid)
+    }
+
     /// The relation that a name stands for.
     pub fn find(&self, parts: &[String]) -> Result<Option<&Relation>> {
         Ok(self

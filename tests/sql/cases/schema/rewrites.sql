@@ -196,3 +196,27 @@ SELECT id FROM refers WHERE u = 6001;
 | 6001
 CREATE UNIQUE INDEX ON big (m);
 ! 23505
+
+-- Checks and index expressions are bound again for a new type.
+CREATE TABLE scores (id integer PRIMARY KEY, points smallint CONSTRAINT positive CHECK (points > 0));
+= CREATE TABLE
+CREATE UNIQUE INDEX halves ON scores ((points / 2)) WHERE points < 100;
+= CREATE INDEX
+COMMENT ON INDEX halves IS 'kept';
+= COMMENT
+INSERT INTO scores VALUES (1, 4);
+= INSERT 0 1
+ALTER TABLE scores ALTER points TYPE text;
+! 42883
+ALTER TABLE scores ALTER points TYPE bigint USING points - 4;
+! 23514
+ALTER TABLE scores ALTER points TYPE bigint;
+= ALTER TABLE
+INSERT INTO scores VALUES (2, 0);
+! 23514
+INSERT INTO scores VALUES (2, 5);
+! 23505
+INSERT INTO scores VALUES (2, 5000000000) RETURNING obj_description('halves'::regclass);
+: obj_description text
+| kept
+= INSERT 0 1

@@ -93,7 +93,9 @@ fn find(env: &mut Env<'_, '_>, argument: &Datum, changes: bool) -> Result<(Seque
     let found = (counter.sequence, table.table().clone());
     if changes {
         // The old counter would repeat values that the new one gives.
-        if !found.1.is_draft() && found.1.is_dropped() {
+        if !found.1.is_draft()
+            && env.step(|engine, _| engine.head_table(&found.1))?.id != found.1.id
+        {
             return fail(
                 SqlState::SERIALIZATION_FAILURE,
                 "the sequence was changed after the transaction began; run the transaction again",

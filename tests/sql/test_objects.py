@@ -1,0 +1,181 @@
+"""Databases, schemas, views, sequences and enums, beside other sessions, the Python API and the past."""
+
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+
+import aurora_engine as au
+from aurora_engine import dbapi
+from tests.sql.statements import run, state
+
+
+@pytest.fixture
+def db():
+    with au.open(memory=True) as db:
+        yield db
+
+
+def create_all(source):
+    run(
+        source,
+        "CREATE SCHEMA s",
+        "CREATE TYPE s.mood AS ENUM ('sad', 'ok')",
+        "CREATE SEQUENCE s.numbers INCREMENT 10",
+        "CREATE TABLE s.t (id bigint PRIMARY KEY DEFAULT nextval('s.numbers'), feel s.mood)",
+        "CREATE VIEW s.best AS SELECT max(feel) FROM s.t",
+        "COMMENT ON VIEW s.best IS 'first'",
+        "INSERT INTO s.t (feel) VALUES ('sad'), ('ok')",
+    )
+
+
+BEST = "SELECT *, obj_description('s.best'::regclass) FROM s.best"
+CHANGES = (
+    "ALTER TYPE s.mood ADD VALUE 'glad'",
+    "INSERT INTO s.t (feel) VALUES ('glad')",
+    "COMMENT ON VIEW s.best IS 'second'",
+)
+
+
+def test_others_see_objects_from_their_commit_on(members):
+    db, other = members
+    with db.transaction() as tx:
+        create_all(tx)
+        assert state(other, BEST) == "42P01"
+    assert run(other, BEST) == [("ok", "first")]
+    with db.sql_session() as session:
+        run(session, "BEGIN", *CHANGES, "CREATE OR REPLACE VIEW s.best AS SELECT min(feel) AS max FROM s.t")
+        assert (run(session, BEST), run(other, BEST)) == ([("sad", "second")], [("ok", "first")])
+        run(session, "ROLLBACK", *CHANGES)
+    assert run(other, BEST) == [("glad", "second")]
+    run(db, "DROP SCHEMA s CASCADE")
+    assert (state(other, BEST), other.tables()) == ("42P01", [])
+
+
+def test_views_clones_backtracks_and_restarts_keep_objects(cluster_dir):
+    with au.open(cluster_dir) as db:
+        create_all(db)
+        before = db.vdl
+        assert run(db, *CHANGES, BEST) == [("glad", "second")]
+        with db.view(at=before) as view, db.clone(memory=True, at=before) as clone:
+            assert run(view, BEST) == run(clone, BEST) == [("ok", "first")]
+            assert run(clone, "INSERT INTO s.t DEFAULT VALUES RETURNING id > 11") == [(True,)]
+        db.backtrack(before)
+        # The new state has the same version numbers as the abandoned one.
+        assert run(db, "ALTER TYPE s.mood ADD VALUE 'grim'", "COMMENT ON VIEW s.best IS 'x'", BEST) == [("ok", "x")]
+        [(last,)] = run(db, "SELECT nextval('s.numbers')")
+    with au.open(cluster_dir) as db:
+        expected = [(["sad", "ok", "grim"], last + 10)]
+        assert run(db, "SELECT enum_range(NULL::s.mood), nextval('s.numbers')") == expected
+
+
+def test_a_sequence_gives_no_value_twice(members):
+    run(members[0], "CREATE SEQUENCE n INCREMENT -3")
+    draw = "SELECT nextval('n') FROM generate_series(1, 700)"
+    with ThreadPoolExecutor(4) as pool:
+        values = [value for rows in pool.map(lambda db: run(db, draw), members * 4) for (value,) in rows]
+    assert (len(set(values)), {value % 3 for value in values}) == (5600, {2})
+    run(members[0], "SELECT setval('n', -100000)")
+    assert run(members[1], "SELECT nextval('n')") == [(-100003,)]
+
+
+@pytest.mark.parametrize(
+    ("first", "second"),
+    [
+        ("CREATE TABLE s.more (id int)", "DROP SCHEMA s CASCADE"),
+        ("CREATE TABLE more (feel s.mood)", "DROP TYPE s.mood CASCADE"),
+        ("CREATE TABLE more (feel s.mood)", "ALTER TYPE s.mood ADD VALUE 'glad'"),
+        ("CREATE TABLE more (id int DEFAULT nextval('s.numbers'))", "DROP SEQUENCE s.numbers CASCADE"),
+        ("CREATE VIEW more AS SELECT id FROM s.t", "ALTER TABLE s.t DROP id"),
+        ("CREATE VIEW more AS SELECT 1", "CREATE TABLE more (id int)"),
+        ("SELECT nextval('s.numbers')", "ALTER SEQUENCE s.numbers RESTART"),
+    ],
+)
+def test_changes_that_depend_on_each_other_take_turns(db, first, second):
+    create_all(db)
+    with db.sql_session() as one, db.sql_session() as other:
+        for session, held, waiting, blocked in [(one, first, other, second), (other, second, one, first)]:
+            run(waiting, "SET lock_timeout = 20")
+            run(session, "BEGIN", held)
+            assert state(waiting, blocked) == "55P03"
+            run(session, "ROLLBACK")
+
+
+def test_an_old_snapshot_cannot_draw_from_a_replaced_counter(db):
+    run(db, "CREATE SEQUENCE n")
+    with db.transaction() as tx:
+        run(tx, "SELECT 1")
+        run(db, "ALTER SEQUENCE n INCREMENT 2")
+        assert state(tx, "SELECT nextval('n')") == "40001"
+
+
+def test_databases_are_apart(members):
+    db, other = members
+    run(db, "CREATE DATABASE shop", "CREATE TABLE t AS SELECT 'default' AS place")
+    assert state(db, "CREATE DATABASE shop") == "42P04"
+    with other.sql_session(database="shop") as shop:
+        assert state(shop, "TABLE t") == "42P01"
+        run(shop, "CREATE TABLE t AS SELECT current_database()::text AS place", "CREATE VIEW v AS SELECT * FROM t")
+        assert (run(shop, "RESET ALL", "TABLE t"), run(other, "TABLE t")) == ([("shop",)], [("default",)])
+        assert run(shop, "SELECT table_catalog, table_name FROM information_schema.views WHERE table_name = 'v'") == [
+            ("shop", "v")
+        ]
+        assert (state(shop, "TABLE aurora.public.t"), state(shop, "DROP DATABASE shop")) == ("0A000", "55006")
+        run(db, "ALTER DATABASE shop RENAME TO store")
+        assert state(shop, "TABLE t") == "3D000"
+    with dbapi.connect(other, dbname="store") as store:
+        assert store.execute("TABLE store.public.v").fetchall() == [("shop",)]
+    assert run(db, "DROP DATABASE store", "SELECT datname FROM pg_database") == [("aurora",)]
+    assert db.tables() == ["t"]
+    with pytest.raises(dbapi.ProgrammingError, match='database "store" does not exist'):
+        dbapi.connect(db, dbname="store")
+
+
+def test_the_python_api_fills_defaults_from_sequences_and_reads_labels(db):
+    create_all(db)
+    with db.transaction() as tx:
+        tx.insert("aurora.sql.aurora.s.t", {"feel": "sad"})
+    assert {row.id: row.feel for row in db.scan("aurora.sql.aurora.s.t")} == {1: "sad", 11: "ok", 21: "sad"}
+
+
+def test_the_catalog_describes_tables_of_the_python_api(db):
+    class Item(au.Row, key="id"):
+        name: str
+        stock: int | None = 7
+        id: int = au.auto()
+
+    name = "My.Items" + "x" * 92
+    items = db.create_table(name, Item)
+    db.add_check(items, "stocked", au.col("stock") >= 0)
+    db.create_index(items, "by_name", "name", unique=True)
+    columns = f"SELECT column_name, data_type, is_nullable FROM information_schema.columns WHERE table_name = '{name}'"
+    assert run(db, columns) == [("name", "text", "NO"), ("stock", "bigint", "YES"), ("id", "bigint", "NO")]
+    assert run(db, "SELECT pg_get_constraintdef(oid) FROM pg_constraint ORDER BY 1") == [
+        ("CHECK ((stock >= 0))",),
+        ("PRIMARY KEY (id)",),
+    ]
+    assert run(db, "SELECT pg_get_indexdef('by_name'::regclass)") == [
+        (f'CREATE UNIQUE INDEX by_name ON public."{name}" USING btree (name)',)
+    ]
+    assert run(db, f"""SELECT nextval(pg_get_serial_sequence('"{name}"', 'id'))""") == [(1,)]
+
+
+def test_a_view_reports_what_the_python_api_has_dropped(db):
+    run(db, "CREATE TABLE t (id int PRIMARY KEY, n int)", "CREATE VIEW v AS SELECT n FROM t", "TABLE v")
+    db.drop_table("t")
+    assert state(db, "TABLE v") == "42P01"
+    assert run(db, "CREATE TABLE t AS SELECT 5 AS n", "TABLE v") == [(5,)]
+    db.drop_column("t", "n")
+    assert state(db, "TABLE v") == "42703"
+
+
+def test_a_name_cannot_reach_an_internal_table(db):
+    run(db, "CREATE SCHEMA s", "CREATE TABLE s.t (id int)")
+    for name in ("aurora.internal.objects", "aurora.sql.aurora.s.t", "aurora.tables"):
+        assert state(db, f'TABLE "{name}"') == state(db, f'DROP TABLE "{name}"') == "42P01"
+    assert state(db, "DELETE FROM pg_class") == state(db, "CREATE TABLE information_schema.t (id int)") == "42501"
+
+
+def test_views_cannot_multiply_without_limit(db):
+    run(db, "CREATE VIEW v0 AS SELECT 1 AS n")
+    run(db, *(f"CREATE VIEW v{n + 1} AS SELECT a.n FROM v{n} a, v{n} b" for n in range(7)))
+    assert state(db, "SELECT FROM v7 a, v7 b") == "54001"
