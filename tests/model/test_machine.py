@@ -514,8 +514,8 @@ class Machine(RuleBasedStateMachine):
         self.next_column += 1
         self.tables["logs"].name = f"logs{self.next_column}"
         self.db.rename_table(self.handles["logs"], self.tables["logs"].name)
-        with pytest.raises(ex.TableReferenced):
-            self.db.rename_table(self.handles["owners"], "people")
+        for name in ("people", "owners"):
+            self.db.rename_table(self.handles["owners"], name)
 
     @precondition(lambda self: not self.open)
     @rule(name=st.sampled_from(sorted(EXTRA_INDEXES)))

@@ -362,7 +362,7 @@ fn keys_are_checked() {
     let schema = schema(&[("c", DataType::Text, false)]);
     let long = batch(vec![(
         "c",
-        Arc::new(StringArray::from(vec!["a".repeat(2000)])),
+        Arc::new(StringArray::from(vec!["a".repeat(4000)])),
     )]);
     let error = BatchRows::new(&schema, &long, 41)
         .unwrap()
@@ -371,7 +371,7 @@ fn keys_are_checked() {
         .to_string();
     assert_eq!(
         error,
-        "row 41: key too long: expected at most 1024 bytes when encoded, got 2002"
+        "row 41: key too long: expected at most 3072 bytes when encoded, got 4002"
     );
     let nulls = batch(vec![("c", Arc::new(StringArray::from(vec![None::<&str>])))]);
     let error = BatchRows::new(&schema, &nulls, 41)

@@ -3,7 +3,7 @@
 use std::ops::Bound::Unbounded;
 use std::sync::Arc;
 
-use aurora_engine::{Alter, CheckSpec, IndexSpec, NewRule, RangeSpec};
+use aurora_engine::{Alter, CheckSpec, IndexSpec, NewRule, RangeSpec, Table, TableSpec};
 use aurora_page::Value;
 use aurora_scan::expr::{Comparison, Expr, Literal};
 use aurora_session::{Error, Order, Result, Scan, Thread, index_spec};
@@ -148,4 +148,31 @@ fn a_table_is_analyzed_renamed_and_truncated() {
     assert_eq!(db.statistics(Thread, "closed").unwrap().rows, 2);
     db.truncate_tables(Thread, &["closed".into()]).unwrap();
     assert_eq!(db.statistics(Thread, "closed").unwrap().rows, 0);
+}
+
+#[test]
+fn a_table_keeps_its_space_only_while_its_transaction_is_open_or_has_committed() {
+    let bank = Bank::new();
+    let has_space_after_sweep = |table: &Arc<Table>| {
+        let now_us = bank.cluster().now_us();
+        while bank.db.step(Thread, |engine| engine.sweep(now_us)).unwrap() {}
+        let extents = bank.db.step(Thread, |engine| {
+            engine.extents_of(table, engine.published())
+        });
+        !extents.unwrap().is_empty()
+    };
+    for commits in [false, true] {
+        let txn = bank.begin();
+        let spec = TableSpec::of(&bank.table);
+        let table = txn.schema(Thread).create_table("new", &spec).unwrap();
+        assert!(has_space_after_sweep(&table));
+        match commits {
+            true => drop(
+                txn.wait_committed(Thread, txn.submit(Thread).unwrap())
+                    .unwrap(),
+            ),
+            false => txn.rollback(Thread),
+        }
+        assert_eq!(has_space_after_sweep(&table), commits);
+    }
 }
