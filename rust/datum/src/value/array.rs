@@ -111,6 +111,20 @@ impl Array {
             .collect()
     }
 
+    /// The first subscript and the length of each dimension.
+    pub fn bounds(&self) -> Vec<(i64, usize)> {
+        self.dimensions
+            .iter()
+            .map(|d| (d.lower, d.length))
+            .collect()
+    }
+
+    /// The array that has these [`Array::bounds`] and items.
+    pub fn with_bounds(bounds: &[(i64, usize)], items: Vec<Datum>) -> Result<Array> {
+        let dimension = |&(lower, length)| Dimension { lower, length };
+        Array::shaped(bounds.iter().map(dimension).collect(), items)
+    }
+
     pub(crate) fn dimensions(&self) -> &[Dimension] {
         &self.dimensions
     }

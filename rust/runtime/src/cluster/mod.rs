@@ -146,6 +146,12 @@ impl Cluster {
         self.parts().storage.read_only.as_deref()
     }
 
+    /// Where temporary files without a name may be made; `None` if the cluster is in memory or read-only.
+    pub fn scratch_dir(&self) -> Option<&std::path::Path> {
+        let storage = &self.parts().storage;
+        (!storage.in_memory && storage.read_only.is_none()).then_some(&storage.dir)
+    }
+
     /// Raises the volume's feature level before its first SQL declaration is stored.
     pub fn allow_sql_declarations(&self) -> Result<(), Error> {
         self.check_writable()?;

@@ -124,7 +124,6 @@ impl<W: Waiter> Catalog for EngineCatalog<'_, W> {
                 engine.table_size(table, engine.readable())
             })
             .or_sql()?;
-        let analyzed = table.definition.statistics.as_ref().map(|found| found.rows);
         let widths = table
             .schema
             .columns()
@@ -132,9 +131,6 @@ impl<W: Waiter> Catalog for EngineCatalog<'_, W> {
             .map(|column| column.data_type.fixed_width());
         let row_bytes: usize = widths.map(|width| width.unwrap_or(VARIABLE_BYTES)).sum();
         let by_size = size.bytes / row_bytes.max(1) as u64;
-        Ok(size
-            .rows
-            .or(analyzed.filter(|rows| *rows > 0))
-            .unwrap_or(by_size) as f64)
+        Ok(size.rows.unwrap_or(by_size) as f64)
     }
 }

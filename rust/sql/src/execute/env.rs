@@ -7,12 +7,12 @@ use std::time::Instant;
 use aurora_datum::{Datum, Error, Result, SqlState};
 use aurora_engine::{Attempt, RowView, Txn};
 use aurora_page::{Lsn, ValueRef};
-use aurora_session::{Engine, LongValues, Transaction, Waiter};
+use aurora_session::{Engine, LongValues, Transaction};
 use rustc_hash::FxHashMap;
 
 use super::Inputs;
 use super::host::Timed;
-use super::operator::{Counts, Spool};
+use super::operator::{Counts, Spool, Usage};
 use super::rows::{KeySet, Memory, Rows};
 use super::subquery::SubqueryState;
 use crate::catalog::{SqlColumn, SqlTable};
@@ -29,12 +29,14 @@ const LEVELS_PER_CHECK: u32 = 8;
 pub(super) struct Run {
     inputs: Inputs,
     pub memory: Memory,
+    pub usage: Usage,
 }
 
 impl Run {
     pub fn new(inputs: Inputs) -> Run {
         Run {
             memory: Memory::new(inputs.settings.memory_bytes),
+            usage: Usage::default(),
             inputs,
         }
     }
@@ -133,7 +135,7 @@ impl<'a, 'p> Env<'a, 'p> {
 
     #[cold]
     pub fn check_interrupt(&self) -> Result<()> {
-        self.waiter.finish(self.waiter.check_interrupt())
+        self.waiter.check()
     }
 
     /// As [`recurse`], but cheap enough for each row.

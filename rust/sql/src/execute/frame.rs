@@ -7,7 +7,7 @@ use aurora_datum::{Datum, Error, Interval, Numeric, Result, SqlState};
 use super::env::{Env, internal};
 use super::expression::integer_of;
 use super::rows::{Rows, restore};
-use super::sort::compare_by;
+use super::sorter::Direction;
 use crate::plan::{Expr, Frame, FrameBound, FrameUnit, Window};
 
 /// The sorted rows of one partition.
@@ -15,7 +15,6 @@ pub(super) struct Partition<'w, 'p> {
     window: &'p Window,
     /// The partition keys, the sort keys, then the kept slots.
     rows: &'w Rows<'p>,
-    order: &'w [usize],
     /// The peer group of each row.
     pub groups: Vec<usize>,
     /// The first row of each peer group, then the number of rows.
@@ -77,38 +76,32 @@ fn is_invalid_offset(offset: &Datum) -> bool {
 }
 
 impl<'w, 'p> Partition<'w, 'p> {
-    pub fn new(window: &'p Window, rows: &'w Rows<'p>, order: &'w [usize]) -> Partition<'w, 'p> {
-        let keys =
-            |row: usize| &rows.row(order[row])[window.partition.len()..][..window.order.len()];
-        let (mut groups, mut group_starts) = (Vec::with_capacity(order.len()), Vec::new());
-        for row in 0..order.len() {
+    pub fn new(window: &'p Window, rows: &'w Rows<'p>) -> Partition<'w, 'p> {
+        let keys = |row: usize| &rows.row(row)[window.partition.len()..][..window.order.len()];
+        let (mut groups, mut group_starts) = (Vec::with_capacity(rows.len()), Vec::new());
+        for row in 0..rows.len() {
             if row == 0 || keys(row) != keys(row - 1) {
                 group_starts.push(row);
             }
             groups.push(group_starts.len() - 1);
         }
-        group_starts.push(order.len());
+        group_starts.push(rows.len());
         Partition {
             window,
             rows,
-            order,
             groups,
             group_starts,
         }
     }
 
     pub fn len(&self) -> usize {
-        self.order.len()
+        self.rows.len()
     }
 
     /// Writes a row to the slots.
     pub fn restore(&self, env: &mut Env<'_, 'p>, row: usize) {
         let keys = self.window.partition.len() + self.window.order.len();
-        restore(
-            env.slots,
-            &self.window.keep,
-            &self.rows.row(self.order[row])[keys..],
-        );
+        restore(env.slots, &self.window.keep, &self.rows.row(row)[keys..]);
     }
 
     pub fn frame(
@@ -162,6 +155,12 @@ impl<'w, 'p> Partition<'w, 'p> {
         })
     }
 
+    /// The first row for which `is_before` is false. It must be true for all rows before that one.
+    fn first_row_not(&self, is_before: impl Fn(usize) -> bool) -> usize {
+        let starts = &self.group_starts[..self.group_starts.len() - 1];
+        self.group_starts[starts.partition_point(|row| is_before(*row))]
+    }
+
     fn bound_by_value(
         &self,
         env: &mut Env<'_, 'p>,
@@ -171,7 +170,7 @@ impl<'w, 'p> Partition<'w, 'p> {
         let [key] = &self.window.order[..] else {
             return Err(internal("RANGE with an offset takes one sort key"));
         };
-        let value = |number: &usize| &self.rows.row(*number)[self.window.partition.len()];
+        let value = |number: usize| &self.rows.row(number)[self.window.partition.len()];
         self.restore(env, row);
         let edge = match env.value(edge) {
             Ok(edge) => Some(edge),
@@ -186,9 +185,9 @@ impl<'w, 'p> Partition<'w, 'p> {
             Err(error) => return Err(error),
         };
         // A time of day wraps around at midnight, where other types overflow.
-        let current = value(&self.order[row]);
+        let current = value(row);
         let has_wrapped = |edge: &Datum| {
-            let ordering = compare_by(key, edge, current);
+            let ordering = Direction::of(key).compare(edge, current);
             matches!(edge, Datum::Time(_))
                 && if preceding {
                     ordering.is_gt()
@@ -197,12 +196,12 @@ impl<'w, 'p> Partition<'w, 'p> {
                 }
         };
         Ok(match edge.filter(|edge| !has_wrapped(edge)) {
-            Some(edge) => self.order.partition_point(|number| {
-                let ordering = compare_by(key, value(number), &edge);
+            Some(edge) => self.first_row_not(|number| {
+                let ordering = Direction::of(key).compare(value(number), &edge);
                 ordering.is_lt() || ordering.is_eq() && side == Side::End
             }),
             // The edge lies beyond all values, but not beyond the nulls.
-            None => self.order.partition_point(|number| {
+            None => self.first_row_not(|number| {
                 if value(number).is_null() {
                     key.nulls_first
                 } else {

@@ -94,6 +94,11 @@ impl Timed<'_> {
         result.or_sql().map_err(|error| self.explain(error))
     }
 
+    /// Fails if the statement was interrupted or is past its deadline.
+    pub fn check(self) -> Result<()> {
+        self.finish(Waiter::check_interrupt(self))
+    }
+
     /// An interrupt that the deadline caused names `statement_timeout`.
     pub fn explain(self, error: Error) -> Error {
         match cluster_cause(&error) {

@@ -7,32 +7,43 @@
 //! | `env` | the slots and everything else that operators share |
 //! | `expression`, `subquery` | the values of expressions |
 //! | `operator` | the interface of operators, and the tree of them |
-//! | `key_ranges`, `scan`, `push_down`, `pushed` | reads of tables, by rows and through parallel query |
-//! | `sources`, `streaming`, `join`, `aggregate`, `sort`, `window`, `frame`, `set`, `lock` | the other operators |
+//! | `threads`, `chunks` | work on all cores |
+//! | `spill`, `sorter` | rows in temporary files, and a sort that uses them |
+//! | `key_ranges`, `scan` | reads of tables |
+//! | `push_down`, `push_groups`, `key_filter`, `batches`, `pushed` | reads through parallel query |
+//! | `sources`, `streaming`, `distinct`, `join`, `aggregate`, `sort`, `window`, `frame`, `set`, `lock` | the other operators |
 //! | `change`, `write` | INSERT, UPDATE and DELETE |
 //! | `display`, `explain` | expressions and plans as text |
 
 mod aggregate;
+mod batches;
 mod change;
+mod chunks;
 mod display;
+mod distinct;
 mod env;
 mod explain;
 mod expression;
 mod frame;
 mod host;
 mod join;
+mod key_filter;
 mod key_ranges;
 mod lock;
 mod operator;
 mod push_down;
+mod push_groups;
 mod pushed;
 mod rows;
 mod scan;
 mod set;
 mod sort;
+mod sorter;
 mod sources;
+mod spill;
 mod streaming;
 mod subquery;
+mod threads;
 mod window;
 mod write;
 
@@ -43,6 +54,7 @@ use aurora_datum::{Context, Datum, Result};
 use aurora_session::{Thread, Transaction};
 
 pub use host::{Host, Timed, Via};
+pub use push_down::SMALL_TABLE_ROWS;
 pub use write::stored_value;
 
 use crate::plan::{Action, Expr, Plan, Query, Slot, Statement};

@@ -1,20 +1,24 @@
 //! The interface of operators, and the tree of them that mirrors a plan.
 
-use arrow_array::ArrayRef;
+use std::sync::atomic::{AtomicU64, AtomicUsize};
+
 use aurora_datum::Result;
 
 use super::aggregate::HashAggregate;
+use super::batches::Batches;
+use super::distinct::Distinct;
 use super::env::{Env, Run, address};
 use super::join::{HashJoin, NestedLoop};
+use super::key_filter::KeyFilter;
 use super::lock::LockRows;
 use super::rows::{Rows, restore};
 use super::scan::TableScan;
 use super::set::{Append, Recursion, SetOperation};
 use super::sort::Sort;
 use super::sources::{FunctionScan, SharedScan, ValuesScan, WorkTableScan};
-use super::streaming::{Compute, Distinct, Filter, Limit};
+use super::streaming::{Compute, Filter, Limit};
 use super::window::WindowScan;
-use crate::plan::{JoinKind, Plan, SetKind, Slot};
+use crate::plan::{Expr, JoinKind, Plan, SetKind, Slot};
 use crate::recurse;
 
 pub(super) trait Operator<'p>: Send {
@@ -24,17 +28,40 @@ pub(super) trait Operator<'p>: Send {
     /// Writes the next row to the slots. After false it is not called before the next `open`.
     fn next(&mut self, env: &mut Env<'_, 'p>) -> Result<bool>;
 
-    /// Lets the next run omit the rows whose value in `slot` is not among the integers `keys`.
-    fn restrict(&mut self, _slot: Slot, _keys: &ArrayRef) {}
+    /// As `open`, but the run may omit the rows that a filter rejects.
+    fn open_filtered(&mut self, env: &mut Env<'_, 'p>, _filters: &[KeyFilter]) -> Result<()> {
+        self.open(env)
+    }
+
+    /// A copy for another thread, if it was just opened and only streams the batches of a scan. The copy reads the morsels
+    /// that its `source` is fed, and `next` is false after each.
+    fn fork(&self) -> Option<Box<dyn Operator<'p> + 'p>> {
+        None
+    }
+
+    /// The batches that it streams.
+    fn source(&mut self) -> Option<&mut Batches> {
+        None
+    }
 }
 
 /// The work of an operator, for EXPLAIN ANALYZE.
-#[derive(Clone, Copy, Default)]
+#[derive(Clone, Default)]
 pub(super) struct Counts {
     pub rows: u64,
     pub loops: u64,
     /// Whether parallel query computed its groups.
     pub is_pushed: bool,
+    /// The columns that the keys of joins have filtered, each with the number of keys.
+    pub key_filters: Vec<(Slot, usize)>,
+}
+
+/// The work of a statement, for EXPLAIN ANALYZE.
+#[derive(Default)]
+pub(super) struct Usage {
+    /// The most threads that ran operators at a time; zero if there were no helpers.
+    pub threads: AtomicUsize,
+    pub spilled_bytes: AtomicU64,
 }
 
 /// An operator, and what is done around every call of one.
@@ -47,19 +74,28 @@ pub(super) struct Node<'p> {
 
 impl<'p> Node<'p> {
     pub fn new(run: &'p Run, plan: &'p Plan) -> Node<'p> {
+        Node::below_filter(run, plan, &[])
+    }
+
+    /// An operator that may omit the rows which fail a condition.
+    fn below_filter(run: &'p Run, plan: &'p Plan, conditions: &'p [Expr]) -> Node<'p> {
         Node {
-            operator: recurse(|| build(run, plan)),
+            operator: recurse(|| build(run, plan, conditions)),
             counted: run.analyze.then(|| address(plan)),
             is_open: false,
         }
     }
 
     pub fn open(&mut self, env: &mut Env<'_, 'p>) -> Result<()> {
+        self.open_filtered(env, &[])
+    }
+
+    pub fn open_filtered(&mut self, env: &mut Env<'_, 'p>, filters: &[KeyFilter]) -> Result<()> {
         if let Some(plan) = self.counted {
             env.caches.counts.entry(plan).or_default().loops += 1;
         }
         self.is_open = true;
-        env.deeper(|env| self.operator.open(env))
+        env.deeper(|env| self.operator.open_filtered(env, filters))
     }
 
     /// Writes the next row to the slots. At the end it stays false.
@@ -73,8 +109,20 @@ impl<'p> Node<'p> {
         Ok(self.is_open)
     }
 
-    pub fn restrict(&mut self, slot: Slot, keys: &ArrayRef) {
-        recurse(|| self.operator.restrict(slot, keys));
+    /// See [`Operator::fork`].
+    pub fn fork(&self) -> Option<Node<'p>> {
+        Some(Node {
+            operator: recurse(|| self.operator.fork())?,
+            counted: self.counted,
+            is_open: false,
+        })
+    }
+
+    /// See [`Operator::source`]. The caller may feed it, so the operators above it are asked for rows again.
+    pub fn source(&mut self) -> Option<&mut Batches> {
+        let source = recurse(|| self.operator.source())?;
+        self.is_open = true;
+        Some(source)
     }
 
     /// Runs it from the start, and keeps some slots of each row.
@@ -88,7 +136,7 @@ impl<'p> Node<'p> {
     }
 }
 
-fn build<'p>(run: &'p Run, plan: &'p Plan) -> Box<dyn Operator<'p> + 'p> {
+fn build<'p>(run: &'p Run, plan: &'p Plan, above: &'p [Expr]) -> Box<dyn Operator<'p> + 'p> {
     let node = |plan| Node::new(run, plan);
     match plan {
         Plan::Scan(scan) => Box::new(TableScan::new(scan)),
@@ -97,7 +145,7 @@ fn build<'p>(run: &'p Run, plan: &'p Plan) -> Box<dyn Operator<'p> + 'p> {
         Plan::Shared { index, slots } => Box::new(SharedScan::new(*index, slots)),
         Plan::WorkTable { id, slots } => Box::new(WorkTableScan::new(*id, slots)),
         Plan::Filter { input, conditions } => Box::new(Filter {
-            input: node(input),
+            input: Node::below_filter(run, input, conditions),
             conditions,
         }),
         Plan::Compute { input, columns } => Box::new(Compute {
@@ -108,15 +156,17 @@ fn build<'p>(run: &'p Run, plan: &'p Plan) -> Box<dyn Operator<'p> + 'p> {
             Box::new(NestedLoop::new(run, join))
         }
         Plan::Join(join) => Box::new(HashJoin::new(run, join)),
-        Plan::Aggregate(aggregate) => Box::new(HashAggregate::new(run, aggregate, address(plan))),
+        Plan::Aggregate(aggregate) => {
+            Box::new(HashAggregate::new(run, aggregate, above, address(plan)))
+        }
         Plan::Window(window) => Box::new(WindowScan::new(run, window)),
         Plan::Sort {
             input,
             keys,
             keep,
             first,
-        } => Box::new(Sort::new(run, node(input), keys, keep, first.as_ref())),
-        Plan::Distinct { input, keys } => Box::new(Distinct::new(run, node(input), keys)),
+        } => Box::new(Sort::new(node(input), keys, keep, first.as_ref())),
+        Plan::Distinct { input, keys } => Box::new(Distinct::new(run, input, keys)),
         Plan::Limit {
             input,
             offset,
@@ -158,6 +208,36 @@ fn build<'p>(run: &'p Run, plan: &'p Plan) -> Box<dyn Operator<'p> + 'p> {
 /// Whether every run within the statement gives the same rows.
 pub(super) fn is_constant(plan: &Plan) -> bool {
     plan.outer_slots().is_empty() && !plan.reads_work_table() && !plan.is_volatile()
+}
+
+/// Whether several threads may compute these. Each would run a subquery again.
+pub(super) fn is_shareable<'e>(exprs: impl IntoIterator<Item = &'e Expr>) -> bool {
+    exprs
+        .into_iter()
+        .all(|expr| !expr.has_subquery() && !expr.is_volatile())
+}
+
+/// The slots in which an operator gives its rows.
+pub(super) fn output_slots(plan: &Plan) -> Vec<Slot> {
+    let (mut slots, mut next) = (Vec::new(), Some(plan));
+    while let Some(plan) = next.take() {
+        slots.extend(plan.own_slots());
+        match plan {
+            Plan::Sort { keep, .. } => slots.extend(keep),
+            Plan::Window(window) => slots.extend(&window.keep),
+            Plan::Lock { input, .. } => slots.extend(input.slots()),
+            Plan::Join(join) => {
+                slots.extend(&join.keep);
+                next = Some(&join.left);
+            }
+            Plan::Filter { input, .. }
+            | Plan::Compute { input, .. }
+            | Plan::Distinct { input, .. }
+            | Plan::Limit { input, .. } => next = Some(input),
+            _ => {}
+        }
+    }
+    slots
 }
 
 /// The rows of an operator that runs once, and only as far as they are read.

@@ -8,7 +8,10 @@ use rustc_hash::FxHasher;
 
 use crate::plan::Slot;
 
-/// The memory of one statement. One thread uses it at a time; the counter is atomic only so that it can be shared.
+/// A reservation takes at most this much more than it needs, so that threads seldom touch the shared counter.
+const SPARE_BYTES_MAX: usize = 64 << 10;
+
+/// The memory of one statement.
 pub(super) struct Memory {
     used: AtomicUsize,
     limit: usize,
@@ -20,6 +23,13 @@ impl Memory {
             used: AtomicUsize::new(0),
             limit,
         }
+    }
+
+    /// Whether an operator that holds so many bytes must spill. It may keep as much as it leaves free, so the operators
+    /// that start after it always find room.
+    #[inline]
+    pub fn is_crowded_by(&self, bytes: usize) -> bool {
+        bytes > self.limit.saturating_sub(self.used.load(Ordering::Relaxed))
     }
 
     #[cold]
@@ -36,33 +46,46 @@ impl Memory {
 pub(super) struct Reservation<'p> {
     memory: &'p Memory,
     bytes: usize,
+    /// What it has taken from `memory`: `bytes` and some spare.
+    taken: usize,
 }
 
 impl<'p> Reservation<'p> {
     pub fn new(memory: &'p Memory) -> Reservation<'p> {
-        Reservation { memory, bytes: 0 }
+        Reservation {
+            memory,
+            bytes: 0,
+            taken: 0,
+        }
+    }
+
+    pub fn bytes(&self) -> usize {
+        self.bytes
     }
 
     #[inline]
     pub fn grow(&mut self, bytes: usize) -> Result<()> {
-        let used = self
-            .memory
-            .used
-            .load(Ordering::Relaxed)
-            .saturating_add(bytes);
-        if used > self.memory.limit {
-            return Err(self.memory.exceeded());
-        }
-        self.memory.used.store(used, Ordering::Relaxed);
         self.bytes += bytes;
-        Ok(())
+        match self.bytes > self.taken {
+            true => self.take_more(),
+            false => Ok(()),
+        }
+    }
+
+    fn take_more(&mut self) -> Result<()> {
+        let more = self.bytes - self.taken + (self.bytes / 16).min(SPARE_BYTES_MAX);
+        self.taken += more;
+        match self.memory.used.fetch_add(more, Ordering::Relaxed) + more > self.memory.limit {
+            true => Err(self.memory.exceeded()),
+            false => Ok(()),
+        }
     }
 
     pub fn clear(&mut self) {
-        let used = self.memory.used.load(Ordering::Relaxed);
-        self.memory
-            .used
-            .store(used - std::mem::take(&mut self.bytes), Ordering::Relaxed);
+        if self.taken > 0 {
+            self.memory.used.fetch_sub(self.taken, Ordering::Relaxed);
+            (self.bytes, self.taken) = (0, 0);
+        }
     }
 }
 
@@ -131,6 +154,16 @@ impl<'p> Rows<'p> {
         self.len
     }
 
+    pub fn bytes(&self) -> usize {
+        self.reserved.bytes
+    }
+
+    /// Whether its owner must spill: see [`Memory::is_crowded_by`].
+    #[inline]
+    pub fn is_full(&self) -> bool {
+        self.reserved.memory.is_crowded_by(self.bytes())
+    }
+
     #[inline]
     pub fn row(&self, index: usize) -> &[Datum] {
         &self.values[index * self.width..][..self.width]
@@ -154,13 +187,18 @@ impl<'p> Rows<'p> {
         self.push(sources.iter().map(|slot| slots[*slot].clone()))
     }
 
+    /// Moves the values of a row, and leaves nulls.
+    #[inline]
+    pub fn push_taken(&mut self, row: &mut [Datum]) -> Result<()> {
+        self.push(row.iter_mut().map(std::mem::take))
+    }
+
     /// Keeps the listed rows, in the order of the list.
-    pub fn retain(&mut self, kept: &[usize]) -> Result<()> {
+    pub fn retain(&mut self, kept: impl IntoIterator<Item = usize>) -> Result<()> {
         let (mut old, width) = (std::mem::take(&mut self.values), self.width);
         self.clear();
-        kept.iter().try_for_each(|index| {
-            self.push(old[index * width..][..width].iter_mut().map(std::mem::take))
-        })
+        kept.into_iter()
+            .try_for_each(|index| self.push_taken(&mut old[index * width..][..width]))
     }
 
     pub fn clear(&mut self) {
@@ -194,24 +232,34 @@ impl<'p> KeySet<'p> {
     }
 
     pub fn bytes(&self) -> usize {
-        self.keys.reserved.bytes
+        self.keys.bytes()
     }
 
     #[inline]
     pub fn find(&self, key: &[Datum]) -> Option<usize> {
+        self.find_hashed(key, hash_of(key))
+    }
+
+    #[inline]
+    pub fn find_hashed(&self, key: &[Datum], hash: u32) -> Option<usize> {
         if self.buckets.is_empty() {
             return None;
         }
-        self.search(key, hash_of(key)).ok()
+        self.search(key, hash.into()).ok()
     }
 
     /// The number of the key, and whether it is new.
     #[inline]
     pub fn insert(&mut self, key: &[Datum]) -> Result<(usize, bool)> {
+        self.insert_hashed(key, hash_of(key))
+    }
+
+    #[inline]
+    pub fn insert_hashed(&mut self, key: &[Datum], hash: u32) -> Result<(usize, bool)> {
         if self.len() * 2 >= self.buckets.len() {
             self.grow()?;
         }
-        let hash = hash_of(key);
+        let hash = u64::from(hash);
         match self.search(key, hash) {
             Ok(number) => Ok((number, false)),
             Err(bucket) => {
@@ -264,11 +312,16 @@ impl<'p> KeySet<'p> {
     }
 }
 
-/// A hash of 32 bits. It is mixed once more, because linear probing suffers from the patterns in `FxHasher`'s output.
+/// It is mixed once more, because linear probing suffers from the patterns in `FxHasher`'s output.
 #[inline]
-fn hash_of(key: &[Datum]) -> u64 {
+pub(super) fn hash_of(key: &[Datum]) -> u32 {
     let mut hasher = FxHasher::default();
-    key.iter().for_each(|value| value.hash(&mut hasher));
+    for value in key {
+        match value {
+            Datum::Int(value) => hasher.write_i64(*value),
+            value => value.hash(&mut hasher),
+        }
+    }
     let hash = hasher.finish();
-    (hash ^ hash >> 32).wrapping_mul(0x9E37_79B9_7F4A_7C15) >> 32
+    ((hash ^ hash >> 32).wrapping_mul(0x9E37_79B9_7F4A_7C15) >> 32) as u32
 }

@@ -1,23 +1,23 @@
 //! Reads the rows of a table.
 
-use arrow_array::ArrayRef;
 use aurora_datum::Result;
 use aurora_engine::{Attempt, Cursor, IndexCursor, RowView, Txn};
 use aurora_page::Lsn;
 use aurora_session::{Engine, ForkSafe};
 
+use super::batches::Batches;
 use super::env::Env;
+use super::key_filter::KeyFilter;
 use super::key_ranges::{Lookup, Lookups, lookups};
 use super::operator::Operator;
 use super::push_down::obstacle;
 use super::pushed::PushedRows;
-use crate::plan::{Scan, Slot};
+use crate::plan::Scan;
 
 pub(super) struct TableScan<'p> {
     scan: &'p Scan,
     /// Whether parallel query reads it; decided at the first run.
     is_pushed: Option<bool>,
-    key_filters: Vec<(Slot, ArrayRef)>,
     pushed: Option<Box<PushedRows<'p>>>,
     reader: ForkSafe<Reader>,
 }
@@ -42,7 +42,6 @@ impl<'p> TableScan<'p> {
         TableScan {
             scan,
             is_pushed: None,
-            key_filters: Vec::new(),
             pushed: None,
             reader: ForkSafe::new(Reader::default()),
         }
@@ -51,13 +50,16 @@ impl<'p> TableScan<'p> {
 
 impl<'p> Operator<'p> for TableScan<'p> {
     fn open(&mut self, env: &mut Env<'_, 'p>) -> Result<()> {
-        let key_filters = std::mem::take(&mut self.key_filters);
+        self.open_filtered(env, &[])
+    }
+
+    fn open_filtered(&mut self, env: &mut Env<'_, 'p>, filters: &[KeyFilter]) -> Result<()> {
         let is_pushed = match self.is_pushed {
             Some(is_pushed) => is_pushed,
             None => *self.is_pushed.insert(obstacle(env, self.scan)?.is_none()),
         };
         self.pushed = None;
-        if is_pushed && let Some(rows) = PushedRows::start(env, self.scan, &key_filters)? {
+        if is_pushed && let Some(rows) = PushedRows::start(env, self.scan, filters)? {
             self.pushed = Some(Box::new(rows));
             return Ok(());
         }
@@ -80,8 +82,15 @@ impl<'p> Operator<'p> for TableScan<'p> {
         Ok(false)
     }
 
-    fn restrict(&mut self, slot: Slot, keys: &ArrayRef) {
-        self.key_filters.push((slot, keys.clone()));
+    fn fork(&self) -> Option<Box<dyn Operator<'p> + 'p>> {
+        Some(Box::new(TableScan {
+            pushed: Some(Box::new(self.pushed.as_ref()?.fork()?)),
+            ..TableScan::new(self.scan)
+        }))
+    }
+
+    fn source(&mut self) -> Option<&mut Batches> {
+        Some(&mut self.pushed.as_mut()?.batches)
     }
 }
 

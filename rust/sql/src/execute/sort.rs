@@ -1,63 +1,54 @@
-//! Stable sorts, whole or of the first rows only.
-
-use std::cmp::Ordering;
+//! ORDER BY, of all rows or of the first ones only.
 
 use aurora_datum::{Datum, Result};
 
-use super::env::{Env, Run};
+use super::chunks::{ValuesAndSlots, read_chunks};
+use super::env::Env;
 use super::expression::integer_of;
 use super::operator::{Node, Operator};
-use super::rows::{Rows, restore};
+use super::rows::restore;
+use super::sorter::{Direction, Sorted, Sorter, compare_rows};
 use crate::plan::{Expr, Slot, SortKey};
 
-/// Rows that are sorted between two checks for an interrupt.
-const RUN_ROWS: usize = 1 << 15;
 /// A sort for the first rows collects at least this many before it discards the others.
-const TOP_ROWS_MIN: usize = 256;
+const TOP_ROWS_MIN: usize = 64;
 
-#[inline]
-pub(super) fn compare_by(key: &SortKey, a: &Datum, b: &Datum) -> Ordering {
-    let is_reversed = if a.is_null() || b.is_null() {
-        key.nulls_first
-    } else {
-        key.descending
+/// Runs an input, and sorts rows that have the values of the keys and then the kept slots. Only the `first` are certain
+/// to be there.
+pub(super) fn sort_input<'p>(
+    env: &mut Env<'_, 'p>,
+    input: &mut Node<'p>,
+    keys: impl Iterator<Item = (&'p Expr, Direction)>,
+    keep: &[Slot],
+    first: usize,
+) -> Result<Sorted<'p>> {
+    let (values, order): (Vec<_>, Vec<_>) = keys.unzip();
+    let mut sorter = Sorter::new(env.run, order.clone(), values.len() + keep.len());
+    let shape = ValuesAndSlots {
+        values,
+        slots: keep,
+        is_hashed: false,
     };
-    if is_reversed { b.cmp(a) } else { a.cmp(b) }
-}
-
-/// Compares rows that begin with the values of the keys.
-#[inline]
-pub(super) fn compare_rows(keys: &[SortKey], a: &[Datum], b: &[Datum]) -> Ordering {
-    let mut orderings = keys
-        .iter()
-        .zip(a.iter().zip(b))
-        .map(|(key, (a, b))| compare_by(key, a, b));
-    orderings
-        .find(|ordering| ordering.is_ne())
-        .unwrap_or(Ordering::Equal)
-}
-
-/// The numbers of the rows, in order.
-pub(super) fn sorted(
-    env: &Env<'_, '_>,
-    rows: &Rows<'_>,
-    compare: impl Fn(&[Datum], &[Datum]) -> Ordering,
-) -> Result<Vec<usize>> {
-    let mut order: Vec<usize> = (0..rows.len()).collect();
-    let mut run_rows = RUN_ROWS;
-    // The standard sort finds the runs of the pass before, and only merges them.
-    loop {
-        for run in order.chunks_mut(run_rows) {
-            run.sort_by(|a, b| compare(rows.row(*a), rows.row(*b)));
-            if run.len() >= RUN_ROWS {
-                env.check_interrupt()?;
+    let mut last_wanted: Option<Vec<Datum>> = None;
+    input.open(env)?;
+    read_chunks(env, input, &shape, |env, chunks| {
+        let mut add = |row: &mut [Datum], _| {
+            if let Some(last) = &last_wanted
+                && compare_rows(&order, row, last).is_ge()
+            {
+                return Ok(());
             }
-        }
-        if run_rows >= order.len() {
-            return Ok(order);
-        }
-        run_rows *= 8;
-    }
+            sorter.push(env.waiter, row.iter_mut().map(std::mem::take))?;
+            if sorter.held() >= first.saturating_mul(2).max(TOP_ROWS_MIN) {
+                last_wanted = Some(sorter.keep_first(env.waiter, first)?);
+            }
+            Ok(())
+        };
+        chunks
+            .iter_mut()
+            .try_for_each(|chunk| chunk.drain(&mut add))
+    })?;
+    sorter.finish(env.waiter)
 }
 
 pub(super) struct Sort<'p> {
@@ -65,34 +56,23 @@ pub(super) struct Sort<'p> {
     keys: &'p [SortKey],
     keep: &'p [Slot],
     first: Option<&'p Expr>,
-    /// The keys, then the kept slots.
-    rows: Rows<'p>,
-    order: std::vec::IntoIter<usize>,
+    rows: Option<Sorted<'p>>,
 }
 
 impl<'p> Sort<'p> {
     pub fn new(
-        run: &'p Run,
         input: Node<'p>,
         keys: &'p [SortKey],
         keep: &'p [Slot],
         first: Option<&'p Expr>,
     ) -> Sort<'p> {
-        let rows = Rows::new(&run.memory, keys.len() + keep.len());
         Sort {
             input,
             keys,
             keep,
             first,
-            rows,
-            order: Default::default(),
+            rows: None,
         }
-    }
-
-    fn sorted(&self, env: &Env<'_, 'p>, first: usize) -> Result<Vec<usize>> {
-        let mut order = sorted(env, &self.rows, |a, b| compare_rows(self.keys, a, b))?;
-        order.truncate(first);
-        Ok(order)
     }
 }
 
@@ -106,34 +86,21 @@ impl<'p> Operator<'p> for Sort<'p> {
             .and_then(|first| usize::try_from(first).ok())
             .unwrap_or(usize::MAX)
             .max(1);
-        let (mut key, mut is_cut) = (Vec::new(), false);
-        self.rows.clear();
-        self.input.open(env)?;
-        while self.input.next(env)? {
-            env.values(self.keys.iter().map(|key| &key.value), &mut key)?;
-            if is_cut && compare_rows(self.keys, &key, self.rows.row(first - 1)).is_ge() {
-                continue;
-            }
-            self.rows.push(
-                key.drain(..)
-                    .chain(self.keep.iter().map(|slot| env.slots[*slot].clone())),
-            )?;
-            if self.rows.len() >= first.saturating_mul(2).max(TOP_ROWS_MIN) {
-                let best = self.sorted(env, first)?;
-                self.rows.retain(&best)?;
-                is_cut = true;
-            }
-        }
-        self.order = self.sorted(env, first)?.into_iter();
+        let keys = self.keys.iter().map(|key| (&key.value, Direction::of(key)));
+        self.rows = None;
+        self.rows = Some(sort_input(env, &mut self.input, keys, self.keep, first)?);
         Ok(())
     }
 
     fn next(&mut self, env: &mut Env<'_, 'p>) -> Result<bool> {
-        let Some(row) = self.order.next() else {
-            self.rows.clear();
-            return Ok(false);
-        };
-        restore(env.slots, self.keep, &self.rows.row(row)[self.keys.len()..]);
-        Ok(true)
+        if let Some(rows) = &mut self.rows
+            && let Some(row) = rows.peek()
+        {
+            restore(env.slots, self.keep, &row[self.keys.len()..]);
+            rows.advance()?;
+            return Ok(true);
+        }
+        self.rows = None;
+        Ok(false)
     }
 }

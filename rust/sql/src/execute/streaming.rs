@@ -1,12 +1,13 @@
 //! Operators that pass on the rows of one input as they come.
 
-use arrow_array::ArrayRef;
 use aurora_datum::{Datum, Error, Result, SqlState};
 
-use super::env::{Env, Run};
+use super::batches::Batches;
+use super::env::Env;
 use super::expression::integer_of;
-use super::operator::{Node, Operator};
-use super::rows::{KeySet, gather};
+use super::key_filter::KeyFilter;
+use super::operator::{Node, Operator, is_shareable};
+use super::rows::gather;
 use crate::plan::{Expr, Slot};
 
 pub(super) struct Filter<'p> {
@@ -28,8 +29,17 @@ impl<'p> Operator<'p> for Filter<'p> {
         Ok(false)
     }
 
-    fn restrict(&mut self, slot: Slot, keys: &ArrayRef) {
-        self.input.restrict(slot, keys);
+    fn open_filtered(&mut self, env: &mut Env<'_, 'p>, filters: &[KeyFilter]) -> Result<()> {
+        self.input.open_filtered(env, filters)
+    }
+
+    fn fork(&self) -> Option<Box<dyn Operator<'p> + 'p>> {
+        let (input, conditions) = (self.input.fork()?, self.conditions);
+        is_shareable(conditions).then(|| Box::new(Filter { input, conditions }) as _)
+    }
+
+    fn source(&mut self) -> Option<&mut Batches> {
+        self.input.source()
     }
 }
 
@@ -53,43 +63,23 @@ impl<'p> Operator<'p> for Compute<'p> {
         Ok(true)
     }
 
-    fn restrict(&mut self, slot: Slot, keys: &ArrayRef) {
-        self.input.restrict(slot, keys);
-    }
-}
-
-pub(super) struct Distinct<'p> {
-    input: Node<'p>,
-    keys: &'p [Slot],
-    seen: KeySet<'p>,
-    key: Vec<Datum>,
-}
-
-impl<'p> Distinct<'p> {
-    pub fn new(run: &'p Run, input: Node<'p>, keys: &'p [Slot]) -> Distinct<'p> {
-        Distinct {
-            input,
-            keys,
-            seen: KeySet::new(&run.memory, keys.len()),
-            key: Vec::new(),
-        }
-    }
-}
-
-impl<'p> Operator<'p> for Distinct<'p> {
-    fn open(&mut self, env: &mut Env<'_, 'p>) -> Result<()> {
-        self.seen.clear();
-        self.input.open(env)
+    fn open_filtered(&mut self, env: &mut Env<'_, 'p>, filters: &[KeyFilter]) -> Result<()> {
+        let origin = |slot| match self.columns.iter().find(|(own, _)| *own == slot) {
+            Some((_, value)) => value.as_slot(),
+            None => Some(slot),
+        };
+        self.input
+            .open_filtered(env, &KeyFilter::renamed(filters, origin))
     }
 
-    fn next(&mut self, env: &mut Env<'_, 'p>) -> Result<bool> {
-        while self.input.next(env)? {
-            gather(env.slots, self.keys, &mut self.key);
-            if self.seen.insert(&self.key)?.1 {
-                return Ok(true);
-            }
-        }
-        Ok(false)
+    fn fork(&self) -> Option<Box<dyn Operator<'p> + 'p>> {
+        let (input, columns) = (self.input.fork()?, self.columns);
+        is_shareable(columns.iter().map(|(_, value)| value))
+            .then(|| Box::new(Compute { input, columns }) as _)
+    }
+
+    fn source(&mut self) -> Option<&mut Batches> {
+        self.input.source()
     }
 }
 

@@ -10,18 +10,19 @@ use super::expression::integer_of;
 use super::frame::{Offsets, Partition, offsets};
 use super::operator::{Node, Operator};
 use super::rows::{Rows, restore};
-use super::sort::{compare_rows, sorted};
+use super::sort::sort_input;
+use super::sorter::{Direction, Sorted};
 use crate::plan::{Window, WindowCall, WindowFunction};
 
+/// The sort can spill, but each partition must fit in memory.
 pub(super) struct WindowScan<'p> {
     plan: &'p Window,
     input: Node<'p>,
-    /// The partition keys, the sort keys, then the kept slots.
-    rows: Rows<'p>,
-    order: Vec<usize>,
+    /// The rows after the current partition: the partition keys, the sort keys, then the kept slots.
+    sorted: Option<Sorted<'p>>,
     offsets: Vec<Offsets>,
-    /// The current partition as a part of `order`, and the results of each call on it.
-    partition: Range<usize>,
+    /// The current partition, and the results of each call on it.
+    rows: Rows<'p>,
     results: Vec<Rows<'p>>,
     next: usize,
 }
@@ -31,93 +32,91 @@ impl<'p> WindowScan<'p> {
         WindowScan {
             plan,
             input: Node::new(run, &plan.input),
+            sorted: None,
+            offsets: Vec::new(),
             rows: Rows::new(
                 &run.memory,
                 plan.partition.len() + plan.order.len() + plan.keep.len(),
             ),
-            order: Vec::new(),
-            offsets: Vec::new(),
-            partition: 0..0,
             results: Vec::new(),
             next: 0,
         }
     }
 
-    fn compute_partition(&mut self, env: &mut Env<'_, 'p>) -> Result<()> {
-        let rest = &self.order[self.next..];
-        let key = |row: &usize| &self.rows.row(*row)[..self.plan.partition.len()];
-        let count = rest
-            .iter()
-            .take_while(|row| key(row) == key(&rest[0]))
-            .count();
-        let partition = Partition::new(self.plan, &self.rows, &rest[..count]);
+    fn discard_partition(&mut self) {
+        self.rows.clear();
         self.results.clear();
-        for (call, offsets) in self.plan.calls.iter().zip(&self.offsets) {
-            self.results.push(
-                Calculation {
-                    call,
-                    offsets,
-                    partition: &partition,
+        self.next = 0;
+    }
+
+    fn next_partition(&mut self, env: &mut Env<'_, 'p>) -> Result<bool> {
+        self.discard_partition();
+        let key = ..self.plan.partition.len();
+        while let Some(sorted) = &mut self.sorted {
+            match sorted.peek() {
+                Some(row) if self.rows.len() > 0 && row[key] != self.rows.row(0)[key] => break,
+                Some(row) => {
+                    env.tick()?;
+                    self.rows.push(row.iter().cloned())?;
+                    sorted.advance()?;
                 }
-                .results(env)?,
-            );
+                None => self.sorted = None,
+            }
         }
-        self.partition = self.next..self.next + count;
-        Ok(())
+        if self.rows.len() == 0 {
+            return Ok(false);
+        }
+        let partition = &Partition::new(self.plan, &self.rows);
+        for (call, offsets) in self.plan.calls.iter().zip(&self.offsets) {
+            let calculation = Calculation {
+                call,
+                offsets,
+                partition,
+            };
+            self.results.push(calculation.results(env)?);
+        }
+        Ok(true)
     }
 }
 
 impl<'p> Operator<'p> for WindowScan<'p> {
     fn open(&mut self, env: &mut Env<'_, 'p>) -> Result<()> {
-        let (plan, mut keys) = (self.plan, Vec::new());
+        let plan = self.plan;
         self.offsets = plan
             .calls
             .iter()
             .map(|call| offsets(env, &call.frame))
             .collect::<Result<_>>()?;
-        (self.partition, self.next) = (0..0, 0);
-        self.rows.clear();
-        self.input.open(env)?;
-        while self.input.next(env)? {
-            env.values(
-                plan.partition
-                    .iter()
-                    .chain(plan.order.iter().map(|key| &key.value)),
-                &mut keys,
-            )?;
-            self.rows.push(
-                keys.drain(..)
-                    .chain(plan.keep.iter().map(|slot| env.slots[*slot].clone())),
-            )?;
-        }
-        let split = plan.partition.len();
-        self.order = sorted(env, &self.rows, |a, b| {
-            a[..split]
-                .cmp(&b[..split])
-                .then_with(|| compare_rows(&plan.order, &a[split..], &b[split..]))
-        })?;
+        self.discard_partition();
+        self.sorted = None;
+        let partition = plan.partition.iter().map(|key| (key, Direction::default()));
+        let order = plan
+            .order
+            .iter()
+            .map(|key| (&key.value, Direction::of(key)));
+        let keys = partition.chain(order);
+        self.sorted = Some(sort_input(
+            env,
+            &mut self.input,
+            keys,
+            &plan.keep,
+            usize::MAX,
+        )?);
         Ok(())
     }
 
     fn next(&mut self, env: &mut Env<'_, 'p>) -> Result<bool> {
-        let Some(row) = self.order.get(self.next).copied() else {
+        if self.next == self.rows.len() && !self.next_partition(env)? {
             return Ok(false);
-        };
-        if self.next == self.partition.end {
-            self.compute_partition(env)?;
         }
         let plan = self.plan;
         restore(
             env.slots,
             &plan.keep,
-            &self.rows.row(row)[plan.partition.len() + plan.order.len()..],
+            &self.rows.row(self.next)[plan.partition.len() + plan.order.len()..],
         );
         for (call, results) in plan.calls.iter().zip(&self.results) {
-            restore(
-                env.slots,
-                &[call.slot],
-                results.row(self.next - self.partition.start),
-            );
+            restore(env.slots, &[call.slot], results.row(self.next));
         }
         self.next += 1;
         Ok(true)

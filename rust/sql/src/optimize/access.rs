@@ -2,21 +2,27 @@
 
 use std::sync::Arc;
 
+use aurora_datum::Result;
 use aurora_engine::{Index, IndexSource};
 
 use crate::bind::covers;
+use crate::execute::SMALL_TABLE_ROWS;
 use crate::optimize::Optimizer;
-use crate::optimize::estimate::{UNKNOWN_SHARE, list_length};
+use crate::optimize::estimate::{UNKNOWN_SHARE, is_quick, list_length};
 use crate::plan::{
     Access, Bound, Comparison, Expr, ExprKind, JoinKind, Plan, Quantifier, Scan, Slot, SlotSet,
     SortKey,
 };
 
 // Costs, in rows of a range of the primary key.
-const SEEK_COST: f64 = 4.0;
+const SEEK_COST: f64 = 12.0;
 const INDEX_ROW_COST: f64 = 4.0;
-/// A whole table is read in batches, and filtered where it is stored.
-const BATCH_ROW_COST: f64 = 0.3;
+/// A large table is read in batches, and filtered where it is stored.
+const BATCH_ROW_COST: f64 = 0.05;
+
+fn whole_table_cost(rows: f64) -> f64 {
+    rows.min(SMALL_TABLE_ROWS) + rows * BATCH_ROW_COST
+}
 
 /// The primary key or an index.
 struct Path {
@@ -150,6 +156,8 @@ pub(super) struct Choice {
     pub cost: f64,
     /// The rows in the range.
     pub rows: f64,
+    /// Whether it has at most one.
+    pub is_unique: bool,
 }
 
 impl Optimizer<'_> {
@@ -157,8 +165,9 @@ impl Optimizer<'_> {
     pub(super) fn choose_access(&self, scan: &Scan, table_rows: f64, more: &[Expr]) -> Choice {
         let whole = Choice {
             access: Access::default(),
-            cost: table_rows * BATCH_ROW_COST,
+            cost: whole_table_cost(table_rows),
             rows: table_rows,
+            is_unique: false,
         };
         let ranges = paths(scan)
             .into_iter()
@@ -168,6 +177,40 @@ impl Optimizer<'_> {
         let best = ranges.min_by(|a, b| a.cost.total_cmp(&b.cost));
         best.filter(|best| best.access.index.is_none() || best.cost < table_rows * 1.5)
             .unwrap_or(whole)
+    }
+
+    /// Reads the whole table instead of an index range that the sample shows to be a large part of it.
+    pub(super) fn unless_too_wide(
+        &self,
+        scan: &Scan,
+        table_rows: f64,
+        access: Access,
+    ) -> Result<Access> {
+        let ends = access.low.iter().chain(&access.high).map(|end| &end.value);
+        let values: Vec<&Expr> = access.equal.iter().chain(&access.any).chain(ends).collect();
+        if access.index.is_none()
+            || !values
+                .iter()
+                .all(|value| is_quick(value) && value.slots().is_empty())
+        {
+            return Ok(access);
+        }
+        let own = scan.columns.iter().map(|(_, slot)| *slot).collect();
+        let is_bound = |condition: &&Expr| match restriction(condition, &own) {
+            Some((_, Restriction::Compare(_, value) | Restriction::Any(value))) => {
+                values.contains(&value)
+            }
+            None => false,
+        };
+        let bounds: Vec<_> = scan.conditions.iter().filter(is_bound).collect();
+        let rows = table_rows * self.scan_share(scan, table_rows, &bounds)?;
+        // The scan must give those rows too, and the sample is too coarse to decide a close case.
+        let is_too_wide = rows * INDEX_ROW_COST > 4.0 * whole_table_cost(table_rows);
+        Ok(if is_too_wide {
+            Access::default()
+        } else {
+            access
+        })
     }
 
     fn range_of(&self, scan: &Scan, path: &Path, table_rows: f64, more: &[Expr]) -> Choice {
@@ -229,11 +272,8 @@ impl Optimizer<'_> {
             }
             break;
         }
-        rows = if path.is_unique && access.equal.len() == path.own {
-            1.0
-        } else {
-            rows.max(1.5)
-        };
+        let is_unique = path.is_unique && access.equal.len() == path.own;
+        rows = if is_unique { 1.0 } else { rows.max(1.5) };
         let row_cost = if path.index.is_some() {
             INDEX_ROW_COST
         } else {
@@ -243,6 +283,7 @@ impl Optimizer<'_> {
             access,
             cost: seeks * SEEK_COST + rows * row_cost,
             rows,
+            is_unique,
         }
     }
 

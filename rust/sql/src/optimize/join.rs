@@ -1,17 +1,11 @@
-//! Join order and join methods.
+//! Join order.
 
 use aurora_datum::{Error, Result, SqlState};
 
-use crate::optimize::conditions::{
-    equality, implied_for, rejects_nulls, split, split_all, take_independent,
-};
+use crate::optimize::conditions::{implied_for, rejects_nulls, split, split_all, take_independent};
 use crate::optimize::{Optimizer, Planned};
 use crate::plan::{Expr, Join, JoinKind, Plan, SlotSet};
 use crate::recurse;
-
-// Costs of a hash join, in the unit of those of a scan.
-const BUILD_ROW_COST: f64 = 2.0;
-const PROBE_ROW_COST: f64 = 0.5;
 
 /// One input of a group of inner joins, or several that are already joined.
 struct Part {
@@ -84,9 +78,12 @@ impl Optimizer<'_> {
             };
             let slots = &left.slots | &right.slots;
             let own = take_independent(&mut conditions, &(&all - &slots));
-            let swaps = right.needs.is_empty()
-                && self.join_cost(&right.planned, &left.planned, &own)?.0
-                    < self.join_cost(&left.planned, &right.planned, &own)?.0;
+            let mut cost = |left: &Part, right: &Part| {
+                let chosen =
+                    self.cheapest_method(JoinKind::Inner, &left.planned, &right.planned, &own);
+                chosen.map(|(cost, _)| cost)
+            };
+            let swaps = right.needs.is_empty() && cost(&right, &left)? < cost(&left, &right)?;
             let (left, right) = if swaps { (right, left) } else { (left, right) };
             parts.push(Part {
                 planned: self.join(JoinKind::Inner, left.planned, right.planned, own)?,
@@ -153,91 +150,6 @@ impl Optimizer<'_> {
             }
         }
         best.map(|(_, pair)| pair)
-    }
-
-    /// The expected number of pairs of rows that meet the conditions.
-    fn matches(&self, left: (&SlotSet, f64), right: (&SlotSet, f64), conditions: &[&Expr]) -> f64 {
-        let keys: Vec<_> = conditions
-            .iter()
-            .filter_map(|condition| equality(condition, left.0, right.0))
-            .collect();
-        let others = conditions
-            .iter()
-            .copied()
-            .filter(|condition| equality(condition, left.0, right.0).is_none());
-        (left.1 * right.1 * self.share(others) / self.join_values(&keys, (left.1, right.1)))
-            .clamp(1.0, 1e30)
-    }
-
-    /// The cost of the cheaper method, and whether that is a lookup in the right table for each left row.
-    fn join_cost(
-        &mut self,
-        left: &Planned,
-        right: &Planned,
-        conditions: &[Expr],
-    ) -> Result<(f64, bool)> {
-        let hash = right.rows * BUILD_ROW_COST + left.rows * PROBE_ROW_COST;
-        let Plan::Scan(scan) = &right.plan else {
-            return Ok((hash, false));
-        };
-        let table_rows = self.table_rows(scan)?;
-        let once = self.choose_access(scan, table_rows, &[]).cost;
-        let each = self.choose_access(scan, table_rows, conditions).cost;
-        // Both methods read the left side, but only the hash join reads the right one as it is planned.
-        let lookups = left.rows * each - once;
-        Ok(if each < once && lookups < hash {
-            (lookups, true)
-        } else {
-            (hash, false)
-        })
-    }
-
-    fn join(
-        &mut self,
-        kind: JoinKind,
-        left: Planned,
-        mut right: Planned,
-        mut conditions: Vec<Expr>,
-    ) -> Result<Planned> {
-        let (left_slots, right_slots) = (left.plan.slots(), right.plan.slots());
-        let matches = self.matches(
-            (&left_slots, left.rows),
-            (&right_slots, right.rows),
-            &Vec::from_iter(&conditions),
-        );
-        let rows = match kind {
-            JoinKind::Inner => matches,
-            JoinKind::Left => matches.max(left.rows),
-            JoinKind::Full => matches.max(left.rows + right.rows),
-            JoinKind::Semi => matches.min(left.rows),
-            JoinKind::Anti => (left.rows / 2.0).max(1.0),
-        };
-        let mut keys = Vec::new();
-        let is_lookup = kind != JoinKind::Full && self.join_cost(&left, &right, &conditions)?.1;
-        if is_lookup && let Plan::Scan(scan) = &mut right.plan {
-            scan.conditions.append(&mut conditions);
-            let table_rows = self.table_rows(scan)?;
-            (scan.access, scan.reads_few) =
-                (self.choose_access(scan, table_rows, &[]).access, true);
-        } else if right.plan.outer_slots().is_disjoint(&left_slots) {
-            conditions.retain(|condition| {
-                let pair = equality(condition, &left_slots, &right_slots);
-                keys.extend(pair.map(|(left, right)| (left.clone(), right.clone())));
-                pair.is_none()
-            });
-        }
-        let join = Join {
-            kind,
-            left: left.plan,
-            right: right.plan,
-            keys,
-            conditions,
-            keep: Vec::new(),
-        };
-        Ok(Planned {
-            plan: Plan::Join(Box::new(join)),
-            rows,
-        })
     }
 
     /// A left, semi or anti join. A condition that reads no left slot filters the right side first.

@@ -4,22 +4,34 @@
 //! 2. `pushdown` moves conditions towards the scans. On the way `unnest` turns subqueries into joins, `join` orders the
 //!    joins and picks their methods, and `access` picks indexes.
 //! 3. `prune` drops the columns that nothing reads, and plans the remaining subqueries.
+//!
+//! The choices rest on `estimate`, which gets a `sample` of each table from `statistics`.
 
 mod access;
 mod conditions;
 mod estimate;
 mod join;
+mod join_method;
 mod prune;
 mod pushdown;
+mod sample;
 mod shared;
+mod statistics;
 mod unnest;
+
+use std::sync::Arc;
 
 use aurora_datum::Result;
 use rustc_hash::FxHashMap;
 
-use crate::catalog::Catalog;
+pub use statistics::{SampleCache, Statistics};
+
+use crate::catalog::SqlTable;
 use crate::optimize::estimate::ColumnEstimate;
-use crate::plan::{Action, Change, Plan, Query, Slot, SlotSet, Statement};
+use crate::plan::{Action, Change, ExprKind, Plan, Query, Slot, SlotSet, Statement};
+
+/// The tables whose sizes a plan rests on, each with its rows.
+pub type Sizes = Vec<(Arc<SqlTable>, f64)>;
 
 /// A plan and the number of rows that it is expected to give.
 struct Planned {
@@ -28,15 +40,19 @@ struct Planned {
 }
 
 struct Optimizer<'a> {
-    catalog: &'a dyn Catalog,
+    statistics: Statistics<'a>,
+    sizes: Sizes,
+    /// Whether the statement has no join and no subquery.
+    is_simple: bool,
     slot_names: &'a mut Vec<String>,
     /// What is known about the slots of stored columns.
     columns: FxHashMap<Slot, ColumnEstimate>,
     shared_rows: Vec<f64>,
 }
 
-pub fn optimize(statement: &mut Statement, catalog: &dyn Catalog) -> Result<()> {
+pub fn optimize(statement: &mut Statement, statistics: Statistics<'_>) -> Result<Sizes> {
     shared::inline(statement);
+    let is_simple = is_simple(statement);
     let Statement {
         action,
         slot_names,
@@ -44,7 +60,9 @@ pub fn optimize(statement: &mut Statement, catalog: &dyn Catalog) -> Result<()> 
         ..
     } = statement;
     let mut optimizer = Optimizer {
-        catalog,
+        statistics,
+        sizes: Sizes::new(),
+        is_simple,
         slot_names,
         columns: FxHashMap::default(),
         shared_rows: Vec::new(),
@@ -54,9 +72,20 @@ pub fn optimize(statement: &mut Statement, catalog: &dyn Catalog) -> Result<()> 
         optimizer.shared_rows.push(rows);
     }
     match action {
-        Action::Query(query) => optimizer.query(query).map(drop),
-        Action::Change(change) => optimizer.change(change),
+        Action::Query(query) => optimizer.query(query).map(drop)?,
+        Action::Change(change) => optimizer.change(change)?,
     }
+    Ok(optimizer.sizes)
+}
+
+fn is_simple(statement: &Statement) -> bool {
+    let plan = match &statement.action {
+        Action::Query(query) => &query.plan,
+        Action::Change(change) => &change.source.plan,
+    };
+    let mut has_join = false;
+    plan.walk(&mut |plan| has_join |= matches!(plan, Plan::Join(_)));
+    !has_join && !plan.contains(&|expr| matches!(expr.kind, ExprKind::Subquery(_)))
 }
 
 fn take(plan: &mut Plan) -> Plan {

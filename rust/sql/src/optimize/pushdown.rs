@@ -3,7 +3,7 @@
 use aurora_datum::{Datum, Result, Type};
 
 use crate::optimize::conditions::{split_all, substitute, take_independent};
-use crate::optimize::estimate::LIST_LENGTH;
+use crate::optimize::estimate::{LIST_LENGTH, TABLE_ROWS_MIN};
 use crate::optimize::{Optimizer, Planned, take};
 use crate::plan::{Aggregate, Expr, ExprKind, JoinKind, Plan, Query, Scan, SetKind, Slot, SlotSet};
 use crate::recurse;
@@ -83,7 +83,9 @@ impl Optimizer<'_> {
             }
             Plan::Compute { input, columns } => {
                 let moved = take_through(&mut conditions, columns, SlotSet::new());
-                self.below(input, moved)?
+                let rows = self.below(input, moved)?;
+                self.note_copies(columns);
+                rows
             }
             Plan::Aggregate(aggregate) => self.aggregate(aggregate, &mut conditions)?,
             Plan::Window(window) => {
@@ -157,10 +159,23 @@ impl Optimizer<'_> {
         // A subquery costs more than the other conditions, which may spare it.
         conditions.sort_by_key(Expr::has_subquery);
         scan.conditions = conditions;
+        // Statistics cannot change the plan of most short statements, which then need not wait for a sample.
+        if self.is_simple {
+            let choice = self.choose_access(scan, TABLE_ROWS_MIN, &[]);
+            if choice.is_unique || scan.table.table().indexes.is_empty() {
+                scan.access = choice.access;
+                return Ok(choice.rows);
+            }
+        }
         let table_rows = self.table_rows(scan)?;
         let choice = self.choose_access(scan, table_rows, &[]);
-        scan.access = choice.access;
-        Ok(choice.rows.min(table_rows * self.share(&scan.conditions)))
+        if choice.is_unique {
+            scan.access = choice.access;
+            return Ok(choice.rows);
+        }
+        scan.access = self.unless_too_wide(scan, table_rows, choice.access)?;
+        let share = self.scan_share(scan, table_rows, &Vec::from_iter(&scan.conditions))?;
+        Ok(table_rows * share)
     }
 
     fn aggregate(&mut self, aggregate: &mut Aggregate, conditions: &mut Vec<Expr>) -> Result<f64> {
@@ -185,6 +200,7 @@ impl Optimizer<'_> {
             false => Vec::new(),
         };
         let rows = self.below(input, moved)?;
+        self.note_copies(keys);
         Ok(rows.min(keys.iter().map(|(_, key)| self.distinct(key)).product()) * sets.len() as f64)
     }
 

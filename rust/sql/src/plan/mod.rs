@@ -16,8 +16,8 @@ use aurora_datum::{Modifier, Type};
 pub use change::{Change, ChangeKind, ConflictAction, OnConflict, Target, UniqueKey};
 pub use expr::{Comparison, Expr, ExprKind, Quantifier, Subquery, SubqueryKind};
 pub use operator::{
-    Access, Aggregate, AggregateCall, Bound, Frame, FrameBound, FrameUnit, Join, JoinKind, Plan,
-    RowLock, Scan, SetCall, SetKind, SortKey, Window, WindowCall, WindowFunction,
+    Access, Aggregate, AggregateCall, Bound, Frame, FrameBound, FrameUnit, Join, JoinFilters,
+    JoinKind, Plan, RowLock, Scan, SetCall, SetKind, SortKey, Window, WindowCall, WindowFunction,
 };
 pub use slots::{Slot, SlotSet};
 

@@ -157,6 +157,16 @@ pub struct Join {
     pub conditions: Vec<Expr>,
     /// The slots of `right` that the conditions or later operators read.
     pub keep: Vec<Slot>,
+    pub filters: JoinFilters,
+}
+
+/// How the keys of one side of a hash join filter the scans of the other.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct JoinFilters {
+    /// Whether the left side is read first and filters the right one.
+    pub from_left: bool,
+    /// For each key, the most distinct values with which a filter still removes enough rows.
+    pub keys_max: Vec<usize>,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -415,6 +425,7 @@ impl Plan {
             keys: Vec::new(),
             conditions,
             keep: Vec::new(),
+            filters: JoinFilters::default(),
         }))
     }
 

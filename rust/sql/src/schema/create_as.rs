@@ -13,7 +13,7 @@ use crate::bind::bind_query;
 use crate::catalog::SqlColumn;
 use crate::error::{OrSql, fail};
 use crate::execute::{Execution, Inputs};
-use crate::optimize::optimize;
+use crate::optimize::{SampleCache, Statistics, optimize};
 use crate::plan::Statement;
 use crate::syntax::refuse;
 
@@ -84,7 +84,12 @@ impl Ddl<'_> {
                 "a parameter in this statement",
             ),
         ])?;
-        optimize(&mut statement, &catalog)?;
+        let statistics = Statistics {
+            db: self.txn.database(),
+            waiter: self.waiter,
+            samples: &SampleCache::new(),
+        };
+        optimize(&mut statement, statistics)?;
         Ok(statement)
     }
 

@@ -16,6 +16,7 @@ use super::request::{Explain, Request, Tree, command_name};
 use super::retry::{RETRIES_MAX, retrying};
 use crate::error::{OrSql, cluster_cause};
 use crate::execute::{self, Execution, Host, Inputs, Timed, Via};
+use crate::optimize::{SampleCache, Statistics};
 use crate::schema::{self, Ddl};
 use crate::settings::{Modes, Settings, canonical_name};
 use crate::syntax::{self, Control, Parsed, with_large_stack};
@@ -39,6 +40,7 @@ pub(super) enum Data {
 pub struct SqlDatabase {
     db: Database,
     plans: PlanCache,
+    samples: SampleCache,
     pub(super) defaults: Arc<Settings>,
 }
 
@@ -48,6 +50,7 @@ impl SqlDatabase {
         SqlDatabase {
             db,
             plans: PlanCache::new(),
+            samples: SampleCache::new(),
             defaults: Arc::default(),
         }
     }
@@ -213,6 +216,14 @@ impl SqlDatabase {
         })
     }
 
+    fn statistics<'a>(&'a self, host: &'a dyn Host) -> Statistics<'a> {
+        Statistics {
+            db: &self.db,
+            waiter: Via(host),
+            samples: &self.samples,
+        }
+    }
+
     fn plan(
         &self,
         request: Request<'_>,
@@ -227,7 +238,12 @@ impl SqlDatabase {
             },
         };
         tree.with(|tree| {
-            let prepared = Arc::new(Prepared::new(&self.db, request, tree, seen_by)?);
+            let prepared = Arc::new(Prepared::new(
+                self.statistics(request.host),
+                request,
+                tree,
+                seen_by,
+            )?);
             if prepared.explain.is_none() {
                 self.plans.insert(request, &prepared);
             }
@@ -274,7 +290,7 @@ impl SqlDatabase {
         });
         let (at, edits, is_valid) = checked.or_sql()?;
         let fits = |prepared: &Prepared| {
-            prepared.fits_table_sizes(&self.db, request.host, at, context.statement_us)
+            prepared.fits_table_sizes(self.statistics(request.host), context.statement_us)
         };
         match data {
             Data::Planned(prepared) if is_valid && fits(&prepared)? => Ok((prepared, edits)),

@@ -6,15 +6,14 @@ use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 use aurora_datum::{Result, Type};
 use aurora_engine::{Attempt, Txn};
 use aurora_page::Lsn;
-use aurora_session::{Database, Engine, Transaction};
+use aurora_session::{Engine, Transaction};
 use sqlparser::ast;
 
 use super::request::{Explain, Request, data_statement};
 use crate::bind::bind;
-use crate::catalog::{Catalog, EngineCatalog};
+use crate::catalog::EngineCatalog;
 use crate::error::OrSql;
-use crate::execute::{Host, Via};
-use crate::optimize::optimize;
+use crate::optimize::{Sizes, Statistics, optimize};
 use crate::plan::Statement;
 
 /// A plan is replaced when one of its tables has grown or shrunk by this factor.
@@ -32,25 +31,25 @@ pub(super) struct Prepared {
     branch: u64,
     /// The last read point that had the plan's table definitions.
     valid_at: AtomicU64,
-    /// The estimated rows of each table when the plan was made.
-    rows: Vec<f64>,
+    sizes: Sizes,
     estimated_us: AtomicI64,
 }
 
 impl Prepared {
     /// Plans a statement for a transaction at its read point, or for the newest state. It needs a large stack.
     pub fn new(
-        db: &Database,
+        statistics: Statistics<'_>,
         request: Request<'_>,
         tree: &ast::Statement,
         seen_by: Option<(&Transaction, Lsn)>,
     ) -> Result<Prepared> {
         let (tree, explain) = data_statement(tree)?;
+        let Statistics { db, waiter, .. } = statistics;
         let cluster = db.cluster().or_sql()?;
         let branch = cluster.engine().branch();
         let catalog = EngineCatalog {
             db,
-            waiter: Via(request.host),
+            waiter,
             at: seen_by.map(|(_, at)| at),
             txn: seen_by.map(|(txn, _)| txn),
         };
@@ -59,18 +58,13 @@ impl Prepared {
         if !statement.parameters.is_empty() {
             request.check_count(request.highest_placeholder().unwrap_or(0))?;
         }
-        optimize(&mut statement, &catalog)?;
-        let rows = statement
-            .tables
-            .iter()
-            .map(|table| catalog.rows(table))
-            .collect::<Result<_>>()?;
+        let sizes = optimize(&mut statement, statistics)?;
         Ok(Prepared {
             statement: Arc::new(statement),
             explain,
             branch,
             valid_at: AtomicU64::new(u64::MAX),
-            rows,
+            sizes,
             estimated_us: AtomicI64::new(cluster.now_us()),
         })
     }
@@ -110,24 +104,12 @@ impl Prepared {
 
     /// Whether the tables are still about as large as the optimizer assumed.
     #[inline]
-    pub fn fits_table_sizes(
-        &self,
-        db: &Database,
-        host: &dyn Host,
-        at: Lsn,
-        now_us: i64,
-    ) -> Result<bool> {
+    pub fn fits_table_sizes(&self, statistics: Statistics<'_>, now_us: i64) -> Result<bool> {
         if now_us.abs_diff(self.estimated_us.load(Ordering::Relaxed)) < ESTIMATE_INTERVAL_US {
             return Ok(true);
         }
-        let catalog = EngineCatalog {
-            db,
-            waiter: Via(host),
-            at: Some(at),
-            txn: None,
-        };
-        for (table, planned) in self.statement.tables.iter().zip(&self.rows) {
-            let factor = catalog.rows(table)?.max(ROWS_MIN) / planned.max(ROWS_MIN);
+        for (table, planned) in &self.sizes {
+            let factor = statistics.rows(table)?.max(ROWS_MIN) / planned.max(ROWS_MIN);
             if factor.max(factor.recip()) > ROWS_FACTOR_MAX {
                 return Ok(false);
             }

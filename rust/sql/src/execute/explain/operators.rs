@@ -1,0 +1,187 @@
+//! Describes the operators other than scans.
+
+use super::{Details, Tree};
+use crate::plan::{Aggregate, Join, JoinKind, Plan, SetKind, Slot};
+
+impl<'p> Tree<'_, '_, 'p> {
+    pub(super) fn describe(&mut self, plan: &'p Plan) -> (String, Details) {
+        let (title, details) = match plan {
+            Plan::Join(join) => return self.join(join),
+            Plan::Shared { index, .. } => {
+                return (format!("CTE Scan on CTE {}", index + 1), Details::new());
+            }
+            Plan::Aggregate(aggregate) => self.aggregate(aggregate),
+            Plan::Values { rows, .. } => {
+                let subqueries = self.printer.join(
+                    rows.iter().flatten().filter(|value| value.has_subquery()),
+                    ", ",
+                );
+                (
+                    if rows.len() > 1 {
+                        "Values Scan"
+                    } else {
+                        "Result"
+                    },
+                    vec![("Subqueries", subqueries)],
+                )
+            }
+            Plan::Functions { calls, .. } => {
+                let calls: Vec<_> = calls
+                    .iter()
+                    .map(|call| self.printer.call(call.function, &call.arguments))
+                    .collect();
+                ("Function Scan", vec![("Function Call", calls.join(", "))])
+            }
+            Plan::Filter { conditions, .. } => {
+                ("Filter", vec![("Condition", self.conditions(conditions))])
+            }
+            Plan::Compute { columns, .. } => (
+                "Compute",
+                vec![(
+                    "Output",
+                    self.printer
+                        .join(columns.iter().map(|(_, value)| value), ", "),
+                )],
+            ),
+            Plan::Window(window) => {
+                let partition = self.printer.join(&window.partition, ", ");
+                (
+                    "WindowAgg",
+                    vec![
+                        ("Partition Key", partition),
+                        ("Sort Key", self.printer.sort_keys(&window.order)),
+                    ],
+                )
+            }
+            Plan::Sort { keys, first, .. } => (
+                "Sort",
+                vec![
+                    ("Sort Key", self.printer.sort_keys(keys)),
+                    ("First Rows", self.printer.join(first, "")),
+                ],
+            ),
+            Plan::Distinct { keys, .. } => ("Unique", vec![("Key", self.slots(keys))]),
+            Plan::Limit {
+                offset,
+                count,
+                ties,
+                ..
+            } => {
+                let (offset, count) = (self.printer.join(offset, ""), self.printer.join(count, ""));
+                (
+                    "Limit",
+                    vec![
+                        ("Offset", offset),
+                        ("Count", count),
+                        ("With Ties", self.slots(ties)),
+                    ],
+                )
+            }
+            Plan::Set { kind, all, .. } => {
+                let title = match (kind, all) {
+                    (SetKind::Union, _) => "Append",
+                    (SetKind::Intersect, false) => "HashSetOp Intersect",
+                    (SetKind::Intersect, true) => "HashSetOp Intersect All",
+                    (SetKind::Except, false) => "HashSetOp Except",
+                    (SetKind::Except, true) => "HashSetOp Except All",
+                };
+                (title, Details::new())
+            }
+            Plan::Recursive { .. } => ("Recursive Union", Details::new()),
+            Plan::WorkTable { .. } => ("WorkTable Scan", Details::new()),
+            Plan::Lock { .. } => ("LockRows", Details::new()),
+            Plan::Scan(_) => ("Scan", Details::new()),
+        };
+        (title.to_owned(), details)
+    }
+
+    fn join(&mut self, join: &'p Join) -> (String, Details) {
+        let kind = match join.kind {
+            JoinKind::Inner => "",
+            JoinKind::Left => " Left",
+            JoinKind::Full => " Full",
+            JoinKind::Semi => " Semi",
+            JoinKind::Anti => " Anti",
+        };
+        let title = match (join.keys.is_empty(), join.kind) {
+            (true, JoinKind::Inner) => "Nested Loop".to_owned(),
+            (false, _) | (_, JoinKind::Full) => format!("Hash{kind} Join"),
+            (true, _) => format!("Nested Loop{kind} Join"),
+        };
+        let keys: Vec<_> = join
+            .keys
+            .iter()
+            .map(|(left, right)| format!("({})", self.printer.join([left, right], " = ")))
+            .collect();
+        let filtered = join.keys.iter().zip(&join.filters.keys_max);
+        let filtered: Vec<Slot> = filtered
+            .filter(|(_, keys_max)| **keys_max > 0)
+            .filter_map(|((left, right), _)| {
+                if join.filters.from_left { right } else { left }.as_slot()
+            })
+            .collect();
+        (
+            title,
+            vec![
+                ("Hash Cond", keys.join(" AND ")),
+                ("May Filter Scans By", self.slots(&filtered)),
+                ("Join Filter", self.conditions(&join.conditions)),
+            ],
+        )
+    }
+
+    fn aggregate(&mut self, plan: &'p Aggregate) -> (&'static str, Details) {
+        let keys: Vec<_> = plan
+            .keys
+            .iter()
+            .map(|(_, key)| self.printer.expr(key))
+            .collect();
+        let mut details = Details::new();
+        for set in plan.sets.iter().filter(|_| !keys.is_empty()) {
+            let names: Vec<_> = set
+                .iter()
+                .map(|position| keys[*position].as_str())
+                .collect();
+            details.push((
+                "Group Key",
+                if names.is_empty() {
+                    "()".to_owned()
+                } else {
+                    names.join(", ")
+                },
+            ));
+        }
+        let mut calls = Vec::new();
+        for call in &plan.calls {
+            let distinct = if call.distinct { "DISTINCT " } else { "" };
+            let arguments = if call.arguments.is_empty() {
+                "*".to_owned()
+            } else {
+                self.printer.join(&call.arguments, ", ")
+            };
+            let order = if call.order.is_empty() {
+                String::new()
+            } else {
+                format!(" ORDER BY {}", self.printer.sort_keys(&call.order))
+            };
+            let filter = call
+                .filter
+                .as_ref()
+                .map(|filter| format!(" FILTER (WHERE {})", self.printer.expr(filter)));
+            calls.push(format!(
+                "{}({distinct}{arguments}{order}){}",
+                call.function.name,
+                filter.unwrap_or_default()
+            ));
+        }
+        details.push(("Aggregates", calls.join(", ")));
+        (
+            if keys.is_empty() {
+                "Aggregate"
+            } else {
+                "HashAggregate"
+            },
+            details,
+        )
+    }
+}

@@ -1,0 +1,94 @@
+//! A join that runs its right side for each left row.
+
+use aurora_datum::Result;
+
+use super::probe::{Candidates, Probe};
+use crate::execute::env::{Env, Run};
+use crate::execute::key_filter::KeyFilter;
+use crate::execute::operator::{Node, Operator, Spool, is_constant};
+use crate::plan::{Join, Plan};
+
+pub(in crate::execute) struct NestedLoop<'p> {
+    probe: Probe<'p>,
+    left: Node<'p>,
+    right: LoopSide<'p>,
+}
+
+struct LoopSide<'p> {
+    join: &'p Join,
+    spool: Spool<'p>,
+    runs: usize,
+    /// Whether its rows are kept. If that only saves time, it begins with the second run.
+    is_kept: bool,
+    next: usize,
+}
+
+impl<'p> NestedLoop<'p> {
+    pub fn new(run: &'p Run, join: &'p Join) -> NestedLoop<'p> {
+        let spool = Spool::new(run, Node::new(run, &join.right), &join.keep);
+        NestedLoop {
+            probe: Probe::new(join),
+            left: Node::new(run, &join.left),
+            right: LoopSide {
+                join,
+                spool,
+                runs: 0,
+                is_kept: false,
+                next: 0,
+            },
+        }
+    }
+}
+
+/// Whether it is a subquery that reads no left row, but whose runs could differ. All left rows must meet the same rows.
+fn must_run_once(right: &Plan) -> bool {
+    // A function in a select list is called for each row.
+    if matches!(right, Plan::Functions { .. }) {
+        return false;
+    }
+    let mut may_differ = right.is_volatile();
+    right.walk(&mut |plan| may_differ |= matches!(plan, Plan::Lock { .. }));
+    may_differ && right.outer_slots().is_empty() && !right.reads_work_table()
+}
+
+impl<'p> Candidates<'p> for LoopSide<'p> {
+    fn begin(&mut self, env: &mut Env<'_, 'p>) -> Result<()> {
+        self.runs += 1;
+        self.next = 0;
+        match self.runs {
+            1 => self.is_kept = must_run_once(&self.join.right),
+            2 => self.is_kept = self.is_kept || is_constant(&self.join.right),
+            _ => {}
+        }
+        if self.is_kept {
+            Ok(())
+        } else {
+            self.spool.bypass().open(env)
+        }
+    }
+
+    fn next(&mut self, env: &mut Env<'_, 'p>) -> Result<bool> {
+        if !self.is_kept {
+            return self.spool.bypass().next(env);
+        }
+        self.next += 1;
+        self.spool.read(env, self.next - 1, &self.join.keep)
+    }
+}
+
+impl<'p> Operator<'p> for NestedLoop<'p> {
+    fn open(&mut self, env: &mut Env<'_, 'p>) -> Result<()> {
+        self.open_filtered(env, &[])
+    }
+
+    fn open_filtered(&mut self, env: &mut Env<'_, 'p>, filters: &[KeyFilter]) -> Result<()> {
+        self.right.spool.discard_if_partial();
+        self.probe.restart();
+        self.left.open_filtered(env, filters)
+    }
+
+    fn next(&mut self, env: &mut Env<'_, 'p>) -> Result<bool> {
+        self.probe
+            .next(env, |env| self.left.next(env), &mut self.right)
+    }
+}

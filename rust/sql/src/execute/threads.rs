@@ -1,0 +1,101 @@
+//! Spreads the work of one statement over the cores.
+//!
+//! The threads end before the call returns. So a statement that waits to be fetched has none, and a fork inherits none.
+
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::mpsc::{RecvTimeoutError, channel};
+use std::sync::{LazyLock, OnceLock};
+use std::time::Duration;
+
+use aurora_datum::{Error, Result};
+use aurora_runtime::Error::Interrupted;
+use aurora_session::Waiter;
+use parking_lot::Mutex;
+
+use super::env::Run;
+use super::host::Timed;
+
+const THREADS_MAX: usize = 16;
+/// How often the caller checks for an interrupt while it waits for the helpers.
+const POLL_INTERVAL: Duration = Duration::from_millis(5);
+
+/// The most threads that work on a statement at a time.
+pub(super) fn threads() -> usize {
+    static CORES: LazyLock<usize> =
+        LazyLock::new(|| std::thread::available_parallelism().map_or(1, usize::from));
+    CORES.min(THREADS_MAX)
+}
+
+/// The waiter of a helper thread. It is interrupted when another thread has failed.
+#[derive(Clone, Copy)]
+struct Helper<'a>(&'a AtomicBool);
+
+impl Waiter for Helper<'_> {
+    fn block<T: Send>(
+        self,
+        call: impl FnOnce(&dyn Fn() -> bool) -> Result<T, aurora_runtime::Error> + Send,
+    ) -> aurora_session::Result<T> {
+        Ok(call(&|| self.0.load(Ordering::Acquire))?)
+    }
+
+    fn check_interrupt(self) -> aurora_session::Result<()> {
+        match self.0.load(Ordering::Acquire) {
+            true => Err(Interrupted.into()),
+            false => Ok(()),
+        }
+    }
+}
+
+/// Does all tasks, on this thread and on helpers. The first error stops them.
+pub(super) fn in_parallel<T: Send>(
+    run: &Run,
+    waiter: Timed<'_>,
+    tasks: Vec<T>,
+    work: impl Fn(T, Timed<'_>) -> Result<()> + Sync,
+) -> Result<()> {
+    if tasks.len() < 2 || threads() < 2 {
+        return tasks.into_iter().try_for_each(|task| work(task, waiter));
+    }
+    let count = tasks.len().min(threads());
+    run.usage.threads.fetch_max(count, Ordering::Relaxed);
+    let tasks = Mutex::new(tasks.into_iter());
+    let (failure, has_failed) = (OnceLock::<Error>::new(), AtomicBool::new(false));
+    let note = |result: Result<()>| {
+        if let Err(error) = result {
+            let _ = failure.set(error);
+            has_failed.store(true, Ordering::Release);
+        }
+    };
+    let take_tasks = |waiter: Timed<'_>| {
+        let next = || tasks.lock().next();
+        while let Some(task) = next().filter(|_| !has_failed.load(Ordering::Acquire)) {
+            note(work(task, waiter));
+        }
+    };
+    let (deadline, lock_timeout) = (waiter.deadline, waiter.lock_timeout);
+    std::thread::scope(|scope| {
+        let (running, ended) = channel::<()>();
+        for _ in 1..count {
+            let (running, take_tasks, host) = (running.clone(), &take_tasks, Helper(&has_failed));
+            let help = move || {
+                take_tasks(Timed {
+                    host: &host,
+                    deadline,
+                    lock_timeout,
+                });
+                drop(running);
+            };
+            // If the system refuses a thread, the others do its share.
+            let _ = std::thread::Builder::new()
+                .name("aurora-sql".into())
+                .spawn_scoped(scope, help);
+        }
+        drop(running);
+        take_tasks(waiter);
+        // Only this thread hears of Ctrl-C.
+        while ended.recv_timeout(POLL_INTERVAL) == Err(RecvTimeoutError::Timeout) {
+            note(waiter.check());
+        }
+    });
+    failure.into_inner().map_or(Ok(()), Err)
+}

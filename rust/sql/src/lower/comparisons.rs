@@ -1,0 +1,91 @@
+//! Lowers comparisons and IN lists.
+
+use std::sync::Arc;
+
+use aurora_datum::{Datum, Type};
+use aurora_page::TIME_US_END;
+use aurora_scan::expr::{Comparison, Expr, Function, Literal};
+
+use super::Lowering;
+use super::build::{call, is_null, literal, not};
+use crate::catalog::SqlColumn;
+use crate::plan::{self, ExprKind};
+
+const DAY_US: i64 = TIME_US_END;
+
+impl Lowering<'_> {
+    pub(super) fn compare(
+        &mut self,
+        comparison: Comparison,
+        left: &plan::Expr,
+        right: &plan::Expr,
+    ) -> Option<Expr> {
+        if self.is_constant(left) && !self.is_constant(right) {
+            return self.compare(comparison.mirrored(), right, left);
+        }
+        let right = self.comparand(right)?;
+        match (&left.kind, &right) {
+            // Without the cast, zone maps and key ranges apply.
+            (ExprKind::Cast(date), Expr::Literal(Literal::Timestamp { us, zoned: false }))
+                if date.ty == Type::Date =>
+            {
+                let by_day = match comparison {
+                    _ if us % DAY_US == 0 => Some(comparison),
+                    Comparison::Lt | Comparison::Le => Some(Comparison::Le),
+                    Comparison::Gt | Comparison::Ge => Some(Comparison::Gt),
+                    Comparison::Eq | Comparison::Ne => None,
+                };
+                if let Some(comparison) = by_day {
+                    let day = Literal::Date(us.div_euclid(DAY_US).try_into().ok()?);
+                    return Some(self.expr(date)?.compare(comparison, Expr::Literal(day)));
+                }
+            }
+            (ExprKind::Slot(slot), Expr::Literal(Literal::Exact { unscaled: 0, .. })) => {
+                if let Some(column) = (self.column)(*slot).filter(|column| !column.is_native()) {
+                    return Some(sign_of_text(&column).compare(comparison, Expr::int(0)));
+                }
+            }
+            _ => {}
+        }
+        Some(self.comparand(left)?.compare(comparison, right))
+    }
+
+    /// An operand of a comparison, where the padding of a cast to `character` does not count.
+    fn comparand(&mut self, expr: &plan::Expr) -> Option<Expr> {
+        match &expr.kind {
+            ExprKind::Cast(text)
+                if expr.ty == Type::Char
+                    && matches!(text.ty, Type::Text | Type::Varchar)
+                    && !self.is_constant(text) =>
+            {
+                Some(call(Function::TrimEnd, [self.expr(text)?, Expr::text(" ")]))
+            }
+            _ => self.expr(expr),
+        }
+    }
+
+    pub(super) fn is_in(&mut self, value: &plan::Expr, list: &plan::Expr) -> Option<Expr> {
+        let Datum::Array(list) = self.value_of(list)? else {
+            return None;
+        };
+        let list = list.items().iter().map(literal).collect::<Option<_>>()?;
+        Some(Expr::In(Arc::new(self.comparand(value)?), list))
+    }
+}
+
+/// The sign of a `numeric` that is stored as text. NaN counts as positive, because it sorts above all numbers.
+fn sign_of_text(column: &SqlColumn) -> Expr {
+    let text = || Expr::column(&column.name);
+    let branches = [
+        (
+            call(Function::StartsWith, [text(), Expr::text("-")]),
+            Expr::int(-1),
+        ),
+        (
+            call(Function::Matches, [text(), Expr::text("^[0.]*$")]),
+            Expr::int(0),
+        ),
+        (not(is_null(text())), Expr::int(1)),
+    ];
+    Expr::Case(branches.into(), None)
+}

@@ -1,0 +1,128 @@
+//! Statistics that refresh themselves: a sample of each table, taken when a plan needs one and kept in memory.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use aurora_datum::{Result, SqlState, Type};
+use aurora_engine::TableSize;
+use aurora_page::ObjectId;
+use aurora_session::Database;
+use parking_lot::{Mutex, MutexGuard};
+use quick_cache::Weighter;
+use quick_cache::unsync::Cache;
+
+use super::sample::Sample;
+use crate::catalog::SqlTable;
+use crate::error::OrSql;
+use crate::execute::Via;
+
+const CACHE_BYTES: u64 = 32 << 20;
+const CACHE_TABLES: usize = 256;
+/// A sample is replaced when its table has grown or shrunk by this factor.
+const SIZE_FACTOR_MAX: f64 = 1.5;
+/// Updates change the values but not the size. So a sample is also replaced when it is so many times as old as it took.
+const AGE_FACTOR: u32 = 2000;
+const AGE_MIN: Duration = Duration::from_secs(1);
+/// The assumed size of a row of a table that cannot be sampled.
+const ROW_BYTES: u64 = 100;
+
+struct Entry {
+    sample: Arc<Sample>,
+    /// The id and type of each column.
+    columns: Vec<(u16, Type)>,
+    size: TableSize,
+    expires: Instant,
+}
+
+#[derive(Clone)]
+struct BySize;
+
+impl Weighter<ObjectId, Entry> for BySize {
+    fn weight(&self, _: &ObjectId, entry: &Entry) -> u64 {
+        // Any one sample must fit, or its table would be sampled for every plan.
+        ((size_of::<Entry>() + entry.sample.bytes()) as u64).min(CACHE_BYTES / 4)
+    }
+}
+
+/// The samples of a database's tables.
+pub struct SampleCache(Mutex<Cache<ObjectId, Entry, BySize>>);
+
+impl SampleCache {
+    pub fn new() -> SampleCache {
+        SampleCache(Mutex::new(Cache::with_weighter(
+            CACHE_TABLES,
+            CACHE_BYTES,
+            BySize,
+        )))
+    }
+
+    /// A fork may inherit the mutex locked, and must then do without the cache.
+    fn lock(&self) -> Option<MutexGuard<'_, Cache<ObjectId, Entry, BySize>>> {
+        self.0.try_lock_for(Duration::from_millis(1))
+    }
+}
+
+/// What the optimizer knows about tables.
+#[derive(Clone, Copy)]
+pub struct Statistics<'a> {
+    pub db: &'a Database,
+    pub waiter: Via<'a>,
+    pub samples: &'a SampleCache,
+}
+
+impl Statistics<'_> {
+    /// The number of rows. Only a writer that has created or counted the table knows it exactly.
+    pub fn rows(&self, table: &SqlTable) -> Result<f64> {
+        let size = self.size(table)?;
+        if let Some(rows) = size.rows {
+            return Ok(rows as f64);
+        }
+        let by_size = (size.bytes / ROW_BYTES) as f64;
+        Ok(self.sample(table)?.map_or(by_size, |sample| sample.rows))
+    }
+
+    fn size(&self, table: &SqlTable) -> Result<TableSize> {
+        let size = self.db.step(self.waiter, |engine| {
+            engine.table_size(table.table(), engine.readable())
+        });
+        size.or_sql()
+    }
+
+    /// `None` if the table cannot be read outside of the caller's transaction, as when that has created it.
+    pub(super) fn sample(&self, table: &SqlTable) -> Result<Option<Arc<Sample>>> {
+        let (stored, size, began) = (table.table(), self.size(table)?, Instant::now());
+        let ids = stored.schema.columns().iter().map(|column| column.id);
+        let columns: Vec<_> = ids
+            .zip(table.columns.iter().map(|column| column.ty))
+            .collect();
+        if let Some(cache) = self.samples.lock()
+            && let Some(entry) = cache.get(&stored.id)
+            && entry.columns == columns
+            && is_similar(&entry.size, &size)
+            && began < entry.expires
+        {
+            return Ok(Some(entry.sample.clone()));
+        }
+        let sample = match Sample::read(self.db, self.waiter, table).or_sql() {
+            Ok(sample) => Arc::new(sample),
+            Err(error) if error.state() == SqlState::QUERY_CANCELED => return Err(error),
+            // If the table is damaged, the statement reports that when it reads the same pages.
+            Err(_) => return Ok(None),
+        };
+        let entry = Entry {
+            sample: sample.clone(),
+            columns,
+            size,
+            expires: began + (began.elapsed() * AGE_FACTOR).max(AGE_MIN),
+        };
+        if let Some(mut cache) = self.samples.lock() {
+            cache.insert(stored.id, entry);
+        }
+        Ok(Some(sample))
+    }
+}
+
+fn is_similar(then: &TableSize, now: &TableSize) -> bool {
+    let (then, now) = then.rows.zip(now.rows).unwrap_or((then.bytes, now.bytes));
+    then.max(now) as f64 <= then.min(now) as f64 * SIZE_FACTOR_MAX
+}
