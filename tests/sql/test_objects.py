@@ -137,6 +137,19 @@ def test_the_python_api_fills_defaults_from_sequences_and_reads_labels(db):
     assert {row.id: row.feel for row in db.scan("aurora.sql.aurora.s.t")} == {1: "sad", 11: "ok", 21: "sad"}
 
 
+def test_an_index_finds_equal_labels_and_a_sort_on_disk_keeps_their_order(db):
+    run(
+        db,
+        "CREATE TYPE size AS ENUM ('small', 'medium', 'large')",
+        "CREATE TABLE t (id int, size size, PRIMARY KEY (size, id))",
+        "INSERT INTO t SELECT n, (enum_range(NULL::size))[n % 3 + 1] FROM generate_series(1, 3000) n",
+    )
+    assert "t_pkey" in str(run(db, "EXPLAIN SELECT * FROM t WHERE size = 'large' AND id = 2"))
+    with db.sql_session() as session:
+        rows = run(session, "SET aurora_query_memory = '64kB'", "SELECT size FROM t ORDER BY size, id")
+    assert rows == [(size,) for size in ("small", "medium", "large") for _ in range(1000)]
+
+
 def test_the_catalog_describes_tables_of_the_python_api(db):
     class Item(au.Row, key="id"):
         name: str

@@ -130,6 +130,11 @@ impl SqlColumn {
         }
     }
 
+    /// Whether stored values are equal when SQL's are. A key or an index can then find them.
+    pub fn is_searchable(&self) -> bool {
+        self.is_native() || matches!(self.ty, Type::Enum(_))
+    }
+
     /// The SQL value of a stored one, which must not be a reference to overflow pages.
     #[inline]
     pub fn to_datum(&self, value: ValueRef<'_>) -> Result<Datum> {

@@ -90,7 +90,7 @@ pub(super) fn lookups<'p>(env: &mut Env<'_, 'p>, scan: &'p Scan, out: &mut Looku
 }
 
 impl<'p> Tree<'p> {
-    /// The column at a place in the key, if its stored values compare as SQL's do.
+    /// The column at a place in the key, if its stored values can be searched.
     fn column(&self, place: usize) -> Option<&'p SqlColumn> {
         let position = match &self.scan.access.index {
             None => self.tree.schema.key().get(place)?.column,
@@ -103,7 +103,7 @@ impl<'p> Tree<'p> {
             .table
             .columns
             .get(usize::from(position))
-            .filter(|column| column.is_native())
+            .filter(|column| column.is_searchable())
     }
 
     fn key_with(&self, prefix: &mut Prefix, next: Value) -> Option<KeyBuf> {

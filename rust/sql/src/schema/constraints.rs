@@ -242,10 +242,9 @@ fn key_columns(
     columns.iter().map(name).collect()
 }
 
-/// Refuses a column whose stored values do not sort as SQL's do.
+/// Refuses a column whose stored values cannot be searched.
 pub(super) fn check_indexable(column: &SqlColumn) -> Result<()> {
-    // Equal labels are equal values, which is all that uniqueness needs.
-    if column.is_native() || matches!(column.ty, aurora_datum::Type::Enum(_)) {
+    if column.is_searchable() {
         return Ok(());
     }
     let remedy = match column.ty {

@@ -13,7 +13,7 @@ use crate::bind::bind_query;
 use crate::catalog::{SqlColumn, internal_name};
 use crate::error::{OrSql, fail};
 use crate::execute::{Execution, Inputs};
-use crate::optimize::optimize;
+use crate::optimize::{SampleCache, Statistics, optimize};
 use crate::plan::Statement;
 use crate::syntax::refuse;
 
@@ -81,7 +81,12 @@ impl Ddl<'_> {
             statement.writes,
             "locking rows or changing a sequence in this statement's query",
         )])?;
-        optimize(&mut statement, &self.catalog()?)?;
+        let statistics = Statistics {
+            db: self.txn.database(),
+            waiter: self.waiter,
+            samples: &SampleCache::new(),
+        };
+        optimize(&mut statement, statistics)?;
         Ok(statement)
     }
 

@@ -19,6 +19,7 @@ use crate::bind::Namespace;
 use crate::catalog::{EngineCatalog, SearchPath};
 use crate::error::{OrSql, cluster_cause};
 use crate::execute::{self, Execution, Host, Inputs, Timed, Via};
+use crate::optimize::{SampleCache, Statistics};
 use crate::schema::{self, Ddl};
 use crate::settings::{Modes, Settings, canonical_name};
 use crate::syntax::{self, Control, ObjectStatement, Parsed, with_large_stack};
@@ -52,6 +53,7 @@ pub struct SqlDatabase {
     /// If it is set, transactions only read: at this LSN, or else the newest state of a clone.
     #[expect(clippy::option_option, reason = "the three cases are described above")]
     past: Option<Option<Lsn>>,
+    samples: SampleCache,
     pub(super) defaults: Arc<Settings>,
 }
 
@@ -63,6 +65,7 @@ impl SqlDatabase {
             plans: PlanCache::new(),
             other_plans: Mutex::default(),
             past: None,
+            samples: SampleCache::new(),
             defaults: Arc::default(),
         }
     }
@@ -294,6 +297,14 @@ impl SqlDatabase {
         })
     }
 
+    fn statistics<'a>(&'a self, host: &'a dyn Host) -> Statistics<'a> {
+        Statistics {
+            db: &self.db,
+            waiter: Via(host),
+            samples: &self.samples,
+        }
+    }
+
     fn plan(
         &self,
         request: Request<'_>,
@@ -309,7 +320,13 @@ impl SqlDatabase {
             },
         };
         tree.with(|tree| {
-            let prepared = Arc::new(Prepared::new(&self.db, request, tree, seen_by, path)?);
+            let prepared = Arc::new(Prepared::new(
+                self.statistics(request.host),
+                request,
+                tree,
+                seen_by,
+                path,
+            )?);
             if prepared.explain.is_none() {
                 self.with_plans(path, |plans| plans.insert(request, &prepared));
             }
@@ -364,7 +381,7 @@ impl SqlDatabase {
         });
         let (at, edits, is_valid) = checked.or_sql()?;
         let fits = |prepared: &Prepared| {
-            prepared.fits_table_sizes(&self.db, request.host, at, context.statement_us)
+            prepared.fits_table_sizes(self.statistics(request.host), context.statement_us)
         };
         match data {
             Data::Planned(prepared) if is_valid && fits(&prepared)? => Ok((prepared, edits)),

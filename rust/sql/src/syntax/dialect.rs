@@ -65,6 +65,11 @@ impl Dialect for Postgres {
         BASE.dialect()
     }
 
+    /// ON may follow a select list, in `INSERT ... SELECT 1 ON CONFLICT`.
+    fn is_column_alias(&self, keyword: &Keyword, parser: &mut Parser<'_>) -> bool {
+        *keyword != Keyword::ON && BASE.is_column_alias(keyword, parser)
+    }
+
     fn get_next_precedence(&self, parser: &Parser<'_>) -> Option<Result<u8, ParserError>> {
         match &parser.peek_token_ref().token {
             Token::Tilde

@@ -82,3 +82,11 @@ SELECT * FROM hits;
 | a | 2 | 1
 | a | 1 | 2
 | b | 1 | 1
+
+-- ON is not an alias.
+CREATE TABLE once (id integer PRIMARY KEY);
+= CREATE TABLE
+INSERT INTO once SELECT 1 ON CONFLICT DO NOTHING;
+= INSERT 0 1
+INSERT INTO once SELECT 1 ON CONFLICT DO NOTHING;
+= INSERT 0 0
