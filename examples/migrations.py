@@ -38,7 +38,9 @@ class Order(Base):
 
 def create_orders(op: Operations) -> None:
     """The first migration."""
-    op.create_table("orders", sa.Column("id", sa.Integer, primary_key=True), sa.Column("email", sa.Text, nullable=False))
+    op.create_table(
+        "orders", sa.Column("id", sa.Integer, primary_key=True), sa.Column("email", sa.Text, nullable=False)
+    )
     op.execute("INSERT INTO orders (email) VALUES ('ann@example.com'), ('bob@example.com'), ('ann@example.com')")
 
 

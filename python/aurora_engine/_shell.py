@@ -29,7 +29,7 @@ _LISTS = {
     "\\dv": _RELATIONS.format("v"),
     "\\di": _RELATIONS.format("i"),
     "\\ds": _RELATIONS.format("S"),
-    "\\dn": "SELECT nspname AS name FROM pg_namespace WHERE nspname NOT IN ('pg_catalog', 'information_schema') ORDER BY 1",
+    "\\dn": "SELECT nspname AS name FROM pg_namespace WHERE nspname !~ '^pg_|^information_schema$' ORDER BY 1",
     "\\l": "SELECT datname AS name FROM pg_database ORDER BY 1",
 }
 _COLUMNS = """
@@ -39,7 +39,8 @@ _COLUMNS = """
     FROM pg_attribute LEFT JOIN pg_attrdef ON adrelid = attrelid AND adnum = attnum
     WHERE attrelid = $1::regclass ORDER BY attnum"""
 _MEMBERS = """
-    SELECT conname AS name, pg_get_constraintdef(oid, true) AS definition FROM pg_constraint WHERE conrelid = $1::regclass
+    SELECT conname AS name, pg_get_constraintdef(oid, true) AS definition
+    FROM pg_constraint WHERE conrelid = $1::regclass
     UNION ALL
     SELECT relname, pg_get_indexdef(oid, 0, true) FROM pg_index JOIN pg_class ON oid = indexrelid
     WHERE indrelid = $1::regclass AND oid NOT IN (SELECT conindid FROM pg_constraint WHERE contype IN ('p', 'u'))

@@ -118,7 +118,9 @@ class AuroraDialect(PGDialect):
 
     def is_disconnect(self, e: Exception, connection: Any, cursor: Any) -> bool:  # noqa: ARG002 - an override
         """Whether the connection or its cluster is closed."""
-        return getattr(e, "sqlstate", None) == "08003" or (isinstance(e, dbapi.InterfaceError) and _is_closed(connection))
+        return getattr(e, "sqlstate", None) == "08003" or (
+            isinstance(e, dbapi.InterfaceError) and _is_closed(connection)
+        )
 
     def get_isolation_level_values(self, dbapi_conn: Any) -> Sequence[IsolationLevel]:
         """The isolation levels, and ``AUTOCOMMIT``."""

@@ -7,6 +7,7 @@ import pytest
 import aurora_engine as au
 from aurora_engine import dbapi
 from tests.sql.statements import run, state
+from tests.support import eventually
 
 
 @pytest.fixture
@@ -100,12 +101,23 @@ def test_changes_that_depend_on_each_other_take_turns(db, first, second):
             run(session, "ROLLBACK")
 
 
-def test_an_old_snapshot_cannot_draw_from_a_replaced_counter(db):
+def test_an_old_snapshot_draws_from_the_newest_sequence(members):
+    db, other = members
     run(db, "CREATE SEQUENCE n")
     with db.transaction() as tx:
         run(tx, "SELECT 1")
-        run(db, "ALTER SEQUENCE n INCREMENT 2")
-        assert state(tx, "SELECT nextval('n')") == "40001"
+        run(other, "ALTER SEQUENCE n RESTART 10 INCREMENT 2")
+        assert run(tx, "SELECT nextval('n'), nextval('n')") == [(10, 12)]
+
+
+def test_nextval_does_not_move_the_snapshot_of_its_statement(db):
+    run(db, "CREATE SEQUENCE n", "CREATE SEQUENCE started", "CREATE TABLE t AS SELECT 1 AS v")
+    with db.sql_session() as session, ThreadPoolExecutor(1) as pool:
+        run(session, "BEGIN", "ALTER SEQUENCE n RESTART 10", "UPDATE t SET v = 2")
+        waiting = pool.submit(run, db, "SELECT nextval('started'), nextval('n'), (SELECT v FROM t)")
+        assert eventually(lambda: run(db, "SELECT is_called FROM started") == [(True,)])
+        run(session, "COMMIT")
+        assert waiting.result() == [(1, 10, 1)]
 
 
 def test_databases_are_apart(members):
@@ -144,7 +156,7 @@ def test_an_index_finds_equal_labels_and_a_sort_on_disk_keeps_their_order(db):
         "CREATE TABLE t (id int, size size, PRIMARY KEY (size, id))",
         "INSERT INTO t SELECT n, (enum_range(NULL::size))[n % 3 + 1] FROM generate_series(1, 3000) n",
     )
-    assert "t_pkey" in str(run(db, "EXPLAIN SELECT * FROM t WHERE size = 'large' AND id = 2"))
+    assert "Key Lookup" in str(run(db, "EXPLAIN SELECT * FROM t WHERE size = 'large' AND id = 2"))
     with db.sql_session() as session:
         rows = run(session, "SET aurora_query_memory = '64kB'", "SELECT size FROM t ORDER BY size, id")
     assert rows == [(size,) for size in ("small", "medium", "large") for _ in range(1000)]

@@ -143,7 +143,9 @@ class Connection:
             self.close()
 
 
-def connect(database: StrPath | Cluster, autocommit: bool = False, *, dbname: str | None = None, **options: Any) -> Connection:
+def connect(
+    database: StrPath | Cluster, autocommit: bool = False, *, dbname: str | None = None, **options: Any
+) -> Connection:
     """Opens a connection.
 
     Args:

@@ -61,7 +61,7 @@ pub(crate) fn overloads(name: &str) -> &'static [Function] {
 /// Whether PostgreSQL has a function or an operator of this name, which is missing here.
 pub(crate) fn is_unsupported(name: &str) -> bool {
     const NAMES: &str = "@? @@ acosd asind atan2d atand convert cosd cotd is_normalized \
-        jsonb_set_lax normalize parse_ident set_bit setseed sha224 sind tand timeofday to_ascii \
+        jsonb_set_lax normalize parse_ident set_bit set_config setseed sha224 sind tand timeofday to_ascii \
         to_number unistr";
     const PREFIXES: &str =
         "jsonb_path_ json_populate_ jsonb_populate_ json_to_ jsonb_to_ to_ts ts_";

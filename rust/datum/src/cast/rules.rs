@@ -55,6 +55,8 @@ pub fn coercion(from: Type, to: Type) -> Option<Coercion> {
         (Type::Text | Type::Varchar | Type::Char | Type::Name, Type::Letter) => {
             Coercion::Assignment
         }
+        // PostgreSQL converts these by the character's code, and not through text.
+        (Type::Int4, Type::Letter) | (Type::Letter, Type::Int4) => return None,
         (Type::Jsonb, _) if to.is_oid() => return None,
         (Type::Jsonb, _) if to.category() == Category::Number => Coercion::Explicit,
         _ if from.is_string() && to.is_string() => Coercion::Implicit,

@@ -60,6 +60,7 @@ pub enum Type {
     /// `regclass`: an OID that is shown as the name of its relation.
     RegClass,
     /// `regtype`: the same for a type.
+    #[expect(clippy::enum_variant_names, reason = "it is the name of the type")]
     RegType,
     /// `regnamespace`: the same for a schema.
     RegNamespace,

@@ -58,7 +58,7 @@ impl<V: Volume> Engine<V> {
     /// Moves the snapshot to the newest state, which has the newest definitions and the transaction's scratch tables.
     ///
     /// If no table that it has read has changed, that is the same as if it had begun now. Otherwise it must run again.
-    pub(super) fn move_snapshot(&self, txn: &mut Txn) -> Attempt<()> {
+    pub fn move_snapshot(&self, txn: &mut Txn) -> Attempt<()> {
         if txn.reads_newest() {
             self.renew(txn);
             return Ok(());

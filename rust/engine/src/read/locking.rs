@@ -61,6 +61,24 @@ impl<V: Volume> Engine<V> {
         mode: LockMode,
         waiting: LockWaiting,
     ) -> Attempt<()> {
+        let taken = self.take_table_lock(txn, name, mode, waiting)?;
+        self.renew_after(txn, taken);
+        Ok(())
+    }
+
+    /// Keeps others from changing a table's definition, and leaves the snapshot where it is.
+    pub fn hold_table(&self, txn: &mut Txn, name: &str) -> Attempt<()> {
+        self.take_table_lock(txn, name, LockMode::Write, LockWaiting::Wait)
+            .map(drop)
+    }
+
+    fn take_table_lock(
+        &self,
+        txn: &mut Txn,
+        name: &str,
+        mode: LockMode,
+        waiting: LockWaiting,
+    ) -> Attempt<Taken> {
         txn.check_writable("lock table")
             .map_err(|error| self.with_writer(error))?;
         self.check_keeps_locks(txn)?;
@@ -68,9 +86,7 @@ impl<V: Volume> Engine<V> {
             table: name.to_owned(),
             key: String::new(),
         };
-        let taken = txn.locks.take(table_lock(name, mode), waiting, named)?;
-        self.renew_after(txn, taken);
-        Ok(())
+        txn.locks.take(table_lock(name, mode), waiting, named)
     }
 
     /// Locks a key exclusively, whether there is a row or not.

@@ -73,6 +73,14 @@ pub fn visible_indexes(table: &Table) -> impl Iterator<Item = &Arc<Index>> {
         .filter(move |index| !is_foreign_key(index))
 }
 
+/// Whether an index was declared as a unique constraint.
+pub fn is_unique_constraint(table: &Table, index: &str) -> bool {
+    table
+        .definition
+        .annotation(Subject::Member(index.to_owned()), note::CONSTRAINT)
+        .is_some()
+}
+
 /// The column at a position, as the subject of an annotation.
 pub fn column_subject(table: &Table, position: usize) -> Subject {
     Subject::Column(table.schema.columns()[position].id)

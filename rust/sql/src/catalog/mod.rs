@@ -17,7 +17,8 @@ use aurora_session::{Database, TableHandle, Transaction, Waiter};
 
 pub use column::{ColumnDefault, SqlColumn, visible_column};
 pub use members::{
-    Serial, column_subject, has_key, key_name, member_relations, note, visible_indexes,
+    Serial, column_subject, has_key, is_unique_constraint, key_name, member_relations, note,
+    visible_indexes,
 };
 pub use names::{
     DEFAULT_DATABASE, FullName, INFORMATION_SCHEMA, PG_CATALOG, PUBLIC, SearchPath, USER,

@@ -208,7 +208,14 @@ impl Objects {
         let objects = Arc::new(Objects::new(
             rows.iter().map(decode).collect::<Result<_>>()?,
         ));
-        if let Some(mut decoded) = DECODED.try_lock() {
+        // Another thread may have moved the transaction on meanwhile.
+        let seen = txn
+            .step(waiter, |engine, txn| engine.table_in(txn, OBJECTS_TABLE))
+            .or_sql()?;
+        if seen.is_some_and(|seen| {
+            (seen.id, seen.version, seen.since) == (table.id, table.version, table.since)
+        }) && let Some(mut decoded) = DECODED.try_lock()
+        {
             decoded.retain(|(of, _)| of.strong_count() > 0);
             decoded.insert(0, (Arc::downgrade(table), objects.clone()));
             decoded.truncate(DECODED_MAX);

@@ -16,7 +16,8 @@ use super::objects::Item;
 use super::rewrite::Rewrite;
 use super::{Ddl, reject};
 use crate::catalog::{
-    FullName, Serial, SqlTable, column_subject, has_key, note, visible_column, visible_indexes,
+    FullName, Serial, SqlTable, column_subject, has_key, is_unique_constraint, note,
+    visible_column, visible_indexes,
 };
 use crate::error::OrSql;
 use crate::syntax::{name_of, refuse};
@@ -65,7 +66,10 @@ impl Ddl<'_> {
             }
             name => name?,
         };
-        if *if_exists && self.try_lock(&name)?.is_none() {
+        if *if_exists
+            && self.try_lock(&name)?.is_none()
+            && self.objects()?.named(&FullName::of_stored(&name)).is_none()
+        {
             return Ok(());
         }
         let mut actions: Vec<&Action> = operations.iter().collect();
@@ -378,11 +382,7 @@ impl Alteration<'_> {
             .chain(definition.references.iter().map(|of| &of.name));
         if rules.any(|own| own == name) {
             self.apply(SchemaChange::DropConstraint(name.to_owned()))
-        } else if table
-            .table()
-            .index(name)
-            .is_some_and(|index| index.def.unique)
-        {
+        } else if is_unique_constraint(table.table(), name) {
             self.ddl.drop_index(&table, name, cascade)?;
             self.reload()
         } else if if_exists {

@@ -1,4 +1,4 @@
-//! CREATE INDEX, ALTER INDEX and DROP INDEX.
+//! CREATE INDEX, and dropping an index.
 
 use aurora_datum::{Result, SqlState};
 use aurora_engine::{IndexOn, IndexSpec, SchemaChange};
@@ -9,7 +9,7 @@ use super::constraints::{Target, check_indexable, unstorable};
 use super::{Ddl, reject};
 use crate::catalog::{SqlTable, note};
 use crate::error::{OrSql, fail};
-use crate::syntax::{name_of, name_parts, refuse};
+use crate::syntax::{name_of, refuse};
 
 impl Ddl<'_> {
     /// With CONCURRENTLY, other sessions write to the table meanwhile.
@@ -182,17 +182,6 @@ impl Ddl<'_> {
         }
         self.stored_expr(&table.columns, &bound, slots)
             .ok_or_else(|| unstorable(tree, "an index"))
-    }
-
-    pub(super) fn alter_index(
-        &self,
-        name: &ast::ObjectName,
-        operation: &ast::AlterIndexOperation,
-    ) -> Result<()> {
-        let ast::AlterIndexOperation::RenameIndex { index_name: to } = operation;
-        let to = self.new_short_name(to)?;
-        let (table, index) = self.lock_index(&name_parts(name)?)?;
-        self.rename_member(&*self.lock(&table)?, &index, to)
     }
 
     pub(super) fn drop_index(&self, table: &SqlTable, name: &str, cascade: bool) -> Result<()> {

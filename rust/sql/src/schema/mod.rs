@@ -48,7 +48,6 @@ pub fn is_schema_change(tree: &Statement) -> bool {
         Statement::CreateTable(_)
             | Statement::CreateIndex(_)
             | Statement::AlterTable(_)
-            | Statement::AlterIndex { .. }
             | Statement::Truncate(_)
             | Statement::Analyze(_)
             | Statement::Copy { .. }
@@ -87,9 +86,6 @@ impl<'a> Ddl<'a> {
             Statement::Copy { .. } => return Ok(format!("COPY {}", self.copy(tree)?)),
             Statement::CreateIndex(create) => self.create_index(create).map(|()| "CREATE INDEX"),
             Statement::AlterTable(alter) => self.alter_table(alter).map(|()| "ALTER TABLE"),
-            Statement::AlterIndex { name, operation } => {
-                self.alter_index(name, operation).map(|()| "ALTER INDEX")
-            }
             Statement::Truncate(truncate) => self.truncate(truncate).map(|()| "TRUNCATE TABLE"),
             Statement::Analyze(analyze) => self.analyze(analyze).map(|()| "ANALYZE"),
             Statement::Lock(lock) => self.lock_tables(lock).map(|()| "LOCK TABLE"),

@@ -11,8 +11,8 @@ use rustc_hash::{FxHashMap, FxHashSet};
 
 use crate::catalog::{
     Catalog, ColumnDefault, FullName, INFORMATION_SCHEMA, Object, ObjectBody, Objects, PG_CATALOG,
-    Sequence, Serial, SqlColumn, column_subject, declared_type, has_key, internal_name, note,
-    visible_indexes,
+    Sequence, Serial, SqlColumn, column_subject, declared_type, has_key, internal_name,
+    is_unique_constraint, note, visible_indexes,
 };
 use crate::settings::Settings;
 use crate::syntax::{relation_oids, with_column_names};
@@ -170,13 +170,8 @@ fn noted(table: &Table, subject: Subject, label: &str) -> Option<String> {
         .map(str::to_owned)
 }
 
-/// The text of a member's expression. For one that the Python API made, it is the engine's.
-fn member_text(
-    table: &Table,
-    member: &str,
-    label: &str,
-    stored: &aurora_scan::expr::Expr,
-) -> String {
+/// The text of a member's expression, if SQL has declared it.
+fn member_text(table: &Table, member: &str, label: &str) -> Option<String> {
     let name_of = |id| {
         table
             .schema
@@ -185,10 +180,8 @@ fn member_text(
             .find(|column| column.id == id)
             .map(|column| quoted(&column.name))
     };
-    match noted(table, Subject::Member(member.to_owned()), label) {
-        Some(text) => with_column_names(&text, &name_of),
-        None => stored.with_names(&table.schema).to_string(),
-    }
+    noted(table, Subject::Member(member.to_owned()), label)
+        .map(|text| with_column_names(&text, &name_of))
 }
 
 /// A constant default, as PostgreSQL shows it.
@@ -514,7 +507,7 @@ impl Directory {
                 index_entry(table, owner, index),
             );
             let noted = |label| noted(table, Subject::Member(index.name().to_owned()), label);
-            if noted(note::CONSTRAINT).is_some() {
+            if is_unique_constraint(table, index.name()) {
                 let columns = entry.parts.iter().map(|part| part.column).collect();
                 self.add_constraint(
                     (table, index.name()),
@@ -547,12 +540,10 @@ impl Directory {
 
     fn add_rules(&mut self, table: &Table, tables: &[Arc<Table>]) {
         for check in table.checks.iter().filter(|check| !check.is_implied) {
-            let kind = ConstraintKind::Check(member_text(
-                table,
-                &check.name,
-                note::CONDITION,
-                check.condition.expr(),
-            ));
+            let kind = ConstraintKind::Check(
+                member_text(table, &check.name, note::CONDITION)
+                    .unwrap_or_else(|| check.text(table)),
+            );
             let columns = check
                 .condition
                 .columns()
@@ -768,7 +759,8 @@ fn index_entry(table: &Table, owner: u32, index: &Index) -> IndexEntry {
                 ..column_part(table, *position, descending)
             },
             IndexSource::Expr(expr) => {
-                let text = member_text(table, index.name(), &note::expression(at), expr.expr());
+                let text = member_text(table, index.name(), &note::expression(at))
+                    .unwrap_or_else(|| expr.expr().with_names(&table.schema).to_string());
                 IndexPart {
                     column: 0,
                     text,
@@ -786,8 +778,9 @@ fn index_entry(table: &Table, owner: u32, index: &Index) -> IndexEntry {
         is_immediate: index.def.timing == Timing::Immediate,
         is_ready: index.is_ready(),
         parts: index.parts().enumerate().map(part).collect(),
-        condition: index
-            .filter()
-            .map(|filter| member_text(table, index.name(), note::CONDITION, filter.expr())),
+        condition: index.filter().map(|filter| {
+            member_text(table, index.name(), note::CONDITION)
+                .unwrap_or_else(|| filter.expr().with_names(&table.schema).to_string())
+        }),
     }
 }

@@ -299,3 +299,16 @@ ROLLBACK;
 SELECT obj_description('kids'::regclass), obj_description('names'::regclass), to_regclass('brief');
 : obj_description text | obj_description text | to_regclass regclass
 | All kids | A view | NULL
+
+-- A constraint and an index are dropped as what they were declared.
+DROP INDEX kids_a_age_key;
+! 2BP01
+ALTER TABLE kids DROP CONSTRAINT computed;
+! 42704
+ALTER INDEX IF EXISTS missing RENAME TO other;
+= ALTER INDEX
+ALTER INDEX missing RENAME TO other;
+! 42P01
+SELECT current_setting('missing', true), current_setting('search_path', false);
+: current_setting text | current_setting text
+| NULL | "\"$user\", public"

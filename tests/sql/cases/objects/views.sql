@@ -199,3 +199,18 @@ SELECT * FROM own_tables ORDER BY 1;
 : relname name
 | a
 | items
+
+CREATE VIEW names AS SELECT relname AS name, 1 AS n FROM own_tables;
+= CREATE VIEW
+ALTER VIEW own_tables RENAME COLUMN relname TO title;
+= ALTER VIEW
+ALTER VIEW names RENAME name TO n;
+! 42701
+ALTER VIEW names RENAME missing TO x;
+! 42703
+SELECT title, name FROM own_tables JOIN names ON title = name ORDER BY 1;
+: title name | name name
+| a | a
+| items | items
+ALTER TABLE IF EXISTS names ADD x integer;
+! 42809

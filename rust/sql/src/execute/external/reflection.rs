@@ -17,6 +17,10 @@ pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
         let schemas = env.objects()?.schemas(&env.run.settings.path, flag(a.first()) == Some(true));
         Ok(Array::new(schemas.into_iter().map(Datum::text).collect()).into())
     }),
+    ("current_setting(text, bool) text stable", |env, a| match env.run.settings.show(text(&a[0])) {
+        Err(_) if flag(a.get(1)) == Some(true) => Ok(Datum::Null),
+        value => value.map(Datum::text),
+    }),
     ("regclass(text) regclass stable", |env, a| by_name(env, &a[0], Type::RegClass)),
     ("regtype(text) regtype stable", |env, a| by_name(env, &a[0], Type::RegType)),
     ("regnamespace(text) regnamespace stable", |env, a| by_name(env, &a[0], Type::RegNamespace)),

@@ -3,15 +3,16 @@
 use std::sync::Arc;
 
 use aurora_datum::{Datum, Error, Result, SqlState};
-use aurora_engine::{LockMode, LockWaiting, Table};
+use aurora_engine::Table;
 use aurora_page::Value;
+use aurora_session::Transaction;
 
 use super::call::{Scalar, Set, flag, integer, oid, text};
 use super::reflection::relation_oid;
-use crate::catalog::{Catalog, Sequence, no_relation};
+use crate::catalog::{Catalog, EngineCatalog, Objects, Sequence, no_relation};
 use crate::error::{OrSql, fail};
 use crate::execute::env::Env;
-use crate::system::{Counter, RelationKind};
+use crate::system::{self, Counter, Directory, Relation, RelationKind};
 
 /// A name is taken as text, because making a `regclass` of it needs the names of all relations.
 pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
@@ -46,24 +47,49 @@ pub(super) const SETS: &[(&str, Set)] = &[(
     },
 )];
 
-fn counter_of(env: &mut Env<'_, '_>, oid: u32) -> Result<Counter> {
-    if let Some(counter) = env
-        .objects()?
-        .get(oid)
-        .and_then(|object| Counter::of(object))
-    {
+/// `directory` is only needed for the counter of a serial column.
+fn counter_of(
+    oid: u32,
+    objects: &Objects,
+    directory: impl FnOnce() -> Result<Arc<Directory>>,
+) -> Result<Counter> {
+    if let Some(counter) = objects.get(oid).and_then(|object| Counter::of(object)) {
         return Ok(counter);
     }
-    match env.directory()?.relation(oid) {
-        Some(relation) => match &relation.kind {
-            RelationKind::Sequence(counter) => Ok(counter.clone()),
-            _ => fail(
-                SqlState::WRONG_OBJECT_TYPE,
-                format!("\"{}\" is not a sequence", relation.name.name),
-            ),
-        },
+    match directory()?.relation(oid) {
+        Some(Relation {
+            kind: RelationKind::Sequence(counter),
+            ..
+        }) => Ok(counter.clone()),
+        Some(other) => fail(
+            SqlState::WRONG_OBJECT_TYPE,
+            format!("\"{}\" is not a sequence", other.name.name),
+        ),
         None => Err(no_relation(&oid.to_string())),
     }
+}
+
+fn with_table(catalog: &dyn Catalog, counter: &Counter) -> Result<(Sequence, Arc<Table>)> {
+    let table = catalog
+        .table(&counter.table)?
+        .ok_or_else(|| no_relation(&counter.table))?;
+    Ok((counter.sequence, table.table().clone()))
+}
+
+/// A sequence in the newest state. Its counter at the statement's snapshot would repeat the values of a later one.
+fn newest(env: &Env<'_, '_>, oid: u32) -> Result<(Sequence, Arc<Table>)> {
+    let db = env.run.transaction()?.database();
+    let published = env.step(|engine, _| Ok(engine.published()))?;
+    env.waiter.finish(db.wait_durable(env.waiter, published))?;
+    let (view, _) = env
+        .waiter
+        .finish(Transaction::view(db.clone(), env.waiter, None, None))?;
+    let catalog = EngineCatalog::of(&view, env.waiter)?;
+    let directory = || system::directory(&catalog, &env.run.settings).map(Arc::new);
+    with_table(
+        &catalog,
+        &counter_of(oid, &catalog.objects()?.0, directory)?,
+    )
 }
 
 /// A sequence and the table that has its counter. With `changes`, it stays as it is until the transaction ends.
@@ -75,31 +101,16 @@ fn find(env: &mut Env<'_, '_>, argument: &Datum, changes: bool) -> Result<(Seque
         Datum::Text(_) => relation_oid(env, text(argument))?,
         _ => oid(argument),
     };
-    let mut counter = counter_of(env, oid)?;
-    if changes && !env.run.transaction()?.options.read_only {
-        let before = env.snapshot()?;
-        env.step(|engine, txn| {
-            engine.lock_table(txn, &counter.table, LockMode::Write, LockWaiting::Wait)
-        })?;
-        if env.snapshot()? != before {
-            (env.caches.catalog.objects, env.caches.catalog.directory) = (None, None);
-            counter = counter_of(env, oid)?;
-        }
-    }
-    let table = env
-        .catalog()?
-        .table(&counter.table)?
-        .ok_or_else(|| no_relation(&oid.to_string()))?;
-    let found = (counter.sequence, table.table().clone());
+    let counter = counter_of(oid, &*env.objects()?, || env.directory())?;
+    let mut found = with_table(&env.catalog()?, &counter)?;
     if changes {
-        // The old counter would repeat values that the new one gives.
+        if !env.run.transaction()?.options.read_only {
+            env.step(|engine, txn| engine.hold_table(txn, &counter.table))?;
+        }
         if !found.1.is_draft()
             && env.step(|engine, _| engine.head_table(&found.1))?.id != found.1.id
         {
-            return fail(
-                SqlState::SERIALIZATION_FAILURE,
-                "the sequence was changed after the transaction began; run the transaction again",
-            );
+            found = newest(env, oid)?;
         }
         env.caches
             .catalog

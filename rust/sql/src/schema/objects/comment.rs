@@ -3,10 +3,11 @@
 use aurora_datum::{Result, SqlState};
 use aurora_engine::{Subject, Table};
 
-use super::find::Found;
+use super::find::{Found, as_relation};
 use super::sequences::no_column;
 use crate::catalog::{
-    Object, ObjectBody, Serial, column_subject, has_key, key_name, note, visible_column,
+    Object, ObjectBody, Serial, column_subject, has_key, is_unique_constraint, key_name, note,
+    visible_column,
 };
 use crate::error::fail;
 use crate::schema::Ddl;
@@ -23,12 +24,7 @@ impl Ddl<'_> {
     ) -> Result<()> {
         let found = self
             .find_locked((kind, part.is_some()), name, false)
-            .map_err(|error| match kind {
-                ObjectKind::Index if error.state() == SqlState::UNDEFINED_OBJECT => {
-                    crate::catalog::no_relation(&name.join("."))
-                }
-                _ => error,
-            })?;
+            .map_err(|error| as_relation(error, kind, name))?;
         let is_key = |table: &Table, name: &str| has_key(table) && key_name(table) == name;
         let (table, subject, label) = match (&found, part) {
             (Some(Found::Object(object)), _) => {
@@ -45,9 +41,7 @@ impl Ddl<'_> {
             }
             (Some(Found::Table(table)), Some(Part::Constraint(name))) => {
                 let (definition, subject) = (&table.definition, Subject::Member(name.clone()));
-                let is_constraint = definition
-                    .annotation(subject.clone(), note::CONSTRAINT)
-                    .is_some()
+                let is_constraint = is_unique_constraint(table, name)
                     || definition.checks.iter().any(|check| check.name == *name)
                     || definition.references.iter().any(|key| key.name == *name);
                 if !is_constraint {

@@ -8,7 +8,7 @@ use aurora_engine::Table;
 use super::find::Found;
 use crate::catalog::{
     ColumnDefault, DEFAULT_DATABASE, FullName, Object, ObjectBody, Serial, Use, Used,
-    declared_type, internal_name, key_name, short_name,
+    declared_type, internal_name, is_unique_constraint, short_name,
 };
 use crate::error::{OrSql, fail};
 use crate::schema::Ddl;
@@ -239,10 +239,11 @@ impl Ddl<'_> {
             match found {
                 Found::Table(table) => items.push(Item::Table(table.name.clone())),
                 Found::Object(object) => items.push(self.droppable(&object)?),
-                Found::Index(table, name) if table.index(&name).is_none() => {
+                Found::Index(table, name)
+                    if table.index(&name).is_none() || is_unique_constraint(&table, &name) =>
+                {
                     let message = format!(
-                        "cannot drop index \"{}\", because it is a primary key",
-                        key_name(&table)
+                        "cannot drop index \"{name}\", because it is a constraint; use ALTER TABLE ... DROP CONSTRAINT"
                     );
                     return fail(SqlState::DEPENDENT_OBJECTS_STILL_EXIST, message);
                 }

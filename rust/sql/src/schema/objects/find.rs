@@ -149,12 +149,12 @@ impl Ddl<'_> {
             }
         }
     }
+}
 
-    /// The table of an index, locked, and the index's name.
-    pub(in crate::schema) fn lock_index(&self, name: &[String]) -> Result<(String, String)> {
-        match self.find_locked((ObjectKind::Index, false), name, true)? {
-            Some(Found::Index(table, index)) => Ok((table.name.clone(), index)),
-            _ => Err(no_relation(&name.join("."))),
-        }
+/// Only DROP INDEX reports a missing index as such. For other statements it is a missing relation.
+pub(super) fn as_relation(error: Error, kind: ObjectKind, name: &[String]) -> Error {
+    match kind == ObjectKind::Index && error.state() == SqlState::UNDEFINED_OBJECT {
+        true => no_relation(&name.join(".")),
+        false => error,
     }
 }

@@ -1,8 +1,10 @@
 //! Serial and identity columns that the engine's counter cannot serve, because they have options or the table already
 //! uses it. Such a column owns a sequence, and has `nextval` as its default.
 
+use std::sync::Arc;
+
 use aurora_datum::{Result, SqlState, Type};
-use aurora_engine::{Alter, SchemaChange};
+use aurora_engine::{Alter, SchemaChange, Table};
 use sqlparser::ast::{self, ColumnOption, GeneratedAs};
 
 use super::dependents::Item;
@@ -16,7 +18,7 @@ use crate::error::fail;
 use crate::schema::Ddl;
 use crate::schema::columns::{identity_sequence, serial_type};
 use crate::schema::names::Names;
-use crate::syntax::{name_of, parse_expr, relation_oids};
+use crate::syntax::{SequenceOptions, name_of, parse_expr, relation_oids};
 
 /// A new sequence whose column may not exist yet.
 pub(in crate::schema) struct OwnSequence {
@@ -150,11 +152,7 @@ impl Ddl<'_> {
         let (table, objects) = (self.lock(table)?, self.objects()?);
         let position =
             visible_column(&table.columns, &own.column).ok_or_else(|| no_column(&own.column))?;
-        let (table, generated) = (
-            table.table(),
-            own.always
-                .map(|always| if always { note::ALWAYS } else { "" }.to_owned()),
-        );
+        let (table, generated) = (table.table(), own.always.map(generated_note));
         if let Some(
             object @ Object {
                 body: ObjectBody::Sequence(sequence, _),
@@ -176,16 +174,75 @@ impl Ddl<'_> {
         )
     }
 
+    /// The position of a column, and its sequence if it is an identity column.
+    fn identity(&self, table: &Arc<Table>, name: &str) -> Result<(usize, Option<Found>)> {
+        let columns = &self.table(&table.name)?.columns;
+        let position = visible_column(columns, name).ok_or_else(|| no_column(name))?;
+        let sequence = match (&columns[position].default, columns[position].generated) {
+            (ColumnDefault::Expression(text), Some(_)) => {
+                let objects = self.lock_objects()?;
+                relation_oids(text)
+                    .pop()
+                    .and_then(|oid| objects.get(oid).cloned())
+                    .map(Found::Object)
+            }
+            _ => Serial::of(table)
+                .filter(|serial| serial.is_identity && serial.position == position)
+                .map(|_| Found::Serial(table.clone())),
+        };
+        Ok((position, sequence))
+    }
+
+    pub(super) fn alter_identity(
+        &self,
+        found: &Found,
+        name: &str,
+        always: Option<bool>,
+        options: &SequenceOptions,
+    ) -> Result<()> {
+        let Found::Table(table) = found else {
+            return Ok(());
+        };
+        let (position, Some(sequence)) = self.identity(table, name)? else {
+            return no_identity(name);
+        };
+        self.alter_sequence(&sequence, options)?;
+        let (Some(always), subject) = (always, column_subject(table, position)) else {
+            return Ok(());
+        };
+        if let Found::Object(_) = sequence {
+            return self.annotate(
+                &table.name,
+                subject,
+                note::GENERATED,
+                Some(generated_note(always)),
+            );
+        }
+        let start = self
+            .table(&table.name)?
+            .table()
+            .declaration(position)
+            .and_then(|of| of.default.clone());
+        self.annotate(&table.name, subject, note::IDENTITY, Some(String::new()))?;
+        self.change(
+            &table.name,
+            SchemaChange::Alter(Alter::SetAuto {
+                name: name.to_owned(),
+                is_auto: true,
+                always,
+                start,
+            }),
+        )
+    }
+
     pub(super) fn drop_identity(&self, found: &Found, name: &str, is_optional: bool) -> Result<()> {
         let Found::Table(table) = found else {
             return Ok(());
         };
-        let columns = &self.table(&table.name)?.columns;
-        let position = visible_column(columns, name).ok_or_else(|| no_column(name))?;
         let mut items = vec![Item::Default(table.name.clone(), name.to_owned())];
-        match (&columns[position].default, columns[position].generated) {
-            (ColumnDefault::Expression(text), Some(_)) => {
-                items.extend(relation_oids(text).into_iter().map(Item::Object));
+        match self.identity(table, name)? {
+            (position, Some(Found::Object(sequence))) => {
+                items.push(Item::Object(sequence.oid));
                 self.annotate(
                     &table.name,
                     column_subject(table, position),
@@ -193,16 +250,21 @@ impl Ddl<'_> {
                     None,
                 )?;
             }
-            _ if Serial::of(table)
-                .is_some_and(|serial| serial.is_identity && serial.position == position) => {}
-            _ if is_optional => return Ok(()),
-            _ => {
-                return fail(
-                    SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE,
-                    format!("column \"{name}\" is not an identity column"),
-                );
-            }
+            (_, Some(_)) => {}
+            (_, None) if is_optional => return Ok(()),
+            (_, None) => return no_identity(name),
         }
         self.drop_items(&items, false)
     }
+}
+
+fn generated_note(always: bool) -> String {
+    if always { note::ALWAYS } else { "" }.to_owned()
+}
+
+fn no_identity(name: &str) -> Result<()> {
+    fail(
+        SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE,
+        format!("column \"{name}\" is not an identity column"),
+    )
 }

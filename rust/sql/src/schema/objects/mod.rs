@@ -21,6 +21,7 @@ use super::Ddl;
 use crate::catalog::{FullName, ObjectBody, PUBLIC, is_system_schema};
 use crate::error::fail;
 use crate::syntax::{Creation, ObjectAction, ObjectKind, ObjectStatement};
+use find::as_relation;
 
 impl Ddl<'_> {
     /// Runs a statement, and returns its command tag.
@@ -115,14 +116,25 @@ impl Ddl<'_> {
         is_optional: bool,
         action: &ObjectAction,
     ) -> Result<()> {
-        // ALTER TABLE renames any relation.
-        let is_any =
-            kind == ObjectKind::Table && !matches!(action, ObjectAction::DropIdentity { .. });
-        let Some(found) = self.find_locked((kind, is_any), name, is_optional)? else {
+        // ALTER TABLE and ALTER INDEX rename any relation.
+        let is_any = matches!(kind, ObjectKind::Table | ObjectKind::Index)
+            && matches!(action, ObjectAction::Rename(_) | ObjectAction::SetSchema(_));
+        let Some(found) = self
+            .find_locked((kind, is_any), name, is_optional)
+            .map_err(|error| as_relation(error, kind, name))?
+        else {
             return Ok(());
         };
         match action {
             ObjectAction::Rename(to) => self.rename(&found, to),
+            ObjectAction::RenameColumn(column, to) => {
+                self.rename_view_column(found.object()?, column, to)
+            }
+            ObjectAction::AlterIdentity {
+                column,
+                always,
+                options,
+            } => self.alter_identity(&found, column, *always, options),
             ObjectAction::SetSchema(schema) => self.set_schema(&found, schema),
             ObjectAction::Sequence(options) => self.alter_sequence(&found, options),
             ObjectAction::AddLabel {

@@ -3,8 +3,9 @@
 use std::sync::Arc;
 
 use aurora_datum::{Modifier, Result, SqlState, Type};
-use aurora_engine::{LockMode, LockWaiting, SchemaChange, Subject, TABLE_NAME_BYTES_MAX, Table};
+use aurora_engine::{SchemaChange, Subject, TABLE_NAME_BYTES_MAX, Table, Txn};
 use aurora_page::Value;
+use aurora_session::Engine;
 
 use crate::catalog::{
     Catalog, ColumnDefault, FullName, OBJECTS_TABLE, Object, ObjectBody, Objects, SqlColumn,
@@ -38,13 +39,14 @@ impl Ddl<'_> {
         self.objects()
     }
 
-    /// Keeps others from dropping or altering what has this name in the engine.
+    /// Keeps others from dropping or altering what has this name in the engine, and makes its newest state visible.
     pub(in crate::schema) fn share(&self, name: &str) -> Result<()> {
-        self.txn
-            .step(self.waiter, |engine, txn| {
-                engine.lock_table(txn, name, LockMode::Write, LockWaiting::Wait)
-            })
-            .or_sql()
+        let share = |engine: &Engine, txn: &mut Txn| {
+            engine
+                .hold_table(txn, name)
+                .and_then(|()| engine.move_snapshot(txn))
+        };
+        self.txn.step(self.waiter, share).or_sql()
     }
 
     /// The same for an object. Returns its newest state.

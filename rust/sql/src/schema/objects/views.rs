@@ -1,8 +1,9 @@
 //! CREATE VIEW.
 
-use aurora_datum::{Error, Result, SqlState, Type};
+use aurora_datum::{Error, Result, SqlState, Type, quoted};
 use sqlparser::ast::{self, CreateTableOptions};
 
+use super::sequences::no_column;
 use crate::bind::bind_query;
 use crate::catalog::{Object, ObjectBody, Used, View, ViewColumn, declared_type, type_declaration};
 use crate::error::{OrSql, fail};
@@ -142,6 +143,25 @@ impl Ddl<'_> {
         })
     }
 
+    pub(super) fn rename_view_column(&self, object: &Object, name: &str, to: &str) -> Result<()> {
+        let mut object = object.clone();
+        if let ObjectBody::View(view) = &mut object.body {
+            let position = view
+                .columns
+                .iter()
+                .position(|column| column.name == name)
+                .ok_or_else(|| no_column(name))?;
+            if view.columns.iter().any(|column| column.name == to) {
+                return fail(
+                    SqlState::DUPLICATE_COLUMN,
+                    format!("column \"{to}\" already exists"),
+                );
+            }
+            to.clone_into(&mut view.columns[position].name);
+        }
+        self.store(&object)
+    }
+
     /// Fails if a view that has this literal cannot be bound any more.
     pub(super) fn check_views_with(&self, literal: &str) -> Result<()> {
         let (objects, literal) = (
@@ -156,8 +176,8 @@ impl Ddl<'_> {
         }) {
             let text = format!(
                 "TABLE {}.{}",
-                aurora_datum::quoted(&object.name.schema),
-                aurora_datum::quoted(&object.name.name)
+                quoted(&object.name.schema),
+                quoted(&object.name.name)
             );
             if crate::syntax::with_large_stack(|| {
                 self.binding(|names| bind_query(&text, &*parse_query(&text)?, names))
