@@ -1558,6 +1558,10 @@ class Cluster:
         """The volume durable LSN. Read-only work sees all commits up to it."""
     def _drop_if_empty(self, table: Table[Any]) -> None:
         """Drops the table of this handle, atomically and only if it has no rows."""
+    def drop_table(self, name: str) -> None:
+        """Drops a table and frees its space."""
+    def tables(self) -> list[str]:
+        """Returns the names of the tables."""
     def transaction(
         self,
         *,

@@ -47,7 +47,7 @@ def db() -> Iterator[au.Cluster]:
 # Each case uses a cluster and a size.
 CASES: dict[str, tuple[int, type[Exception], Callable[[au.Cluster, int], Any]]] = {
     # The encoding of a string adds two bytes.
-    "key": (1022, ex.KeyTooLong, lambda db, n: db.insert_many(db.create_table(f"t{n}", Word), [Word("k" * n)])),
+    "key": (3070, ex.KeyTooLong, lambda db, n: db.insert_many(db.create_table(f"t{n}", Word), [Word("k" * n)])),
     "value": (64 * MIB, ex.RowTooLarge, lambda db, n: db.insert_many(db.table("items"), [(n, bytes(n))])),
     "decimal": (
         38,

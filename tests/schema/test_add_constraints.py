@@ -130,12 +130,12 @@ def test_a_table_may_come_to_refer_to_itself(db: au.Cluster) -> None:
     db.add_foreign_key(nodes, "up", parent=nodes, name="to_up")
     with pytest.raises(ex.ForeignKeyViolation), db.transaction() as tx:
         tx.delete(nodes, 1)
-    with pytest.raises(ex.SchemaError, match="int32"):
+    with pytest.raises(ex.SchemaError, match="float64"):
         db.add_foreign_key(db.create_table("odd", pa_schema(), key="id"), "up", parent="nodes")
 
 
 def pa_schema() -> object:
-    return pa.schema([("id", pa.int64()), ("up", pa.int32())])
+    return pa.schema([("id", pa.int64()), ("up", pa.float64())])
 
 
 def test_a_column_takes_none_no_more_and_takes_it_again(db: au.Cluster, accounts: au.Table[Account]) -> None:

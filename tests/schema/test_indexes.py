@@ -230,8 +230,8 @@ def test_wrong_uses_say_what_was_expected(db: au.Cluster) -> None:
         with pytest.raises(ex.TypeMismatch, match="a table or its name"):
             tx.range(7)  # type: ignore[arg-type]
         with pytest.raises(ex.KeyTooLong) as caught:
-            tx.insert(accounts, Account(1, "o" * 2000, 1))
-        assert caught.value.limit == 1024
+            tx.insert(accounts, Account(1, "o" * 4000, 1))
+        assert caught.value.limit == 3072
         tx.insert(accounts, Account(1, "o", 1))
     db.create_table("plain", Plain)
     with pytest.raises(ex.SchemaMismatch, match="by_group"):
@@ -302,7 +302,7 @@ def report(rows):
         print("half", flush=True)
         sys.stdin.read()
 from aurora_engine import _engine
-_engine.create_index(db, table, "by_group", [("group", False)], False, False, report)
+_engine.create_index(db, table, ("by_group", [("group", False)], False, None, "immediate"), False, report)
 """
 
 

@@ -14,7 +14,7 @@ from aurora_engine.cluster.tables import Scoped
 A = TypeVar("A", bound=Row)
 
 
-class Indexing(Scoped):
+class IndexChanges(Scoped):
     """The methods that build and drop indexes."""
 
     def create_index(
@@ -64,3 +64,7 @@ class Indexing(Scoped):
             SchemaError: A foreign key needs the index.
         """
         _engine.drop_index(self._scope, table, name)
+
+
+class Indexing(IndexChanges, _engine.Cluster):
+    """``IndexChanges`` as a base of ``Cluster``."""

@@ -21,7 +21,7 @@ from aurora_engine.cluster.tables import Tables
 from aurora_engine.exceptions import AuroraError, LoadOrder, SchemaError, SchemaMismatch, TableExists, UnknownTable
 
 
-class Loading(Tables, _engine.Cluster):
+class Loading(Tables):
     """The method of ``Cluster`` that loads rows in bulk."""
 
     def load(

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from aurora_engine import _engine
 from aurora_engine.cluster.ddl import TableChanges
-from aurora_engine.cluster.indexes import Indexing
-from aurora_engine.cluster.tables import Scope, Tables
+from aurora_engine.cluster.indexes import IndexChanges
+from aurora_engine.cluster.tables import Scope, TableAccess
 
 
-class SchemaEditor(Tables, TableChanges, Indexing):
+class SchemaEditor(TableAccess, TableChanges, IndexChanges):
     """``tx.schema``: the schema methods of ``Cluster``, as a part of one transaction.
 
     Others see the changes when the transaction commits, and a rollback leaves nothing. Unlike the cluster's methods,
@@ -22,3 +22,7 @@ class SchemaEditor(Tables, TableChanges, Indexing):
     @property
     def _scope(self) -> Scope:
         return self._tx
+
+    def tables(self) -> list[str]:
+        """Returns the names of the tables that the transaction sees."""
+        return _engine.table_names(self._tx)

@@ -63,12 +63,8 @@ class Scoped:
         return cast("_engine.Cluster", self)
 
 
-class Tables(Scoped):
-    """The methods that list, create and open tables."""
-
-    def tables(self) -> list[str]:
-        """Returns the names of all tables, sorted."""
-        return _engine.table_names(self._scope)
+class TableAccess(Scoped):
+    """The methods that create and open tables."""
 
     @overload
     def create_table(
@@ -218,6 +214,10 @@ class Tables(Scoped):
             SchemaMismatch: The class does not match the table's schema.
         """
         return _open(self._scope, name, row, rows)
+
+
+class Tables(TableAccess, _engine.Cluster):
+    """``TableAccess`` as a base of ``Cluster``."""
 
 
 def table_name(scope: Scope, table: _engine.Table[Any] | str) -> str:

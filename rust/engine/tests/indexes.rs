@@ -645,7 +645,7 @@ fn dropping_a_table_gives_back_the_extents_of_its_indexes() {
 fn values_too_long_for_a_key_are_refused_and_named() {
     let world = World::new(Geometry::new(16 * 1024, 64), 0, true);
     let mut txn = world.begin();
-    let long = "x".repeat(2000);
+    let long = "x".repeat(2046);
     let refused = world
         .db
         .run(|engine| engine.insert(&mut txn, &world.table, person(1, &long)))
@@ -655,7 +655,7 @@ fn values_too_long_for_a_key_are_refused_and_named() {
         "{refused}"
     );
     assert!(
-        refused.to_string().contains("at most 1024 bytes"),
+        refused.to_string().contains("at most 2048 bytes"),
         "{refused}"
     );
     world
@@ -691,7 +691,7 @@ fn a_build_over_a_value_too_long_fails_and_leaves_nothing() {
     let mut txn = world.begin();
     world
         .db
-        .run(|engine| engine.insert(&mut txn, &world.table, person(1, &"x".repeat(2000))))
+        .run(|engine| engine.insert(&mut txn, &world.table, person(1, &"x".repeat(2046))))
         .unwrap();
     world.commit(txn, Rows::new()).unwrap();
     world.step(Step::Begin { group: false });

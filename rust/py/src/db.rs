@@ -33,6 +33,13 @@ impl Deref for Db {
 }
 
 impl Db {
+    /// The names of the tables that are durable now.
+    pub fn table_names(&self, py: Python<'_>) -> PyResult<Vec<String>> {
+        self.current(py)?;
+        let tables = self.run(py, |engine| engine.tables(engine.readable()))?;
+        Ok(tables.iter().map(|table| table.name.clone()).collect())
+    }
+
     /// Shares an open cluster.
     pub fn new(session: Database, named_tables: Weak<Py<PyDict>>) -> Arc<Db> {
         Arc::new(Db {

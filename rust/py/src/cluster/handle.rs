@@ -237,6 +237,16 @@ impl Cluster {
         Ok(self.db.current(py)?.vdl().0)
     }
 
+    /// Drops a table and frees its space.
+    fn drop_table(&self, py: Python<'_>, name: &str) -> PyResult<()> {
+        self.db.drop_table(Gil(py), name).or_raise(py)
+    }
+
+    /// The names of the tables.
+    fn tables(&self, py: Python<'_>) -> PyResult<Vec<String>> {
+        self.db.table_names(py)
+    }
+
     /// Drops the table of this handle, atomically and only if it has no rows.
     #[pyo3(name = "_drop_if_empty")]
     fn drop_if_empty(&self, py: Python<'_>, table: &PyTable) -> PyResult<()> {

@@ -101,14 +101,15 @@ fn find(py: Python<'_>, scope: &Scope, name: &str) -> PyResult<Arc<Table>> {
 /// The names of the tables.
 #[pyfunction]
 pub fn table_names(py: Python<'_>, scope: Scope) -> PyResult<Vec<String>> {
-    scope.db.current(py)?;
-    let tables = match scope.editor(py) {
-        Some(editor) => editor.tables().or_raise(py)?,
-        None => scope
-            .db
-            .run(py, |engine| engine.tables(engine.readable()))?,
-    };
-    Ok(tables.iter().map(|table| table.name.clone()).collect())
+    match scope.editor(py) {
+        Some(editor) => Ok(editor
+            .tables()
+            .or_raise(py)?
+            .iter()
+            .map(|table| table.name.clone())
+            .collect()),
+        None => scope.db.table_names(py),
+    }
 }
 
 /// Drops a table and frees its space.
