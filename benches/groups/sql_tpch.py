@@ -1,4 +1,4 @@
-"""All of TPC-H in SQL with primary keys only, beside DuckDB and PostgreSQL, and Q1 and Q6 beside `db.scan`."""
+"""All of TPC-H in SQL, beside DuckDB and PostgreSQL, and Q1 and Q6 beside `db.scan`."""
 
 from __future__ import annotations
 
@@ -12,6 +12,7 @@ import pyarrow.parquet
 
 import aurora_engine as au
 from benches import report
+from benches.measure import median
 from benches.peers.sysbench import Missing, Postgres
 from benches.queries import timed, timed_pairs
 from benches.report import Budget, Row
@@ -25,17 +26,30 @@ if TYPE_CHECKING:
     from benches.groups import Context
 
 GROUP = "sql_tpch"
-POSTGRES_SECONDS_MAX = 20
-"""Without an index PostgreSQL needs hours for Q17 and Q20. A query that is stopped counts with this time."""
+POSTGRES_INDEXES = (
+    "nation (n_regionkey)",
+    "supplier (s_nationkey)",
+    "customer (c_nationkey)",
+    "partsupp (ps_suppkey)",
+    "orders (o_custkey)",
+    "lineitem (l_partkey, l_suppkey)",
+    "lineitem (l_suppkey)",
+)
+"""The foreign keys that no primary key begins with. The other engines get no index."""
 
 
-def _second_run(work: Callable[[], Any]) -> float:
-    work()
-    return timed(work)
+class AnalyticPostgres(Postgres):
+    """PostgreSQL as it is set up for queries on data that fits in memory. Compiling costs more than it saves here."""
+
+    settings = ("shared_buffers=2GB", "work_mem=256MB", "maintenance_work_mem=1GB", "random_page_cost=1.1", "jit=off")
 
 
-def _postgres_times(folder: Path, files: dict[str, Path], duck: Any) -> dict[int, float]:
-    with Postgres(folder, 0) as server, server.connect() as connection:
+def _median_time(work: Callable[[], Any], rounds: int) -> float:
+    return median([timed(work) for _ in range(rounds)])
+
+
+def _postgres_times(folder: Path, files: dict[str, Path], duck: Any, rounds: int) -> dict[int, float]:
+    with AnalyticPostgres(folder, 0) as server, server.connect() as connection:
         connection.autocommit = True
         for table, file in files.items():
             columns = ", ".join(f"{name} {kind}" for name, kind, *_ in duck.sql(f"describe {table}").fetchall())
@@ -44,15 +58,15 @@ def _postgres_times(folder: Path, files: dict[str, Path], duck: Any) -> dict[int
                 for batch in pyarrow.parquet.ParquetFile(file).iter_batches():
                     copy.write(pl.DataFrame(batch).write_csv(include_header=False))
             connection.execute(f"alter table {table} add primary key ({', '.join(KEYS[table])})")
+        for index in POSTGRES_INDEXES:
+            connection.execute(f"create index on {index}")
         connection.execute("vacuum analyze")
-        connection.execute(f"set statement_timeout = '{POSTGRES_SECONDS_MAX}s'")
-        times = dict.fromkeys(QUERIES, float(POSTGRES_SECONDS_MAX))
+        connection.execute("checkpoint")
+        times = {}
         for number, query in QUERIES.items():
-            try:
-                times[number] = _second_run(partial(connection.execute, query))
-            except Exception as error:
-                if getattr(error, "sqlstate", None) != "57014":
-                    raise
+            connection.execute(query)
+            times[number] = _median_time(partial(connection.execute, query), rounds)
+            report.progress(f"Q{number}: PostgreSQL {times[number]:.3f} s")
         return times
 
 
@@ -63,7 +77,7 @@ def _mean_row(ours: dict[int, float], name: str, theirs: dict[int, float], budge
 
 
 def run(context: Context) -> Iterator[Row]:
-    """Load all three, check our answers against DuckDB's, and time the second run of each query."""
+    """Load all three, check our answers against DuckDB's, and time each query after that first run."""
     context.folder.chmod(0o755)
     files = {table: generate_file(table, context.folder, context.scale) for table in KEYS}
     with duckdb.connect(context.folder / "duck.db") as duck:
@@ -71,7 +85,6 @@ def run(context: Context) -> Iterator[Row]:
         with au.open(context.folder / "cluster") as db:
             for table, file in files.items():
                 db.load(table, file, key=KEYS[table], show_progress=False)
-                db.analyze(table)
                 duck.execute(f"create table {table} as from '{file}'")
 
             def ask(query: str) -> Any:
@@ -83,7 +96,8 @@ def run(context: Context) -> Iterator[Row]:
             for number, query in QUERIES.items():
                 if not same_rows(ask(query), ask_duckdb(query)):
                     raise AssertionError(f"the answer to Q{number} differs from DuckDB's")
-                ours[number], theirs[number] = timed(partial(ask, query)), timed(partial(ask_duckdb, query))
+                ours[number] = _median_time(partial(ask, query), context.rounds)
+                theirs[number] = _median_time(partial(ask_duckdb, query), context.rounds)
                 report.progress(f"Q{number}: {ours[number]:.3f} s, DuckDB {theirs[number]:.3f} s")
             for number, scan in ((6, Q6), (1, Q1)):
                 sql, direct, ratio = timed_pairs(
@@ -94,6 +108,7 @@ def run(context: Context) -> Iterator[Row]:
                 )
         yield _mean_row(ours, "DuckDB", theirs, None)
         try:
-            yield _mean_row(ours, "PostgreSQL", _postgres_times(context.folder, files, duck), Budget("<=", 0.5))
+            postgres = _postgres_times(context.folder, files, duck, context.rounds)
+            yield _mean_row(ours, "PostgreSQL", postgres, Budget("<=", 0.5))
         except Missing as missing:
             report.progress(f"PostgreSQL is not installed: {missing}")

@@ -283,6 +283,7 @@ class Postgres(Server):
     """PostgreSQL with its defaults: every commit is synced."""
 
     name = "PostgreSQL"
+    settings: tuple[str, ...] = ("shared_buffers=256MB",)
 
     def find(self) -> None:
         places = ("usr/lib/postgresql/*/bin",)
@@ -296,8 +297,8 @@ class Postgres(Server):
         self.run(self._initdb, "-D", self._folder / "data", "-U", "bench", "--auth=trust", "-E", "UTF8", "--no-locale")
 
     def start(self) -> subprocess.Popen[bytes]:
-        options = {"listen_addresses": "", "unix_socket_directories": self._folder, "shared_buffers": "256MB"}
-        pairs = [part for name, value in options.items() for part in ("-c", f"{name}={value}")]
+        settings = ("listen_addresses=", f"unix_socket_directories={self._folder}", *self.settings)
+        pairs = [part for setting in settings for part in ("-c", setting)]
         return self.launch(self._postgres, "-D", self._folder / "data", *pairs)
 
     def connect(self) -> Any:

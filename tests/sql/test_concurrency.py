@@ -233,12 +233,10 @@ def test_statement_timeout_stops_a_query(db, query):
 @pytest.mark.parametrize(
     "query",
     [
-        "SELECT n FROM {rows} n ORDER BY -n",
-        "SELECT DISTINCT n FROM {rows} n",
-        "SELECT n, count(*) FROM {rows} n GROUP BY n",
+        "SELECT n FROM {rows} n",
         "SELECT array_agg(n) FROM {rows} n",
         "SELECT rank() OVER (ORDER BY n) FROM {rows} n",
-        "SELECT count(*) FROM {rows} a JOIN {rows} b ON a = b",
+        "SELECT 0 INTERSECT SELECT * FROM {rows}",
         "INSERT INTO accounts SELECT n + 3, 0 FROM {rows} n",
     ],
 )

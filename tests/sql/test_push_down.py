@@ -47,6 +47,13 @@ def rows(session: au.SqlSession, mode: str, query: str) -> list[tuple[str | None
         f"SELECT sum({HUGE}) FROM t",
         f"SELECT count(*) FROM t WHERE {HUGE} > 0 AND note ~ '1'",
         "SELECT name, count(*) FROM t JOIN few ON few.id = t.small GROUP BY name",
+        "SELECT small, sum(price) FROM t WHERE id % 7 = 0 OR small = 1 GROUP BY small HAVING sum(price) < 1e9",
+        "SELECT day FROM t GROUP BY day HAVING count(*) > 6 AND max(code) = 'c2' AND avg(small) > 1",
+        "SELECT x.id, y.id FROM t x JOIN t y ON x.day = y.day AND x.code = y.code WHERE y.id % 900 = 0",
+        "SELECT x.id, y.id FROM t x JOIN t y ON x.price = y.price WHERE y.id % 700 = 1",
+        "SELECT x.id, y.id FROM t x JOIN t y ON x.note = y.note WHERE y.id % 1000 = 0",
+        "SELECT few.id, t.id FROM few LEFT JOIN t ON t.small = few.id AND t.id % 100 < 4",
+        "SELECT id FROM few WHERE id < (SELECT sum(price) FROM t WHERE big = 9223372036854775807 - few.id)",
         "SELECT count(*) FROM t WHERE price > (SELECT avg(price) FROM t)",
         "SELECT id, (SELECT count(*) FROM t WHERE small < few.id) FROM few",
     ],
@@ -63,9 +70,9 @@ def test_the_answer_is_the_same_in_every_mode(db, query, has_own_changes):
 @pytest.mark.parametrize(
     ("mode", "query", "expected"),
     [
-        ("on", "SELECT code, avg(price) FROM t WHERE small = 1 GROUP BY code", "scan, filter and aggregate"),
-        ("on", "SELECT sum(ratio) FROM t WHERE small = 1", "scan and filter"),
-        ("on", "SELECT id FROM t WHERE small = 1 AND wide > 1.5", "scan and 1 of 2 conditions"),
+        ("force", "SELECT code, avg(price) FROM t WHERE small = 1 GROUP BY code", "scan, filter and aggregate"),
+        ("force", "SELECT sum(ratio) FROM t WHERE small = 1", "scan and filter"),
+        ("force", "SELECT id FROM t WHERE small = 1 AND wide > 1.5", "scan and 1 of 2 conditions"),
         ("on", "SELECT * FROM few", "not used, because the table is small"),
         ("off", "SELECT * FROM t", "not used, because aurora_parallel_query is off"),
     ],
@@ -74,3 +81,42 @@ def test_explain_says_what_is_pushed_down(db, mode, query, expected):
     with db.sql_session() as session:
         lines = [str(line).strip() for (line,) in rows(session, mode, f"EXPLAIN {query}")]
     assert f"Parallel query: {expected}" in lines
+
+
+def explained(session: au.SqlSession, query: str) -> str:
+    return "\n".join(line for (line,) in session.sql(f"EXPLAIN ANALYZE {query}"))
+
+
+@pytest.mark.parametrize(
+    ("query", "expected"),
+    [
+        ("SELECT t.id FROM t JOIN few ON few.id = t.big", "Key Filter: t.big in 3 keys of a join"),
+        ("SELECT t.id FROM t JOIN few ON few.name = t.note WHERE few.id = 1", "semi join (pushed down): note"),
+        ("SELECT FROM few WHERE NOT EXISTS (SELECT FROM t WHERE big = few.id)", "Key Filter: t.big in 3 keys"),
+        ("SELECT FROM few WHERE id < (SELECT sum(price) FROM t WHERE big = few.id)", "Key Filter: t.big in 3 keys"),
+        ("SELECT day FROM t GROUP BY day HAVING sum(price) > 1000", "having (at the head"),
+    ],
+)
+def test_join_keys_and_having_are_pushed_down(db, query, expected):
+    with db.sql_session() as session:
+        session.sql("SET aurora_parallel_query = force")
+        plan = explained(session, query)
+    assert expected in plan
+    assert "Using parallel query" in plan
+
+
+def test_only_a_long_range_of_the_key_is_pushed_down():
+    with au.open(memory=True, page_bytes=4096) as db, db.sql_session() as session:
+        db.sql("CREATE TABLE t (id int PRIMARY KEY, note text)")
+        db.sql("INSERT INTO t SELECT n, repeat(md5(n::text), 8) FROM generate_series(1, 2000) n")
+        query = "SELECT count(*), min(id), max(id) FROM t WHERE id > 10 AND id <= {}"
+        assert "Parallel query" not in explained(session, query.format(20))
+        assert "Parallel query: scan, filter and aggregate" in explained(session, query.format(1900))
+        assert db.sql(query.format("$1"), [1900]).to_list() == [(1890, 11, 1900)]
+
+
+def test_explain_names_an_instance_class_without_parallel_query():
+    with au.open(memory=True, instance_class="db.t3.medium") as db, db.sql_session() as session:
+        db.sql("CREATE TABLE t AS SELECT n FROM generate_series(1, 2500) n")
+        plan = explained(session, "SELECT sum(n) FROM t")
+    assert "Parallel query: not used, because instance class db.t3.medium does not allow it" in plan

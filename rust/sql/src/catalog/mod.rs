@@ -74,12 +74,9 @@ pub fn key_name(table: &Table) -> String {
     declared.unwrap_or_else(|| format!("{}_pkey", table.name))
 }
 
-/// Where the binder and the optimizer look tables up.
+/// Where the binder looks tables up.
 pub trait Catalog {
     fn table(&self, name: &str) -> Result<Option<Arc<SqlTable>>>;
-
-    /// A cheap estimate of a table's number of rows.
-    fn rows(&self, table: &SqlTable) -> Result<f64>;
 }
 
 /// The engine's catalog at a read point, or in the newest durable state.
@@ -113,24 +110,5 @@ impl<W: Waiter> Catalog for EngineCatalog<'_, W> {
         handle
             .map(|handle| SqlTable::new(handle).map(Arc::new))
             .transpose()
-    }
-
-    fn rows(&self, table: &SqlTable) -> Result<f64> {
-        const VARIABLE_BYTES: usize = 24;
-        let table = table.table();
-        let size = self
-            .db
-            .step(self.waiter, |engine| {
-                engine.table_size(table, engine.readable())
-            })
-            .or_sql()?;
-        let widths = table
-            .schema
-            .columns()
-            .iter()
-            .map(|column| column.data_type.fixed_width());
-        let row_bytes: usize = widths.map(|width| width.unwrap_or(VARIABLE_BYTES)).sum();
-        let by_size = size.bytes / row_bytes.max(1) as u64;
-        Ok(size.rows.unwrap_or(by_size) as f64)
     }
 }

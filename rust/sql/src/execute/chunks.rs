@@ -16,7 +16,7 @@ use aurora_datum::{Datum, Result};
 
 use super::env::{Caches, Env, internal};
 use super::operator::{Node, is_shareable};
-use super::rows::{bytes_of, hash_of};
+use super::rows::bytes_of;
 use super::threads::{in_parallel, threads};
 use crate::plan::{Expr, Slot};
 
@@ -52,13 +52,13 @@ impl Chunk {
         Ok(())
     }
 
-    /// The first `key_width` values of the row are its key.
+    /// `hash` is given the row.
     #[inline]
-    pub fn end_row(&mut self, key_width: usize) {
+    pub fn end_row(&mut self, hash: impl FnOnce(&[Datum]) -> u32) {
         let row = &self.values[self.hashes.len() * self.width..];
         self.width = row.len();
         self.bytes += bytes_of(row) + size_of::<u32>();
-        self.hashes.push(hash_of(&row[..key_width]));
+        self.hashes.push(hash(row));
     }
 
     pub fn len(&self) -> usize {
@@ -219,8 +219,8 @@ impl<'p> Lane<'p> {
 pub(super) struct ValuesAndSlots<'s, 'p> {
     pub values: Vec<&'p Expr>,
     pub slots: &'s [Slot],
-    /// Whether the values are a key whose hash is needed.
-    pub is_hashed: bool,
+    /// The hash of the values, if they are a key.
+    pub hash: Option<fn(&[Datum]) -> u32>,
 }
 
 impl<'p> Shape<'p> for ValuesAndSlots<'_, 'p> {
@@ -229,7 +229,7 @@ impl<'p> Shape<'p> for ValuesAndSlots<'_, 'p> {
         chunk.push_values(env, self.values.iter().copied())?;
         let kept = self.slots.iter().map(|slot| env.slots[*slot].clone());
         chunk.values.extend(kept);
-        chunk.end_row(if self.is_hashed { self.values.len() } else { 0 });
+        chunk.end_row(|row| self.hash.map_or(0, |hash| hash(&row[..self.values.len()])));
         Ok(())
     }
 

@@ -9,7 +9,7 @@
 //! | `operator` | the interface of operators, and the tree of them |
 //! | `threads`, `chunks` | work on all cores |
 //! | `spill`, `sorter` | rows in temporary files, and a sort that uses them |
-//! | `key_ranges`, `scan` | reads of tables |
+//! | `key_ranges`, `scan_method`, `scan` | reads of tables |
 //! | `push_down`, `push_groups`, `key_filter`, `batches`, `pushed` | reads through parallel query |
 //! | `sources`, `streaming`, `distinct`, `join`, `aggregate`, `sort`, `window`, `frame`, `set`, `lock` | the other operators |
 //! | `change`, `write` | INSERT, UPDATE and DELETE |
@@ -36,6 +36,7 @@ mod push_groups;
 mod pushed;
 mod rows;
 mod scan;
+mod scan_method;
 mod set;
 mod sort;
 mod sorter;
@@ -54,7 +55,7 @@ use aurora_datum::{Context, Datum, Result};
 use aurora_session::{Thread, Transaction};
 
 pub use host::{Host, Timed, Via};
-pub use push_down::SMALL_TABLE_ROWS;
+pub use scan_method::SMALL_TABLE_ROWS;
 pub use write::stored_value;
 
 use crate::plan::{Action, Expr, Plan, Query, Slot, Statement};

@@ -52,8 +52,8 @@ pub(super) struct Counts {
     pub loops: u64,
     /// Whether parallel query computed its groups.
     pub is_pushed: bool,
-    /// The columns that the keys of joins have filtered, each with the number of keys.
-    pub key_filters: Vec<(Slot, usize)>,
+    /// The keys of joins that have filtered a scan.
+    pub key_filters: Vec<KeyFilter>,
 }
 
 /// The work of a statement, for EXPLAIN ANALYZE.

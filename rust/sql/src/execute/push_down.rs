@@ -1,67 +1,20 @@
-//! Decides which scans and filters run as parallel queries, and builds those queries.
+//! Builds the parallel query of a scan and its filters.
 //!
 //! The session layer then decides whether the storage nodes or this instance read the pages.
 
 use aurora_datum::{Result, Type};
 use aurora_engine::RangeSpec;
-use aurora_runtime::PqMode;
 use aurora_scan::expr::Expr as Lowered;
 use aurora_session::{Named, Order};
 
 use super::env::{Env, address};
 use super::key_filter::KeyFilter;
-use crate::catalog::{Catalog, EngineCatalog, SqlColumn};
+use crate::catalog::SqlColumn;
 use crate::lower::lower;
 use crate::plan::{Expr, ExprKind, Scan, Slot};
 
-/// Up to this size, a table is read faster by rows.
-pub const SMALL_TABLE_ROWS: f64 = 2000.0;
 /// The smallest memory limit that a scan accepts.
 const MEMORY_BYTES_MIN: usize = 64 << 10;
-
-/// Why a scan does not run as a parallel query, if it does not.
-pub(super) fn obstacle(env: &Env<'_, '_>, scan: &Scan) -> Result<Option<&'static str>> {
-    let access = &scan.access;
-    let has_bounds = !access.equal.is_empty()
-        || access.any.is_some()
-        || access.low.is_some()
-        || access.high.is_some();
-    if has_bounds || access.index.is_some() {
-        return Ok(Some("the scan uses a key or an index"));
-    }
-    if access.ordered || access.reverse {
-        return Ok(Some("the rows are needed in key order"));
-    }
-    if scan.reads_few {
-        return Ok(Some("few rows are read"));
-    }
-    let txn = env.run.transaction()?;
-    let mode = env
-        .run
-        .settings
-        .parallel_query
-        .or_else(|| txn.parallel_query());
-    Ok(
-        match mode.unwrap_or_else(|| txn.database().parallel_query().get().0) {
-            PqMode::Off => Some("aurora_parallel_query is off"),
-            PqMode::Auto if table_rows(env, scan)? <= SMALL_TABLE_ROWS => {
-                Some("the table is small")
-            }
-            _ => None,
-        },
-    )
-}
-
-fn table_rows(env: &Env<'_, '_>, scan: &Scan) -> Result<f64> {
-    let txn = env.run.transaction()?;
-    EngineCatalog {
-        db: txn.database(),
-        waiter: env.waiter,
-        at: txn.names_at(),
-        txn: Some(txn),
-    }
-    .rows(&scan.table)
-}
 
 pub(super) fn column_of(scan: &Scan, slot: Slot) -> Option<&SqlColumn> {
     scan.columns
@@ -89,10 +42,10 @@ impl<'e, 'a, 'p> Lowering<'e, 'a, 'p> {
         }
     }
 
-    pub fn to_explain(env: &'e mut Env<'a, 'p>, scan: &'p Scan) -> Self {
+    pub fn to_explain(env: &'e mut Env<'a, 'p>, scan: &'p Scan, filters: &'e [KeyFilter]) -> Self {
         Lowering {
             may_run: env.run.analyze,
-            ..Lowering::to_run(env, scan, &[])
+            ..Lowering::to_run(env, scan, filters)
         }
     }
 
@@ -164,7 +117,7 @@ impl<'e, 'a, 'p> Lowering<'e, 'a, 'p> {
                 && let Some(filtered) = filter.push_down(self.env.waiter, &pushed, column)
             {
                 pushed = filtered;
-                applied.push((filter.slot, filter.keys.len()));
+                applied.push(filter.clone());
             }
         }
         if self.env.run.analyze && !applied.is_empty() {

@@ -8,7 +8,8 @@ use aurora_scan::AggregateFunction;
 use aurora_scan::expr::Expr as Lowered;
 
 use super::env::Env;
-use super::push_down::{Lowering, column_of, obstacle};
+use super::push_down::{Lowering, column_of};
+use super::scan_method::obstacle;
 use crate::catalog::{ColumnDefault, SqlColumn};
 use crate::plan::{Aggregate, AggregateCall, Expr, ExprKind, Plan, Scan, Slot};
 
@@ -32,7 +33,7 @@ pub(super) struct GroupScan {
 
 /// The scan below an aggregate, if the aggregate may be pushed down with it.
 pub(super) fn grouped_table<'p>(
-    env: &Env<'_, 'p>,
+    env: &mut Env<'_, 'p>,
     plan: &'p Aggregate,
 ) -> Result<Option<&'p Scan>> {
     let is_plain = matches!(&plan.sets[..], [set] if set.len() == plan.keys.len())
@@ -120,12 +121,8 @@ impl<'p> Lowering<'_, '_, 'p> {
         else {
             return Ok(None);
         };
-        let is_the_column = match combine {
-            Combine::Same => true,
-            Combine::Sum => is_never_null(self.scan, &call.arguments[0]),
-            Combine::Average => false,
-        };
-        if !is_the_column || !value.slots().is_empty() {
+        // Where SQL's sum is null, the storage layer's is zero. The filter above rejects such a group again.
+        if matches!(combine, Combine::Average) || !value.slots().is_empty() {
             return Ok(None);
         }
         let column = |slot: Slot| (slot == call.slot).then(|| groups.columns[*column].clone());

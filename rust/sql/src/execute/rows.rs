@@ -97,7 +97,11 @@ impl Drop for Reservation<'_> {
 
 #[inline]
 pub(super) fn bytes_of(values: &[Datum]) -> usize {
-    size_of_val(values) + values.iter().map(Datum::heap_bytes).sum::<usize>()
+    let heap_bytes = |value: &Datum| match value {
+        Datum::Int(_) | Datum::Date(_) => 0,
+        value => value.heap_bytes(),
+    };
+    size_of_val(values) + values.iter().map(heap_bytes).sum::<usize>()
 }
 
 /// Whether no expression can tell two values apart. Equal values can differ, as 1.0 and 1.00 do.
@@ -112,6 +116,15 @@ pub(super) fn is_identical(a: &Datum, b: &Datum) -> bool {
         }
         _ => a == b,
     }
+}
+
+/// As `<[Datum]>::starts_with`, but quicker for integers, which most keys are.
+#[inline]
+pub(super) fn starts_with(row: &[Datum], key: &[Datum]) -> bool {
+    row.iter().zip(key).all(|pair| match pair {
+        (Datum::Int(a), Datum::Int(b)) => a == b,
+        (a, b) => a == b,
+    })
 }
 
 /// Writes values to their slots.
@@ -131,7 +144,8 @@ pub(super) fn gather(slots: &[Datum], sources: &[Slot], out: &mut Vec<Datum>) {
 
 /// Rows of one width, which may be zero.
 pub(super) struct Rows<'p> {
-    values: Vec<Datum>,
+    /// One growing array would be copied often, and take up to twice the memory that is counted.
+    blocks: Vec<Vec<Datum>>,
     width: usize,
     len: usize,
     reserved: Reservation<'p>,
@@ -140,10 +154,11 @@ pub(super) struct Rows<'p> {
 impl<'p> Rows<'p> {
     /// What the owner of a row keeps for it elsewhere, such as its place in a sort order or a hash table.
     const OVERHEAD_BYTES: usize = 24;
+    const BLOCK_ROWS: usize = 1024;
 
     pub fn new(memory: &'p Memory, width: usize) -> Rows<'p> {
         Rows {
-            values: Vec::new(),
+            blocks: Vec::new(),
             width,
             len: 0,
             reserved: Reservation::new(memory),
@@ -166,7 +181,8 @@ impl<'p> Rows<'p> {
 
     #[inline]
     pub fn row(&self, index: usize) -> &[Datum] {
-        &self.values[index * self.width..][..self.width]
+        &self.blocks[index / Rows::BLOCK_ROWS][index % Rows::BLOCK_ROWS * self.width..]
+            [..self.width]
     }
 
     pub fn iter(&self) -> impl Iterator<Item = &[Datum]> {
@@ -175,10 +191,17 @@ impl<'p> Rows<'p> {
 
     #[inline]
     pub fn push(&mut self, row: impl IntoIterator<Item = Datum>) -> Result<()> {
-        self.values.extend(row);
+        let block = self.len / Rows::BLOCK_ROWS;
+        if block == self.blocks.len() {
+            let rows = if block == 0 { 1 } else { Rows::BLOCK_ROWS };
+            self.blocks.push(Vec::with_capacity(rows * self.width));
+        }
+        let block = &mut self.blocks[block];
+        let start = block.len();
+        block.extend(row);
         self.len += 1;
-        debug_assert_eq!(self.values.len(), self.len * self.width);
-        let bytes = bytes_of(self.row(self.len - 1));
+        debug_assert_eq!(block.len() - start, self.width);
+        let bytes = bytes_of(&block[start..]);
         self.reserved.grow(bytes + Rows::OVERHEAD_BYTES)
     }
 
@@ -195,14 +218,17 @@ impl<'p> Rows<'p> {
 
     /// Keeps the listed rows, in the order of the list.
     pub fn retain(&mut self, kept: impl IntoIterator<Item = usize>) -> Result<()> {
-        let (mut old, width) = (std::mem::take(&mut self.values), self.width);
+        let (mut old, width) = (std::mem::take(&mut self.blocks), self.width);
         self.clear();
-        kept.into_iter()
-            .try_for_each(|index| self.push_taken(&mut old[index * width..][..width]))
+        kept.into_iter().try_for_each(|index| {
+            let block = &mut old[index / Rows::BLOCK_ROWS];
+            self.push_taken(&mut block[index % Rows::BLOCK_ROWS * width..][..width])
+        })
     }
 
     pub fn clear(&mut self) {
-        self.values.clear();
+        self.blocks.truncate(1);
+        self.blocks.iter_mut().for_each(Vec::clear);
         self.len = 0;
         self.reserved.clear();
     }
@@ -285,7 +311,7 @@ impl<'p> KeySet<'p> {
             let Some(number) = (entry as u32 as usize).checked_sub(1) else {
                 return Err(bucket);
             };
-            if entry >> 32 == hash && self.keys.row(number) == key {
+            if entry >> 32 == hash && starts_with(self.keys.row(number), key) {
                 return Ok(number);
             }
             bucket = (bucket + 1) & mask;

@@ -10,8 +10,8 @@ use super::env::Env;
 use super::key_filter::KeyFilter;
 use super::key_ranges::{Lookup, Lookups, lookups};
 use super::operator::Operator;
-use super::push_down::obstacle;
 use super::pushed::PushedRows;
+use super::scan_method::obstacle;
 use crate::plan::Scan;
 
 pub(super) struct TableScan<'p> {

@@ -27,7 +27,7 @@ pub(super) fn sort_input<'p>(
     let shape = ValuesAndSlots {
         values,
         slots: keep,
-        is_hashed: false,
+        hash: None,
     };
     let mut last_wanted: Option<Vec<Datum>> = None;
     input.open(env)?;

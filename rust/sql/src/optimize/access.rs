@@ -128,13 +128,6 @@ fn slot_of(scan: &Scan, column: usize) -> Option<Slot> {
         .map(|(_, slot)| *slot)
 }
 
-fn is_restricted(access: &Access) -> bool {
-    !access.equal.is_empty()
-        || access.any.is_some()
-        || access.low.is_some()
-        || access.high.is_some()
-}
-
 /// Whether the primary key or an index of a scan in the plan begins with the column of this slot.
 pub(super) fn is_indexed(plan: &Plan, slot: Slot) -> bool {
     let mut found = false;
@@ -172,7 +165,7 @@ impl Optimizer<'_> {
         let ranges = paths(scan)
             .into_iter()
             .map(|path| self.range_of(scan, &path, table_rows, more));
-        let ranges = ranges.filter(|choice| is_restricted(&choice.access));
+        let ranges = ranges.filter(|choice| choice.access.is_restricted());
         // A range of the primary key never loses: it may be far shorter than its estimate.
         let best = ranges.min_by(|a, b| a.cost.total_cmp(&b.cost));
         best.filter(|best| best.access.index.is_none() || best.cost < table_rows * 1.5)
@@ -203,7 +196,7 @@ impl Optimizer<'_> {
             None => false,
         };
         let bounds: Vec<_> = scan.conditions.iter().filter(is_bound).collect();
-        let rows = table_rows * self.scan_share(scan, table_rows, &bounds)?;
+        let rows = table_rows * self.scan_share(scan, &bounds)?;
         // The scan must give those rows too, and the sample is too coarse to decide a close case.
         let is_too_wide = rows * INDEX_ROW_COST > 4.0 * whole_table_cost(table_rows);
         Ok(if is_too_wide {
@@ -306,7 +299,7 @@ impl Optimizer<'_> {
         };
         let may_switch = is_limited && scan.access.equal.is_empty() && scan.access.any.is_none();
         for path in paths(scan) {
-            let is_current = path.index == scan.access.index && is_restricted(&scan.access);
+            let is_current = path.index == scan.access.index && scan.access.is_restricted();
             let access = self.range_of(scan, &path, 1.0, &[]).access;
             let is_as_narrow = is_limited
                 && !access.equal.is_empty()

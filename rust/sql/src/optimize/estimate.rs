@@ -114,21 +114,13 @@ impl Optimizer<'_> {
     }
 
     /// The share of a table's rows that meet the conditions. Those with constants are tried on its sample.
-    pub(super) fn scan_share(
-        &self,
-        scan: &Scan,
-        table_rows: f64,
-        conditions: &[&Expr],
-    ) -> Result<f64> {
+    pub(super) fn scan_share(&self, scan: &Scan, conditions: &[&Expr]) -> Result<f64> {
         let guessed = self.share(conditions.iter().copied());
-        let is_wanted =
-            table_rows > TABLE_ROWS_MIN && conditions.iter().any(|condition| is_quick(condition));
-        let sample = is_wanted.then(|| self.statistics.sample(&scan.table));
-        let Some(sample) = sample
-            .transpose()?
-            .flatten()
-            .filter(|sample| sample.kept_rows > 0)
-        else {
+        if !conditions.iter().any(|condition| is_quick(condition)) {
+            return Ok(guessed);
+        }
+        let sample = self.statistics.sample(&scan.table)?;
+        let Some(sample) = sample.filter(|sample| sample.kept_rows > 0) else {
             return Ok(guessed);
         };
         let values_of = |slot: Slot| {
@@ -160,10 +152,12 @@ impl Optimizer<'_> {
             Ok((0..sample.kept_rows).filter(passes).count())
         })?;
         let share = (matches as f64).max(0.5) / sample.kept_rows as f64;
-        Ok(match matches < MATCHES_MIN {
-            true => guessed.min(share * self.share(others)),
-            false => share * self.share(others),
-        })
+        Ok(
+            match matches < MATCHES_MIN && sample.rows > sample.kept_rows as f64 {
+                true => guessed.min(share * self.share(others)),
+                false => share * self.share(others),
+            },
+        )
     }
 
     /// Notes that slots are copies of the columns that they are computed from, where that is so.

@@ -174,7 +174,7 @@ impl Optimizer<'_> {
             return Ok(choice.rows);
         }
         scan.access = self.unless_too_wide(scan, table_rows, choice.access)?;
-        let share = self.scan_share(scan, table_rows, &Vec::from_iter(&scan.conditions))?;
+        let share = self.scan_share(scan, &Vec::from_iter(&scan.conditions))?;
         Ok(table_rows * share)
     }
 
@@ -256,7 +256,9 @@ fn read_few(mut plan: &mut Plan) {
         plan = match plan {
             Plan::Compute { input, .. } => input,
             Plan::Join(join) if join.kind == JoinKind::Left => &mut join.left,
-            Plan::Scan(scan) => return scan.reads_few |= scan.conditions.is_empty(),
+            Plan::Scan(scan) => {
+                return scan.reads_few |= scan.conditions.is_empty() || scan.access.is_restricted();
+            }
             _ => return,
         };
     }

@@ -120,6 +120,13 @@ pub struct Access {
     pub moves_nulls: bool,
 }
 
+impl Access {
+    /// Whether it reads less than the whole table or index.
+    pub fn is_restricted(&self) -> bool {
+        !self.equal.is_empty() || self.any.is_some() || self.low.is_some() || self.high.is_some()
+    }
+}
+
 #[derive(Clone, Debug, PartialEq)]
 pub struct Bound {
     pub value: Expr,

@@ -10,6 +10,7 @@ use aurora_datum::{Datum, Result};
 
 use crate::execute::chunks::{Chunk, Shape};
 use crate::execute::env::Env;
+use crate::execute::rows::hash_of;
 use crate::plan::{Aggregate, AggregateCall, Expr};
 
 #[derive(Clone, Copy)]
@@ -65,7 +66,7 @@ impl<'p> Shape<'p> for Layout<'p> {
             chunk.push_values(env, &call.arguments)?;
         }
         if self.is_plain {
-            chunk.end_row(self.key_width);
+            chunk.end_row(|row| hash_of(&row[..self.key_width]));
             return Ok(());
         }
         let row = chunk.values.split_off(start);
@@ -74,7 +75,7 @@ impl<'p> Shape<'p> for Layout<'p> {
             env.tick()?;
             self.push_key(set, keys, &mut chunk.values);
             chunk.values.extend_from_slice(calls);
-            chunk.end_row(self.key_width);
+            chunk.end_row(|row| hash_of(&row[..self.key_width]));
         }
         Ok(())
     }

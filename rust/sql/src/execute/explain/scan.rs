@@ -5,8 +5,9 @@ use aurora_engine::IndexSource;
 
 use super::{Details, Tree};
 use crate::execute::env::{Env, address};
-use crate::execute::push_down::{Lowering, obstacle, project};
+use crate::execute::push_down::{Lowering, project};
 use crate::execute::push_groups::grouped_table;
+use crate::execute::scan_method::obstacle;
 use crate::plan::{Aggregate, Expr, Scan, Slot};
 
 impl<'p> Tree<'_, '_, 'p> {
@@ -40,16 +41,16 @@ impl<'p> Tree<'_, '_, 'p> {
             ("Index Cond", self.conditions(bounds)),
             ("Filter", self.conditions(filters)),
         ];
-        for (slot, keys) in self.counts(address(scan)).key_filters {
-            let keys = aurora_runtime::plural(keys, "key");
-            details.push((
-                "Key Filter",
-                format!("{} in {keys} of a join", self.printer.slot(slot)),
-            ));
+        for filter in self.counts(address(scan)).key_filters {
+            let keys = aurora_runtime::plural(filter.keys.len(), "key");
+            let column = self.printer.slot(filter.slot);
+            details.push(("Key Filter", format!("{column} in {keys} of a join")));
         }
         match grouped {
             Some(text) => details.push(("Parallel query", text)),
-            None if bounded_parts == 0 => details.push(("Parallel query", self.pushed_rows(scan)?)),
+            None if bounded_parts == 0 || obstacle(self.env, scan)?.is_none() => {
+                details.push(("Parallel query", self.pushed_rows(scan)?))
+            }
             None => {}
         }
         Ok((format!("{method} on {table}{alias}"), details))
@@ -59,8 +60,9 @@ impl<'p> Tree<'_, '_, 'p> {
         if let Some(obstacle) = obstacle(self.env, scan)? {
             return Ok(format!("not used, because {obstacle}"));
         }
+        let filters = self.counts(address(scan)).key_filters;
         let (pushed, remaining) =
-            self.uncounted(|env| Lowering::to_explain(env, scan).filtered())?;
+            self.uncounted(|env| Lowering::to_explain(env, scan, &filters).filtered())?;
         let what = match (scan.conditions.len(), remaining.len()) {
             (all, remaining) if all == remaining => "scan".to_owned(),
             (_, 0) => "scan and filter".to_owned(),
@@ -85,7 +87,9 @@ impl<'p> Tree<'_, '_, 'p> {
         } else {
             "scan, filter and aggregate"
         };
-        let groups = self.uncounted(|env| Lowering::to_explain(env, scan).grouped(plan, having))?;
+        let filters = self.counts(address(scan)).key_filters;
+        let groups =
+            self.uncounted(|env| Lowering::to_explain(env, scan, &filters).grouped(plan, having))?;
         groups
             .map(|groups| self.parallel_query(what, &groups.scan))
             .transpose()

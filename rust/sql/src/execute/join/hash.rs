@@ -7,7 +7,7 @@ use aurora_datum::{Datum, Result};
 
 use super::probe::{Probe, needs_match};
 use super::spilled::{RightPartitions, SpilledJoin};
-use super::table::{JoinTable, Matches};
+use super::table::{JoinTable, Matches, join_hash};
 use crate::execute::batches::Batches;
 use crate::execute::chunks::{ValuesAndSlots, read_chunks};
 use crate::execute::env::{Env, Run};
@@ -140,7 +140,7 @@ impl<'p> HashJoin<'p> {
         let shape = ValuesAndSlots {
             values: join.keys.iter().map(|(_, right)| right).collect(),
             slots: &join.keep,
-            is_hashed: true,
+            hash: Some(join_hash),
         };
         let (mut table, mut spilled) = (JoinTable::new(env.run, join), None::<RightPartitions>);
         right.open_filtered(env, filters)?;

@@ -8,10 +8,10 @@ use std::sync::Arc;
 use aurora_datum::{Datum, Result};
 
 use super::probe::{Candidates, Probe, first_match_decides, needs_match};
-use super::table::{JoinTable, Matches};
+use super::table::{JoinTable, Matches, join_hash};
 use crate::execute::env::Env;
 use crate::execute::operator::output_slots;
-use crate::execute::rows::{hash_of, restore};
+use crate::execute::rows::restore;
 use crate::execute::sorter::{Direction, Sorted, Sorter};
 use crate::execute::spill::{Partitions, RowReader, TempFile};
 use crate::plan::{Join, JoinKind, Plan, Slot};
@@ -80,7 +80,7 @@ impl<'p> SpilledJoin<'p> {
             number += 1;
             let values = left_slots.iter().map(|slot| &env.slots[*slot]);
             left.push(
-                hash_of(&key),
+                join_hash(&key),
                 [&Datum::Int(number)].into_iter().chain(values),
             )?;
         }
@@ -175,7 +175,7 @@ impl<'p> Pass<'p> {
         let mut is_last = true;
         while is_last && right.read(&mut row)? {
             env.tick()?;
-            let hash = hash_of(&row[..join.keys.len()]);
+            let hash = join_hash(&row[..join.keys.len()]);
             table.push(&mut row, hash)?;
             is_last = !table.is_full();
         }

@@ -7,26 +7,41 @@ use aurora_datum::{Datum, Result};
 use super::probe::Candidates;
 use crate::execute::env::{Env, Run};
 use crate::execute::operator::output_slots;
-use crate::execute::rows::{Rows, hash_of, restore};
+use crate::execute::rows::{Rows, hash_of, restore, starts_with};
 use crate::plan::{Join, JoinKind};
 
-/// Ends a chain of rows.
-const NO_ROW: u32 = u32::MAX;
+/// Integers that differ only in so many low bits get neighbouring buckets.
+const NEIGHBOUR_BITS: u32 = 10;
 
-#[derive(Clone, Copy)]
+/// Tables are read in the order of their keys, so a join on those then finds its buckets in the CPU cache.
+#[inline]
+pub(super) fn join_hash(key: &[Datum]) -> u32 {
+    match key {
+        [Datum::Int(value)] => {
+            hash_of(&[Datum::Int(value >> NEIGHBOUR_BITS)]).wrapping_add(*value as u32)
+        }
+        key => hash_of(key),
+    }
+}
+
+/// Points to a row of a bucket's chain. It has all that is needed to pass the row by.
+#[derive(Clone, Copy, Default)]
 struct Link {
     hash: u32,
-    /// The next row of the bucket.
-    next: u32,
+    /// The row's number plus one, or zero at the end of the chain. `HAS_NEXT` is added unless the row is the last.
+    row: u32,
 }
+
+const HAS_NEXT: u32 = 1 << 31;
 
 pub(super) struct JoinTable<'p> {
     pub join: &'p Join,
     /// The keys, then the kept slots.
     pub rows: Rows<'p>,
+    /// For each row, the next of its bucket. Until the table is linked, the row's own hash.
     links: Vec<Link>,
     /// The first row of each bucket.
-    buckets: Vec<u32>,
+    buckets: Vec<Link>,
 }
 
 impl<'p> JoinTable<'p> {
@@ -41,16 +56,16 @@ impl<'p> JoinTable<'p> {
 
     #[inline]
     pub fn is_full(&self) -> bool {
-        self.rows.is_full() || self.links.len() >= NO_ROW as usize
+        self.rows.is_full() || self.links.len() >= HAS_NEXT as usize - 1
     }
 
     #[inline]
     pub fn push(&mut self, row: &mut [Datum], hash: u32) -> Result<()> {
-        self.links.push(Link { hash, next: NO_ROW });
+        self.links.push(Link { hash, row: 0 });
         self.rows.push_taken(row)
     }
 
-    /// The rows with the hashes of their keys.
+    /// The rows of a table that is not linked yet, with the hashes of their keys.
     pub fn iter(&self) -> impl Iterator<Item = (&[Datum], u32)> {
         self.rows
             .iter()
@@ -59,13 +74,14 @@ impl<'p> JoinTable<'p> {
 
     /// Chains the rows of each bucket, in their order.
     fn link(&mut self) {
-        self.buckets = vec![NO_ROW; (self.links.len() * 2).next_power_of_two()];
+        self.buckets = vec![Link::default(); (self.links.len() * 3 / 2).next_power_of_two()];
         let (mask, key) = (self.buckets.len() - 1, ..self.join.keys.len());
         let has_nulls = self.join.kind == JoinKind::Full;
         for (row, link) in self.links.iter_mut().enumerate().rev() {
             if !(has_nulls && self.rows.row(row)[key].iter().any(Datum::is_null)) {
-                link.next =
-                    std::mem::replace(&mut self.buckets[link.hash as usize & mask], row as u32);
+                let first = &mut self.buckets[link.hash as usize & mask];
+                let row = (row as u32 + 1) | if first.row == 0 { 0 } else { HAS_NEXT };
+                *link = std::mem::replace(first, Link { row, ..*link });
             }
         }
     }
@@ -78,7 +94,7 @@ pub(super) struct Matches<'p> {
     key: Vec<Datum>,
     hash: u32,
     current: usize,
-    next: u32,
+    next: Link,
     /// For a full join, which right rows had a match, and the next one to look at once the left side has ended.
     matched: Vec<bool>,
     unmatched: usize,
@@ -97,7 +113,7 @@ impl<'p> Matches<'p> {
             key: Vec::new(),
             hash: 0,
             current: 0,
-            next: NO_ROW,
+            next: Link::default(),
             matched: vec![false; if is_full { table.rows.len() } else { 0 }],
             unmatched: 0,
             table,
@@ -132,17 +148,21 @@ impl<'p> Candidates<'p> for Matches<'p> {
     fn begin(&mut self, env: &mut Env<'_, 'p>) -> Result<()> {
         let JoinTable { join, buckets, .. } = &*self.table;
         env.values(join.keys.iter().map(|(left, _)| left), &mut self.key)?;
-        self.hash = hash_of(&self.key);
+        self.hash = join_hash(&self.key);
         self.next = buckets[self.hash as usize & (buckets.len() - 1)];
         Ok(())
     }
 
     #[inline]
     fn next(&mut self, env: &mut Env<'_, 'p>) -> Result<bool> {
-        while let Some(link) = self.table.links.get(self.next as usize) {
+        while self.next.row != 0 {
             env.tick()?;
-            self.current = std::mem::replace(&mut self.next, link.next) as usize;
-            if link.hash == self.hash && self.table.rows.row(self.current).starts_with(&self.key) {
+            let link = std::mem::take(&mut self.next);
+            self.current = (link.row & !HAS_NEXT) as usize - 1;
+            if link.row & HAS_NEXT != 0 {
+                self.next = self.table.links[self.current];
+            }
+            if link.hash == self.hash && starts_with(self.table.rows.row(self.current), &self.key) {
                 self.write(env, self.current);
                 return Ok(true);
             }
