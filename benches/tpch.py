@@ -16,17 +16,22 @@ import aurora_engine as au
 from aurora_engine import col
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Collection
 
 KEYS = {"lineitem": ("l_orderkey", "l_linenumber"), "orders": ("o_orderkey",)}
 
 
+def generate_files(tables: Collection[str], folder: Path, scale: float) -> dict[str, Path]:
+    """Write tables to Parquet files. The generator takes seconds to start, so one call is faster than many."""
+    tool = Path(sys.executable).with_name("tpchgen-cli")
+    command = [str(tool), "parquet", "-s", str(scale), "--tables", ",".join(tables), "--output-dir", str(folder)]
+    subprocess.run(command, check=True, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+    return {table: folder / f"{table}.parquet" for table in tables}
+
+
 def generate_file(table: str, folder: Path, scale: float) -> Path:
     """Write a table to a Parquet file."""
-    tool = Path(sys.executable).with_name("tpchgen-cli")
-    command = [str(tool), "parquet", "-s", str(scale), "--tables", table, "--output-dir", str(folder)]
-    subprocess.run(command, check=True, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
-    return folder / f"{table}.parquet"
+    return generate_files([table], folder, scale)[table]
 
 
 def generate(table: str, folder: Path, scale: float) -> pl.DataFrame:

@@ -16,7 +16,7 @@ from benches.measure import median
 from benches.peers.sysbench import Missing, Postgres
 from benches.queries import timed, timed_pairs
 from benches.report import Budget, Row
-from benches.tpch import Q1, Q6, generate_file
+from benches.tpch import Q1, Q6, generate_files
 from benches.tpch_sql import KEYS, QUERIES, same_rows
 
 if TYPE_CHECKING:
@@ -79,7 +79,7 @@ def _mean_row(ours: dict[int, float], name: str, theirs: dict[int, float], budge
 def run(context: Context) -> Iterator[Row]:
     """Load all three, check our answers against DuckDB's, and time each query after that first run."""
     context.folder.chmod(0o755)
-    files = {table: generate_file(table, context.folder, context.scale) for table in KEYS}
+    files = generate_files(KEYS, context.folder, context.scale)
     with duckdb.connect(context.folder / "duck.db") as duck:
         ours, theirs = {}, {}
         with au.open(context.folder / "cluster") as db:

@@ -1,5 +1,6 @@
 """Parallel query changes no answer, and EXPLAIN says what it covers."""
 
+import random
 from collections.abc import Iterator
 
 import pytest
@@ -106,9 +107,9 @@ def test_join_keys_and_having_are_pushed_down(db, query, expected):
 
 
 def test_only_a_long_range_of_the_key_is_pushed_down():
-    with au.open(memory=True, page_bytes=4096) as db, db.sql_session() as session:
-        db.sql("CREATE TABLE t (id int PRIMARY KEY, note text)")
-        db.sql("INSERT INTO t SELECT n, repeat(md5(n::text), 8) FROM generate_series(1, 2000) n")
+    with au.open(memory=True) as db, db.sql_session() as session:
+        db.sql("CREATE TABLE t (id int PRIMARY KEY, data bytea)")
+        db.insert_many("t", [(n, random.Random(n).randbytes(1000)) for n in range(1, 2001)])
         query = "SELECT count(*), min(id), max(id) FROM t WHERE id > 10 AND id <= {}"
         assert "Parallel query" not in explained(session, query.format(20))
         assert "Parallel query: scan, filter and aggregate" in explained(session, query.format(1900))

@@ -19,6 +19,11 @@ def hashed_table(source, query: str = JOIN) -> str:
     return re.findall(r"Seq Scan on (\w+)", plan(source, query))[-1]
 
 
+def newest_lsn(db: au.Cluster) -> int:
+    with db.view() as view:
+        return view.lsn
+
+
 def fill(db: au.Cluster, table: str, first: int, last: int) -> None:
     db.sql(f"CREATE TABLE IF NOT EXISTS {table} (id int PRIMARY KEY, k int, kind text)")
     db.sql(
@@ -65,9 +70,9 @@ def test_planning_writes_nothing_and_works_on_a_read_only_open(tmp_path):
     with au.open(tmp_path / "cluster") as db:
         fill(db, "a", 1, 3000)
         fill(db, "b", 1, 500)
-        lsn = db.status().vdl
+        lsn = newest_lsn(db)
         assert (hashed_table(db), hashed_table(db, selective)) == ("b", "a")
-        assert db.status().vdl == lsn
+        assert newest_lsn(db) == lsn
     with au.open(tmp_path / "cluster", read_only=True) as db:
         assert (hashed_table(db), hashed_table(db, selective)) == ("b", "a")
         assert db.sql(selective).to_list() == [(5,)]
@@ -78,3 +83,23 @@ def test_a_table_that_only_its_transaction_sees_can_be_planned():
         fill(db, "a", 1, 200)
         session.sql("CREATE TABLE b AS SELECT * FROM a")
         assert session.sql(f"{JOIN} WHERE b.kind = 'rare'").to_list() == [(2,)]
+
+
+def test_tables_that_are_equal_through_a_third_are_joined_first():
+    with au.open(memory=True) as db:
+        fill(db, "a", 1, 3000)
+        fill(db, "b", 1, 500)
+        fill(db, "c", 1, 400)
+        query = "SELECT count(*) FROM a JOIN b ON b.k = a.k JOIN c ON c.k = a.k WHERE b.kind = 'rare'"
+        assert re.search(r"Hash Cond: \((b.k = c.k|c.k = b.k)\)", plan(db, query))
+        assert db.sql(query).to_list() == [(4,)]
+
+
+def test_the_first_rows_of_an_ordered_join_use_lookups():
+    with au.open(memory=True) as db:
+        fill(db, "a", 1, 1000)
+        fill(db, "b", 500, 1200)
+        query = "SELECT a.id, b.kind FROM a LEFT JOIN b ON b.id = a.k AND b.kind = 'rare' ORDER BY a.id DESC"
+        assert "Hash Left Join" in plan(db, query)
+        assert "Key Lookup on b" in plan(db, f"{query} LIMIT 2")
+        assert db.sql(f"{query} LIMIT 2").to_list() == [(1000, "rare"), (999, None)]

@@ -3,7 +3,7 @@
 import duckdb
 
 import aurora_engine as au
-from benches.tpch import generate_file
+from benches.tpch import generate_files
 from benches.tpch_sql import KEYS, QUERIES, same_rows
 from tests.support import count
 
@@ -13,9 +13,8 @@ SCALE = 0.01
 
 def test_the_answers_equal_those_of_duckdb(tmp_path):
     with au.open(memory=True) as db, duckdb.connect() as duck:
-        for table, key in KEYS.items():
-            file = generate_file(table, tmp_path, SCALE)
-            db.load(table, file, key=key, show_progress=False)
+        for table, file in generate_files(KEYS, tmp_path, SCALE).items():
+            db.load(table, file, key=KEYS[table], show_progress=False)
             duck.execute(f"create table {table} as from '{file}'")
         expected = {number: duck.execute(query).fetchall() for number, query in QUERIES.items()}
         assert sum(bool(rows and rows[0][0] is not None) for rows in expected.values()) >= 17

@@ -162,31 +162,30 @@ impl Optimizer<'_> {
             rows: table_rows,
             is_unique: false,
         };
+        // A range of the primary key never loses: it may be far shorter than its estimate.
+        self.best_range(scan, table_rows, more)
+            .filter(|best| best.access.index.is_none() || best.cost < table_rows * 1.5)
+            .unwrap_or(whole)
+    }
+
+    fn best_range(&self, scan: &Scan, table_rows: f64, more: &[Expr]) -> Option<Choice> {
         let ranges = paths(scan)
             .into_iter()
             .map(|path| self.range_of(scan, &path, table_rows, more));
         let ranges = ranges.filter(|choice| choice.access.is_restricted());
-        // A range of the primary key never loses: it may be far shorter than its estimate.
-        let best = ranges.min_by(|a, b| a.cost.total_cmp(&b.cost));
-        best.filter(|best| best.access.index.is_none() || best.cost < table_rows * 1.5)
-            .unwrap_or(whole)
+        ranges.min_by(|a, b| a.cost.total_cmp(&b.cost))
     }
 
-    /// Reads the whole table instead of an index range that the sample shows to be a large part of it.
-    pub(super) fn unless_too_wide(
-        &self,
-        scan: &Scan,
-        table_rows: f64,
-        access: Access,
-    ) -> Result<Access> {
+    /// Chooses between an index and the whole table by the sample, if the range of the index is constant.
+    pub(super) fn access_by_sample(&self, scan: &Scan, table_rows: f64) -> Result<Option<Access>> {
+        let Some(Choice { access, .. }) = self.best_range(scan, table_rows, &[]) else {
+            return Ok(None);
+        };
         let ends = access.low.iter().chain(&access.high).map(|end| &end.value);
         let values: Vec<&Expr> = access.equal.iter().chain(&access.any).chain(ends).collect();
-        if access.index.is_none()
-            || !values
-                .iter()
-                .all(|value| is_quick(value) && value.slots().is_empty())
-        {
-            return Ok(access);
+        let is_constant = |value: &&Expr| is_quick(value) && value.slots().is_empty();
+        if access.index.is_none() || !values.iter().all(is_constant) {
+            return Ok(None);
         }
         let own = scan.columns.iter().map(|(_, slot)| *slot).collect();
         let is_bound = |condition: &&Expr| match restriction(condition, &own) {
@@ -196,14 +195,9 @@ impl Optimizer<'_> {
             None => false,
         };
         let bounds: Vec<_> = scan.conditions.iter().filter(is_bound).collect();
-        let rows = table_rows * self.scan_share(scan, &bounds)?;
-        // The scan must give those rows too, and the sample is too coarse to decide a close case.
-        let is_too_wide = rows * INDEX_ROW_COST > 4.0 * whole_table_cost(table_rows);
-        Ok(if is_too_wide {
-            Access::default()
-        } else {
-            access
-        })
+        // The cost of the index is left out, because a scan must give these rows too, and the sample is coarse.
+        let is_narrow = table_rows * self.scan_share(scan, &bounds)? < whole_table_cost(table_rows);
+        Ok(Some(if is_narrow { access } else { Access::default() }))
     }
 
     fn range_of(&self, scan: &Scan, path: &Path, table_rows: f64, more: &[Expr]) -> Choice {

@@ -228,7 +228,14 @@ impl Optimizer<'_> {
     /// The number of distinct values that the keys of a join have, of which each pair of rows matches one.
     pub(super) fn join_values(&self, keys: &[(&Expr, &Expr)], rows: (f64, f64)) -> f64 {
         let (mut values, mut most) = (1.0, 1.0_f64);
-        for (left, right) in keys {
+        for (position, (left, right)) in keys.iter().enumerate() {
+            // Two keys with a common side are, as a rule, one key that is stated twice.
+            if keys[..position]
+                .iter()
+                .any(|(a, b)| a == left || b == right)
+            {
+                continue;
+            }
             let sides = [(self.column(left), rows.0), (self.column(right), rows.1)];
             let table_rows =
                 sides.map(|(column, rows)| column.map_or(rows, |column| column.table_rows));

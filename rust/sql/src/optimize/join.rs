@@ -3,6 +3,7 @@
 use aurora_datum::{Error, Result, SqlState};
 
 use crate::optimize::conditions::{implied_for, rejects_nulls, split, split_all, take_independent};
+use crate::optimize::equivalence::Equivalences;
 use crate::optimize::{Optimizer, Planned};
 use crate::plan::{Expr, Join, JoinKind, Plan, SlotSet};
 use crate::recurse;
@@ -68,7 +69,8 @@ impl Optimizer<'_> {
                 needs,
             });
         }
-        while let Some((left, right)) = self.best_pair(&parts, &conditions, &all) {
+        let equal = Equivalences::of(&conditions, &all);
+        while let Some((left, right)) = self.best_pair(&parts, &conditions, &equal, &all) {
             let second = parts.remove(left.max(right));
             let first = parts.remove(left.min(right));
             let (left, right) = if left < right {
@@ -77,7 +79,8 @@ impl Optimizer<'_> {
                 (second, first)
             };
             let slots = &left.slots | &right.slots;
-            let own = take_independent(&mut conditions, &(&all - &slots));
+            let mut own = take_independent(&mut conditions, &(&all - &slots));
+            own.extend(equal.between(&left.slots, &right.slots, &Vec::from_iter(&own)));
             let mut cost = |left: &Part, right: &Part| {
                 let chosen =
                     self.cheapest_method(JoinKind::Inner, &left.planned, &right.planned, &own);
@@ -108,6 +111,7 @@ impl Optimizer<'_> {
         &self,
         parts: &[Part],
         conditions: &[Expr],
+        equal: &Equivalences,
         all: &SlotSet,
     ) -> Option<(usize, usize)> {
         let read: Vec<SlotSet> = conditions
@@ -132,12 +136,14 @@ impl Optimizer<'_> {
                     read.iter()
                         .all(|slot| left.slots.contains(slot) || right.slots.contains(slot))
                 };
-                let own: Vec<&Expr> = conditions
+                let mut own: Vec<&Expr> = conditions
                     .iter()
                     .zip(&read)
                     .filter(|(_, read)| is_within(read))
                     .map(|(condition, _)| condition)
                     .collect();
+                let implied = equal.between(&left.slots, &right.slots, &own);
+                own.extend(&implied);
                 let rows = self.matches(
                     (&left.slots, left.planned.rows),
                     (&right.slots, right.planned.rows),

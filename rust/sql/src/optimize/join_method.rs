@@ -4,7 +4,7 @@ use aurora_datum::Result;
 
 use crate::optimize::conditions::equality;
 use crate::optimize::{Optimizer, Planned};
-use crate::plan::{Expr, Join, JoinFilters, JoinKind, Plan, SlotSet};
+use crate::plan::{Comparison, Expr, Join, JoinFilters, JoinKind, Plan, SlotSet};
 
 // Costs of a hash join, in the unit of those of a scan.
 const BUILD_ROW_COST: f64 = 2.0;
@@ -147,6 +147,51 @@ impl Optimizer<'_> {
             plan: Plan::Join(Box::new(join)),
             rows,
         })
+    }
+
+    /// Turns hash joins into lookups where those are cheaper, because only a `share` of an ordered plan's rows is read.
+    pub(super) fn look_up_for_first_rows(&mut self, plan: &mut Plan, share: f64) -> Result<()> {
+        let mut next = Some(plan);
+        let mut joins = Vec::new();
+        let left_rows = loop {
+            next = match next {
+                Some(Plan::Compute { input, .. } | Plan::Filter { input, .. }) => Some(input),
+                Some(Plan::Join(join)) => {
+                    let Join {
+                        left,
+                        right,
+                        keys,
+                        conditions,
+                        filters,
+                        ..
+                    } = &mut **join;
+                    joins.push((right, keys, conditions, filters));
+                    Some(left)
+                }
+                Some(Plan::Scan(scan)) => break self.table_rows(scan)? * share,
+                _ => return Ok(()),
+            };
+        };
+        for (right, keys, conditions, filters) in joins {
+            let Plan::Scan(scan) = right else { continue };
+            let equal = |(left, right): &(Expr, Expr)| {
+                Expr::compare(Comparison::Eq, left.clone(), right.clone())
+            };
+            let own: Vec<Expr> = keys
+                .iter()
+                .map(equal)
+                .chain(conditions.iter().cloned())
+                .collect();
+            let table_rows = self.table_rows(scan)?;
+            let once = self.choose_access(scan, table_rows, &[]).cost;
+            let each = self.choose_access(scan, table_rows, &own);
+            if !keys.is_empty() && left_rows.max(1.0) * each.cost < once {
+                scan.conditions.extend(own);
+                (scan.access, scan.reads_few) = (each.access, true);
+                (*keys, *conditions, *filters) = Default::default();
+            }
+        }
+        Ok(())
     }
 
     /// The executor counts the keys, so a wrong estimate of a side's rows does not cost or force a filter.

@@ -9,6 +9,7 @@
 
 mod access;
 mod conditions;
+mod equivalence;
 mod estimate;
 mod join;
 mod join_method;

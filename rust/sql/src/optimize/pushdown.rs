@@ -113,6 +113,11 @@ impl Optimizer<'_> {
                 };
                 let rows = self.below(input, moved)?;
                 if self.provide_order(input, keys, is_limited) {
+                    if is_limited {
+                        let wanted = constant_count(first.as_ref())
+                            .map_or(LIST_LENGTH, |count| count as f64);
+                        self.look_up_for_first_rows(input, wanted / rows.max(1.0))?;
+                    }
                     plan = take(input);
                 }
                 rows
@@ -173,7 +178,9 @@ impl Optimizer<'_> {
             scan.access = choice.access;
             return Ok(choice.rows);
         }
-        scan.access = self.unless_too_wide(scan, table_rows, choice.access)?;
+        scan.access = self
+            .access_by_sample(scan, table_rows)?
+            .unwrap_or(choice.access);
         let share = self.scan_share(scan, &Vec::from_iter(&scan.conditions))?;
         Ok(table_rows * share)
     }

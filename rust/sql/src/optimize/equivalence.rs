@@ -1,0 +1,50 @@
+//! Columns that equalities make equal. With `a = b AND b = c`, the tables of `a` and `c` can be joined first.
+
+use crate::optimize::conditions::equality;
+use crate::plan::{Comparison, Expr, ExprKind, SlotSet};
+
+/// Each class has columns that are equal in all rows of the result.
+pub(super) struct Equivalences(Vec<Vec<Expr>>);
+
+impl Equivalences {
+    /// Only the columns in `slots` count.
+    pub fn of(conditions: &[Expr], slots: &SlotSet) -> Equivalences {
+        let is_column = |expr: &Expr| expr.as_slot().is_some_and(|slot| slots.contains(&slot));
+        let mut classes: Vec<Vec<Expr>> = Vec::new();
+        for condition in conditions {
+            if let ExprKind::Compare(Comparison::Eq, a, b) = &condition.kind
+                && is_column(a)
+                && is_column(b)
+            {
+                let known = classes.extract_if(.., |class| class.contains(a) || class.contains(b));
+                let mut class: Vec<Expr> = known.flatten().collect();
+                for column in [a, b] {
+                    if !class.contains(column) {
+                        class.push((**column).clone());
+                    }
+                }
+                classes.push(class);
+            }
+        }
+        classes.retain(|class| class.len() > 2);
+        Equivalences(classes)
+    }
+
+    /// The equalities between two sides that follow from the classes, and that `stated` lacks.
+    pub fn between(&self, left: &SlotSet, right: &SlotSet, stated: &[&Expr]) -> Vec<Expr> {
+        let implied = |class: &Vec<Expr>| {
+            let member = |side: &SlotSet| {
+                let is_there =
+                    |column: &&Expr| column.as_slot().is_some_and(|slot| side.contains(&slot));
+                class.iter().find(is_there)
+            };
+            let (ours, theirs) = (member(left)?, member(right)?);
+            let mut keys = stated
+                .iter()
+                .filter_map(|condition| equality(condition, left, right));
+            let is_stated = keys.any(|(a, b)| class.contains(a) && class.contains(b));
+            (!is_stated).then(|| Expr::compare(Comparison::Eq, ours.clone(), theirs.clone()))
+        };
+        self.0.iter().filter_map(implied).collect()
+    }
+}
