@@ -92,7 +92,7 @@ impl fmt::Debug for SqlTable {
     }
 }
 
-/// Where the binder and the optimizer look tables up.
+/// Where the binder looks tables and other objects up.
 pub trait Catalog {
     fn table(&self, name: &str) -> Result<Option<Arc<SqlTable>>>;
 
@@ -101,9 +101,6 @@ pub trait Catalog {
 
     /// All other objects, and the definition of the table that holds them.
     fn objects(&self) -> Result<(Arc<Objects>, Option<Arc<Table>>)>;
-
-    /// A cheap estimate of a table's number of rows.
-    fn rows(&self, table: &SqlTable) -> Result<f64>;
 }
 
 /// The engine's catalog at a read point, or in the newest durable state.
@@ -182,24 +179,5 @@ impl<W: Waiter> Catalog for EngineCatalog<'_, W> {
             (None, None) => return EngineCatalog::of(&self.view()?, self.waiter)?.objects(),
         };
         Ok((objects, Some(table)))
-    }
-
-    fn rows(&self, table: &SqlTable) -> Result<f64> {
-        const VARIABLE_BYTES: usize = 24;
-        let table = table.table();
-        let size = self
-            .db
-            .step(self.waiter, |engine| {
-                engine.table_size(table, engine.readable())
-            })
-            .or_sql()?;
-        let widths = table
-            .schema
-            .columns()
-            .iter()
-            .map(|column| column.data_type.fixed_width());
-        let row_bytes: usize = widths.map(|width| width.unwrap_or(VARIABLE_BYTES)).sum();
-        let by_size = size.bytes / row_bytes.max(1) as u64;
-        Ok(size.rows.unwrap_or(by_size) as f64)
     }
 }

@@ -114,21 +114,13 @@ impl Optimizer<'_> {
     }
 
     /// The share of a table's rows that meet the conditions. Those with constants are tried on its sample.
-    pub(super) fn scan_share(
-        &self,
-        scan: &Scan,
-        table_rows: f64,
-        conditions: &[&Expr],
-    ) -> Result<f64> {
+    pub(super) fn scan_share(&self, scan: &Scan, conditions: &[&Expr]) -> Result<f64> {
         let guessed = self.share(conditions.iter().copied());
-        let is_wanted =
-            table_rows > TABLE_ROWS_MIN && conditions.iter().any(|condition| is_quick(condition));
-        let sample = is_wanted.then(|| self.statistics.sample(&scan.table));
-        let Some(sample) = sample
-            .transpose()?
-            .flatten()
-            .filter(|sample| sample.kept_rows > 0)
-        else {
+        if !conditions.iter().any(|condition| is_quick(condition)) {
+            return Ok(guessed);
+        }
+        let sample = self.statistics.sample(&scan.table)?;
+        let Some(sample) = sample.filter(|sample| sample.kept_rows > 0) else {
             return Ok(guessed);
         };
         let values_of = |slot: Slot| {
@@ -160,10 +152,12 @@ impl Optimizer<'_> {
             Ok((0..sample.kept_rows).filter(passes).count())
         })?;
         let share = (matches as f64).max(0.5) / sample.kept_rows as f64;
-        Ok(match matches < MATCHES_MIN {
-            true => guessed.min(share * self.share(others)),
-            false => share * self.share(others),
-        })
+        Ok(
+            match matches < MATCHES_MIN && sample.rows > sample.kept_rows as f64 {
+                true => guessed.min(share * self.share(others)),
+                false => share * self.share(others),
+            },
+        )
     }
 
     /// Notes that slots are copies of the columns that they are computed from, where that is so.
@@ -234,7 +228,14 @@ impl Optimizer<'_> {
     /// The number of distinct values that the keys of a join have, of which each pair of rows matches one.
     pub(super) fn join_values(&self, keys: &[(&Expr, &Expr)], rows: (f64, f64)) -> f64 {
         let (mut values, mut most) = (1.0, 1.0_f64);
-        for (left, right) in keys {
+        for (position, (left, right)) in keys.iter().enumerate() {
+            // Two keys with a common side are, as a rule, one key that is stated twice.
+            if keys[..position]
+                .iter()
+                .any(|(a, b)| a == left || b == right)
+            {
+                continue;
+            }
             let sides = [(self.column(left), rows.0), (self.column(right), rows.1)];
             let table_rows =
                 sides.map(|(column, rows)| column.map_or(rows, |column| column.table_rows));
