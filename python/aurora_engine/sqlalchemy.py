@@ -124,13 +124,13 @@ class AuroraDialect(PGDialect):
 
     def get_isolation_level_values(self, dbapi_conn: Any) -> Sequence[IsolationLevel]:
         """The isolation levels, and ``AUTOCOMMIT``."""
-        return (*super().get_isolation_level_values(dbapi_conn), "AUTOCOMMIT")
+        return (*super().get_isolation_level_values(dbapi_conn), "AUTOCOMMIT")  # type: ignore[no-untyped-call]
 
     def set_isolation_level(self, dbapi_connection: Any, level: IsolationLevel) -> None:
         """Sets the level of the next transactions."""
         dbapi_connection.autocommit = level == "AUTOCOMMIT"
         if level != "AUTOCOMMIT":
-            super().set_isolation_level(dbapi_connection, level)
+            super().set_isolation_level(dbapi_connection, level)  # type: ignore[no-untyped-call]
 
     def get_isolation_level(self, dbapi_connection: Any) -> Any:
         """Returns the level, without beginning a transaction."""

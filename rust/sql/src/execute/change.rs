@@ -64,6 +64,11 @@ fn append<'p>(
         .transaction()?
         .schema(waiter)
         .append(table.table().clone());
+    // `currval` must know the last number of a serial column.
+    let is_numbered = values
+        .iter()
+        .zip(&table.columns)
+        .any(|(value, column)| value.is_none() && !column.hidden);
     let (mut source, mut count) = (Node::new(run, &change.source.plan), 0);
     source.open(env)?;
     while source.next(env)? {
@@ -73,6 +78,9 @@ fn append<'p>(
                 Some(expr) => stored_value(table, position, &env.value(expr)?)?,
                 None => Value::Null,
             });
+        }
+        if is_numbered {
+            number_row(env, table, &mut row)?;
         }
         waiter.finish(rows.push(row))?;
         count += 1;

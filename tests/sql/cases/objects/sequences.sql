@@ -377,3 +377,8 @@ INSERT INTO two (a) VALUES (1) RETURNING a;
 = INSERT 0 1
 INSERT INTO two (b) VALUES (1);
 ! 428C9
+INSERT INTO two (c) SELECT generate_series(1, 3);
+= INSERT 0 3
+SELECT currval('two_a_seq'), currval('two_b_seq');
+: currval bigint | currval bigint
+| 11 | 45
