@@ -33,7 +33,8 @@ def accounts(db: au.Cluster) -> au.Table[Account]:
 
 
 def test_every_method_of_a_transaction_has_its_twin() -> None:
-    assert [name for name in dir(au.Transaction) if name[0] != "_" and not hasattr(au.AsyncTransaction, name)] == []
+    twins = [{"schema": "change_schema"}.get(name, name) for name in dir(au.Transaction) if name[0] != "_"]
+    assert [name for name in twins if not hasattr(au.AsyncTransaction, name)] == []
 
 
 async def test_a_query_sees_the_snapshot_and_its_own_changes(db: au.Cluster, accounts: au.Table[Account]) -> None:

@@ -104,7 +104,9 @@ def test_generated_migrations_have_the_same_outcome(server, tmp_path, seed):
     with contextlib.ExitStack() as stack:
         engines = [stack.enter_context(server.fresh_session()).ask] if server else []
         _, follower = (stack.enter_context(au.open(tmp_path / "db", shared=True, lease=PATIENCE_S)) for _ in range(2))
-        sessions = [stack.enter_context(db.sql_session()) for db in (stack.enter_context(au.open(memory=True)), follower)]
+        sessions = [
+            stack.enter_context(db.sql_session()) for db in (stack.enter_context(au.open(memory=True)), follower)
+        ]
         engines += [functools.partial(case_files.ask_engine, session) for session in sessions]
         history, successes = [], 0
         for statement in script(seed):

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import Mapping, Sequence
-from typing import Any, Literal, Protocol, TypeVar, cast, overload
+from typing import Any, Literal, Protocol, TypeAlias, TypeVar, cast, overload
 
 from aurora_engine import _engine
 from aurora_engine._query.load_sources import arrow_schema_of
@@ -42,9 +42,9 @@ class HasDtype(Protocol):
         """The names and types of the fields."""
 
 
-Columnar = ArrowSchema | HasArrowSchema | ArrowRows | HasDtype | Mapping[str, Any]
+Columnar: TypeAlias = ArrowSchema | HasArrowSchema | ArrowRows | HasDtype | Mapping[str, Any]
 """An Arrow schema, or data whose columns have types."""
-AnySchema = type[Row] | type[Model] | Columnar
+AnySchema: TypeAlias = type[Row] | type[Model] | Columnar
 """Any object that can describe a table."""
 
 RowKind = Literal["dict", "tuple"]
@@ -173,7 +173,7 @@ class TableAccess(Scoped):
                 return _engine.create_table(self._scope, name, schema, (made, cls or made), exist_ok, rules)
             except InvalidValue:
                 # A default that its column does not take. A table that is there keeps its own.
-                if not exist_ok or name not in self.tables():
+                if not exist_ok or name not in _engine.table_names(self._scope):
                     raise
                 rules["defaults"] = []
                 return _engine.create_table(self._scope, name, schema, (made, cls or made), exist_ok, rules)

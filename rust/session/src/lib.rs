@@ -51,8 +51,8 @@
 //! | `transaction` | begin, statements, savepoints and commit |
 //! | `retry` | the retry policy and its blocking driver |
 //! | `query` | query planning and execution; row cursors |
-//! | `ddl` | schema changes, online index and constraint builds, statistics |
 //! | `load` | bulk loads |
+//! | `ddl` | schema changes, online index and constraint builds, statistics |
 //! | `open` | opening and cloning |
 
 pub mod admin;

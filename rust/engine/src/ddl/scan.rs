@@ -19,6 +19,8 @@ use crate::schema::table::Table;
 use crate::storage::row::RowView;
 use crate::txn::Txn;
 
+type RowTest<'a> = Box<dyn Fn(&RowView) -> Attempt<()> + 'a>;
+
 /// A place in a table or an index, as a transaction sees it. Each step reads a leaf, and returns whether there was one.
 /// A stop loses no place.
 pub struct RowScan {
@@ -121,7 +123,7 @@ impl RowScan {
         rule: &NewRule,
     ) -> Attempt<bool> {
         let table = self.tree.clone();
-        let holds: Box<dyn Fn(&RowView) -> Attempt<()>> = match rule {
+        let holds: RowTest<'_> = match rule {
             NewRule::Check(spec) => {
                 let checks = vec![Check::resolve(&table, &Check::def_of(&table, spec)?)?];
                 let (probe, view) = (

@@ -16,11 +16,13 @@ use crate::txn::Writes;
 use crate::txn::conflicts::{Conflicts, Verdict};
 use crate::txn::drafts::Draft;
 
+/// A table before and after.
+type Change = (Option<Arc<Table>>, Option<Arc<Table>>);
+
 /// What an MTR has made of a transaction's drafts.
 #[derive(Default)]
 pub(crate) struct Published {
-    /// Each table before and after.
-    tables: Vec<(Option<Arc<Table>>, Option<Arc<Table>>)>,
+    tables: Vec<Change>,
     /// The definitions by which the rows of tables with new NOT NULL columns are written.
     relaxed: Vec<Table>,
     /// Scratch tables that have not become tables.

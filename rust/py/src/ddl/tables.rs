@@ -62,7 +62,7 @@ pub fn create_table(
         &classes.1,
         branch,
     )?;
-    Ok(handle.opened_in(scope.txn.as_ref()))
+    Ok(handle.opened_in(scope.txn.as_ref().map(|core| &core.txn)))
 }
 
 /// The columns and the key of a table.
@@ -87,7 +87,7 @@ pub fn open_table(
     let schema = PySchema(Arc::new(table.schema.clone()));
     let class = class_of.call1((schema,))?.cast_into::<PyType>()?;
     let handle = PyTable::new(scope.db, table, &class, declared.unwrap_or(&class), branch)?;
-    Ok(handle.opened_in(scope.txn.as_ref()))
+    Ok(handle.opened_in(scope.txn.as_ref().map(|core| &core.txn)))
 }
 
 /// Takes no lock.

@@ -20,7 +20,6 @@ use crate::exceptions::{Raise, describe, invalid_option, none_given};
 use crate::expr::expression::Expr;
 use crate::interpreter::hooks::hooks;
 use crate::session::{Gil, OrRaise, from_python, raise_sql};
-use crate::statement::txn::Core;
 use crate::table::arguments::wrong_type;
 use crate::table::defaults::{self, Maker};
 use crate::table::definition::row_class;
@@ -184,8 +183,8 @@ impl PyTable {
     }
 
     /// This handle as one that a transaction has opened.
-    pub fn opened_in(self, core: Option<&Arc<Core>>) -> PyTable {
-        let opened_in = core.map_or_else(Weak::new, |core| Arc::downgrade(&core.txn));
+    pub fn opened_in(self, txn: Option<&Arc<Transaction>>) -> PyTable {
+        let opened_in = txn.map_or_else(Weak::new, Arc::downgrade);
         PyTable { opened_in, ..self }
     }
 
