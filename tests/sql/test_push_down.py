@@ -1,6 +1,7 @@
 """Parallel query changes no answer, and EXPLAIN says what it covers."""
 
 import random
+import re
 from collections.abc import Iterator
 
 import pytest
@@ -106,14 +107,19 @@ def test_join_keys_and_having_are_pushed_down(db, query, expected):
     assert "Using parallel query" in plan
 
 
-def test_only_a_long_range_of_the_key_is_pushed_down():
+@pytest.mark.parametrize(("kind", "key"), [("int", int), ("text", "{:05}".format)])
+def test_only_a_long_range_of_the_key_is_read_in_batches(kind, key):
     with au.open(memory=True) as db, db.sql_session() as session:
-        db.sql("CREATE TABLE t (id int PRIMARY KEY, data bytea)")
-        db.insert_many("t", [(n, random.Random(n).randbytes(1000)) for n in range(1, 2001)])
-        query = "SELECT count(*), min(id), max(id) FROM t WHERE id > 10 AND id <= {}"
-        assert "Parallel query" not in explained(session, query.format(20))
-        assert "Parallel query: scan, filter and aggregate" in explained(session, query.format(1900))
-        assert db.sql(query.format("$1"), [1900]).to_list() == [(1890, 11, 1900)]
+        db.sql(f"CREATE TABLE t (id {kind} PRIMARY KEY, data bytea)")
+        db.insert_many("t", [(key(n), random.Random(n).randbytes(1000)) for n in range(4000)])
+        query = "SELECT {} FROM t WHERE id > {!r} AND id <= {!r}".format
+        assert "Parallel query" not in explained(session, query("id", key(10), key(20)))
+        plans = "".join(explained(session, query("id", key(10), key(last))) for last in (3990, 1900))
+        whole, part = map(int, re.findall(r"estimate: (\d+) pages", plans))
+        assert part < whole * 0.6
+        totals = query("count(*), min(id), max(id)", key(10), key(1900))
+        assert "scan, filter and aggregate" in explained(session, totals)
+        assert db.sql(totals).to_list() == [(1890, key(11), key(1900))]
 
 
 def test_explain_names_an_instance_class_without_parallel_query():

@@ -9,6 +9,7 @@ use aurora_session::{Named, Order};
 
 use super::env::{Env, address};
 use super::key_filter::KeyFilter;
+use super::scan_method::fixed_range;
 use crate::catalog::SqlColumn;
 use crate::lower::lower;
 use crate::plan::{Expr, ExprKind, Scan, Slot};
@@ -76,14 +77,22 @@ impl<'e, 'a, 'p> Lowering<'e, 'a, 'p> {
         failure.map_or(Ok(lowered), Err)
     }
 
-    /// The table with all conditions that lower, and the conditions that remain.
+    /// The scan's key range with all conditions that lower, and the conditions that remain.
     pub fn filtered(&mut self) -> Result<(aurora_session::Scan, Vec<&'p Expr>)> {
+        let range = fixed_range(self.env, self.scan).unwrap_or_default();
+        self.filtered_within(range)
+    }
+
+    pub fn filtered_within(
+        &mut self,
+        range: RangeSpec,
+    ) -> Result<(aurora_session::Scan, Vec<&'p Expr>)> {
         let (run, scan) = (self.env.run, self.scan);
         let whole = aurora_session::Scan::new(
             run.transaction()?.clone(),
             &scan.table.handle,
             Order::Key,
-            RangeSpec::default(),
+            range,
         );
         let limited = whole.memory_bytes(Some(run.settings.memory_bytes.max(MEMORY_BYTES_MIN)));
         let (mut pushed, mut remaining) = (

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use aurora_datum::{Modifier, Result, Type};
+use aurora_engine::RangeSpec;
 use aurora_page::{DECIMAL_PRECISION_MAX, DataType};
 use aurora_scan::AggregateFunction;
 use aurora_scan::expr::Expr as Lowered;
@@ -74,7 +75,11 @@ impl<'p> Lowering<'_, '_, 'p> {
                 values.push((format!("value {}", values.len() + 1), aggregate));
             }
         }
-        let (scan, remaining) = self.filtered()?;
+        // The storage nodes compute groups only within a range that they derive from the conditions.
+        let (scan, remaining) = match has_numeric_bounds(self.scan) {
+            true => self.filtered_within(RangeSpec::default())?,
+            false => self.filtered()?,
+        };
         let scan = match (remaining.is_empty(), keys.is_empty()) {
             (false, _) => return Ok(None),
             (true, true) => scan.aggregate(&values),
@@ -187,6 +192,17 @@ impl<'p> Lowering<'_, '_, 'p> {
         };
         Ok(Some((combine, vec![(Sum, Some(summed)), count])))
     }
+}
+
+/// Whether each key column that the scan's range rests on is stored as an exact number.
+fn has_numeric_bounds(scan: &Scan) -> bool {
+    let access = &scan.access;
+    let count = access.equal.len() + usize::from(access.low.is_some() || access.high.is_some());
+    scan.table.key().into_iter().take(count).all(|position| {
+        let stored = scan.table.columns[position].stored;
+        stored.int_range().is_some()
+            || matches!(stored, DataType::Date | DataType::Timestamp { .. })
+    })
 }
 
 /// Whether a number has a value in every row, so that one count of the rows serves all such sums.

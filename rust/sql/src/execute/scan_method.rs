@@ -55,42 +55,59 @@ fn is_small_table(env: &Env<'_, '_>, scan: &Scan) -> Result<bool> {
         });
     Ok(match env.waiter.finish(size)?.rows {
         Some(rows) => rows as f64 <= SMALL_TABLE_ROWS,
-        None => !has_more_leaves(env, scan, &RangeSpec::default(), SMALL_TABLE_LEAVES)?,
+        None => {
+            has_more_leaves(env, scan, &RangeSpec::default(), SMALL_TABLE_LEAVES)? == Some(false)
+        }
     })
 }
 
-/// The storage layer finds the range again from the scan's conditions.
 fn is_long_range<'p>(env: &mut Env<'_, 'p>, scan: &'p Scan) -> Result<bool> {
+    match fixed_range(env, scan) {
+        Some(range) => Ok(has_more_leaves(env, scan, &range, SHORT_RANGE_LEAVES)? == Some(true)),
+        None => Ok(false),
+    }
+}
+
+/// The range of the primary key that a scan reads, if it is one range and the same in every run.
+pub(super) fn fixed_range<'p>(env: &mut Env<'_, 'p>, scan: &'p Scan) -> Option<RangeSpec> {
     let Access {
         equal, low, high, ..
     } = &scan.access;
     let ends = low.iter().chain(high).map(|end| &end.value);
-    let mut found = Lookups::new();
-    // The choice is made once, so the range must be the same in every run. The run reports an error in a bound.
     if equal
         .iter()
         .chain(ends)
         .any(|value| !value.slots().is_empty())
-        || lookups(env, scan, &mut found).is_err()
     {
-        return Ok(false);
+        return None;
     }
-    match &found[..] {
-        [Lookup::Range(range)] => has_more_leaves(env, scan, range, SHORT_RANGE_LEAVES),
-        _ => Ok(false),
+    let mut found = Lookups::new();
+    // An error in a bound is raised when the rows are read.
+    lookups(env, scan, &mut found).ok()?;
+    match found.pop() {
+        Some(Lookup::Range(range)) if found.is_empty() => Some(range),
+        _ => None,
     }
 }
 
-/// False also if only a cursor can read the range, as when the transaction has changed it.
-fn has_more_leaves(env: &Env<'_, '_>, scan: &Scan, range: &RangeSpec, than: usize) -> Result<bool> {
+/// `None` if only a cursor can read the range, as when the transaction has changed it.
+fn has_more_leaves(
+    env: &Env<'_, '_>,
+    scan: &Scan,
+    range: &RangeSpec,
+    than: usize,
+) -> Result<Option<bool>> {
     env.step(|engine, txn| {
         let cursor = engine.range(txn, scan.table.table(), range.clone())?;
-        let (mut walk, mut count) = (cursor.leaf_walk(), 0);
-        while let Some(walk) = walk.as_mut().filter(|_| count <= than)
+        let Some(mut walk) = cursor.leaf_walk() else {
+            return Ok(None);
+        };
+        let mut count = 0;
+        while count <= than
             && let Some(leaves) = walk.next_leaves(engine)?
         {
             count += leaves.len();
         }
-        Ok(count > than)
+        Ok(Some(count > than))
     })
 }

@@ -148,17 +148,24 @@ impl<'p> Sorter<'p> {
             let by_values = || compare_rows(order, rows.row(a.1), rows.row(b.1));
             a.0.cmp(&b.0).then_with(by_values)
         };
-        let mut piece_rows = PIECE_ROWS;
-        // The standard sort finds the pieces of the pass before, and only merges them.
-        while piece_rows < places.len() {
-            let pieces = places.chunks_mut(piece_rows).collect();
-            in_parallel(self.run, waiter, pieces, |piece: &mut [Place], waiter| {
-                piece.sort_by(compare);
-                waiter.check()
+        let pieces = places.chunks_mut(PIECE_ROWS).collect();
+        in_parallel(self.run, waiter, pieces, |piece: &mut [Place], waiter| {
+            piece.sort_by(compare);
+            match piece.len() {
+                PIECE_ROWS => waiter.check(),
+                _ => Ok(()),
+            }
+        })?;
+        let mut sorted_rows = PIECE_ROWS;
+        while sorted_rows < places.len() {
+            let pairs = places
+                .chunks_mut(2 * sorted_rows)
+                .filter(|pair| pair.len() > sorted_rows);
+            in_parallel(self.run, waiter, pairs.collect(), |pair, waiter| {
+                merge_pair(waiter, pair, sorted_rows, compare)
             })?;
-            piece_rows *= 4;
+            sorted_rows *= 2;
         }
-        places.sort_by(compare);
         Ok(places)
     }
 
@@ -202,6 +209,35 @@ impl<'p> Sorter<'p> {
         }
         Ok(())
     }
+}
+
+/// Merges the sorted places before `split` with those after it. Unlike the standard sort, it can be interrupted.
+fn merge_pair(
+    waiter: Timed<'_>,
+    places: &mut [Place],
+    split: usize,
+    compare: impl Fn(&Place, &Place) -> Ordering,
+) -> Result<()> {
+    let first = places[..split].to_vec();
+    let (mut left, mut right) = (0, split);
+    // What remains of the second part at the end is in its place.
+    while let Some(place) = first.get(left) {
+        let target = left + right - split;
+        if target.is_multiple_of(PIECE_ROWS) {
+            waiter.check()?;
+        }
+        if places
+            .get(right)
+            .is_some_and(|other| compare(other, place).is_lt())
+        {
+            places[target] = places[right];
+            right += 1;
+        } else {
+            places[target] = *place;
+            left += 1;
+        }
+    }
+    Ok(())
 }
 
 /// Rows in their order.

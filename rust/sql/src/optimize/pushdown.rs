@@ -8,6 +8,9 @@ use crate::optimize::{Optimizer, Planned, take};
 use crate::plan::{Aggregate, Expr, ExprKind, JoinKind, Plan, Query, Scan, SetKind, Slot, SlotSet};
 use crate::recurse;
 
+/// For a range of so few rows, trying the conditions on a sample takes longer than the scan.
+const FEW_ROWS: f64 = 50.0;
+
 /// Conditions do not grow beyond the size of one computed column each time they pass an operator.
 fn is_cheap_to_repeat(value: &Expr) -> bool {
     let mut operands_are_leaves = true;
@@ -174,7 +177,7 @@ impl Optimizer<'_> {
         }
         let table_rows = self.table_rows(scan)?;
         let choice = self.choose_access(scan, table_rows, &[]);
-        if choice.is_unique {
+        if choice.access.is_restricted() && choice.rows <= FEW_ROWS {
             scan.access = choice.access;
             return Ok(choice.rows);
         }

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use aurora_datum::Datum;
 use aurora_engine::{Attempt, RangeSpec, RowView, Table};
 use aurora_page::{LeafRef, PageId, ValueRef};
-use aurora_session::{Database, Result, Transaction};
+use aurora_session::{Database, Result, Transaction, Waiter};
 use rustc_hash::{FxBuildHasher, FxHashMap};
 
 use crate::catalog::{SqlColumn, SqlTable};
@@ -50,7 +50,7 @@ impl Sample {
         let kept: Vec<&RowView> = blocks.iter().flatten().step_by(stride).collect();
         let mut columns = Vec::new();
         for (position, column) in table.columns.iter().enumerate() {
-            aurora_session::Waiter::check_interrupt(waiter)?;
+            waiter.check_interrupt()?;
             let small = |row: &&RowView| {
                 value_of(row, position, column)
                     .filter(|value| value.heap_bytes() <= VALUE_BYTES_MAX)

@@ -11,8 +11,9 @@ use aurora_datum::Result;
 
 pub(super) use call::{accumulator, skips};
 
-use super::chunks::{Chunk, read_chunks};
+use super::chunks::read_chunks;
 use super::env::{Env, Run};
+use super::host::Timed;
 use super::key_filter::KeyFilter;
 use super::operator::{Node, Operator};
 use super::pushed::PushedGroups;
@@ -71,8 +72,8 @@ impl<'p> HashAggregate<'p> {
                 *tables = start_tables(run, layout, count)?;
             }
             let count = tables.len();
-            let add = |(share, table): (usize, &mut Groups<'p>), waiter: super::Timed<'_>| {
-                let mut rows = chunks.iter().flat_map(|chunk| Chunk::rows(chunk));
+            let add = |(share, table): (usize, &mut Groups<'p>), waiter: Timed<'_>| {
+                let mut rows = chunks.iter().flat_map(|chunk| chunk.rows());
                 rows.try_for_each(|(row, hash)| match share_of(hash, count) == share {
                     true => table.add(waiter, row, hash),
                     false => Ok(()),

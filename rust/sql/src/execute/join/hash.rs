@@ -180,17 +180,19 @@ impl<'p> HashJoin<'p> {
 
 /// The filters for one side, from all rows of the other. Those begin with their keys.
 fn key_filters(run: &Run, join: &Join, rows: &Rows<'_>) -> Vec<KeyFilter> {
-    let keys = join.keys.iter().zip(&join.filters.keys_max).enumerate();
-    keys.filter_map(|(position, ((left, right), keys_max))| {
+    let mut filters: Vec<KeyFilter> = Vec::new();
+    let keys = join.keys.iter().zip(&join.filters.keys_max);
+    for (position, ((left, right), keys_max)) in keys.enumerate() {
         let target = if join.filters.from_left { right } else { left };
-        KeyFilter::new(
-            run,
-            target,
-            rows.iter().map(|row| &row[position]),
-            *keys_max,
-        )
-    })
-    .collect()
+        if filters
+            .iter()
+            .all(|known| Some(known.slot) != target.as_slot())
+        {
+            let values = rows.iter().map(|row| &row[position]);
+            filters.extend(KeyFilter::new(run, target, values, *keys_max));
+        }
+    }
+    filters
 }
 
 impl<'p> Operator<'p> for HashJoin<'p> {
