@@ -122,6 +122,11 @@ class AuroraDialect(PGDialect):
             isinstance(e, dbapi.InterfaceError) and _is_closed(connection)
         )
 
+    def do_ping(self, dbapi_connection: Any) -> bool:
+        """Tests a connection, and leaves no transaction open."""
+        _ask(dbapi_connection, "SELECT 1")
+        return True
+
     def get_isolation_level_values(self, dbapi_conn: Any) -> Sequence[IsolationLevel]:
         """The isolation levels, and ``AUTOCOMMIT``."""
         return (*super().get_isolation_level_values(dbapi_conn), "AUTOCOMMIT")  # type: ignore[no-untyped-call]
@@ -134,7 +139,7 @@ class AuroraDialect(PGDialect):
 
     def get_isolation_level(self, dbapi_connection: Any) -> Any:
         """Returns the level, without beginning a transaction."""
-        return _setting(dbapi_connection, "transaction_isolation").upper()
+        return str(_ask(dbapi_connection, "SHOW transaction_isolation")).upper()
 
     def detect_autocommit_setting(self, dbapi_conn: Any) -> bool:
         """Whether each statement commits by itself."""
@@ -147,16 +152,16 @@ class AuroraDialect(PGDialect):
 
     def get_readonly(self, connection: Any) -> bool:
         """Returns that option."""
-        return _setting(connection, "transaction_read_only") == "on"
+        return _ask(connection, "SHOW transaction_read_only") == "on"
 
 
 def _is_closed(connection: Any) -> bool:
     return connection is not None and connection.closed
 
 
-def _setting(connection: Any, name: str) -> str:
+def _ask(connection: Any, query: str) -> object:
     was_idle = connection.transaction_status == "idle"
-    value: str = connection.execute(f"SHOW {name}").fetchone()[0]
+    value = connection.execute(query).fetchone()[0]
     if was_idle:
         connection.rollback()
     return value

@@ -1,11 +1,13 @@
 """Databases, schemas, views, sequences and enums, beside other sessions, the Python API and the past."""
 
+from concurrent import futures
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
 import aurora_engine as au
 from aurora_engine import dbapi
+from tests.compat.releases import FORMAT_4, unpack
 from tests.sql.statements import run, state
 from tests.support import eventually
 
@@ -67,6 +69,35 @@ def test_views_clones_backtracks_and_restarts_keep_objects(cluster_dir):
     with au.open(cluster_dir) as db:
         expected = [(["sad", "ok", "grim"], last + 10)]
         assert run(db, "SELECT enum_range(NULL::s.mood), nextval('s.numbers')") == expected
+
+
+def create_sample(db):
+    """What the stored sample has. It uses each section of a table's definition that SQL has added."""
+    create_all(db)
+    run(
+        db,
+        "CREATE TABLE parent (id serial PRIMARY KEY, code text UNIQUE, n int UNIQUE DEFERRABLE)",
+        "CREATE TABLE child (code text REFERENCES parent (code) ON UPDATE CASCADE, open boolean)",
+        "CREATE UNIQUE INDEX ON child (code) WHERE open",
+        "INSERT INTO parent (code, n) VALUES (repeat('a', 2000), 1), ('b', 2)",
+        "INSERT INTO child VALUES ('b', true), ('b', false)",
+        "ALTER TABLE parent ALTER id TYPE bigint",
+    )
+
+
+@pytest.mark.parametrize("is_stored", [True, False])
+def test_stored_objects_are_still_read(tmp_path, is_stored):
+    path = unpack(FORMAT_4, "objects", tmp_path) if is_stored else tmp_path / "new"
+    if not is_stored:
+        with au.open(path) as db:
+            create_sample(db)
+    with au.verify(path, progress=False) as report:
+        assert report.ok, report
+    with au.open(path, create=False) as db:
+        assert run(db, BEST) == [("ok", "first")]
+        assert run(db, "SELECT nextval('s.numbers'), id FROM parent WHERE code = repeat('a', 2000)") == [(21, 1)]
+        assert run(db, "UPDATE parent SET n = 3 - n, code = upper(code)", "SELECT code FROM child") == [("B",)] * 2
+        assert state(db, "UPDATE child SET open = true") == "23505"
 
 
 def test_a_sequence_gives_no_value_twice(members):
@@ -204,3 +235,106 @@ def test_views_cannot_multiply_without_limit(db):
     run(db, "CREATE VIEW v0 AS SELECT 1 AS n")
     run(db, *(f"CREATE VIEW v{n + 1} AS SELECT a.n FROM v{n} a, v{n} b" for n in range(7)))
     assert state(db, "SELECT FROM v7 a, v7 b") == "54001"
+
+
+def after_wait(db, first, second):
+    """Runs `second` while a transaction with `first` is open, and commits that. Returns the SQLSTATE of `second`."""
+
+    def wait():
+        try:
+            session.sql(second)
+        except au.AuroraError as error:
+            return error.sqlstate
+
+    with db.sql_session() as holder, db.sql_session() as session, ThreadPoolExecutor(1) as pool:
+        run(holder, "BEGIN", first)
+        run(session, "SET lock_timeout = 1")
+        assert wait() == "55P03"
+        run(session, "RESET lock_timeout")
+        waiting = pool.submit(wait)
+        # The outcome is the same if the commit comes first. This only makes the wait likely.
+        futures.wait([waiting], timeout=0.2)
+        holder.sql("COMMIT")
+        return waiting.result()
+
+
+@pytest.mark.parametrize(
+    ("first", "second", "sqlstate"),
+    [
+        ("DROP SEQUENCE s.numbers CASCADE", "CREATE TABLE u (a int DEFAULT nextval('s.numbers'))", "42P01"),
+        ("DROP TYPE s.mood CASCADE", "CREATE TABLE u AS SELECT 'ok'::s.mood", "42704"),
+        ("CREATE SEQUENCE s.v", "CREATE INDEX v ON s.t (feel)", "42P07"),
+        ("CREATE INDEX v ON s.t (feel)", "CREATE VIEW s.v AS SELECT 1", "42P07"),
+        ("ALTER TABLE s.t RENAME TO u", "ALTER TYPE s.mood ADD VALUE 'glad'", None),
+        ("ALTER TABLE s.t RENAME TO u", "ALTER SCHEMA s RENAME TO r", None),
+    ],
+)
+def test_a_statement_looks_again_after_a_wait(db, first, second, sqlstate):
+    create_all(db)
+    assert after_wait(db, first, second) == sqlstate
+
+
+def test_a_table_from_a_query_gets_the_enum_that_it_has_waited_for(db):
+    create_all(db)
+    after_wait(db, "ALTER TYPE s.mood ADD VALUE 'low' BEFORE 'sad'", "CREATE TABLE u AS SELECT 'sad'::s.mood")
+    assert run(db, "ALTER TYPE s.mood RENAME VALUE 'ok' TO 'fine'", "TABLE u") == [("sad",)]
+
+
+def test_a_generated_name_avoids_one_that_is_being_taken(db):
+    after_wait(db, "CREATE SEQUENCE t_a_seq", "CREATE TABLE t (a serial)")
+    assert run(db, "SELECT pg_get_serial_sequence('t', 'a')") == [("public.t_a_seq1",)]
+
+
+def test_a_new_type_never_drops_an_index_whose_name_is_ambiguous(db):
+    run(db, "CREATE TABLE a (n int)", "CREATE TABLE b (n int)", "CREATE UNIQUE INDEX ix ON b (n) WHERE n > 0")
+    db.rename_table("a", "ix")
+    assert state(db, "ALTER TABLE b ALTER n TYPE numeric(12, 2)") == "42P07"
+    assert state(db, "INSERT INTO b VALUES (1), (1)") == "23505"
+
+
+def test_the_python_api_cannot_hide_a_view_or_a_sequence(db):
+    run(db, "CREATE TABLE t (a int)", "CREATE VIEW v AS SELECT 1", "CREATE SEQUENCE q")
+    with pytest.raises(au.exceptions.SchemaError, match="view"):
+        db.create_table("v", db.table("t").schema, key="a")
+    with db.transaction() as tx, pytest.raises(au.exceptions.SchemaError, match="sequence"):
+        tx.schema.rename_table("t", "q")
+
+
+def test_an_invalid_default_fails_only_the_inserts_that_use_it(db):
+    run(db, "CREATE TABLE t (id int, every interval)", "CREATE TABLE other (a int)")
+    db.set_default("t", "every", "often")
+    assert run(db, "DROP TABLE other", "SELECT count(*) FROM pg_tables WHERE tablename = 't'") == [(1,)]
+    assert state(db, "INSERT INTO t VALUES (1)") == "22007"
+
+
+@pytest.mark.parametrize("literal", ["CAST('q' AS regclass)", "'q'::pg_catalog.regclass"])
+def test_a_default_keeps_its_sequence_however_it_names_it(db, literal):
+    run(db, "CREATE SEQUENCE q", f"CREATE TABLE t (a int DEFAULT nextval({literal}))", "ALTER SEQUENCE q RENAME TO r")
+    assert state(db, "DROP SEQUENCE r") == "2BP01"
+    assert run(db, "INSERT INTO t DEFAULT VALUES RETURNING a") == [(1,)]
+
+
+def test_a_label_in_the_array_of_a_view_cannot_be_renamed(db):
+    create_all(db)
+    db.sql("CREATE VIEW v AS SELECT id FROM s.t WHERE feel = ANY('{sad}')")
+    assert state(db, "ALTER TYPE s.mood RENAME VALUE 'sad' TO 'low'") == "0A000"
+
+
+def test_members_take_turns_in_a_short_sequence(members):
+    db, other = members
+    db.sql("CREATE SEQUENCE q MAXVALUE 3 CYCLE")
+    assert [run(member, "SELECT nextval('q')")[0][0] for member in (db, other, other, db)] == [1, 2, 3, 1]
+
+
+def test_setval_reaches_an_open_transaction_of_another_member(members):
+    for db, other in (members, members[::-1]):
+        run(db, "DROP SEQUENCE IF EXISTS q", "CREATE SEQUENCE q")
+        with other.transaction() as tx:
+            assert run(tx, "SELECT nextval('q')") == [(1,)]
+            db.sql("SELECT setval('q', 1)").to_list()
+            assert run(tx, "SELECT nextval('q')") != run(db, "SELECT nextval('q')")
+
+
+def test_a_smaller_increment_repeats_no_value(db):
+    run(db, "CREATE SEQUENCE q INCREMENT 10", "SELECT setval('q', 22, false)", "ALTER SEQUENCE q INCREMENT 9")
+    assert run(db, "SELECT nextval('q'), nextval('q')") == [(22, 31)]

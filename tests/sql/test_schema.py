@@ -321,3 +321,9 @@ def test_the_storage_layer_evaluates_a_condition_as_sql_does(db, condition):
             assert state(db, f"INSERT INTO checked VALUES {values}") == "23514"
         else:
             db.sql(f"INSERT INTO checked VALUES {values}")
+
+
+def test_a_required_column_for_existing_rows_asks_for_a_default(db):
+    db.sql("CREATE TABLE t AS SELECT 1 AS a")
+    with pytest.raises(au.SqlError, match="contains null values; give it a DEFAULT"):
+        db.sql("ALTER TABLE t ADD b int NOT NULL")

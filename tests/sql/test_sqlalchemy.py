@@ -166,3 +166,11 @@ def test_the_compliance_suite(cluster_dir):
     )  # fmt: skip
     assert done.returncode == 0, done.stdout[-5000:] + done.stderr
     assert int(re.search(r"(\d+) passed", done.stdout)[1]) > 1000
+
+
+def test_a_ping_leaves_no_transaction_open():
+    engine = sa.create_engine("aurora://", pool_pre_ping=True)
+    for _ in range(2):
+        with engine.connect() as connection:
+            assert connection.connection.dbapi_connection.transaction_status == "idle"
+    engine.dispose()

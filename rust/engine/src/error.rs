@@ -38,6 +38,8 @@ pub enum Stop {
         table: ObjectId,
         /// The smallest value that is of use.
         least: i64,
+        /// How many to reserve.
+        count: i64,
     },
     /// Wait until the VDL has reached this LSN, call again.
     WaitLsn(Lsn),

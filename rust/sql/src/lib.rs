@@ -37,6 +37,7 @@ mod settings;
 mod syntax;
 mod system;
 
+pub use catalog::kind_of_object;
 pub use execute::Host;
 pub use plan::OutputColumn;
 pub use schema::{ComputedDefault, computed_default};

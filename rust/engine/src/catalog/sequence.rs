@@ -18,7 +18,7 @@ use crate::storage::btree::{Pages, descend};
 use crate::storage::edit::Edit;
 use crate::txn::Commit;
 
-/// Numbers that one MTR reserves.
+/// The most numbers that one MTR reserves.
 const RANGE: i64 = 1000;
 
 /// The column of `aurora.sequences` that holds the first free number.
@@ -38,7 +38,7 @@ impl<V: Volume> Engine<V> {
             .map_or(i64::MAX, |(_, max)| max);
         match row.get(usize::from(auto)) {
             Some(Value::Null) => {
-                let number = self.next_number(table.id, now_us)?;
+                let number = self.next_number(table.id, RANGE, now_us)?;
                 let number = number.filter(|number| *number <= last);
                 row[usize::from(auto)] =
                     Value::Int(number.ok_or_else(|| EngineError::AutoIncrementEnd {
@@ -53,8 +53,8 @@ impl<V: Volume> Engine<V> {
         }
     }
 
-    /// The next number; `None` if there is none.
-    fn next_number(&self, id: ObjectId, now_us: i64) -> Attempt<Option<i64>> {
+    /// The next number; `None` if there is none. It reserves up to `count` at a time, and a crash skips those that are left.
+    pub fn next_number(&self, id: ObjectId, count: i64, now_us: i64) -> Attempt<Option<i64>> {
         loop {
             if let Some(range) = self.sequences.lock().get_mut(&id) {
                 if range.next < range.end {
@@ -68,7 +68,7 @@ impl<V: Volume> Engine<V> {
                     return Ok(None);
                 }
             }
-            self.reserve(id, 1, now_us)?;
+            self.reserve(id, (1, count), now_us)?;
         }
     }
 
@@ -76,7 +76,7 @@ impl<V: Volume> Engine<V> {
     pub(crate) fn pass_number(&self, id: ObjectId, number: i64, now_us: i64) -> Attempt<()> {
         match self.pass_reserved_number(id, number) {
             true => Ok(()),
-            false => self.reserve(id, number.saturating_add(1), now_us),
+            false => self.reserve(id, (number.saturating_add(1), RANGE), now_us),
         }
     }
 
@@ -153,19 +153,29 @@ impl<V: Volume> Engine<V> {
     }
 
     /// Reserves a range of numbers from `least` on.
-    fn reserve(&self, id: ObjectId, least: i64, now_us: i64) -> Attempt<()> {
+    fn reserve(&self, id: ObjectId, (least, count): (i64, i64), now_us: i64) -> Attempt<()> {
         if self.locks.remote.is_some() {
-            return Err(Stop::NeedNumbers { table: id, least });
+            return Err(Stop::NeedNumbers {
+                table: id,
+                least,
+                count,
+            });
         }
         let keep = |range| _ = self.sequences.lock().insert(id, range);
-        self.reserve_range(id, least, now_us, keep).map(drop)
+        self.reserve_range(id, (least, count), now_us, keep)
+            .map(drop)
     }
 
     /// Answers a follower's [`Stop::NeedNumbers`]. The follower may use the range once it is durable.
-    pub fn reserve_for_follower(&self, id: ObjectId, least: i64, now_us: i64) -> Attempt<Range> {
+    pub fn reserve_for_follower(
+        &self,
+        id: ObjectId,
+        (least, count): (i64, i64),
+        now_us: i64,
+    ) -> Attempt<Range> {
         // This engine's own range is no longer the last one, so its rest must not be returned.
         let forget = |_| _ = self.sequences.lock().remove(&id);
-        self.reserve_range(id, least, now_us, forget)
+        self.reserve_range(id, (least, count), now_us, forget)
     }
 
     /// Takes the range that the sequencer reserved while [`Engine::branch`] was `branch`.
@@ -182,13 +192,13 @@ impl<V: Volume> Engine<V> {
     fn reserve_range(
         &self,
         id: ObjectId,
-        least: i64,
+        (least, count): (i64, i64),
         now_us: i64,
         noted: impl FnOnce(Range),
     ) -> Attempt<Range> {
         let reserve = |edit: &mut Edit<'_>, _: &_| {
             let next = edit.sequence(id)?.unwrap_or(1).max(least);
-            let end = next.saturating_add(RANGE);
+            let end = next.saturating_add(count.clamp(1, RANGE));
             edit.set_sequence(id, end)?;
             Ok((next, end))
         };

@@ -9,7 +9,8 @@ use pyo3::types::{PyString, PyType};
 
 use crate::convert::schema::PySchema;
 use crate::ddl::scope::Scope;
-use crate::session::{Gil, OrRaise};
+use crate::exceptions::Raise;
+use crate::session::{Gil, OrRaise, raise_sql};
 use crate::table::arguments;
 use crate::table::definition::check_owner;
 use crate::table::handle::PyTable;
@@ -45,6 +46,7 @@ pub fn create_table(
     let py = schema.py();
     let spec = extras.spec(py, name, &schema.get().0)?;
     scope.check_writable(py)?;
+    check_free(py, &scope, name)?;
     let branch = scope.db.cluster(py)?.engine().branch();
     let table = match scope.editor(py) {
         None => scope.db.create_table(Gil(py), name, &spec, exist_ok),
@@ -63,6 +65,21 @@ pub fn create_table(
         branch,
     )?;
     Ok(handle.opened_in(scope.txn.as_ref().map(|core| &core.txn)))
+}
+
+/// A table must not hide a view or a sequence.
+fn check_free(py: Python<'_>, scope: &Scope, name: &str) -> PyResult<()> {
+    let txn = scope.txn.as_ref().map(|core| &*core.txn);
+    let kind = aurora_sql::kind_of_object(&scope.db, txn, Gil(py), name);
+    match kind.map_err(|error| raise_sql(py, error))? {
+        None => Ok(()),
+        Some(kind) => {
+            let message = format!(
+                "{name:?} is the name of a {kind}; drop that with SQL, or choose another name"
+            );
+            Err(Raise::new(py, "SchemaError", message).err())
+        }
+    }
 }
 
 /// The columns and the key of a table.
@@ -142,6 +159,7 @@ pub fn truncate(py: Python<'_>, scope: Scope, mut tables: Vec<String>) -> PyResu
 /// Renames a table.
 #[pyfunction]
 pub fn rename_table(py: Python<'_>, scope: Scope, table: &str, to: &str) -> PyResult<()> {
+    check_free(py, &scope, to)?;
     if scope.txn.is_none() {
         return scope.db.rename_table(Gil(py), table, to).or_raise(py);
     }

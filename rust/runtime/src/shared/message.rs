@@ -124,13 +124,11 @@ pub(super) enum ToMember {
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) enum Call {
     /// The first page, and those of the others that can be read.
-    Pages {
-        pages: Vec<PageId>,
-        at: Lsn,
-    },
+    Pages { pages: Vec<PageId>, at: Lsn },
     Numbers {
         table: ObjectId,
         least: i64,
+        count: i64,
     },
     /// A request to the `Service`. Further messages for it may follow.
     Service(Bytes),

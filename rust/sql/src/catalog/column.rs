@@ -78,7 +78,13 @@ impl SqlColumn {
             },
             (Some(text), _) => ColumnDefault::Expression(text.clone()),
             (None, Value::Null) => ColumnDefault::None,
-            (None, value) => ColumnDefault::Value(column.to_datum(value.as_ref())?),
+            (None, value) => match (column.to_datum(value.as_ref()), &value) {
+                // The Python API stores any text. That must fail only the statements that use the default.
+                (Err(_), Value::Text(text)) => {
+                    ColumnDefault::Expression(format!("'{}'", text.replace('\'', "''")))
+                }
+                (datum, _) => ColumnDefault::Value(datum?),
+            },
         };
         Ok(column)
     }

@@ -181,3 +181,26 @@ impl<W: Waiter> Catalog for EngineCatalog<'_, W> {
         Ok((objects, Some(table)))
     }
 }
+
+/// The kind of the view or sequence that has a name of the Python API's, in a transaction or else now.
+pub fn kind_of_object(
+    db: &Database,
+    txn: Option<&Transaction>,
+    waiter: impl Waiter,
+    name: &str,
+) -> Result<Option<String>> {
+    let catalog = match txn {
+        Some(txn) => EngineCatalog::of(txn, waiter)?,
+        None => EngineCatalog {
+            db,
+            waiter,
+            at: None,
+            txn: None,
+        },
+    };
+    let (objects, name) = (catalog.objects()?.0, FullName::of_stored(name));
+    Ok(objects
+        .named(&name)
+        .filter(|_| !name.name.is_empty())
+        .map(|object| object.kind().to_string()))
+}

@@ -126,6 +126,14 @@ impl Sequence {
         }
     }
 
+    /// How many values a process reserves. It must not use up or wrap a short sequence for the others.
+    pub fn reserved_at_once(&self) -> i64 {
+        let (first, last) = self.ends();
+        ((last - first) / self.step() / 100_000)
+            .try_into()
+            .unwrap_or(i64::MAX)
+    }
+
     fn step(&self) -> i128 {
         i128::from(self.increment).abs()
     }
@@ -189,6 +197,17 @@ impl Sequence {
         }
         (value <= last && (0..self.usable()).contains(&index))
             .then(|| (value * self.sign()).try_into().ok())?
+    }
+
+    /// The state from which `new` continues this sequence, whose counter gives this number next.
+    ///
+    /// A counter does not tell whether it was set or has counted, so `new` never gives less than this one would have.
+    pub fn state_for(&self, new: &Sequence, next: i64) -> (i64, bool) {
+        let is_shorter = new.sign() == self.sign() && new.step() < self.step();
+        let upcoming = self
+            .value_of(next)
+            .filter(|value| is_shorter && (new.min..=new.max).contains(value));
+        upcoming.map_or_else(|| self.state(next), |value| (value, false))
     }
 
     /// `last_value` and `is_called` of a sequence whose counter gives this number next.

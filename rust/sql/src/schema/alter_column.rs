@@ -12,7 +12,7 @@ use super::create::check_width;
 use super::foreign_keys::{check_column, check_default};
 use super::names::check_new_column;
 use crate::bind::{bind_assigned, bind_default};
-use crate::catalog::{ColumnDefault, SqlColumn, visible_column};
+use crate::catalog::{ColumnDefault, SqlColumn, short_name, visible_column};
 use crate::error::{cluster_cause, fail};
 use crate::execute::evaluate_constant;
 use crate::plan::Expr;
@@ -56,11 +56,25 @@ impl Alteration<'_> {
         }
         added?;
         if nullable != column.nullable {
-            self.apply(SchemaChange::AddRule(NewRule::NotNull {
-                column: column.name.clone(),
-            }))?;
+            self.forbid_null(&column.name, "give it a DEFAULT")?;
         }
         Ok(true)
+    }
+
+    fn forbid_null(&mut self, name: &str, remedy: &str) -> Result<()> {
+        let column = name.to_owned();
+        match self.apply(SchemaChange::AddRule(NewRule::NotNull { column })) {
+            Err(error) if error.state() == SqlState::NOT_NULL_VIOLATION => {
+                let table = short_name(self.table.name());
+                fail(
+                    error.state(),
+                    format!(
+                        "column \"{name}\" of relation \"{table}\" contains null values; {remedy}"
+                    ),
+                )
+            }
+            applied => applied,
+        }
     }
 
     pub fn alter_column(&mut self, ident: &ast::Ident, action: &Action) -> Result<()> {
@@ -68,9 +82,7 @@ impl Alteration<'_> {
         let column = self.table.columns[position].clone();
         match action {
             Action::SetNotNull if column.nullable => {
-                self.apply(SchemaChange::AddRule(NewRule::NotNull {
-                    column: column.name,
-                }))
+                self.forbid_null(&column.name, "update those rows first")
             }
             Action::DropNotNull if !column.nullable => self.allow_null(position, column),
             Action::SetNotNull | Action::DropNotNull => Ok(()),

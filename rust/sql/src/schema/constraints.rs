@@ -319,7 +319,7 @@ impl Ddl<'_> {
         &self,
         table: &Target<'_>,
         constraint: &Constraint<'_>,
-        names: &mut Names,
+        names: &mut Names<'_>,
     ) -> Result<IndexSpec> {
         let positions = self.key_positions(table.columns, constraint)?;
         let name = names.claim(
@@ -343,7 +343,7 @@ impl Ddl<'_> {
         table: &Target<'_>,
         name: Option<String>,
         expr: &ast::Expr,
-        names: &mut Names,
+        names: &mut Names<'_>,
     ) -> Result<CheckSpec> {
         let (bound, slots) = self.bind_on_row(expr, table.name, table.columns, true)?;
         let condition = self

@@ -46,7 +46,7 @@ impl Ddl<'_> {
         &self,
         name: &str,
         create: &ast::CreateTable,
-        names: &mut Names,
+        names: &mut Names<'_>,
     ) -> Result<()> {
         check_width(create.columns.len())?;
         let (mut columns, mut constraints, mut start) = (Vec::new(), Vec::new(), 1);
@@ -90,7 +90,7 @@ impl Ddl<'_> {
         name: &str,
         mut columns: Vec<SqlColumn>,
         constraints: &[Constraint<'_>],
-        names: &mut Names,
+        names: &mut Names<'_>,
     ) -> Result<TableSpec> {
         let mut keys = constraints
             .iter()

@@ -30,7 +30,7 @@ impl Ddl<'_> {
             |def: &ast::ColumnDef| def.options.is_empty() && def.data_type.to_string() == "unknown";
         let has_definitions = !create.constraints.is_empty() || !create.columns.iter().all(is_name);
         reject(&[(has_definitions, "a type or a constraint in CREATE TABLE AS")])?;
-        let statement = self.plan_query(query)?;
+        let statement = self.plan_with_fixed_types(query)?;
         let results = statement.columns.clone().unwrap_or_default();
         refuse(&[(results.is_empty(), "CREATE TABLE AS without columns")])?;
         if create.columns.len() > results.len() {
@@ -47,10 +47,6 @@ impl Ddl<'_> {
                 .get(position)
                 .map_or(Ok(result.name), |def| self.new_name(&def.name))?;
             check_new_column(&columns, &name)?;
-            result
-                .ty
-                .as_enum()
-                .map_or(Ok(()), |of| self.share(&internal_name(of.oid)))?;
             columns.push(SqlColumn::new(name, result.ty, result.modifier)?);
         }
         let spec = spec_of_columns(&mut columns.clone(), Vec::new(), &|position| {
@@ -72,6 +68,26 @@ impl Ddl<'_> {
             tag = format!("SELECT {count}");
         }
         table.finish().or_sql().map(|_| tag)
+    }
+
+    /// Plans a query whose result's enums cannot change until the transaction ends.
+    fn plan_with_fixed_types(&self, query: &ast::Query) -> Result<Statement> {
+        let mut held = Vec::new();
+        loop {
+            let statement = self.plan_query(query)?;
+            let enums = statement
+                .columns
+                .iter()
+                .flatten()
+                .filter_map(|column| Some(column.ty.as_enum()?.oid));
+            let new: Vec<u32> = enums.filter(|oid| !held.contains(oid)).collect();
+            if new.is_empty() {
+                return Ok(statement);
+            }
+            new.iter()
+                .try_for_each(|oid| self.share(&internal_name(*oid)))?;
+            held.extend(new);
+        }
     }
 
     /// Plans a query within a schema change.

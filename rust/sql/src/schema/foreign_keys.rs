@@ -21,7 +21,7 @@ impl Ddl<'_> {
         (table, indexes): (&Target<'_>, &[IndexSpec]),
         constraint: &Constraint<'_>,
         key: &ast::ForeignKeyConstraint,
-        names: &mut Names,
+        names: &mut Names<'_>,
     ) -> Result<ReferenceSpec> {
         let parent = self.parent_name(table.name, &key.foreign_table)?;
         let other = (parent != table.name)

@@ -228,6 +228,26 @@ impl<'a> Ddl<'a> {
         self.edit().tables().or_sql()
     }
 
+    /// Locks the tables that `is_wanted` selects, and returns them as they are then.
+    fn lock_all(&self, is_wanted: impl Fn(&Table) -> bool) -> Result<Vec<Arc<Table>>> {
+        let mut locked = Vec::new();
+        loop {
+            let mut tables = self.tables()?;
+            tables.retain(|table| is_wanted(table));
+            let new: Vec<String> = tables
+                .iter()
+                .map(|table| table.name.clone())
+                .filter(|name| !locked.contains(name))
+                .collect();
+            if new.is_empty() {
+                return Ok(tables);
+            }
+            new.iter()
+                .try_for_each(|name| self.try_lock(name).map(drop))?;
+            locked.extend(new);
+        }
+    }
+
     /// A list of columns is validated, and all columns are analyzed.
     fn analyze(&self, analyze: &ast::Analyze) -> Result<()> {
         let ast::Analyze {

@@ -1,7 +1,5 @@
 //! The names of tables, indexes, constraints and columns.
 
-use std::sync::Arc;
-
 use aurora_datum::{Error, Modifier, Result, SqlState, Type};
 use aurora_engine::{Annotations, IndexSpec, Subject, Table};
 use rustc_hash::FxHashSet;
@@ -9,7 +7,7 @@ use sqlparser::ast;
 
 use super::{Ddl, reject};
 use crate::catalog::{
-    Catalog, FullName, Objects, SqlColumn, generated_name, has_key, is_system_schema, key_name,
+    Catalog, FullName, SqlColumn, generated_name, has_key, is_system_schema, key_name,
     member_relations, missing, no_relation, note, short_name, visible_column, visible_indexes,
 };
 use crate::error::fail;
@@ -19,7 +17,10 @@ use crate::syntax::{
 use crate::system::{self, RelationKind};
 
 /// The names that are taken, as a statement on one table sees them.
-pub(super) struct Names {
+pub(super) struct Names<'a> {
+    ddl: Ddl<'a>,
+    /// The table's name in the engine.
+    stored: String,
     /// Tables, indexes, views and sequences share one namespace.
     relations: FxHashSet<String>,
     /// The constraints and indexes of the table itself.
@@ -29,9 +30,10 @@ pub(super) struct Names {
     pub notes: Annotations,
 }
 
-impl Names {
+impl<'a> Names<'a> {
     /// `table` is a name in the engine.
-    pub fn new(tables: &[Arc<Table>], objects: &Objects, table: &str) -> Names {
+    fn new(ddl: Ddl<'a>, table: &str) -> Result<Names<'a>> {
+        let (tables, objects) = (ddl.tables()?, ddl.objects()?);
         let own = FullName::of_stored(table);
         let is_sibling =
             |name: &FullName| name.database == own.database && name.schema == own.schema;
@@ -39,6 +41,8 @@ impl Names {
             .all()
             .filter(|object| object.kind() != ObjectKind::Type && is_sibling(&object.name));
         let mut names = Names {
+            ddl,
+            stored: table.to_owned(),
             relations: relations.map(|object| object.name.name.clone()).collect(),
             own: FxHashSet::default(),
             table: own.name.clone(),
@@ -62,7 +66,21 @@ impl Names {
                 names.own.extend(indexes.chain(checks).chain(key));
             }
         }
-        names
+        Ok(names)
+    }
+
+    /// Whether no relation has a name. It waits for a transaction that is giving the name to one, and keeps others from that.
+    fn reserve(&mut self, name: &str) -> Result<bool> {
+        if !self.relations.contains(name) {
+            let before = self.ddl.catalog()?.at;
+            self.ddl
+                .try_lock(&FullName::of_stored(&self.stored).sibling(name).stored())?;
+            if self.ddl.catalog()?.at != before {
+                self.relations
+                    .extend(Names::new(self.ddl, &self.stored)?.relations);
+            }
+        }
+        Ok(!self.relations.contains(name))
     }
 
     pub fn note(&mut self, member: &str, label: &str, text: String) {
@@ -89,7 +107,8 @@ impl Names {
     }
 
     pub fn claim_relation(&mut self, name: &str) -> Result<()> {
-        if self.relations.insert(name.to_owned()) {
+        if self.reserve(name)? {
+            self.relations.insert(name.to_owned());
             return Ok(());
         }
         fail(
@@ -106,16 +125,20 @@ impl Names {
         suffix: &str,
     ) -> Result<String> {
         let is_relation = matches!(suffix, "pkey" | "key" | "idx" | "seq");
-        let name = given.unwrap_or_else(|| {
-            let columns = columns.join("_");
-            let mut name = generated_name(&self.table, &columns, suffix);
-            let mut number = 0;
-            while self.own.contains(&name) || self.relations.contains(&name) {
-                number += 1;
-                name = generated_name(&self.table, &columns, &format!("{suffix}{number}"));
-            }
-            name
-        });
+        let is_given = given.is_some();
+        let columns = columns.join("_");
+        let (mut name, mut number) = (
+            given.unwrap_or_else(|| generated_name(&self.table, &columns, suffix)),
+            0,
+        );
+        while !is_given
+            && (self.own.contains(&name)
+                || self.relations.contains(&name)
+                || is_relation && !self.reserve(&name)?)
+        {
+            number += 1;
+            name = generated_name(&self.table, &columns, &format!("{suffix}{number}"));
+        }
         if is_relation {
             self.claim_relation(&name)?;
         }
@@ -153,13 +176,13 @@ pub(super) fn check_new_column(columns: &[SqlColumn], name: &str) -> Result<()> 
     }
 }
 
-impl Ddl<'_> {
-    pub(super) fn names(&self, table: &str) -> Result<Names> {
-        Ok(Names::new(&self.tables()?, &*self.objects()?, table))
+impl<'a> Ddl<'a> {
+    pub(super) fn names(&self, table: &str) -> Result<Names<'a>> {
+        Names::new(*self, table)
     }
 
     /// Stores the notes about the new parts of an existing table.
-    pub(super) fn store_notes(&self, table: &str, names: Names) -> Result<()> {
+    pub(super) fn store_notes(&self, table: &str, names: Names<'_>) -> Result<()> {
         names
             .notes
             .into_iter()
@@ -256,19 +279,32 @@ impl Ddl<'_> {
     /// A text to be stored, with OIDs in place of the names in its `regclass` literals.
     pub(super) fn with_oids(&self, text: &str) -> Result<String> {
         with_relations(text, |name| {
-            let directory = self.directory()?;
-            let relation = match name.parse() {
-                Ok(oid) => directory.relation(oid),
-                Err(_) => split_names(name, '.')
-                    .map(|parts| directory.find(&parts))
-                    .transpose()?
-                    .flatten(),
+            let find = || {
+                let directory = self.directory()?;
+                let relation = match name.parse() {
+                    Ok(oid) => directory.relation(oid),
+                    Err(_) => split_names(name, '.')
+                        .map(|parts| directory.find(&parts))
+                        .transpose()?
+                        .flatten(),
+                };
+                let relation = relation.ok_or_else(|| no_relation(name))?;
+                Ok::<_, Error>(match &relation.kind {
+                    RelationKind::Sequence(counter) => (relation.oid, Some(counter.table.clone())),
+                    _ => (relation.oid, None),
+                })
             };
-            let relation = relation.ok_or_else(|| no_relation(name))?;
-            if let RelationKind::Sequence(counter) = &relation.kind {
-                self.share(&counter.table)?;
+            // The sequence may be dropped or replaced during the wait for its lock.
+            let (mut found, mut held) = (find()?, None);
+            while let Some(counter) = found
+                .1
+                .take()
+                .filter(|counter| held.as_ref() != Some(counter))
+            {
+                self.share(&counter)?;
+                (found, held) = (find()?, Some(counter));
             }
-            Ok(relation.oid.to_string())
+            Ok(found.0.to_string())
         })
     }
 

@@ -1,6 +1,6 @@
 //! Checks and indexes that compute something from a column. They are bound for its type, so a new type replaces them.
 
-use aurora_datum::{Error, Result, quoted};
+use aurora_datum::{Error, Result, SqlState, quoted};
 use aurora_engine::{SchemaChange, Subject};
 
 use super::Ddl;
@@ -25,6 +25,12 @@ impl Alteration<'_> {
                 .filter(|(subject, _)| *subject == Subject::Member(member.to_owned()));
             notes.any(|(_, label)| label == note::CONDITION || label.starts_with(note::EXPRESSION))
         };
+        let unknown = || {
+            Error::new(
+                SqlState::INTERNAL_ERROR,
+                "the catalog lacks a check or an index of this column",
+            )
+        };
         let mut statements = Vec::new();
         for check in table
             .checks
@@ -32,7 +38,7 @@ impl Alteration<'_> {
             .filter(|check| check.condition.columns().contains(&position) && has_text(&check.name))
         {
             let text = directory
-                .constraint_oid(&name, &check.name)
+                .constraint_oid(&table, &check.name)
                 .and_then(|oid| constraint_definition(&directory, oid, true));
             let (schema, own, member) = (
                 quoted(&name.schema),
@@ -43,7 +49,7 @@ impl Alteration<'_> {
                 check.name.as_str(),
                 format!(
                     "ALTER TABLE {schema}.{own} ADD CONSTRAINT {member} {}",
-                    text.unwrap_or_default()
+                    text.ok_or_else(unknown)?
                 ),
             ));
             self.apply(SchemaChange::DropConstraint(check.name.clone()))?;
@@ -54,9 +60,9 @@ impl Alteration<'_> {
             .filter(|index| index.computes_from(position) && has_text(index.name()))
         {
             let text = directory
-                .named(&name.sibling(index.name()))
-                .and_then(|relation| index_definition(&directory, relation.oid, 0, false));
-            statements.push((index.name(), text.unwrap_or_default()));
+                .index_oid(&table, index.name())
+                .and_then(|oid| index_definition(&directory, oid, 0, false));
+            statements.push((index.name(), text.ok_or_else(unknown)?));
             self.apply(SchemaChange::DropIndex(index.name().to_owned()))?;
         }
         change(self)?;

@@ -94,7 +94,16 @@ impl Session {
     fn find_past(&mut self, host: &dyn Host) -> Result<()> {
         let text = &self.settings.read_at;
         if self.past.as_ref().is_none_or(|(known, _)| known != text) {
-            let target = target_of(text, &self.database.context(&self.settings, None)?)?;
+            let snapshots = self
+                .database
+                .db
+                .call(Via(host), aurora_session::admin::Snapshots {})
+                .or_sql()?;
+            let target = target_of(
+                text,
+                &self.database.context(&self.settings, None)?,
+                &snapshots,
+            )?;
             self.past = Some((text.clone(), Arc::new(self.database.at(host, target)?)));
         }
         Ok(())

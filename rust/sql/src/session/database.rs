@@ -46,7 +46,7 @@ pub(super) enum Data {
 
 /// A database with its plan cache. Threads and sessions share it.
 pub struct SqlDatabase {
-    db: Database,
+    pub(super) db: Database,
     /// The plans for the default search path, and for the others that were used last.
     plans: PlanCache,
     other_plans: Mutex<Vec<(Arc<SearchPath>, Arc<PlanCache>)>>,

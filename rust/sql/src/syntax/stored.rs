@@ -117,8 +117,23 @@ fn relation_literal<'p>(pieces: &'p [Piece<'_>], at: usize) -> Option<(usize, &'
     let Token::SingleQuotedString(name) = &pieces[at].token else {
         return None;
     };
-    if is_at(pieces, Some(at + 1), &["::"]) && is_at(pieces, Some(at + 2), &["regclass"]) {
-        return Some((3, name));
+    // The number of pieces of the type's name at a position.
+    let type_at = |at: usize| {
+        let schema =
+            if is_at(pieces, Some(at), &["pg_catalog"]) && is_at(pieces, Some(at + 1), &["."]) {
+                2
+            } else {
+                0
+            };
+        is_at(pieces, Some(at + schema), &["regclass"]).then_some(schema + 1)
+    };
+    if let Some(count) = type_at(at + 2) {
+        if is_at(pieces, Some(at + 1), &["::"]) {
+            return Some((count + 2, name));
+        }
+        if is_at(pieces, Some(at + 1), &["as"]) {
+            return Some((1, name));
+        }
     }
     let is_argument = is_at(pieces, at.checked_sub(2), &["nextval", "currval", "setval"])
         && is_at(pieces, at.checked_sub(1), &["("])

@@ -619,12 +619,28 @@ impl Directory {
         self.by_name.get(name).map(|at| &self.relations[*at])
     }
 
-    pub fn constraint_oid(&self, table: &FullName, name: &str) -> Option<u32> {
-        let table = self.named(table)?.oid;
+    pub fn constraint_oid(&self, table: &Table, name: &str) -> Option<u32> {
+        let table = self.table_oid(table)?;
         self.constraints
             .iter()
             .find(|of| of.table == table && of.name == name)
             .map(|of| of.oid)
+    }
+
+    /// The Python API names indexes within each table, so another relation may have the same name.
+    pub fn index_oid(&self, table: &Table, name: &str) -> Option<u32> {
+        let table = self.table_oid(table)?;
+        let is_it = |of: &&Relation| {
+            of.name.name == name
+                && matches!(&of.kind, RelationKind::Index(index) if index.table == table)
+        };
+        Some(self.relations.iter().find(is_it)?.oid)
+    }
+
+    fn table_oid(&self, table: &Table) -> Option<u32> {
+        let is_it =
+            |of: &&Relation| matches!(&of.kind, RelationKind::Table(own) if own.name == table.name);
+        Some(self.relations.iter().find(is_it)?.oid)
     }
 
     /// The relation that a name stands for.

@@ -275,11 +275,18 @@ impl Core {
     pub(super) fn reserve(
         &self,
         table: ObjectId,
-        least: i64,
+        (least, count): (i64, i64),
         interrupt: &dyn Fn() -> bool,
     ) -> Result<(), Error> {
         let branch = self.instance.branch();
-        let range = self.ask(&Call::Numbers { table, least }, interrupt)?;
+        let range = self.ask(
+            &Call::Numbers {
+                table,
+                least,
+                count,
+            },
+            interrupt,
+        )?;
         self.instance.install_numbers(branch, table, range);
         Ok(())
     }

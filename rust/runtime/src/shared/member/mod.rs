@@ -324,9 +324,13 @@ impl Member {
         self.check_open()?;
         match stop {
             Stop::NeedPage { page, at } => self.core.fetch(page, at, interrupt),
-            Stop::NeedNumbers { table, least } => {
+            Stop::NeedNumbers {
+                table,
+                least,
+                count,
+            } => {
                 self.check_writable()?;
-                self.core.reserve(table, least, interrupt)
+                self.core.reserve(table, (least, count), interrupt)
             }
             Stop::WaitLsn(lsn) => self.wait_durable(lsn, interrupt),
             Stop::WaitLock(wait) => self.wait_lock(&wait, Some(LOCK_TIMEOUT_DEFAULT), interrupt),

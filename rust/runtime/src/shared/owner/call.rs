@@ -147,8 +147,12 @@ impl Server {
                 Call::Pages { pages, at } => {
                     self.pages(&pages, at).and_then(|pages| Bytes::of(&pages))
                 }
-                Call::Numbers { table, least } => self
-                    .numbers(table, least)
+                Call::Numbers {
+                    table,
+                    least,
+                    count,
+                } => self
+                    .numbers(table, (least, count))
                     .and_then(|range| Bytes::of(&range)),
                 Call::Service(request) => self.run_service(socket, inbox, &request.0)?,
             };
@@ -193,11 +197,11 @@ impl Server {
         Ok(found)
     }
 
-    fn numbers(&self, table: ObjectId, least: i64) -> Result<NumberRange, Error> {
+    fn numbers(&self, table: ObjectId, wanted: (i64, i64)) -> Result<NumberRange, Error> {
         let (cluster, gives_up) = (&self.cluster, || self.is_overdue());
         cluster.check_writable()?;
         let range = cluster.run(&gives_up, |engine| {
-            engine.reserve_for_follower(table, least, wall_us())
+            engine.reserve_for_follower(table, wanted, wall_us())
         })?;
         // The member keeps the range under the next owner, which must know of it.
         cluster.wait_durable(range.reserved(), &gives_up)?;

@@ -1,12 +1,12 @@
 //! The functions that show and control the cluster. They act at once, and no rollback takes them back.
 
-use aurora_datum::{Context, Datum, Result, Type};
+use aurora_datum::{Context, Datum, Result, SqlState, Type};
 use aurora_page::Lsn;
-use aurora_runtime::Target;
+use aurora_runtime::{SnapshotInfo, Target};
 use aurora_session::{OwnerCall, Waiter, admin};
 
 use super::call::{Scalar, Set, text};
-use crate::error::OrSql;
+use crate::error::{OrSql, fail};
 use crate::execute::env::Env;
 
 #[rustfmt::skip]
@@ -23,7 +23,11 @@ pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
     }),
     ("aurora_backtrack(T) int8 volatile for text int8 timestamptz", |env, a| {
         env.check_read_write("aurora_backtrack")?;
-        let to = target_of(&a[0].to_text(&env.run.context).unwrap_or_default(), &env.run.context)?;
+        let to = match &a[0] {
+            Datum::Int(lsn) => Target::Lsn(Lsn((*lsn).try_into().or_else(|_| fail(SqlState::INVALID_PARAMETER_VALUE, "an LSN cannot be negative"))?)),
+            Datum::TimestampTz(us) => Target::Time(*us),
+            other => target_of(text(other), &env.run.context, &ask(env, admin::Snapshots {})?)?,
+        };
         Ok(lsn(ask(env, admin::Backtrack { to, use_earliest: false })?.to))
     }),
     ("aurora_failover(text?) text volatile", failover),
@@ -45,8 +49,11 @@ pub(super) const SETS: &[(&str, Set)] = &[
     }),
 ];
 
-/// The point in time that a text names: an LSN, a time that begins with its year, or else a snapshot.
-pub fn target_of(text: &str, context: &Context) -> Result<Target> {
+/// The point in time that a text names: a snapshot if there is one with this name, an LSN, or a time that begins with its year.
+pub fn target_of(text: &str, context: &Context, snapshots: &[SnapshotInfo]) -> Result<Target> {
+    if snapshots.iter().any(|snapshot| snapshot.name == text) {
+        return Ok(Target::Snapshot(text.to_owned()));
+    }
     if let Ok(lsn) = text.parse() {
         return Ok(Target::Lsn(Lsn(lsn)));
     }

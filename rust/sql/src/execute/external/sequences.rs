@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use aurora_datum::{Datum, Error, Result, SqlState};
 use aurora_engine::Table;
-use aurora_page::Value;
 use aurora_session::Transaction;
 
 use super::call::{Scalar, Set, flag, integer, oid, text};
@@ -104,6 +103,9 @@ fn find(env: &mut Env<'_, '_>, argument: &Datum, changes: bool) -> Result<(Seque
     let counter = counter_of(oid, &*env.objects()?, || env.directory())?;
     let mut found = with_table(&env.catalog()?, &counter)?;
     if changes {
+        // Another process may have set the counter since the transaction began, which ends this one's range.
+        env.waiter
+            .finish(env.run.transaction()?.database().catch_up(env.waiter))?;
         if !env.run.transaction()?.options.read_only {
             env.step(|engine, txn| engine.hold_table(txn, &counter.table))?;
         }
@@ -131,29 +133,18 @@ fn restart(env: &Env<'_, '_>, table: &Table, next: i64) -> Result<()> {
 
 fn next_value(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Datum> {
     let (sequence, table) = find(env, &a[0], true)?;
-    let (now_us, mut row) = (
-        env.run
-            .transaction()?
-            .database()
-            .cluster()
-            .or_sql()?
-            .now_us(),
-        vec![Value::Null; table.schema.columns().len()],
-    );
-    env.step(|engine, _| engine.number_row(&table, &mut row, now_us))?;
-    let number = row
-        .iter()
-        .find_map(|value| {
-            if let Value::Int(number) = value {
-                Some(*number)
-            } else {
-                None
-            }
-        })
-        .unwrap_or(i64::MAX);
-    let Some(value) = sequence.value_of(number) else {
+    let now_us = env
+        .run
+        .transaction()?
+        .database()
+        .cluster()
+        .or_sql()?
+        .now_us();
+    let number =
+        env.step(|engine, _| engine.next_number(table.id, sequence.reserved_at_once(), now_us))?;
+    let Some(value) = number.and_then(|number| sequence.value_of(number)) else {
         // Further calls must not count on into another region.
-        restart(env, &table, number)?;
+        restart(env, &table, number.unwrap_or(i64::MAX))?;
         let (which, bound) = if sequence.increment > 0 {
             ("maximum", sequence.max)
         } else {

@@ -1,7 +1,7 @@
 //! CREATE TYPE ... AS ENUM and ALTER TYPE. Each column of the type has a copy of its name and its labels.
 
 use aurora_datum::{Context, Result, SqlState, Type, cast};
-use aurora_engine::Alter;
+use aurora_engine::{Alter, Table};
 
 use super::find::Found;
 use crate::catalog::{ColumnDefault, FullName, Object, ObjectBody, SqlColumn};
@@ -111,12 +111,11 @@ impl Ddl<'_> {
             return Ok(());
         };
         let is_it = |column: &SqlColumn| column.ty.as_enum().is_some_and(|of| of.oid == object.oid);
-        for table in self.tables()? {
-            if !(0..table.schema.columns().len())
-                .any(|position| SqlColumn::of(&table, position).is_ok_and(|column| is_it(&column)))
-            {
-                continue;
-            }
+        let has_it = |table: &Table| {
+            (0..table.schema.columns().len())
+                .any(|position| SqlColumn::of(table, position).is_ok_and(|column| is_it(&column)))
+        };
+        for table in self.lock_all(has_it)? {
             let mut alteration = Alteration {
                 ddl: *self,
                 table: self.lock(&table.name)?,

@@ -40,7 +40,7 @@ impl Found {
                     > 1
                 {
                     let message = format!(
-                        "several tables have an index \"{}\"; drop it with table.drop_index()",
+                        "several tables have an index \"{}\"; drop it with db.drop_index(table, name)",
                         relation.name.name
                     );
                     return fail(SqlState::AMBIGUOUS_ALIAS, message);

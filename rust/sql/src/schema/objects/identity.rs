@@ -41,7 +41,7 @@ fn needs_own(sequence: Sequence, has_counter: bool) -> bool {
 impl Ddl<'_> {
     fn own_sequence(
         &self,
-        (table, names): (&str, &mut Names),
+        (table, names): (&str, &mut Names<'_>),
         column: String,
         sequence: Sequence,
         always: Option<bool>,
@@ -63,7 +63,7 @@ impl Ddl<'_> {
     /// Creates the sequence of a new column that needs one. Returns it with a definition that has its default spelled out.
     pub(in crate::schema) fn sequence_for(
         &self,
-        table: (&str, &mut Names),
+        table: (&str, &mut Names<'_>),
         def: &ast::ColumnDef,
         has_counter: bool,
     ) -> Result<Option<(ast::ColumnDef, OwnSequence)>> {

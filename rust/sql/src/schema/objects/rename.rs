@@ -142,7 +142,7 @@ impl Ddl<'_> {
                 })?;
             }
         }
-        for table in self.tables()? {
+        for table in self.lock_all(|table| renamed(&FullName::of_stored(&table.name)).is_some())? {
             if let Some(to) = renamed(&FullName::of_stored(&table.name)) {
                 self.change(
                     &table.name,

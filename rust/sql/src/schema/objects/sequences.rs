@@ -112,7 +112,7 @@ impl Ddl<'_> {
             self.edit()
                 .truncate(&[(
                     &counter,
-                    Some(number_after(&new, options, old.state(next))?),
+                    Some(number_after(&new, options, old.state_for(&new, next))?),
                 )])
                 .or_sql()?;
         }

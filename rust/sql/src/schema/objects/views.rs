@@ -164,10 +164,8 @@ impl Ddl<'_> {
 
     /// Fails if a view that has this literal cannot be bound any more.
     pub(super) fn check_views_with(&self, literal: &str) -> Result<()> {
-        let (objects, literal) = (
-            self.objects()?,
-            format!("'{}'", literal.replace('\'', "''")),
-        );
+        // It may also be an element of an array's literal.
+        let (objects, literal) = (self.objects()?, literal.replace('\'', "''"));
         for object in objects.all().filter(|object| {
             object.name.database == self.path().database
                 && object
@@ -186,7 +184,7 @@ impl Ddl<'_> {
                 return fail(
                     SqlState::FEATURE_NOT_SUPPORTED,
                     format!(
-                        "view \"{}\" uses {literal}; drop the view first",
+                        "view \"{}\" uses '{literal}'; drop the view first",
                         object.name.name
                     ),
                 );
