@@ -51,6 +51,8 @@ def run(context: Context) -> Iterator[Row]:
         peer.execute("pragma journal_mode=wal")
         _fill(ours)
         _fill(peer)
+        # Our first query begins a transaction. Without one, SQLite would lock its file for every query.
+        peer.execute("begin")
         for name, query in QUERIES.items():
             slots = {
                 "ours": partial(_rate, ours, query.replace("?", "%s"), context.seconds),
