@@ -184,6 +184,13 @@ def test_the_catalog_describes_tables_of_the_python_api(db):
     assert run(db, f"""SELECT nextval(pg_get_serial_sequence('"{name}"', 'id'))""") == [(1,)]
 
 
+def test_the_catalog_survives_a_constraint_on_a_hidden_key(db):
+    run(db, "CREATE TABLE t ()")
+    db.add_check("t", "numbered", au.col("rowid") > 0)
+    assert run(db, "SELECT pg_get_constraintdef(oid) FROM pg_constraint") == [("CHECK ((rowid > 0))",)]
+    assert run(db, "SELECT column_name FROM information_schema.constraint_column_usage") == [(None,)]
+
+
 def test_a_view_reports_what_the_python_api_has_dropped(db):
     run(db, "CREATE TABLE t (id int PRIMARY KEY, n int)", "CREATE VIEW v AS SELECT n FROM t", "TABLE v")
     db.drop_table("t")

@@ -73,7 +73,7 @@ impl Directory {
     fn column_list(&self, table: u32, numbers: &[usize]) -> String {
         let names: Vec<String> = numbers
             .iter()
-            .map(|number| quoted(&self.attributes(table)[number - 1].name))
+            .filter_map(|number| Some(quoted(&self.attribute(table, *number)?.name)))
             .collect();
         names.join(", ")
     }

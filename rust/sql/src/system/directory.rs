@@ -156,11 +156,16 @@ pub struct Directory {
     taken: FxHashSet<u32>,
 }
 
-/// The number of the column at a position. Hidden columns have none.
+/// The number of the column at a position. That of a hidden column is 0.
 fn number_of(table: &Table, position: impl Into<usize>) -> usize {
-    (0..=position.into())
-        .filter(|at| table.declaration(*at).is_none_or(|of| !of.hidden))
-        .count()
+    let (position, is_visible) = (position.into(), |at: &usize| {
+        table.declaration(*at).is_none_or(|of| !of.hidden)
+    });
+    if is_visible(&position) {
+        (0..=position).filter(is_visible).count()
+    } else {
+        0
+    }
 }
 
 fn noted(table: &Table, subject: Subject, label: &str) -> Option<String> {
@@ -393,7 +398,8 @@ impl Directory {
                 Some((self.oid(table, "table", ""), number_of(table, position)))
             });
             let is_identity = owner.is_some_and(|(table, number)| {
-                self.attributes(table)[number - 1].sequence == Some(object.oid)
+                self.attribute(table, number)
+                    .is_some_and(|of| of.sequence == Some(object.oid))
             });
             self.add_sequence(
                 object.oid,
@@ -527,10 +533,7 @@ impl Directory {
     }
 
     fn add_index(&mut self, oid: u32, name: FullName, entry: IndexEntry, comment: Option<String>) {
-        let attribute = |part: &IndexPart| match self
-            .attributes(entry.table)
-            .get(part.column.wrapping_sub(1))
-        {
+        let attribute = |part: &IndexPart| match self.attribute(entry.table, part.column) {
             Some(column) => Attribute::new(&column.name, column.ty, column.modifier),
             None => Attribute::new("expr", Type::Unknown, Modifier::None),
         };
@@ -613,6 +616,11 @@ impl Directory {
     pub fn attributes(&self, oid: u32) -> &[Attribute] {
         self.relation(oid)
             .map_or(&[], |relation| &relation.attributes)
+    }
+
+    /// The column of a relation with this number. The Python API can also constrain a hidden one, which has none.
+    pub(super) fn attribute(&self, oid: u32, number: usize) -> Option<&Attribute> {
+        self.attributes(oid).get(number.checked_sub(1)?)
     }
 
     pub fn named(&self, name: &FullName) -> Option<&Relation> {

@@ -198,7 +198,7 @@ fn key_columns(d: &Directory) -> Rows {
                 named(
                     &table.name,
                     row![
-                        table.attributes[number - 1].name,
+                        d.attribute(table.oid, *number).map(|column| &column.name),
                         place,
                         is_foreign.then_some(place)
                     ],
@@ -222,7 +222,7 @@ fn used_columns(d: &Directory) -> Rows {
             named(
                 &table.name,
                 row![
-                    table.attributes[number - 1].name,
+                    d.attribute(table.oid, *number).map(|column| &column.name),
                     name.database,
                     name.schema,
                     name.name
