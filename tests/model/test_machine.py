@@ -405,6 +405,9 @@ class Machine(RuleBasedStateMachine):
         after = model.overlaid(self.state, changes)
         errors |= model.broken(self.tables, after)
         may = model.on_the_way(table, self.state[name], rows)
+        # A row whose key is repeated is not in `after`, but the load may report its other fault first.
+        for row in rows if ex.DuplicateKey in errors else ():
+            may |= model.broken(self.tables, model.overlaid(self.state, {(name, table.key_of(row)): row}))
         try:
             loaded = self.db.load(self.handles[name], given, on_conflict=on_conflict)
         except (*errors, *may):

@@ -60,7 +60,7 @@ def write(rng: random.Random, table: str) -> str:
             *4 * [f"INSERT INTO {table} (id, {column}) VALUES ({key}, {value})"],
             f"INSERT INTO {table} (id) SELECT generate_series(0, {key}) WHERE true ON CONFLICT (id) DO NOTHING",
             f"UPDATE {table} SET {column} = {value} WHERE id % 4 = {key % 4}",
-            f"UPDATE {table} SET {column} = id WHERE id < {key}",
+            f"UPDATE {table} SET x = id WHERE id < {key}",
             f"UPDATE {table} SET id = {rng.randrange(12)} WHERE id = {key}",
             f"DELETE FROM {table} WHERE id = {key}",
             f"SELECT id FROM {table} WHERE {column} = {value}",
