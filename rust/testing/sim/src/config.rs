@@ -256,7 +256,8 @@ impl Config {
             page_bytes: *rng.pick(&[1024, 2048, 4096]),
             segment_pages: *rng.pick(&[64, 64, 128]),
             segments: 1,
-            window: *rng.pick(&[2_000, 10_000]),
+            // An MTR must fit in the window, and one that frees pages has a little over 2,048 records.
+            window: *rng.pick(&[2_500, 10_000]),
             log_file_bytes: *rng.pick(&[256 << 10, 1 << 20]),
             flush_bytes: *rng.pick(&[16 << 10, 64 << 10, 256 << 10]),
             give_bytes: 128 << 10,
