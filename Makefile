@@ -1,5 +1,5 @@
 # One entry for people: `make help`. Each target installs what it needs; stamps in .venv make the second run quick.
-# Needed beforehand: Python >= 3.11 with venv, Rust >= 1.88 (rustup), a C compiler and make.
+# Needed beforehand: Python >= 3.11 with venv, Rust >= 1.89 (rustup), a C compiler and make.
 
 SHELL := /bin/bash
 .SHELLFLAGS := -euo pipefail -c
@@ -221,7 +221,7 @@ clean: ## Remove everything that was built or installed here
 # Stamps: what is installed in .venv, and from what.
 $(PY):
 	@test -n "$(PYTHON)" || { echo "Python 3.11 or newer is needed; none is on PATH (PYTHON=/path/to/python names one)" >&2; exit 1; }
-	@command -v cargo >/dev/null || { echo "Rust 1.88 or newer is needed: no cargo on PATH (see https://rustup.rs)" >&2; exit 1; }
+	@command -v cargo >/dev/null || { echo "Rust 1.89 or newer is needed: no cargo on PATH (see https://rustup.rs)" >&2; exit 1; }
 	"$(PYTHON)" -m venv $(VENV)
 
 $(VENV)/.dev: requirements/dev.txt | $(PY)

@@ -27,7 +27,8 @@ from typing import TYPE_CHECKING, Any
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
 
-# What each layer may depend on: page <- redo <- proto, control <- store, engine <- runtime <- session <- sql <- py.
+# What each layer may depend on: page <- redo <- proto, control <- store, engine <- runtime <- session <- sql <-
+# server <- py.
 _BELOW_SHELL = {"page", "redo", "proto", "control", "store", "scan", "engine"}
 ALLOWED: dict[str, set[str]] = {
     "page": set(),
@@ -46,12 +47,13 @@ ALLOWED: dict[str, set[str]] = {
     "session": _BELOW_SHELL | {"runtime"},
     "datum": set(),
     "sql": _BELOW_SHELL | {"runtime", "session", "datum"},
-    "py": _BELOW_SHELL | {"files", "runtime", "session", "datum", "sql"},
+    "server": _BELOW_SHELL | {"runtime", "session", "datum", "sql"},
+    "py": _BELOW_SHELL | {"files", "runtime", "session", "datum", "sql", "server"},
 }
-SHELLS = {"backup", "files", "runtime", "session", "datum", "sql", "shuttle", "py"}
+SHELLS = {"backup", "files", "runtime", "session", "datum", "sql", "server", "shuttle", "py"}
 TESTING = {"sim", "fuzz", "shuttle"}
 # Crates that must list their modules in order.
-LAYERED = {"store", "scan", "files", "engine", "backup", "runtime", "session", "datum", "sql", "py"}
+LAYERED = {"store", "scan", "files", "engine", "backup", "runtime", "session", "datum", "sql", "server", "py"}
 
 # Crates that bring randomness, a clock, threads or an executor of their own.
 BANNED_CRATES = set(
