@@ -1648,6 +1648,7 @@ class Cluster:
         """
     def committed(self, token: str) -> Commit | None:
         """Returns the commit that used this token in the last 24 hours, or ``None``."""
+    def _own_instance(self) -> tuple[str, bool, bool]: ...
     def _kept_replicas(self) -> list[tuple[str, int, str]]: ...
     def _load(
         self,

@@ -101,6 +101,8 @@ owner_calls! {
     Read NodeNames {} -> Vec<runtime::NodeName> = |at| at.cluster.node_names();
     /// Starts a fault.
     Write StartFault { fault: Fault } -> runtime::FaultInfo = |at| at.cluster.start_fault(fault)?;
+    /// Starts a fault that ends by itself.
+    Write StartFaultFor { fault: Fault, interval: Duration } -> runtime::FaultInfo = |at| at.cluster.start_fault_for(fault, interval)?;
     /// Validates a fault.
     Read CheckFault { fault: Fault } -> () = |at| at.cluster.check_fault(&fault)?;
     /// Ends a fault.

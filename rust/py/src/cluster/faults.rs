@@ -149,6 +149,7 @@ fn described(
             node,
             least: milliseconds(py, "min_ms", delays_ms.0)?,
             most: milliseconds(py, "max_ms", delays_ms.1)?,
+            percent,
         },
         "disk_failure" => Fault::DiskFailure { node, percent },
         "disk_full" => Fault::DiskFull { node },

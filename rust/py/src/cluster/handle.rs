@@ -225,6 +225,16 @@ impl Cluster {
         self.db.is_member()
     }
 
+    /// This process's instance: its name, whether it takes writes, and whether it owns the storage.
+    fn _own_instance(&self, py: Python<'_>) -> PyResult<(String, bool, bool)> {
+        let cluster = self.db.cluster(py)?;
+        let is_owner = cluster
+            .member()
+            .is_none_or(|member| member.own_cluster().is_some());
+        let name = cluster.engine().name().to_owned();
+        Ok((name, cluster.check_writable().is_ok(), is_owner))
+    }
+
     /// The cluster's directory; None in memory.
     #[getter]
     fn path(&self) -> Option<&str> {

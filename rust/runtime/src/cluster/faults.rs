@@ -1,5 +1,7 @@
 //! Fault injection.
 
+use std::time::Duration;
+
 use aurora_engine::{Attempt, Commit, Engine};
 
 use crate::cluster::Cluster;
@@ -24,7 +26,16 @@ impl Cluster {
     /// [`Error::UnknownInstance`].
     pub fn start_fault(&self, fault: Fault) -> Result<FaultInfo, Error> {
         self.check_open()?;
-        self.parts().faults.start_fault(fault)
+        self.parts().faults.start_fault(fault, None)
+    }
+
+    /// Starts a fault that ends after `interval` at the latest.
+    ///
+    /// # Errors
+    /// As [`Cluster::start_fault`].
+    pub fn start_fault_for(&self, fault: Fault, interval: Duration) -> Result<FaultInfo, Error> {
+        self.check_open()?;
+        self.parts().faults.start_fault_for(fault, interval)
     }
 
     /// Whether [`Cluster::start_fault`] would take this one.

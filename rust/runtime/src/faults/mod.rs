@@ -11,14 +11,18 @@
 //! order. While nothing is on, each of these costs one atomic load.
 
 pub(crate) mod corrupt;
+mod kinds;
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::mpsc::{RecvTimeoutError, Sender, channel};
+use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
 use aurora_proto::NodeSet;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
+
+pub use kinds::Fault;
 
 use crate::error::Error;
 use crate::instance::set::Instances;
@@ -30,56 +34,6 @@ use crate::storage::nodes::NodeName;
 use crate::volume::EmbeddedVolume;
 use crate::volume::log_device::Device;
 
-/// A slow disk is no slower than this: longer, and it is a paused one.
-const DELAY_MAX: Duration = Duration::from_secs(60);
-
-/// A fault that lasts until it is ended. Nodes are named as in `Cluster::node_names`; an Availability Zone stands for its nodes,
-/// and `None` for all.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Fault {
-    /// The process of the node is gone: it takes nothing and answers nobody.
-    NodeDown {
-        /// Which node or zone.
-        node: String,
-    },
-    /// The node is cut off: nothing reaches it, and nothing comes from it.
-    Partition {
-        /// Which node or zone.
-        node: String,
-    },
-    /// The node stands still. Nobody takes it for gone: what needs it waits.
-    Pause {
-        /// Which node or zone.
-        node: Option<String>,
-    },
-    /// Its disk is slow: each I/O takes that much longer.
-    DiskCongestion {
-        /// Which node or zone.
-        node: Option<String>,
-        /// At least.
-        least: Duration,
-        /// At most.
-        most: Duration,
-    },
-    /// So many of a hundred I/Os of its disk fail.
-    DiskFailure {
-        /// Which node or zone.
-        node: Option<String>,
-        /// 0 to 100.
-        percent: u8,
-    },
-    /// Its disk has no room.
-    DiskFull {
-        /// Which node or zone.
-        node: Option<String>,
-    },
-    /// The replica gets nothing from the writer.
-    ReplicaFailure {
-        /// Which replica.
-        to: Option<String>,
-    },
-}
-
 /// A fault that is on.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FaultInfo {
@@ -89,12 +43,22 @@ pub struct FaultInfo {
     pub text: String,
 }
 
+/// The replicas of a shared cluster, which are other processes.
+pub(crate) trait RemoteReplicas: Send + Sync {
+    /// Their names.
+    fn names(&self) -> Vec<String>;
+    /// Withholds new commits from these, and lets all others catch up.
+    fn cut_off(&self, names: &[&str]);
+}
+
 struct Active {
     id: u64,
     fault: Fault,
     nodes: NodeSet,
     replicas: Vec<String>,
     text: String,
+    /// Dropping it ends the thread that waits for the fault's interval.
+    _timer: Option<Sender<()>>,
 }
 
 #[derive(Default)]
@@ -108,6 +72,8 @@ pub(crate) struct Faults {
     storage: Arc<Storage>,
     volume: Arc<EmbeddedVolume>,
     instances: Arc<Instances>,
+    /// Set by the owner of a shared cluster.
+    pub(crate) remote: OnceLock<Weak<dyn RemoteReplicas>>,
     inner: Mutex<Inner>,
     /// Some batches do not arrive: somebody must send them again.
     lossy: AtomicBool,
@@ -126,78 +92,10 @@ impl Faults {
             volume: storage.volume.clone(),
             storage,
             instances,
+            remote: OnceLock::new(),
             inner: Mutex::default(),
             lossy: AtomicBool::new(false),
             unwritten: Mutex::new(NodeSet::EMPTY),
-        }
-    }
-}
-
-impl Fault {
-    fn target(&self) -> Option<&str> {
-        match self {
-            Fault::NodeDown { node } | Fault::Partition { node } => Some(node),
-            Fault::Pause { node }
-            | Fault::DiskCongestion { node, .. }
-            | Fault::DiskFailure { node, .. }
-            | Fault::DiskFull { node } => node.as_deref(),
-            Fault::ReplicaFailure { to } => to.as_deref(),
-        }
-    }
-
-    /// Its name, as an event says it.
-    fn name(&self) -> &'static str {
-        match self {
-            Fault::NodeDown { .. } => "node down",
-            Fault::Partition { .. } => "partition",
-            Fault::Pause { .. } => "pause",
-            Fault::DiskCongestion { .. } => "disk congestion",
-            Fault::DiskFailure { .. } => "disk failure",
-            Fault::DiskFull { .. } => "disk full",
-            Fault::ReplicaFailure { .. } => "replica failure",
-        }
-    }
-
-    fn text(&self) -> String {
-        let of = self.target().unwrap_or("all");
-        match self {
-            Fault::DiskCongestion { least, most, .. } => format!(
-                "disk congestion between {} and {} ms at {of}",
-                least.as_millis(),
-                most.as_millis()
-            ),
-            Fault::DiskFailure { percent, .. } => format!("{percent} percent disk failure at {of}"),
-            other => format!("{} at {of}", other.name()),
-        }
-    }
-
-    fn check(&self) -> Result<(), Error> {
-        match self {
-            Fault::DiskFailure { percent, .. } if *percent > 100 => {
-                Err(Error::invalid("percent", "0 to 100", percent))
-            }
-            Fault::DiskCongestion { least, most, .. } if least > most || *most > DELAY_MAX => {
-                let expected = format!("{} to {}", least.as_millis(), DELAY_MAX.as_millis());
-                Err(Error::invalid("max_ms", expected, most.as_millis()))
-            }
-            _ => Ok(()),
-        }
-    }
-
-    /// What it adds to the condition of a node.
-    fn add_to(&self, condition: &mut Condition) {
-        match self {
-            Fault::NodeDown { .. } | Fault::Partition { .. } => condition.away = true,
-            Fault::Pause { .. } => condition.stalled = true,
-            Fault::DiskCongestion { least, most, .. } => {
-                let slowest = condition.delay.unwrap_or_default();
-                condition.delay = Some((slowest.0.max(*least), slowest.1.max(*most)));
-            }
-            Fault::DiskFailure { percent, .. } => {
-                condition.percent = condition.percent.max(*percent);
-            }
-            Fault::DiskFull { .. } => condition.full = true,
-            Fault::ReplicaFailure { .. } => {}
         }
     }
 }
@@ -256,7 +154,11 @@ impl Faults {
                     if !late.has(node.id()) {
                         for batch in self.volume.missed(&node) {
                             missed = true;
-                            late.put(node.id(), batch, late.rng().between(delay));
+                            late.put(
+                                node.id(),
+                                batch,
+                                late.rng().delay(delay).unwrap_or_default(),
+                            );
                         }
                     }
                 }
@@ -300,7 +202,14 @@ impl Faults {
         Err(Error::invalid("node", expected, target))
     }
 
+    fn remote(&self) -> Option<Arc<dyn RemoteReplicas>> {
+        self.remote.get()?.upgrade()
+    }
+
     fn replicas_of(&self, target: Option<&str>) -> Result<Vec<String>, Error> {
+        if let Some(remote) = self.remote() {
+            return remote_replicas_of(remote.names(), target);
+        }
         let replicas = self.instances.replicas();
         let Some(name) = target else {
             if replicas.is_empty() {
@@ -330,7 +239,35 @@ impl Faults {
         })
     }
 
-    pub(crate) fn start_fault(&self, fault: Fault) -> Result<FaultInfo, Error> {
+    /// Starts a fault that ends by itself.
+    pub(crate) fn start_fault_for(
+        self: &Arc<Self>,
+        fault: Fault,
+        interval: Duration,
+    ) -> Result<FaultInfo, Error> {
+        let (timer, ended) = channel();
+        let info = self.start_fault(fault, Some(timer))?;
+        let (faults, id) = (Arc::downgrade(self), info.id);
+        let wait = move || {
+            if ended.recv_timeout(interval) == Err(RecvTimeoutError::Timeout)
+                && let Some(faults) = faults.upgrade()
+            {
+                faults.end_fault(id);
+            }
+        };
+        let thread = std::thread::Builder::new().name("aurora-fault".into());
+        if let Err(source) = thread.spawn(wait) {
+            self.end_fault(id);
+            return Err(Error::io(&self.storage.dir, source));
+        }
+        Ok(info)
+    }
+
+    pub(crate) fn start_fault(
+        &self,
+        fault: Fault,
+        timer: Option<Sender<()>>,
+    ) -> Result<FaultInfo, Error> {
         let (nodes, replicas) = self.meant_by(&fault)?;
         let text = fault.text();
         if matches!(fault, Fault::DiskCongestion { .. }) {
@@ -351,6 +288,7 @@ impl Faults {
                 nodes,
                 replicas,
                 text: text.clone(),
+                _timer: timer,
             });
             self.apply(&inner);
             id
@@ -429,6 +367,10 @@ impl Faults {
             let failing = |active: &Active| active.replicas.iter().any(|n| n == replica.name());
             replica.set_cut(inner.active.iter().any(failing));
         }
+        if let Some(remote) = self.remote() {
+            let names = inner.active.iter().flat_map(|active| &active.replicas);
+            remote.cut_off(&names.map(String::as_str).collect::<Vec<_>>());
+        }
         if !inner.active.is_empty() {
             self.lossy.store(true, Ordering::Release);
         }
@@ -454,5 +396,23 @@ impl Faults {
         }
         self.volume.wake_waiters();
         self.storage.background.wake();
+    }
+}
+
+fn remote_replicas_of(names: Vec<String>, target: Option<&str>) -> Result<Vec<String>, Error> {
+    match target {
+        _ if names.is_empty() => Err(Error::Unavailable {
+            option: "to",
+            fault: "the cluster has no replicas; start a process with the role of a replica",
+            expected: "a cluster with replicas",
+            got: "a cluster without replicas",
+        }),
+        None => Ok(names),
+        Some(name) if names.iter().any(|replica| replica == name) => Ok(vec![name.to_owned()]),
+        Some(name) => Err(Error::invalid(
+            "to",
+            format!("one of the replicas {}", names.join(", ")),
+            name,
+        )),
     }
 }

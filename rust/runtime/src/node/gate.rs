@@ -1,9 +1,8 @@
 //! The hook through which faults and hung disks cut a node off. Without either it costs one atomic load.
 
-use std::time::Duration;
-
 use crate::sync::Mutex;
 use crate::sync::atomic::{AtomicU8, Ordering};
+use crate::util::rng::Delay;
 
 /// Nothing reaches the node, and it answers nobody.
 const AWAY: u8 = 1;
@@ -23,7 +22,7 @@ pub(crate) struct Condition {
     pub(crate) stalled: bool,
     pub(crate) full: bool,
     pub(crate) percent: u8,
-    pub(crate) delay: Option<(Duration, Duration)>,
+    pub(crate) delay: Option<Delay>,
 }
 
 impl Condition {

@@ -9,20 +9,19 @@ use std::os::fd::BorrowedFd;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Duration;
 
 use aurora_store::{Disk, DiskFile, OpenMode, forward};
 use parking_lot::{Condvar, Mutex};
 
 use crate::io::watchdog_disk::{Watchdogs, WatchedDisk};
 use crate::meta::layout::LOG_DIR;
-use crate::util::rng::Rng;
+use crate::util::rng::{Delay, Rng};
 
 /// What the files below a directory meet.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct DiskRule {
     pub(crate) dir: PathBuf,
-    pub(crate) delay: Option<(Duration, Duration)>,
+    pub(crate) delay: Option<Delay>,
     pub(crate) percent: u8,
     pub(crate) full: bool,
 }
@@ -65,13 +64,12 @@ impl DiskFaults {
         let Some(rule) = rules.iter().find(of).cloned() else {
             return Ok(());
         };
-        if let Some(delay) = rule.delay {
+        if let Some(delay) = rule.delay.and_then(|delay| self.rng.delay(delay)) {
             // The delay ends early with its fault.
             let is_slow = |rules: &mut Vec<DiskRule>| {
                 rules.iter().filter(of).any(|rule| rule.delay.is_some())
             };
-            self.changed
-                .wait_while_for(&mut rules, is_slow, self.rng.between(delay));
+            self.changed.wait_while_for(&mut rules, is_slow, delay);
         }
         drop(rules);
         if rule.full && writes {

@@ -33,11 +33,20 @@ impl Rng {
         self.below(100) < u64::from(percent)
     }
 
-    /// A time between two.
-    pub(crate) fn between(&self, (least, most): (Duration, Duration)) -> Duration {
-        let span = most.saturating_sub(least).as_micros() as u64;
-        least + Duration::from_micros(self.below(span + 1))
+    /// The length of one delay, or `None` if this case is spared.
+    pub(crate) fn delay(&self, delay: Delay) -> Option<Duration> {
+        let span = delay.most.saturating_sub(delay.least).as_micros() as u64;
+        let is_hit = delay.percent >= 100 || self.percent(delay.percent);
+        is_hit.then(|| delay.least + Duration::from_micros(self.below(span + 1)))
     }
+}
+
+/// A random delay that applies to a share of all cases.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Delay {
+    pub(crate) least: Duration,
+    pub(crate) most: Duration,
+    pub(crate) percent: u8,
 }
 
 #[cfg(test)]

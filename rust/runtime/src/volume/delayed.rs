@@ -107,8 +107,10 @@ impl EmbeddedVolume {
         if self.delayed.rng().percent(rough.percent) {
             return false;
         }
-        if let Some(delay) = rough.delay {
-            let after = self.delayed.rng().between(delay);
+        if let Some(after) = rough
+            .delay
+            .and_then(|delay| self.delayed.rng().delay(delay))
+        {
             self.delayed.put(node.id(), batch.clone(), after);
             return false;
         }

@@ -200,6 +200,7 @@ fn a_slow_node_is_left_alone() {
             node: Some(slow.into()),
             least,
             most: least,
+            percent: 100,
         };
         loaded.0.start_fault(fault).unwrap();
         let (found, report) = scan(&loaded, &job, &quiet).unwrap();

@@ -182,6 +182,7 @@ fn slow_and_failing_disks_hold_a_commit_back_only_where_too_few_are_left() {
         node: node.map(Into::into),
         least: Duration::from_millis(150),
         most: Duration::from_millis(200),
+        percent: 100,
     };
     let took = |value| {
         let begun = Instant::now();

@@ -12,6 +12,7 @@ mod create;
 mod create_as;
 mod defaults;
 mod drop;
+mod faults;
 mod foreign_keys;
 mod index;
 mod lock;
@@ -29,6 +30,7 @@ use sqlparser::ast::{self, Statement};
 
 pub use constraints::set_constraints;
 pub use defaults::{ComputedDefault, computed_default};
+pub use faults::inject_fault;
 
 use crate::bind::{Namespace, bind_on_row};
 use crate::catalog::{

@@ -33,6 +33,7 @@ pub(super) enum Command {
 }
 
 pub(super) enum SchemaChange {
+    Fault(crate::syntax::FaultStatement),
     Tree(Tree),
     Object(Box<ObjectStatement>),
 }
@@ -243,6 +244,7 @@ impl SqlDatabase {
         }
         self.db.cluster().or_sql()?;
         let command = match with_large_stack(|| syntax::parse(request.text))? {
+            Parsed::Fault(statement) => Command::SchemaChange(SchemaChange::Fault(statement)),
             Parsed::Empty => Command::Empty,
             Parsed::Control(control) => Command::Control(control),
             Parsed::Sql(tree) if schema::is_schema_change(&tree) => {
@@ -293,6 +295,9 @@ impl SqlDatabase {
             );
             let outcome = change_schema(request, tree, (&txn, true), settings, &context)?;
             txn.commit(Via(request.host)).or_sql()?;
+            if let SchemaChange::Fault(statement) = tree {
+                schema::inject_fault(txn.database(), Via(request.host), statement)?;
+            }
             Ok(outcome)
         })
     }
@@ -509,6 +514,7 @@ fn change_schema(
 ) -> Result<Outcome> {
     match tree {
         _ if !settings.modes.read_only && !txn.options.read_only => {}
+        SchemaChange::Fault(_) => return Err(read_only("ALTER SYSTEM")),
         SchemaChange::Tree(tree) if tree.with(schema::only_reads) => {}
         SchemaChange::Tree(tree) => return Err(read_only(&tree.with(command_name))),
         SchemaChange::Object(statement) => return Err(read_only(&statement.tag())),
@@ -530,6 +536,7 @@ fn change_schema(
         settings,
     };
     let tag = match tree {
+        SchemaChange::Fault(_) => ddl.permit_fault(),
         SchemaChange::Tree(tree) => tree.with(|tree| ddl.run(tree)),
         SchemaChange::Object(statement) => with_large_stack(|| ddl.run_object(statement)),
     };

@@ -2,6 +2,7 @@
 
 mod control;
 mod dialect;
+mod faults;
 mod limits;
 mod names;
 mod objects;
@@ -17,6 +18,7 @@ use sqlparser::parser::{Parser, ParserError};
 use sqlparser::tokenizer::{Location, Span, Token, TokenWithSpan};
 
 pub use control::{Control, TransactionModes};
+pub use faults::{FaultStatement, Simulated};
 pub use limits::with_large_stack;
 pub use names::{is_reserved, name_of, name_parts, split_names};
 pub use objects::{
@@ -34,6 +36,7 @@ use dialect::Postgres;
 pub enum Parsed {
     Sql(Box<ast::Statement>),
     Control(Control),
+    Fault(FaultStatement),
     Object(Box<ObjectStatement>),
     /// The text has only white space, comments and semicolons.
     Empty,
@@ -50,6 +53,9 @@ pub fn parse(text: &str) -> Result<Parsed> {
     }
     if let Some(statement) = objects::parse(text, &tokens)? {
         return Ok(Parsed::Object(Box::new(statement)));
+    }
+    if let Some(statement) = faults::parse(text, &tokens)? {
+        return Ok(Parsed::Fault(statement));
     }
     tokens::check_kind(text, &tokens)?;
     let statement =

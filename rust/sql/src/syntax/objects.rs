@@ -519,7 +519,7 @@ impl Reader<'_> {
         }
     }
 
-    fn integer(&mut self) -> Result<i64> {
+    pub(super) fn integer(&mut self) -> Result<i64> {
         if !matches!(
             self.rest.first().map(|next| &next.token),
             Some(Token::Number(..) | Token::Minus | Token::Plus)
@@ -535,7 +535,7 @@ impl Reader<'_> {
         })
     }
 
-    fn expect_word(&mut self, word: &str) -> Result<()> {
+    pub(super) fn expect_word(&mut self, word: &str) -> Result<()> {
         if self.take(word) {
             Ok(())
         } else {

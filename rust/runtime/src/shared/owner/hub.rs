@@ -12,9 +12,11 @@ use aurora_page::Lsn;
 use aurora_redo::History;
 use parking_lot::{Mutex, MutexGuard};
 
+use crate::faults::RemoteReplicas;
 use crate::io::members_file::MembersFile;
 use crate::options::MemberRole;
 use crate::shared::message::{FeedStart, Report, ToMember};
+use crate::shared::owner::Server;
 use crate::shared::socket::{Frame, Outbox, frame_of};
 
 /// A member with more than this in its queue, beside the largest message, is dropped. It rejoins with an empty cache.
@@ -37,12 +39,34 @@ pub(super) struct Peer {
     pub serving: Mutex<()>,
     /// The position that it was told last.
     pub told: AtomicU64,
+    /// Set during an injected replica failure. It is locked only under the feed's lock.
+    pub withheld: Mutex<Option<Withheld>>,
+}
+
+/// The feed that a replica does not get yet. Heartbeats still reach it, so that it does not suspect the owner.
+pub(super) struct Withheld {
+    durable: Lsn,
+    position: u64,
+    frames: Vec<Frame>,
+    bytes: usize,
 }
 
 impl Peer {
     pub fn send(&self, message: &ToMember) {
         self.outbox.put(message);
         self.outbox.flush();
+    }
+
+    /// Queues a frame of the feed, and returns the bytes that wait.
+    fn queue(&self, frame: Frame) -> usize {
+        match &mut *self.withheld.lock() {
+            None => self.outbox.push(frame),
+            Some(withheld) => {
+                withheld.bytes += frame.len();
+                withheld.frames.push(frame);
+                withheld.bytes
+            }
+        }
     }
 }
 
@@ -165,8 +189,11 @@ impl Hub {
 impl Feed {
     /// Queues the durable LSN for a member.
     pub fn tell_durable(&self, peer: &Peer, ticket: u64) {
-        let (lsn, position) = (self.durable, self.position);
-        peer.told.store(position, Ordering::Relaxed);
+        peer.told.store(self.position, Ordering::Relaxed);
+        let (lsn, position) = match &*peer.withheld.lock() {
+            None => (self.durable, self.position),
+            Some(withheld) => (withheld.durable, withheld.position),
+        };
         peer.outbox.put(&ToMember::Durable {
             lsn,
             position,
@@ -190,7 +217,7 @@ impl Feed {
 
     fn queue(&mut self, frame: &Frame) {
         for peer in &self.peers {
-            if peer.outbox.push(frame.clone()) > QUEUE_BYTES_MAX {
+            if peer.queue(frame.clone()) > QUEUE_BYTES_MAX {
                 peer.outbox.close();
             }
         }
@@ -238,6 +265,33 @@ impl Subscriber for Hub {
                 self.advance(&mut feed);
             }
             _ => {}
+        }
+    }
+}
+
+impl RemoteReplicas for Server {
+    fn names(&self) -> Vec<String> {
+        let peers = self.candidates().into_iter();
+        let replicas = peers.filter(|peer| peer.role == MemberRole::Replica);
+        replicas.map(|peer| peer.name.clone()).collect()
+    }
+
+    fn cut_off(&self, names: &[&str]) {
+        let feed = self.hub.lock();
+        for peer in &feed.peers {
+            let mut withheld = peer.withheld.lock();
+            if names.contains(&peer.name.as_str()) {
+                withheld.get_or_insert_with(|| Withheld {
+                    durable: feed.durable,
+                    position: feed.position,
+                    frames: Vec::new(),
+                    bytes: 0,
+                });
+            } else if let Some(Withheld { frames, .. }) = withheld.take() {
+                drop(withheld);
+                frames.into_iter().for_each(|frame| _ = peer.queue(frame));
+                feed.tell_durable(peer, 0);
+            }
         }
     }
 }

@@ -154,6 +154,10 @@ impl Owner {
             acceptor: Mutex::default(),
             ticker: Mutex::default(),
         });
+        if server.hub.members.is_some() {
+            let replicas = Arc::downgrade(&server);
+            let _ = server.cluster.parts().faults.remote.set(replicas);
+        }
         let acceptor = server.spawn("aurora-accept", |server| server.accept_all());
         let dir = &server.cluster.parts().storage.dir;
         *server.acceptor.lock() = Some(acceptor.map_err(|source| Error::io(dir, source))?);

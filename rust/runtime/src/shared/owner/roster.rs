@@ -177,6 +177,7 @@ impl Server {
             report: Mutex::default(),
             serving: Mutex::default(),
             told: AtomicU64::new(0),
+            withheld: Mutex::default(),
         }))
     }
 
@@ -190,7 +191,11 @@ impl Server {
             MemberRole::Replica => ("replicas", REPLICAS_MAX),
             MemberRole::Worker | MemberRole::Reader => return Ok(format!("{kind}-{pid}")),
         };
-        let count = peers.iter().filter(|peer| peer.role == member.role).count();
+        // A replica that owns the cluster is its writer.
+        let is_promoted =
+            |peer: &Peer| peer.role == MemberRole::Replica && peer.session == self.own_session;
+        let alike = peers.iter().filter(|peer| peer.role == member.role);
+        let count = alike.filter(|peer| !is_promoted(peer)).count();
         if is_new && count >= limit {
             let expected = format!("at most {} in this cluster", plural(limit, kind));
             let got = match member.role {

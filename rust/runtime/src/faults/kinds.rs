@@ -1,0 +1,149 @@
+//! The kinds of lasting faults: their descriptions, their limits, and their effect on a node.
+
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use crate::error::Error;
+use crate::node::gate::Condition;
+use crate::util::rng::Delay;
+
+/// A slow disk is no slower than this: longer, and it is a paused one.
+const DELAY_MAX: Duration = Duration::from_secs(60);
+
+/// A fault that lasts until it is ended. Nodes are named as in `Cluster::node_names`; an Availability Zone stands for its nodes,
+/// and `None` for all.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Fault {
+    /// The process of the node is gone: it takes nothing and answers nobody.
+    NodeDown {
+        /// Which node or zone.
+        node: String,
+    },
+    /// The node is cut off: nothing reaches it, and nothing comes from it.
+    Partition {
+        /// Which node or zone.
+        node: String,
+    },
+    /// The node stands still. Nobody takes it for gone: what needs it waits.
+    Pause {
+        /// Which node or zone.
+        node: Option<String>,
+    },
+    /// Its disk is slow: so many of a hundred I/Os take that much longer.
+    DiskCongestion {
+        /// Which node or zone.
+        node: Option<String>,
+        /// At least.
+        least: Duration,
+        /// At most.
+        most: Duration,
+        /// 0 to 100.
+        percent: u8,
+    },
+    /// So many of a hundred I/Os of its disk fail.
+    DiskFailure {
+        /// Which node or zone.
+        node: Option<String>,
+        /// 0 to 100.
+        percent: u8,
+    },
+    /// Its disk has no room.
+    DiskFull {
+        /// Which node or zone.
+        node: Option<String>,
+    },
+    /// The replica gets nothing from the writer.
+    ReplicaFailure {
+        /// Which replica.
+        to: Option<String>,
+    },
+}
+
+impl Fault {
+    pub(super) fn target(&self) -> Option<&str> {
+        match self {
+            Fault::NodeDown { node } | Fault::Partition { node } => Some(node),
+            Fault::Pause { node }
+            | Fault::DiskCongestion { node, .. }
+            | Fault::DiskFailure { node, .. }
+            | Fault::DiskFull { node } => node.as_deref(),
+            Fault::ReplicaFailure { to } => to.as_deref(),
+        }
+    }
+
+    /// Its name, as an event says it.
+    fn name(&self) -> &'static str {
+        match self {
+            Fault::NodeDown { .. } => "node down",
+            Fault::Partition { .. } => "partition",
+            Fault::Pause { .. } => "pause",
+            Fault::DiskCongestion { .. } => "disk congestion",
+            Fault::DiskFailure { .. } => "disk failure",
+            Fault::DiskFull { .. } => "disk full",
+            Fault::ReplicaFailure { .. } => "replica failure",
+        }
+    }
+
+    pub(super) fn text(&self) -> String {
+        let of = self.target().unwrap_or("all");
+        match self {
+            Fault::DiskCongestion {
+                least,
+                most,
+                percent,
+                ..
+            } => {
+                let share = match percent {
+                    100 => String::new(),
+                    _ => format!("{percent} percent "),
+                };
+                let (least, most) = (least.as_millis(), most.as_millis());
+                format!("{share}disk congestion between {least} and {most} ms at {of}")
+            }
+            Fault::DiskFailure { percent, .. } => format!("{percent} percent disk failure at {of}"),
+            other => format!("{} at {of}", other.name()),
+        }
+    }
+
+    pub(super) fn check(&self) -> Result<(), Error> {
+        match self {
+            Fault::DiskFailure { percent, .. } | Fault::DiskCongestion { percent, .. }
+                if *percent > 100 =>
+            {
+                Err(Error::invalid("percent", "0 to 100", percent))
+            }
+            Fault::DiskCongestion { least, most, .. } if least > most || *most > DELAY_MAX => {
+                let expected = format!("{} to {}", least.as_millis(), DELAY_MAX.as_millis());
+                Err(Error::invalid("max_ms", expected, most.as_millis()))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// What it adds to the condition of a node.
+    pub(super) fn add_to(&self, condition: &mut Condition) {
+        match self {
+            Fault::NodeDown { .. } | Fault::Partition { .. } => condition.away = true,
+            Fault::Pause { .. } => condition.stalled = true,
+            Fault::DiskCongestion {
+                least,
+                most,
+                percent,
+                ..
+            } => {
+                let slowest = condition.delay.unwrap_or_default();
+                condition.delay = Some(Delay {
+                    least: slowest.least.max(*least),
+                    most: slowest.most.max(*most),
+                    percent: slowest.percent.max(*percent),
+                });
+            }
+            Fault::DiskFailure { percent, .. } => {
+                condition.percent = condition.percent.max(*percent);
+            }
+            Fault::DiskFull { .. } => condition.full = true,
+            Fault::ReplicaFailure { .. } => {}
+        }
+    }
+}

@@ -1,0 +1,68 @@
+//! Runs the fault injection statements, with the mechanisms of the runtime's `faults` module.
+
+use aurora_datum::{Result, SqlState};
+use aurora_runtime::Fault;
+use aurora_session::{Database, admin};
+
+use super::Ddl;
+use crate::error::{OrSql, fail};
+use crate::execute::Via;
+use crate::syntax::{FaultStatement, Simulated};
+
+impl Ddl<'_> {
+    /// Checks that the session may inject a fault, and returns the command tag.
+    pub fn permit_fault(&self) -> Result<String> {
+        self.check_alone("ALTER SYSTEM")?;
+        self.begin(true)?;
+        Ok("ALTER SYSTEM".to_owned())
+    }
+}
+
+/// Injects a fault. Call it after the statement's transaction: a crash would abort that, and a retry would crash again.
+pub fn inject_fault(db: &Database, waiter: Via<'_>, statement: &FaultStatement) -> Result<()> {
+    let FaultStatement::Simulate {
+        percent,
+        what,
+        interval,
+    } = statement
+    else {
+        return db
+            .call(waiter, admin::CrashWriter { at_commit: None })
+            .map(drop)
+            .or_sql();
+    };
+    let (percent, interval) = (*percent, *interval);
+    let name_of = |node: Option<u64>| node.map(|number| node_name(db, waiter, number)).transpose();
+    let fault = match *what {
+        Simulated::ReplicaFailure(ref to) => Fault::ReplicaFailure { to: to.clone() },
+        Simulated::DiskFailure(node) => Fault::DiskFailure {
+            node: name_of(node)?,
+            percent,
+        },
+        Simulated::DiskCongestion { node, least, most } => Fault::DiskCongestion {
+            node: name_of(node)?,
+            least,
+            most,
+            percent,
+        },
+    };
+    db.call(waiter, admin::StartFaultFor { fault, interval })
+        .map(drop)
+        .or_sql()
+}
+
+/// The directory of the storage node that has this number in the status.
+fn node_name(db: &Database, waiter: Via<'_>, number: u64) -> Result<String> {
+    let nodes = db.call(waiter, admin::Status {}).or_sql()?.nodes;
+    if let Some(node) = nodes.iter().find(|node| u64::from(node.id.0) == number) {
+        return Ok(node.path.clone());
+    }
+    let numbers: Vec<String> = nodes.iter().map(|node| node.id.0.to_string()).collect();
+    fail(
+        SqlState::INVALID_PARAMETER_VALUE,
+        format!(
+            "storage node {number} does not exist; use one of {}",
+            numbers.join(", ")
+        ),
+    )
+}
