@@ -17,6 +17,7 @@ from typing import Any
 from sqlalchemy import types
 from sqlalchemy.dialects import postgresql
 from sqlalchemy.dialects.postgresql.base import PGDialect
+from sqlalchemy.dialects.postgresql.pg_catalog import INT2VECTOR
 from sqlalchemy.engine import URL, Dialect
 from sqlalchemy.engine.interfaces import IsolationLevel
 from sqlalchemy.exc import ArgumentError
@@ -77,6 +78,13 @@ class _Array(postgresql.ARRAY[Any]):
     render_bind_cast = True
 
 
+class _Vector(INT2VECTOR):
+    """The catalog's ``int2vector`` is text, with spaces between the numbers."""
+
+    def result_processor(self, dialect: Dialect, coltype: object) -> _Processor:  # noqa: ARG002 - an override
+        return lambda value: None if value is None else [int(number) for number in value.split()]
+
+
 class AuroraDialect(PGDialect):
     """PostgreSQL's dialect on ``aurora_engine.dbapi``.
 
@@ -94,6 +102,7 @@ class AuroraDialect(PGDialect):
         types.JSON: _Json,
         postgresql.JSONB: _Jsonb,
         types.ARRAY: _Array,
+        INT2VECTOR: _Vector,
     }
 
     @classmethod

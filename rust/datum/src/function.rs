@@ -69,6 +69,23 @@ pub(crate) enum Declared {
     CompatibleArray,
 }
 
+impl Declared {
+    /// Its OID and its name in PostgreSQL's catalog.
+    fn described(self) -> (u32, String) {
+        let (oid, name) = match self {
+            Declared::Exact(ty) => return (ty.oid(), ty.to_string()),
+            Declared::Any => (2276, "\"any\""),
+            Declared::Element => (2283, "anyelement"),
+            Declared::NonArray => (2776, "anynonarray"),
+            Declared::Enum => (3500, "anyenum"),
+            Declared::Array => (2277, "anyarray"),
+            Declared::Compatible => (5077, "anycompatible"),
+            Declared::CompatibleArray => (5078, "anycompatiblearray"),
+        };
+        (oid, name.to_owned())
+    }
+}
+
 /// One overload of a built-in function, operator or aggregate.
 pub struct Function {
     /// The name, or an operator's symbol.
@@ -92,6 +109,26 @@ impl Function {
     /// Adds the functions of a signature. Call it once in a process, because it leaks.
     pub fn declare(signature: &'static str, body: Body, functions: &mut Vec<Function>) {
         Declaration { signature, body }.expand(functions);
+    }
+
+    /// The OID and the name of each parameter's type, for each number of parameters that a call may have.
+    pub fn parameter_lists(&self) -> impl Iterator<Item = Vec<(u32, String)>> {
+        (self.required..=self.parameters.len()).map(|count| {
+            self.parameters[..count]
+                .iter()
+                .map(|of| of.described())
+                .collect()
+        })
+    }
+
+    /// The OID and the name of the result's type.
+    pub fn result_type(&self) -> (u32, String) {
+        self.result.described()
+    }
+
+    /// Whether the last parameter repeats.
+    pub fn is_variadic(&self) -> bool {
+        self.is_variadic
     }
 
     pub(crate) fn takes(&self, count: usize) -> bool {

@@ -55,6 +55,7 @@ mod time;
 mod types;
 mod value;
 
+pub use builtins::built_in_functions;
 pub use cast::convert::cast;
 pub use cast::modifier::apply_modifier;
 pub use cast::rules::{Coercion, cast_is_immutable, coercion, common_type, comparison_type};

@@ -116,9 +116,9 @@ fn bind(function: &Function, arguments: &[Type]) -> Option<Binding> {
             Declared::NonArray if ty.element().is_some() => return None,
             Declared::Enum if !matches!(ty, Type::Enum(_)) => return None,
             Declared::Element | Declared::NonArray | Declared::Enum => is_element(ty)?,
-            Declared::Array => is_element(ty.element()?)?,
+            Declared::Array => is_element(ty.vector_as_array().element()?)?,
             Declared::Compatible => compatible.push(ty),
-            Declared::CompatibleArray => compatible.push(ty.element()?),
+            Declared::CompatibleArray => compatible.push(ty.vector_as_array().element()?),
         }
     }
     Some(Binding {

@@ -53,6 +53,11 @@ static FUNCTIONS: LazyLock<Vec<Function>> = LazyLock::new(|| {
     functions
 });
 
+/// All built-in functions, operators and aggregates.
+pub fn built_in_functions() -> &'static [Function] {
+    &FUNCTIONS
+}
+
 pub(crate) fn overloads(name: &str) -> &'static [Function] {
     let rest = &FUNCTIONS[FUNCTIONS.partition_point(|function| function.name < name)..];
     &rest[..rest.partition_point(|function| function.name == name)]

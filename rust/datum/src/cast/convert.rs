@@ -12,6 +12,8 @@ use crate::time::interval::Interval;
 use crate::time::zone::{UTC, Zone};
 use crate::types::Type;
 use crate::value::Datum;
+use crate::value::array::Array;
+use crate::value::text::vector_items;
 
 /// Converts a value of type `from` to type `to`. Null stays null.
 pub fn cast(context: &Context, value: Datum, from: Type, to: Type) -> Result<Datum> {
@@ -33,6 +35,10 @@ pub fn cast(context: &Context, value: Datum, from: Type, to: Type) -> Result<Dat
             Some(Datum::parse(context, &value.cast_to_text(context), to)?)
         }
         (_, Type::Char) => Some(Datum::Char(value.cast_to_text(context).into())),
+        (Datum::Text(text), Type::Array(_)) if from.is_vector() => {
+            let array = Array::from_zero(vector_items(text, from)?);
+            Some(cast(context, array.into(), from.vector_as_array(), to)?)
+        }
         (Datum::Text(text) | Datum::Char(text), _) => Some(Datum::parse(context, text, to)?),
         (Datum::Array(array), Type::Array(to)) => {
             let from = from.element().unwrap_or(from);

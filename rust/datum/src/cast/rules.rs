@@ -42,6 +42,7 @@ pub fn coercion(from: Type, to: Type) -> Option<Coercion> {
         (Type::Unknown, _) | (Type::Time, Type::Interval) => Coercion::Implicit,
         (_, Type::Unknown) => return None,
         (Type::Array(from), Type::Array(to)) => return coercion(*from, *to),
+        (_, Type::Array(_)) if from.is_vector() => return coercion(from.vector_as_array(), to),
         (Type::Timestamp | Type::TimestampTz | Type::Interval, Type::Time)
         | (Type::Json, Type::Jsonb)
         | (Type::Jsonb, Type::Json) => Coercion::Assignment,

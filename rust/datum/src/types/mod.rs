@@ -64,6 +64,12 @@ pub enum Type {
     RegType,
     /// `regnamespace`: the same for a schema.
     RegNamespace,
+    /// `regproc`: the same for a function.
+    RegProc,
+    /// `int2vector`, the catalog's list of column numbers. A value is text, with spaces between the numbers.
+    Int2Vector,
+    /// `oidvector`: the same for OIDs.
+    OidVector,
     /// An enum.
     Enum(&'static EnumType),
     /// An anonymous row.
@@ -106,7 +112,7 @@ const fn entry(ty: Type, names: [&'static str; 2], oid: u32, array_oid: u32) -> 
 }
 
 #[rustfmt::skip]
-static CATALOG: [Entry; 27] = [
+static CATALOG: [Entry; 30] = [
     entry(Type::Unknown, ["_unknown", "unknown"], 705, 0),
     entry(Type::Bool, ["_bool", "boolean"], 16, 1000),
     entry(Type::Int2, ["_int2", "smallint"], 21, 1005),
@@ -133,6 +139,9 @@ static CATALOG: [Entry; 27] = [
     entry(Type::RegClass, ["_regclass", "regclass"], 2205, 2210),
     entry(Type::RegType, ["_regtype", "regtype"], 2206, 2211),
     entry(Type::RegNamespace, ["_regnamespace", "regnamespace"], 4089, 4090),
+    entry(Type::RegProc, ["_regproc", "regproc"], 24, 1008),
+    entry(Type::Int2Vector, ["_int2vector", "int2vector"], 22, 1006),
+    entry(Type::OidVector, ["_oidvector", "oidvector"], 30, 1013),
     entry(Type::Record, ["_record", "record"], 2249, 2287),
 ];
 
@@ -203,7 +212,24 @@ impl Type {
 
     /// Whether this is `regclass` or a type like it. Only the catalog can make its values.
     pub fn is_object_name(self) -> bool {
-        matches!(self, Type::RegClass | Type::RegType | Type::RegNamespace)
+        matches!(
+            self,
+            Type::RegClass | Type::RegType | Type::RegNamespace | Type::RegProc
+        )
+    }
+
+    /// The array type that a vector becomes where an array is needed. Any other type gives itself.
+    pub fn vector_as_array(self) -> Type {
+        match self {
+            Type::Int2Vector => Type::Array(&Type::Int2),
+            Type::OidVector => Type::Array(&Type::Oid),
+            _ => self,
+        }
+    }
+
+    /// Whether this is `int2vector` or `oidvector`.
+    pub fn is_vector(self) -> bool {
+        self.vector_as_array() != self
     }
 
     pub(crate) fn is_oid(self) -> bool {
@@ -243,12 +269,14 @@ impl Type {
             Type::Int2 | Type::Int4 | Type::Int8 | Type::Float4 | Type::Float8 | Type::Numeric => {
                 Category::Number
             }
-            Type::Oid | Type::RegClass | Type::RegType | Type::RegNamespace => Category::Number,
+            Type::Oid | Type::RegClass | Type::RegType | Type::RegNamespace | Type::RegProc => {
+                Category::Number
+            }
             Type::Text | Type::Varchar | Type::Char | Type::Name | Type::Letter => Category::String,
             Type::Date | Type::Time | Type::Timestamp | Type::TimestampTz => Category::Datetime,
             Type::Interval => Category::Timespan,
             Type::Record | Type::Array(Type::Record) => Category::Pseudo,
-            Type::Array(_) => Category::Array,
+            Type::Array(_) | Type::Int2Vector | Type::OidVector => Category::Array,
             Type::Bytea | Type::Uuid | Type::Json | Type::Jsonb | Type::Enum(_) => Category::Other,
         }
     }

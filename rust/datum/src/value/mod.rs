@@ -4,7 +4,7 @@ pub(crate) mod array;
 mod array_text;
 pub(crate) mod bytes;
 mod order;
-mod text;
+pub(crate) mod text;
 pub(crate) mod to_json;
 
 use std::sync::Arc;

@@ -24,10 +24,15 @@ impl Datum {
                     return Err(SqlState::INVALID_TEXT_REPRESENTATION.error(message));
                 }
             },
-            Type::RegClass | Type::RegType | Type::RegNamespace => {
+            Type::RegClass | Type::RegType | Type::RegNamespace | Type::RegProc => {
                 return Err(Error::unsupported(format!(
                     "input of type {ty} in this place"
                 )));
+            }
+            Type::Int2Vector | Type::OidVector => {
+                let numbers = vector_items(text, ty)?;
+                let numbers = numbers.iter().filter_map(|number| number.to_text(context));
+                Datum::text(numbers.collect::<Vec<_>>().join(" "))
             }
             Type::Char => Datum::Char(text.into()),
             Type::Bool => Datum::Bool(parse_bool(text).ok_or_else(invalid)?),
@@ -87,6 +92,13 @@ impl Datum {
             _ => self.to_text(context).unwrap_or_default(),
         }
     }
+}
+
+/// The numbers of an `int2vector` or an `oidvector`.
+pub(crate) fn vector_items(text: &str, ty: Type) -> Result<Vec<Datum>> {
+    let element = ty.vector_as_array().element().unwrap_or(ty);
+    let number = |word| parse_integer(word, element).map(Datum::Int);
+    text.split_ascii_whitespace().map(number).collect()
 }
 
 fn parse_bool(text: &str) -> Option<bool> {

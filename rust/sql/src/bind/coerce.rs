@@ -102,6 +102,14 @@ impl Binder<'_> {
         self.call(to.name(), vec![value])
     }
 
+    /// Casts an `int2vector` or an `oidvector` to an array, and leaves any other value as it is.
+    pub(super) fn vector_as_array(&mut self, value: Expr) -> Result<Expr> {
+        match value.ty {
+            ty if ty.is_vector() => self.cast(value, ty.vector_as_array()),
+            _ => Ok(value),
+        }
+    }
+
     /// A value whose type is text if nothing has decided it.
     pub(super) fn typed(&mut self, value: Expr) -> Result<Expr> {
         match (&value.kind, value.ty) {

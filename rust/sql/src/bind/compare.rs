@@ -256,7 +256,8 @@ impl Binder<'_> {
         if let ast::Expr::Subquery(query) = without_parentheses(over) {
             return self.quantified_subquery(value, symbol, quantifier, query);
         }
-        let (value, mut array) = (self.expr(value)?, self.expr(over)?);
+        let (value, array) = (self.expr(value)?, self.expr(over)?);
+        let mut array = self.vector_as_array(array)?;
         if array.ty != Type::Unknown && array.ty.element().is_none() {
             return fail(
                 SqlState::WRONG_OBJECT_TYPE,

@@ -412,9 +412,18 @@ impl Binder<'_> {
     }
 
     fn subscripted(&mut self, value: Expr, subscripts: &[&ast::Subscript]) -> Result<Expr> {
-        let ty = value.ty;
         if subscripts.is_empty() {
             return Ok(value);
+        }
+        let value = self.vector_as_array(value)?;
+        let ty = value.ty;
+        // The letters of a name are counted from 0.
+        if let (Type::Name, [ast::Subscript::Index { index }]) = (ty, subscripts) {
+            let index = self.expr(index)?;
+            let index = self.expect(index, Type::Int4, "an array subscript")?;
+            let place = self.operator("+", vec![index, number("1")?])?;
+            let letter = self.call("substr", vec![value, place, number("1")?])?;
+            return self.cast(letter, Type::Letter);
         }
         if ty == Type::Jsonb {
             return subscripts

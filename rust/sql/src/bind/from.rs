@@ -36,12 +36,18 @@ fn aliased(mut rows: Rows, name: String, alias: Option<&ast::TableAlias>) -> Res
 }
 
 fn source_of(
-    Named { rows, name, table }: Named,
+    Named {
+        rows,
+        name,
+        table,
+        table_oid,
+    }: Named,
     alias: Option<&ast::TableAlias>,
 ) -> Result<Source> {
     let mut source = aliased(rows, name.name.clone(), alias)?;
     let relation = &mut source.scope.relations[0];
     (relation.table, relation.origin) = (table, alias.is_none().then_some(name));
+    relation.table_oid = table_oid;
     Ok(source)
 }
 
@@ -364,6 +370,7 @@ impl Binder<'_> {
                 rows,
                 name,
                 table: Some((table, slots)),
+                table_oid: None,
             },
             alias,
         )

@@ -65,6 +65,8 @@ pub(super) struct Named {
     pub rows: Rows,
     pub name: FullName,
     pub table: Option<(Arc<SqlTable>, Vec<Slot>)>,
+    /// The column `tableoid` of a relation of the catalog.
+    pub table_oid: Option<Column>,
 }
 
 impl<'a> Binder<'a> {
@@ -209,6 +211,7 @@ impl<'a> Binder<'a> {
         let (mut table, serial) = (None, || {
             format!("{}.{}", quoted(&name.schema), quoted(&name.name))
         });
+        let mut table_oid = None;
         let (rows, target) = match found {
             Found::Table(found) => {
                 let (rows, slots) = self.table_rows(found.clone(), alias);
@@ -225,12 +228,18 @@ impl<'a> Binder<'a> {
                 ),
             },
             Found::Serial => (self.sequence_rows(&serial(), alias)?, Used::System),
-            Found::System(function) => (
-                self.function_rows(function, Vec::new(), alias),
-                Used::System,
-            ),
+            Found::System(function) => {
+                let mut rows = self.function_rows(function, Vec::new(), alias);
+                table_oid = rows.columns.pop();
+                (rows, Used::System)
+            }
         };
-        let mut named = Named { rows, name, table };
+        let mut named = Named {
+            rows,
+            name,
+            table,
+            table_oid,
+        };
         let ids: Vec<u16> = match &named.table {
             Some((table, _)) => table
                 .table()

@@ -40,6 +40,8 @@ pub(super) struct Relation {
     pub columns: Vec<Column>,
     /// For a stored table, the slots of all its columns, hidden ones too.
     pub table: Option<(Arc<SqlTable>, Vec<Slot>)>,
+    /// The column `tableoid` of a relation of the catalog. `*` leaves it out.
+    pub table_oid: Option<Column>,
     /// The full name of a relation without an alias.
     pub origin: Option<FullName>,
     /// A function with one column: its name stands for that column and not for a record.
@@ -54,10 +56,15 @@ impl Relation {
             name,
             columns,
             table: None,
+            table_oid: None,
             origin: None,
             is_scalar: false,
             is_optional: false,
         }
+    }
+
+    fn system_column(&self, name: &str) -> Option<&Column> {
+        self.table_oid.as_ref().filter(|column| column.name == name)
     }
 
     /// The value of its name.
@@ -303,11 +310,19 @@ impl Binder<'_> {
         };
         let (name, table) = path.split_last().ok_or_else(undefined)?;
         if !table.is_empty() {
-            let found = find_column(&self.relation(table)?.columns, name)?;
+            let relation = self.relation(table)?;
+            let found = find_column(&relation.columns, name)?.or(relation.system_column(name));
             return found.map(Column::expr).ok_or_else(undefined);
         }
         for scope in self.scopes() {
             if let Some(column) = find_column(&scope.columns, name)? {
+                return Ok(column.expr());
+            }
+            let relations = scope.relations.iter();
+            let hidden: Vec<_> = relations
+                .filter_map(|of| of.system_column(name).cloned())
+                .collect();
+            if let Some(column) = find_column(&hidden, name)? {
                 return Ok(column.expr());
             }
         }

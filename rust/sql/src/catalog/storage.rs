@@ -6,7 +6,7 @@ use aurora_page::DataType;
 /// The engine's type for a SQL type. What the engine has no type for is stored in PostgreSQL's text form.
 pub(super) fn stored_type(ty: Type, modifier: Modifier) -> Result<DataType> {
     Ok(match ty {
-        _ if ty.element().unwrap_or(ty).is_object_name() => {
+        _ if ty.element().unwrap_or(ty).is_object_name() || ty.is_vector() => {
             return Err(Error::unsupported(format!("a column of type {ty}")));
         }
         Type::Bool => DataType::Bool,

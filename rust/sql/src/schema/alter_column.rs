@@ -175,13 +175,6 @@ impl Alteration<'_> {
 
     fn add_identity(&mut self, position: usize, always: bool, start: i64) -> Result<()> {
         let column = self.table.columns[position].clone();
-        if column.nullable || !matches!(column.default, ColumnDefault::None) {
-            let message = format!(
-                "column \"{}\" must be NOT NULL and have no default to become an identity column",
-                column.name
-            );
-            return fail(SqlState("55000"), message);
-        }
         // The rewrite also moves the counter past the stored values.
         self.rewrite(|rewrite| {
             rewrite.replace(

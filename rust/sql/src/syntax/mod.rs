@@ -2,6 +2,7 @@
 
 mod control;
 mod dialect;
+mod from_items;
 mod limits;
 mod names;
 mod objects;
@@ -17,6 +18,7 @@ use sqlparser::parser::{Parser, ParserError};
 use sqlparser::tokenizer::{Location, Span, Token, TokenWithSpan};
 
 pub use control::{Control, TransactionModes};
+pub use from_items::{Mentions, with_from_items};
 pub use limits::with_large_stack;
 pub use names::{is_reserved, name_of, name_parts, split_names};
 pub use objects::{
@@ -24,7 +26,10 @@ pub use objects::{
     parse_sequence_options,
 };
 pub use script::split;
-pub use stored::{relation_oids, with_column_ids, with_column_names, with_relations};
+pub use stored::{
+    called_function, parenthesized, relation_oids, unparenthesized, with_column_ids,
+    with_column_names, with_relations, with_types,
+};
 pub use types::type_of;
 
 use dialect::Postgres;

@@ -1,24 +1,35 @@
 //! SQL text that is stored. It names columns and sequences by number, so that they can be renamed.
 
-use aurora_datum::Result;
+use aurora_datum::{Result, Type};
 use sqlparser::ast;
+use sqlparser::parser::Parser;
 use sqlparser::tokenizer::{Location, Token, Tokenizer};
 
 use super::dialect::Postgres;
+use crate::recurse;
 
 /// A token with its text and the white space after it.
-struct Piece<'t> {
-    token: Token,
-    text: &'t str,
+pub(super) struct Piece<'t> {
+    pub token: Token,
+    pub text: &'t str,
 }
 
 impl Piece<'_> {
     fn is(&self, wanted: &str) -> bool {
         self.text.trim_end().eq_ignore_ascii_case(wanted)
     }
+
+    /// The name that it stands for, if it is a word.
+    pub fn name(&self) -> Option<String> {
+        match &self.token {
+            Token::Word(word) if word.quote_style.is_some() => Some(word.value.clone()),
+            Token::Word(word) => Some(word.value.to_ascii_lowercase()),
+            _ => None,
+        }
+    }
 }
 
-fn pieces(text: &str) -> Vec<Piece<'_>> {
+pub(super) fn pieces(text: &str) -> Vec<Piece<'_>> {
     let mut tokens = Tokenizer::new(&Postgres, text)
         .tokenize_with_location()
         .unwrap_or_default();
@@ -50,7 +61,7 @@ fn pieces(text: &str) -> Vec<Piece<'_>> {
 }
 
 /// `replace` gets the pieces and a position, and may give the number of pieces that a new text replaces there.
-fn edited(
+pub(super) fn edited(
     text: &str,
     mut replace: impl FnMut(&[Piece<'_>], usize) -> Option<(usize, String)>,
 ) -> String {
@@ -71,9 +82,116 @@ fn edited(
     out
 }
 
-fn is_at(pieces: &[Piece<'_>], at: Option<usize>, words: &[&str]) -> bool {
+pub(super) fn is_at(pieces: &[Piece<'_>], at: Option<usize>, words: &[&str]) -> bool {
     at.and_then(|at| pieces.get(at))
         .is_some_and(|piece| words.iter().any(|word| piece.is(word)))
+}
+
+pub(super) fn joined(pieces: &[Piece<'_>]) -> String {
+    let text: String = pieces.iter().map(|piece| piece.text).collect();
+    text.trim_end().to_owned()
+}
+
+/// The position of the parenthesis that is open at a position.
+fn opening(pieces: &[Piece<'_>], at: usize) -> Option<usize> {
+    let mut depth = 0;
+    pieces[..at].iter().rposition(|piece| {
+        depth += i32::from(piece.token == Token::RParen) - i32::from(piece.token == Token::LParen);
+        depth < 0
+    })
+}
+
+/// The type of a cast, if its name begins at a position, and the number of its pieces.
+fn cast_type(pieces: &[Piece<'_>], at: usize) -> Option<(usize, ast::DataType)> {
+    const PIECES_MAX: usize = 32;
+    let before = at.checked_sub(1);
+    let is_in_cast =
+        || opening(pieces, at).is_some_and(|open| is_at(pieces, open.checked_sub(1), &["cast"]));
+    if !(is_at(pieces, before, &["::"]) || is_at(pieces, before, &["as"]) && is_in_cast()) {
+        return None;
+    }
+    let tokens = pieces[at..]
+        .iter()
+        .take(PIECES_MAX)
+        .map(|piece| piece.token.clone());
+    let mut parser = Parser::new(&Postgres).with_tokens(tokens.collect());
+    let data_type = recurse(|| parser.parse_data_type()).ok()?;
+    Some((parser.index().clamp(1, pieces.len() - at), data_type))
+}
+
+/// Replaces the names of types in casts and before literals. `replace` also gets the literal that is cast, if any.
+pub fn with_types(
+    text: &str,
+    replace: &dyn Fn(&ast::DataType, Option<&str>) -> Option<String>,
+) -> String {
+    edited(text, |pieces, at| {
+        let literal = |at: usize| match &pieces.get(at)?.token {
+            Token::SingleQuotedString(text) => Some(text.as_str()),
+            _ => None,
+        };
+        if let Some((count, data_type)) = cast_type(pieces, at) {
+            return Some((
+                count,
+                replace(&data_type, at.checked_sub(2).and_then(literal))?,
+            ));
+        }
+        let path = path_at(pieces, at);
+        let count = (2 * path.len()).checked_sub(1)?;
+        literal(at + count)
+            .filter(|_| Type::named(&path[0]).is_none() && !is_at(pieces, Some(at), &["zone"]))?;
+        let path: Vec<_> = path
+            .into_iter()
+            .map(|part| ast::Ident::with_quote('"', part))
+            .collect();
+        Some((
+            count,
+            replace(&ast::DataType::Custom(path.into(), Vec::new()), None)?,
+        ))
+    })
+}
+
+/// The parts of the name that begins at a position.
+pub(super) fn path_at(pieces: &[Piece<'_>], at: usize) -> Vec<String> {
+    let mut path = Vec::new();
+    for pair in pieces[at..].chunks(2) {
+        path.extend(pair[0].name());
+        if pair[0].name().is_none() || !is_at(pair, Some(1), &["."]) {
+            break;
+        }
+    }
+    path
+}
+
+/// Whether the last piece closes a parenthesis at this position.
+fn closes_at_end(pieces: &[Piece<'_>], open: usize) -> bool {
+    pieces
+        .last()
+        .is_some_and(|last| last.token == Token::RParen)
+        && opening(pieces, pieces.len() - 1) == Some(open)
+}
+
+/// The name of the function, if an expression is one call.
+pub fn called_function(text: &str) -> Option<String> {
+    let pieces = pieces(text);
+    let name = pieces.first()?.name();
+    name.filter(|name| name != "not" && closes_at_end(&pieces, 1))
+}
+
+/// An expression in parentheses, unless it is a column or a call.
+pub fn parenthesized(text: &str) -> String {
+    match pieces(text).len() == 1 || called_function(text).is_some() {
+        true => text.to_owned(),
+        false => format!("({text})"),
+    }
+}
+
+/// An expression without a pair of parentheses around all of it.
+pub fn unparenthesized(text: &str) -> String {
+    let pieces = pieces(text);
+    match closes_at_end(&pieces, 0) {
+        true => joined(&pieces[1..pieces.len() - 1]),
+        false => text.to_owned(),
+    }
 }
 
 /// The text of an expression on a row, in which `$n` stands for the column with id n.
@@ -82,24 +200,19 @@ pub fn with_column_ids(mut expr: &ast::Expr, id_of: &dyn Fn(&str) -> Option<u16>
         expr = inner;
     }
     edited(&expr.to_string(), |pieces, at| {
+        if let Some((count, _)) = cast_type(pieces, at) {
+            return Some((count, joined(&pieces[at..at + count])));
+        }
         let count = if is_at(pieces, Some(at + 1), &["."]) {
             3
         } else {
             1
         };
-        let Token::Word(word) = &pieces.get(at + count - 1)?.token else {
-            return None;
-        };
-        let name = if word.quote_style.is_some() {
-            word.value.clone()
-        } else {
-            word.value.to_ascii_lowercase()
-        };
+        let name = pieces.get(at + count - 1)?.name()?;
         // The name of a function or of a type may also be that of a column.
-        let is_other = is_at(pieces, at.checked_sub(1), &["::", "as"])
-            || pieces.get(at + count).is_some_and(|next| {
-                matches!(next.token, Token::LParen | Token::SingleQuotedString(_))
-            });
+        let is_other = pieces
+            .get(at + count)
+            .is_some_and(|next| matches!(next.token, Token::LParen | Token::SingleQuotedString(_)));
         Some((count, format!("${}", id_of(&name).filter(|_| !is_other)?)))
     })
 }

@@ -8,8 +8,8 @@ use sqlparser::ast::{
 use super::names::name_parts;
 
 /// PostgreSQL's types that are not supported, as opposed to names that are no type at all.
-const REFUSED: &str = "bit box cid cidr circle daterange inet int2vector int4range int8range jsonpath line lseg macaddr \
-    macaddr8 money numrange oidvector path pg_lsn point polygon regproc regrole \
+const REFUSED: &str = "bit box cid cidr circle daterange inet int4range int8range jsonpath line lseg macaddr \
+    macaddr8 money numrange path pg_lsn point polygon regrole \
     tid timetz tsquery tsrange tstzrange tsvector varbit void xid xid8 xml";
 
 /// Finds a type that is not built in, by the parts of its name.

@@ -2,11 +2,12 @@
 
 use aurora_datum::{Modifier, Type, format_type, quoted};
 use aurora_engine::{ReferenceAction, Timing};
-use sqlparser::ast;
 
 use super::directory::{Constraint, ConstraintKind, Directory, IndexPart, Relation, RelationKind};
 use crate::catalog::{FullName, PG_CATALOG};
-use crate::syntax::{parse_expr, with_large_stack, with_relations};
+use crate::syntax::{called_function, parenthesized, type_of, with_relations, with_types};
+
+type FindType<'a> = dyn Fn(&[String], Option<&str>) -> Option<Type> + 'a;
 
 fn qualified(name: &FullName) -> String {
     format!("{}.{}", quoted(&name.schema), quoted(&name.name))
@@ -56,11 +57,21 @@ impl Directory {
         with_relations(stored, named).unwrap_or_default()
     }
 
-    pub fn view_definition(&self, relation: &Relation) -> Option<String> {
-        let RelationKind::View(object) = &relation.kind else {
-            return None;
-        };
-        Some(format!(" {};", self.readable(&object.as_view()?.query)))
+    /// A stored text whose types have their usual names, as the search finds them. `defined` finds an enum by the name
+    /// that is written, or by the literal that is cast to it.
+    pub(super) fn with_type_names(&self, stored: &str, defined: &FindType<'_>) -> String {
+        with_types(stored, &|data_type, literal| {
+            let (ty, modifier) = type_of(data_type, &|parts| Ok(defined(parts, literal))).ok()?;
+            Some(self.type_text(ty, modifier))
+        })
+    }
+
+    /// The statement that creates the rule of a view.
+    pub fn rule_definition(&self, view: &Relation) -> Option<String> {
+        let (name, query) = (qualified(&view.name), self.view_definition(view)?);
+        Some(format!(
+            "CREATE RULE \"_RETURN\" AS\n    ON SELECT TO {name} DO INSTEAD {query}"
+        ))
     }
 
     /// The name of the sequence that a column owns.
@@ -104,7 +115,7 @@ pub fn constraint_definition(directory: &Directory, oid: u32, is_pretty: bool) -
         ConstraintKind::PrimaryKey => format!("PRIMARY KEY ({columns})"),
         ConstraintKind::Unique => format!("UNIQUE ({columns})"),
         ConstraintKind::Check(text) if is_pretty => format!("CHECK ({text})"),
-        ConstraintKind::Check(text) => format!("CHECK (({text}))"),
+        ConstraintKind::Check(text) => format!("CHECK ({})", parenthesized(text)),
         ConstraintKind::ForeignKey(key, parent, referred) => {
             let action = |event: &str, action| match action {
                 ReferenceAction::NoAction => String::new(),
@@ -132,9 +143,7 @@ pub fn constraint_definition(directory: &Directory, oid: u32, is_pretty: bool) -
 
 /// An expression other than a call needs parentheses in an index.
 fn part_text(part: &IndexPart, is_pretty: bool) -> String {
-    let is_call =
-        || parse_expr(&part.text).is_ok_and(|expr| matches!(expr, ast::Expr::Function(_)));
-    match part.column > 0 || with_large_stack(is_call) {
+    match part.column > 0 || called_function(&part.text).is_some() {
         true => part.text.clone(),
         false if is_pretty => format!("({})", part.text),
         false => format!("(({}))", part.text),
@@ -190,7 +199,7 @@ pub fn index_definition(
         if is_pretty {
             format!(" WHERE {text}")
         } else {
-            format!(" WHERE ({text})")
+            format!(" WHERE {}", parenthesized(text))
         }
     });
     Some(format!(

@@ -7,7 +7,6 @@ use super::definitions::action_names;
 use super::directory::{
     Attribute, Constraint, ConstraintKind, Directory, FIRST_VIEW, Relation, RelationKind,
 };
-use super::pg_catalog::attributes;
 use super::rows::{Declaration, Rows, relation, row};
 use crate::catalog::{FullName, USER};
 
@@ -27,7 +26,7 @@ pub(super) const RELATIONS: &[Declaration] = &[
          numeric_precision_radix:int4 numeric_scale:int4 datetime_precision:int4 collation_name:name domain_name:name \
          udt_catalog:name udt_schema:name udt_name:name is_identity:varchar identity_generation:varchar \
          identity_start:varchar identity_increment:varchar is_generated:varchar generation_expression:varchar is_updatable:varchar",
-        |d| attributes(d).filter(|(of, ..)| has_rows(of)).map(|(of, number, attribute)| column(d, of, number, attribute)).collect()),
+        |d| d.all_attributes().filter(|(of, ..)| has_rows(of)).map(|(of, number, attribute)| column(d, of, number, attribute)).collect()),
     relation(FIRST + 3, "views",
         "table_catalog:name table_schema:name table_name:name view_definition:varchar check_option:varchar \
          is_updatable:varchar is_insertable_into:varchar",

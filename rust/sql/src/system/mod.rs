@@ -2,33 +2,47 @@
 //!
 //! | module | contents |
 //! |---|---|
+//! | `oids` | the OIDs of built-in objects |
 //! | `directory` | all objects of a database with their OIDs |
-//! | `definitions` | objects as SQL text |
+//! | `definitions`, `view_text` | objects as SQL text |
 //! | `rows` | how a relation is declared |
-//! | `pg_catalog`, `information_schema` | the relations |
+//! | `comments`, `dependencies`, `procedures`, `types` | the rows of some relations |
+//! | `pg_catalog`, `empty`, `information_schema` | the relations |
 
+mod comments;
 mod definitions;
+mod dependencies;
 mod directory;
+mod empty;
 mod information_schema;
+mod oids;
 mod pg_catalog;
+mod procedures;
 mod rows;
+mod types;
+mod view_text;
 
 use std::sync::LazyLock;
 
-use aurora_datum::{Body, Datum, Function, Result};
+use aurora_datum::{Body, Datum, Function, Modifier, Result};
 
+pub use comments::descriptions;
 pub use definitions::{constraint_definition, index_definition};
 pub use directory::{Counter, Directory, Relation, RelationKind};
-pub use pg_catalog::descriptions;
+pub use oids::HANDLERS;
+pub use procedures::{Procedure, procedures};
 pub use rows::Rows;
 
 use crate::catalog::{Catalog, INFORMATION_SCHEMA, PG_CATALOG};
 use crate::settings::Settings;
-use directory::BuiltIn;
+use directory::{Attribute, BuiltIn};
 use rows::Declaration;
 
 fn declarations() -> impl Iterator<Item = (&'static str, &'static Declaration)> {
-    let catalog = pg_catalog::RELATIONS.iter().map(|of| (PG_CATALOG, of));
+    let catalog = pg_catalog::RELATIONS
+        .iter()
+        .chain(empty::RELATIONS)
+        .map(|of| (PG_CATALOG, of));
     catalog.chain(
         information_schema::RELATIONS
             .iter()
@@ -39,17 +53,24 @@ fn declarations() -> impl Iterator<Item = (&'static str, &'static Declaration)> 
 /// Each relation is a function without arguments.
 static RELATIONS: LazyLock<Vec<BuiltIn>> = LazyLock::new(|| {
     let declare = |(index, (schema, of)): (usize, (&'static str, &Declaration))| {
-        let (signature, mut functions) =
-            (format!("{}() {} stable", of.name, of.columns), Vec::new());
+        let (signature, mut functions) = (
+            format!("{}() {} tableoid:oid stable", of.name, of.columns),
+            Vec::new(),
+        );
         Function::declare(
             signature.leak(),
             Body::ExternalSet(FIRST_RELATION + index),
             &mut functions,
         );
+        let function = &functions.leak()[0];
+        let columns = function.columns[..function.columns.len() - 1].iter();
         BuiltIn {
             oid: of.oid,
             schema,
-            function: &functions.leak()[0],
+            function,
+            attributes: columns
+                .map(|(name, ty)| Attribute::new(name, *ty, Modifier::None))
+                .collect(),
         }
     };
     declarations().enumerate().map(declare).collect()
@@ -69,11 +90,20 @@ pub fn relation(schema: &str, name: &str) -> Option<&'static Function> {
         .map(|of| of.function)
 }
 
-/// The rows of the relation with this number.
-pub fn rows_of(number: usize, directory: &Directory) -> Vec<Vec<Datum>> {
-    declarations()
-        .nth(number - FIRST_RELATION)
-        .map_or_else(Vec::new, |(_, of)| (of.rows)(directory))
+/// The rows of the relation with this number. `complete` gets its name, and adds what the directory does not know.
+pub fn rows_of(
+    number: usize,
+    directory: &Directory,
+    complete: impl FnOnce(&str, &mut Rows) -> Result<()>,
+) -> Result<Rows> {
+    let Some((_, of)) = declarations().nth(number - FIRST_RELATION) else {
+        return Ok(Vec::new());
+    };
+    let mut rows = (of.rows)(directory);
+    complete(of.name, &mut rows)?;
+    rows.iter_mut()
+        .for_each(|row| row.push(Datum::Int(of.oid.into())));
+    Ok(rows)
 }
 
 /// The objects of a session's database.

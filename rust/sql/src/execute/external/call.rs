@@ -41,6 +41,10 @@ pub(super) fn flag(argument: Option<&Datum>) -> Option<bool> {
     }
 }
 
+pub(super) fn optional(text: Option<String>) -> Datum {
+    text.map_or(Datum::Null, Datum::text)
+}
+
 impl<'a, 'p: 'a> Env<'a, 'p> {
     pub(super) fn catalog(&self) -> Result<EngineCatalog<'a, Timed<'a>>> {
         EngineCatalog::of(self.run.transaction()?, self.waiter)

@@ -3,12 +3,16 @@
 //! | module | contents |
 //! |---|---|
 //! | `call` | what the functions share |
+//! | `procedures` | names and definitions of functions |
 //! | `reflection` | names and definitions of objects |
+//! | `introspection` | sizes, default privileges, and the objects that cannot exist here |
 //! | `sequences` | `nextval` and its relatives |
 //! | `cluster` | replicas, snapshots, backtrack and failover |
 
 mod call;
 mod cluster;
+mod introspection;
+mod procedures;
 mod reflection;
 mod sequences;
 
@@ -22,12 +26,14 @@ use super::env::{Env, internal};
 use crate::system::{self, FIRST_RELATION};
 use call::{Scalar, Set};
 
-const SCALARS: [&[(&str, Scalar)]; 3] = [
+const SCALARS: [&[(&str, Scalar)]; 5] = [
     reflection::FUNCTIONS,
+    introspection::FUNCTIONS,
+    procedures::FUNCTIONS,
     sequences::FUNCTIONS,
     cluster::FUNCTIONS,
 ];
-const SETS: [&[(&str, Set)]; 2] = [sequences::SETS, cluster::SETS];
+const SETS: [&[(&str, Set)]; 3] = [introspection::SETS, sequences::SETS, cluster::SETS];
 
 /// Sorted by name.
 static FUNCTIONS: LazyLock<Vec<Function>> = LazyLock::new(|| {
@@ -66,15 +72,29 @@ pub(super) fn rows(env: &mut Env<'_, '_>, number: usize, arguments: &[Datum]) ->
         return Err(internal("a function has no code"));
     }
     // A subquery may read a relation once for each row.
-    let directory = env.directory()?;
-    let rows = env
-        .caches
-        .catalog
-        .relations
-        .entry(number)
-        .or_insert_with(|| Arc::new(system::rows_of(number, &directory)))
-        .clone();
+    let rows = match env.caches.catalog.relations.get(&number) {
+        Some(rows) => rows.clone(),
+        None => {
+            let rows = Arc::new(system::rows_of(
+                number,
+                &*env.directory()?,
+                |name, rows| complete(env, name, rows),
+            )?);
+            env.caches.catalog.relations.insert(number, rows.clone());
+            rows
+        }
+    };
     Ok(Box::new(
         (0..rows.len()).map(move |at| Ok(rows[at].clone())),
     ))
+}
+
+/// Adds to the rows of a relation of the catalog what only a running statement can know.
+fn complete(env: &mut Env<'_, '_>, relation: &str, rows: &mut system::Rows) -> Result<()> {
+    match relation {
+        "pg_proc" => rows.extend(procedures::ALL.iter().map(system::Procedure::row)),
+        "pg_sequences" => sequences::add_last_values(env, rows)?,
+        _ => {}
+    }
+    Ok(())
 }

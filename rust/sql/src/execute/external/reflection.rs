@@ -2,11 +2,11 @@
 
 use aurora_datum::{Array, Datum, Error, Modifier, Result, SqlState, Type, quoted};
 
-use super::call::{Scalar, flag, integer, oid, text};
+use super::call::{Scalar, flag, integer, oid, optional, text};
 use crate::catalog::{ObjectBody, USER, missing, no_relation};
 use crate::error::fail;
 use crate::execute::env::Env;
-use crate::syntax::{ObjectKind, parse_type, split_names, type_of};
+use crate::syntax::{ObjectKind, parse_type, split_names, type_of, unparenthesized};
 use crate::system::{constraint_definition, descriptions, index_definition};
 
 #[rustfmt::skip]
@@ -39,8 +39,8 @@ pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
         let directory = env.directory()?;
         Ok(directory.type_with(oid(&a[0])).map_or(Datum::Null, |ty| Datum::Bool(directory.is_type_visible(ty))))
     }),
-    // All collations are in `pg_catalog`, which is always searched.
-    ("pg_collation_is_visible(oid) bool stable", |_, _| Ok(Datum::Bool(true))),
+    // All of these are in `pg_catalog`, which is always searched.
+    ("pg_collation_is_visible pg_opclass_is_visible pg_opfamily_is_visible pg_operator_is_visible pg_conversion_is_visible(oid) bool stable", |_, _| Ok(Datum::Bool(true))),
     ("pg_get_userbyid(oid) name stable", |_, a| Ok(match oid(&a[0]) {
         10 => Datum::text(USER),
         other => Datum::text(format!("unknown (OID={other})")),
@@ -49,7 +49,10 @@ pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
         6 => Ok(Datum::text("UTF8")),
         _ => Err(Error::unsupported("an encoding other than UTF8")),
     }),
-    ("pg_get_expr(text, oid, bool?) text stable", |env, a| Ok(Datum::text(env.directory()?.readable(text(&a[0]))))),
+    ("pg_get_expr(text, oid, bool?) text stable", |env, a| {
+        let text = env.directory()?.readable(text(&a[0]));
+        Ok(Datum::text(if flag(a.get(2)) == Some(true) { unparenthesized(&text) } else { text }))
+    }),
     ("pg_get_constraintdef(oid, bool?) text stable", |env, a| {
         Ok(optional(constraint_definition(&*env.directory()?, oid(&a[0]), flag(a.get(1)) == Some(true))))
     }),
@@ -59,16 +62,17 @@ pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
         Ok(optional(index_definition(&*env.directory()?, oid(&a[0]), part, flag(a.get(2)) == Some(true))))
     }),
     ("pg_get_viewdef(oid, bool?) text stable", |env, a| view_definition(env, &a[0])),
+    ("pg_get_viewdef(oid, int4) text stable", |env, a| view_definition(env, &a[0])),
+    ("pg_get_ruledef(oid, bool?) text stable", |env, a| {
+        let directory = env.directory()?;
+        Ok(optional(directory.relation(oid(&a[0])).and_then(|view| directory.rule_definition(view))))
+    }),
     ("pg_get_viewdef(text, bool?) text stable", |env, a| by_name(env, &a[0], Type::RegClass).and_then(|view| view_definition(env, &view))),
     ("pg_get_serial_sequence(text, text) text stable", serial_sequence),
     ("obj_description(oid, name?) text stable", |env, a| description(env, &a[0], a.get(1).map(text), 0)),
     ("shobj_description(oid, name) text stable", |env, a| description(env, &a[0], Some(text(&a[1])), 0)),
     ("col_description(oid, int4) text stable", |env, a| description(env, &a[0], Some("pg_class"), integer(&a[1]))),
 ];
-
-fn optional(text: Option<String>) -> Datum {
-    text.map_or(Datum::Null, Datum::text)
-}
 
 fn or_null(found: Result<Datum>) -> Result<Datum> {
     match found.as_ref().map_err(Error::state) {

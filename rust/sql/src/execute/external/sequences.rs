@@ -46,6 +46,21 @@ pub(super) const SETS: &[(&str, Set)] = &[(
     },
 )];
 
+/// Completes the rows of `pg_sequences`.
+pub(super) fn add_last_values(env: &mut Env<'_, '_>, rows: &mut system::Rows) -> Result<()> {
+    let directory = env.directory()?;
+    for ((_, counter), row) in directory.counters().zip(rows) {
+        let (sequence, table) = with_table(&env.catalog()?, counter)?;
+        let (last, is_called) = sequence.state(env.step(|engine, _| engine.peek_number(&table))?);
+        row.push(if is_called {
+            Datum::Int(last)
+        } else {
+            Datum::Null
+        });
+    }
+    Ok(())
+}
+
 /// `directory` is only needed for the counter of a serial column.
 fn counter_of(
     oid: u32,

@@ -11,14 +11,14 @@ use super::dependents::Item;
 use super::find::Found;
 use super::sequences::no_column;
 use crate::catalog::{
-    ColumnDefault, FullName, Object, ObjectBody, Sequence, Serial, SqlTable, column_subject, note,
-    visible_column,
+    ColumnDefault, FullName, Object, ObjectBody, Sequence, Serial, SqlColumn, SqlTable,
+    column_subject, note, visible_column,
 };
 use crate::error::fail;
 use crate::schema::Ddl;
 use crate::schema::columns::{identity_sequence, serial_type};
 use crate::schema::names::Names;
-use crate::syntax::{SequenceOptions, name_of, parse_expr, relation_oids};
+use crate::syntax::{SequenceOptions, name_of, parse_expr, refuse, relation_oids};
 
 /// A new sequence whose column may not exist yet.
 pub(in crate::schema) struct OwnSequence {
@@ -42,11 +42,11 @@ impl Ddl<'_> {
     fn own_sequence(
         &self,
         (table, names): (&str, &mut Names<'_>),
-        column: String,
+        (column, given): (String, Option<String>),
         sequence: Sequence,
         always: Option<bool>,
     ) -> Result<OwnSequence> {
-        let name = FullName::of_stored(table).sibling(&names.claim(None, &[&column], "seq")?);
+        let name = FullName::of_stored(table).sibling(&names.claim(given, &[&column], "seq")?);
         let oid = self.store_sequence(
             name,
             sequence,
@@ -103,7 +103,7 @@ impl Ddl<'_> {
             Type::Int4 => ast::DataType::Integer(None),
             _ => ast::DataType::BigInt(None),
         };
-        let own = self.own_sequence(table, name_of(&def.name), sequence, always)?;
+        let own = self.own_sequence(table, (name_of(&def.name), None), sequence, always)?;
         let added = [
             ColumnOption::NotNull,
             ColumnOption::Default(parse_expr(&own.default())?),
@@ -124,27 +124,78 @@ impl Ddl<'_> {
     ) -> Result<bool> {
         let column = &table.columns[position];
         let sequence = identity_sequence(column.ty, options)?;
-        // The other way reports what is wrong with the column.
-        if column.nullable
-            || !matches!(column.default, ColumnDefault::None)
-            || !needs_own(sequence, Serial::of(table.table()).is_some())
-        {
+        check_new_identity(column)?;
+        if !needs_own(sequence, Serial::of(table.table()).is_some()) {
             return Ok(false);
         }
+        self.give_identity(table.name(), (column.name.clone(), None), sequence, always)
+            .map(|()| true)
+    }
+
+    /// ADD GENERATED with SEQUENCE NAME, as in a dump. The column gets a sequence of its own, so nothing is rewritten.
+    pub(super) fn add_named_identity(
+        &self,
+        found: &Found,
+        (name, always): (&str, bool),
+        sequence: &[String],
+        options: &SequenceOptions,
+    ) -> Result<()> {
+        let Found::Table(table) = found else {
+            return Ok(());
+        };
+        let table = self.lock(&table.name)?;
+        let column =
+            &table.columns[visible_column(&table.columns, name).ok_or_else(|| no_column(name))?];
+        check_new_identity(column)?;
+        let (schema, given) = self.path().split(sequence)?;
+        refuse(&[
+            (
+                schema.is_some_and(|schema| schema != FullName::of_stored(table.name()).schema),
+                "the sequence of an identity in another schema",
+            ),
+            (
+                options.ty.is_some() || options.owner.is_some() || options.restart.is_some(),
+                "AS, OWNED BY or RESTART beside SEQUENCE NAME",
+            ),
+        ])?;
+        let ty = Some(identity_sequence(column.ty, &[])?.ty());
+        let sequence = Sequence::with(
+            None,
+            &SequenceOptions {
+                ty,
+                ..options.clone()
+            },
+        )?;
+        self.give_identity(
+            table.name(),
+            (name.to_owned(), Some(given.to_owned())),
+            sequence,
+            always,
+        )
+    }
+
+    /// `column` has the name of the column, and that of its new sequence if it is given.
+    fn give_identity(
+        &self,
+        table: &str,
+        column: (String, Option<String>),
+        sequence: Sequence,
+        always: bool,
+    ) -> Result<()> {
         let own = self.own_sequence(
-            (table.name(), &mut self.names(table.name())?),
-            column.name.clone(),
+            (table, &mut self.names(table)?),
+            column,
             sequence,
             Some(always),
         )?;
         self.change(
-            table.name(),
+            table,
             SchemaChange::Alter(Alter::SetDefaultExpression {
-                name: column.name.clone(),
+                name: own.column.clone(),
                 to: own.default(),
             }),
         )?;
-        self.attach(table.name(), &own).map(|()| true)
+        self.attach(table, &own)
     }
 
     /// Makes the column the owner of its sequence.
@@ -256,6 +307,17 @@ impl Ddl<'_> {
         }
         self.drop_items(&items, false)
     }
+}
+
+fn check_new_identity(column: &SqlColumn) -> Result<()> {
+    if !column.nullable && matches!(column.default, ColumnDefault::None) {
+        return Ok(());
+    }
+    let message = format!(
+        "column \"{}\" must be NOT NULL and have no default to become an identity column",
+        column.name
+    );
+    fail(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message)
 }
 
 fn generated_note(always: bool) -> String {

@@ -135,6 +135,12 @@ impl Ddl<'_> {
                 always,
                 options,
             } => self.alter_identity(&found, column, *always, options),
+            ObjectAction::AddIdentity {
+                column,
+                always,
+                sequence,
+                options,
+            } => self.add_named_identity(&found, (column, *always), sequence, options),
             ObjectAction::SetSchema(schema) => self.set_schema(&found, schema),
             ObjectAction::Sequence(options) => self.alter_sequence(&found, options),
             ObjectAction::AddLabel {

@@ -1,0 +1,154 @@
+//! Sizes, default privileges, and the functions on objects that cannot exist here. In their bodies, `a` holds the arguments.
+
+use aurora_datum::{Array, Context, Datum, Error, Result, SqlState};
+use aurora_engine::{Table, TableSize};
+
+use super::call::{Scalar, Set, oid, text};
+use crate::catalog::{Catalog, FullName, ObjectBody, USER, missing};
+use crate::error::fail;
+use crate::execute::env::Env;
+use crate::syntax::ObjectKind;
+use crate::system::{Relation, RelationKind};
+
+#[rustfmt::skip]
+pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
+    ("pg_table_size pg_relation_size(regclass) int8 volatile", |env, a| relation_size(env, &a[0], |own, _| own)),
+    ("pg_indexes_size(regclass) int8 volatile", |env, a| relation_size(env, &a[0], |_, indexes| indexes)),
+    ("pg_total_relation_size(regclass) int8 volatile", |env, a| relation_size(env, &a[0], |own, indexes| own + indexes)),
+    ("pg_database_size(T) int8 volatile for name oid", database_size),
+    ("pg_size_pretty(T) text stable for int8 numeric", |_, a| size_text(&a[0])),
+    ("acldefault(\"char\", oid) text[] stable", default_privileges),
+    ("pg_relation_is_publishable(regclass) bool stable", |env, a| {
+        let directory = env.directory()?;
+        Ok(directory.relation(oid(&a[0])).map_or(Datum::Null, |of| Datum::Bool(matches!(of.kind, RelationKind::Table(_)))))
+    }),
+    // PostgreSQL gives null for an OID that no such object has.
+    ("pg_get_triggerdef(oid, bool?) text stable", |_, _| Ok(Datum::Null)),
+    ("pg_get_partkeydef pg_get_statisticsobjdef pg_get_statisticsobjdef_columns(oid) text stable", |_, _| Ok(Datum::Null)),
+    ("pg_statistics_obj_is_visible(oid) bool stable", |_, _| Ok(Datum::Null)),
+];
+
+#[rustfmt::skip]
+pub(super) const SETS: &[(&str, Set)] = &[
+    // A table that is no partition has none.
+    ("pg_partition_ancestors(regclass) relid:regclass stable", |_, _| Ok(Vec::new())),
+    ("pg_options_to_table(text[]) option_name:text option_value:text stable", |_, a| {
+        let options = if let Datum::Array(options) = &a[0] { options.items() } else { &[] };
+        Ok(options.iter().map(|option| match text(option).split_once('=') {
+            Some((name, value)) => vec![Datum::text(name), Datum::text(value)],
+            None => vec![option.clone(), Datum::Null],
+        }).collect())
+    }),
+];
+
+fn size_of_table(env: &Env<'_, '_>, table: &Table) -> Result<TableSize> {
+    env.step(|engine, _| engine.table_size(table, engine.readable()))
+}
+
+fn index_bytes(size: &TableSize) -> u64 {
+    size.index_bytes.iter().map(|(_, bytes)| bytes).sum()
+}
+
+/// `choose` gets the bytes of a relation's own extents, and those of its indexes. A primary key is the table itself.
+fn relation_size(
+    env: &mut Env<'_, '_>,
+    relation: &Datum,
+    choose: fn(u64, u64) -> u64,
+) -> Result<Datum> {
+    let directory = env.directory()?;
+    let Some(relation) = directory.relation(oid(relation)) else {
+        return Ok(Datum::Null);
+    };
+    let size = |of: Option<&Relation>| match of.map(|of| &of.kind) {
+        Some(RelationKind::Table(table)) => size_of_table(env, table).map(Some),
+        _ => Ok(None),
+    };
+    let bytes = match &relation.kind {
+        RelationKind::Index(index) => size(directory.relation(index.table))?.and_then(|size| {
+            let own = size
+                .index_bytes
+                .iter()
+                .find(|(name, _)| *name == relation.name.name);
+            own.map(|(_, bytes)| choose(*bytes, 0))
+        }),
+        _ => size(Some(relation))?.map(|size| choose(size.bytes, index_bytes(&size))),
+    };
+    Ok(Datum::Int(bytes.unwrap_or(0).cast_signed()))
+}
+
+fn database_size(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Datum> {
+    let objects = env.objects()?;
+    let found = match &a[0] {
+        Datum::Text(name) => objects.named(&FullName::new(name, "", "")),
+        number => objects.get(oid(number)),
+    };
+    let Some(database) = found.filter(|of| matches!(of.body, ObjectBody::Database)) else {
+        return match &a[0] {
+            Datum::Text(name) => Err(missing(ObjectKind::Database, name)),
+            _ => Ok(Datum::Null),
+        };
+    };
+    let mut bytes = 0;
+    for table in env.catalog()?.tables()? {
+        if FullName::of_stored(&table.name).database == database.name.database {
+            let size = size_of_table(env, &table)?;
+            bytes += size.bytes + index_bytes(&size);
+        }
+    }
+    Ok(Datum::Int(bytes.cast_signed()))
+}
+
+/// A number of bytes, rounded in the first unit in which it is less than 10,240.
+fn size_text(bytes: &Datum) -> Result<Datum> {
+    const LIMIT: u128 = 10 << 10;
+    let written = bytes.to_text(&Context::default()).unwrap_or_default();
+    let whole = written
+        .split('.')
+        .next()
+        .and_then(|digits| digits.parse::<i128>().ok());
+    let whole = whole.ok_or_else(|| Error::unsupported(format!("the size {written:.40}")))?;
+    if whole.unsigned_abs() < LIMIT {
+        return Ok(Datum::text(format!("{written} bytes")));
+    }
+    let units = [(10, "kB"), (20, "MB"), (30, "GB"), (40, "TB"), (50, "PB")];
+    let rounded = |bits: u32| (whole.unsigned_abs() >> (bits - 1)).div_ceil(2);
+    let (bits, unit) = units
+        .into_iter()
+        .find(|(bits, _)| rounded(*bits) < LIMIT)
+        .unwrap_or(units[4]);
+    let sign = if whole < 0 { "-" } else { "" };
+    Ok(Datum::text(format!("{sign}{} {unit}", rounded(bits))))
+}
+
+/// The privileges of everyone and of the owner on a new object of a kind.
+fn default_privileges(_: &mut Env<'_, '_>, a: &[Datum]) -> Result<Datum> {
+    let (public, own) = match text(&a[0]) {
+        "c" => ("", ""),
+        "r" => ("", "arwdDxt"),
+        "s" => ("", "rwU"),
+        "d" => ("Tc", "CTc"),
+        "f" => ("X", "X"),
+        "l" | "T" => ("U", "U"),
+        "L" => ("", "rw"),
+        "n" => ("", "UC"),
+        "p" => ("", "sA"),
+        "t" => ("", "C"),
+        "F" | "S" => ("", "U"),
+        other => {
+            return fail(
+                SqlState::INVALID_PARAMETER_VALUE,
+                format!("\"{other}\" is not a kind of object"),
+            );
+        }
+    };
+    let owner = if oid(&a[1]) == 10 {
+        USER.to_owned()
+    } else {
+        oid(&a[1]).to_string()
+    };
+    let items = [("", public), (owner.as_str(), own)]
+        .into_iter()
+        .filter(|(_, letters)| !letters.is_empty());
+    let items = items.map(|(grantee, letters)| Datum::text(format!("{grantee}={letters}/{owner}")));
+    Ok(Array::new(items.collect()).into())
+}

@@ -1,0 +1,46 @@
+//! The comments on all objects.
+
+use super::directory::Directory;
+use super::oids::{PG_CLASS, PG_CONSTRAINT, PG_DATABASE, PG_NAMESPACE, PG_TYPE};
+use crate::catalog::ObjectBody;
+
+/// A comment.
+pub struct Described<'d> {
+    pub oid: u32,
+    /// The OID of the relation that lists the object.
+    pub class: u32,
+    /// 0 for the object itself.
+    pub column: usize,
+    pub text: &'d str,
+}
+
+/// All comments.
+pub fn descriptions(d: &Directory) -> impl Iterator<Item = Described<'_>> {
+    let objects = d.objects.all().filter_map(|of| match of.body {
+        ObjectBody::Database => Some((of.oid, PG_DATABASE, 0, &of.comment)),
+        _ if of.name.database != d.database() => None,
+        ObjectBody::Schema => Some((of.oid, PG_NAMESPACE, 0, &of.comment)),
+        ObjectBody::Enum(_) => Some((of.oid, PG_TYPE, 0, &of.comment)),
+        ObjectBody::View(_) | ObjectBody::Sequence(..) => None,
+    });
+    let relations = d
+        .relations
+        .iter()
+        .map(|of| (of.oid, PG_CLASS, 0, &of.comment));
+    let columns = d
+        .all_attributes()
+        .map(|(of, number, attribute)| (of.oid, PG_CLASS, number, &attribute.comment));
+    let constraints = d
+        .constraints
+        .iter()
+        .map(|of| (of.oid, PG_CONSTRAINT, 0, &of.comment));
+    let all = objects.chain(relations).chain(columns).chain(constraints);
+    all.filter_map(|(oid, class, column, text)| {
+        Some(Described {
+            oid,
+            class,
+            column,
+            text: text.as_deref()?,
+        })
+    })
+}

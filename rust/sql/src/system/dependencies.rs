@@ -1,0 +1,174 @@
+//! `pg_depend`, from which `pg_dump` takes the order of a restore.
+
+use aurora_datum::Type;
+
+use super::directory::{ConstraintKind, Directory, Relation, RelationKind};
+use super::oids::{PG_ATTRDEF, PG_CLASS, PG_CONSTRAINT, PG_NAMESPACE, PG_REWRITE, PG_TYPE};
+use super::rows::{Rows, row};
+use super::view_text::present_name;
+use crate::catalog::{Used, View};
+use crate::syntax::{Mentions, relation_oids};
+
+/// The relation of the catalog that lists an object, the object's OID, and the number of its column or 0.
+type Address = (u32, u32, usize);
+
+/// The object must be dropped first, or with CASCADE.
+const NORMAL: &str = "n";
+/// It is dropped with the other.
+const AUTOMATIC: &str = "a";
+/// It is a part of the other.
+const INTERNAL: &str = "i";
+
+struct Dependencies<'d> {
+    directory: &'d Directory,
+    found: Vec<(Address, Address, &'static str)>,
+}
+
+pub(super) fn dependencies(directory: &Directory) -> Rows {
+    let mut all = Dependencies {
+        directory,
+        found: Vec::new(),
+    };
+    for ty in directory
+        .own_objects()
+        .filter_map(|object| object.as_type())
+    {
+        let (own, schema) = (
+            (PG_TYPE, ty.oid(), 0),
+            directory.schema_oid(&directory.type_name(ty)),
+        );
+        all.add(own, (PG_NAMESPACE, schema, 0), NORMAL);
+        all.add((PG_TYPE, ty.array().map_or(0, Type::oid), 0), own, INTERNAL);
+    }
+    directory
+        .relations
+        .iter()
+        .for_each(|relation| all.add_relation(relation));
+    all.add_constraints();
+    all.found.sort_unstable();
+    all.found.dedup();
+    let rows = all.found.into_iter();
+    rows.map(|(own, other, kind)| row![own.0, own.1, own.2, other.0, other.1, other.2, kind])
+        .collect()
+}
+
+impl Dependencies<'_> {
+    fn add(&mut self, own: Address, other: Address, kind: &'static str) {
+        self.found.push((own, other, kind));
+    }
+
+    fn add_columns(&mut self, own: Address, table: u32, columns: &[usize], kind: &'static str) {
+        for column in if columns.is_empty() { &[0] } else { columns } {
+            self.add(own, (PG_CLASS, table, *column), kind);
+        }
+    }
+
+    /// The relations that a stored text has the OIDs of.
+    fn add_named(&mut self, own: Address, text: &str) {
+        for oid in relation_oids(text) {
+            self.add(own, (PG_CLASS, oid, 0), NORMAL);
+        }
+    }
+
+    fn add_relation(&mut self, relation: &Relation) {
+        let (directory, own) = (self.directory, (PG_CLASS, relation.oid, 0));
+        match &relation.kind {
+            RelationKind::BuiltIn => return,
+            RelationKind::Index(index) => {
+                let mut keys = directory.constraints.iter();
+                match keys.find(|of| {
+                    of.index == relation.oid && !matches!(of.kind, ConstraintKind::ForeignKey(..))
+                }) {
+                    Some(key) => self.add(own, (PG_CONSTRAINT, key.oid, 0), INTERNAL),
+                    None => {
+                        let columns: Vec<_> = index.parts.iter().map(|part| part.column).collect();
+                        self.add_columns(own, index.table, &columns, AUTOMATIC);
+                    }
+                }
+                return;
+            }
+            RelationKind::Sequence(counter) => {
+                if let Some((table, column)) = counter.owner {
+                    self.add(
+                        own,
+                        (PG_CLASS, table, column),
+                        if counter.is_identity {
+                            INTERNAL
+                        } else {
+                            AUTOMATIC
+                        },
+                    );
+                }
+            }
+            RelationKind::Table(_) | RelationKind::View(_) => {}
+        }
+        self.add(
+            own,
+            (PG_NAMESPACE, directory.schema_oid(&relation.name), 0),
+            NORMAL,
+        );
+        for (number, attribute) in (1..).zip(relation.attributes.iter()) {
+            let column = (PG_CLASS, relation.oid, number);
+            if attribute.ty.as_enum().is_some() {
+                self.add(column, (PG_TYPE, attribute.ty.oid(), 0), NORMAL);
+            }
+            if let Some(text) = &attribute.default {
+                let default = (PG_ATTRDEF, attribute.default_oid, 0);
+                self.add(default, column, AUTOMATIC);
+                self.add_named(default, text);
+            }
+        }
+        if let Some(view) = relation.as_view() {
+            self.add((PG_REWRITE, relation.oid, 0), own, INTERNAL);
+            self.add_rule((PG_REWRITE, relation.oid, 0), view);
+        }
+    }
+
+    fn add_rule(&mut self, own: Address, view: &View) {
+        let (directory, is_grouped) = (self.directory, Mentions::of(&view.query).has_word("group"));
+        self.add_named(own, &view.query);
+        for used in &view.uses {
+            if let Used::Type(oid) = used.target {
+                self.add(own, (PG_TYPE, oid, 0), NORMAL);
+            }
+            let Some(relation) = directory
+                .used_relation(used)
+                .filter(|of| !matches!(of.kind, RelationKind::BuiltIn))
+            else {
+                continue;
+            };
+            let read = used
+                .columns
+                .iter()
+                .filter(|column| column.is_read)
+                .filter_map(|column| {
+                    let name = present_name(relation, used, column.id, &column.name)?;
+                    Some(relation.attributes.iter().position(|of| of.name == *name)? + 1)
+                });
+            let read: Vec<usize> = read.collect();
+            self.add_columns(own, relation.oid, &read, NORMAL);
+            // A view that groups by a key may read the other columns too, so the key must be restored first.
+            let key = directory.constraints.iter().find(|of| {
+                of.table == relation.oid && matches!(of.kind, ConstraintKind::PrimaryKey)
+            });
+            if let Some(key) = key.filter(|key| {
+                is_grouped
+                    && read.len() > key.columns.len()
+                    && key.columns.iter().all(|column| read.contains(column))
+            }) {
+                self.add(own, (PG_CONSTRAINT, key.oid, 0), NORMAL);
+            }
+        }
+    }
+
+    fn add_constraints(&mut self) {
+        for of in &self.directory.constraints {
+            let own = (PG_CONSTRAINT, of.oid, 0);
+            self.add_columns(own, of.table, &of.columns, AUTOMATIC);
+            if let ConstraintKind::ForeignKey(_, parent, referred) = &of.kind {
+                self.add_columns(own, *parent, referred, NORMAL);
+                self.add(own, (PG_CLASS, of.index, 0), NORMAL);
+            }
+        }
+    }
+}

@@ -1,0 +1,155 @@
+//! What the directory knows about relations, their columns and their constraints.
+
+use std::borrow::Cow;
+use std::sync::Arc;
+
+use aurora_datum::{Function, Modifier, Type};
+use aurora_engine::{ReferenceDef, Table, Timing};
+
+use crate::catalog::{FullName, Object, ObjectBody, Sequence, View, internal_name};
+
+/// The OID of the first view of the catalog itself.
+pub const FIRST_VIEW: u32 = 12_000;
+
+/// A relation of the catalog itself.
+pub struct BuiltIn {
+    pub oid: u32,
+    pub schema: &'static str,
+    /// Gives its rows. The last column is `tableoid`, which is not among its attributes.
+    pub function: &'static Function,
+    pub attributes: Vec<Attribute>,
+}
+
+pub struct Relation {
+    pub oid: u32,
+    pub name: FullName,
+    pub kind: RelationKind,
+    /// Their numbers count from 1.
+    pub attributes: Cow<'static, [Attribute]>,
+    pub comment: Option<String>,
+}
+
+pub enum RelationKind {
+    Table(Arc<Table>),
+    View(Arc<Object>),
+    Sequence(Counter),
+    Index(IndexEntry),
+    BuiltIn,
+}
+
+/// A sequence, and where its state is.
+#[derive(Clone)]
+pub struct Counter {
+    pub sequence: Sequence,
+    /// The name of the table whose auto-increment column counts.
+    pub table: String,
+    /// The OID of the table that owns it, and the number of the column.
+    pub owner: Option<(u32, usize)>,
+    pub is_identity: bool,
+}
+
+impl Counter {
+    pub fn of(object: &Object) -> Option<Counter> {
+        let ObjectBody::Sequence(sequence, _) = object.body else {
+            return None;
+        };
+        Some(Counter {
+            sequence,
+            table: internal_name(object.oid),
+            owner: None,
+            is_identity: false,
+        })
+    }
+}
+
+pub struct IndexEntry {
+    pub table: u32,
+    pub is_unique: bool,
+    pub is_primary: bool,
+    pub is_immediate: bool,
+    pub is_ready: bool,
+    pub parts: Vec<IndexPart>,
+    pub condition: Option<String>,
+}
+
+pub struct IndexPart {
+    /// The number of the column; 0 for an expression.
+    pub column: usize,
+    pub text: String,
+    pub descending: bool,
+    pub nulls_first: bool,
+    pub class: Option<String>,
+}
+
+#[derive(Clone)]
+pub struct Attribute {
+    pub name: String,
+    pub ty: Type,
+    pub modifier: Modifier,
+    pub not_null: bool,
+    /// As it is stored, with the OIDs of sequences.
+    pub default: Option<String>,
+    /// `a` for ALWAYS, `d` for BY DEFAULT, or empty.
+    pub identity: &'static str,
+    /// The OID of its identity's sequence, or of the table's counter.
+    pub sequence: Option<u32>,
+    /// The OID of its row in `pg_attrdef`.
+    pub default_oid: u32,
+    pub comment: Option<String>,
+}
+
+impl Attribute {
+    pub fn new(name: &str, ty: Type, modifier: Modifier) -> Attribute {
+        Attribute {
+            name: name.to_owned(),
+            ty,
+            modifier,
+            not_null: false,
+            default: None,
+            identity: "",
+            sequence: None,
+            default_oid: 0,
+            comment: None,
+        }
+    }
+}
+
+pub struct Constraint {
+    pub oid: u32,
+    pub name: String,
+    pub table: u32,
+    pub kind: ConstraintKind,
+    pub columns: Vec<usize>,
+    /// Its own index, or the one that a foreign key refers to; 0 for a check.
+    pub index: u32,
+    pub timing: Timing,
+    pub comment: Option<String>,
+}
+
+pub enum ConstraintKind {
+    PrimaryKey,
+    Unique,
+    Check(String),
+    /// With the OID of the parent, and the numbers of its columns.
+    ForeignKey(ReferenceDef, u32, Vec<usize>),
+}
+
+impl Relation {
+    pub fn as_view(&self) -> Option<&View> {
+        match &self.kind {
+            RelationKind::View(object) => object.as_view(),
+            _ => None,
+        }
+    }
+
+    /// Its `relkind`.
+    pub fn letter(&self) -> &'static str {
+        match self.kind {
+            RelationKind::BuiltIn if self.oid >= FIRST_VIEW => "v",
+            RelationKind::Table(_) | RelationKind::BuiltIn => "r",
+            RelationKind::View(_) => "v",
+            RelationKind::Sequence(_) => "S",
+            RelationKind::Index(_) => "i",
+        }
+    }
+}

@@ -1,0 +1,99 @@
+//! The relations of `pg_catalog` for the kinds of objects that no statement can create. Clients read and join them.
+//!
+//! The built-in operators, casts and aggregates are not listed in them either.
+
+use super::directory::FIRST_VIEW;
+use super::rows::{Declaration, relation};
+
+const FIRST: u32 = FIRST_VIEW + 500;
+
+const fn empty(oid: u32, name: &'static str, columns: &'static str) -> Declaration {
+    relation(oid, name, columns, |_| Vec::new())
+}
+
+#[rustfmt::skip]
+pub(super) const RELATIONS: &[Declaration] = &[
+    empty(2600, "pg_aggregate",
+        "aggfnoid:regproc aggkind:\"char\" aggnumdirectargs:int2 aggtransfn:regproc aggfinalfn:regproc \
+         aggcombinefn:regproc aggserialfn:regproc aggdeserialfn:regproc aggmtransfn:regproc aggminvtransfn:regproc \
+         aggmfinalfn:regproc aggfinalextra:bool aggmfinalextra:bool aggfinalmodify:\"char\" aggmfinalmodify:\"char\" \
+         aggsortop:oid aggtranstype:oid aggtransspace:int4 aggmtranstype:oid aggmtransspace:int4 agginitval:text \
+         aggminitval:text"),
+    empty(2602, "pg_amop",
+        "oid:oid amopfamily:oid amoplefttype:oid amoprighttype:oid amopstrategy:int2 amoppurpose:\"char\" amopopr:oid \
+         amopmethod:oid amopsortfamily:oid"),
+    empty(2603, "pg_amproc",
+        "oid:oid amprocfamily:oid amproclefttype:oid amprocrighttype:oid amprocnum:int2 amproc:regproc"),
+    empty(2605, "pg_cast",
+        "oid:oid castsource:oid casttarget:oid castfunc:oid castcontext:\"char\" castmethod:\"char\""),
+    empty(2607, "pg_conversion",
+        "oid:oid conname:name connamespace:oid conowner:oid conforencoding:int4 contoencoding:int4 conproc:regproc \
+         condefault:bool"),
+    empty(2964, "pg_db_role_setting", "setdatabase:oid setrole:oid setconfig:text[]"),
+    empty(826, "pg_default_acl", "oid:oid defaclrole:oid defaclnamespace:oid defaclobjtype:\"char\" defaclacl:text[]"),
+    empty(3466, "pg_event_trigger",
+        "oid:oid evtname:name evtevent:name evtowner:oid evtfoid:oid evtenabled:\"char\" evttags:text[]"),
+    empty(3079, "pg_extension",
+        "oid:oid extname:name extowner:oid extnamespace:oid extrelocatable:bool extversion:text extconfig:oid[] \
+         extcondition:text[]"),
+    empty(2328, "pg_foreign_data_wrapper",
+        "oid:oid fdwname:name fdwowner:oid fdwhandler:oid fdwvalidator:oid fdwacl:text[] fdwoptions:text[]"),
+    empty(1417, "pg_foreign_server",
+        "oid:oid srvname:name srvowner:oid srvfdw:oid srvtype:text srvversion:text srvacl:text[] srvoptions:text[]"),
+    empty(3118, "pg_foreign_table", "ftrelid:oid ftserver:oid ftoptions:text[]"),
+    empty(2611, "pg_inherits", "inhrelid:oid inhparent:oid inhseqno:int4 inhdetachpending:bool"),
+    empty(3394, "pg_init_privs", "objoid:oid classoid:oid objsubid:int4 privtype:\"char\" initprivs:text[]"),
+    empty(2613, "pg_largeobject", "loid:oid pageno:int4 data:bytea"),
+    empty(2995, "pg_largeobject_metadata", "oid:oid lomowner:oid lomacl:text[]"),
+    empty(2617, "pg_operator",
+        "oid:oid oprname:name oprnamespace:oid oprowner:oid oprkind:\"char\" oprcanmerge:bool oprcanhash:bool \
+         oprleft:oid oprright:oid oprresult:oid oprcom:oid oprnegate:oid oprcode:regproc oprrest:regproc \
+         oprjoin:regproc"),
+    empty(3350, "pg_partitioned_table",
+        "partrelid:oid partstrat:\"char\" partnatts:int2 partdefid:oid partattrs:int2vector partclass:oidvector \
+         partcollation:oidvector partexprs:text"),
+    empty(3256, "pg_policy",
+        "oid:oid polname:name polrelid:oid polcmd:\"char\" polpermissive:bool polroles:oid[] polqual:text \
+         polwithcheck:text"),
+    empty(6104, "pg_publication",
+        "oid:oid pubname:name pubowner:oid puballtables:bool pubinsert:bool pubupdate:bool pubdelete:bool \
+         pubtruncate:bool pubviaroot:bool"),
+    empty(6237, "pg_publication_namespace", "oid:oid pnpubid:oid pnnspid:oid"),
+    empty(6106, "pg_publication_rel", "oid:oid prpubid:oid prrelid:oid prqual:text prattrs:int2vector"),
+    empty(3541, "pg_range",
+        "rngtypid:oid rngsubtype:oid rngmultitypid:oid rngcollation:oid rngsubopc:oid rngcanonical:regproc \
+         rngsubdiff:regproc"),
+    empty(3596, "pg_seclabel", "objoid:oid classoid:oid objsubid:int4 provider:text label:text"),
+    empty(3592, "pg_shseclabel", "objoid:oid classoid:oid provider:text label:text"),
+    empty(3381, "pg_statistic_ext",
+        "oid:oid stxrelid:oid stxname:name stxnamespace:oid stxowner:oid stxstattarget:int4 stxkeys:int2vector \
+         stxkind:\"char\"[] stxexprs:text"),
+    empty(6100, "pg_subscription",
+        "oid:oid subdbid:oid subskiplsn:text subname:name subowner:oid subenabled:bool subbinary:bool substream:bool \
+         subtwophasestate:\"char\" subdisableonerr:bool subconninfo:text subslotname:name subsynccommit:text \
+         subpublications:text[]"),
+    empty(3576, "pg_transform", "oid:oid trftype:oid trflang:oid trffromsql:regproc trftosql:regproc"),
+    empty(2620, "pg_trigger",
+        "oid:oid tgrelid:oid tgparentid:oid tgname:name tgfoid:oid tgtype:int2 tgenabled:\"char\" tgisinternal:bool \
+         tgconstrrelid:oid tgconstrindid:oid tgconstraint:oid tgdeferrable:bool tginitdeferred:bool tgnargs:int2 \
+         tgattr:int2vector tgargs:bytea tgqual:text tgoldtable:name tgnewtable:name"),
+    empty(3602, "pg_ts_config", "oid:oid cfgname:name cfgnamespace:oid cfgowner:oid cfgparser:oid"),
+    empty(3600, "pg_ts_dict",
+        "oid:oid dictname:name dictnamespace:oid dictowner:oid dicttemplate:oid dictinitoption:text"),
+    empty(3601, "pg_ts_parser",
+        "oid:oid prsname:name prsnamespace:oid prsstart:regproc prstoken:regproc prsend:regproc prsheadline:regproc \
+         prslextype:regproc"),
+    empty(3764, "pg_ts_template", "oid:oid tmplname:name tmplnamespace:oid tmplinit:regproc tmpllexize:regproc"),
+    empty(1418, "pg_user_mapping", "oid:oid umuser:oid umserver:oid umoptions:text[]"),
+    empty(FIRST, "pg_matviews",
+        "schemaname:name matviewname:name matviewowner:name tablespace:name hasindexes:bool ispopulated:bool \
+         definition:text"),
+    empty(FIRST + 1, "pg_policies",
+        "schemaname:name tablename:name policyname:name permissive:text roles:name[] cmd:text qual:text \
+         with_check:text"),
+    empty(FIRST + 2, "pg_publication_tables",
+        "pubname:name schemaname:name tablename:name attnames:name[] rowfilter:text"),
+    empty(FIRST + 3, "pg_rules", "schemaname:name tablename:name rulename:name definition:text"),
+    empty(FIRST + 4, "pg_seclabels",
+        "objoid:oid classoid:oid objsubid:int4 objtype:text objnamespace:oid objname:text provider:text label:text"),
+];

@@ -1,0 +1,109 @@
+//! What the catalog says about types, their collations and their operator classes.
+
+use aurora_datum::Type;
+
+use super::directory::Directory;
+use super::oids::{OWNER, handler};
+use super::rows::{Rows, row};
+
+/// Each has its OID, its name and its locale.
+pub(super) const COLLATIONS: [(u32, &str, Option<&str>); 4] = [
+    (100, "default", None),
+    (950, "C", Some("C")),
+    (951, "POSIX", Some("POSIX")),
+    (962, "ucs_basic", Some("C")),
+];
+const PATTERN_CLASSES: [(u32, &str, Type); 3] = [
+    (4217, "text_pattern_ops", Type::Text),
+    (4218, "varchar_pattern_ops", Type::Text),
+    (4219, "bpchar_pattern_ops", Type::Char),
+];
+
+pub(super) fn is_by_value(ty: Type) -> bool {
+    (1..=8).contains(&length(ty))
+}
+
+pub(super) fn alignment(ty: Type) -> &'static str {
+    match (ty, length(ty.element().unwrap_or(ty))) {
+        (_, 8)
+        | (Type::Interval | Type::Record | Type::Array(Type::Interval | Type::Record), _) => "d",
+        (Type::Bool | Type::Letter | Type::Name | Type::Uuid | Type::Unknown, _) => "c",
+        (Type::Int2, _) => "s",
+        _ => "i",
+    }
+}
+
+pub(super) fn storage(ty: Type) -> &'static str {
+    match ty {
+        Type::Numeric => "m",
+        _ if length(ty) == -1 && !ty.is_vector() => "x",
+        _ => "p",
+    }
+}
+
+pub(super) fn length(ty: Type) -> i32 {
+    match ty {
+        Type::Bool | Type::Letter => 1,
+        Type::Int2 => 2,
+        Type::Int4 | Type::Float4 | Type::Date | Type::Oid | Type::Enum(_) => 4,
+        _ if ty.is_object_name() => 4,
+        Type::Int8 | Type::Float8 | Type::Time | Type::Timestamp | Type::TimestampTz => 8,
+        Type::Interval | Type::Uuid => 16,
+        Type::Name => 64,
+        Type::Unknown => -2,
+        _ => -1,
+    }
+}
+
+pub(super) fn collation(ty: Type) -> u32 {
+    match ty.element().unwrap_or(ty) {
+        Type::Text | Type::Varchar | Type::Char => COLLATIONS[0].0,
+        Type::Name => COLLATIONS[1].0,
+        _ => 0,
+    }
+}
+
+/// The OID of the operator class of a type. PostgreSQL does not fix these.
+fn default_class(ty: Type) -> u32 {
+    5000 + if ty.as_enum().is_some() {
+        Type::Text
+    } else {
+        ty
+    }
+    .oid()
+}
+
+/// The OID of an index's operator class.
+pub(super) fn operator_class(name: Option<&str>, ty: Type) -> u32 {
+    let named = PATTERN_CLASSES.iter().find(|of| Some(of.1) == name);
+    named.map_or(default_class(ty), |of| of.0)
+}
+
+/// Each has its OID, its name, its type, and whether it is that type's default.
+pub(super) fn operator_classes() -> impl Iterator<Item = (u32, String, Type, bool)> {
+    let defaults =
+        Type::built_in().map(|ty| (default_class(ty), format!("{}_ops", ty.name()), ty, true));
+    defaults.chain(PATTERN_CLASSES.map(|(oid, name, ty)| (oid, name.to_owned(), ty, false)))
+}
+
+/// The rows of `pg_type`.
+#[rustfmt::skip]
+pub(super) fn types(d: &Directory) -> Rows {
+    let entry = |ty: Type| {
+        let (kind, family) = match (ty, ty.category_letter()) {
+            (Type::Enum(_), _) => ("e", "enum"),
+            (_, "P" | "X") => ("p", ""),
+            (Type::Array(_), _) => ("b", "array"),
+            _ => ("b", ""),
+        };
+        let [input, output, receive, send] = ["in", "out", "recv", "send"].map(|job| handler(&format!("{family}_{job}")));
+        let element = ty.vector_as_array().element().or((ty == Type::Name).then_some(Type::Letter));
+        let (array, none) = (ty.array().filter(|array| *array != ty), handler(""));
+        row![
+            ty.oid(), ty.name(), d.schema_oid(&d.type_name(ty)), OWNER, length(ty), is_by_value(ty), kind, ty.category_letter(),
+            ty.is_preferred(), true, ",", 0, none, element.map_or(0, Type::oid), array.map_or(0, Type::oid),
+            input, output, receive, send, none, none, none, alignment(ty), storage(ty), false, 0, -1, 0, collation(ty), (), (), (),
+        ]
+    };
+    d.types().map(entry).collect()
+}
