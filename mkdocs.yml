@@ -39,6 +39,7 @@ nav:
       - how-to/sql.md
       - how-to/bulk-load.md
       - how-to/asyncio.md
+      - how-to/serve.md
       - how-to/web-services.md
       - how-to/replicas-and-failover.md
       - how-to/backup-and-restore.md

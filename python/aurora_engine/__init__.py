@@ -94,6 +94,7 @@ from aurora_engine.exceptions import (
     UsageError,
 )
 from aurora_engine.history import Backtrack, BacktrackWindow, Change, Changes, Snapshot
+from aurora_engine.server import Server
 from aurora_engine.status import Event, InstanceStatus, NodeStatus, Status
 
 __all__ = [
@@ -152,6 +153,7 @@ __all__ = [
     "Scan",
     "Schema",
     "SchemaEditor",
+    "Server",
     "Snapshot",
     "SqlError",
     "SqlResult",

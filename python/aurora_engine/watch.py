@@ -1,4 +1,4 @@
-"""The live view of a cluster: ``python -m aurora_engine status --watch DIR``, drawn by ``rich``."""
+"""The live view of a cluster: ``aurora-engine status --watch DIR``, drawn by ``rich``."""
 
 from __future__ import annotations
 

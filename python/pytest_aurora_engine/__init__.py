@@ -18,6 +18,7 @@ def test_it(aurora_db):
 ```
 
 The template is filled once per session, or once per pytest-xdist worker. Each test gets a clone in memory.
+For PostgreSQL clients, ``aurora_url`` serves that clone.
 
 pytest imports every installed plugin in every run. This one is outside ``aurora_engine``, so that only a run that uses
 its fixtures loads the engine.
@@ -55,3 +56,10 @@ def aurora_db(aurora_template: au.Cluster) -> Iterator[au.Cluster]:
     """An in-memory clone of the template, for one test."""
     with aurora_template.clone(memory=True, cache_bytes=16 << 20) as db:
         yield db
+
+
+@pytest.fixture
+def aurora_url(aurora_db: au.Cluster) -> Iterator[str]:
+    """The ``postgresql://`` URL of ``aurora_db``, on a free loopback port. It needs no password."""
+    with aurora_db.serve(port=0, trust=True) as server:
+        yield server.url

@@ -88,3 +88,9 @@ def seconds_of(option: str, limit: object) -> float:
     if not isinstance(seconds, SupportsFloat) or isinstance(seconds, bool) or not float(seconds) >= 0:
         raise invalid_option(option, "non-negative seconds or a timedelta, or None for no limit", repr(limit))
     return float(seconds)
+
+
+def check_number(option: str, value: object, least: int, most: int) -> None:
+    """Rejects anything but an integer from ``least`` to ``most``."""
+    if not isinstance(value, int) or isinstance(value, bool) or not least <= value <= most:
+        raise invalid_option(option, f"{least} to {most}", repr(value))

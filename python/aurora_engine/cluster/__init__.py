@@ -1,8 +1,8 @@
 """The ``Cluster`` class, and the functions that open, restore and drop clusters.
 
 Transactions, pages and quorums are implemented in Rust. ``Cluster`` adds independent mixins on top: ``tables``,
-``ddl``, ``indexes``, ``writes``, ``time_travel`` and ``backups``. The modules ``open``, ``restore``, ``drill`` and
-``drop`` use ``Cluster``, so this module must not import them.
+``ddl``, ``indexes``, ``writes``, ``time_travel``, ``backups`` and ``serve``. The modules ``open``, ``restore``,
+``drill`` and ``drop`` use ``Cluster``, so this module must not import them.
 """
 
 from __future__ import annotations
@@ -12,14 +12,15 @@ import threading
 from collections.abc import Callable
 from typing import Any, Literal, Self
 
-from aurora_engine._util.arguments import check_name, invalid_option
+from aurora_engine._util.arguments import check_name, check_number, invalid_option
 from aurora_engine._util.paths import node_path
 from aurora_engine.aio import Aio
 from aurora_engine.cluster.backups import BackupControl
 from aurora_engine.cluster.ddl import Definitions
 from aurora_engine.cluster.indexes import Indexing
 from aurora_engine.cluster.instance_classes import instance
-from aurora_engine.cluster.shared import TIER_MAX, check_number
+from aurora_engine.cluster.serve import Serving
+from aurora_engine.cluster.shared import TIER_MAX
 from aurora_engine.cluster.tables import Tables
 from aurora_engine.cluster.time_travel import TimeTravel
 from aurora_engine.cluster.writes import Writing
@@ -33,7 +34,7 @@ _MAKING = threading.Lock()
 """Guards attributes that are created on first use and shared by all threads."""
 
 
-class Cluster(Writing, Tables, Definitions, Indexing, TimeTravel, BackupControl):
+class Cluster(Writing, Tables, Definitions, Indexing, TimeTravel, BackupControl, Serving):
     """An open cluster. It is a context manager, and any number of threads and event loops can share it."""
 
     _aio: Aio[Self] | None = None
@@ -48,6 +49,7 @@ class Cluster(Writing, Tables, Definitions, Indexing, TimeTravel, BackupControl)
         It waits up to ten seconds for the backup, and issues a ``BackupWarning`` if that is faulty or lacks commits.
         The owner of a shared cluster hands it over to another process.
         """
+        self._stop_servers()
         alerts, self._backup_alerts = self._backup_alerts, None
         if alerts is not None:
             alerts.stop()

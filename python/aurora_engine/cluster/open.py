@@ -15,6 +15,7 @@ from aurora_engine._util.arguments import (
     REPLICAS_MAX,
     TIB,
     check_flag,
+    check_number,
     check_path_or_memory,
     check_size,
     cluster_path,
@@ -29,7 +30,7 @@ from aurora_engine.cluster import Cluster
 from aurora_engine.cluster.drill import Drills
 from aurora_engine.cluster.drill_space import DrillSpace, check_drill_directory, remove_killed_drills
 from aurora_engine.cluster.instance_classes import instance
-from aurora_engine.cluster.shared import Role, check_number, close_at_exit, shared_options
+from aurora_engine.cluster.shared import Role, close_at_exit, shared_options
 from aurora_engine.exceptions import InvalidOption
 from aurora_engine.status.server import StatusServer
 

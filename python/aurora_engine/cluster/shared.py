@@ -9,7 +9,7 @@ import sys
 import weakref
 from typing import Literal, Protocol
 
-from aurora_engine._util.arguments import check_name, invalid_option, seconds_of
+from aurora_engine._util.arguments import check_name, check_number, invalid_option, seconds_of
 from aurora_engine.exceptions import InvalidOption
 
 TIER_MAX = 15
@@ -26,12 +26,6 @@ class _Closeable(Protocol):
 
 
 _OPEN: weakref.WeakSet[_Closeable] = weakref.WeakSet()
-
-
-def check_number(option: str, value: object, least: int, most: int) -> None:
-    """Rejects anything but an integer from ``least`` to ``most``."""
-    if not isinstance(value, int) or isinstance(value, bool) or not least <= value <= most:
-        raise invalid_option(option, f"{least} to {most}", repr(value))
 
 
 def shared_options(

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import os
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass, replace
 from threading import Thread
 from typing import TYPE_CHECKING, Any, Self
@@ -144,18 +144,16 @@ def _backtrack_window(cluster: Monitored) -> Iterator[tuple[str, str, float]]:
 
 
 class _Collector:
-    """A cluster's metrics as a Prometheus registry asks for them."""
+    """Metrics as a Prometheus registry asks for them."""
 
-    def __init__(self, cluster: Monitored) -> None:
-        self._cluster = cluster
+    def __init__(self, read: Callable[[], list[Metric]]) -> None:
+        self._read = read
 
     def collect(self) -> Iterator[Any]:
-        """Every metric as it is now; none once the cluster is closed."""
+        """Every metric as it is now."""
         from prometheus_client.metrics_core import CounterMetricFamily, GaugeMetricFamily  # noqa: PLC0415 - optional
 
-        if self._cluster.closed:
-            return
-        for metric in metrics_of(self._cluster):
+        for metric in self._read():
             family = (CounterMetricFamily if metric.total else GaugeMetricFamily)(
                 metric.name, metric.help, labels=[metric.label] if metric.label else []
             )
@@ -170,6 +168,18 @@ def registry_of(cluster: Monitored) -> Any:
     Raises:
         InvalidOption: ``prometheus_client`` is not installed.
     """
+    return _registry(lambda: [] if cluster.closed else metrics_of(cluster))
+
+
+def prometheus_text(read: Callable[[], list[Metric]]) -> bytes:
+    """Returns metrics in the Prometheus text format. Raises as ``registry_of``."""
+    registry = _registry(read)
+    from prometheus_client import generate_latest  # noqa: PLC0415 - optional
+
+    return generate_latest(registry)
+
+
+def _registry(read: Callable[[], list[Metric]]) -> Any:
     try:
         from prometheus_client import CollectorRegistry  # noqa: PLC0415 - optional
     except ModuleNotFoundError as missing:
@@ -178,7 +188,7 @@ def registry_of(cluster: Monitored) -> Any:
             option="metrics", expected="prometheus-client", got=None,
         ) from missing  # fmt: skip
     registry = CollectorRegistry()
-    registry.register(_Collector(cluster))
+    registry.register(_Collector(read))
     return registry
 
 

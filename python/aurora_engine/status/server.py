@@ -1,4 +1,4 @@
-"""Serves the status of an open cluster to other processes, for ``python -m aurora_engine status DIR``.
+"""Serves the status of an open cluster to other processes, for ``aurora-engine status DIR``.
 
 A cluster's directory has one owner, and a status request must not take a lock or a file from it. So a thread of the
 owner listens on ``<cluster>/status.sock``, which only the owner's user can open. A client connects, sends nothing, and

@@ -1,6 +1,5 @@
 """The SQL shell behind ``aurora-engine sql``."""
 
-# ruff: noqa: T201 - a command prints
 from __future__ import annotations
 
 import os

@@ -1,0 +1,101 @@
+"""The program of a member. Its argument is the descriptor of its channel to the supervisor."""
+
+from __future__ import annotations
+
+import dataclasses
+import json
+import logging
+import socket
+import sys
+import threading
+from contextlib import ExitStack, suppress
+from typing import Any
+
+from aurora_engine._supervisor.channel import Channel
+from aurora_engine._supervisor.instance import InstanceOptions, open_instance, prepare_process
+from aurora_engine.cluster import Cluster
+from aurora_engine.exceptions import AuroraError
+from aurora_engine.server.options import ServerOptions
+from aurora_engine.server.service import Service
+
+_log = logging.getLogger("aurora_engine.server")
+
+
+class _Member:
+    """Serves what the supervisor sends."""
+
+    def __init__(self, channel: Channel, db: Cluster, options: ServerOptions, *, must_own: bool) -> None:
+        self._channel = channel
+        self.service = Service(db, options, peers=self, must_own=must_own)
+
+    def role_changed(self, *, is_writer: bool) -> None:
+        self._channel.send("role", is_writer)
+
+    def relay_cancel(self, process_id: int, secret: str) -> None:
+        self._channel.send("cancel", process_id, secret)
+
+    def run(self) -> None:
+        """Returns when the channel ends."""
+        self.role_changed(is_writer=self.service.is_writer)
+        for message, attached in iter(self._channel.receive, None):
+            match message:
+                case ["connection", needs_writer]:
+                    self._adopt(attached, needs_writer=needs_writer)
+                case ["cancel", process_id, secret]:
+                    self.service.cancel(process_id, secret)
+                case ["ping"]:
+                    self.role_changed(is_writer=self.service.is_writer)
+                case [topic] if attached is not None:
+                    # The status can take long during a failover, and connections must not wait for it.
+                    threading.Thread(target=self._report, args=(topic, attached), daemon=True).start()
+
+    def _adopt(self, client: socket.socket | None, *, needs_writer: bool) -> None:
+        def answer(is_taken: bool) -> None:
+            self._channel.send("adopted", is_taken)
+
+        if client is None:
+            _log.warning("a connection was dropped: too many open files; raise the limit with ulimit -n")
+            answer(is_taken=True)
+            return
+        with client:
+            try:
+                self.service.adopt(client.fileno(), needs_writer=needs_writer, answer=answer)
+            except OSError as error:
+                _log.warning("a connection was dropped: %s", error)
+
+    def _report(self, topic: str, caller: socket.socket) -> None:
+        with caller, suppress(OSError, AuroraError):
+            report: Any
+            if topic == "health":
+                report = self.service.health()
+            else:
+                metrics = self.service.metrics(of_cluster=self.service.is_writer)
+                report = [dataclasses.astuple(metric) for metric in metrics]
+            caller.sendall(json.dumps(report).encode())
+
+
+def _main() -> int:
+    channel = Channel(socket.socket(fileno=int(sys.argv[1])))
+    received = channel.receive()
+    if received is None:
+        return 0
+    (_, instance, server, log_level), _ = received
+    try:
+        prepare_process(log_level)
+        with ExitStack() as stack:
+            db = stack.enter_context(open_instance(InstanceOptions(**instance)))
+            member = _Member(channel, db, ServerOptions(**server), must_own=instance["role"] != "writer")
+            stack.callback(member.service.stop)
+            # First of all, so that the supervisor sends new connections elsewhere.
+            stack.callback(channel.close)
+            member.run()
+    except KeyboardInterrupt:
+        pass
+    except (AuroraError, OSError) as error:
+        _log.error("%s cannot run: %s", instance["name"], error)
+        return 2
+    return 0
+
+
+if __name__ == "__main__":
+    sys.exit(_main())

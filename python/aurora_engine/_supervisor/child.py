@@ -1,0 +1,78 @@
+"""A member's process, as the supervisor sees it."""
+
+from __future__ import annotations
+
+import json
+import os
+import socket
+import subprocess
+import sys
+from collections import deque
+from contextlib import suppress
+from dataclasses import asdict, dataclass
+from typing import Any
+
+from aurora_engine._supervisor.channel import Channel
+from aurora_engine._supervisor.instance import InstanceOptions
+from aurora_engine.server.options import ServerOptions
+from aurora_engine.server.password import VARIABLE
+
+_REPORT_S = 5.0
+
+
+@dataclass(frozen=True, slots=True)
+class Client:
+    """An accepted connection that no member has taken yet."""
+
+    socket: socket.socket
+    needs_writer: bool
+    accepted: float
+
+
+class Child:
+    """One run of a member. A restart makes a new one."""
+
+    def __init__(self, instance: InstanceOptions, server: ServerOptions, log_level: str) -> None:
+        self.instance = instance
+        self.role: str | None = None
+        """``writer`` or ``replica`` while it serves."""
+        self.has_served = False
+        self.unanswered_pings = 0
+        self.offered: deque[Client] = deque()
+        """The clients that were sent to it. They go to another member unless this one answers that it took them."""
+        environment = {name: value for name, value in os.environ.items() if name != VARIABLE}
+        # The member must import the same package, whatever is in its working directory.
+        environment["PYTHONPATH"] = os.pathsep.join(sys.path)
+        ours, theirs = socket.socketpair(type=socket.SOCK_SEQPACKET)
+        self.channel = Channel(ours)
+        with theirs:
+            try:
+                # In a session of its own, it misses the terminal's Ctrl-C. The supervisor stops the members in order.
+                self.process = subprocess.Popen(
+                    [sys.executable, "-P", "-m", "aurora_engine._supervisor", str(theirs.fileno())],
+                    stdin=subprocess.DEVNULL, pass_fds=[theirs.fileno()], env=environment, start_new_session=True,
+                )  # fmt: skip
+            except OSError:
+                ours.close()
+                raise
+        ours.setblocking(False)
+        self.channel.send("start", asdict(instance), asdict(server), log_level)
+
+    def report(self, topic: str) -> Any:
+        """Asks for its ``health`` or its ``metrics``. Returns ``None`` if it does not answer. Any thread may ask."""
+        ours, theirs = socket.socketpair()
+        with ours, suppress(OSError, ValueError):
+            with theirs:
+                self.channel.send(topic, attached=theirs)
+            ours.settimeout(_REPORT_S)
+            with ours.makefile("rb") as answer:
+                return json.load(answer)
+        return None
+
+    def wait_or_kill(self, seconds: float) -> None:
+        """Waits for the process to exit, and kills it if it does not."""
+        try:
+            self.process.wait(seconds)
+        except subprocess.TimeoutExpired:
+            self.process.kill()
+            self.process.wait()

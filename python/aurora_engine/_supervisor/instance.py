@@ -1,0 +1,75 @@
+"""The start of a serving process: its signals, its log, and its place in the cluster."""
+
+from __future__ import annotations
+
+import itertools
+import logging
+import re
+import resource
+import signal
+from contextlib import suppress
+from dataclasses import dataclass
+from typing import Literal
+
+from aurora_engine._util.paths import file_path
+from aurora_engine.cluster import Cluster
+from aurora_engine.cluster.open import open as open_cluster
+from aurora_engine.exceptions import AuroraError, InvalidOption
+
+NAME = "instance"
+"""The stem of the default names."""
+_log = logging.getLogger("aurora_engine.server")
+
+
+@dataclass(frozen=True, slots=True)
+class InstanceOptions:
+    """How an instance opens the cluster. Without a role, it is the writer while it owns the cluster, else a replica."""
+
+    directory: str
+    name: str | None
+    role: Literal["writer", "replica"] | None
+    tier: int | None
+    writers: int | None
+    cache_bytes: int | None
+    backup: str | None
+    backup_key_file: str | None
+    create: bool = True
+
+
+def prepare_process(log_level: str) -> None:
+    """Logs to standard error, lets SIGTERM act as Ctrl-C, and allows as many open files as possible."""
+    logging.basicConfig(level=log_level.upper(), format="%(asctime)s [%(process)d] %(levelname)s: %(message)s")
+    logging.captureWarnings(capture=True)
+    for number in (signal.SIGINT, signal.SIGTERM):
+        signal.signal(number, signal.default_int_handler)
+    _, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
+    with suppress(ValueError, OSError):
+        resource.setrlimit(resource.RLIMIT_NOFILE, (hard, hard))
+
+
+def open_instance(options: InstanceOptions) -> Cluster:
+    """Joins or creates the cluster."""
+    db, name = _join(options)
+    try:
+        # A script or an application that came first would otherwise leave the servers without a writer.
+        if options.role is None and re.fullmatch(r"worker-\d+", db.instances[0]):
+            db.failover(name)
+    except AuroraError as error:
+        _log.warning("%s stays a replica: %s", name, error)
+    return db
+
+
+def _join(options: InstanceOptions) -> tuple[Cluster, str]:
+    key = file_path(options.backup_key_file).read_bytes() if options.backup_key_file else None
+    numbers = itertools.count(1)
+    while True:
+        name = f"{NAME}-{next(numbers)}" if options.name is None else options.name
+        try:
+            return open_cluster(
+                options.directory, create=options.create, shared=True, role=options.role or "replica", name=name,
+                tier=options.tier, writers=options.writers, cache_bytes=options.cache_bytes, backup=options.backup,
+                backup_key=key,
+            ), name  # fmt: skip
+        except InvalidOption as error:
+            if error.option != "name" or options.name is not None:
+                raise

@@ -1,0 +1,37 @@
+"""The command line. Each module adds the commands of one topic, and ``common`` has what they share."""
+
+from __future__ import annotations
+
+import argparse
+import sys
+from collections.abc import Sequence
+
+from aurora_engine._engine import __version__
+from aurora_engine.cli import backup, failover, load, serve, sql, status, time_travel
+from aurora_engine.exceptions import AuroraError
+
+__all__ = ["main"]
+
+_NOT_DONE, _INTERRUPTED = 2, 130
+
+
+def main(arguments: Sequence[str] | None = None) -> int:
+    """Runs a command. Returns 0 on success, 1 for corruption or a failed statement, and 2 if it could not run."""
+    parser = argparse.ArgumentParser(
+        prog="aurora-engine",
+        description="Serve, query and operate aurora-engine clusters.",
+        epilog="Run 'aurora-engine COMMAND --help' for the options of a command, and examples.",
+    )
+    parser.add_argument("--version", action="version", version=f"aurora-engine {__version__}")
+    commands = parser.add_subparsers(required=True, metavar="command")
+    for topic in (serve, sql, load, status, failover, time_travel, backup):
+        topic.add_commands(commands)
+    options = parser.parse_args(arguments)
+    try:
+        return int(options.run(options))
+    except (AuroraError, OSError) as error:
+        print(f"{type(error).__name__}: {error}", file=sys.stderr)
+        return _NOT_DONE
+    except KeyboardInterrupt:
+        print("Canceled.", file=sys.stderr)
+        return _INTERRUPTED

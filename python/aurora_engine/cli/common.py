@@ -1,0 +1,85 @@
+"""What the commands share: their arguments, how they open a cluster, and how they print."""
+
+from __future__ import annotations
+
+import argparse
+import datetime as dt
+import json
+from collections.abc import Callable
+from pathlib import Path
+from typing import TypeAlias
+
+from aurora_engine._util.paths import file_path, location
+from aurora_engine.cluster import Cluster
+from aurora_engine.cluster.open import open as open_cluster
+from aurora_engine.exceptions import AlreadyOpen
+
+Commands: TypeAlias = "argparse._SubParsersAction[argparse.ArgumentParser]"  # noqa: SLF001 - it has no public name
+POINT = "an LSN, a time with a UTC offset (2026-01-31T12:00:00+00:00), or a snapshot name"
+"""The help for a point in time."""
+_MEMBERS_FILE = "members"
+
+
+def add_command(
+    commands: Commands, name: str, run: Callable[[argparse.Namespace], int], summary: str, *examples: str
+) -> argparse.ArgumentParser:
+    """Adds a command. Each example is the arguments after its name."""
+    command = commands.add_parser(
+        name,
+        help=summary,
+        description=f"{summary[0].upper()}{summary[1:]}.",
+        epilog="\n  ".join(["examples:", *(f"aurora-engine {name} {example}" for example in examples)]),
+        formatter_class=argparse.RawDescriptionHelpFormatter,
+    )
+    command.set_defaults(run=run)
+    return command
+
+
+def add_directory(command: argparse.ArgumentParser, text: str = "the cluster's directory") -> None:
+    """Adds the argument that names the cluster."""
+    command.add_argument("directory", type=location, help=text)
+
+
+def add_output(command: argparse.ArgumentParser, *, progress: bool = False) -> None:
+    """Adds ``--json``, and ``--quiet`` for a command that has a progress bar."""
+    command.add_argument("--json", action="store_true", help="print the result as JSON")
+    if progress:
+        command.add_argument("--quiet", action="store_true", help="do not show a progress bar")
+
+
+def join_or_open(directory: str, *, create: bool = False, shared: bool = False) -> Cluster:
+    """Opens a closed cluster for this process alone, and joins one that others share."""
+    if not shared:
+        try:
+            return open_cluster(directory, create=create)
+        except AlreadyOpen:
+            # A cluster that was never shared has nobody to wait for.
+            if not Path(directory, _MEMBERS_FILE).exists():
+                raise
+    return open_cluster(directory, create=create, shared=True)
+
+
+def moment(text: str) -> int | dt.datetime | str:
+    """Parses a point in time."""
+    if text.isdecimal():
+        return int(text)
+    try:
+        return dt.datetime.fromisoformat(text)
+    except ValueError:
+        return text
+
+
+def read_key(path: str | None) -> bytes | None:
+    """Reads the encryption key of a backup."""
+    return file_path(path).read_bytes() if path else None
+
+
+def show(options: argparse.Namespace, result: object, text: str) -> None:
+    """Prints a result as JSON or as text. In JSON, a time is in ISO 8601 and a duration is in seconds."""
+    print(json.dumps(result, indent=2, default=_plain) if options.json else text, flush=True)
+
+
+def _plain(value: object) -> object:
+    if isinstance(value, dt.timedelta):
+        return value.total_seconds()
+    return value.isoformat() if isinstance(value, dt.datetime) else str(value)

@@ -1,0 +1,38 @@
+"""The command ``failover``."""
+
+from __future__ import annotations
+
+import argparse
+import dataclasses
+import os
+
+from aurora_engine.cli.common import Commands, add_command, add_directory, add_output, join_or_open, show
+from aurora_engine.cluster import Cluster
+from aurora_engine.exceptions import InvalidOption
+
+
+def add_commands(commands: Commands) -> None:
+    """Adds ``failover``."""
+    summary = "make another instance the writer"
+    command = add_command(commands, "failover", _failover, summary, "data/shop", "data/shop --to instance-2")
+    add_directory(command)
+    command.add_argument("--to", metavar="NAME", help="the instance to promote (default: the one with the lowest tier)")
+    add_output(command)
+
+
+def _failover(options: argparse.Namespace) -> int:
+    with join_or_open(options.directory) as db:
+        if db._is_member:  # noqa: SLF001
+            _check_successor(db)
+        done = db.failover(options.to)
+    text = f"Failed over from {done.source} to {done.target} in {done.gap_s * 1000:.0f} ms."
+    show(options, dataclasses.asdict(done), text)
+    return 0
+
+
+def _check_successor(db: Cluster) -> None:
+    """This command is a member too, and must not be the one that takes over."""
+    owner, *others = db.status().instances
+    if all(other.role == "reader" or other.name == f"worker-{os.getpid()}" for other in others):
+        message = f"{owner.name} is the only instance; start a replica with aurora-engine serve first"
+        raise InvalidOption(message, option="to", expected="a second instance", got="none")

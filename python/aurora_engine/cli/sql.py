@@ -1,0 +1,40 @@
+"""The command ``sql``."""
+
+from __future__ import annotations
+
+import argparse
+import sys
+from pathlib import Path
+
+from aurora_engine.cli.common import Commands, add_command, add_directory, join_or_open
+from aurora_engine.cli.shell import Shell
+from aurora_engine.cluster.open import open as open_cluster
+
+
+def add_commands(commands: Commands) -> None:
+    """Adds ``sql``."""
+    command = add_command(
+        commands, "sql", _sql, "run SQL statements, interactively or from standard input",
+        "data/shop", "data/shop -c 'SELECT count(*) FROM orders'", "data/shop --create < schema.sql",
+    )  # fmt: skip
+    add = command.add_argument
+    add_directory(command)
+    add("-c", "--command", dest="commands", action="append", metavar="SQL", help="run this and exit; may be repeated")
+    add("-d", "--database", metavar="NAME", help="the SQL database within the cluster (default: aurora)")
+    add("--create", action="store_true", help="create the cluster if there is none")
+    add("--shared", action="store_true", help="open a closed cluster in shared mode, so that others can join")
+    add("--read-only", action="store_true", help="open the cluster read-only, even while another process has it open")
+
+
+def _sql(options: argparse.Namespace) -> int:
+    if not options.create and not Path(options.directory).is_dir():
+        raise NotADirectoryError(f"{options.directory} is not a directory; pass --create to create a cluster")
+    if options.read_only:
+        cluster = open_cluster(options.directory, create=options.create, shared=options.shared, read_only=True)
+    else:
+        cluster = join_or_open(options.directory, create=options.create, shared=options.shared)
+    with cluster as db, db.sql_session(database=options.database) as session:
+        shell = Shell(session)
+        if options.commands:
+            return shell.run_script(f"{command}\n;" for command in options.commands)
+        return shell.interact() if sys.stdin.isatty() else shell.run_script(sys.stdin)

@@ -1,0 +1,74 @@
+"""The command ``status``."""
+
+from __future__ import annotations
+
+import argparse
+import json
+import os
+from pathlib import Path
+from typing import Any
+
+from aurora_engine.cli.common import Commands, add_command, add_directory, add_output
+from aurora_engine.cluster.open import open as open_cluster
+from aurora_engine.exceptions import MissingExtra
+from aurora_engine.status import standard_event
+from aurora_engine.status.server import live_status, view_of
+
+
+def add_commands(commands: Commands) -> None:
+    """Adds ``status``."""
+    summary = "show a cluster's status, even while another process has it open"
+    command = add_command(commands, "status", _status, summary, "data/shop", "data/shop --watch")
+    add_directory(command)
+    command.add_argument("--watch", action="store_true", help="refresh the status until Ctrl-C")
+    command.add_argument("--interval", type=float, default=1.0, help="seconds between refreshes with --watch")
+    command.add_argument("--count", "--looks", dest="looks", type=int, metavar="N", help="stop --watch after N updates")
+    command.add_argument("--events", type=int, default=10, help="the number of recent events to list")
+    add_output(command)
+
+
+def _status(options: argparse.Namespace) -> int:
+    if options.watch:
+        return _watch(options)
+    view = live_status(options.directory, open_cluster)
+    if view is None:
+        # Nobody has it open, or a shared cluster is between two owners. A read-only open changes nothing either way.
+        with open_cluster(options.directory, read_only=True) as db:
+            view = json.loads(json.dumps(view_of(db), default=str))
+            kept = db._kept_replicas()  # noqa: SLF001 - made for this
+            is_open = db._is_member  # noqa: SLF001
+        if not is_open:
+            view["kept_replicas"] = [dict(zip(("name", "tier", "instance_class"), one, strict=True)) for one in kept]
+            named = ", ".join(f"{name} (tier {tier}, {size})" for name, tier, size in kept)
+            waiting = f" Replicas that start when it is opened: {named}." if kept else ""
+            view["text"] = f"The cluster is not open.{waiting} Status from a read-only open:\n{view['text']}"
+    if options.json:
+        print(json.dumps(view, indent=2))
+        return 0
+    print(view["text"])
+    for event in view["events"][-options.events :] if options.events else ():
+        print(_line(event))
+    return 0
+
+
+def _watch(options: argparse.Namespace) -> int:
+    try:
+        from rich.console import Console  # noqa: PLC0415 - an extra
+
+        from aurora_engine.watch import watch  # noqa: PLC0415
+    except ImportError as error:
+        expected = "rich: pip install 'aurora-engine[watch]'"
+        raise MissingExtra(f"--watch needs the library {expected}", expected=expected) from error
+    if not Path(options.directory).is_dir():
+        raise NotADirectoryError(f"{os.fspath(options.directory)} is not a directory; pass a cluster's directory")
+    try:
+        watch(options.directory, every_s=options.interval, looks=options.looks, console=Console())
+    except KeyboardInterrupt:
+        return 0
+    return 0
+
+
+def _line(event: dict[str, Any]) -> str:
+    took = "" if event["took_s"] is None else f" in {event['took_s'] * 1000:.1f} ms"
+    detail = "" if event["detail"] is None else f": {event['detail']}"
+    return f"  {event['time']}  {standard_event(event['what'])} {event['who']}{took}{detail}"

@@ -1,0 +1,82 @@
+"""The commands ``snapshot``, ``backtrack`` and ``clone``."""
+
+from __future__ import annotations
+
+import argparse
+from dataclasses import asdict
+
+from aurora_engine._util.paths import location
+from aurora_engine.cli.common import POINT, Commands, add_command, add_directory, add_output, join_or_open, moment, show
+from aurora_engine.exceptions import InvalidOption
+
+
+def add_commands(commands: Commands) -> None:
+    """Adds ``snapshot``, ``backtrack`` and ``clone``."""
+    command = add_command(
+        commands, "snapshot", _snapshot, "take, list or delete snapshots",
+        "data/shop before-migration", "data/shop", "data/shop before-migration --delete",
+    )  # fmt: skip
+    add_directory(command)
+    command.add_argument("name", nargs="?", help="the snapshot's name; without it, the snapshots are listed")
+    action = command.add_mutually_exclusive_group()
+    action.add_argument("--delete", action="store_true", help="delete the snapshot")
+    action.add_argument("--proof", action="store_true", help="store each table's digest in the backup")
+    add_output(command)
+
+    command = add_command(
+        commands, "backtrack", _backtrack, "rewind a cluster in place to a point in time",
+        "data/shop before-migration", "data/shop 2026-01-31T12:00:00+00:00", "data/shop",
+    )  # fmt: skip
+    add_directory(command)
+    command.add_argument("to", nargs="?", type=moment, help=f"{POINT}; without it, the window is shown")
+    command.add_argument(
+        "--use-earliest", action="store_true", help="go to the earliest point if TO is older or absent"
+    )
+    add_output(command)
+
+    command = add_command(
+        commands, "clone", _clone, "create a copy-on-write clone of a cluster",
+        "data/shop data/staging", "data/shop data/yesterday --at 2026-01-30T18:00:00+00:00",
+    )  # fmt: skip
+    add_directory(command)
+    command.add_argument("target", type=location, help="a new or empty directory")
+    command.add_argument("--at", type=moment, metavar="POINT", help=f"{POINT} (default: now)")
+    add_output(command)
+
+
+def _snapshot(options: argparse.Namespace) -> int:
+    if options.name is None and (options.delete or options.proof):
+        message = "--delete and --proof apply to one snapshot; pass its name"
+        raise InvalidOption(message, option="name", expected="a name", got="none")
+    with join_or_open(options.directory) as db:
+        if options.name is None:
+            found = db.snapshots()
+            lines = [f"{one.created:%Y-%m-%d %H:%M:%S %Z}  LSN {one.lsn:<12}  {one.name}" for one in found]
+            show(options, [asdict(one) for one in found], "\n".join(lines) or "The cluster has no snapshots.")
+        elif options.delete:
+            db.delete_snapshot(options.name)
+            show(options, {"deleted": options.name}, f"Deleted snapshot {options.name}.")
+        else:
+            made = db.snapshot(options.name, proof=options.proof)
+            show(options, asdict(made), f"Took snapshot {made.name} at LSN {made.lsn}.")
+    return 0
+
+
+def _backtrack(options: argparse.Namespace) -> int:
+    with join_or_open(options.directory) as db:
+        if options.to is None and not options.use_earliest:
+            window = db.backtrack_window
+            text = f"The earliest point is {window.earliest.isoformat()}. The target window is {window.target}."
+            show(options, asdict(window), text)
+            return 0
+        done = db.backtrack(options.to, use_earliest=options.use_earliest)
+    text = f"Backtracked to {done.backtrack_to.isoformat()} (LSN {done.lsn}). To undo it, backtrack to {done.from_lsn}."
+    show(options, asdict(done), text)
+    return 0
+
+
+def _clone(options: argparse.Namespace) -> int:
+    with join_or_open(options.directory) as db, db.clone(options.target, at=options.at) as clone:
+        result = {"path": clone.path, "cluster": clone.status().cluster}
+    show(options, result, f"Cloned {options.directory} to {options.target}.")
+    return 0

@@ -1,0 +1,88 @@
+"""The method of ``Cluster`` that serves it to PostgreSQL clients."""
+
+from __future__ import annotations
+
+import datetime as dt
+import os
+import threading
+from contextlib import ExitStack
+
+from aurora_engine import _engine
+from aurora_engine._util.arguments import seconds_of
+from aurora_engine._util.paths import file_path
+from aurora_engine.server import Server
+from aurora_engine.server.binding import Binding
+from aurora_engine.server.options import HOST, LOGIN_TIMEOUT_S, MAX_CONNECTIONS, MAX_MESSAGE_BYTES, PORT, ServerOptions
+from aurora_engine.server.password import announcement, provide_password
+
+_ADDING = threading.Lock()
+
+
+class Serving(_engine.Cluster):
+    """The PostgreSQL servers of ``Cluster``."""
+
+    _servers: tuple[Server, ...] = ()
+
+    def serve(
+        self,
+        host: str = HOST,
+        port: int = PORT,
+        *,
+        password: str | None = None,
+        trust: bool = False,
+        tls_cert: str | os.PathLike[str] | None = None,
+        tls_key: str | os.PathLike[str] | None = None,
+        max_connections: int = MAX_CONNECTIONS,
+        max_message_bytes: int = MAX_MESSAGE_BYTES,
+        login_timeout: dt.timedelta | float = LOGIN_TIMEOUT_S,
+        slow_query: dt.timedelta | float | None = None,
+        http_port: int | None = None,
+        http_host: str = HOST,
+    ) -> Server:
+        """Serves the cluster to PostgreSQL clients in the background, until the server stops or the cluster closes.
+
+        The server logs to the logger ``aurora_engine.server``.
+
+        Args:
+            host: The address to listen on. Any but a loopback address needs TLS.
+            port: The port to listen on, or 0 for any free port.
+            password: The new password of the superuser ``admin``. Defaults to ``AURORA_PASSWORD``. If ``admin`` then
+                has none, one is generated and printed once to standard output.
+            trust: Ask for no password, so that every user of this machine can log in. Only on a loopback address.
+            tls_cert: A PEM file with the server's certificate chain.
+            tls_key: A PEM file with its private key.
+            max_connections: Further clients are refused with SQLSTATE 53300.
+            max_message_bytes: A client that sends a larger message is disconnected.
+            login_timeout: How long a client may take to log in, in seconds or as a ``timedelta``.
+            slow_query: Log the statements that take at least this long.
+            http_port: Serve ``/health`` and Prometheus ``/metrics`` on this port, without authentication.
+            http_host: The address for ``http_port``.
+
+        Raises:
+            InvalidOption: An option is invalid or unsafe for ``host``, or a port is in use.
+        """
+        options = ServerOptions(
+            trust=trust,
+            tls_cert=None if tls_cert is None else str(file_path(tls_cert)),
+            tls_key=None if tls_key is None else str(file_path(tls_key)),
+            max_connections=max_connections,
+            max_message_bytes=max_message_bytes,
+            login_timeout=seconds_of("login_timeout", login_timeout),
+            slow_query=None if slow_query is None else seconds_of("slow_query", slow_query),
+        )
+        with ExitStack() as undo:
+            postgres = undo.enter_context(Binding(host, port, options.check_exposed))
+            http = None if http_port is None else undo.enter_context(Binding(http_host, http_port))
+            server = undo.enter_context(Server(self, options, postgres, http))
+            generated = provide_password(self, password, trust=trust)
+            if generated is not None:
+                print(announcement(generated), flush=True)  # noqa: T201 - a log would keep it
+            undo.pop_all()
+        with _ADDING:
+            self._servers = (*(other for other in self._servers if not other.stopped), server)
+        return server
+
+    def _stop_servers(self) -> None:
+        servers, self._servers = self._servers, ()
+        for server in servers:
+            server.stop()

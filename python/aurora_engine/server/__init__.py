@@ -1,0 +1,78 @@
+"""The PostgreSQL server behind ``Cluster.serve`` and ``aurora-engine serve``.
+
+Rust speaks the protocol, on threads that never need the GIL. This package binds the ports, sets the first password,
+writes the log, and answers health checks.
+"""
+
+from __future__ import annotations
+
+import atexit
+import os
+from contextlib import ExitStack
+from typing import Self
+
+from aurora_engine import _engine
+from aurora_engine.server.binding import Binding
+from aurora_engine.server.options import ServerOptions
+from aurora_engine.server.service import Service
+
+__all__ = ["Server"]
+
+
+class Server:
+    """A running PostgreSQL server. It stops at the end of its ``with`` block, or when its cluster closes."""
+
+    def __init__(
+        self, cluster: _engine.Cluster, options: ServerOptions, postgres: Binding, http: Binding | None
+    ) -> None:
+        self._postgres, self._http, self._pid = postgres, http, os.getpid()
+        with ExitStack() as stack:
+            for binding in filter(None, (postgres, http)):
+                stack.enter_context(binding)
+            service = Service(cluster, options, postgres.sockets)
+            stack.callback(service.stop)
+            if http is not None:
+                from aurora_engine.server.monitor import monitoring  # noqa: PLC0415 - importing HTTP takes 20 ms
+
+                stack.enter_context(monitoring(http, service.health, lambda: service.metrics(of_cluster=True)))
+            atexit.register(self.stop)
+            stack.callback(atexit.unregister, self.stop)
+            self._running: ExitStack | None = stack.pop_all()
+
+    @property
+    def port(self) -> int:
+        """The port that it listens on."""
+        return self._postgres.port
+
+    @property
+    def url(self) -> str:
+        """The ``postgresql://`` URL of the default database for the user ``admin``, without the password."""
+        return self._postgres.postgres_url
+
+    @property
+    def http_url(self) -> str | None:
+        """The URL under which ``/health`` and ``/metrics`` are served, if an HTTP port was given."""
+        return None if self._http is None else f"http://{self._http.authority}"
+
+    @property
+    def stopped(self) -> bool:
+        """Whether the server has stopped."""
+        return self._running is None
+
+    def stop(self) -> None:
+        """Ends all connections, rolls their transactions back, and frees the ports. The cluster stays open.
+
+        In a forked child this does nothing, because the server belongs to the parent.
+        """
+        if os.getpid() == self._pid and self._running is not None:
+            running, self._running = self._running, None
+            running.close()
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_exc: object) -> None:
+        self.stop()
+
+    def __repr__(self) -> str:
+        return f"<Server at {self.url}{' (stopped)' if self.stopped else ''}>"

@@ -1,0 +1,83 @@
+"""The HTTP endpoints ``/health`` and ``/metrics``."""
+
+from __future__ import annotations
+
+import json
+import logging
+import socket
+import threading
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, contextmanager
+from http import HTTPStatus
+from http.server import BaseHTTPRequestHandler
+from socketserver import ThreadingTCPServer
+from typing import Any
+
+from aurora_engine.exceptions import AuroraError, InvalidOption
+from aurora_engine.server.binding import Binding
+from aurora_engine.status.metrics import Metric, prometheus_text
+
+_TEXT = "text/plain; version=0.0.4; charset=utf-8"
+_POLL_S = 0.1
+_log = logging.getLogger("aurora_engine.server")
+
+
+@contextmanager
+def monitoring(
+    binding: Binding, health: Callable[[], dict[str, Any]], metrics: Callable[[], list[Metric]]
+) -> Iterator[None]:
+    """Answers requests within the block. A health whose ``status`` is not ``ok`` gives status 503."""
+    with ExitStack() as stack:
+        for listening in binding.sockets:
+            stack.callback(_Monitor(listening, health, metrics).shutdown)
+        yield
+
+
+class _Monitor(ThreadingTCPServer):
+    daemon_threads = True
+
+    def __init__(
+        self, listening: socket.socket, health: Callable[[], dict[str, Any]], metrics: Callable[[], list[Metric]]
+    ) -> None:
+        super().__init__(listening.getsockname(), _Handler, bind_and_activate=False)
+        self.socket.close()
+        self.socket, self._health, self._metrics = listening, health, metrics
+        threading.Thread(target=self.serve_forever, args=(_POLL_S,), name="aurora-http", daemon=True).start()
+
+    def answer(self, path: str) -> tuple[HTTPStatus, str, bytes]:
+        """Returns the status, the content type and the body for a path."""
+        if path == "/health":
+            health = self._health()
+            status = HTTPStatus.OK if health["status"] == "ok" else HTTPStatus.SERVICE_UNAVAILABLE
+            return status, "application/json", f"{json.dumps(health)}\n".encode()
+        if path != "/metrics":
+            return HTTPStatus.NOT_FOUND, _TEXT, b"not found; use /health or /metrics\n"
+        try:
+            return HTTPStatus.OK, _TEXT, prometheus_text(self._metrics)
+        except InvalidOption as missing_library:
+            return HTTPStatus.NOT_IMPLEMENTED, _TEXT, f"{missing_library}\n".encode()
+        except AuroraError as error:
+            return HTTPStatus.SERVICE_UNAVAILABLE, _TEXT, f"{error}\n".encode()
+
+    def handle_error(self, request: object, client_address: object) -> None:  # noqa: ARG002 - an override
+        """Logs a failed request instead of printing it. Most come from clients that hung up."""
+        _log.debug("an HTTP request from %s failed", client_address, exc_info=True)
+
+
+class _Handler(BaseHTTPRequestHandler):
+    server: _Monitor
+    timeout = 10
+
+    def do_GET(self) -> None:
+        status, content_type, body = self.server.answer(self.path.partition("?")[0])
+        self.send_response(status)
+        self.send_header("Content-Type", content_type)
+        self.send_header("Content-Length", str(len(body)))
+        self.end_headers()
+        if self.command == "GET":
+            self.wfile.write(body)
+
+    do_HEAD = do_GET  # noqa: N815 - the base class looks for this name
+
+    def log_message(self, *_arguments: object, **_options: object) -> None:
+        """Probes come every few seconds, and would fill the log."""

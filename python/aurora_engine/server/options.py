@@ -1,0 +1,57 @@
+"""The options of a server: authentication, TLS and limits."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from pathlib import Path
+
+from aurora_engine._util.arguments import MIB, check_flag, check_number, invalid_option
+from aurora_engine.exceptions import InvalidOption
+
+HOST = "127.0.0.1"
+PORT = 5432
+MAX_CONNECTIONS = 5000
+MAX_MESSAGE_BYTES = 256 * MIB
+LOGIN_TIMEOUT_S = 60.0
+_SECONDS_MAX = 365 * 86_400
+_INT32_MAX = 2**31 - 1
+
+
+@dataclass(frozen=True, slots=True)
+class ServerOptions:
+    """The arguments of ``Cluster.serve`` that apply to every connection. Times are in seconds."""
+
+    trust: bool
+    tls_cert: str | None
+    tls_key: str | None
+    max_connections: int
+    max_message_bytes: int
+    login_timeout: float
+    slow_query: float | None
+
+    def __post_init__(self) -> None:
+        check_flag("trust", self.trust)
+        check_number("max_connections", self.max_connections, 1, _INT32_MAX)
+        check_number("max_message_bytes", self.max_message_bytes, 1024, _INT32_MAX)
+        if not 0 < self.login_timeout <= _SECONDS_MAX:
+            raise invalid_option("login_timeout", "more than 0 seconds, and at most a year", self.login_timeout)
+        if self.slow_query is not None and not 0 <= self.slow_query <= _SECONDS_MAX:
+            raise invalid_option("slow_query", "0 seconds to a year", self.slow_query)
+        if (self.tls_cert is None) != (self.tls_key is None):
+            message = "TLS needs a certificate and its key; pass both files"
+            raise InvalidOption(message, option="tls_key", expected="tls_cert and tls_key", got="one of them")
+
+    def read_tls(self) -> tuple[bytes, bytes] | None:
+        """Returns the PEM certificate chain and key, if TLS is on."""
+        if self.tls_cert is None or self.tls_key is None:
+            return None
+        return Path(self.tls_cert).read_bytes(), Path(self.tls_key).read_bytes()
+
+    def check_exposed(self, host: str) -> None:
+        """Rejects options that are unsafe on an address that other machines can reach."""
+        if self.trust:
+            message = f"trust lets anybody log in, and {host} is not a loopback address; use passwords and TLS"
+            raise InvalidOption(message, option="trust", expected="a loopback address", got=host)
+        if self.tls_cert is None:
+            message = f"{host} is not a loopback address, so it needs TLS; pass a certificate and its key"
+            raise InvalidOption(message, option="tls_cert", expected="a certificate", got="none")

@@ -1,0 +1,50 @@
+"""Sets the password of the first user, ``admin``."""
+
+from __future__ import annotations
+
+import logging
+import os
+import secrets
+
+from aurora_engine import _engine
+from aurora_engine.exceptions import InvalidOption
+
+VARIABLE = "AURORA_PASSWORD"
+"""The environment variable that holds the password."""
+_log = logging.getLogger("aurora_engine.server")
+
+
+def provide_password(cluster: _engine.Cluster, password: str | None, *, trust: bool) -> str | None:
+    """Sets the password to the given one, or to that of the environment. Otherwise it generates one if none is set.
+
+    Returns the generated password, which the caller must show. An instance that only reads leaves this to the writer.
+    """
+    if password is not None:
+        _set(cluster, password)
+        return None
+    _, is_writable, _ = cluster._own_instance()  # noqa: SLF001 - made for the server
+    if is_writable and os.environ.get(VARIABLE):
+        _set(cluster, os.environ[VARIABLE])
+        return None
+    if trust or cluster.sql("SELECT 1 FROM pg_authid WHERE rolname = 'admin' AND rolpassword IS NULL").to_list() == []:
+        return None
+    if not is_writable:
+        _log.warning("admin has no password and cannot log in; set one on the writer with ALTER ROLE")
+        return None
+    # Hexadecimal digits need no quoting in a URL or a shell.
+    generated = secrets.token_hex(16)
+    _set(cluster, generated)
+    return generated
+
+
+def announcement(password: str) -> str:
+    """Returns the line that shows a generated password."""
+    return f"The password of admin is {password}. It is not shown again; set {VARIABLE} to replace it."
+
+
+def _set(cluster: _engine.Cluster, password: str) -> None:
+    if not isinstance(password, str) or not password or any(c == "\0" or "\ud800" <= c <= "\udfff" for c in password):
+        expected = "valid text that is not empty and has no NUL character"
+        raise InvalidOption(f"the password must be {expected}", option="password", expected=expected, got="other")
+    quoted = password.replace("'", "''")
+    cluster.sql(f"ALTER ROLE admin PASSWORD '{quoted}'")

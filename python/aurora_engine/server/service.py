@@ -1,0 +1,152 @@
+"""Serves the connections of one instance, and follows its role."""
+
+from __future__ import annotations
+
+import logging
+import socket
+import threading
+from collections.abc import Callable, Sequence
+from typing import Any, Protocol, cast
+
+from aurora_engine import _engine
+from aurora_engine.exceptions import AuroraError, ClusterClosed
+from aurora_engine.server.options import ServerOptions
+from aurora_engine.status import Monitored
+from aurora_engine.status.metrics import INSTANCE, Metric, metrics_of
+
+_ROLE_POLL_S = 0.05
+_log = logging.getLogger("aurora_engine.server")
+
+
+class Peers(Protocol):
+    """The other instances behind the same endpoints."""
+
+    def role_changed(self, *, is_writer: bool) -> None:
+        """Tells them that this instance was promoted or demoted."""
+
+    def relay_cancel(self, process_id: int, secret: str) -> None:
+        """Passes on a cancel request for a connection that this instance does not have."""
+
+
+class Service:
+    """Runs a listener, logs its events, and replaces it when the instance stops being a writer.
+
+    That ends all connections, as in Aurora. Otherwise a pool would keep connections on which every write fails.
+
+    With ``must_own``, the instance counts as a writer only while it owns the storage. A promoted replica gives that up
+    at the start of a failover, but refuses writes only at its end.
+    """
+
+    def __init__(
+        self,
+        cluster: _engine.Cluster,
+        options: ServerOptions,
+        sockets: Sequence[socket.socket] = (),
+        *,
+        peers: Peers | None = None,
+        must_own: bool = False,
+    ) -> None:
+        self._cluster, self._options, self._tls = cluster, options, options.read_tls()
+        self._monitored = cast("Monitored", cluster)
+        self._sockets, self._peers, self._must_own = sockets, peers, must_own
+        self._lock, self._stopped = threading.Lock(), threading.Event()
+        self.name, self.is_writer = self._role()
+        self._start_listener()
+        if cluster._is_member:  # noqa: SLF001 - only a member changes its role
+            threading.Thread(target=self._follow_role, name="aurora-role", daemon=True).start()
+
+    @property
+    def role(self) -> str:
+        """``writer`` or ``replica``."""
+        return "writer" if self.is_writer else "replica"
+
+    def adopt(self, connection: int, *, needs_writer: bool, answer: Callable[[bool], None]) -> None:
+        """Serves an accepted socket if the instance has the role for it. It calls ``answer`` before it reads."""
+        with self._lock:
+            self._check_role()
+            is_taken = self.is_writer or not needs_writer
+            answer(is_taken)
+            if is_taken:
+                self._listener.adopt(connection)
+
+    def cancel(self, process_id: int, secret: str) -> None:
+        """Cancels the statement of a connection, if it is here and the secret is right."""
+        self._listener.cancel(process_id, secret)
+
+    def metrics(self, *, of_cluster: bool) -> list[Metric]:
+        """Returns the counters of the listener, and optionally the cluster's metrics."""
+        own = [
+            Metric(
+                f"aurora_engine_server_{name}", f"PostgreSQL server: {name.replace('_', ' ')}", INSTANCE,
+                {self.name: float(count)}, total=name != "connections",
+            )
+            for name, count in self._listener.statistics().items()
+        ]  # fmt: skip
+        return metrics_of(self._monitored) + own if of_cluster else own
+
+    def health(self) -> dict[str, Any]:
+        """Returns the answer to a health check. Its ``status`` is ``ok``, or says what is wrong."""
+        try:
+            state = self._monitored.status().state
+        except AuroraError as error:
+            state = str(error)
+        return {"status": "ok" if state == "open" else state, "instance": self.name, "role": self.role}
+
+    def stop(self) -> None:
+        """Ends all connections, and rolls their transactions back."""
+        with self._lock:
+            if not self._stopped.is_set():
+                self._stopped.set()
+                self._stop_listener()
+
+    def _role(self) -> tuple[str, bool]:
+        name, is_writable, is_owner = self._cluster._own_instance()  # noqa: SLF001 - made for the server
+        return name, is_writable and (is_owner or not self._must_own)
+
+    def _follow_role(self) -> None:
+        while not self._stopped.wait(_ROLE_POLL_S):
+            try:
+                with self._lock:
+                    self._check_role()
+            except ClusterClosed:
+                return
+
+    def _check_role(self) -> None:
+        _, is_writer = self._role()
+        if is_writer == self.is_writer or self._stopped.is_set():
+            return
+        self.is_writer = is_writer
+        _log.info("%s is now %s", self.name, "the writer" if is_writer else "a replica, and ends its connections")
+        if self._peers is not None:
+            self._peers.role_changed(is_writer=is_writer)
+        if not is_writer:
+            self._stop_listener()
+            self._start_listener()
+            _log.info("%s serves as a replica", self.name)
+
+    def _start_listener(self) -> None:
+        options = self._options
+        self._listener = _engine.Listener(
+            self._cluster, trust=options.trust, tls=self._tls, max_connections=options.max_connections,
+            max_message_bytes=options.max_message_bytes, login_timeout=options.login_timeout,
+            slow_query=options.slow_query,
+        )  # fmt: skip
+        self._events = threading.Thread(target=self._report, args=(self._listener,), name="aurora-log", daemon=True)
+        self._events.start()
+        try:
+            for listening in self._sockets:
+                self._listener.listen(listening.fileno())
+        except BaseException:
+            self._stop_listener()
+            raise
+
+    def _stop_listener(self) -> None:
+        self._listener.stop()
+        self._events.join()
+
+    def _report(self, listener: _engine.Listener) -> None:
+        for kind, number, text in iter(listener.next_event, None):
+            if kind == "log":
+                _log.log(number, "%s", text)
+            elif self._peers is not None:
+                self._peers.relay_cancel(number, text)

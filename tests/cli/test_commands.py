@@ -1,0 +1,114 @@
+"""The commands that operate a cluster, while it is closed and while others share it."""
+
+from __future__ import annotations
+
+import contextlib
+import datetime as dt
+import json
+
+import pytest
+
+import aurora_engine as au
+from aurora_engine.cli import main
+from tests.compat.surface import commands
+from tests.support import PATIENCE_S
+
+
+@pytest.fixture
+def run(capsys):
+    """Runs a command that must succeed, and returns its JSON result."""
+
+    def run(*arguments):
+        capsys.readouterr()
+        assert main([*map(str, arguments), "--json"]) == 0, capsys.readouterr().err
+        return json.loads(capsys.readouterr().out)
+
+    return run
+
+
+def create(db):
+    db.sql("CREATE TABLE notes (id int PRIMARY KEY)")
+    db.sql("INSERT INTO notes VALUES (1)")
+
+
+def ids(path, **options):
+    with au.open(path, create=False, **options) as db:
+        return [key for (key,) in db.sql("SELECT id FROM notes ORDER BY id").to_list()]
+
+
+@pytest.mark.parametrize("is_open", [False, True], ids=["closed", "shared"])
+def test_commands_change_a_cluster_and_travel_in_time(cluster_dir, tmp_path, run, is_open):
+    with contextlib.ExitStack() as stack:
+        create(stack.enter_context(au.open(cluster_dir, shared=True, lease=PATIENCE_S)))
+        if not is_open:
+            stack.close()
+        made = run("snapshot", cluster_dir, "one")
+        assert run("snapshot", cluster_dir) == [made]
+        (tmp_path / "more.csv").write_text("id\n2\n")
+        assert run("load", cluster_dir, "notes", tmp_path / "more.csv") == {"table": "notes", "rows": 1}
+        assert main(["sql", str(cluster_dir), "-c", "INSERT INTO notes VALUES (3)"]) == 0
+        assert ids(run("clone", cluster_dir, tmp_path / "then", "--at", "one")["path"]) == [1]
+
+        assert dt.datetime.fromisoformat(run("backtrack", cluster_dir)["earliest"]) < dt.datetime.now(dt.UTC)
+        back = run("backtrack", cluster_dir, "one")
+        assert ids(cluster_dir, shared=is_open) == [1]
+        run("backtrack", cluster_dir, back["from_lsn"])
+        assert ids(cluster_dir, shared=is_open) == [1, 2, 3]
+        assert run("snapshot", cluster_dir, "one", "--delete") == {"deleted": "one"}
+        assert run("snapshot", cluster_dir) == []
+
+
+def test_failover_promotes_a_replica_and_never_the_command_itself(cluster_dir, run, capsys):
+    with au.open(cluster_dir, shared=True, name="a", lease=PATIENCE_S) as db:
+        assert main(["failover", str(cluster_dir)]) == 2
+        assert "a is the only instance" in capsys.readouterr().err
+        with au.open(cluster_dir, shared=True, role="replica", name="b"):
+            done = run("failover", cluster_dir)
+            assert (done["source"], done["target"], db.instances[0]) == ("a", "b", "b")
+            assert main(["failover", str(cluster_dir), "--to", "a"]) == 0
+            assert capsys.readouterr().out.startswith("Failed over from b to a in ")
+
+
+def test_failover_of_a_closed_cluster_promotes_a_stored_replica(cluster_dir, run):
+    with au.open(cluster_dir) as db:
+        db.add_replica("standby")
+    assert run("failover", cluster_dir)["target"] == "standby"
+
+
+def test_restore_and_verify_read_an_encrypted_backup(cluster_dir, tmp_path, run):
+    backup, key = tmp_path / "backup", tmp_path / "key"
+    key.write_bytes(bytes(range(32)))
+    with au.open(cluster_dir, backup=backup, backup_key=key.read_bytes()) as db:
+        create(db)
+        snapshot = db.snapshot("one", proof=True)
+        db.sql("INSERT INTO notes VALUES (2)")
+        db.backup_now(timeout=PATIENCE_S)
+    restored = run("restore", backup, tmp_path / "restored", "--at", "one", "--key-file", key)
+    assert (restored["lsn"], restored["matches_source"]) == (snapshot.lsn, True)
+    assert ids(tmp_path / "restored") == [1]
+    report = run("verify", backup, "--key-file", key, "--table", "notes")
+    assert (report["ok"], report["problems"], [table["rows"] for table in report["tables"]]) == (True, [], [2])
+
+
+@pytest.mark.parametrize("arguments", [["failover"], ["snapshot", "one"], ["backtrack", "1"], ["clone", "other"]])
+def test_a_command_creates_no_cluster_by_mistake(cluster_dir, capsys, arguments):
+    assert main([arguments[0], str(cluster_dir), *arguments[1:]]) == 2
+    assert capsys.readouterr().err.startswith("NotACluster: ")
+    assert not cluster_dir.exists()
+
+
+@pytest.mark.parametrize("was_shared", [False, True])
+def test_a_cluster_that_one_process_has_for_itself_is_refused(cluster_dir, capsys, was_shared):
+    au.open(cluster_dir, shared=was_shared).close()
+    with au.open(cluster_dir):
+        assert main(["snapshot", str(cluster_dir), "one"]) == 2
+    assert capsys.readouterr().err.startswith("AlreadyOpen: ")
+
+
+def test_every_command_has_help_with_examples(capsys):
+    names = commands()
+    assert len(names) == 10
+    for name in names:
+        with pytest.raises(SystemExit, match="0"):
+            main([name, "--help"])
+        assert f"examples:\n  aurora-engine {name} " in capsys.readouterr().out

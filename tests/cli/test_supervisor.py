@@ -1,0 +1,169 @@
+"""``aurora-engine serve --replicas``: the endpoints follow a failover, and members are restarted."""
+
+from __future__ import annotations
+
+import re
+import signal
+import subprocess
+import sys
+from concurrent.futures import ThreadPoolExecutor, wait
+
+import psycopg
+import pytest
+
+from aurora_engine.cli import main
+from tests.cli.serving import ask, connect, get, has_exited, serving
+from tests.sql.postgres import NOT_INSTALLED, find_programs
+from tests.support import PATIENCE_S, QUICK, eventually
+
+ROLES = ("writer", "replica", "replica")
+IS_REPLICA = "SELECT pg_is_in_recovery()"
+
+
+@pytest.fixture(scope="module")
+def directory(tmp_path_factory):
+    return tmp_path_factory.mktemp("supervised") / "cluster"
+
+
+@pytest.fixture(scope="module")
+def supervised(directory):
+    with serving(directory, "--replicas", "2", "--trust", "--http-port", "0") as served:
+        ask(served.url, "CREATE TABLE notes (id int PRIMARY KEY)")
+        yield served
+
+
+@pytest.fixture
+def served(supervised):
+    supervised.instances(*ROLES)
+    return supervised
+
+
+def connections(served):
+    """The number of open connections of each instance."""
+    found = re.findall(
+        r'^aurora_engine_server_connections{\w+="(.*)"} (\d+)', get(f"{served.http_url}/metrics")[1], re.M
+    )
+    return {name: int(count) for name, count in found}
+
+
+def test_the_cluster_endpoint_reaches_the_writer_and_the_reader_endpoint_balances(served):
+    names = [one["name"] for one in served.instances(*ROLES)]
+    with connect(served.url) as writer, connect(served.reader_url) as one, connect(served.reader_url) as other:
+        assert [each.execute(IS_REPLICA).fetchone()[0] for each in (writer, one, other)] == [False, True, True]
+        assert eventually(lambda: connections(served) == dict.fromkeys(names, 1), every_s=0.1)
+        with pytest.raises(psycopg.errors.ReadOnlySqlTransaction):
+            one.execute("INSERT INTO notes VALUES (0)")
+    assert "\nAuroraReplicaLagMaximum " in get(f"{served.http_url}/metrics")[1]
+
+
+def test_a_cancel_request_finds_its_connection_on_another_replica(served):
+    with connect(served.reader_url) as connection, ThreadPoolExecutor(1) as pool:
+        sleeping = pool.submit(connection.execute, f"SELECT pg_sleep({PATIENCE_S})")
+        while not sleeping.done():
+            # The replicas take turns, so this goes to the other one, and the next connection to this one.
+            connection.cancel_safe()
+            ask(served.reader_url, "SELECT 1")
+            wait([sleeping], 0.1)
+        assert isinstance(sleeping.exception(), psycopg.errors.QueryCanceled)
+
+
+@pytest.mark.crash
+def test_the_first_connection_after_a_kill_reaches_the_new_writer(served):
+    old = served.instances(*ROLES)[0]
+    ask(served.url, "INSERT INTO notes VALUES (1)")
+    served.kill(old)
+    assert ask(served.url, "INSERT INTO notes SELECT 2 FROM notes WHERE id = 1 RETURNING id") == 2
+    writer, *replicas = served.instances(*ROLES)
+    assert writer["name"] != old["name"]
+    assert old["name"] in [one["name"] for one in replicas]
+    assert f"{old['name']} was killed by signal 9" in served.log
+
+
+def test_a_planned_failover_ends_the_connections_of_the_old_writer(served, directory):
+    for key in (10, 11):
+        old, _, target = served.instances(*ROLES)
+        with connect(served.url) as stale:
+            assert main(["failover", str(directory), "--to", target["name"]]) == 0
+            with connect(served.url) as fresh:
+                fresh.execute("INSERT INTO notes VALUES (%s)", [key])
+                with pytest.raises(psycopg.errors.AdminShutdown):
+                    eventually(lambda: not stale.execute("SELECT 1"))
+                assert connections(served)[target["name"]] == 1
+        writer, *replicas = served.instances(*ROLES)
+        assert writer["pid"] == target["pid"]
+        assert old["pid"] in [one["pid"] for one in replicas]
+
+
+def test_a_replica_failure_holds_back_one_replica(served, directory):
+    name = served.instances(*ROLES)[1]["name"]
+    ask(served.url, f'ALTER SYSTEM SIMULATE 100 PERCENT READ REPLICA FAILURE TO "{name}" FOR INTERVAL 1 HOUR')
+    ask(served.url, "INSERT INTO notes VALUES (20)")
+
+    def seen():
+        return sorted(ask(served.reader_url, "SELECT count(*) FROM notes WHERE id = 20") for _ in range(2))
+
+    assert eventually(lambda: seen() == [0, 1], every_s=0.05)
+    # The replica loses nothing when it is promoted, which also ends the fault.
+    assert main(["failover", str(directory), "--to", name]) == 0
+    assert ask(served.url, "SELECT count(*) FROM notes WHERE id = 20") == 1
+
+
+@pytest.mark.crash
+def test_a_lone_writer_serves_readers_is_restarted_and_does_not_outlive_the_supervisor(cluster_dir):
+    with serving(cluster_dir, "--replicas", "0", "--http-port", "0", password="secret") as served:
+        served.kill(served.instances("writer")[0])
+        assert ask(served.reader_url, IS_REPLICA, password="secret") is False
+        (writer,) = served.instances("writer")
+        assert get(f"{served.http_url}/health")[0] == 200
+        assert served.stop(signal.SIGKILL) == -signal.SIGKILL
+        assert eventually(lambda: has_exited(writer["pid"]))
+
+
+def test_several_writers_share_the_cluster_endpoint_and_all_stop_on_sigterm(cluster_dir):
+    with serving(cluster_dir, "--replicas", "0", "--writers", "2", "--trust", "--http-port", "0") as served:
+        writers = served.instances("writer", "writer")
+        with connect(served.url) as one, connect(served.url) as other:
+            one.execute("CREATE TABLE notes (id int PRIMARY KEY)")
+            other.execute("INSERT INTO notes VALUES (1)")
+            assert list(connections(served).values()) == [1, 1]
+        assert served.stop() == 0
+        assert all(has_exited(writer["pid"]) for writer in writers)
+
+
+def test_a_member_that_cannot_start_ends_the_command(cluster_dir):
+    cluster_dir.mkdir()
+    (cluster_dir / "other.txt").touch()
+    command = [sys.executable, "-m", "aurora_engine", "serve", cluster_dir, "--pg-port", "0", "--replicas", "1"]
+    done = subprocess.run(command, capture_output=True, text=True, timeout=PATIENCE_S, check=False)
+    assert (done.returncode, done.stdout) == (2, "")
+    assert "instance-1 cannot run: cannot use" in done.stderr
+
+
+@pytest.mark.slow
+@pytest.mark.crash
+@pytest.mark.skipif(QUICK, reason="runs in the full tier")
+def test_pgbench_loses_no_acknowledged_transaction_when_the_writer_is_killed_five_times(served):
+    programs = find_programs() or pytest.skip(NOT_INSTALLED)
+    pgbench, history = programs / "pgbench", "SELECT count(*) FROM pgbench_history"
+    subprocess.run([pgbench, "--initialize", "--quiet", served.url], check=True, timeout=PATIENCE_S)
+    clients, recorded = 4, 0
+    for _ in range(5):
+        writer = served.instances(*ROLES)[0]
+        command = [pgbench, "--no-vacuum", f"--client={clients}", f"--time={PATIENCE_S}", served.url]
+        with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as run:
+            assert eventually(lambda least=recorded + 100: ask(served.url, history) >= least, every_s=0.1)
+            served.kill(writer)
+            output, _ = run.communicate(timeout=PATIENCE_S)
+        acknowledged = int(re.search(r"actually processed: (\d+)", output)[1])
+        before, recorded = recorded, ask(served.url, history)
+        # Each client may have had one commit whose acknowledgement was lost.
+        assert 0 < acknowledged <= recorded - before <= acknowledged + clients
+    for table, key in (("accounts", "aid"), ("tellers", "tid"), ("branches", "bid")):
+        with connect(served.url) as connection:
+            balances = connection.execute(
+                f"SELECT {key}, {key[0]}balance FROM pgbench_{table} WHERE {key[0]}balance <> 0"
+            )
+            sums = connection.execute(
+                f"SELECT {key}, sum(delta) FROM pgbench_history GROUP BY 1 HAVING sum(delta) <> 0"
+            )
+            assert dict(balances.fetchall()) == dict(sums.fetchall())
